@@ -1,8 +1,8 @@
-/** What `npm run soak` runs besides, which takes too long for the suite. */
+/** `npm run soak` also runs the *.soak.ts files, which are too slow for the normal suite. */
 const names = process.env['MURMUR_SOAK'] === '1' ? '{test,soak}' : 'test'
 
 /**
- * Jest on files that esbuild bundles and Node runs by itself: see scripts/jest/.
+ * Tests are bundled by esbuild and run directly by Node, without Jest's sandbox. See scripts/jest/.
  *
  * @type {import('jest').Config}
  */
@@ -15,7 +15,8 @@ const config = {
   roots: ['<rootDir>/test'],
   testMatch: [`<rootDir>/test/**/*.${names}.ts`],
   moduleFileExtensions: ['ts', 'js', 'mjs', 'cjs', 'json', 'node'],
-  // Ends a test that hangs, after what it awaits has been named: see test/until.ts.
+  // Longer than the timeout in test/until.ts, so that a hanging test first reports what it was
+  // waiting for.
   testTimeout: 600_000,
 }
 

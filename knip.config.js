@@ -1,5 +1,5 @@
 /**
- * Unused files, exports and dependencies.
+ * Configures the search for unused files, exports and dependencies.
  *
  * @type {import('knip').KnipConfig}
  */
@@ -34,10 +34,9 @@ const config = {
     '{scripts,examples}/**/*.mjs',
   ],
   ignoreExportsUsedInFile: true,
-  // Peers of the benchmarks, which load them by name when they are run; scripts/page.mjs loads
-  // markdown-it by a require of its own; files of axe-core are read; scripts/test.mjs starts
-  // oxfmt by its path, and scripts/jest/framework.mjs loads jest-circus by a require of its own.
-  // Who uses the adapter for socket.io has socket.io-adapter.
+  // Dependencies whose use knip cannot see. The benchmarks load their baseline libraries by name.
+  // markdown-it and jest-circus are loaded through `createRequire`, axe-core is read as files, and
+  // oxfmt is run by path. Users of the socket.io adapter already have socket.io-adapter.
   ignoreDependencies: [
     'swim',
     'consistent-hash',

@@ -1,6 +1,6 @@
 /**
- * `npm run book` builds the book into dist/book with the real mdBook, and makes an epub and a PDF of it;
- * `npm run book:serve` serves it on port 3000 and rebuilds what changes.
+ * `npm run book` builds the book into dist/book with mdBook, and makes an EPUB and a PDF of it.
+ * `npm run book:serve` serves it on port 3000 and rebuilds on changes.
  */
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
@@ -12,7 +12,7 @@ import { root } from './run.mjs'
 import { bundleToys } from './toys.mjs'
 
 /**
- * Builds the book. A warning is a failure: mdBook ends well whatever it warns of.
+ * Builds the book. Warnings count as a failure, although mdBook exits with 0 for them.
  *
  * @returns {Promise<'built' | 'faulty' | 'no mdbook'>}
  */
@@ -30,8 +30,8 @@ export async function buildBook() {
 }
 
 /**
- * @param {string} log of mdBook
- * @returns {boolean} whether it warns of anything
+ * @param {string} log mdBook's output
+ * @returns {boolean}
  */
 export function complains(log) {
   return /^\s*(\S+ +)?(\[?(WARN|ERROR)\]?)\b/m.test(log)
@@ -56,7 +56,7 @@ if (
     const result = await buildBook()
     if (result === 'built') {
       console.log('The book is in dist/book: open dist/book/index.html.')
-      // Not before now: it needs packages that `install` may just have brought.
+      // Imported late, because it needs packages that `install` may only just have added.
       const { print } = await import('./print.mjs')
       await print(resolve(root, 'dist/book'), console.log)
     }

@@ -1,6 +1,6 @@
 /**
- * Builds dist/: the command as a bundle, the library as plain modules. A part whose inputs have not
- * changed is skipped.
+ * Builds dist/: the CLI as a bundle, and the library as plain modules. A part is skipped if its
+ * inputs have not changed.
  */
 import './node-version.mjs'
 import { createHash } from 'node:crypto'
@@ -29,8 +29,8 @@ const inputs = [
 const HOUR = 3_600_000
 
 /**
- * @param {{ library: boolean }} parts the command is always built, the library if wanted
- * @returns {Promise<boolean>} whether all went well
+ * @param {{ library: boolean }} parts whether to build the library; the CLI is always built
+ * @returns {Promise<boolean>} whether the build succeeded
  */
 export async function build(parts) {
   const hash = `${digest(inputs.map((name) => join(root, name)))} ${readCommit() ?? ''}`
@@ -41,12 +41,15 @@ export async function build(parts) {
   return done.every((each) => each)
 }
 
-/** What dist/ holds, but for the stamps. */
+/** Lists the files in dist/, except the stamp files. */
 function built() {
   return filesUnder(dist).filter((path) => !basename(path).startsWith('.'))
 }
 
-/** Whether the library has the file, and not the command. @param {string} path below dist/ */
+/**
+ * Whether a file belongs to the library rather than the CLI.
+ * @param {string} path a path under dist/
+ */
 function isOfLibrary(path) {
   const [first = '', ...rest] = relative(dist, path).split(sep)
   return rest.length === 0 ? first.startsWith('index.') : first !== 'chunks'
@@ -69,7 +72,8 @@ async function buildBundle() {
   const [pages, ...results] = built
   const files = results.flatMap((result) => result.outputFiles)
   const main = join(dist, 'murmur.js')
-  // Chunks first, the command last, each by a rename: who starts it meanwhile gets a whole one.
+  // Write the chunks before the entry point, each atomically, so that a CLI started meanwhile is
+  // complete.
   for (const file of files.filter((each) => each.path !== main)) replace(file.path, file.text)
   for (const file of files.filter((each) => each.path === main)) replace(main, file.text, 0o755)
   replace(join(dist, 'dashboard.html'), pages.dashboard)
@@ -80,7 +84,7 @@ async function buildBundle() {
 }
 
 async function buildLibrary() {
-  // Types are checked by `npm test`; here they are only written down.
+  // `npm test` checks the types; this step only emits files.
   const done = await tool('tsc', ['-p', 'tsconfig.build.json', '--noCheck'])
   if (!done.ok || !existsSync(join(dist, 'index.js')) || !existsSync(join(dist, 'index.d.ts')))
     return false
@@ -89,7 +93,7 @@ async function buildLibrary() {
   return true
 }
 
-/** Defines in the library the global that esbuild defines in the command. */
+/** Defines MURMUR_COMMIT in the library, as esbuild does in the CLI bundle. */
 function embedCommit() {
   const path = join(dist, 'agent/system/release.js')
   const definition = `const MURMUR_COMMIT = ${JSON.stringify(readCommit())};`
@@ -133,12 +137,12 @@ async function documentSettings() {
 }
 
 /**
- * Does a part of the work unless its inputs are those of the last time it went well, and all that it made is there.
+ * Runs a step, unless it last succeeded with the same input hash and all its outputs still exist.
  *
  * @param {string} part
  * @param {string} hash
  * @param {() => Promise<boolean>} work
- * @param {() => readonly string[]} made the files that it makes, asked afterwards
+ * @param {() => readonly string[]} made lists the step's outputs; called after the step
  */
 export async function once(part, hash, work, made = () => []) {
   const stamp = join(dist, `.${part}`)
@@ -164,7 +168,8 @@ function replace(path, text, mode = 0o644) {
 }
 
 /**
- * Removes the chunks of earlier builds, but not at once: a running agent may still load one.
+ * Removes chunks of earlier builds once they are an hour old. Until then a running agent may still
+ * load them.
  *
  * @param {Set<string>} current
  */
@@ -176,7 +181,7 @@ function forget(current) {
 }
 
 /**
- * One hash over the names and contents of files and folders.
+ * Hashes the names and contents of the given files and folders.
  *
  * @param {readonly string[]} paths
  */
@@ -192,8 +197,8 @@ export function digest(paths) {
 }
 
 /**
- * @param {string} path a file, a folder, or nothing at all
- * @returns {string[]} the files there, in a fixed order
+ * @param {string} path a file or folder, which need not exist
+ * @returns {string[]} all files at or below it, sorted
  */
 function filesUnder(path) {
   if (!existsSync(path)) return []

@@ -1,4 +1,7 @@
-/** How the command is bundled: in chunks, and so that a late import means what it means to Node. */
+/**
+ * The esbuild options for the CLI: split into chunks, with dynamic imports that behave as they do
+ * in Node.
+ */
 import { join } from 'node:path'
 import { readCommit } from './commit.mjs'
 import { manifest } from './node-version.mjs'
@@ -11,13 +14,12 @@ const COMMANDS_FILE = 'murmur-commands'
 const SHEBANG = '#!/usr/bin/env node'
 
 /**
- * Why chunks and not one file: `murmur status` never needs what `murmur simulate` does, nor an
- * agent the API and the metrics until somebody asks, and text that is not loaded costs nothing. As
- * one file an idle agent takes 7 MB more. Names are kept, for readable stack traces; they cost 0.3
- * MB.
+ * Options shared by all bundles. Code is split so that each command loads only what it uses; an
+ * agent, for example, loads the API and metrics on first request. As a single file, an idle agent
+ * uses 7 MB more. Identifiers are not minified, which costs 0.3 MB and keeps stack traces readable.
  *
- * @param {string} entry the source of the command
- * @param {Record<string, string>} [threads] sources that run in threads of their own, by file name
+ * @param {string} entry the CLI's entry point
+ * @param {Record<string, string>} [threads] entry points of worker threads, by output file name
  * @returns {import('esbuild').BuildOptions & { write: false }}
  */
 export function bundleOptions(entry, threads = {}) {
@@ -33,7 +35,7 @@ export function bundleOptions(entry, threads = {}) {
     target: 'node20',
     minifyWhitespace: true,
     minifySyntax: true,
-    // Node reads the maps only when asked to (--enable-source-maps), and coverage needs them.
+    // Coverage needs source maps. Node loads them only with --enable-source-maps.
     sourcemap: true,
     sourcesContent: false,
     write: false,
@@ -42,7 +44,7 @@ export function bundleOptions(entry, threads = {}) {
       MURMUR_VERSION: JSON.stringify(manifest.version),
       MURMUR_COMMIT: JSON.stringify(readCommit()),
     },
-    // CommonJS dependencies call `require`, which a module does not have.
+    // CommonJS dependencies call `require`, which ES modules do not have.
     banner: {
       js: [
         SHEBANG,
@@ -59,10 +61,9 @@ export function bundleOptions(entry, threads = {}) {
 }
 
 /**
- * `murmur agent`, bundled apart from the other commands. What it needs to start stands in one
- * chunk: esbuild puts into one what the same entries need, and here each late import needs all
- * that the agent began with, which is there by then. Among the chunks of all commands it began with
- * 61 files.
+ * Bundles `murmur agent` separately, so that its startup code is one chunk instead of 61. esbuild
+ * groups code by the entry points that use it, so every dynamic import is made to depend on the
+ * whole startup code, which is already loaded by then.
  *
  * @returns {import('esbuild').BuildOptions & { write: false }}
  */
@@ -79,9 +80,9 @@ export function agentOptions() {
 }
 
 /**
- * The command itself, a file of its own that loads one of the two others, so that an agent never
- * loads the commands. It first looks which Node runs it: that of Debian 12 is too old, and that of
- * Ubuntu 22.04 could not even read the language of the others.
+ * The launcher, which loads either the agent bundle or the bundle of the other commands. It checks
+ * the Node version first, and targets old syntax for that: Debian 12's Node is too old, and Ubuntu
+ * 22.04's could not even parse the other bundles.
  *
  * @returns {import('esbuild').BuildOptions & { write: false }}
  */
@@ -97,9 +98,9 @@ export function commandOptions() {
 }
 
 /**
- * Every command but `murmur agent`.
+ * Bundles every command except `murmur agent`.
  *
- * @param {Record<string, string>} threads sources that run in threads of their own, by file name
+ * @param {Record<string, string>} threads entry points of worker threads, by output file name
  * @returns {import('esbuild').BuildOptions & { write: false }}
  */
 export function commandsOptions(threads) {
@@ -118,12 +119,12 @@ function restApart(build) {
 }
 
 /**
- * In a chunk of its own, a CommonJS package offers nothing but its default, where Node finds its
- * names too: `const { ClassicLevel } = await import('classic-level')` would be undefined. So each
- * package that is imported late is imported through a module that names what Node finds.
+ * In its own chunk, a CommonJS package has only a default export, whereas Node also detects named
+ * exports. `const { ClassicLevel } = await import('classic-level')` would give undefined. So each
+ * dynamically imported package is wrapped in a module that re-exports the names that Node detects.
  *
  * @param {import('esbuild').PluginBuild} build
- * @param {string} [began] what has run whenever something is imported late
+ * @param {string} [began] a module that is always loaded before any dynamic import
  */
 function latePackages(build, began) {
   const first = began === undefined ? '' : `import ${JSON.stringify(began)}\n`
@@ -146,8 +147,8 @@ function latePackages(build, began) {
 }
 
 /**
- * Two packages below pdfmake look for files beside their own source, unless they are taken in another form: pdfkit as a
- * module, and the table of unicode-properties as browsers get it.
+ * Two dependencies of pdfmake read files next to their source, which fails in a bundle. Use their
+ * self-contained variants: pdfkit's ES module and the browser table of unicode-properties.
  *
  * @param {import('esbuild').PluginBuild} build
  */
@@ -161,8 +162,9 @@ function pdfWithin(build) {
 }
 
 /**
- * classic-level looks for its native part beside its own source; from the bundle it must ask where
- * the package stands. Its loader takes the part for musl only on Alpine, so that is tried where its choice does not load.
+ * classic-level loads its native binding relative to its source, so the bundle must resolve the
+ * package's folder instead. Its loader picks the musl binary only on Alpine, so that binary is
+ * added as a fallback.
  *
  * @param {import('esbuild').PluginBuild} build
  */

@@ -1,6 +1,6 @@
 /**
- * Installing what is missing: `npm ci` runs only when node_modules differs from the lock file. To run a
- * cluster a third of the packages does, and the rest comes with the first build or test.
+ * Installs missing dependencies: `npm ci` runs only if node_modules differs from the lock file.
+ * Running a cluster needs a third of the packages; the first build or test installs the rest.
  */
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -21,24 +21,23 @@ import { npm, npmBeside, registry, root } from './run.mjs'
  * @typedef {Record<string, Entry>} Entries
  */
 
-/** Beside the dependencies of the library: what the command is bundled from, and with. */
+/** The dev dependencies that are needed to bundle the CLI. */
 const BUNDLED = [
   ...['@bomb.sh/tab', '@observablehq/plot', 'cli-progress', 'commander', 'esbuild', 'linkedom'],
   ...['markdown-it', 'pdfmake', 'picocolors', 'preact'],
 ]
 /**
- * No package needs its install script: native parts come as prebuilt files inside the packages. The project's own
- * would build while this one does.
+ * No dependency needs its install script, since native code is prebuilt. The project's own script
+ * would start a second, concurrent build.
  */
 const QUIETLY = ['--ignore-scripts', '--no-fund', '--no-audit']
-/** For a try after which there is another one, which says what is wrong. */
+/** The first attempt fails fast and silently; the fallback attempt reports errors. */
 const FIRST = ['--fetch-retries=0', '--loglevel=silent']
-/** The packages that node_modules holds, written by npm. */
+/** npm's record of the packages in node_modules. */
 const LIST = '.package-lock.json'
-/** Between two words on how far it is: where somebody watches, and in a log. */
 const TELL_MS = { terminal: 200, log: 10_000 }
 
-/** Makes node_modules what the lock file says; ends the process when that fails. */
+/** Makes node_modules match the lock file. Exits the process on failure. */
 export function install() {
   const lock = entries('package-lock.json')
   const difference = differing(lock, entries(`node_modules/${LIST}`))
@@ -56,7 +55,7 @@ export function install() {
   process.exit(1)
 }
 
-/** Makes node_modules hold what a cluster needs to run; ends the process when that fails. */
+/** Installs only the packages needed to run a cluster. Exits the process on failure. */
 export async function installToRun() {
   const lock = entries('package-lock.json')
   const wanted = lock && neededFor(lock, BUNDLED)
@@ -87,7 +86,8 @@ export async function installToRun() {
 }
 
 /**
- * A folder for npm to fill: what node_modules holds may be of another release, or half.
+ * Creates an empty project for npm to install into, because node_modules may be outdated or
+ * incomplete.
  *
  * @param {object} manifest
  * @param {Entries} packages
@@ -103,10 +103,10 @@ function folderFor(manifest, packages) {
 }
 
 /**
- * Puts what npm has made in the place of node_modules.
+ * Replaces node_modules with the staged one if the installation succeeded.
  *
- * @param {string} folder which is gone afterwards
- * @param {boolean} done whether it is whole
+ * @param {string} folder the staging folder, which is always removed
+ * @param {boolean} done whether npm succeeded
  */
 function take(folder, done) {
   const modules = join(root, 'node_modules')
@@ -117,7 +117,8 @@ function take(folder, done) {
       rmSync(modules, { recursive: true, force: true })
       renameSync(made, modules)
     } catch {
-      // It is a volume, as in development containers: that can only be filled.
+      // node_modules may be a mount point, as in dev containers, and then only its contents can be
+      // replaced.
       fill(modules, made)
     }
   }
@@ -126,7 +127,8 @@ function take(folder, done) {
 }
 
 /**
- * Copies what a folder holds. The list of what is installed comes last: a copy that was cut short is made again.
+ * Replaces a folder's contents. npm's hidden lock file is copied last, so that an interrupted copy
+ * is redone.
  *
  * @param {string} target
  * @param {string} from
@@ -139,11 +141,12 @@ function fill(target, from) {
 }
 
 /**
- * A lock file with the address of each package, by the path that every registry has it at. Where the
- * address is missing, npm first loads the whole history of each package: that takes longer than all the rest.
+ * Adds each package's tarball URL, using the path layout common to all registries. Without it npm
+ * first downloads each package's full metadata, which takes longer than the rest of the
+ * installation.
  *
  * @param {Entries} packages
- * @param {string} from the address of the registry
+ * @param {string} from the registry's URL
  * @returns {Entries}
  */
 export function located(packages, from) {
@@ -159,7 +162,7 @@ export function located(packages, from) {
 /**
  * @param {() => number} count
  * @param {number} all
- * @returns {() => void} ends it
+ * @returns {() => void} stops the display
  */
 function tellProgress(count, all) {
   const seen = process.stderr.isTTY
@@ -177,10 +180,11 @@ function tellProgress(count, all) {
 }
 
 /**
- * The part of a lock file that some packages need, beside the dependencies of the project.
+ * Reduces a lock file to the project's dependencies, the named packages, and everything that they
+ * depend on.
  *
  * @param {Entries} lock
- * @param {readonly string[]} names of development packages
+ * @param {readonly string[]} names dev dependencies to include
  * @returns {Entries}
  */
 export function neededFor(lock, names) {
@@ -202,10 +206,10 @@ export function neededFor(lock, names) {
 }
 
 /**
- * Where Node finds a package from the folder of another.
+ * Applies Node's module resolution to the paths in a lock file.
  *
  * @param {string} name
- * @param {string} from
+ * @param {string} from the path of the importing package
  * @param {Entries} lock
  * @returns {string | undefined}
  */
@@ -218,9 +222,9 @@ function placeOf(name, from, lock) {
 }
 
 /**
- * @param {Entries | null} wanted the lock file's packages
- * @param {Entries | null} present those of node_modules
- * @returns {string | null} the first difference in words, or null when there is none
+ * @param {Entries | null} wanted the packages in the lock file
+ * @param {Entries | null} present the packages in node_modules
+ * @returns {string | null} a description of the first difference, or null if there is none
  */
 export function differing(wanted, present) {
   if (wanted === null) return 'there is no lock file'
@@ -238,7 +242,7 @@ export function differing(wanted, present) {
 
 /**
  * @param {string} path
- * @returns {Entries | null} the packages of a lock file, or null where there is none
+ * @returns {Entries | null} the packages of a lock file, or null if it cannot be read
  */
 function entries(path) {
   try {

@@ -1,8 +1,7 @@
 /**
- * The figures of the book that one can play with: the project's own code, bundled for a browser. The
- * bundles are part of the repository, so that the book is whole for who has mdBook and nothing else, and
- * they are plain scripts, which a browser runs from the disk too. They are not squeezed, so that a
- * difference can be read.
+ * Bundles the book's interactive figures, which run the project's own code, for the browser. The
+ * bundles are committed, so that mdBook alone can build the book. They are classic scripts, so that
+ * they also run from file: URLs, and are not minified, so that diffs are readable.
  */
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -10,7 +9,7 @@ import { root } from './run.mjs'
 
 const folder = join(root, 'book/interactive')
 
-/** @returns {Promise<Map<string, string>>} every script by its path under book/src */
+/** @returns {Promise<Map<string, string>>} the scripts, keyed by their path under book/src */
 export async function bundledFigures() {
   const { build } = await import('esbuild')
   const entries = readdirSync(folder).filter((name) => /-(figure|box)[.]ts$/.test(name))
@@ -29,7 +28,10 @@ export async function bundledFigures() {
   return new Map(outputFiles.map(({ path, text }) => [`interactive/${basename(path)}`, text]))
 }
 
-/** @returns {Promise<void>} when every script stands in book/src/interactive, where mdBook copies it */
+/**
+ * Writes the scripts to book/src/interactive, from where mdBook copies them.
+ * @returns {Promise<void>}
+ */
 export async function bundleFigures() {
   mkdirSync(join(root, 'book/src/interactive'), { recursive: true })
   for (const [path, text] of await bundledFigures())

@@ -1,4 +1,7 @@
-/** `node scripts/lesson.mjs LESSON`: a simulation of the book; installs what is missing first. */
+/**
+ * `node scripts/lesson.mjs LESSON`: runs one of the book's simulations, after installing missing
+ * dependencies.
+ */
 import './node-version.mjs'
 import { install } from './install.mjs'
 import { typescript } from './run.mjs'

@@ -1,4 +1,4 @@
-/** The licences of the packages whose code stands in the bundles: they ask to be passed on with it. */
+/** Collects the licences of all bundled packages, which must be distributed with their code. */
 import { readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './run.mjs'
@@ -15,7 +15,7 @@ const LICENCE = /^(licen[cs]e|copying|notice)/i
 
 /**
  * @param {readonly import('esbuild').Metafile[]} bundles
- * @returns {string} a text for people, the same whatever the order
+ * @returns {string} the text of LICENSES.txt, independent of the order of the bundles
  */
 export function licencesOf(bundles) {
   const outputs = bundles.flatMap((bundle) => Object.values(bundle.outputs))
@@ -27,8 +27,8 @@ export function licencesOf(bundles) {
 }
 
 /**
- * @param {string} path as esbuild names it
- * @returns {string | undefined} the folder of the package that it belongs to
+ * @param {string} path an input path from esbuild's metafile
+ * @returns {string | undefined} the folder of its package, if it is in node_modules
  */
 function packageOf(path) {
   return /^(?:[\w ]+:)?(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1]

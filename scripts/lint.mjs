@@ -1,22 +1,26 @@
 /**
- * Lint rules of this project alone, as a plugin of .oxlintrc.json. What ships, and the simulator, must
- * behave the same on every machine and at any time, and a name must be found where it is defined.
+ * Project-specific lint rules, loaded as a plugin by .oxlintrc.json. They keep the product and the
+ * simulator deterministic across machines, and make sure that each name is imported from the file
+ * that defines it.
  */
 
-/** Math that the language defines to the last bit; engines round the rest as they like. */
+/**
+ * The members of Math that ECMAScript specifies exactly. Results of the others vary between
+ * engines.
+ */
 const EXACT =
   'abs|ceil|clz32|floor|fround|imul|max|min|round|sign|sqrt|trunc|E|LN2|LN10|LOG2E|LOG10E|PI'
-const OTHER_MATH = 'use src/base/math.ts, and a seeded generator for chance'
-const SOURCE_ORDER = 'its order is not that of writing: use a Map or a list'
-const ELSEWHERE = 'import it from the file that has it'
+const OTHER_MATH = 'use src/base/math.ts, and a seeded generator for random numbers'
+const SOURCE_ORDER = 'for-in does not always follow insertion order: use a Map or an array'
+const ELSEWHERE = 'do not re-export: import from the defining file'
 const AS_COMMAND = 'write a command as a value: command() of src/base/message.ts'
 const AS_SETTING = 'write a setting as a value: setting() of src/base/message.ts'
-/** A flag within a sentence. Those that belong to other commands than `agent` are plain text. */
+/** Matches an agent flag inside a sentence. Flags of other commands may stay plain text. */
 const AGENT_FLAG =
   '^(?!(.|\\n)*fleet[.]sh)(.|\\n)*[a-z:,] [(]?--(?!wait|partial|fencing-token)[a-z]'
 
 /**
- * What is complained of, by the selector that finds it.
+ * Creates a rule from a map of AST selectors to error messages.
  *
  * @param {Readonly<Record<string, string>>} found
  */
@@ -61,7 +65,7 @@ const plugin = {
       [`TemplateElement[value.cooked=/${AGENT_FLAG}/]`]: AS_SETTING,
     }),
     'one-name': rule({
-      ExportDefaultDeclaration: 'a name is the same for all who import it',
+      ExportDefaultDeclaration: 'use a named export, so that all importers use the same name',
       ExportAllDeclaration: ELSEWHERE,
       'ExportNamedDeclaration[source]': ELSEWHERE,
     }),

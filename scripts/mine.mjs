@@ -1,4 +1,7 @@
-/** `npm run mine`: the reader's own cluster manager of the book; installs what is missing first. */
+/**
+ * `npm run mine`: runs the cluster manager that the book's reader builds, after installing missing
+ * dependencies.
+ */
 import './node-version.mjs'
 import { install } from './install.mjs'
 import { typescript } from './run.mjs'

@@ -1,12 +1,12 @@
 /**
- * The oldest Node that works, said in one sentence to whoever has an older one: the scripts begin with it, and so does
- * the command. An old Node must be able to read this file.
+ * Exits with a one-sentence error if Node is too old. The scripts and the CLI load this file first,
+ * so it must use only syntax that old Node versions can parse.
  */
 import { readFileSync } from 'node:fs'
 
 const text = readFileSync(new URL('../package.json', import.meta.url), 'utf8')
 
-/** What this project says of itself. */
+/** The project's package.json. */
 export const manifest =
   /** @type {{ version: string, description: string, engines: { node: string } }} */ (
     JSON.parse(text)
@@ -14,7 +14,7 @@ export const manifest =
 
 /**
  * @param {string} version such as `20.19.0`
- * @returns {string | null} what to tell the user, or null when the version will do
+ * @returns {string | null} an error message, or null if the version is supported
  */
 export function complaint(version) {
   const wanted = manifest.engines.node.replace('>=', '')

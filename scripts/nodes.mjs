@@ -1,6 +1,6 @@
 /**
- * `npm run test:nodes -- [VERSION...]`: the quick tests on other versions of Node, 22, 24 and 26 unless
- * told. Each comes from npm, into a cache folder. Not part of `npm test`, which runs on the Node at hand.
+ * `npm run test:nodes -- [VERSION...]`: runs the quick tests on other Node versions, by default 22,
+ * 24 and 26. Each is installed from npm into a cache folder. `npm test` uses only the current Node.
  */
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
@@ -11,7 +11,7 @@ import { build } from './build.mjs'
 import { install } from './install.mjs'
 import { root } from './run.mjs'
 
-/** All but what starts a cluster, simulates for long or needs more than Node. */
+/** Excludes tests that start a cluster, run long simulations or need other programs. */
 const QUICK = 'test/(base|ring|gossip|cluster|agent/(agent|disk/(store|data)|net/streams|api/api))'
 
 install()
@@ -29,7 +29,7 @@ process.exitCode = verdicts.every(({ verdict }) => verdict === 'passed') ? 0 : 1
 
 /**
  * @param {string} version such as 24
- * @returns {string | null} its program
+ * @returns {string | null} the path of the executable, or null if it cannot be installed
  */
 function nodeOf(version) {
   const name = `node-${process.platform}-${process.arch}`

@@ -1,6 +1,6 @@
 /**
- * The pages that an agent serves, each as one file that may load nothing else: the dashboard, and the
- * runbook that its findings lead to.
+ * Builds the pages that an agent serves: the dashboard, and the runbook that its findings link to.
+ * Each is one self-contained file with a strict Content Security Policy.
  */
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -36,7 +36,7 @@ export async function buildPages() {
   /** @param {string} end */
   const made = (end) => (outputFiles.find(({ path }) => path.endsWith(end))?.text ?? '').trim()
   const style = (await colours()) + made('.css')
-  // Whatever stands in a text of the script must not end it.
+  // A string inside the script must not close the script tag.
   const script = made('.js').replaceAll('</script', '<\\/script')
   const missing =
     '<noscript>The dashboard needs JavaScript. Use <code>murmur status</code> instead.</noscript>'
@@ -51,7 +51,7 @@ export async function buildPages() {
   }
 }
 
-/** Reports of simulations have them too. */
+/** Builds the CSS of the colour theme, which is shared with the simulation reports. */
 async function colours() {
   const { transform } = await import('esbuild')
   const source = readFileSync(join(root, 'src/ring/theme.ts'), 'utf8')
@@ -84,7 +84,10 @@ function page(title, style, body, script) {
     .replace('BODY', () => body + end)
 }
 
-/** Its headings can be linked to as where the text is read; other pages are not served. */
+/**
+ * Headings get the same anchors as in rendered Markdown. Links to other documents are removed,
+ * because the agent does not serve them.
+ */
 function runbook() {
   const text = readFileSync(join(root, 'docs/runbook.md'), 'utf8')
   /** @type {new () => { render(text: string): string }} */
@@ -103,7 +106,7 @@ function slugOf(heading) {
     .replaceAll(' ', '-')
 }
 
-/** @param {string} text as it stands between its tags */
+/** @param {string} text the exact content of a script or style element */
 function hashOf(text) {
   return `sha256-${createHash('sha256').update(text).digest('base64')}`
 }

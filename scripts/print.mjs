@@ -1,4 +1,4 @@
-/** The book for a reader or a printer: an epub and a PDF, made of the pages that mdBook has built. */
+/** Makes an EPUB and a PDF of the book from the pages that mdBook has built. */
 import { writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { readPages } from './print/chapters.mjs'
@@ -9,11 +9,11 @@ export const NO_BROWSER =
   'There is no PDF, for no browser could be started: install Chromium (`apt install chromium`), Chrome or Edge, and run `npm run book` again.'
 
 /**
- * Writes murmuration.epub and, where there is a browser, murmuration.pdf beside the pages.
+ * Writes murmuration.epub next to the pages, and murmuration.pdf if a browser is available.
  *
- * @param {string} folder of the built book
+ * @param {string} folder the built book
  * @param {(sentence: string) => void} say
- * @param {typeof launch} start a browser
+ * @param {typeof launch} start
  */
 export async function print(folder, say, start = launch) {
   /** @param {string} kind @param {Uint8Array} bytes */

@@ -1,4 +1,6 @@
-/** `npm run record`: rewrites what the book records, so that the difference can be looked at. */
+/**
+ * `npm run record`: regenerates the book's recorded outputs, so that changes show up in the diff.
+ */
 import './node-version.mjs'
 import { install } from './install.mjs'
 import { typescript } from './run.mjs'

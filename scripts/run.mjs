@@ -1,4 +1,4 @@
-/** Running other programs: the project's installed tools and npm, with their output shown. */
+/** Helpers that run npm and the project's installed tools, with their output passed through. */
 import { spawn, spawnSync } from 'node:child_process'
 import { constants, setPriority } from 'node:os'
 import { fileURLToPath } from 'node:url'
@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 /** The project's folder. */
 export const root = fileURLToPath(new URL('..', import.meta.url))
 
-/** Where each tool's program stands under node_modules; Node itself starts it, without a shell. */
+/** Entry scripts under node_modules. Node runs them directly, without a shell. */
 const TOOLS = {
   tsc: 'typescript-native/bin/tsc',
   jest: 'jest/bin/jest.js',
@@ -16,9 +16,9 @@ const TOOLS = {
 }
 
 /**
- * Simulations and knip leave much behind that is short-lived: with more room than V8 gives by itself a tenth
- * of their time is saved. Another tenth is saved where functions run longer before V8 optimizes them: most
- * files of tests end soon after that. Until then compiled code without optimizations runs faster than none.
+ * Tuning for jest and knip. A larger young generation saves 10 %, because both allocate many
+ * short-lived objects. Delaying optimization saves another 10 %, because most test files end soon
+ * after it would start. The baseline compiler (Sparkplug) speeds up the code until then.
  */
 const FLAGS = [
   ...['--min-semi-space-size=16', '--max-semi-space-size=32'],
@@ -26,19 +26,19 @@ const FLAGS = [
 ]
 
 /**
- * Compilers and linters written in Go end before their garbage would fill the memory: without a collector
- * tsc, esbuild and tsgolint take a third less time. Node's own programs do not look at these.
+ * tsc, esbuild and tsgolint are written in Go and exit before they run out of memory. Without
+ * garbage collection they take a third less time.
  */
 process.env['GOGC'] ??= 'off'
 process.env['GOMEMLIMIT'] ??= '2GiB'
 
 /**
- * Runs a tool with its output shown as it comes.
+ * Runs a tool and streams its output.
  *
  * @param {keyof typeof TOOLS} name
  * @param {readonly string[]} args
- * @param {{ yielding?: boolean }} how yielding: whatever else runs here comes first
- * @returns {Promise<{ ok: boolean, text: string }>} `text` is what it wrote to its error stream
+ * @param {{ yielding?: boolean }} how `yielding` lowers the tool's CPU priority
+ * @returns {Promise<{ ok: boolean, text: string }>} `text` is the tool's stderr
  */
 export function tool(name, args, { yielding = false } = {}) {
   const flags = name === 'jest' || name === 'knip' ? FLAGS : []
@@ -62,11 +62,11 @@ export function tool(name, args, { yielding = false } = {}) {
 }
 
 /**
- * Runs a TypeScript program of this project, as it stands.
+ * Runs one of the project's TypeScript files through tsx.
  *
- * @param {string} path from the project's folder
+ * @param {string} path relative to the project root
  * @param {readonly string[]} args
- * @returns {number} its exit code
+ * @returns {number} the exit code
  */
 export function typescript(path, args) {
   const loader = new URL('../node_modules/tsx/dist/loader.mjs', import.meta.url).href
@@ -75,7 +75,7 @@ export function typescript(path, args) {
 }
 
 /**
- * Runs npm: the very one that started this script, where there is one.
+ * Runs npm, preferring the npm that started this script.
  *
  * @param {readonly string[]} args
  * @param {string} cwd
@@ -85,7 +85,7 @@ export function npm(args, cwd = root) {
   return runNpm(args, { cwd, stdio: 'inherit' }).status === 0
 }
 
-/** @returns {string} the address of the registry that npm uses here */
+/** @returns {string} the URL of the configured npm registry */
 export function registry() {
   const { stdout } = runNpm(['config', 'get', 'registry'], { cwd: root, encoding: 'utf8' })
   return String(stdout).trim()
@@ -102,7 +102,7 @@ function runNpm(args, options) {
 }
 
 /**
- * The same in another folder, while this process goes on.
+ * Runs npm without blocking, and shows only its stderr.
  *
  * @param {readonly string[]} args
  * @param {string} cwd
@@ -124,7 +124,8 @@ export function npmBeside(args, cwd) {
 }
 
 /**
- * A tool whose error stream is read here would believe that nobody looks and drop its colours.
+ * A tool whose stderr is piped would turn off colours, so force them if this process has a
+ * terminal.
  *
  * @param {NodeJS.ProcessEnv} env
  */

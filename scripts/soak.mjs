@@ -1,7 +1,7 @@
 /**
- * `npm run soak`: what takes longer than a suite may. Each part is cut into rounds; a round that is
- * done is noted in .murmur/soak.json, so Ctrl-C costs one round at most and the same call goes on from
- * there. It ends with a summary.
+ * `npm run soak`: runs the tests that are too slow for the suite. Each part is split into rounds,
+ * and finished rounds are recorded in .murmur/soak.json. Ctrl-C therefore loses at most one round,
+ * and the same command resumes. Prints a summary at the end.
  */
 import './node-version.mjs'
 import { spawn } from 'node:child_process'
@@ -34,10 +34,12 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
 
 Without a PART, all parts except deploy run. --fresh discards the saved progress.`
 
-/** Seeds in one round of a swarm. */
 const ROUND = 1000
 const STATE = join(root, '.murmur/soak.json')
-/** Tests that ask `sample` of test/soak.ts, but for the decoders and the swarms. */
+/**
+ * Tests that scale their size with `sample` from test/soak.ts. Decoders and swarms have their own
+ * parts.
+ */
 const SAMPLED = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
   .map((path) => `test/${path.replaceAll('\\', '/')}`)
   .filter((path) => path.endsWith('.test.ts') && !/swarm|decoders/.test(path))
@@ -139,7 +141,10 @@ function live(file) {
   }
 }
 
-/** @returns {Part} each kind of clients at each rate, --rounds times, and always with another seed */
+/**
+ * @returns {Part} every workload at both request rates, --rounds times, with a new seed for each
+ *   run
+ */
 function judged() {
   const kinds = ['rows', 'locks', 'texts', 'shares']
   const words = (/** @type {number} */ round) => [
@@ -171,7 +176,7 @@ function deployed() {
   }
 }
 
-/** @param {string} tool a command, or the user that a part wants to be */
+/** @param {string} tool a command, or 'root' to require root privileges */
 function isInstalled(tool) {
   if (tool === 'root') return process.getuid?.() === 0
   const folders = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/sbin']
@@ -233,7 +238,7 @@ function restored() {
 
 /**
  * @param {readonly string[]} args
- * @returns {Promise<boolean | null>} whether it ended well; null when it was stopped
+ * @returns {Promise<boolean | null>} whether the round passed, or null if it was interrupted
  */
 function ended(args, program = process.execPath) {
   const env = { ...process.env, MURMUR_SOAK: '1' }

@@ -1,6 +1,6 @@
 /**
- * `npm start`: a real cluster on this machine. Installs and builds what is missing, then runs
- * `murmur local up` until it ends by itself or is told to end.
+ * `npm start`: runs a real cluster on this machine. Installs and builds what is missing, then runs
+ * `murmur local up` until it exits or is interrupted.
  */
 import './node-version.mjs'
 import { spawn } from 'node:child_process'
@@ -9,7 +9,7 @@ import { build } from './build.mjs'
 import { installToRun } from './install.mjs'
 import { root } from './run.mjs'
 
-/** Ctrl-C comes twice, from the terminal and from npm: what comes within this time is one wish. */
+/** Ctrl-C arrives twice, from the terminal and from npm. Signals within this time count as one. */
 const SAME_WISH_MS = 1_000
 
 await installToRun()
@@ -20,8 +20,8 @@ else {
 }
 
 /**
- * Runs the command with the user's further arguments and ends as it ends. It runs in a group of its
- * own, so that a signal reaches it only from here, and once.
+ * Runs the CLI with the user's extra arguments, and exits with its status. The CLI gets its own
+ * process group, so that it receives each signal only once, forwarded from here.
  *
  * @param {readonly string[]} args
  */

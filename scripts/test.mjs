@@ -33,10 +33,10 @@ import { root, tool } from './run.mjs'
  * }} Result
  */
 
-/** What starts processes, opens sockets or waits for a disk. */
+/** Tests that start processes, open sockets or wait for the disk. */
 const REAL = /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|pages|released[/]data)[.]test)/
 
-/** What is typed and linted; settings of the tools among them. */
+/** The static checks are rerun if any of these change. Includes the tools' configuration. */
 const SOURCES = [
   ...['src', 'test', 'simulations', 'examples', 'bench', 'book', 'scripts', 'package-lock.json'],
   ...['tsconfig.json', 'tsconfig.core.json', '.oxlintrc.json'],
@@ -49,7 +49,7 @@ const inCi = process.env['CI'] === 'true'
 const given = process.argv.slice(2)
 const whole = given.every((each) => each.startsWith('-'))
 const flagsAt = given.findIndex((each) => each.startsWith('-'))
-/** What paths are to have in them; flags for jest come after these. */
+/** Path filters come first on the command line, and flags for jest after them. */
 const parts = flagsAt < 0 ? given : given.slice(0, flagsAt)
 const flags = given.slice(parts.length)
 
@@ -57,9 +57,9 @@ install()
 /** @type {Check[]} */
 const checks = []
 const files = wanted()
-// Some tests alone have built what they ask for: see scripts/jest/runner.mjs.
+// A filtered run builds only what its tests need; see scripts/jest/runner.mjs.
 if (whole) {
-  // Where the tests cannot be bundled, jest says why.
+  // If bundling fails, jest reports the error later.
   const bundle = bundleOnce().catch(() => undefined)
   checks.push({ name: 'build', ok: await build({ library: true }) })
   process.env['DIST_IS_BUILT'] = 'all'
@@ -77,7 +77,7 @@ const real = jest(
   {},
   '--maxWorkers=3',
 )
-// Beside them from the first moment: at the end one core would be left alone with it for minutes.
+// Run the static checks alongside the tests; afterwards they would take minutes on a single core.
 const checked = whole ? checkSources() : undefined
 const counts = [await virtual, await real]
 await checked
@@ -96,16 +96,21 @@ if (faults.length > 0) console.log(`Failed: ${faults.join(', ')}.`)
 console.log(`${passed} passed, ${failed} failed`)
 process.exitCode = failed === 0 ? 0 : 1
 
-/** For both runs of jest: by itself each makes a bundle of its own files, with most sources in both. */
+/**
+ * Makes one bundle for both jest runs, which would otherwise each bundle mostly the same sources.
+ */
 async function bundleOnce() {
-  // It loads a package, which may have been installed only now.
+  // Imported late, because it needs a package that may only just have been installed.
   const { bundleTests, forget } = await import('./jest/bundle.mjs')
   const { folder } = await bundleTests(files)
   process.env['TESTS_BUNDLE'] = folder
   process.once('exit', () => forget(folder))
 }
 
-/** @returns {string[]} the test files that were asked for: those of a folder where it has that very name */
+/**
+ * @returns {string[]} the test files that match the filters; a single filter that names a folder
+ *   selects only that folder
+ */
 function wanted() {
   const all = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
     .map((path) => `test/${path.replaceAll('\\', '/')}`)
@@ -126,8 +131,9 @@ async function checkSources() {
 }
 
 /**
- * Whether Prettier would change nothing. oxfmt writes the same in a second where Prettier takes a minute,
- * but for the lines of some unions and the order of package.json: Prettier judges the files that it names.
+ * Checks Prettier formatting. oxfmt takes a second instead of a minute and differs only on some
+ * union types and the order of package.json, so Prettier rechecks only the files that oxfmt
+ * reports.
  */
 async function formatted() {
   const args = ['node_modules/oxfmt/bin/oxfmt', '--config=.prettierrc', '--list-different', '.']
@@ -141,7 +147,7 @@ async function formatted() {
 
 /**
  * @param {string} name
- * @param {() => Promise<boolean>} work which depends on the sources alone
+ * @param {() => Promise<boolean>} work must depend only on `SOURCES`, because a success is cached
  */
 async function check(name, work) {
   checks.push({ name, ok: await once(name.replaceAll('/', '-'), sources, work) })

@@ -1,14 +1,16 @@
 /**
- * The worker that runs a "Change it" in the page: the lessons and the book's node, bundled for a browser.
- * It changes with each of their sources, so it is made with the book and is no part of the repository.
+ * Bundles the web worker that runs the book's "Change it" exercises: the lessons and the book's
+ * node. The bundle changes with any of those sources, so it is built with the book and not
+ * committed.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './run.mjs'
 
 /**
- * @param {string} folder of the pages, or of their sources, which mdBook copies
- * @returns {Promise<void>} when `toys/worker.js` stands in it
+ * Writes `toys/worker.js`.
+ * @param {string} folder the built book, or its source folder, which mdBook copies
+ * @returns {Promise<void>}
  */
 export async function bundleToys(folder = join(root, 'book/src')) {
   const { build } = await import('esbuild')
@@ -29,7 +31,10 @@ export async function bundleToys(folder = join(root, 'book/src')) {
   writeFileSync(join(folder, 'toys/worker.js'), `globalThis.murmurationToys = ${text}\n`)
 }
 
-/** @returns {import('esbuild').Plugin} which keeps each file that a difference of the book names as its text */
+/**
+ * @returns {import('esbuild').Plugin} a plugin that embeds, as source text, each file that a diff
+ *   in the book modifies
+ */
 function changeable() {
   const pages = join(root, 'book/src')
   const paths = readdirSync(pages)
@@ -51,7 +56,7 @@ function changeable() {
 /**
  * @param {string} path
  * @param {string} source
- * @returns {string} a module that imports and exports the same, and has its code as a text
+ * @returns {string} a module with the same imports and exports, which loads its code from a string
  */
 function loading(path, source) {
   const imported = source.match(/(?<=^import (?!type )[^']*)'[^']+'/gm) ?? []
@@ -66,8 +71,8 @@ function loading(path, source) {
 }
 
 /**
- * All that the checks in a page ask of Node is which chapters there are. Sockets, files and the shipped
- * agent belong to checks that run in a terminal only.
+ * Stubs Node's modules. The checks that run in the browser only need the list of chapters; those
+ * that use sockets, files or the real agent run only in a terminal.
  *
  * @returns {import('esbuild').Plugin}
  */

@@ -130,7 +130,8 @@ function validateSettings(settings) {
 }
 
 /**
- * An agent does not start with the volume of a member that has another place.
+ * Rejects a change of cluster name or datacenter, because agents would not start on their existing
+ * volumes.
  *
  * @param {{ cluster: string, dc: string }} wanted
  * @param {string} cluster
@@ -145,7 +146,7 @@ function checkClusterAndDc(wanted, cluster, ours) {
 }
 
 /**
- * Has all of these nodes leave the ring, or none.
+ * Decommissions the nodes, but only after checking that all of them can leave.
  *
  * @param {readonly Member[]} gone
  * @param {readonly Member[]} all
@@ -173,8 +174,9 @@ const KEEP_POD_ADVICE =
   'Keep its pod in this upgrade, and check `murmur doctor` and `murmur keyspace list`.'
 
 /**
- * A dry run knows of one node. The ring lets several go while each keyspace has a node and a rack for each copy, or as
- * many of them as before: `shortage` in src/cluster/plan/membership.ts.
+ * A dry run covers only one node, so this checks the removal of several. Each keyspace must keep as
+ * many nodes and racks as its replication factor, or as many as it had before. Mirrors `shortage`
+ * in src/cluster/plan/membership.ts.
  *
  * @param {readonly Member[]} gone
  * @param {readonly Member[]} all

@@ -82,7 +82,7 @@ export async function rollOutByRack(racks, { pause, hasReserve, say = console.lo
 }
 
 /**
- * StatefulSets in the namespace of this pod.
+ * Accesses the named StatefulSets in this pod's namespace.
  *
  * @param {readonly string[]} names
  * @returns {Racks}

@@ -152,7 +152,10 @@ export class Host {
     return [...found.map(Number), ...children.split('\n').filter(Boolean).map(Number)]
   }
 
-  /** What Patroni sees of all three. @returns {Promise<readonly Member[]>} empty where it does not answer */
+  /**
+   * The cluster as this host's Patroni sees it.
+   * @returns {Promise<readonly Member[]>} empty if Patroni does not respond
+   */
   async members() {
     try {
       const wait = AbortSignal.timeout(2000)
@@ -224,7 +227,10 @@ export function threeHosts(place) {
   return [1, 2, 3].map((number) => new Host(number, place))
 }
 
-/** @param {readonly Host[]} hosts @returns {Promise<readonly Member[]>} by whoever answers first */
+/**
+ * @param {readonly Host[]} hosts
+ * @returns {Promise<readonly Member[]>} the view of the first host that responds
+ */
 export async function membersOf(hosts) {
   for (const host of hosts) {
     const members = await host.members()

@@ -140,7 +140,10 @@ export class Room {
   }
 }
 
-/** As many changes as are remembered. @param {readonly Entry[]} log */
+/**
+ * Keeps the newest entries that fit into the size limit of the log.
+ * @param {readonly Entry[]} log
+ */
 function trimLog(log) {
   let room = MAX_LOG_LENGTH
   const from = log.findLastIndex(({ change }) => (room -= JSON.stringify(change).length) < 0)

@@ -1,9 +1,9 @@
 /**
- * Changes of a text that merge: the browser and the owner of a room run this same file. A change
- * walks through the text from its beginning: a positive number keeps so many characters, a negative
- * one deletes them, and text is put in; behind its end all stays. Two changes of one text are
- * carried past each other, so that either order gives the same and nothing put in is lost
- * (operational transformation; Ellis and Gibbs, SIGMOD 1989).
+ * Operational transformation for plain text (Ellis and Gibbs, SIGMOD 1989), shared by the browser
+ * and the room's owner. A change is a list of steps from the start of the text: a positive number
+ * retains that many characters, a negative number deletes, and a string is inserted. The rest of
+ * the text is retained. Two concurrent changes are transformed so that both orders give the same
+ * text and no insertion is lost.
  *
  * @typedef {number | string} Step
  * @typedef {readonly Step[]} Change
@@ -95,11 +95,12 @@ export function past(first, second) {
 }
 
 /**
- * Carries a change past several that follow each other.
+ * Transforms a change against a sequence of concurrent changes.
  *
- * @param {Change} change comes first where two put text in at one place
+ * @param {Change} change its text comes first if two insert at the same position
  * @param {readonly Change[]} others
- * @returns {[Change, Change[]]} the change after all of them, and them after the change
+ * @returns {[Change, Change[]]} `change` to apply after `others`, and `others` to apply after
+ *   `change`
  */
 export function pastAll(change, others) {
   let moved = change

@@ -23,9 +23,15 @@ export class Writer {
   version = -1
   #told = ''
   #turn = 0
-  /** Of this turn, on their way. @type {readonly Change[]} */
+  /**
+   * The changes in flight in the current turn.
+   * @type {readonly Change[]}
+   */
   #sent = []
-  /** For the next one. @type {readonly Change[]} */
+  /**
+   * The changes queued for the next turn.
+   * @type {readonly Change[]}
+   */
   #typed = []
 
   /** @param {string} by */
@@ -64,7 +70,11 @@ export class Writer {
     return { by, version, turn: this.#turn, changes: this.#sent }
   }
 
-  /** @param {News | Whole} update @returns {readonly Change[]} what became of the text that is shown */
+  /**
+   * Applies an update from the room's owner.
+   * @param {News | Whole} said
+   * @returns {readonly Change[]} the changes made to the shown text
+   */
   hear(update) {
     this.version = update.version
     if ('log' in update)
@@ -75,7 +85,10 @@ export class Writer {
     return this.#merge(changeOf(this.#told, update.text))
   }
 
-  /** The first of our own is in the text of all. @returns {readonly Change[]} */
+  /**
+   * Moves the oldest change in flight into the confirmed text.
+   * @returns {readonly Change[]}
+   */
   #back() {
     const [change = [], ...others] = this.#sent
     this.#told = applied(this.#told, change)

@@ -1,6 +1,6 @@
 /**
- * Test files as plain JavaScript. What several of them import stands in chunks that a process loads once,
- * whichever files it runs.
+ * Bundles the test files to plain JavaScript. Shared imports go into chunks, which each worker
+ * process loads only once.
  */
 import { build } from 'esbuild'
 import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs'
@@ -8,13 +8,14 @@ import { dirname, join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from '../run.mjs'
 
-/** Under node_modules, so that packages are found from there. */
+/** Inside node_modules, so that the bundles can resolve packages. */
 const FOLDER = join(root, 'node_modules/.cache/murmuration/tests')
 const GLOBALS = new URL('globals.mjs', import.meta.url).href
 
 /**
  * @param {readonly string[]} tests
- * @returns {Promise<{ folder: string, sources: string[] }>} where they are, and all that they import
+ * @returns {Promise<{ folder: string, sources: string[] }>} the output folder, and all source files
+ *   in the bundle
  */
 export async function bundleTests(tests) {
   const left = existsSync(FOLDER) ? readdirSync(FOLDER) : []
@@ -32,7 +33,7 @@ export async function bundleTests(tests) {
     platform: 'node',
     format: 'esm',
     target: 'node20',
-    // What is left out as nothing calls it would count as covered.
+    // Code removed by tree shaking would be reported as covered.
     treeShaking: process.env['NODE_V8_COVERAGE'] === undefined,
     sourcemap: true,
     sourcesContent: false,
@@ -43,7 +44,7 @@ export async function bundleTests(tests) {
   return { folder: outdir, sources: Object.keys(metafile.inputs) }
 }
 
-/** @param {number} pid of a run, which leaves its folder behind where it was killed */
+/** @param {number} pid the process of an earlier test run; a killed run leaves its folder behind */
 function isRunning(pid) {
   try {
     return process.kill(pid, 0)
@@ -71,7 +72,8 @@ function ownGlobals(bundle) {
 }
 
 /**
- * Each source of a bundle goes on finding what lies beside it.
+ * Rewrites `import.meta` paths to the original source location, so that bundled code finds
+ * neighbouring files.
  *
  * @type {import('esbuild').Plugin}
  */

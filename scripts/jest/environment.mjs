@@ -1,6 +1,6 @@
 /**
- * What jest asks of an environment. Here tests run in the process itself: in a context of its own each file
- * would load all that it imports anew, which takes longer than most of them.
+ * A Jest environment without a VM context. In a separate context each test file would reload all
+ * its imports, which takes longer than most of the tests.
  */
 import { ModernFakeTimers } from '@jest/fake-timers'
 import { ModuleMocker } from 'jest-mock'
@@ -8,7 +8,10 @@ import { ModuleMocker } from 'jest-mock'
 /** @typedef {ConstructorParameters<typeof ModernFakeTimers>[0]['config']} Project */
 
 export default class Environment {
-  /** Jest's console would stand there, which keeps what a test prints until its file has ended. */
+  /**
+   * A dummy, so that Jest does not replace the real console with one that buffers output until the
+   * file ends.
+   */
   global = {}
   moduleMocker = new ModuleMocker(globalThis)
   fakeTimers = null
@@ -24,7 +27,7 @@ export default class Environment {
     // Nothing to prepare.
   }
 
-  /** The next file finds the clock and the functions as they are. */
+  /** Restores timers and mocks, because the next test file shares this process. */
   teardown() {
     this.fakeTimersModern.useRealTimers()
     this.moduleMocker.restoreAllMocks()

@@ -1,4 +1,7 @@
-/** Jest's own framework of tests, jest-circus, on modules that Node loads: once in each process. */
+/**
+ * Runs jest-circus on modules loaded by Node itself, so that each module is loaded once per
+ * process.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createRequire } from 'node:module'
 import { bundled } from './bundle.mjs'
@@ -16,13 +19,13 @@ const { default: circus } = load('jest-circus/runner')
 
 /** @type {object} */
 const hooks = load('node:async_hooks')
-/** A getter from Node 24 on. */
+/** A full descriptor is needed, because the property is a getter from Node 24 on. */
 const own = { value: AsyncLocalStorage, configurable: true, enumerable: true, writable: true }
 
 /**
- * Which test runs: one after the other, so a variable tells. Jest would keep that in an AsyncLocalStorage, of which
- * each file of tests makes another, and Node then calls all of them for every promise: after fifty files an
- * `await` took a hundred times as long.
+ * Replaces the AsyncLocalStorage in which Jest tracks the current test. Tests run sequentially, so
+ * a variable is enough. Jest creates one storage per test file and Node calls all of them for every
+ * promise: after fifty files, an `await` was a hundred times slower.
  */
 class Running {
   /** @type {unknown} */
@@ -50,10 +53,13 @@ class Running {
 /** @type {Framework} */
 export default function run(config, project, environment, runtime, path, ...more) {
   const byNode = {
-    /** @param {string} module which holds the tests of a file until they have run */
+    /**
+     * @param {string} module a Jest module that holds one test file's state, and so is reloaded for
+     *   each file
+     */
     requireInternalModule: (module) => {
       Reflect.deleteProperty(load.cache, module)
-      // What listens to the tests of the file before.
+      // Drop the event handlers of the previous test file.
       Reflect.deleteProperty(globalThis, Symbol.for('EVENT_HANDLERS'))
       Object.defineProperty(hooks, 'AsyncLocalStorage', { ...own, value: Running })
       try {

@@ -1,4 +1,6 @@
-/** What tests import as `@jest/globals`. Jest makes it anew for each file. */
+/**
+ * The module that tests import as `@jest/globals`. Its bindings are replaced for each test file.
+ */
 
 /** @typedef {Omit<typeof import('@jest/globals'), 'jest'> & { jest: object }} Globals */
 
@@ -6,7 +8,7 @@
 export let { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } =
   /** @type {Globals} */ ({})
 
-/** @param {Globals} globals of the file that is loaded next */
+/** @param {Globals} globals the globals for the next test file */
 export function setGlobals(globals) {
   ;({ afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } = globals)
 }

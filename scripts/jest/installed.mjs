@@ -1,9 +1,12 @@
-/** Waiting for what .ci/run installs beyond npm while the first tests run already. */
+/**
+ * .ci/run installs system packages while the first tests already run. Tests that need those
+ * packages wait here.
+ */
 import assert from 'node:assert'
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** Tests with a browser, a database or another program that no package brings. */
+/** Tests that need a browser, a database or another program that npm does not provide. */
 const ASKING = [
   ...['agent/api/dashboard', 'agent/api/prometheus', 'agent/consul/libraries'],
   ...[
@@ -16,10 +19,10 @@ const ASKING = [
   ...['examples/engines', 'pages', 'site', 'spec/search', 'spec/trace'],
 ].map((name) => `test/${name}.test.ts`)
 
-// A test that has moved would wait no longer, and be skipped only where installing is slow.
+// A renamed test would silently stop waiting, and be skipped whenever installation is slow.
 for (const path of ASKING) assert(existsSync(path), `${path} has moved: name its new place here`)
 
-/** @param {string} [test] that runs next: most wait for nothing */
+/** @param {string} [test] the path of the next test file; files that are not listed do not wait */
 export async function installed(test) {
   const path = test?.replaceAll('\\', '/')
   if (path !== undefined && !ASKING.some((each) => path.endsWith(each))) return

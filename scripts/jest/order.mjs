@@ -1,13 +1,12 @@
 /**
- * The order of the test files in `npm test`: those that take longest come first, so that no core is
- * left alone with one of them at the end. By itself jest goes by size before it has seen them run, and
- * these are small files with much to do.
+ * Orders the test files of `npm test` slowest first, so that no slow file runs alone at the end.
+ * Without cached timings Jest orders by file size, but the slowest files are small.
  */
 import { statSync } from 'node:fs'
 
 /**
- * By path, the longest first; all others by their size. What waits for programs that .ci/run installs
- * comes after what does not.
+ * Path fragments, slowest first; other files follow by size. Tests that wait for .ci/run's system
+ * packages come after those that do not.
  */
 const LONG = [
   ...['test/book.', 'test/cli/cluster.', 'test/cli/rows.', 'test/agent/advice.'],
@@ -27,7 +26,7 @@ function place(path) {
   return found < 0 ? LONG.length : found
 }
 
-/** What jest asks of a sequencer in a run of all tests. */
+/** The part of Jest's sequencer interface that a full run uses. */
 export default class LongestFirst {
   /**
    * @template {{ readonly path: string }} Test
@@ -45,6 +44,6 @@ export default class LongestFirst {
   }
 
   cacheResults() {
-    // The order needs none.
+    // The order does not depend on earlier results.
   }
 }

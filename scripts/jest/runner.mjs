@@ -1,6 +1,6 @@
 /**
- * Jest's own runner of many files at a time, on a bundle of those that were asked for, unless scripts/test.mjs
- * has made one of all. Where one of them starts the command, that is built first.
+ * Extends Jest's runner to bundle the selected tests first, unless scripts/test.mjs already has.
+ * Also builds the CLI if a selected test runs it.
  */
 import { createRequire } from 'node:module'
 import { build } from '../build.mjs'
@@ -10,8 +10,8 @@ import { bundleTests, forget } from './bundle.mjs'
 const { default: TestRunner } = createRequire(import.meta.url)('jest-runner')
 
 /**
- * Tests speak with this host alone and need no more authorities. Where this names the system's file of them, Node 20
- * reads it at each start, which takes three times as long as all else there.
+ * Tests connect only to this host and need no extra CAs. Node 20 would parse the file at every
+ * start, which makes startup four times as slow.
  */
 delete process.env['NODE_EXTRA_CA_CERTS']
 
@@ -28,7 +28,7 @@ export default class BundlingRunner extends TestRunner {
       if (!(await build({ library: false }))) throw new Error('The command cannot be built.')
       process.env['DIST_IS_BUILT'] = 'command'
     }
-    // Processes that run tests begin with a copy of this environment: see framework.mjs.
+    // Worker processes inherit this variable; framework.mjs reads it.
     process.env['TESTS_BUNDLE'] = folder
     try {
       await super.runTests(...asked)

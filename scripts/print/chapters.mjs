@@ -1,6 +1,7 @@
 /**
- * The pages that mdBook has built, as chapters for paper: nothing is folded, runs or scrolls. Each is a
- * file `NAME.xhtml`, and its ids begin with its name, so that all can stand in one document too.
+ * Converts mdBook's pages into static chapters for print, without folding, scripts or scrolling.
+ * Each becomes `NAME.xhtml`. Its IDs are prefixed with its name, so that all chapters can also be
+ * joined into one document.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
@@ -22,9 +23,9 @@ import { escaped, parse, replace, xhtml } from './markup.mjs'
  * }} Shared
  */
 
-/** Units of a figure to the size of the text: its words are then a little smaller than those around. */
+/** Chosen so that the labels of figures are slightly smaller than the body text. */
 const UNITS_AN_EM = 16
-/** What is no longer than this stays on one page. */
+/** Listings and tables up to this size are not split across pages. */
 const SHORT = { lines: 24, rows: 10 }
 
 /**
@@ -99,7 +100,7 @@ function chapter({ name, path, number, title }, shared) {
 }
 
 /**
- * Colours code, and makes a block of each line: what is too long for the page goes on further in than it began.
+ * Highlights code and makes each line a block, so that long lines wrap with a hanging indent.
  *
  * @param {Element} code
  * @param {Shared['highlight']} highlight
@@ -108,7 +109,7 @@ function listing(code, highlight) {
   const language = /language-(\w+)/.exec(code.className)?.[1] ?? ''
   const plain = code.textContent.trimEnd()
   const indents = plain.split('\n').map((line) => line.search(/\S|$/))
-  /** @type {string[]} the colours that go on in the next line, as of a long comment */
+  /** @type {string[]} highlight spans that continue on the next line, as in a multi-line comment */
   const open = []
   const coloured = highlight(language === 'console' ? 'plaintext' : language, plain)
   const lines = coloured.split('\n').map((line, i) => {
@@ -125,7 +126,10 @@ function listing(code, highlight) {
   if (lines.length <= SHORT.lines) code.closest('pre')?.setAttribute('class', 'short')
 }
 
-/** @param {Element} element which becomes a list if it has whole paragraphs beside many other columns */
+/**
+ * Turns a table into a definition list if it has many columns and long text in the last one.
+ * @param {Element} element
+ */
 function table(element) {
   const [names = [], ...rows] = element
     .querySelectorAll('tr')
@@ -142,7 +146,10 @@ function table(element) {
   replace(element, `<dl>${entries.join('')}</dl>`)
 }
 
-/** @param {Element} code in a table, where one long name would make its column too wide for the page */
+/**
+ * Lets long names in a table cell wrap, so that the column fits the page.
+ * @param {Element} code
+ */
 function breakable(code) {
   const words = code.textContent.split(' ').map((word) => {
     const pieces = word.length > 16 ? word.split(/(?<=[_|/,.])|(?<=[a-z])(?=[A-Z])/) : [word]
@@ -151,7 +158,10 @@ function breakable(code) {
   code.innerHTML = words.join(' ')
 }
 
-/** @param {Element} body whose folded answers move to its end, each linked with its question both ways */
+/**
+ * Moves folded answers to the end of the chapter, with links to and from their questions.
+ * @param {Element} body
+ */
 function unfold(body) {
   const answers = body.querySelectorAll('details').map((folded, i) => {
     const summary = folded.querySelector('summary')
@@ -170,10 +180,11 @@ function unfold(body) {
 }
 
 /**
- * Lets a link lead to its chapter. Of one to a file that is no chapter the words are left.
+ * Points a link at its chapter's file. A link to anything but a chapter or a URL becomes plain
+ * text.
  *
  * @param {Element} link
- * @param {string} from the path of its page
+ * @param {string} from the path of the page that contains the link
  * @param {readonly Entry[]} entries
  */
 function relink(link, from, entries) {
@@ -198,7 +209,7 @@ export function titlePage({ title, author, description }) {
 
 /**
  * @param {readonly Entry[]} entries
- * @returns {string} XHTML: lists in lists, of the first entry's depth and what is below it
+ * @returns {string} nested XHTML lists, starting at the depth of the first entry
  */
 export function contents(entries) {
   const items = entries.flatMap(({ name, path, number, title, depth }, i) => {

@@ -1,9 +1,12 @@
-/** The book as EPUB 3 (https://www.w3.org/TR/epub-33/): its chapters and figures in a zip, with a list of them. */
+/**
+ * Packages the book as EPUB 3 (https://www.w3.org/TR/epub-33/): a zip of chapters, figures and a
+ * manifest.
+ */
 import AdmZip from 'adm-zip'
 import { contents, STYLE, titlePage } from './chapters.mjs'
 import { escaped } from './markup.mjs'
 
-/** The same in each edition, so that a reader's library takes a new one for the same book. */
+/** Constant across editions, so that e-readers recognize a new edition as the same book. */
 const IDENTIFIER = 'urn:uuid:98ee8215-80ce-4ca2-bf72-e7bfadd5f735'
 const XML = '<?xml version="1.0" encoding="UTF-8"?>\n'
 /** @type {Record<string, string>} */
@@ -15,7 +18,7 @@ const TYPES = { xhtml: 'application/xhtml+xml', svg: 'image/svg+xml', css: 'text
  * @returns {Buffer}
  */
 export function epub(book, now) {
-  // Some readers drop what is marked up in an entry: the number.
+  // Some e-readers drop marked-up text in a contents entry, which would lose the chapter number.
   const entries = contents(book.chapters).replace(/<\/?span[^>]*>/g, '')
   const list = `<nav epub:type="toc" class="contents"><h1>Contents</h1>${entries}</nav>`
   const pages = new Map([
@@ -51,7 +54,7 @@ export function epub(book, now) {
 </container>`,
   )
   const zip = new AdmZip(undefined, { noSort: true })
-  // An epub is known by its first bytes: this file comes first, and is not compressed.
+  // The EPUB format requires this file to come first and be uncompressed.
   zip.addFile('mimetype', Buffer.from('application/epub+zip')).header.method = 0
   for (const [file, text] of files) zip.addFile(file, Buffer.from(text))
   return zip.toBuffer()

@@ -1,27 +1,28 @@
 /**
- * Figures as files of their own in plain SVG. In a page they take colours from the theme and compute
- * with CSS variables, which readers of epubs do not know.
+ * Converts figures to standalone, plain SVG files. On the web they use theme colours and CSS
+ * variables, which EPUB readers do not support.
  */
 import { readFileSync } from 'node:fs'
 import { runInNewContext } from 'node:vm'
 import { parse, replace, xhtml } from './markup.mjs'
 
-/** The names of SVG that have capitals: mdBook writes them without, and XML minds. */
+/** mdBook lowercases these SVG attributes, but XML is case-sensitive. */
 const CAPITALS = [
   ...['viewBox', 'refX', 'refY', 'markerWidth', 'markerHeight', 'markerUnits'],
   ...['preserveAspectRatio', 'textLength', 'lengthAdjust', 'pathLength'],
 ]
-/** How long a figure to play with runs before its still is taken. */
+/** How long an interactive figure runs before its still image is taken. */
 const STILL_AFTER_MS = 2800
 const THEME = readFileSync(new URL('../../book/theme/murmuration.css', import.meta.url), 'utf8')
 
 /**
- * @param {import('./markup.mjs').Element} figure an `svg` of a page
- * @returns {string} a file that shows the same on white
+ * @param {import('./markup.mjs').Element} figure an `svg` element of a page
+ * @returns {string} an SVG file with the same picture on white
  */
 export function standalone(figure) {
   const now = /--now: ([\d.]+)/.exec(figure.closest('figure')?.getAttribute('style') ?? '')?.[1]
-  // The whole node: the part of this chapter is filled, and those of later ones are faint.
+  // In the overview diagram of a node, fill the current chapter's part and fade those of later
+  // chapters.
   for (const part of figure.querySelectorAll('.part')) {
     const since = Number(now ?? Infinity) - parseFloat(part.getAttribute('style')?.slice(4) ?? '')
     part.setAttribute('style', since < 0 ? 'opacity:.55' : '')
@@ -48,10 +49,11 @@ export function standalone(figure) {
 }
 
 /**
- * Says in attributes too what a style sheet says of strokes and fills: MuPDF, below several readers, reads no sheet.
+ * Copies stroke and fill rules into attributes, because MuPDF, which several e-readers use, ignores
+ * style sheets.
  *
  * @param {import('./markup.mjs').Element} figure
- * @param {string} sheet in which the later rule wins
+ * @param {string} sheet CSS; later rules win, regardless of specificity
  */
 function paint(figure, sheet) {
   for (const [, selector = '', rule = ''] of sheet.matchAll(/([^{}]+)\{([^}]*)\}/g)) {
@@ -65,14 +67,17 @@ function paint(figure, sheet) {
   }
 }
 
-/** @param {import('./markup.mjs').Element} circle with one dash, in `pathLength`, which SVG 1.1 has for paths only */
+/**
+ * Replaces a single-dash circle with an arc, because SVG 1.1 supports `pathLength` only on paths.
+ * @param {import('./markup.mjs').Element} circle
+ */
 function toArc(circle) {
   const names = ['cx', 'cy', 'r', 'pathlength', 'stroke-dasharray', 'stroke-dashoffset']
   const [x = 0, y = 0, r = 0, whole = 1, dash = 0, offset = 0] = names.map((name) =>
     parseFloat(circle.getAttribute(name) ?? '0'),
   )
   for (const name of names) circle.removeAttribute(name)
-  // In two halves, for an arc of SVG cannot end where it began.
+  // Draw two halves, because an SVG arc cannot end at its starting point.
   const [from, middle, to] = [0, dash / 2, dash].map((along) => {
     const angle = (2 * Math.PI * (along - offset)) / whole
     return `${(x + r * Math.cos(angle)).toFixed(2)} ${(y + r * Math.sin(angle)).toFixed(2)}`
@@ -87,7 +92,7 @@ export function sizeOf(figure) {
   return box.split(' ').slice(2).map(Number)
 }
 
-/** @param {string} name of a variable; its first value in the theme is that for a light page */
+/** @param {string} name a CSS variable; its first definition in the theme is the light one */
 function colour(name) {
   const given = { '--fg': '#222', '--bg': '#fff' }[name]
   const found = given ?? new RegExp(`${name}: (#\\w+)`).exec(THEME)?.[1]
@@ -97,11 +102,11 @@ function colour(name) {
 }
 
 /**
- * Runs a figure to play with as a page would, in virtual time, and presses its button "Start".
+ * Runs an interactive figure in virtual time, after clicking its "Start" button.
  *
- * @param {string} name as in `data-figure`
- * @param {string} script its bundle
- * @returns {string} HTML of what it shows then, with its own words as the caption
+ * @param {string} name the value of `data-figure`
+ * @param {string} script the figure's bundle
+ * @returns {string} HTML of the resulting picture, with the figure's status text as caption
  */
 export function still(name, script) {
   const { document, Event } = parse(`<div class="play" data-figure="${name}"></div>`)

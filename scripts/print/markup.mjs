@@ -1,4 +1,4 @@
-/** HTML in, XHTML out: an epub is XML, and linkedom writes HTML only. */
+/** Parses HTML and serializes XHTML: EPUB needs XML, and linkedom writes only HTML. */
 import { parseHTML } from 'linkedom'
 
 /**
@@ -18,7 +18,7 @@ import { parseHTML } from 'linkedom'
 const [ELEMENT, TEXT] = [1, 3]
 const EMPTY = new Set(['br', 'hr', 'img', 'wbr'])
 
-/** @param {string} html of a body */
+/** @param {string} html the content of a body element */
 export function parse(html) {
   /** @type {{ document: { body: Element }, Event: new (type: string) => unknown }} */
   const window = parseHTML(`<html><body>${html}</body></html>`)
@@ -45,7 +45,10 @@ export function xhtml(nodes) {
   return written.join('')
 }
 
-/** @param {Element} element @param {string} html that takes its place */
+/**
+ * @param {Element} element
+ * @param {string} html
+ */
 export function replace(element, html) {
   element.replaceWith(...parse(html).document.body.childNodes)
 }

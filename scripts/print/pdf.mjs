@@ -1,4 +1,4 @@
-/** The book as PDF, printed by a Chromium of this machine: all chapters in one page, with rules for paper. */
+/** Prints the book to PDF with a local Chromium, as one HTML document with print styles. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -7,11 +7,15 @@ import { contents, STYLE, titlePage } from './chapters.mjs'
 import { escaped } from './markup.mjs'
 
 const PAPER = readFileSync(new URL('paper.css', import.meta.url), 'utf8')
-/** Numbers of pages have a fixed width, so the second print has the pages of the first. */
+/**
+ * Page numbers have a fixed width, so the second pass normally has the same page breaks as the
+ * first.
+ */
 const MOST_PRINTS = 4
 
 /**
- * @returns {Promise<import('playwright-core').Browser | null>} one of the PATH, or Chrome or Edge where they install themselves
+ * @returns {Promise<import('playwright-core').Browser | null>} a browser from the PATH, or else
+ *   Chrome or Edge from its default location
  */
 export async function launch() {
   const { chromium } = await import('playwright-core')
@@ -26,16 +30,16 @@ export async function launch() {
 }
 
 /**
- * Chromium cannot tell a page where a link leads (`target-counter`). So the book is printed until the
- * numbers that it names are those that it has.
+ * Chromium does not support `target-counter`, so the book is printed repeatedly until the page
+ * numbers in its links are correct.
  *
  * @param {import('./chapters.mjs').Book} book
- * @param {string} built the folder of the pages, whose fonts it takes
+ * @param {string} built mdBook's output folder, which has the fonts
  * @param {import('playwright-core').Browser} browser
  * @returns {Promise<Buffer>}
  */
 export async function pdf(book, built, browser) {
-  // Beside the pages: a Chromium that is a snap, as Ubuntu's is, has a /tmp of its own.
+  // Not in /tmp, because Ubuntu's Chromium is a snap with a private /tmp.
   const folder = mkdtempSync(join(built, 'print-'))
   try {
     for (const [file, text] of book.figures) writeFileSync(join(folder, file), text)
@@ -63,7 +67,7 @@ export async function pdf(book, built, browser) {
 
 /**
  * @param {import('./chapters.mjs').Book} book
- * @param {string} fonts the address of a style sheet
+ * @param {string} fonts the URL of the font style sheet
  */
 function onePage(book, fonts) {
   const heads = book.chapters.flatMap(({ name, path, number, title }) => {
@@ -71,7 +75,7 @@ function onePage(book, fonts) {
     const rules = `#${name} { page: ${name} } @page ${name} { @bottom-left { content: ${head} } }`
     return path === null ? [] : [rules]
   })
-  // Bookmarks nest as headings do: a chapter below its part.
+  // PDF bookmarks follow heading levels, so nest each chapter under its part.
   const bodies = book.chapters.map(({ body, depth }) =>
     body.replace(/<h(\d)/g, (tag, level) => `${tag} aria-level="${Number(level) + depth}"`),
   )
@@ -83,8 +87,8 @@ ${[titlePage(book), list, ...bodies].join('\n').replace(/href="\w+\.xhtml#/g, 'h
 
 /**
  * @param {string} html
- * @param {ReadonlyMap<string, number>} pages by id
- * @returns {string} in which links of the contents and of answers name the page that they lead to
+ * @param {ReadonlyMap<string, number>} pages page numbers by element ID
+ * @returns {string} the HTML with page numbers in contents and answer links
  */
 function numbered(html, pages) {
   return html.replace(/<a [^>]*href="#([^"]+)"[^>]*>.*?(?=<\/a>)/gs, (link, id) =>
@@ -95,10 +99,11 @@ function numbered(html, pages) {
 }
 
 /**
- * Chromium writes its objects uncompressed: a tree of pages, and for each id that is linked `/ID [PAGE 0 R /XYZ`.
+ * Relies on Chromium writing PDF objects uncompressed: a page tree, and `/ID [PAGE 0 R /XYZ` for
+ * each link target.
  *
- * @param {Buffer} bytes of a PDF
- * @returns {Map<string, number>} the page of each such id, from 1
+ * @param {Buffer} bytes a PDF
+ * @returns {Map<string, number>} the 1-based page number of each link target
  */
 function destinations(bytes) {
   const text = bytes.toString('latin1')
