@@ -1,5 +1,5 @@
 /** `npm run soak` also runs the *.soak.ts files, which are too slow for the normal suite. */
-const names = process.env['MURMUR_SOAK'] === '1' ? '{test,soak}' : 'test'
+const suffixes = process.env['MURMUR_SOAK'] === '1' ? '{test,soak}' : 'test'
 
 /**
  * Tests are bundled by esbuild and run directly by Node, without Jest's sandbox. See scripts/jest/.
@@ -13,7 +13,7 @@ const config = {
   injectGlobals: false,
   transform: {},
   roots: ['<rootDir>/test'],
-  testMatch: [`<rootDir>/test/**/*.${names}.ts`],
+  testMatch: [`<rootDir>/test/**/*.${suffixes}.ts`],
   moduleFileExtensions: ['ts', 'js', 'mjs', 'cjs', 'json', 'node'],
   // Longer than the timeout in test/until.ts, so that a hanging test first reports what it was
   // waiting for.

@@ -7,9 +7,9 @@ import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { install } from './install.mjs'
 import { bundleFigures } from './interactive.mjs'
-import { MISSING, mdbook } from './mdbook.mjs'
+import { MDBOOK_MISSING_MESSAGE, ensureMdbook } from './mdbook.mjs'
 import { root } from './run.mjs'
-import { bundleToys } from './toys.mjs'
+import { bundleExerciseWorker } from './toys.mjs'
 
 /**
  * Builds the book. Warnings count as a failure, although mdBook exits with 0 for them.
@@ -17,31 +17,31 @@ import { bundleToys } from './toys.mjs'
  * @returns {Promise<'built' | 'faulty' | 'no mdbook'>}
  */
 export async function buildBook() {
-  const program = mdbook(process.env)
+  const program = ensureMdbook(process.env)
   if (program === null) return 'no mdbook'
   await bundleFigures()
-  await bundleToys()
+  await bundleExerciseWorker()
   const { status, stdout, stderr } = spawnSync(program, ['build', resolve(root, 'book')], {
     encoding: 'utf8',
   })
-  const said = `${stdout}${stderr}`
-  process.stderr.write(said)
-  return status === 0 && !complains(said) ? 'built' : 'faulty'
+  const output = `${stdout}${stderr}`
+  process.stderr.write(output)
+  return status === 0 && !hasWarnings(output) ? 'built' : 'faulty'
 }
 
 /**
  * @param {string} log mdBook's output
  * @returns {boolean}
  */
-export function complains(log) {
+export function hasWarnings(log) {
   return /^\s*(\S+ +)?(\[?(WARN|ERROR)\]?)\b/m.test(log)
 }
 
 async function serve() {
-  const program = mdbook(process.env)
+  const program = ensureMdbook(process.env)
   if (program === null) return 1
   await bundleFigures()
-  await bundleToys()
+  await bundleExerciseWorker()
   const args = ['serve', resolve(root, 'book'), '--port', '3000', ...process.argv.slice(3)]
   return spawnSync(program, args, { stdio: 'inherit' }).status ?? 1
 }
@@ -57,10 +57,11 @@ if (
     if (result === 'built') {
       console.log('The book is in dist/book: open dist/book/index.html.')
       // Imported late, because it needs packages that `install` may only just have added.
-      const { print } = await import('./print.mjs')
-      await print(resolve(root, 'dist/book'), console.log)
+      const { printBook } = await import('./print.mjs')
+      await printBook(resolve(root, 'dist/book'), console.log)
     }
     process.exitCode = result === 'built' ? 0 : 1
   }
-  if (process.exitCode !== 0 && mdbook(process.env) === null) console.error(MISSING)
+  if (process.exitCode !== 0 && ensureMdbook(process.env) === null)
+    console.error(MDBOOK_MISSING_MESSAGE)
 }

@@ -8,15 +8,15 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync
 import { rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { agentOptions, commandOptions, commandsOptions } from './bundle.mjs'
+import { agentOptions, launcherOptions, commandsOptions } from './bundle.mjs'
 import { readCommit } from './commit.mjs'
 import { install } from './install.mjs'
-import { licencesOf } from './licences.mjs'
+import { renderLicences } from './licences.mjs'
 import { buildPages } from './page.mjs'
-import { root, tool } from './run.mjs'
+import { root, runTool } from './run.mjs'
 
 const dist = join(root, 'dist')
-const inputs = [
+const BUILD_INPUTS = [
   'docs/runbook.md',
   'src',
   'simulations',
@@ -26,31 +26,34 @@ const inputs = [
   'tsconfig.json',
   'tsconfig.build.json',
 ]
-const HOUR = 3_600_000
+const HOUR_MS = 3_600_000
 
 /**
  * @param {{ library: boolean }} parts whether to build the library; the CLI is always built
  * @returns {Promise<boolean>} whether the build succeeded
  */
 export async function build(parts) {
-  const hash = `${digest(inputs.map((name) => join(root, name)))} ${readCommit() ?? ''}`
+  const hash = `${hashFiles(BUILD_INPUTS.map((name) => join(root, name)))} ${readCommit() ?? ''}`
   const done = await Promise.all([
-    once('bundle', hash, buildBundle, () => built().filter((path) => !isOfLibrary(path))),
-    !parts.library || once('library', hash, buildLibrary, () => built().filter(isOfLibrary)),
+    once('bundle', hash, buildBundle, () =>
+      listBuiltFiles().filter((path) => !isLibraryFile(path)),
+    ),
+    !parts.library ||
+      once('library', hash, buildLibrary, () => listBuiltFiles().filter(isLibraryFile)),
   ])
   return done.every((each) => each)
 }
 
 /** Lists the files in dist/, except the stamp files. */
-function built() {
-  return filesUnder(dist).filter((path) => !basename(path).startsWith('.'))
+function listBuiltFiles() {
+  return listFiles(dist).filter((path) => !basename(path).startsWith('.'))
 }
 
 /**
  * Whether a file belongs to the library rather than the CLI.
  * @param {string} path a path under dist/
  */
-function isOfLibrary(path) {
+function isLibraryFile(path) {
   const [first = '', ...rest] = relative(dist, path).split(sep)
   return rest.length === 0 ? first.startsWith('index.') : first !== 'chunks'
 }
@@ -63,7 +66,7 @@ async function buildBundle() {
     'swarm-worker': 'simulations/laboratory/swarm/worker.ts',
     'sweep-worker': 'simulations/laboratory/sweep/worker.ts',
   }
-  const bundles = [commandOptions(), commandsOptions(threads), agentOptions()]
+  const bundles = [launcherOptions(), commandsOptions(threads), agentOptions()]
   const built = await Promise.all([
     buildPages(),
     ...bundles.map((options) => esbuild.build({ ...options, metafile: true })),
@@ -74,18 +77,20 @@ async function buildBundle() {
   const main = join(dist, 'murmur.js')
   // Write the chunks before the entry point, each atomically, so that a CLI started meanwhile is
   // complete.
-  for (const file of files.filter((each) => each.path !== main)) replace(file.path, file.text)
-  for (const file of files.filter((each) => each.path === main)) replace(main, file.text, 0o755)
-  replace(join(dist, 'dashboard.html'), pages.dashboard)
-  replace(join(dist, 'runbook.html'), pages.runbook)
-  replace(join(dist, 'LICENSES.txt'), licencesOf(built.map(({ metafile }) => metafile)))
-  forget(new Set(files.map((file) => file.path)))
+  for (const file of files.filter((each) => each.path !== main))
+    writeAtomically(file.path, file.text)
+  for (const file of files.filter((each) => each.path === main))
+    writeAtomically(main, file.text, 0o755)
+  writeAtomically(join(dist, 'dashboard.html'), pages.dashboard)
+  writeAtomically(join(dist, 'runbook.html'), pages.runbook)
+  writeAtomically(join(dist, 'LICENSES.txt'), renderLicences(built.map(({ metafile }) => metafile)))
+  removeStaleChunks(new Set(files.map((file) => file.path)))
   return true
 }
 
 async function buildLibrary() {
   // `npm test` checks the types; this step only emits files.
-  const done = await tool('tsc', ['-p', 'tsconfig.build.json', '--noCheck'])
+  const done = await runTool('tsc', ['-p', 'tsconfig.build.json', '--noCheck'])
   if (!done.ok || !existsSync(join(dist, 'index.js')) || !existsSync(join(dist, 'index.d.ts')))
     return false
   await documentSettings()
@@ -97,7 +102,7 @@ async function buildLibrary() {
 function embedCommit() {
   const path = join(dist, 'agent/system/release.js')
   const definition = `const MURMUR_COMMIT = ${JSON.stringify(readCommit())};`
-  replace(path, `${definition}\n${readFileSync(path, 'utf8')}`)
+  writeAtomically(path, `${definition}\n${readFileSync(path, 'utf8')}`)
 }
 
 /**
@@ -120,7 +125,7 @@ async function documentSettings() {
       return setting === undefined ? line : formatComment(setting) + line
     },
   )
-  replace(tablePath, table)
+  writeAtomically(tablePath, table)
 
   const aliases = Object.entries(agentSettings)
     .filter(([, { name }]) => name !== undefined)
@@ -130,7 +135,7 @@ async function documentSettings() {
     )
   const aliasPath = join(folder, 'agent-settings.d.ts')
   const expanded = `type StandardNames = {\n${aliases.join('')}};`
-  replace(
+  writeAtomically(
     aliasPath,
     readFileSync(aliasPath, 'utf8').replace(/^type StandardNames = .*?^\};/ms, () => expanded),
   )
@@ -142,15 +147,16 @@ async function documentSettings() {
  * @param {string} part
  * @param {string} hash
  * @param {() => Promise<boolean>} work
- * @param {() => readonly string[]} made lists the step's outputs; called after the step
+ * @param {() => readonly string[]} listOutputs lists the step's outputs; called after the step
  */
-export async function once(part, hash, work, made = () => []) {
+export async function once(part, hash, work, listOutputs = () => []) {
   const stamp = join(dist, `.${part}`)
   const [last, ...files] = existsSync(stamp) ? readFileSync(stamp, 'utf8').split('\n') : []
   if (last === hash && files.every((file) => existsSync(join(dist, file)))) return true
   rmSync(stamp, { force: true })
   const done = await work()
-  if (done) replace(stamp, [hash, ...made().map((path) => relative(dist, path))].join('\n'))
+  if (done)
+    writeAtomically(stamp, [hash, ...listOutputs().map((path) => relative(dist, path))].join('\n'))
   return done
 }
 
@@ -159,7 +165,7 @@ export async function once(part, hash, work, made = () => []) {
  * @param {string} text
  * @param {number} [mode]
  */
-function replace(path, text, mode = 0o644) {
+function writeAtomically(path, text, mode = 0o644) {
   mkdirSync(dirname(path), { recursive: true })
   const draft = `${path}.${process.pid}`
   writeFileSync(draft, text)
@@ -173,9 +179,9 @@ function replace(path, text, mode = 0o644) {
  *
  * @param {Set<string>} current
  */
-function forget(current) {
-  for (const path of filesUnder(join(dist, 'chunks'))) {
-    const old = statSync(path).mtimeMs < Date.now() - HOUR
+function removeStaleChunks(current) {
+  for (const path of listFiles(join(dist, 'chunks'))) {
+    const old = statSync(path).mtimeMs < Date.now() - HOUR_MS
     if (old && !current.has(path)) rmSync(path)
   }
 }
@@ -185,9 +191,9 @@ function forget(current) {
  *
  * @param {readonly string[]} paths
  */
-export function digest(paths) {
+export function hashFiles(paths) {
   const hash = createHash('sha256')
-  for (const path of paths.flatMap(filesUnder)) {
+  for (const path of paths.flatMap(listFiles)) {
     hash
       .update(`${relative(root, path)}\0`)
       .update(readFileSync(path))
@@ -200,12 +206,12 @@ export function digest(paths) {
  * @param {string} path a file or folder, which need not exist
  * @returns {string[]} all files at or below it, sorted
  */
-function filesUnder(path) {
+function listFiles(path) {
   if (!existsSync(path)) return []
   if (!statSync(path).isDirectory()) return [path]
   return readdirSync(path)
     .sort()
-    .flatMap((name) => filesUnder(join(path, name)))
+    .flatMap((name) => listFiles(join(path, name)))
 }
 
 if (process.argv[1] !== undefined && resolve(process.argv[1]) === join(root, 'scripts/build.mjs')) {

@@ -7,9 +7,9 @@ import { readCommit } from './commit.mjs'
 import { manifest } from './node-version.mjs'
 import { root } from './run.mjs'
 
-const AGENT = 'src/cli/agent-main.ts'
+const AGENT_ENTRY = 'src/cli/agent-main.ts'
 const AGENT_FILE = 'murmur-agent'
-const COMMANDS = 'src/cli/run.ts'
+const COMMANDS_ENTRY = 'src/cli/run.ts'
 const COMMANDS_FILE = 'murmur-commands'
 const SHEBANG = '#!/usr/bin/env node'
 
@@ -53,9 +53,9 @@ export function bundleOptions(entry, threads = {}) {
       ].join('\n'),
     },
     plugins: [
-      { name: 'late packages', setup: (build) => latePackages(build) },
-      { name: 'native level', setup: nativeLevel },
-      { name: 'pdf within', setup: pdfWithin },
+      { name: 'late packages', setup: (build) => wrapDynamicImports(build) },
+      { name: 'native level', setup: locateLevelBinding },
+      { name: 'pdf within', setup: inlinePdfAssets },
     ],
   }
 }
@@ -68,13 +68,13 @@ export function bundleOptions(entry, threads = {}) {
  * @returns {import('esbuild').BuildOptions & { write: false }}
  */
 export function agentOptions() {
-  const entry = join(root, AGENT)
+  const entry = join(root, AGENT_ENTRY)
   return {
     ...bundleOptions(entry),
     entryPoints: { [AGENT_FILE]: entry },
     plugins: [
-      { name: 'late packages', setup: (build) => latePackages(build, entry) },
-      { name: 'native level', setup: nativeLevel },
+      { name: 'late packages', setup: (build) => wrapDynamicImports(build, entry) },
+      { name: 'native level', setup: locateLevelBinding },
     ],
   }
 }
@@ -86,14 +86,14 @@ export function agentOptions() {
  *
  * @returns {import('esbuild').BuildOptions & { write: false }}
  */
-export function commandOptions() {
+export function launcherOptions() {
   return {
     ...bundleOptions('src/cli/main.ts'),
     splitting: false,
     inject: ['scripts/node-version.mjs'],
     target: 'node12.20',
     banner: { js: SHEBANG },
-    plugins: [{ name: 'the rest apart', setup: restApart }],
+    plugins: [{ name: 'the rest apart', setup: externalizeEntryBundles }],
   }
 }
 
@@ -104,17 +104,20 @@ export function commandOptions() {
  * @returns {import('esbuild').BuildOptions & { write: false }}
  */
 export function commandsOptions(threads) {
-  return { ...bundleOptions(COMMANDS), entryPoints: { [COMMANDS_FILE]: COMMANDS, ...threads } }
+  return {
+    ...bundleOptions(COMMANDS_ENTRY),
+    entryPoints: { [COMMANDS_FILE]: COMMANDS_ENTRY, ...threads },
+  }
 }
 
 /**
  * @param {import('esbuild').PluginBuild} build
  */
-function restApart(build) {
+function externalizeEntryBundles(build) {
   const files = { './agent-main.js': AGENT_FILE, './run.js': COMMANDS_FILE }
   for (const [path, file] of Object.entries(files))
-    build.onResolve({ filter: /./ }, (asked) =>
-      asked.path === path ? { path: `./${file}.js`, external: true } : null,
+    build.onResolve({ filter: /./ }, (request) =>
+      request.path === path ? { path: `./${file}.js`, external: true } : null,
     )
 }
 
@@ -124,14 +127,16 @@ function restApart(build) {
  * dynamically imported package is wrapped in a module that re-exports the names that Node detects.
  *
  * @param {import('esbuild').PluginBuild} build
- * @param {string} [began] a module that is always loaded before any dynamic import
+ * @param {string} [startupModule] a module that is always loaded before any dynamic import
  */
-function latePackages(build, began) {
-  const first = began === undefined ? '' : `import ${JSON.stringify(began)}\n`
+function wrapDynamicImports(build, startupModule) {
+  const first = startupModule === undefined ? '' : `import ${JSON.stringify(startupModule)}\n`
   build.onResolve({ filter: /./ }, ({ kind, path, resolveDir }) => {
     if (kind !== 'dynamic-import' || path.startsWith('node:')) return null
     if (!path.startsWith('.')) return { path, namespace: 'late' }
-    return began === undefined ? null : { path, namespace: 'late own', pluginData: resolveDir }
+    return startupModule === undefined
+      ? null
+      : { path, namespace: 'late own', pluginData: resolveDir }
   })
   build.onLoad({ filter: /.*/, namespace: 'late' }, async ({ path }) => {
     /** @type {object} */
@@ -152,7 +157,7 @@ function latePackages(build, began) {
  *
  * @param {import('esbuild').PluginBuild} build
  */
-function pdfWithin(build) {
+function inlinePdfAssets(build) {
   build.onResolve({ filter: /^pdfkit$/ }, ({ kind, path, resolveDir }) =>
     kind === 'require-call' ? build.resolve(path, { kind: 'import-statement', resolveDir }) : null,
   )
@@ -168,7 +173,7 @@ function pdfWithin(build) {
  *
  * @param {import('esbuild').PluginBuild} build
  */
-function nativeLevel(build) {
+function locateLevelBinding(build) {
   build.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({
     loader: 'js',
     contents: `

@@ -5,7 +5,7 @@
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { npm, npmBeside, registry, root } from './run.mjs'
+import { runNpmSync, runNpmAsync, getRegistryUrl, root } from './run.mjs'
 
 /**
  * @typedef {{
@@ -22,7 +22,7 @@ import { npm, npmBeside, registry, root } from './run.mjs'
  */
 
 /** The dev dependencies that are needed to bundle the CLI. */
-const BUNDLED = [
+const BUNDLING_PACKAGES = [
   ...['@bomb.sh/tab', '@observablehq/plot', 'cli-progress', 'commander', 'esbuild', 'linkedom'],
   ...['markdown-it', 'pdfmake', 'picocolors', 'preact'],
 ]
@@ -30,36 +30,40 @@ const BUNDLED = [
  * No dependency needs its install script, since native code is prebuilt. The project's own script
  * would start a second, concurrent build.
  */
-const QUIETLY = ['--ignore-scripts', '--no-fund', '--no-audit']
+const NPM_FLAGS = ['--ignore-scripts', '--no-fund', '--no-audit']
 /** The first attempt fails fast and silently; the fallback attempt reports errors. */
-const FIRST = ['--fetch-retries=0', '--loglevel=silent']
+const FIRST_ATTEMPT_FLAGS = ['--fetch-retries=0', '--loglevel=silent']
 /** npm's record of the packages in node_modules. */
-const LIST = '.package-lock.json'
-const TELL_MS = { terminal: 200, log: 10_000 }
+const HIDDEN_LOCKFILE = '.package-lock.json'
+const PROGRESS_INTERVAL_MS = { terminal: 200, log: 10_000 }
 
 /** Makes node_modules match the lock file. Exits the process on failure. */
 export function install() {
-  const lock = entries('package-lock.json')
-  const difference = differing(lock, entries(`node_modules/${LIST}`))
+  const lock = readLockPackages('package-lock.json')
+  const difference = findDifference(lock, readLockPackages(`node_modules/${HIDDEN_LOCKFILE}`))
   if (difference === null) return
   console.error(`Installing the dependencies (${difference}) ...`)
-  const all = ['ci', '--include=dev', ...QUIETLY]
+  const all = ['ci', '--include=dev', ...NPM_FLAGS]
   if (lock !== null) {
     /** @type {object} */
     const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-    const folder = folderFor(manifest, located(lock, registry()))
-    if (take(folder, npm([...all, ...FIRST], folder))) return
+    const folder = createStagingFolder(manifest, withResolvedUrls(lock, getRegistryUrl()))
+    if (commitStagingFolder(folder, runNpmSync([...all, ...FIRST_ATTEMPT_FLAGS], folder))) return
   }
-  if (npm(all)) return
+  if (runNpmSync(all)) return
   console.error('The dependencies could not be installed: see what npm says above, then try again.')
   process.exit(1)
 }
 
 /** Installs only the packages needed to run a cluster. Exits the process on failure. */
-export async function installToRun() {
-  const lock = entries('package-lock.json')
-  const wanted = lock && neededFor(lock, BUNDLED)
-  if (wanted === null || differing(wanted, entries(`node_modules/${LIST}`)) === null) return
+export async function installRuntimePackages() {
+  const lock = readLockPackages('package-lock.json')
+  const wanted = lock && selectNeededPackages(lock, BUNDLING_PACKAGES)
+  if (
+    wanted === null ||
+    findDifference(wanted, readLockPackages(`node_modules/${HIDDEN_LOCKFILE}`)) === null
+  )
+    return
   const { '': own, ...packages } = wanted
   const manifest = {
     name: 'murmuration-cluster',
@@ -68,19 +72,19 @@ export async function installToRun() {
   }
   const lockFile = { '': manifest, ...packages }
   const paths = Object.keys(packages).filter((path) => packages[path]?.optional !== true)
-  /** @param {Entries} held @param {readonly string[]} flags */
-  const isDone = async (held, flags) => {
-    const folder = folderFor(manifest, held)
-    const stop = tellProgress(
+  /** @param {Entries} lockPackages @param {readonly string[]} flags */
+  const tryInstall = async (lockPackages, flags) => {
+    const folder = createStagingFolder(manifest, lockPackages)
+    const stop = startProgressDisplay(
       () => paths.filter((path) => existsSync(join(folder, path, 'package.json'))).length,
       paths.length,
     )
-    const done = await npmBeside(['ci', ...QUIETLY, ...flags], folder)
+    const done = await runNpmAsync(['ci', ...NPM_FLAGS, ...flags], folder)
     stop()
-    return take(folder, done)
+    return commitStagingFolder(folder, done)
   }
-  if (await isDone(located(lockFile, registry()), FIRST)) return
-  if (await isDone(lockFile, ['--loglevel=error'])) return
+  if (await tryInstall(withResolvedUrls(lockFile, getRegistryUrl()), FIRST_ATTEMPT_FLAGS)) return
+  if (await tryInstall(lockFile, ['--loglevel=error'])) return
   console.error('The packages could not be installed: see what npm says above, then try again.')
   process.exit(1)
 }
@@ -93,7 +97,7 @@ export async function installToRun() {
  * @param {Entries} packages
  * @returns {string}
  */
-function folderFor(manifest, packages) {
+function createStagingFolder(manifest, packages) {
   const folder = mkdtempSync(join(root, '.installing-'))
   const file = { ...manifest, lockfileVersion: 3, packages }
   writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest))
@@ -108,18 +112,18 @@ function folderFor(manifest, packages) {
  * @param {string} folder the staging folder, which is always removed
  * @param {boolean} done whether npm succeeded
  */
-function take(folder, done) {
+function commitStagingFolder(folder, done) {
   const modules = join(root, 'node_modules')
-  const made = join(folder, 'node_modules')
+  const staged = join(folder, 'node_modules')
   if (done) {
-    mkdirSync(made, { recursive: true })
+    mkdirSync(staged, { recursive: true })
     try {
       rmSync(modules, { recursive: true, force: true })
-      renameSync(made, modules)
+      renameSync(staged, modules)
     } catch {
       // node_modules may be a mount point, as in dev containers, and then only its contents can be
       // replaced.
-      fill(modules, made)
+      replaceContents(modules, staged)
     }
   }
   rmSync(folder, { recursive: true, force: true })
@@ -133,9 +137,11 @@ function take(folder, done) {
  * @param {string} target
  * @param {string} from
  */
-function fill(target, from) {
+function replaceContents(target, from) {
   for (const name of readdirSync(target)) rmSync(join(target, name), { recursive: true })
-  const names = readdirSync(from).sort((a, b) => Number(a === LIST) - Number(b === LIST))
+  const names = readdirSync(from).sort(
+    (a, b) => Number(a === HIDDEN_LOCKFILE) - Number(b === HIDDEN_LOCKFILE),
+  )
   for (const name of names)
     cpSync(join(from, name), join(target, name), { recursive: true, verbatimSymlinks: true })
 }
@@ -149,7 +155,7 @@ function fill(target, from) {
  * @param {string} from the registry's URL
  * @returns {Entries}
  */
-export function located(packages, from) {
+export function withResolvedUrls(packages, from) {
   const all = Object.entries(packages).map(([path, entry]) => {
     if (path === '' || entry.integrity === undefined) return [path, entry]
     const { name = path.replace(/^.*node_modules\//, ''), version } = entry
@@ -164,18 +170,21 @@ export function located(packages, from) {
  * @param {number} all
  * @returns {() => void} stops the display
  */
-function tellProgress(count, all) {
-  const seen = process.stderr.isTTY
-  const tell = () => {
+function startProgressDisplay(count, all) {
+  const isTerminal = process.stderr.isTTY
+  const print = () => {
     const text = `Installing ${all} packages: ${count()} are here`
-    process.stderr.write(seen ? `\r${text}` : `${text}\n`)
+    process.stderr.write(isTerminal ? `\r${text}` : `${text}\n`)
   }
-  tell()
-  const timer = setInterval(tell, seen ? TELL_MS.terminal : TELL_MS.log)
+  print()
+  const timer = setInterval(
+    print,
+    isTerminal ? PROGRESS_INTERVAL_MS.terminal : PROGRESS_INTERVAL_MS.log,
+  )
   return () => {
     clearInterval(timer)
-    tell()
-    if (seen) process.stderr.write('\n')
+    print()
+    if (isTerminal) process.stderr.write('\n')
   }
 }
 
@@ -187,7 +196,7 @@ function tellProgress(count, all) {
  * @param {readonly string[]} names dev dependencies to include
  * @returns {Entries}
  */
-export function neededFor(lock, names) {
+export function selectNeededPackages(lock, names) {
   const { dependencies = {}, devDependencies = {} } = lock[''] ?? {}
   const more = names.map((name) => [name, devDependencies[name] ?? '*'])
   /** @type {Entries} */
@@ -196,7 +205,7 @@ export function neededFor(lock, names) {
   for (let path = open.pop(); path !== undefined; path = open.pop()) {
     const { dependencies: own, optionalDependencies } = needed[path] ?? {}
     for (const name of Object.keys({ ...own, ...optionalDependencies })) {
-      const found = placeOf(name, path, lock)
+      const found = resolvePackagePath(name, path, lock)
       if (found === undefined || found in needed) continue
       needed[found] = lock[found] ?? {}
       open.push(found)
@@ -213,7 +222,7 @@ export function neededFor(lock, names) {
  * @param {Entries} lock
  * @returns {string | undefined}
  */
-function placeOf(name, from, lock) {
+function resolvePackagePath(name, from, lock) {
   for (let folder = from; ; folder = folder.replace(/(^|\/)node_modules\/(@[^/]+\/)?[^/]+$/, '')) {
     const path = `${folder === '' ? '' : `${folder}/`}node_modules/${name}`
     if (path in lock) return path
@@ -226,7 +235,7 @@ function placeOf(name, from, lock) {
  * @param {Entries | null} present the packages in node_modules
  * @returns {string | null} a description of the first difference, or null if there is none
  */
-export function differing(wanted, present) {
+export function findDifference(wanted, present) {
   if (wanted === null) return 'there is no lock file'
   if (present === null) return 'none is installed yet'
   for (const [path, entry] of Object.entries(wanted)) {
@@ -244,7 +253,7 @@ export function differing(wanted, present) {
  * @param {string} path
  * @returns {Entries | null} the packages of a lock file, or null if it cannot be read
  */
-function entries(path) {
+function readLockPackages(path) {
   try {
     const text = readFileSync(`${root}${path}`, 'utf8')
     return /** @type {{ packages: Entries }} */ (JSON.parse(text)).packages

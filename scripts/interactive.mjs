@@ -10,7 +10,7 @@ import { root } from './run.mjs'
 const folder = join(root, 'book/interactive')
 
 /** @returns {Promise<Map<string, string>>} the scripts, keyed by their path under book/src */
-export async function bundledFigures() {
+export async function buildFigureScripts() {
   const { build } = await import('esbuild')
   const entries = readdirSync(folder).filter((name) => /-(figure|box)[.]ts$/.test(name))
   const { outputFiles } = await build({
@@ -34,6 +34,6 @@ export async function bundledFigures() {
  */
 export async function bundleFigures() {
   mkdirSync(join(root, 'book/src/interactive'), { recursive: true })
-  for (const [path, text] of await bundledFigures())
+  for (const [path, text] of await buildFigureScripts())
     writeFileSync(join(root, 'book/src', path), text)
 }

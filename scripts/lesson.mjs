@@ -4,7 +4,7 @@
  */
 import './node-version.mjs'
 import { install } from './install.mjs'
-import { typescript } from './run.mjs'
+import { runTypeScript } from './run.mjs'
 
 install()
-process.exitCode = typescript('book/workshop/lesson.ts', process.argv.slice(2))
+process.exitCode = runTypeScript('book/workshop/lesson.ts', process.argv.slice(2))

@@ -3,11 +3,11 @@ import { readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './run.mjs'
 
-const HEAD = `The files murmur*.js, *-worker.js, lock-watcher.js, dashboard.html and chunks/ hold code of the packages below, each
+const PREAMBLE = `The files murmur*.js, *-worker.js, lock-watcher.js, dashboard.html and chunks/ hold code of the packages below, each
 under the licence that follows its name. Murmuration's own licence is the file LICENSE beside this folder.
 With pdfmake comes the font Roboto, Copyright 2011 The Roboto Project Authors, under the SIL Open Font License 1.1.
 `
-const LICENCE = /^(licen[cs]e|copying|notice)/i
+const LICENCE_FILE_PATTERN = /^(licen[cs]e|copying|notice)/i
 
 /**
  * @typedef {{ name: string, version: string, license?: string, author?: string | { name: string } }} Manifest
@@ -17,31 +17,31 @@ const LICENCE = /^(licen[cs]e|copying|notice)/i
  * @param {readonly import('esbuild').Metafile[]} bundles
  * @returns {string} the text of LICENSES.txt, independent of the order of the bundles
  */
-export function licencesOf(bundles) {
+export function renderLicences(bundles) {
   const outputs = bundles.flatMap((bundle) => Object.values(bundle.outputs))
   const used = outputs.flatMap(({ inputs }) =>
     Object.keys(inputs).filter((path) => (inputs[path]?.bytesInOutput ?? 0) > 0),
   )
-  const folders = new Set(used.flatMap((path) => packageOf(path) ?? []))
-  return [HEAD, ...[...folders].sort().map(licenceOf)].join(`\n${'-'.repeat(80)}\n\n`)
+  const folders = new Set(used.flatMap((path) => findPackageFolder(path) ?? []))
+  return [PREAMBLE, ...[...folders].sort().map(renderLicence)].join(`\n${'-'.repeat(80)}\n\n`)
 }
 
 /**
  * @param {string} path an input path from esbuild's metafile
  * @returns {string | undefined} the folder of its package, if it is in node_modules
  */
-function packageOf(path) {
+function findPackageFolder(path) {
   return /^(?:[\w ]+:)?(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1]
 }
 
 /** @param {string} folder */
-function licenceOf(folder) {
-  const place = join(root, folder)
-  const text = readFileSync(join(place, 'package.json'), 'utf8')
+function renderLicence(folder) {
+  const packagePath = join(root, folder)
+  const text = readFileSync(join(packagePath, 'package.json'), 'utf8')
   const { name, version, license, author } = /** @type {Manifest} */ (JSON.parse(text))
-  const files = readdirSync(place).filter((file) => LICENCE.test(file))
-  const texts = files.sort().map((file) => readFileSync(join(place, file), 'utf8').trim())
+  const files = readdirSync(packagePath).filter((file) => LICENCE_FILE_PATTERN.test(file))
+  const texts = files.sort().map((file) => readFileSync(join(packagePath, file), 'utf8').trim())
   const holder = typeof author === 'object' ? author.name : author
-  const short = `Copyright ${holder ?? `the authors of ${name}`}, under the licence named above.`
-  return `${name} ${version} (${license ?? 'see below'})\n\n${texts.join('\n\n') || short}\n`
+  const fallback = `Copyright ${holder ?? `the authors of ${name}`}, under the licence named above.`
+  return `${name} ${version} (${license ?? 'see below'})\n\n${texts.join('\n\n') || fallback}\n`
 }

@@ -8,13 +8,13 @@
  * The members of Math that ECMAScript specifies exactly. Results of the others vary between
  * engines.
  */
-const EXACT =
+const EXACT_MATH_MEMBERS =
   'abs|ceil|clz32|floor|fround|imul|max|min|round|sign|sqrt|trunc|E|LN2|LN10|LOG2E|LOG10E|PI'
-const OTHER_MATH = 'use src/base/math.ts, and a seeded generator for random numbers'
-const SOURCE_ORDER = 'for-in does not always follow insertion order: use a Map or an array'
-const ELSEWHERE = 'do not re-export: import from the defining file'
-const AS_COMMAND = 'write a command as a value: command() of src/base/message.ts'
-const AS_SETTING = 'write a setting as a value: setting() of src/base/message.ts'
+const INEXACT_MATH_MESSAGE = 'use src/base/math.ts, and a seeded generator for random numbers'
+const FOR_IN_MESSAGE = 'for-in does not always follow insertion order: use a Map or an array'
+const REEXPORT_MESSAGE = 'do not re-export: import from the defining file'
+const COMMAND_MESSAGE = 'write a command as a value: command() of src/base/message.ts'
+const SETTING_MESSAGE = 'write a setting as a value: setting() of src/base/message.ts'
 /** Matches an agent flag inside a sentence. Flags of other commands may stay plain text. */
 const AGENT_FLAG =
   '^(?!(.|\\n)*fleet[.]sh)(.|\\n)*[a-z:,] [(]?--(?!wait|partial|fencing-token)[a-z]'
@@ -22,14 +22,14 @@ const AGENT_FLAG =
 /**
  * Creates a rule from a map of AST selectors to error messages.
  *
- * @param {Readonly<Record<string, string>>} found
+ * @param {Readonly<Record<string, string>>} messages
  */
-function rule(found) {
+function createRule(messages) {
   return {
     /** @param {{ report(fault: { node: unknown, message: string }): void }} context */
     create: (context) =>
       Object.fromEntries(
-        Object.entries(found).map(([selector, message]) => [
+        Object.entries(messages).map(([selector, message]) => [
           selector,
           (/** @type {unknown} */ node) => {
             context.report({ node, message })
@@ -42,32 +42,33 @@ function rule(found) {
 const plugin = {
   meta: { name: 'murmur' },
   rules: {
-    'same-everywhere': rule({
-      [`MemberExpression[object.name='Math'][property.name!=/^(${EXACT})$/]`]: OTHER_MATH,
-      "VariableDeclarator[id.type='ObjectPattern'][init.name='Math']": OTHER_MATH,
+    'same-everywhere': createRule({
+      [`MemberExpression[object.name='Math'][property.name!=/^(${EXACT_MATH_MEMBERS})$/]`]:
+        INEXACT_MATH_MESSAGE,
+      "VariableDeclarator[id.type='ObjectPattern'][init.name='Math']": INEXACT_MATH_MESSAGE,
       "BinaryExpression[operator='**']:not([left.type='Literal'][right.type='Literal'])":
-        OTHER_MATH,
-      "AssignmentExpression[operator='**=']": OTHER_MATH,
+        INEXACT_MATH_MESSAGE,
+      "AssignmentExpression[operator='**=']": INEXACT_MATH_MESSAGE,
       'MemberExpression[property.name=/^(toLocale|localeCompare)/]': 'it depends on the machine',
-      ForInStatement: SOURCE_ORDER,
+      ForInStatement: FOR_IN_MESSAGE,
     }),
-    'lasting-signals': rule({
+    'lasting-signals': createRule({
       "MemberExpression[object.name='AbortSignal'][property.name='any']":
         'it forgets a time-out at a garbage collection: use anySignal of src/client',
     }),
-    'commands-as-values': rule({
-      'Literal[value=/`murmur /]': AS_COMMAND,
-      'TemplateElement[value.cooked=/`murmur /]': AS_COMMAND,
+    'commands-as-values': createRule({
+      'Literal[value=/`murmur /]': COMMAND_MESSAGE,
+      'TemplateElement[value.cooked=/`murmur /]': COMMAND_MESSAGE,
     }),
-    'settings-as-values': rule({
+    'settings-as-values': createRule({
       [`Literal[value=/${AGENT_FLAG}/]:not(CallExpression[callee.name=/[cC]ommand$/] > Literal)`]:
-        AS_SETTING,
-      [`TemplateElement[value.cooked=/${AGENT_FLAG}/]`]: AS_SETTING,
+        SETTING_MESSAGE,
+      [`TemplateElement[value.cooked=/${AGENT_FLAG}/]`]: SETTING_MESSAGE,
     }),
-    'one-name': rule({
+    'one-name': createRule({
       ExportDefaultDeclaration: 'use a named export, so that all importers use the same name',
-      ExportAllDeclaration: ELSEWHERE,
-      'ExportNamedDeclaration[source]': ELSEWHERE,
+      ExportAllDeclaration: REEXPORT_MESSAGE,
+      'ExportNamedDeclaration[source]': REEXPORT_MESSAGE,
     }),
   },
 }

@@ -4,7 +4,7 @@
  */
 import './node-version.mjs'
 import { install } from './install.mjs'
-import { typescript } from './run.mjs'
+import { runTypeScript } from './run.mjs'
 
 install()
-process.exitCode = typescript('book/course/mine.ts', process.argv.slice(2))
+process.exitCode = runTypeScript('book/course/mine.ts', process.argv.slice(2))

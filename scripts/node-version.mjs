@@ -16,7 +16,7 @@ export const manifest =
  * @param {string} version such as `20.19.0`
  * @returns {string | null} an error message, or null if the version is supported
  */
-export function complaint(version) {
+export function checkNodeVersion(version) {
   const wanted = manifest.engines.node.replace('>=', '')
   const [major = 0, minor = 0] = version.split('.').map(Number)
   const [wantedMajor = 0, wantedMinor = 0] = wanted.split('.').map(Number)
@@ -26,7 +26,7 @@ export function complaint(version) {
     : `Murmuration needs Node ${wanted} or newer, and this is Node ${version}: install a newer one, or a release of Murmuration that brings its own.`
 }
 
-const problem = complaint(process.versions.node)
+const problem = checkNodeVersion(process.versions.node)
 if (problem !== null) {
   console.error(problem)
   process.exit(1)

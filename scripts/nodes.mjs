@@ -12,26 +12,29 @@ import { install } from './install.mjs'
 import { root } from './run.mjs'
 
 /** Excludes tests that start a cluster, run long simulations or need other programs. */
-const QUICK = 'test/(base|ring|gossip|cluster|agent/(agent|disk/(store|data)|net/streams|api/api))'
+const QUICK_TESTS =
+  'test/(base|ring|gossip|cluster|agent/(agent|disk/(store|data)|net/streams|api/api))'
 
 install()
 if (!(await build({ library: true }))) process.exit(1)
-const asked = process.argv.slice(2)
-const verdicts = (asked.length > 0 ? asked : ['22', '24', '26']).map((version) => {
-  const node = nodeOf(version)
-  if (node === null) return { version, verdict: 'there is no such Node for this machine' }
-  const jest = ['node_modules/jest/bin/jest.js', QUICK]
-  const { status } = spawnSync(node, jest, { cwd: root, stdio: 'inherit' })
-  return { version, verdict: status === 0 ? 'passed' : 'FAILED' }
-})
-for (const { version, verdict } of verdicts) console.log(`Node ${version}: ${verdict}`)
-process.exitCode = verdicts.every(({ verdict }) => verdict === 'passed') ? 0 : 1
+const requestedVersions = process.argv.slice(2)
+const results = (requestedVersions.length > 0 ? requestedVersions : ['22', '24', '26']).map(
+  (version) => {
+    const node = ensureNode(version)
+    if (node === null) return { version, verdict: 'there is no such Node for this machine' }
+    const jest = ['node_modules/jest/bin/jest.js', QUICK_TESTS]
+    const { status } = spawnSync(node, jest, { cwd: root, stdio: 'inherit' })
+    return { version, verdict: status === 0 ? 'passed' : 'FAILED' }
+  },
+)
+for (const { version, verdict } of results) console.log(`Node ${version}: ${verdict}`)
+process.exitCode = results.every(({ verdict }) => verdict === 'passed') ? 0 : 1
 
 /**
  * @param {string} version such as 24
  * @returns {string | null} the path of the executable, or null if it cannot be installed
  */
-function nodeOf(version) {
+function ensureNode(version) {
   const name = `node-${process.platform}-${process.arch}`
   const cache = process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache')
   const folder = join(cache, 'murmuration', `node-${version}`)

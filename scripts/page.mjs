@@ -8,7 +8,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { root } from './run.mjs'
 
-const FOLDER = join(root, 'src/dashboard')
+const DASHBOARD_FOLDER = join(root, 'src/dashboard')
 
 /**
  * @returns {Promise<{
@@ -20,7 +20,7 @@ const FOLDER = join(root, 'src/dashboard')
 export async function buildPages() {
   const { build } = await import('esbuild')
   const { outputFiles, metafile } = await build({
-    entryPoints: [join(FOLDER, 'main.tsx'), join(FOLDER, 'style.css')],
+    entryPoints: [join(DASHBOARD_FOLDER, 'main.tsx'), join(DASHBOARD_FOLDER, 'style.css')],
     absWorkingDir: root,
     outdir: 'dist',
     bundle: true,
@@ -34,25 +34,26 @@ export async function buildPages() {
     logLevel: 'warning',
   })
   /** @param {string} end */
-  const made = (end) => (outputFiles.find(({ path }) => path.endsWith(end))?.text ?? '').trim()
-  const style = (await colours()) + made('.css')
+  const readOutput = (end) =>
+    (outputFiles.find(({ path }) => path.endsWith(end))?.text ?? '').trim()
+  const style = (await buildThemeCss()) + readOutput('.css')
   // A string inside the script must not close the script tag.
-  const script = made('.js').replaceAll('</script', '<\\/script')
-  const missing =
+  const script = readOutput('.js').replaceAll('</script', '<\\/script')
+  const noscript =
     '<noscript>The dashboard needs JavaScript. Use <code>murmur status</code> instead.</noscript>'
   return {
-    dashboard: page('Murmuration', style, missing, script),
-    runbook: page(
+    dashboard: renderPage('Murmuration', style, noscript, script),
+    runbook: renderPage(
       'Runbook',
       style,
-      `<main class="manual card"><a href="./">Back to the dashboard</a>${runbook()}</main>`,
+      `<main class="manual card"><a href="./">Back to the dashboard</a>${renderRunbook()}</main>`,
     ),
     metafile,
   }
 }
 
 /** Builds the CSS of the colour theme, which is shared with the simulation reports. */
-async function colours() {
+async function buildThemeCss() {
   const { transform } = await import('esbuild')
   const source = readFileSync(join(root, 'src/ring/theme.ts'), 'utf8')
   const { code } = await transform(source, { loader: 'ts' })
@@ -67,17 +68,17 @@ async function colours() {
  * @param {string} body
  * @param {string} [script]
  */
-function page(title, style, body, script) {
+function renderPage(title, style, body, script) {
   const policy = [
     "default-src 'none'",
-    `style-src '${hashOf(style)}'`,
-    ...(script === undefined ? [] : [`script-src '${hashOf(script)}'`, "connect-src 'self'"]),
+    `style-src '${cspHash(style)}'`,
+    ...(script === undefined ? [] : [`script-src '${cspHash(script)}'`, "connect-src 'self'"]),
     'img-src data:',
     "base-uri 'none'",
     "form-action 'none'",
   ].join('; ')
   const end = script === undefined ? '' : `<script type="module">${script}</script>`
-  return readFileSync(join(FOLDER, 'page.html'), 'utf8')
+  return readFileSync(join(DASHBOARD_FOLDER, 'page.html'), 'utf8')
     .replace('POLICY', policy)
     .replace('TITLE', title)
     .replace(/\s*STYLE\s*/, () => style)
@@ -88,18 +89,21 @@ function page(title, style, body, script) {
  * Headings get the same anchors as in rendered Markdown. Links to other documents are removed,
  * because the agent does not serve them.
  */
-function runbook() {
+function renderRunbook() {
   const text = readFileSync(join(root, 'docs/runbook.md'), 'utf8')
   /** @type {new () => { render(text: string): string }} */
   const Markdown = createRequire(import.meta.url)('markdown-it')
   return new Markdown()
     .render(text)
-    .replace(/<(h[1-3])>(.*?)<\/h/g, (_, tag, words) => `<${tag} id="${slugOf(words)}">${words}</h`)
+    .replace(
+      /<(h[1-3])>(.*?)<\/h/g,
+      (_, tag, words) => `<${tag} id="${slugify(words)}">${words}</h`,
+    )
     .replace(/<a href="[^#"][^"]*">(.*?)<\/a>/gs, '$1')
 }
 
 /** @param {string} heading */
-function slugOf(heading) {
+function slugify(heading) {
   return heading
     .toLowerCase()
     .replace(/[^\w -]/g, '')
@@ -107,6 +111,6 @@ function slugOf(heading) {
 }
 
 /** @param {string} text the exact content of a script or style element */
-function hashOf(text) {
+function cspHash(text) {
   return `sha256-${createHash('sha256').update(text).digest('base64')}`
 }

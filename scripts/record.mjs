@@ -3,7 +3,7 @@
  */
 import './node-version.mjs'
 import { install } from './install.mjs'
-import { typescript } from './run.mjs'
+import { runTypeScript } from './run.mjs'
 
 install()
-process.exitCode = typescript('book/workshop/record.ts', [])
+process.exitCode = runTypeScript('book/workshop/record.ts', [])

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 export const root = fileURLToPath(new URL('..', import.meta.url))
 
 /** Entry scripts under node_modules. Node runs them directly, without a shell. */
-const TOOLS = {
+const TOOL_PATHS = {
   tsc: 'typescript-native/bin/tsc',
   jest: 'jest/bin/jest.js',
   oxlint: 'oxlint/bin/oxlint',
@@ -20,7 +20,7 @@ const TOOLS = {
  * short-lived objects. Delaying optimization saves another 10 %, because most test files end soon
  * after it would start. The baseline compiler (Sparkplug) speeds up the code until then.
  */
-const FLAGS = [
+const V8_FLAGS = [
   ...['--min-semi-space-size=16', '--max-semi-space-size=32'],
   ...['--interrupt-budget=400000', '--always-sparkplug'],
 ]
@@ -35,19 +35,19 @@ process.env['GOMEMLIMIT'] ??= '2GiB'
 /**
  * Runs a tool and streams its output.
  *
- * @param {keyof typeof TOOLS} name
+ * @param {keyof typeof TOOL_PATHS} name
  * @param {readonly string[]} args
  * @param {{ yielding?: boolean }} how `yielding` lowers the tool's CPU priority
  * @returns {Promise<{ ok: boolean, text: string }>} `text` is the tool's stderr
  */
-export function tool(name, args, { yielding = false } = {}) {
-  const flags = name === 'jest' || name === 'knip' ? FLAGS : []
-  const path = `${root}node_modules/${TOOLS[name]}`
+export function runTool(name, args, { yielding = false } = {}) {
+  const flags = name === 'jest' || name === 'knip' ? V8_FLAGS : []
+  const path = `${root}node_modules/${TOOL_PATHS[name]}`
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [...flags, path, ...args], {
       cwd: root,
       stdio: ['ignore', 'inherit', 'pipe'],
-      env: colours(process.env),
+      env: withForcedColour(process.env),
     })
     if (yielding && child.pid !== undefined)
       setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
@@ -68,7 +68,7 @@ export function tool(name, args, { yielding = false } = {}) {
  * @param {readonly string[]} args
  * @returns {number} the exit code
  */
-export function typescript(path, args) {
+export function runTypeScript(path, args) {
   const loader = new URL('../node_modules/tsx/dist/loader.mjs', import.meta.url).href
   const all = ['--import', loader, `${root}${path}`, ...args]
   return spawnSync(process.execPath, all, { stdio: 'inherit' }).status ?? 1
@@ -81,13 +81,13 @@ export function typescript(path, args) {
  * @param {string} cwd
  * @returns {boolean} whether it succeeded
  */
-export function npm(args, cwd = root) {
-  return runNpm(args, { cwd, stdio: 'inherit' }).status === 0
+export function runNpmSync(args, cwd = root) {
+  return spawnNpmSync(args, { cwd, stdio: 'inherit' }).status === 0
 }
 
 /** @returns {string} the URL of the configured npm registry */
-export function registry() {
-  const { stdout } = runNpm(['config', 'get', 'registry'], { cwd: root, encoding: 'utf8' })
+export function getRegistryUrl() {
+  const { stdout } = spawnNpmSync(['config', 'get', 'registry'], { cwd: root, encoding: 'utf8' })
   return String(stdout).trim()
 }
 
@@ -95,9 +95,9 @@ export function registry() {
  * @param {readonly string[]} args
  * @param {import('node:child_process').SpawnSyncOptions} options
  */
-function runNpm(args, options) {
-  const own = process.env['npm_execpath']
-  if (own?.endsWith('.js')) return spawnSync(process.execPath, [own, ...args], options)
+function spawnNpmSync(args, options) {
+  const npmPath = process.env['npm_execpath']
+  if (npmPath?.endsWith('.js')) return spawnSync(process.execPath, [npmPath, ...args], options)
   return spawnSync('npm', args, { ...options, shell: process.platform === 'win32' })
 }
 
@@ -108,10 +108,10 @@ function runNpm(args, options) {
  * @param {string} cwd
  * @returns {Promise<boolean>}
  */
-export function npmBeside(args, cwd) {
-  const own = process.env['npm_execpath']
-  const shell = own === undefined && process.platform === 'win32'
-  const [program, first] = own?.endsWith('.js') ? [process.execPath, [own]] : ['npm', []]
+export function runNpmAsync(args, cwd) {
+  const npmPath = process.env['npm_execpath']
+  const shell = npmPath === undefined && process.platform === 'win32'
+  const [program, first] = npmPath?.endsWith('.js') ? [process.execPath, [npmPath]] : ['npm', []]
   const child = spawn(program, [...first, ...args], {
     cwd,
     shell,
@@ -129,7 +129,7 @@ export function npmBeside(args, cwd) {
  *
  * @param {NodeJS.ProcessEnv} env
  */
-function colours(env) {
-  const shown = process.stderr.isTTY && env['NO_COLOR'] === undefined
-  return shown ? { ...env, FORCE_COLOR: '1' } : env
+function withForcedColour(env) {
+  const useColour = process.stderr.isTTY && env['NO_COLOR'] === undefined
+  return useColour ? { ...env, FORCE_COLOR: '1' } : env
 }

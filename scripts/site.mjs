@@ -7,9 +7,9 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, posix, resolve } from 'node:path'
-import { buildBook, complains } from './book.mjs'
+import { buildBook, hasWarnings } from './book.mjs'
 import { install } from './install.mjs'
-import { MISSING, mdbook } from './mdbook.mjs'
+import { MDBOOK_MISSING_MESSAGE, ensureMdbook } from './mdbook.mjs'
 import { root } from './run.mjs'
 
 /** A relative Markdown link: its path, then its fragment. */
@@ -49,7 +49,7 @@ export function buildManual(program, output) {
 
     const args = ['build', staging, '--dest-dir', resolve(output)]
     const { status, stderr } = spawnSync(program, args, { encoding: 'utf8' })
-    if (status !== 0 || complains(stderr)) throw new Error(`mdBook reported:\n${stderr}`)
+    if (status !== 0 || hasWarnings(stderr)) throw new Error(`mdBook reported:\n${stderr}`)
   } finally {
     rmSync(staging, { recursive: true })
   }
@@ -130,8 +130,8 @@ function writeFile(path, text) {
 
 async function buildSite() {
   install()
-  const program = mdbook(process.env)
-  if (program === null) throw new Error(MISSING)
+  const program = ensureMdbook(process.env)
+  if (program === null) throw new Error(MDBOOK_MISSING_MESSAGE)
   const site = join(root, 'dist/site')
   buildManual(program, site)
 

@@ -34,13 +34,13 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
 
 Without a PART, all parts except deploy run. --fresh discards the saved progress.`
 
-const ROUND = 1000
-const STATE = join(root, '.murmur/soak.json')
+const SEEDS_PER_ROUND = 1000
+const PROGRESS_FILE = join(root, '.murmur/soak.json')
 /**
  * Tests that scale their size with `sample` from test/soak.ts. Decoders and swarms have their own
  * parts.
  */
-const SAMPLED = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+const SAMPLED_TESTS = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
   .map((path) => `test/${path.replaceAll('\\', '/')}`)
   .filter((path) => path.endsWith('.test.ts') && !/swarm|decoders/.test(path))
   .filter((path) => readFileSync(join(root, path), 'utf8').includes('soak.js'))
@@ -50,82 +50,86 @@ const SAMPLED = readdirSync(join(root, 'test'), { recursive: true, encoding: 'ut
  * @typedef {{ call: string, done: number, failed: string[], seconds: number }} Progress
  */
 
-const { values, positionals } = read()
+const { values, positionals } = parseOptions()
 const [runs, seed, rounds] = [values.runs, values.seed, values.rounds].map(Number)
 const JEST = 'node_modules/jest/bin/jest.js'
 
 /** @type {Record<string, Part>} */
 const parts = {
-  gossip: swarm([]),
-  ring: swarm(['--ring']),
-  locks: swarm(['--locks']),
+  gossip: swarmPart([]),
+  ring: swarmPart(['--ring']),
+  locks: swarmPart(['--locks']),
   planted: { rounds: 1, what: () => 'every bug', args: () => [JEST, 'test/swarm/planted'] },
   decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'] },
   long: { rounds: 1, what: () => 'all', args: () => [JEST, '[.]soak[.]ts$'] },
-  samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED] },
-  processes: live('bench/proof.ts'),
-  judge: judged(),
-  deploy: deployed(),
-  upgrade: live('bench/upgrade.ts'),
-  deaths: live('bench/deaths.ts'),
-  encryption: live('bench/encryption.ts'),
-  missed: once('bench/missed.ts'),
-  bytes: once('bench/repair-bytes.ts'),
-  hints: once('bench/repair.ts', '--what', 'hints'),
-  comparing: once('bench/repair.ts', '--what', 'compare'),
+  samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS] },
+  processes: seededScriptPart('bench/proof.ts'),
+  judge: judgePart(),
+  deploy: deployPart(),
+  upgrade: seededScriptPart('bench/upgrade.ts'),
+  deaths: seededScriptPart('bench/deaths.ts'),
+  encryption: seededScriptPart('bench/encryption.ts'),
+  missed: singleRunPart('bench/missed.ts'),
+  bytes: singleRunPart('bench/repair-bytes.ts'),
+  hints: singleRunPart('bench/repair.ts', '--what', 'hints'),
+  comparing: singleRunPart('bench/repair.ts', '--what', 'compare'),
 }
 
-const wrong = positionals.find((name) => !(name in parts))
-if (values.help || wrong !== undefined || [runs, seed, rounds].some((each) => !((each ?? 0) > 0))) {
-  if (wrong !== undefined) console.error(`soak: there is no part ${wrong}\n`)
+const unknownPart = positionals.find((name) => !(name in parts))
+if (
+  values.help ||
+  unknownPart !== undefined ||
+  [runs, seed, rounds].some((each) => !((each ?? 0) > 0))
+) {
+  if (unknownPart !== undefined) console.error(`soak: there is no part ${unknownPart}\n`)
   console.log(HELP)
   process.exit(values.help ? 0 : 2)
 }
 
 install()
 if (!(await build({ library: false }))) process.exit(1)
-if (values.fresh) rmSync(STATE, { force: true })
-const state = restored()
+if (values.fresh) rmSync(PROGRESS_FILE, { force: true })
+const state = loadProgress()
 const run = { stopped: false }
 
 const chosen = Object.entries(parts).filter(([name]) =>
   positionals.length === 0 ? name !== 'deploy' : positionals.includes(name),
 )
-for (const [name, part] of chosen) await soak(name, part)
+for (const [name, part] of chosen) await runPart(name, part)
 console.log(run.stopped ? '\nStopped. Run the same command to continue.' : '\nDone:')
 for (const [name, { done, failed, seconds }] of Object.entries(state)) {
   const of = parts[name]?.rounds ?? done
   const verdict = failed.length === 0 ? 'nothing found' : `FAILED: ${failed.join('; ')}`
   console.log(`${name}: ${done} of ${of} rounds in ${Math.round(seconds)} s, ${verdict}`)
 }
-const sound = Object.values(state).every(({ failed }) => failed.length === 0)
-process.exitCode = run.stopped ? 130 : sound ? 0 : 1
+const allPassed = Object.values(state).every(({ failed }) => failed.length === 0)
+process.exitCode = run.stopped ? 130 : allPassed ? 0 : 1
 
 /**
  * @param {string} name
  * @param {Part} part
  */
-async function soak(name, part) {
+async function runPart(name, part) {
   const missing = (part.needs ?? []).filter((tool) => !isInstalled(tool))
   if (missing.length > 0) {
     console.log(`\n${name} is skipped, because it needs ${missing.join(', ')}.`)
     return
   }
   const call = JSON.stringify([part.args(0), part.rounds])
-  const held = state[name]
-  const own = held?.call === call ? held : { call, done: 0, failed: [], seconds: 0 }
-  state[name] = own
-  while (own.done < part.rounds && !run.stopped) {
-    const what = part.what(own.done)
-    console.log(`\n${name}, round ${own.done + 1} of ${part.rounds}: ${what}`)
-    const begun = performance.now()
-    const ok = await ended(part.args(own.done), part.program)
+  const saved = state[name]
+  const progress = saved?.call === call ? saved : { call, done: 0, failed: [], seconds: 0 }
+  state[name] = progress
+  while (progress.done < part.rounds && !run.stopped) {
+    const what = part.what(progress.done)
+    console.log(`\n${name}, round ${progress.done + 1} of ${part.rounds}: ${what}`)
+    const startedAt = performance.now()
+    const ok = await runRound(part.args(progress.done), part.program)
     if (ok === null) return
-    if (!ok) own.failed.push(what)
-    own.done++
-    own.seconds += (performance.now() - begun) / 1000
+    if (!ok) progress.failed.push(what)
+    progress.done++
+    progress.seconds += (performance.now() - startedAt) / 1000
     mkdirSync(join(root, '.murmur'), { recursive: true })
-    writeFileSync(STATE, JSON.stringify(state))
+    writeFileSync(PROGRESS_FILE, JSON.stringify(state))
   }
 }
 
@@ -133,7 +137,7 @@ async function soak(name, part) {
  * @param {string} file
  * @returns {Part}
  */
-function live(file) {
+function seededScriptPart(file) {
   return {
     rounds: rounds ?? 0,
     what: (round) => `seed ${round + 1}`,
@@ -145,22 +149,22 @@ function live(file) {
  * @returns {Part} every workload at both request rates, --rounds times, with a new seed for each
  *   run
  */
-function judged() {
+function judgePart() {
   const kinds = ['rows', 'locks', 'texts', 'shares']
-  const words = (/** @type {number} */ round) => [
+  const judgeArgs = (/** @type {number} */ round) => [
     ...['--kind', kinds[round % 4] ?? '', '--rate', round % 8 < 4 ? '10' : '500'],
     ...['--seed', String((seed ?? 0) + round)],
   ]
   return {
     rounds: 8 * (rounds ?? 0),
-    what: (round) => words(round).join(' '),
-    args: (round) => ['--import', 'tsx', 'test/judge/run.ts', ...words(round)],
+    what: (round) => judgeArgs(round).join(' '),
+    args: (round) => ['--import', 'tsx', 'test/judge/run.ts', ...judgeArgs(round)],
     needs: ['root', 'go', 'cc', 'ip', 'nft'],
   }
 }
 
 /** @returns {Part} */
-function deployed() {
+function deployPart() {
   const steps = [
     ...['tools.sh', 'bases.sh', 'release.sh', 'image.sh --build', 'image.sh'],
     ...['chart.sh', 'cases.sh', 'compose.sh', 'hosts.sh', 'bare.sh bookworm', 'bare.sh trixie'],
@@ -188,7 +192,7 @@ function isInstalled(tool) {
  * @param {readonly string[]} flags
  * @returns {Part}
  */
-function once(file, ...flags) {
+function singleRunPart(file, ...flags) {
   return { rounds: 1, what: () => 'all', args: () => ['--import', 'tsx', file, ...flags] }
 }
 
@@ -196,11 +200,12 @@ function once(file, ...flags) {
  * @param {readonly string[]} flags
  * @returns {Part}
  */
-function swarm(flags) {
-  const first = (/** @type {number} */ round) => (seed ?? 0) + round * ROUND
-  const size = (/** @type {number} */ round) => Math.min(ROUND, (runs ?? 0) - round * ROUND)
+function swarmPart(flags) {
+  const first = (/** @type {number} */ round) => (seed ?? 0) + round * SEEDS_PER_ROUND
+  const size = (/** @type {number} */ round) =>
+    Math.min(SEEDS_PER_ROUND, (runs ?? 0) - round * SEEDS_PER_ROUND)
   return {
-    rounds: Math.ceil((runs ?? 0) / ROUND),
+    rounds: Math.ceil((runs ?? 0) / SEEDS_PER_ROUND),
     what: (round) => `seeds ${first(round)} to ${first(round) + size(round) - 1}`,
     args: (round) => [
       ...['dist/murmur.js', 'simulate', 'swarm', ...flags],
@@ -209,7 +214,7 @@ function swarm(flags) {
   }
 }
 
-function read() {
+function parseOptions() {
   try {
     return parseArgs({
       allowPositionals: true,
@@ -228,9 +233,9 @@ function read() {
 }
 
 /** @returns {Record<string, Progress>} */
-function restored() {
+function loadProgress() {
   try {
-    return /** @type {Record<string, Progress>} */ (JSON.parse(readFileSync(STATE, 'utf8')))
+    return /** @type {Record<string, Progress>} */ (JSON.parse(readFileSync(PROGRESS_FILE, 'utf8')))
   } catch {
     return {}
   }
@@ -240,7 +245,7 @@ function restored() {
  * @param {readonly string[]} args
  * @returns {Promise<boolean | null>} whether the round passed, or null if it was interrupted
  */
-function ended(args, program = process.execPath) {
+function runRound(args, program = process.execPath) {
   const env = { ...process.env, MURMUR_SOAK: '1' }
   const child = spawn(program, args, { cwd: root, stdio: 'inherit', env })
   const stop = () => {

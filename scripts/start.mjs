@@ -6,14 +6,14 @@ import './node-version.mjs'
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { build } from './build.mjs'
-import { installToRun } from './install.mjs'
+import { installRuntimePackages } from './install.mjs'
 import { root } from './run.mjs'
 
 /** Ctrl-C arrives twice, from the terminal and from npm. Signals within this time count as one. */
-const SAME_WISH_MS = 1_000
+const SIGNAL_DEBOUNCE_MS = 1_000
 
-await installToRun()
-if (await build({ library: false })) follow(['local', 'up', '--watch', '--dir', '.murmur'])
+await installRuntimePackages()
+if (await build({ library: false })) runCli(['local', 'up', '--watch', '--dir', '.murmur'])
 else {
   console.error('The build failed: see above.')
   process.exitCode = 1
@@ -25,7 +25,7 @@ else {
  *
  * @param {readonly string[]} args
  */
-function follow(args) {
+function runCli(args) {
   const all = ['dist/murmur.js', ...args, ...process.argv.slice(2)]
   const detached = process.platform !== 'win32'
   const child = spawn(process.execPath, all, { cwd: root, stdio: 'inherit', detached })
@@ -33,7 +33,7 @@ function follow(args) {
   for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
     process.on(signal, () => {
       const now = performance.now()
-      if (now - last > SAME_WISH_MS) child.kill(signal)
+      if (now - last > SIGNAL_DEBOUNCE_MS) child.kill(signal)
       last = now
     })
   }

@@ -15,9 +15,9 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { build, digest, once } from './build.mjs'
+import { build, hashFiles, once } from './build.mjs'
 import { install } from './install.mjs'
-import { root, tool } from './run.mjs'
+import { root, runTool } from './run.mjs'
 
 /**
  * @typedef {{ name: string, ok: boolean }} Check
@@ -34,65 +34,70 @@ import { root, tool } from './run.mjs'
  */
 
 /** Tests that start processes, open sockets or wait for the disk. */
-const REAL = /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|pages|released[/]data)[.]test)/
+const REAL_IO_TESTS =
+  /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|pages|released[/]data)[.]test)/
 
 /** The static checks are rerun if any of these change. Includes the tools' configuration. */
-const SOURCES = [
+const STATIC_CHECK_INPUTS = [
   ...['src', 'test', 'simulations', 'examples', 'bench', 'book', 'scripts', 'package-lock.json'],
   ...['tsconfig.json', 'tsconfig.core.json', '.oxlintrc.json'],
   ...['jest.config.js', 'knip.config.js', '.prettierrc', '.prettierignore', 'docs'],
 ]
 
-const ORDER = join(root, 'scripts/jest/order.mjs')
+const SEQUENCER_PATH = join(root, 'scripts/jest/order.mjs')
 
 const inCi = process.env['CI'] === 'true'
-const given = process.argv.slice(2)
-const whole = given.every((each) => each.startsWith('-'))
-const flagsAt = given.findIndex((each) => each.startsWith('-'))
+const cliArgs = process.argv.slice(2)
+const isFullRun = cliArgs.every((each) => each.startsWith('-'))
+const flagsAt = cliArgs.findIndex((each) => each.startsWith('-'))
 /** Path filters come first on the command line, and flags for jest after them. */
-const parts = flagsAt < 0 ? given : given.slice(0, flagsAt)
-const flags = given.slice(parts.length)
+const pathFilters = flagsAt < 0 ? cliArgs : cliArgs.slice(0, flagsAt)
+const flags = cliArgs.slice(pathFilters.length)
 
 install()
 /** @type {Check[]} */
 const checks = []
-const files = wanted()
+const files = selectTestFiles()
 // A filtered run builds only what its tests need; see scripts/jest/runner.mjs.
-if (whole) {
+if (isFullRun) {
   // If bundling fails, jest reports the error later.
   const bundle = bundleOnce().catch(() => undefined)
   checks.push({ name: 'build', ok: await build({ library: true }) })
   process.env['DIST_IS_BUILT'] = 'all'
   await bundle
 }
-const sources = digest(SOURCES.map((name) => join(root, name)))
+const sourcesHash = hashFiles(STATIC_CHECK_INPUTS.map((name) => join(root, name)))
 
-const virtual = jest(
-  files.filter((path) => !REAL.test(path)),
+const virtual = runJest(
+  files.filter((path) => !REAL_IO_TESTS.test(path)),
   { yielding: true },
   '--maxWorkers=100%',
 )
-const real = jest(
-  files.filter((path) => REAL.test(path)),
+const real = runJest(
+  files.filter((path) => REAL_IO_TESTS.test(path)),
   {},
   '--maxWorkers=3',
 )
 // Run the static checks alongside the tests; afterwards they would take minutes on a single core.
-const checked = whole ? checkSources() : undefined
+const checked = isFullRun ? checkSources() : undefined
 const counts = [await virtual, await real]
 await checked
 
 const skipped = counts.flatMap((count) => count.skipped)
-const lacking = inCi ? skipped.length : 0
+const skippedFailures = inCi ? skipped.length : 0
 const tests = counts.reduce((sum, { passed }) => sum + passed, 0)
 const passed = tests + checks.filter(({ ok }) => ok).length
-const faults = checks.filter(({ ok }) => !ok).map(({ name }) => name)
-if (tests === 0) faults.push('no test was run')
-const failed = counts.reduce((sum, count) => sum + count.failed, lacking + faults.length)
+const failedChecks = checks.filter(({ ok }) => !ok).map(({ name }) => name)
+if (tests === 0) failedChecks.push('no test was run')
+const failed = counts.reduce(
+  (sum, count) => sum + count.failed,
+  skippedFailures + failedChecks.length,
+)
 
 for (const name of skipped) console.log(`Skipped: ${name}`)
-if (lacking > 0) console.log('Skipped tests fail in CI. Install the packages that they need.')
-if (faults.length > 0) console.log(`Failed: ${faults.join(', ')}.`)
+if (skippedFailures > 0)
+  console.log('Skipped tests fail in CI. Install the packages that they need.')
+if (failedChecks.length > 0) console.log(`Failed: ${failedChecks.join(', ')}.`)
 console.log(`${passed} passed, ${failed} failed`)
 process.exitCode = failed === 0 ? 0 : 1
 
@@ -101,33 +106,38 @@ process.exitCode = failed === 0 ? 0 : 1
  */
 async function bundleOnce() {
   // Imported late, because it needs a package that may only just have been installed.
-  const { bundleTests, forget } = await import('./jest/bundle.mjs')
+  const { bundleTests, removeBundle } = await import('./jest/bundle.mjs')
   const { folder } = await bundleTests(files)
   process.env['TESTS_BUNDLE'] = folder
-  process.once('exit', () => forget(folder))
+  process.once('exit', () => removeBundle(folder))
 }
 
 /**
  * @returns {string[]} the test files that match the filters; a single filter that names a folder
  *   selects only that folder
  */
-function wanted() {
+function selectTestFiles() {
   const all = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
     .map((path) => `test/${path.replaceAll('\\', '/')}`)
     .filter((path) => path.endsWith('.test.ts'))
-  const [only = '', ...more] = parts
+  const [only = '', ...more] = pathFilters
   const inFolder = all.filter((path) => path.startsWith(`test/${only}/`))
-  if (parts.length === 0) return all
+  if (pathFilters.length === 0) return all
   if (more.length === 0 && inFolder.length > 0) return inFolder
-  return all.filter((path) => parts.some((part) => new RegExp(part, 'i').test(join(root, path))))
+  return all.filter((path) =>
+    pathFilters.some((part) => new RegExp(part, 'i').test(join(root, path))),
+  )
 }
 
 /** The linter also type-checks every file, each under its nearest tsconfig.json. */
 async function checkSources() {
   const typed = ['--type-aware', '--type-check', '--report-unused-disable-directives']
-  await check('types and lint', async () => (await tool('oxlint', typed, { yielding: true })).ok)
-  await check('prettier', formatted)
-  await check('knip', async () => (await tool('knip', [], { yielding: true })).ok)
+  await runCheck(
+    'types and lint',
+    async () => (await runTool('oxlint', typed, { yielding: true })).ok,
+  )
+  await runCheck('prettier', isFormatted)
+  await runCheck('knip', async () => (await runTool('knip', [], { yielding: true })).ok)
 }
 
 /**
@@ -135,39 +145,39 @@ async function checkSources() {
  * union types and the order of package.json, so Prettier rechecks only the files that oxfmt
  * reports.
  */
-async function formatted() {
+async function isFormatted() {
   const args = ['node_modules/oxfmt/bin/oxfmt', '--config=.prettierrc', '--list-different', '.']
   const listed = spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' })
   if (listed.status === 0) return true
   process.stderr.write(listed.stderr)
   if (listed.status !== 1) return false
   const files = listed.stdout.trim().split('\n')
-  return (await tool('prettier', ['--check', ...files], { yielding: true })).ok
+  return (await runTool('prettier', ['--check', ...files], { yielding: true })).ok
 }
 
 /**
  * @param {string} name
- * @param {() => Promise<boolean>} work must depend only on `SOURCES`, because a success is cached
+ * @param {() => Promise<boolean>} work must depend only on `STATIC_CHECK_INPUTS`, because a success is cached
  */
-async function check(name, work) {
-  checks.push({ name, ok: await once(name.replaceAll('/', '-'), sources, work) })
+async function runCheck(name, work) {
+  checks.push({ name, ok: await once(name.replaceAll('/', '-'), sourcesHash, work) })
 }
 
 /**
  * @param {readonly string[]} files
- * @param {{ yielding?: boolean }} how
+ * @param {{ yielding?: boolean }} options
  * @param {readonly string[]} more flags
  * @returns {Promise<Count>}
  */
-async function jest(files, how, ...more) {
+async function runJest(files, options, ...more) {
   if (files.length === 0) return { passed: 0, failed: 0, skipped: [] }
   const folder = mkdtempSync(join(tmpdir(), 'murmur-test-'))
   const report = join(folder, 'jest.json')
-  const args = ['--json', `--outputFile=${report}`, `--testSequencer=${ORDER}`]
+  const args = ['--json', `--outputFile=${report}`, `--testSequencer=${SEQUENCER_PATH}`]
   args.push(...more, ...flags, '--runTestsByPath', ...files)
   try {
-    const { ok } = await tool('jest', args, how)
-    return counted(/** @type {Result} */ (JSON.parse(readFileSync(report, 'utf8'))), ok)
+    const { ok } = await runTool('jest', args, options)
+    return countResults(/** @type {Result} */ (JSON.parse(readFileSync(report, 'utf8'))), ok)
   } catch {
     return { passed: 0, failed: 1, skipped: [] }
   } finally {
@@ -183,7 +193,7 @@ async function jest(files, how, ...more) {
  * @param {boolean} ok whether jest ended well
  * @returns {Count}
  */
-function counted(result, ok) {
+function countResults(result, ok) {
   const failed = result.numFailedTests + result.numRuntimeErrorTestSuites
   const all = result.testResults.flatMap(({ assertionResults }) => assertionResults)
   const skipped = all.filter(({ status }) => status === 'pending').map(({ fullName }) => fullName)

@@ -12,7 +12,7 @@ import { root } from './run.mjs'
  * @param {string} folder the built book, or its source folder, which mdBook copies
  * @returns {Promise<void>}
  */
-export async function bundleToys(folder = join(root, 'book/src')) {
+export async function bundleExerciseWorker(folder = join(root, 'book/src')) {
   const { build } = await import('esbuild')
   const { outputFiles } = await build({
     entryPoints: [join(root, 'book/workshop/page/worker.ts')],
@@ -24,7 +24,7 @@ export async function bundleToys(folder = join(root, 'book/src')) {
     target: 'es2022',
     define: { 'import.meta': JSON.stringify({ url: 'file:///' }) },
     logLevel: 'warning',
-    plugins: [changeable(), withoutNode()],
+    plugins: [editableSourcesPlugin(), nodeStubPlugin()],
   })
   mkdirSync(join(folder, 'toys'), { recursive: true })
   const text = JSON.stringify(outputFiles[0]?.text)
@@ -35,7 +35,7 @@ export async function bundleToys(folder = join(root, 'book/src')) {
  * @returns {import('esbuild').Plugin} a plugin that embeds, as source text, each file that a diff
  *   in the book modifies
  */
-function changeable() {
+function editableSourcesPlugin() {
   const pages = join(root, 'book/src')
   const paths = readdirSync(pages)
     .filter((name) => name.endsWith('.md'))
@@ -47,7 +47,7 @@ function changeable() {
         const path = paths.find((each) => join(root, each) === file.path)
         if (path === undefined) return null
         const source = readFileSync(file.path, 'utf8').replaceAll('\r\n', '\n')
-        return { contents: loading(path, source) }
+        return { contents: createLoaderModule(path, source) }
       })
     },
   }
@@ -58,15 +58,15 @@ function changeable() {
  * @param {string} source
  * @returns {string} a module with the same imports and exports, which loads its code from a string
  */
-function loading(path, source) {
+function createLoaderModule(path, source) {
   const imported = source.match(/(?<=^import (?!type )[^']*)'[^']+'/gm) ?? []
   const exported =
     source.match(/(?<=^export (abstract |async )?(const|class|function) )\w+/gm) ?? []
-  const given = imported.map((name, i) => `${name}: $${i}`).join()
+  const importMap = imported.map((name, i) => `${name}: $${i}`).join()
   return [
     `import { load as $load } from ${JSON.stringify(join(root, 'book/workshop/page/sources.ts'))}`,
     ...imported.map((name, i) => `import * as $${i} from ${name}`),
-    `export const { ${exported.join()} } = $load('${path}', ${JSON.stringify(source)}, { ${given} })`,
+    `export const { ${exported.join()} } = $load('${path}', ${JSON.stringify(source)}, { ${importMap} })`,
   ].join('\n')
 }
 
@@ -76,7 +76,7 @@ function loading(path, source) {
  *
  * @returns {import('esbuild').Plugin}
  */
-function withoutNode() {
+function nodeStubPlugin() {
   const chapters = JSON.stringify(readdirSync(join(root, 'book/course/chapters')))
   const contents = `module.exports = { readdirSync: () => ${chapters}, fileURLToPath: String }`
   return {

@@ -1,9 +1,9 @@
 /** Locates the local Chromium for browser tests. The path is undefined if it is not installed. */
-import { onPath } from '../scripts/mdbook.mjs'
+import { findOnPath } from '../scripts/mdbook.mjs'
 
 const path = process.env['PATH'] ?? ''
 
 export const browserPath: string | undefined =
   ['chromium', 'chromium-browser', 'google-chrome']
-    .map((name) => onPath(name, path))
+    .map((name) => findOnPath(name, path))
     .find((found) => found !== null) ?? undefined

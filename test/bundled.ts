@@ -6,7 +6,7 @@ import { build } from 'esbuild'
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { inPlace } from '../scripts/jest/bundle.mjs'
+import { preserveImportMeta } from '../scripts/jest/bundle.mjs'
 
 /** Under node_modules so that external packages resolve. */
 const CACHE_DIR = resolve('node_modules/.cache/murmuration')
@@ -19,7 +19,7 @@ export async function bundleTestProgram(source: string): Promise<string> {
     platform: 'node',
     format: 'esm',
     packages: 'external',
-    plugins: [inPlace],
+    plugins: [preserveImportMeta],
     write: false,
   })
   const path = resolve(CACHE_DIR, basename(source).replace(/ts$/, 'mjs'))

@@ -22,16 +22,16 @@ import * as v from 'valibot'
 import { readBook } from '../book/workshop/book.js'
 import { changesIn, inTerminal } from '../book/workshop/changes.js'
 import { PART_ONE } from '../book/workshop/shape.js'
-import { complains } from '../scripts/book.mjs'
-import { present } from '../scripts/mdbook.mjs'
-import { bundleToys } from '../scripts/toys.mjs'
+import { hasWarnings } from '../scripts/book.mjs'
+import { findMdbook } from '../scripts/mdbook.mjs'
+import { bundleExerciseWorker } from '../scripts/toys.mjs'
 import { assertDefined } from '../src/base/assert.js'
 import { findBrokenLinks } from './book/broken-links.js'
 import { browserPath } from './browser.js'
 import { sample, soaking } from './soak.js'
 import { TEST_TIMEOUT_MS } from './until.js'
 
-const mdbook = present(process.env)
+const mdbook = findMdbook(process.env)
 const missing = browserPath === undefined ? 'Chromium' : mdbook === null ? 'mdBook' : undefined
 
 /** One page with interactive figures and one with tables. The soak run adds more. */
@@ -87,7 +87,7 @@ describeIfAvailable(
       )
       output = `${built.stdout}${built.stderr}`
       if (built.status !== 0) throw built.error ?? new Error(output)
-      await bundleToys(folder)
+      await bundleExerciseWorker(folder)
       server = await serve(folder)
       const address = server.address()
       home = `http://127.0.0.1:${typeof address === 'object' ? (address?.port ?? 0) : 0}`
@@ -112,7 +112,7 @@ describeIfAvailable(
     }
 
     test('are built without a warning', () => {
-      expect(complains(output) ? output : '').toBe('')
+      expect(hasWarnings(output) ? output : '').toBe('')
     })
 
     test('include every page listed in SUMMARY.md', () => {

@@ -8,8 +8,8 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { differing, located } from '../scripts/install.mjs'
-import { complaint } from '../scripts/node-version.mjs'
+import { findDifference, withResolvedUrls } from '../scripts/install.mjs'
+import { checkNodeVersion } from '../scripts/node-version.mjs'
 
 /** Copies the given project files into a new temporary directory. */
 function copyToTempDir(...names: readonly string[]): string {
@@ -20,13 +20,15 @@ function copyToTempDir(...names: readonly string[]): string {
 
 describe('the Node version check', () => {
   test.each(['20.19.0', '20.20.2', '22.1.0', '24.0.0'])('accepts %s', (version) => {
-    expect(complaint(version)).toBeNull()
+    expect(checkNodeVersion(version)).toBeNull()
   })
 
   test.each(['18.20.4', '20.9.0', '20.18.3', '8.0.0'])(
     'rejects %s with a one-sentence message',
     (version) => {
-      expect(complaint(version)).toMatch(/^Murmuration needs Node 20\.19 .* Node [\d.]+: .*\.$/)
+      expect(checkNodeVersion(version)).toMatch(
+        /^Murmuration needs Node 20\.19 .* Node [\d.]+: .*\.$/,
+      )
     },
   )
 })
@@ -71,7 +73,7 @@ describe('the dependency installer', () => {
       'node_modules/a is not the one of the lock file',
     ],
   ])('compares the lock file with an installation that has %s', (_, present, difference) => {
-    expect(differing(lock, present)).toBe(difference)
+    expect(findDifference(lock, present)).toBe(difference)
   })
 
   test('the build script loads without any installed packages', () => {
@@ -107,7 +109,7 @@ describe('the dependency installer', () => {
       'node_modules/alias': { name: 'd', version: '2.0.0', integrity: 'sha512-d' },
       'node_modules/a/node_modules/inside': { version: '3.0.0' },
     }
-    const found = Object.values(located(packages, 'https://example.org/npm/'))
+    const found = Object.values(withResolvedUrls(packages, 'https://example.org/npm/'))
     expect(found.map(({ resolved }) => resolved)).toEqual([
       undefined,
       'https://example.org/npm/@b/c/-/c-1.0.0.tgz',
@@ -117,7 +119,7 @@ describe('the dependency installer', () => {
   })
 
   test('reports a missing lock file', () => {
-    expect(differing(null, lock)).toBe('there is no lock file')
+    expect(findDifference(null, lock)).toBe('there is no lock file')
   })
 })
 

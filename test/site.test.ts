@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { present } from '../scripts/mdbook.mjs'
+import { findMdbook } from '../scripts/mdbook.mjs'
 import { buildManual } from '../scripts/site.mjs'
 import { assertDefined } from '../src/base/assert.js'
 import { findBrokenLinks } from './book/broken-links.js'
@@ -24,7 +24,7 @@ test('the changelog has at most 10 KB', () => {
   expect(statSync('CHANGELOG.md').size).toBeLessThanOrEqual(MAX_CHANGELOG_BYTES)
 })
 
-const mdbook = present(process.env)
+const mdbook = findMdbook(process.env)
 const withMdbook = mdbook === null ? test.skip : test
 
 withMdbook('every link of the built manual leads to a page, heading or file (needs mdBook)', () => {

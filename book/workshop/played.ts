@@ -1,11 +1,11 @@
 /** The scripts of the figures that one can play with are what their sources make now. */
-import { bundledFigures } from '../../scripts/interactive.mjs'
+import { buildFigureScripts } from '../../scripts/interactive.mjs'
 import type { Rule } from './book.js'
 
 export const playedRule: Rule = {
   name: 'figures to play with are bundled from what they are now',
   check: async (book) => {
-    const made = await bundledFigures()
+    const made = await buildFigureScripts()
     const kept = [...book.parts.keys()].filter((path) => path.startsWith('interactive/'))
     return [
       ...[...made]

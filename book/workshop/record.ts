@@ -5,7 +5,7 @@
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { bundledFigures } from '../../scripts/interactive.mjs'
+import { buildFigureScripts } from '../../scripts/interactive.mjs'
 import { appendicesNow } from './appendices.js'
 import { readBook, root } from './book.js'
 import { recordedNow } from './recordings.js'
@@ -14,7 +14,7 @@ const folder = join(root, 'book/src')
 const made = new Map([
   ...(await recordedNow(readBook())),
   ...appendicesNow(),
-  ...(await bundledFigures()),
+  ...(await buildFigureScripts()),
 ])
 
 for (const [path, text] of made) {

@@ -9,8 +9,8 @@ import { pathToFileURL } from 'node:url'
 import { root } from '../run.mjs'
 
 /** Inside node_modules, so that the bundles can resolve packages. */
-const FOLDER = join(root, 'node_modules/.cache/murmuration/tests')
-const GLOBALS = new URL('globals.mjs', import.meta.url).href
+const CACHE_FOLDER = join(root, 'node_modules/.cache/murmuration/tests')
+const GLOBALS_URL = new URL('globals.mjs', import.meta.url).href
 
 /**
  * @param {readonly string[]} tests
@@ -18,9 +18,10 @@ const GLOBALS = new URL('globals.mjs', import.meta.url).href
  *   in the bundle
  */
 export async function bundleTests(tests) {
-  const left = existsSync(FOLDER) ? readdirSync(FOLDER) : []
-  for (const pid of left.filter((name) => !isRunning(Number(name)))) forget(join(FOLDER, pid))
-  const outdir = join(FOLDER, String(process.pid))
+  const leftovers = existsSync(CACHE_FOLDER) ? readdirSync(CACHE_FOLDER) : []
+  for (const pid of leftovers.filter((name) => !isRunning(Number(name))))
+    removeBundle(join(CACHE_FOLDER, pid))
+  const outdir = join(CACHE_FOLDER, String(process.pid))
   const { metafile } = await build({
     entryPoints: [...tests],
     absWorkingDir: root,
@@ -39,7 +40,7 @@ export async function bundleTests(tests) {
     sourcesContent: false,
     metafile: true,
     logLevel: 'warning',
-    plugins: [inPlace, { name: 'globals', setup: ownGlobals }],
+    plugins: [preserveImportMeta, { name: 'globals', setup: redirectJestGlobals }],
   })
   return { folder: outdir, sources: Object.keys(metafile.inputs) }
 }
@@ -54,7 +55,7 @@ function isRunning(pid) {
 }
 
 /** @param {string} folder */
-export function forget(folder) {
+export function removeBundle(folder) {
   rmSync(folder, { recursive: true, force: true })
 }
 
@@ -62,13 +63,13 @@ export function forget(folder) {
  * @param {string} folder
  * @param {string} test
  */
-export function bundled(folder, test) {
+export function bundledTestUrl(folder, test) {
   return pathToFileURL(join(folder, relative(root, test).replace(/ts$/, 'mjs'))).href
 }
 
 /** @param {import('esbuild').PluginBuild} bundle */
-function ownGlobals(bundle) {
-  bundle.onResolve({ filter: /^@jest\/globals$/ }, () => ({ path: GLOBALS, external: true }))
+function redirectJestGlobals(bundle) {
+  bundle.onResolve({ filter: /^@jest\/globals$/ }, () => ({ path: GLOBALS_URL, external: true }))
 }
 
 /**
@@ -77,7 +78,7 @@ function ownGlobals(bundle) {
  *
  * @type {import('esbuild').Plugin}
  */
-export const inPlace = {
+export const preserveImportMeta = {
   name: 'in place',
   setup: (bundle) => {
     bundle.onLoad({ filter: /\.m?[jt]s$/ }, ({ path }) => {

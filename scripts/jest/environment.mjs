@@ -20,7 +20,7 @@ export default class Environment {
   /** @param {{ readonly projectConfig: Project }} config */
   constructor({ projectConfig }) {
     this.fakeTimersModern = new ModernFakeTimers({ config: projectConfig, global: globalThis })
-    this.jest = { ...methods(this.moduleMocker), ...methods(this.fakeTimersModern) }
+    this.jest = { ...bindMethods(this.moduleMocker), ...bindMethods(this.fakeTimersModern) }
   }
 
   setup() {
@@ -38,9 +38,9 @@ export default class Environment {
   }
 }
 
-/** @param {object} part */
-function methods(part) {
-  const all = /** @type {Record<string, (...args: unknown[]) => unknown>} */ (part)
-  const names = Object.getOwnPropertyNames(Object.getPrototypeOf(part))
-  return Object.fromEntries(names.map((name) => [name, all[name]?.bind(part)]))
+/** @param {object} target */
+function bindMethods(target) {
+  const all = /** @type {Record<string, (...args: unknown[]) => unknown>} */ (target)
+  const names = Object.getOwnPropertyNames(Object.getPrototypeOf(target))
+  return Object.fromEntries(names.map((name) => [name, all[name]?.bind(target)]))
 }

@@ -4,9 +4,9 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createRequire } from 'node:module'
-import { bundled } from './bundle.mjs'
+import { bundledTestUrl } from './bundle.mjs'
 import { setGlobals } from './globals.mjs'
-import { installed } from './installed.mjs'
+import { waitForSystemPackages } from './installed.mjs'
 
 const load = createRequire(import.meta.url)
 /**
@@ -20,14 +20,19 @@ const { default: circus } = load('jest-circus/runner')
 /** @type {object} */
 const hooks = load('node:async_hooks')
 /** A full descriptor is needed, because the property is a getter from Node 24 on. */
-const own = { value: AsyncLocalStorage, configurable: true, enumerable: true, writable: true }
+const originalDescriptor = {
+  value: AsyncLocalStorage,
+  configurable: true,
+  enumerable: true,
+  writable: true,
+}
 
 /**
  * Replaces the AsyncLocalStorage in which Jest tracks the current test. Tests run sequentially, so
  * a variable is enough. Jest creates one storage per test file and Node calls all of them for every
  * promise: after fifty files, an `await` was a hundred times slower.
  */
-class Running {
+class SequentialContextStorage {
   /** @type {unknown} */
   #store
 
@@ -52,7 +57,7 @@ class Running {
 
 /** @type {Framework} */
 export default function run(config, project, environment, runtime, path, ...more) {
-  const byNode = {
+  const nativeLoader = {
     /**
      * @param {string} module a Jest module that holds one test file's state, and so is reloaded for
      *   each file
@@ -61,21 +66,24 @@ export default function run(config, project, environment, runtime, path, ...more
       Reflect.deleteProperty(load.cache, module)
       // Drop the event handlers of the previous test file.
       Reflect.deleteProperty(globalThis, Symbol.for('EVENT_HANDLERS'))
-      Object.defineProperty(hooks, 'AsyncLocalStorage', { ...own, value: Running })
+      Object.defineProperty(hooks, 'AsyncLocalStorage', {
+        ...originalDescriptor,
+        value: SequentialContextStorage,
+      })
       try {
         return load(module)
       } finally {
-        Object.defineProperty(hooks, 'AsyncLocalStorage', own)
+        Object.defineProperty(hooks, 'AsyncLocalStorage', originalDescriptor)
       }
     },
     requireModule: load,
     unstable_shouldLoadAsEsm: () => true,
     unstable_importModule: async () => {
-      await installed(path)
-      return import(bundled(process.env['TESTS_BUNDLE'] ?? '', path))
+      await waitForSystemPackages(path)
+      return import(bundledTestUrl(process.env['TESTS_BUNDLE'] ?? '', path))
     },
     /** @param {import('./globals.mjs').Globals} globals */
     setGlobalsForRuntime: (globals) => setGlobals({ ...globals, jest: environment.jest }),
   }
-  return circus(config, project, environment, Object.assign(runtime, byNode), path, ...more)
+  return circus(config, project, environment, Object.assign(runtime, nativeLoader), path, ...more)
 }

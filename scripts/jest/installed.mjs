@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /** Tests that need a browser, a database or another program that npm does not provide. */
-const ASKING = [
+const TESTS_WITH_SYSTEM_PACKAGES = [
   ...['agent/api/dashboard', 'agent/api/prometheus', 'agent/consul/libraries'],
   ...[
     'agent/consul/postgresql',
@@ -20,11 +20,12 @@ const ASKING = [
 ].map((name) => `test/${name}.test.ts`)
 
 // A renamed test would silently stop waiting, and be skipped whenever installation is slow.
-for (const path of ASKING) assert(existsSync(path), `${path} has moved: name its new place here`)
+for (const path of TESTS_WITH_SYSTEM_PACKAGES)
+  assert(existsSync(path), `${path} has moved: name its new place here`)
 
 /** @param {string} [test] the path of the next test file; files that are not listed do not wait */
-export async function installed(test) {
+export async function waitForSystemPackages(test) {
   const path = test?.replaceAll('\\', '/')
-  if (path !== undefined && !ASKING.some((each) => path.endsWith(each))) return
+  if (path !== undefined && !TESTS_WITH_SYSTEM_PACKAGES.some((each) => path.endsWith(each))) return
   while (existsSync(process.env['INSTALLING'] ?? '')) await sleep(200)
 }

@@ -8,7 +8,7 @@ import { statSync } from 'node:fs'
  * Path fragments, slowest first; other files follow by size. Tests that wait for .ci/run's system
  * packages come after those that do not.
  */
-const LONG = [
+const SLOW_TESTS = [
   ...['test/book.', 'test/cli/cluster.', 'test/cli/rows.', 'test/agent/advice.'],
   ...['test/agent/api/dashboard.', 'test/agent/consul/postgresql.', 'test/pages.'],
   ...[
@@ -21,9 +21,9 @@ const LONG = [
 ]
 
 /** @param {string} path */
-function place(path) {
-  const found = LONG.findIndex((part) => path.replaceAll('\\', '/').includes(part))
-  return found < 0 ? LONG.length : found
+function slownessRank(path) {
+  const found = SLOW_TESTS.findIndex((part) => path.replaceAll('\\', '/').includes(part))
+  return found < 0 ? SLOW_TESTS.length : found
 }
 
 /** The part of Jest's sequencer interface that a full run uses. */
@@ -36,7 +36,7 @@ export default class LongestFirst {
   sort(tests) {
     const ranked = tests.map((test) => ({
       test,
-      place: place(test.path),
+      place: slownessRank(test.path),
       size: statSync(test.path).size,
     }))
     ranked.sort((a, b) => a.place - b.place || b.size - a.size)

@@ -4,7 +4,7 @@
  */
 import { createRequire } from 'node:module'
 import { build } from '../build.mjs'
-import { bundleTests, forget } from './bundle.mjs'
+import { bundleTests, removeBundle } from './bundle.mjs'
 
 /** @type {typeof import('jest-runner')} */
 const { default: TestRunner } = createRequire(import.meta.url)('jest-runner')
@@ -18,11 +18,11 @@ delete process.env['NODE_EXTRA_CA_CERTS']
 export default class BundlingRunner extends TestRunner {
   /**
    * @override
-   * @param {Parameters<InstanceType<typeof TestRunner>['runTests']>} asked
+   * @param {Parameters<InstanceType<typeof TestRunner>['runTests']>} args
    */
-  async runTests(...asked) {
-    if (process.env['TESTS_BUNDLE'] !== undefined) return super.runTests(...asked)
-    const [tests] = asked
+  async runTests(...args) {
+    if (process.env['TESTS_BUNDLE'] !== undefined) return super.runTests(...args)
+    const [tests] = args
     const { folder, sources } = await bundleTests(tests.map(({ path }) => path))
     if (process.env['DIST_IS_BUILT'] === undefined && sources.includes('test/built.ts')) {
       if (!(await build({ library: false }))) throw new Error('The command cannot be built.')
@@ -31,9 +31,9 @@ export default class BundlingRunner extends TestRunner {
     // Worker processes inherit this variable; framework.mjs reads it.
     process.env['TESTS_BUNDLE'] = folder
     try {
-      await super.runTests(...asked)
+      await super.runTests(...args)
     } finally {
-      forget(folder)
+      removeBundle(folder)
     }
   }
 }

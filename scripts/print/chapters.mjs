@@ -1,13 +1,13 @@
 /**
  * Converts mdBook's pages into static chapters for print, without folding, scripts or scrolling.
- * Each becomes `NAME.xhtml`. Its IDs are prefixed with its name, so that all chapters can also be
+ * Each becomes `NAME.toXhtml`. Its IDs are prefixed with its name, so that all chapters can also be
  * joined into one document.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { runInNewContext } from 'node:vm'
-import { sizeOf, standalone, still } from './figures.mjs'
-import { escaped, parse, replace, xhtml } from './markup.mjs'
+import { readViewBoxSize, toStandaloneSvg, renderStill } from './figures.mjs'
+import { escapeXml, parseBody, replaceWithHtml, toXhtml } from './markup.mjs'
 
 /**
  * @typedef {import('./markup.mjs').Element} Element
@@ -24,9 +24,9 @@ import { escaped, parse, replace, xhtml } from './markup.mjs'
  */
 
 /** Chosen so that the labels of figures are slightly smaller than the body text. */
-const UNITS_AN_EM = 16
+const SVG_UNITS_PER_EM = 16
 /** Listings and tables up to this size are not split across pages. */
-const SHORT = { lines: 24, rows: 10 }
+const KEEP_TOGETHER_LIMITS = { lines: 24, rows: 10 }
 
 /**
  * @param {string} folder of the built book
@@ -35,14 +35,14 @@ const SHORT = { lines: 24, rows: 10 }
 export function readPages(folder) {
   /** @param {string} path */
   const read = (path) => readFileSync(join(folder, path), 'utf8')
-  const entries = contentsOf(read('toc.html'))
+  const entries = parseContents(read('toc.html'))
   const highlighter = readdirSync(folder).find((name) => /^highlight.*\.js$/.test(name))
   /** @type {Shared['highlight']} */
   const highlight = runInNewContext(`${read(highlighter ?? 'highlight.js')};
     (language, code) => hljs.highlight(hljs.getLanguage(language) ? language : 'plaintext', code, true).value`)
   /** @type {Shared} */
   const shared = { entries, figures: new Map(), read, highlight }
-  const chapters = entries.map((entry) => ({ ...entry, body: chapter(entry, shared) }))
+  const chapters = entries.map((entry) => ({ ...entry, body: renderChapter(entry, shared) }))
   const settings = readFileSync(new URL('../../book/book.toml', import.meta.url), 'utf8')
   const [title = '', author = '', description = ''] = ['title', 'authors', 'description'].map(
     (key) => new RegExp(`^${key} = \\[?"(.*?)"`, 'm').exec(settings)?.[1],
@@ -54,8 +54,8 @@ export function readPages(folder) {
  * @param {string} html of mdBook's toc.html
  * @returns {Entry[]}
  */
-function contentsOf(html) {
-  const { body } = parse(/<ol.*<\/ol>/s.exec(html)?.[0] ?? '').document
+function parseContents(html) {
+  const { body } = parseBody(/<ol.*<\/ol>/s.exec(html)?.[0] ?? '').document
   return body.querySelectorAll('.part-title, a[href]').map((each, i) => {
     const numbered = each.querySelector('strong')?.textContent ?? ''
     const number = numbered.slice(0, -1)
@@ -70,33 +70,33 @@ function contentsOf(html) {
  * @param {Shared} shared
  * @returns {string} XHTML
  */
-function chapter({ name, path, number, title }, shared) {
-  const heading = `<h1>${number && `<span class="number">${number}</span> `}${escaped(title)}</h1>`
+function renderChapter({ name, path, number, title }, shared) {
+  const heading = `<h1>${number && `<span class="number">${number}</span> `}${escapeXml(title)}</h1>`
   if (path === null) return `<section class="part" id="${name}">${heading}</section>`
-  const { body } = parse(/<main>(.*)<\/main>/s.exec(shared.read(path))?.[1] ?? '').document
+  const { body } = parseBody(/<main>(.*)<\/main>/s.exec(shared.read(path))?.[1] ?? '').document
   for (const link of body.querySelectorAll('a.header')) link.replaceWith(...link.childNodes)
   const first = body.querySelector('h1')
   if (first !== null) first.innerHTML = heading.slice('<h1>'.length, -'</h1>'.length)
   for (const place of body.querySelectorAll('.play')) {
     const figure = place.getAttribute('data-figure') ?? ''
-    replace(place, still(figure, shared.read(`interactive/${figure}-figure.js`)))
+    replaceWithHtml(place, renderStill(figure, shared.read(`interactive/${figure}-figure.js`)))
   }
   for (const script of body.querySelectorAll('script')) script.remove()
   for (const figure of body.querySelectorAll('svg')) {
     const file = `figure-${shared.figures.size + 1}.svg`
-    const size = `width:${((sizeOf(figure)[0] ?? 0) / UNITS_AN_EM).toFixed(1)}em`
-    const words = escaped(figure.getAttribute('aria-label') ?? '')
-    shared.figures.set(file, standalone(figure))
-    replace(figure, `<img src="${file}" alt="${words}" style="${size}">`)
+    const size = `width:${((readViewBoxSize(figure)[0] ?? 0) / SVG_UNITS_PER_EM).toFixed(1)}em`
+    const words = escapeXml(figure.getAttribute('aria-label') ?? '')
+    shared.figures.set(file, toStandaloneSvg(figure))
+    replaceWithHtml(figure, `<img src="${file}" alt="${words}" style="${size}">`)
   }
-  for (const code of body.querySelectorAll('pre > code')) listing(code, shared.highlight)
-  for (const each of body.querySelectorAll('table')) table(each)
-  for (const code of body.querySelectorAll('td code, th code')) breakable(code)
-  unfold(body)
+  for (const code of body.querySelectorAll('pre > code')) formatListing(code, shared.highlight)
+  for (const each of body.querySelectorAll('table')) formatTable(each)
+  for (const code of body.querySelectorAll('td code, th code')) addBreakPoints(code)
+  moveAnswersToEnd(body)
   for (const each of body.querySelectorAll('[id]'))
     each.setAttribute('id', `${name}-${each.getAttribute('id')}`)
-  for (const link of body.querySelectorAll('a[href]')) relink(link, path, shared.entries)
-  return `<section class="chapter" id="${name}">${xhtml(body.childNodes)}</section>`
+  for (const link of body.querySelectorAll('a[href]')) rewriteLink(link, path, shared.entries)
+  return `<section class="chapter" id="${name}">${toXhtml(body.childNodes)}</section>`
 }
 
 /**
@@ -105,7 +105,7 @@ function chapter({ name, path, number, title }, shared) {
  * @param {Element} code
  * @param {Shared['highlight']} highlight
  */
-function listing(code, highlight) {
+function formatListing(code, highlight) {
   const language = /language-(\w+)/.exec(code.className)?.[1] ?? ''
   const plain = code.textContent.trimEnd()
   const indents = plain.split('\n').map((line) => line.search(/\S|$/))
@@ -123,18 +123,19 @@ function listing(code, highlight) {
     return `<span class="line" style="${style}">${before}${line}${'</span>'.repeat(open.length)}\n</span>`
   })
   code.innerHTML = lines.join('')
-  if (lines.length <= SHORT.lines) code.closest('pre')?.setAttribute('class', 'short')
+  if (lines.length <= KEEP_TOGETHER_LIMITS.lines)
+    code.closest('pre')?.setAttribute('class', 'short')
 }
 
 /**
  * Turns a table into a definition list if it has many columns and long text in the last one.
  * @param {Element} element
  */
-function table(element) {
+function formatTable(element) {
   const [names = [], ...rows] = element
     .querySelectorAll('tr')
-    .map((row) => row.querySelectorAll('th, td').map((cell) => xhtml(cell.childNodes)))
-  if (rows.length <= SHORT.rows) element.setAttribute('class', 'short')
+    .map((row) => row.querySelectorAll('th, td').map((cell) => toXhtml(cell.childNodes)))
+  if (rows.length <= KEEP_TOGETHER_LIMITS.rows) element.setAttribute('class', 'short')
   if (names.length < 5 || rows.every((cells) => (cells.at(-1) ?? '').length < 160)) return
   const entries = rows.map(([first, ...cells]) => {
     const last = cells.pop()
@@ -143,17 +144,17 @@ function table(element) {
     )
     return `<dt>${first}</dt><dd><small>${facts.join('; ')}</small><br>${last}</dd>`
   })
-  replace(element, `<dl>${entries.join('')}</dl>`)
+  replaceWithHtml(element, `<dl>${entries.join('')}</dl>`)
 }
 
 /**
  * Lets long names in a table cell wrap, so that the column fits the page.
  * @param {Element} code
  */
-function breakable(code) {
+function addBreakPoints(code) {
   const words = code.textContent.split(' ').map((word) => {
     const pieces = word.length > 16 ? word.split(/(?<=[_|/,.])|(?<=[a-z])(?=[A-Z])/) : [word]
-    return pieces.map((piece) => escaped(piece)).join('<wbr>')
+    return pieces.map((piece) => escapeXml(piece)).join('<wbr>')
   })
   code.innerHTML = words.join(' ')
 }
@@ -162,17 +163,17 @@ function breakable(code) {
  * Moves folded answers to the end of the chapter, with links to and from their questions.
  * @param {Element} body
  */
-function unfold(body) {
+function moveAnswersToEnd(body) {
   const answers = body.querySelectorAll('details').map((folded, i) => {
     const summary = folded.querySelector('summary')
-    const question = xhtml(summary?.childNodes ?? [])
+    const question = toXhtml(summary?.childNodes ?? [])
     summary?.remove()
     const n = i + 1
     const box = folded.closest('.change') === null ? '' : 'Change it. '
-    const answer = xhtml(folded.childNodes)
+    const answer = toXhtml(folded.childNodes)
     const there = `<a class="turn" href="#answer-${n}">answer ${n}</a>`
     const back = `<a class="turn" href="#question-${n}">back</a>`
-    replace(folded, `<p class="question" id="question-${n}">${question} ${there}</p>`)
+    replaceWithHtml(folded, `<p class="question" id="question-${n}">${question} ${there}</p>`)
     return `<div class="answer"><p class="asked" id="answer-${n}"><b>${n}. ${box}${question}</b> ${back}</p>${answer}</div>`
   })
   if (answers.length > 0)
@@ -187,7 +188,7 @@ function unfold(body) {
  * @param {string} from the path of the page that contains the link
  * @param {readonly Entry[]} entries
  */
-function relink(link, from, entries) {
+function rewriteLink(link, from, entries) {
   const href = link.getAttribute('href') ?? ''
   if (/^[a-z]+:/.test(href)) return
   const [path = '', place] = href.split('#')
@@ -201,26 +202,26 @@ function relink(link, from, entries) {
  * @param {Book} book
  * @returns {string} XHTML
  */
-export function titlePage({ title, author, description }) {
-  const [name = '', more = ''] = title.split(': ').map((each) => escaped(each))
+export function renderTitlePage({ title, author, description }) {
+  const [name = '', more = ''] = title.split(': ').map((each) => escapeXml(each))
   return `<section class="title"><p class="name">${name}</p><p class="more">${more}</p>
-<p class="about">${escaped(description)}</p><p>${escaped(author)}</p></section>`
+<p class="about">${escapeXml(description)}</p><p>${escapeXml(author)}</p></section>`
 }
 
 /**
  * @param {readonly Entry[]} entries
  * @returns {string} nested XHTML lists, starting at the depth of the first entry
  */
-export function contents(entries) {
+export function renderContents(entries) {
   const items = entries.flatMap(({ name, path, number, title, depth }, i) => {
     if (depth !== entries[0]?.depth) return []
     const rest = entries.slice(i + 1)
     const end = rest.findIndex((each) => each.depth <= depth)
-    const words = `${number && `<span class="number">${number}</span> `}${escaped(title)}`
+    const words = `${number && `<span class="number">${number}</span> `}${escapeXml(title)}`
     const link = `<a class="${path === null ? 'of-part' : 'of-chapter'}" href="${name}.xhtml#${name}">${words}</a>`
-    return [`<li>${link}${contents(end < 0 ? rest : rest.slice(0, end))}</li>`]
+    return [`<li>${link}${renderContents(end < 0 ? rest : rest.slice(0, end))}</li>`]
   })
   return items.length === 0 ? '' : `<ol>${items.join('\n')}</ol>`
 }
 
-export const STYLE = readFileSync(new URL('print.css', import.meta.url), 'utf8')
+export const PRINT_CSS = readFileSync(new URL('print.css', import.meta.url), 'utf8')

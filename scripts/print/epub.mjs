@@ -3,43 +3,44 @@
  * manifest.
  */
 import AdmZip from 'adm-zip'
-import { contents, STYLE, titlePage } from './chapters.mjs'
-import { escaped } from './markup.mjs'
+import { renderContents, PRINT_CSS, renderTitlePage } from './chapters.mjs'
+import { escapeXml } from './markup.mjs'
 
 /** Constant across editions, so that e-readers recognize a new edition as the same book. */
 const IDENTIFIER = 'urn:uuid:98ee8215-80ce-4ca2-bf72-e7bfadd5f735'
-const XML = '<?xml version="1.0" encoding="UTF-8"?>\n'
+const XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n'
 /** @type {Record<string, string>} */
-const TYPES = { xhtml: 'application/xhtml+xml', svg: 'image/svg+xml', css: 'text/css' }
+const MEDIA_TYPES = { xhtml: 'application/xhtml+xml', svg: 'image/svg+xml', css: 'text/css' }
 
 /**
  * @param {import('./chapters.mjs').Book} book
  * @param {Date} now
  * @returns {Buffer}
  */
-export function epub(book, now) {
+export function createEpub(book, now) {
   // Some e-readers drop marked-up text in a contents entry, which would lose the chapter number.
-  const entries = contents(book.chapters).replace(/<\/?span[^>]*>/g, '')
+  const entries = renderContents(book.chapters).replace(/<\/?span[^>]*>/g, '')
   const list = `<nav epub:type="toc" class="contents"><h1>Contents</h1>${entries}</nav>`
   const pages = new Map([
-    ['title.xhtml', page(book.title, titlePage(book))],
-    ['contents.xhtml', page('Contents', list)],
+    ['title.xhtml', renderXhtmlPage(book.title, renderTitlePage(book))],
+    ['contents.xhtml', renderXhtmlPage('Contents', list)],
   ])
-  for (const { name, title, body } of book.chapters) pages.set(`${name}.xhtml`, page(title, body))
-  const files = new Map([...pages, ...book.figures, ['print.css', STYLE]])
+  for (const { name, title, body } of book.chapters)
+    pages.set(`${name}.xhtml`, renderXhtmlPage(title, body))
+  const files = new Map([...pages, ...book.figures, ['print.css', PRINT_CSS]])
   const items = [...files.keys()].map((file) => {
-    const type = TYPES[file.replace(/.*\./, '')]
+    const type = MEDIA_TYPES[file.replace(/.*\./, '')]
     const role = file === 'contents.xhtml' ? ' properties="nav"' : ''
     return `<item id="${file}" href="${file}" media-type="${type}"${role}/>`
   })
   files.set(
     'book.opf',
-    `${XML}<package xmlns="http://www.idpf.org/2007/opf" version="3.0" unique-identifier="id">
+    `${XML_DECLARATION}<package xmlns="http://www.idpf.org/2007/opf" version="3.0" unique-identifier="id">
 <metadata xmlns:dc="http://purl.org/dc/elements/1.1/">
 <dc:identifier id="id">${IDENTIFIER}</dc:identifier>
-<dc:title>${escaped(book.title)}</dc:title>
-<dc:creator>${escaped(book.author)}</dc:creator>
-<dc:description>${escaped(book.description)}</dc:description>
+<dc:title>${escapeXml(book.title)}</dc:title>
+<dc:creator>${escapeXml(book.author)}</dc:creator>
+<dc:description>${escapeXml(book.description)}</dc:description>
 <dc:language>en</dc:language>
 <meta property="dcterms:modified">${now.toISOString().slice(0, 19)}Z</meta>
 </metadata>
@@ -49,7 +50,7 @@ export function epub(book, now) {
   )
   files.set(
     'META-INF/container.xml',
-    `${XML}<container xmlns="urn:oasis:names:tc:opendocument:xmlns:container" version="1.0">
+    `${XML_DECLARATION}<container xmlns="urn:oasis:names:tc:opendocument:xmlns:container" version="1.0">
 <rootfiles><rootfile full-path="book.opf" media-type="application/oebps-package+xml"/></rootfiles>
 </container>`,
   )
@@ -61,9 +62,9 @@ export function epub(book, now) {
 }
 
 /** @param {string} title @param {string} body */
-function page(title, body) {
-  return `${XML}<!DOCTYPE html>
+function renderXhtmlPage(title, body) {
+  return `${XML_DECLARATION}<!DOCTYPE html>
 <html xmlns="http://www.w3.org/1999/xhtml" xmlns:epub="http://www.idpf.org/2007/ops" lang="en" xml:lang="en">
-<head><title>${escaped(title)}</title><link rel="stylesheet" href="print.css"/></head>
+<head><title>${escapeXml(title)}</title><link rel="stylesheet" href="print.css"/></head>
 <body>${body}</body></html>`
 }

@@ -4,10 +4,10 @@
  */
 import { readFileSync } from 'node:fs'
 import { runInNewContext } from 'node:vm'
-import { parse, replace, xhtml } from './markup.mjs'
+import { parseBody, replaceWithHtml, toXhtml } from './markup.mjs'
 
 /** mdBook lowercases these SVG attributes, but XML is case-sensitive. */
-const CAPITALS = [
+const CAMEL_CASE_ATTRIBUTES = [
   ...['viewBox', 'refX', 'refY', 'markerWidth', 'markerHeight', 'markerUnits'],
   ...['preserveAspectRatio', 'textLength', 'lengthAdjust', 'pathLength'],
 ]
@@ -19,7 +19,7 @@ const THEME = readFileSync(new URL('../../book/theme/murmuration.css', import.me
  * @param {import('./markup.mjs').Element} figure an `svg` element of a page
  * @returns {string} an SVG file with the same picture on white
  */
-export function standalone(figure) {
+export function toStandaloneSvg(figure) {
   const now = /--now: ([\d.]+)/.exec(figure.closest('figure')?.getAttribute('style') ?? '')?.[1]
   // In the overview diagram of a node, fill the current chapter's part and fade those of later
   // chapters.
@@ -32,20 +32,20 @@ export function standalone(figure) {
   }
   for (const style of figure.querySelectorAll('style')) {
     style.textContent = style.textContent.replace(/^.*--new.*\n/gm, '')
-    paint(figure, style.textContent)
+    inlineStyles(figure, style.textContent)
   }
   for (const circle of figure.querySelectorAll('circle[pathlength]')) toArc(circle)
   figure.setAttribute('xmlns', 'http://www.w3.org/2000/svg')
-  const [width, height] = sizeOf(figure)
+  const [width, height] = readViewBoxSize(figure)
   figure.setAttribute('width', String(width))
   figure.setAttribute('height', String(height))
   figure.setAttribute('style', 'background:#fff')
-  return xhtml([figure])
+  return toXhtml([figure])
     .replace(
       /(?<= )[a-z]+(?==")/g,
-      (name) => CAPITALS.find((n) => n.toLowerCase() === name) ?? name,
+      (name) => CAMEL_CASE_ATTRIBUTES.find((n) => n.toLowerCase() === name) ?? name,
     )
-    .replace(/var\((--[\w-]+)[^)]*\)/g, (_, /** @type {string} */ name) => colour(name))
+    .replace(/var\((--[\w-]+)[^)]*\)/g, (_, /** @type {string} */ name) => resolveColour(name))
 }
 
 /**
@@ -55,7 +55,7 @@ export function standalone(figure) {
  * @param {import('./markup.mjs').Element} figure
  * @param {string} sheet CSS; later rules win, regardless of specificity
  */
-function paint(figure, sheet) {
+function inlineStyles(figure, sheet) {
   for (const [, selector = '', rule = ''] of sheet.matchAll(/([^{}]+)\{([^}]*)\}/g)) {
     const elements = figure.querySelectorAll(selector.replace(/\.(figure|whole) /g, '').trim())
     for (const [, name = '', value = ''] of rule.matchAll(
@@ -83,17 +83,17 @@ function toArc(circle) {
     return `${(x + r * Math.cos(angle)).toFixed(2)} ${(y + r * Math.sin(angle)).toFixed(2)}`
   })
   circle.setAttribute('d', `M${from} A${r} ${r} 0 0 1 ${middle} A${r} ${r} 0 0 1 ${to}`)
-  replace(circle, xhtml([circle]).replace(/(?<=<\/?)circle/g, 'path'))
+  replaceWithHtml(circle, toXhtml([circle]).replace(/(?<=<\/?)circle/g, 'path'))
 }
 
 /** @param {import('./markup.mjs').Element} figure */
-export function sizeOf(figure) {
+export function readViewBoxSize(figure) {
   const box = figure.getAttribute('viewBox') ?? figure.getAttribute('viewbox') ?? ''
   return box.split(' ').slice(2).map(Number)
 }
 
 /** @param {string} name a CSS variable; its first definition in the theme is the light one */
-function colour(name) {
+function resolveColour(name) {
   const given = { '--fg': '#222', '--bg': '#fff' }[name]
   const found = given ?? new RegExp(`${name}: (#\\w+)`).exec(THEME)?.[1]
   if (found === undefined)
@@ -108,23 +108,23 @@ function colour(name) {
  * @param {string} script the figure's bundle
  * @returns {string} HTML of the resulting picture, with the figure's status text as caption
  */
-export function still(name, script) {
-  const { document, Event } = parse(`<div class="play" data-figure="${name}"></div>`)
+export function renderStill(name, script) {
+  const { document, Event } = parseBody(`<div class="play" data-figure="${name}"></div>`)
   /** @type {Set<{ at: number, every: number, act: () => void }>} */
   const timers = new Set()
   let now = 0
-  /** @param {boolean} again */
-  const timer = (again) => (/** @type {() => void} */ act, /** @type {number} */ ms) => {
-    const made = { at: now + ms, every: again ? ms : Infinity, act }
-    timers.add(made)
-    return made
+  /** @param {boolean} repeats */
+  const timer = (repeats) => (/** @type {() => void} */ act, /** @type {number} */ ms) => {
+    const entry = { at: now + ms, every: repeats ? ms : Infinity, act }
+    timers.add(entry)
+    return entry
   }
   // linkedom has no `Option`, and the value of its `select` cannot be set.
-  const lacking = `
+  const polyfills = `
     function Option() { return document.createElement('option') }
     const create = document.createElement.bind(document)
     document.createElement = (name) => create(name === 'select' ? 'input' : name)`
-  runInNewContext(`${lacking};\n${script}`, {
+  runInNewContext(`${polyfills};\n${script}`, {
     ...{ document, TextEncoder, TextDecoder, matchMedia: () => ({ matches: false }) },
     ...{ setTimeout: timer(false), setInterval: timer(true) },
     clearInterval: timers.delete.bind(timers),
@@ -142,7 +142,7 @@ export function still(name, script) {
   const rules = THEME.match(/^\.play (svg\.figure |\.node|\.message)[^}]*\}/gm) ?? []
   const style = rules.join('').replace(/\.play (svg\.figure )?/g, '')
   picture.insertAdjacentHTML('afterbegin', `<style>${style}</style>`)
-  const said = xhtml(document.body.querySelector('.said')?.childNodes ?? [])
-  const caption = `${said}<br>A still: in the book's web pages this figure runs.`
-  return `<figure>${xhtml([picture])}<figcaption>${caption}</figcaption></figure>`
+  const status = toXhtml(document.body.querySelector('.said')?.childNodes ?? [])
+  const caption = `${status}<br>A still: in the book's web pages this figure runs.`
+  return `<figure>${toXhtml([picture])}<figcaption>${caption}</figcaption></figure>`
 }

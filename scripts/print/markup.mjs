@@ -16,17 +16,17 @@ import { parseHTML } from 'linkedom'
  */
 
 const [ELEMENT, TEXT] = [1, 3]
-const EMPTY = new Set(['br', 'hr', 'img', 'wbr'])
+const VOID_ELEMENTS = new Set(['br', 'hr', 'img', 'wbr'])
 
 /** @param {string} html the content of a body element */
-export function parse(html) {
+export function parseBody(html) {
   /** @type {{ document: { body: Element }, Event: new (type: string) => unknown }} */
   const window = parseHTML(`<html><body>${html}</body></html>`)
   return window
 }
 
 /** @param {string} text */
-export function escaped(text) {
+export function escapeXml(text) {
   return text.replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`)
 }
 
@@ -34,13 +34,13 @@ export function escaped(text) {
  * @param {readonly Element[]} nodes
  * @returns {string} without comments
  */
-export function xhtml(nodes) {
+export function toXhtml(nodes) {
   const written = nodes.map((node) => {
-    if (node.nodeType !== ELEMENT) return node.nodeType === TEXT ? escaped(node.textContent) : ''
+    if (node.nodeType !== ELEMENT) return node.nodeType === TEXT ? escapeXml(node.textContent) : ''
     const name = node.localName
-    const more = [...node.attributes].map((each) => ` ${each.name}="${escaped(each.value)}"`)
+    const more = [...node.attributes].map((each) => ` ${each.name}="${escapeXml(each.value)}"`)
     const start = `<${name}${more.join('')}`
-    return EMPTY.has(name) ? `${start}/>` : `${start}>${xhtml(node.childNodes)}</${name}>`
+    return VOID_ELEMENTS.has(name) ? `${start}/>` : `${start}>${toXhtml(node.childNodes)}</${name}>`
   })
   return written.join('')
 }
@@ -49,6 +49,6 @@ export function xhtml(nodes) {
  * @param {Element} element
  * @param {string} html
  */
-export function replace(element, html) {
-  element.replaceWith(...parse(html).document.body.childNodes)
+export function replaceWithHtml(element, html) {
+  element.replaceWith(...parseBody(html).document.body.childNodes)
 }

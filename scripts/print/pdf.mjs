@@ -2,25 +2,25 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { onPath } from '../mdbook.mjs'
-import { contents, STYLE, titlePage } from './chapters.mjs'
-import { escaped } from './markup.mjs'
+import { findOnPath } from '../mdbook.mjs'
+import { renderContents, PRINT_CSS, renderTitlePage } from './chapters.mjs'
+import { escapeXml } from './markup.mjs'
 
-const PAPER = readFileSync(new URL('paper.css', import.meta.url), 'utf8')
+const PAPER_CSS = readFileSync(new URL('paper.css', import.meta.url), 'utf8')
 /**
  * Page numbers have a fixed width, so the second pass normally has the same page breaks as the
  * first.
  */
-const MOST_PRINTS = 4
+const MAX_PRINT_PASSES = 4
 
 /**
  * @returns {Promise<import('playwright-core').Browser | null>} a browser from the PATH, or else
  *   Chrome or Edge from its default location
  */
-export async function launch() {
+export async function launchChromium() {
   const { chromium } = await import('playwright-core')
   const named = ['chromium', 'chromium-browser', 'google-chrome']
-    .flatMap((name) => onPath(name, process.env['PATH'] ?? '') ?? [])
+    .flatMap((name) => findOnPath(name, process.env['PATH'] ?? '') ?? [])
     .map((executablePath) => ({ executablePath }))
   for (const which of [...named, { channel: 'chrome' }, { channel: 'msedge' }]) {
     const browser = await chromium.launch(which).catch(() => null)
@@ -38,28 +38,28 @@ export async function launch() {
  * @param {import('playwright-core').Browser} browser
  * @returns {Promise<Buffer>}
  */
-export async function pdf(book, built, browser) {
+export async function createPdf(book, built, browser) {
   // Not in /tmp, because Ubuntu's Chromium is a snap with a private /tmp.
   const folder = mkdtempSync(join(built, 'print-'))
   try {
     for (const [file, text] of book.figures) writeFileSync(join(folder, file), text)
     const fonts = readdirSync(join(built, 'fonts')).find((name) => name.endsWith('.css')) ?? ''
-    const whole = onePage(book, pathToFileURL(join(built, 'fonts', fonts)).href)
+    const html = renderSingleDocument(book, pathToFileURL(join(built, 'fonts', fonts)).href)
     const page = await browser.newPage()
     /** @type {Map<string, number>} */
     let pages = new Map()
-    for (let prints = 0; prints < MOST_PRINTS; prints++) {
-      const text = numbered(whole, pages)
+    for (let prints = 0; prints < MAX_PRINT_PASSES; prints++) {
+      const text = addPageNumbers(html, pages)
       writeFileSync(join(folder, 'book.html'), text)
       await page.goto(pathToFileURL(join(folder, 'book.html')).href, { timeout: 0 })
       await page.evaluate('document.fonts.ready')
       const marks = { outline: prints > 0, tagged: prints > 0 }
       const bytes = await page.pdf({ preferCSSPageSize: true, printBackground: true, ...marks })
-      pages = destinations(bytes)
+      pages = readLinkDestinations(bytes)
       if (pages.size === 0) throw new Error('This browser does not say where links of a PDF lead.')
-      if (numbered(whole, pages) === text) return bytes
+      if (addPageNumbers(html, pages) === text) return bytes
     }
-    throw new Error(`The pages of the PDF still move after ${MOST_PRINTS} prints.`)
+    throw new Error(`The pages of the PDF still move after ${MAX_PRINT_PASSES} prints.`)
   } finally {
     rmSync(folder, { recursive: true })
   }
@@ -69,7 +69,7 @@ export async function pdf(book, built, browser) {
  * @param {import('./chapters.mjs').Book} book
  * @param {string} fonts the URL of the font style sheet
  */
-function onePage(book, fonts) {
+function renderSingleDocument(book, fonts) {
   const heads = book.chapters.flatMap(({ name, path, number, title }) => {
     const head = JSON.stringify(`${number}  ${title}`.trim())
     const rules = `#${name} { page: ${name} } @page ${name} { @bottom-left { content: ${head} } }`
@@ -79,10 +79,10 @@ function onePage(book, fonts) {
   const bodies = book.chapters.map(({ body, depth }) =>
     body.replace(/<h(\d)/g, (tag, level) => `${tag} aria-level="${Number(level) + depth}"`),
   )
-  const list = `<nav class="contents"><h1>Contents</h1>${contents(book.chapters)}</nav>`
-  return `<!DOCTYPE html><html lang="en"><meta charset="utf-8"><title>${escaped(book.title)}</title>
-<link rel="stylesheet" href="${fonts}"><style>${STYLE}${PAPER}${heads.join('\n')}</style>
-${[titlePage(book), list, ...bodies].join('\n').replace(/href="\w+\.xhtml#/g, 'href="#')}</html>`
+  const list = `<nav class="contents"><h1>Contents</h1>${renderContents(book.chapters)}</nav>`
+  return `<!DOCTYPE html><html lang="en"><meta charset="utf-8"><title>${escapeXml(book.title)}</title>
+<link rel="stylesheet" href="${fonts}"><style>${PRINT_CSS}${PAPER_CSS}${heads.join('\n')}</style>
+${[renderTitlePage(book), list, ...bodies].join('\n').replace(/href="\w+\.xhtml#/g, 'href="#')}</html>`
 }
 
 /**
@@ -90,7 +90,7 @@ ${[titlePage(book), list, ...bodies].join('\n').replace(/href="\w+\.xhtml#/g, 'h
  * @param {ReadonlyMap<string, number>} pages page numbers by element ID
  * @returns {string} the HTML with page numbers in contents and answer links
  */
-function numbered(html, pages) {
+function addPageNumbers(html, pages) {
   return html.replace(/<a [^>]*href="#([^"]+)"[^>]*>.*?(?=<\/a>)/gs, (link, id) =>
     /class="(turn|of-)/.test(link)
       ? `${link}<span class="page">${pages.get(String(id)) ?? 0}</span>`
@@ -105,7 +105,7 @@ function numbered(html, pages) {
  * @param {Buffer} bytes a PDF
  * @returns {Map<string, number>} the 1-based page number of each link target
  */
-function destinations(bytes) {
+function readLinkDestinations(bytes) {
   const text = bytes.toString('latin1')
   const nodes = text.matchAll(/(\d+) 0 obj\s*<<\/Type \/Pages\s[^[]*\[([^\]]*)\]/g)
   const tree = new Map([...nodes].map(([, id, kids]) => [id, kids?.match(/\d+(?= 0 R)/g) ?? []]))

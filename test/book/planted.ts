@@ -3,7 +3,7 @@
  */
 import { appendicesNow } from '../../book/workshop/appendices.js'
 import { readBook, type Book } from '../../book/workshop/book.js'
-import { bundledFigures } from '../../scripts/interactive.mjs'
+import { buildFigureScripts } from '../../scripts/interactive.mjs'
 import { perform } from '../../book/workshop/commands.js'
 
 const COMMAND = 'node scripts/lesson.mjs moved --keys 200 --svg moved.svg'
@@ -86,7 +86,7 @@ export async function createValidBook(): Promise<Book> {
     parts: new Map([
       ['outputs/moved.txt', `$ ${COMMAND}\n${text}`],
       ['figures/moved.svg', figure?.svg ?? ''],
-      ...(await bundledFigures()),
+      ...(await buildFigureScripts()),
     ]),
     file: (path) => {
       if (path === 'src/a.ts') return SOURCE

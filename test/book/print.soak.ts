@@ -8,17 +8,17 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { onPath, present } from '../../scripts/mdbook.mjs'
-import { print } from '../../scripts/print.mjs'
+import { findOnPath, findMdbook } from '../../scripts/mdbook.mjs'
+import { printBook } from '../../scripts/print.mjs'
 import { assertDefined } from '../../src/base/assert.js'
 import { browserPath } from '../browser.js'
 
 const path = process.env['PATH'] ?? ''
 const tools = {
-  mdBook: present(process.env),
+  mdBook: findMdbook(process.env),
   Chromium: browserPath ?? null,
-  epubcheck: onPath('epubcheck', path),
-  Poppler: onPath('pdftotext', path),
+  epubcheck: findOnPath('epubcheck', path),
+  Poppler: findOnPath('pdftotext', path),
 }
 const [missing] = Object.entries(tools).find(([, found]) => found === null) ?? []
 /** Right edge of the text area on A4, in points from the left, plus one point of tolerance. */
@@ -42,7 +42,7 @@ describeIfAvailable(
       folder = mkdtempSync(join(tmpdir(), 'murmur-print-'))
       const build = ['build', 'book', '--dest-dir', folder]
       execFileSync(assertDefined(tools.mdBook, 'mdbook'), build, { stdio: 'ignore' })
-      await print(folder, () => undefined)
+      await printBook(folder, () => undefined)
       const text = poppler('pdftotext', ['-layout'], '-')
       pages = ['', ...text.split('\f')].map((page) => page.replace(/\s+/g, ' ').trim())
     })

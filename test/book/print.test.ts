@@ -8,8 +8,8 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { present } from '../../scripts/mdbook.mjs'
-import { NO_BROWSER, print } from '../../scripts/print.mjs'
+import { findMdbook } from '../../scripts/mdbook.mjs'
+import { NO_BROWSER_MESSAGE, printBook } from '../../scripts/print.mjs'
 import { assertDefined } from '../../src/base/assert.js'
 
 const interactiveFigureHtml = (name: string): string =>
@@ -40,7 +40,7 @@ Yes, says [the next](more/two.md#why).
 ${readFileSync('book/src/node.svg', 'utf8')}</figure>\n`,
 }
 
-const mdbook = present(process.env)
+const mdbook = findMdbook(process.env)
 const describeIfAvailable = mdbook === null ? describe.skip : describe
 describeIfAvailable(`the book in print${mdbook === null ? ': mdBook is missing' : ''}`, () => {
   const messages: string[] = []
@@ -53,7 +53,7 @@ describeIfAvailable(`the book in print${mdbook === null ? ': mdBook is missing' 
     cpSync('book/src/interactive', join(folder, 'src/interactive'), { recursive: true })
     for (const [name, text] of Object.entries(PAGES)) writeFileSync(join(folder, 'src', name), text)
     expect(spawnSync(assertDefined(mdbook, 'mdbook'), ['build', folder]).status).toBe(0)
-    await print(
+    await printBook(
       join(folder, 'book'),
       (sentence) => messages.push(sentence),
       () => Promise.resolve(null),
@@ -68,7 +68,7 @@ describeIfAvailable(`the book in print${mdbook === null ? ': mdBook is missing' 
     const start = readFileSync(join(folder, 'book/murmuration.epub')).toString('latin1', 30, 58)
     expect(start).toBe('mimetypeapplication/epub+zip')
     expect(existsSync(join(folder, 'book/murmuration.pdf'))).toBe(false)
-    expect(messages).toEqual([expect.stringMatching(/murmuration\.epub$/), NO_BROWSER])
+    expect(messages).toEqual([expect.stringMatching(/murmuration\.epub$/), NO_BROWSER_MESSAGE])
   })
 
   test('moves each answer to the end of its chapter, with links in both directions', () => {

@@ -9,14 +9,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { parse } from 'yaml'
-import { onPath } from '../../scripts/mdbook.mjs'
+import { findOnPath } from '../../scripts/mdbook.mjs'
 
 const TOOLS = ['helm', 'kubectl', 'kube-apiserver', 'etcd', 'ip', 'openssl']
 const missingPrerequisites = [
   ...(spawnSync('unshare', ['--net', '--pid', '--fork', 'true']).status === 0
     ? []
     : ['root with namespaces']),
-  ...TOOLS.filter((tool) => onPath(tool, process.env['PATH'] ?? '') === null),
+  ...TOOLS.filter((tool) => findOnPath(tool, process.env['PATH'] ?? '') === null),
 ]
 
 test("the chart's schema lists exactly the keys of values.yaml", () => {

@@ -8,7 +8,7 @@ import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { onPath } from '../../scripts/mdbook.mjs'
+import { findOnPath } from '../../scripts/mdbook.mjs'
 import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import type { Agent } from '../../src/agent/running-agent.js'
@@ -33,7 +33,7 @@ const engines = {
   },
 }
 const isInstalled = (program: string): boolean =>
-  onPath(program, process.env['PATH'] ?? '') !== null
+  findOnPath(program, process.env['PATH'] ?? '') !== null
 const availableEngines = Object.entries(engines).filter(([, { program }]) => isInstalled(program))
 /** Server processes; at most one per engine. */
 const programs: ChildProcess[] = []

@@ -9,7 +9,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { onPath } from '../../../scripts/mdbook.mjs'
+import { findOnPath } from '../../../scripts/mdbook.mjs'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import type { Agent } from '../../../src/agent/running-agent.js'
@@ -19,7 +19,7 @@ import { until } from '../../until.js'
 
 const deploy = new URL('../../../deploy/', import.meta.url).pathname
 const path = process.env['PATH'] ?? ''
-const [prometheus, promtool] = [onPath('prometheus', path), onPath('promtool', path)]
+const [prometheus, promtool] = [findOnPath('prometheus', path), findOnPath('promtool', path)]
 const isInstalled = prometheus !== null && promtool !== null
 
 /** Longer than the `for` duration of any alert. */
