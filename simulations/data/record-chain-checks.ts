@@ -12,7 +12,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { restoreRing, ringKeys, type RestoredRing } from '../../src/cluster/durable-ring.js'
-import { createVoterRollback } from '../../src/cluster/changes/requests.js'
+import { createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
 import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import {

@@ -22,7 +22,7 @@ import {
 } from '../../src/cluster/record/record.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
 import { cannotCompleteWithout, getJoiningHosts } from '../../src/cluster/plan/stages.js'
-import { createVoterRollback, isCancelled } from '../../src/cluster/changes/requests.js'
+import { createVoterRollback, isCancelled } from '../../src/cluster/changes/cancel-requests.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 

@@ -54,6 +54,10 @@ import { Learner } from './changes/learner.js'
 import { RecordLog } from './changes/log.js'
 import { Proposals, RingProposer } from './changes/proposals.js'
 import { RingAcceptor, VoterHighWaterMarks } from './changes/ring-acceptor.js'
+import { LocalRequests } from './changes/local-requests.js'
+import { PendingRequests } from './changes/pending-requests.js'
+import { RemovalTargets } from './changes/removal-requests.js'
+import { RequestHistory } from './changes/request-history.js'
 import { ChangeRequests } from './changes/requests.js'
 import { AutomaticRules } from './changes/rules.js'
 import { LockProposer, LeaseWatcher, Lease } from './locks/proposer.js'
@@ -105,6 +109,7 @@ export const nodeClasses: SnapshotClasses = {
   Life: LocalMember,
   Lines: LivenessConnections,
   LinkedQueue,
+  LocalRequests,
   LockHolders: LeaseWatcher,
   LockOutbox,
   Locks,
@@ -119,6 +124,7 @@ export const nodeClasses: SnapshotClasses = {
   Page: MemberPage,
   Pages: CopyOnWritePages,
   Peers,
+  PendingRequests,
   PresumedDownStore,
   Prober,
   Proposals,
@@ -131,6 +137,8 @@ export const nodeClasses: SnapshotClasses = {
   RecordLog,
   RefusedMembers: RejectedMembers,
   Registers: LockRegisters,
+  RemovalTargets,
+  RequestHistory,
   Requests: ChangeRequests,
   RingEvidence,
   RingOutbox,

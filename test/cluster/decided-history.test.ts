@@ -19,8 +19,8 @@ import {
   createVoterRollback,
   isExemptFromAutoReplace,
   createAutoReplaceExemption,
-  ChangeRequests,
-} from '../../src/cluster/changes/requests.js'
+} from '../../src/cluster/changes/cancel-requests.js'
+import { ChangeRequests } from '../../src/cluster/changes/requests.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'

@@ -23,7 +23,7 @@ import {
 } from '../../src/cluster/changes/proposals.js'
 import { MAX_RING_MESSAGE_BYTES } from '../../src/cluster/record/fields.js'
 import { getRingVoters } from '../../src/cluster/record/record.js'
-import { createRequestCancellation } from '../../src/cluster/changes/requests.js'
+import { createRequestCancellation } from '../../src/cluster/changes/cancel-requests.js'
 import {
   encodeRecord,
   measureRecord,

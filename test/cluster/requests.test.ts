@@ -9,7 +9,8 @@ import {
   MAX_REQUESTS_PER_NODE,
   type ChangeRequest,
 } from '../../src/cluster/change-request.js'
-import { createVoterRollback, ChangeRequests } from '../../src/cluster/changes/requests.js'
+import { createVoterRollback } from '../../src/cluster/changes/cancel-requests.js'
+import { ChangeRequests } from '../../src/cluster/changes/requests.js'
 import type { RingPeer } from '../../src/cluster/peers.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'

@@ -4,7 +4,8 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { createAutoReplaceExemption, ChangeRequests } from '../../src/cluster/changes/requests.js'
+import { createAutoReplaceExemption } from '../../src/cluster/changes/cancel-requests.js'
+import { ChangeRequests } from '../../src/cluster/changes/requests.js'
 import { AutomaticRules } from '../../src/cluster/changes/rules.js'
 import { Peers, type MemberEntry, type Membership } from '../../src/cluster/peers.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'

@@ -10,7 +10,7 @@ import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
 import { cannotCompleteWithout, getJoiningHosts } from '../plan/stages.js'
 import { findBannedNode, findRingMember, getNodeName, type RingRecord } from '../record/record.js'
 import type { RingSettings } from '../ring-settings.js'
-import { createVoterRollback } from './requests.js'
+import { createVoterRollback } from './cancel-requests.js'
 
 /** Upper bound on how far apart two voters detect the same failure. */
 export const DETECTION_SPREAD_MS: Millis = 30_000

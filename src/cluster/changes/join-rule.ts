@@ -64,8 +64,7 @@ export class JoinRule {
    * value of `replaces`.
    */
   private takeover:
-    | { readonly move: string; readonly joiner: HostId; readonly replaces: string }
-    | undefined
+    { readonly move: string; readonly joiner: HostId; readonly replaces: string } | undefined
   /**
    * The member that this node identified as its own former instance when it last chose how to join.
    */
@@ -123,7 +122,7 @@ export class JoinRule {
     const identity = peers.identity(this.self)
     if (context.isDiskStale && identity !== undefined) this.reportStaleDisk(identity.name)
     // A node with a failing or stale disk must not join, since it could not serve as a replica.
-    if (!canVote || identity === undefined || this.isOverriddenByOperator(context)) return []
+    if (!canVote || identity === undefined || this.detectOperatorOverride(context)) return []
     this.reconsiderJoinMethod(identity, context)
     if (now < this.joinAt) {
       this.wakeAt = this.joinAt
@@ -195,10 +194,10 @@ export class JoinRule {
   }
 
   /**
-   * Whether an operator has cancelled this node's join request, or another node has requested the
-   * join on its behalf.
+   * Returns whether an operator has cancelled this node's join request, or another node has
+   * requested the join on its behalf. May refresh the pending requests to find out.
    */
-  private isOverriddenByOperator({ record, now }: RuleContext): boolean {
+  private detectOperatorOverride({ record, now }: RuleContext): boolean {
     const { requests } = this.deps
     const bringsIn = ({ wish: change }: ChangeRequest): boolean =>
       getJoiningNode(change)?.hostId === this.self

@@ -348,7 +348,7 @@ export class Proposals {
       return findObjectionToCancel(
         intent,
         record,
-        { peers, pending: requests.cachedPending, settings },
+        { peers, pending: requests.clusterPending, settings },
         now,
       )
     const isAlive = (hostId: HostId): boolean =>

@@ -12,7 +12,8 @@ import type { EncodedRecord } from '../record/record-codec.js'
 import type { RingRecord } from '../record/record.js'
 import type { RingOutbox } from '../ring-outbox.js'
 import type { LocalAcks } from './acks.js'
-import { isSameChange, type ChangeRequests } from './requests.js'
+import { isSameChange } from './request-predicates.js'
+import type { ChangeRequests } from './requests.js'
 
 export interface RuleDeps {
   readonly outbox: RingOutbox

@@ -53,7 +53,7 @@ import { DETECTION_SPREAD_MS, findDoomedMembers } from './join-cancellation.js'
 import { JoinRule } from './join-rule.js'
 import { findOrCreateRequest, type RuleDeps, type RuleContext } from './rule-inputs.js'
 import { findJoinMove } from './preview.js'
-import { createVoterRollback, isExemptFromAutoReplace } from './requests.js'
+import { createVoterRollback, isExemptFromAutoReplace } from './cancel-requests.js'
 
 /**
  * How long the set of dead members must be stable, so that failures with a common cause become one
@@ -194,7 +194,7 @@ export class AutomaticRules {
     )
     this.reconcileRequests(
       'end movements',
-      isVoting ? this.planMoveCancellations(context) : [],
+      isVoting ? this.planMoveRollbacks(context) : [],
       context,
     )
   }
@@ -236,8 +236,11 @@ export class AutomaticRules {
     this.dueAt = Math.min(this.dueAt, Math.max(due, now + 1))
   }
 
-  /** Whether an observed downtime has reached a timeout. If not, the rules run again when it will. */
-  private awaitDowntime(observed: Millis | undefined, timeout: Millis, now: Millis): boolean {
+  /**
+   * Returns whether an observed downtime has reached a timeout. If not, schedules an evaluation for
+   * the time when it will. The other `poll` methods do the same through this one.
+   */
+  private pollDowntime(observed: Millis | undefined, timeout: Millis, now: Millis): boolean {
     if (observed === undefined) return false
     if (observed >= timeout) return true
     if (this.deps.peers.downtime.isObserving) this.scheduleEvaluation(now + timeout - observed, now)
@@ -273,7 +276,7 @@ export class AutomaticRules {
     const { record, now } = context
     const { downtime } = this.deps.peers
     const down = record.committee.filter((hostId) =>
-      this.awaitDowntime(downtime.absentFor(hostId, now), this.settings.silentFor, now),
+      this.pollDowntime(downtime.absentFor(hostId, now), this.settings.silentFor, now),
     )
     return down.length === 0
       ? []
@@ -470,11 +473,11 @@ export class AutomaticRules {
   }
 
   /**
-   * Cancels movements that cannot complete: those that wait for a node that is being removed, and
-   * those whose joining node is dead while another change waits. If the movement is already rolling
-   * back, its dead joining node is removed, so that the barrier skips it.
+   * Rolls back movements that cannot complete: those that wait for a node that is being removed,
+   * and those whose joining node is dead while another change waits. If the movement is already
+   * rolling back, its dead joining node is removed, so that the barrier skips it.
    */
-  private planMoveCancellations(context: RuleContext): readonly ChangeRequest[] {
+  private planMoveRollbacks(context: RuleContext): readonly ChangeRequest[] {
     const { record, localAcks, blocked, now } = context
     if (record.moves.length === 0) return []
     const { peers, requests } = this.deps
@@ -484,20 +487,20 @@ export class AutomaticRules {
     )
     return record.moves.flatMap((move): readonly ChangeRequest[] => {
       if (move.stage === 'back') return this.planJoinerRemoval(move, context)
-      const cancel = createVoterRollback(move.id)
-      // Once the cancellation is pending, no change is reported as blocked by the movement, so
-      // count the cancellation itself.
+      const rollback = createVoterRollback(move.id)
+      // Once the rollback is pending, no change is reported as blocked by the movement, so count
+      // the rollback itself.
       const isInTheWay =
         blocked.some(({ behind }) => behind === move.id) ||
-        requests.localPending.some(({ id }) => id === cancel.id) ||
-        this.blocksAutoReplace(move, context)
+        requests.localPending.some(({ id }) => id === rollback.id) ||
+        this.pollAutoReplaceDue(move, context)
       const isHopeless = cannotCompleteWithout(record, move, gone, acks)
-      return isHopeless || (isInTheWay && this.hasJoinerTimedOut(move, now)) ? [cancel] : []
+      return isHopeless || (isInTheWay && this.pollJoinerTimeout(move, now)) ? [rollback] : []
     })
   }
 
-  /** Whether autoReplace is due for the node that a movement brings in or replaces, and must wait. */
-  private blocksAutoReplace(move: Move, { record, now }: RuleContext): boolean {
+  /** Polls whether autoReplace is due for a node that the movement brings in or replaces. */
+  private pollAutoReplaceDue(move: Move, { record, now }: RuleContext): boolean {
     const { peers } = this.deps
     const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
     // After a replacement that gave up data, the new node may have the only replica of a row.
@@ -505,17 +508,15 @@ export class AutomaticRules {
     return move.nodes.some(
       (hostId) =>
         !isExemptFromAutoReplace(record, hostId, getGeneration(hostId, peers)) &&
-        this.awaitDowntime(peers.downtime.downFor(hostId, now), autoReplaceAfter * SECOND_MS, now),
+        this.pollDowntime(peers.downtime.downFor(hostId, now), autoReplaceAfter * SECOND_MS, now),
     )
   }
 
-  /**
-   * Whether a joining node of the movement has been absent for `joinerPatience`, for any reason.
-   */
-  private hasJoinerTimedOut(move: Move, now: Millis): boolean {
+  /** Polls whether a joining node of the movement has been absent for `joinerPatience`. */
+  private pollJoinerTimeout(move: Move, now: Millis): boolean {
     const { downtime } = this.deps.peers
     return getJoiningHosts(move).some((hostId) =>
-      this.awaitDowntime(downtime.absentFor(hostId, now), this.settings.joinerPatience, now),
+      this.pollDowntime(downtime.absentFor(hostId, now), this.settings.joinerPatience, now),
     )
   }
 

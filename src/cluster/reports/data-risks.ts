@@ -16,7 +16,7 @@ import { countKeyspaceRanges } from './range-counts.js'
 import { adviseQuorumRecovery } from './member-advice.js'
 import { collectMissedWrites } from './missed-writes-metadata.js'
 import { getAllocationReplication, listReplicaCounts, getTokenRing } from '../plan/layout.js'
-import { isExemptFromAutoReplace } from '../changes/requests.js'
+import { isExemptFromAutoReplace } from '../changes/cancel-requests.js'
 import { computeRebalancePass } from '../plan/rebalancing.js'
 import {
   findSafelyRemovable,

@@ -1,0 +1,95 @@
+/** Pure predicates on change requests: their status in a record, and how they relate. */
+import {
+  createChangeRequest,
+  NO_AUTHOR,
+  type ChangeRequest,
+  type RingChange,
+} from '../change-request.js'
+import type { RingRecord } from '../record/record.js'
+import { createVoterRollback, isCancelled } from './cancel-requests.js'
+
+/**
+ * Whether a request is decided, cancelled, older than the record's `horizon`, or a cancellation
+ * with nothing left to cancel.
+ */
+export function isFinished(request: ChangeRequest, record: RingRecord): boolean {
+  const { base, wish: change } = request
+  if (base < record.horizon || isDecided(request, record) || isCancelled(request, record))
+    return true
+  // The target of the cancellation was decided and has no movement in progress.
+  const { moves, settled } = record
+  return (
+    change.kind === 'cancel' &&
+    settled.some(({ id }) => id === change.move) &&
+    moves.every(({ id }) => id !== change.move)
+  )
+}
+
+/**
+ * Whether the record lists the request as decided. Decisions older than its `horizon` are no longer
+ * listed.
+ */
+export function isDecided(request: ChangeRequest, { moves, settled }: RingRecord): boolean {
+  return containsRequest(settled, request) || containsRequest(moves, request)
+}
+
+export function wasApplied(id: string, { settled }: RingRecord): boolean {
+  return settled.some((each) => each.id === id && each.outcome === 'done')
+}
+
+export function containsRequest(
+  all: readonly { readonly id: string }[],
+  { id }: ChangeRequest,
+): boolean {
+  return all.some((each) => each.id === id)
+}
+
+export function isSameChange(a: RingChange, b: RingChange): boolean {
+  return (
+    a.kind === b.kind &&
+    createChangeRequest(NO_AUTHOR, 0, 0, a).id === createChangeRequest(NO_AUTHOR, 0, 0, b).id
+  )
+}
+
+/** Whether two changes concern the same setting or the same keyspace. */
+export function hasSameSubject(a: RingChange, b: RingChange): boolean {
+  const isAlike = (a.kind === 'configure') === (b.kind === 'configure')
+  return isAlike && 'name' in a && 'name' in b && a.name === b.name
+}
+
+/**
+ * Whether the change `later` assigns the same setting, or the same keyspace's replication, as the
+ * earlier change.
+ */
+export function isOverwrittenBy(change: RingChange, later: RingChange): boolean {
+  const isValue = change.kind === 'configure' || change.kind === 'alter'
+  return isValue && change.kind === later.kind && hasSameSubject(change, later)
+}
+
+/**
+ * Whether a request was created by an automatic rule (`rules.ts`), which repeats it if it is still
+ * needed.
+ */
+export function isAutomatic({
+  id,
+  author,
+  stamp: timestamp,
+  wish: change,
+}: ChangeRequest): boolean {
+  switch (change.kind) {
+    case 'join':
+      return change.who.hostId === author
+    case 'replace':
+      return change.by.hostId === author
+    case 'cancel':
+      return id === createVoterRollback(change.move).id
+    case 'understand':
+      return true
+    case 'remove':
+      // A voter removes dead ephemeral members under its own host ID. Unlike an operator's request,
+      // that one has no timestamp.
+      return author === NO_AUTHOR || timestamp === 0
+    default:
+      return author === NO_AUTHOR
+  }
+}
