@@ -72,7 +72,7 @@ export class Writer {
 
   /**
    * Applies an update from the room's owner.
-   * @param {News | Whole} said
+   * @param {News | Whole} update
    * @returns {readonly Change[]} the changes made to the shown text
    */
   hear(update) {

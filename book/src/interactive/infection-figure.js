@@ -4,8 +4,8 @@
   var Bug = class extends Error {
     name = "Bug";
   };
-  function assert(holds, belief) {
-    if (!holds) throw new Bug(`assertion failed: ${belief}`);
+  function assert(condition, invariant) {
+    if (!condition) throw new Bug(`assertion failed: ${invariant}`);
   }
   function assertNever(value, what = "kind") {
     throw new Bug(`unexpected ${what}: ${JSON.stringify(value)}`);
@@ -16,8 +16,8 @@
       throw new Bug(`index ${index} is out of bounds for length ${list.length}`);
     return value;
   }
-  function known(value, what) {
-    if (value === void 0 || value === null) throw new Bug(`missing: ${what}`);
+  function assertDefined(value, description) {
+    if (value === void 0 || value === null) throw new Bug(`missing: ${description}`);
     return value;
   }
 
@@ -25,40 +25,40 @@
   var NEVER = Number.POSITIVE_INFINITY;
 
   // simulations/clock.ts
-  function microsOf(millis) {
+  function toMicros(millis) {
     return Math.round(millis * 1e3);
   }
   var HostClock = class {
-    /** When the rate last changed, or the clock jumped. */
-    since = 0;
-    /** What the clock showed then, in microseconds. */
-    shown = 0;
+    /** The world time of the last rate change or jump. */
+    changedAt = 0;
+    /** The clock's reading at the last rate change or jump, in microseconds. */
+    readingAtChange = 0;
     rate = 1;
-    /** What the clock shows at a time of the world. */
+    /** Returns the clock's reading at the given world time. */
     at(time) {
-      return (this.shown + (time - this.since) * this.rate) / 1e3;
+      return (this.readingAtChange + (time - this.changedAt) * this.rate) / 1e3;
     }
-    /** The first time of the world at which the clock shows `millis` or more. */
+    /** Returns the earliest world time at which the clock reads at least `millis`. */
     when(millis) {
       if (millis === NEVER) return NEVER;
-      let time = Math.ceil((millis * 1e3 - this.shown) / this.rate) + this.since;
+      let time = Math.ceil((millis * 1e3 - this.readingAtChange) / this.rate) + this.changedAt;
       while (this.at(time) < millis) time++;
       return time;
     }
     jump(time, by) {
       assert(by >= 0, "a monotonic clock never goes back");
-      this.restart(time);
-      this.shown += microsOf(by);
+      this.rebase(time);
+      this.readingAtChange += toMicros(by);
     }
-    /** Changes how fast the clock runs. @param rate its seconds in a second of the world */
+    /** @param rate clock seconds per second of world time */
     run(time, rate) {
-      assert(rate > 0, "a clock that runs");
-      this.restart(time);
+      assert(rate > 0, "a positive clock rate");
+      this.rebase(time);
       this.rate = rate;
     }
-    restart(time) {
-      this.shown += (time - this.since) * this.rate;
-      this.since = time;
+    rebase(time) {
+      this.readingAtChange += (time - this.changedAt) * this.rate;
+      this.changedAt = time;
     }
   };
 
@@ -120,7 +120,7 @@
   }
 
   // simulations/links.ts
-  var CALM = {
+  var FAULT_FREE_LINK = {
     delay: { kind: "uniform", from: 0.2, to: 0.8 },
     loss: 0,
     repeated: 0,
@@ -128,145 +128,148 @@
     lateMax: 100,
     capacity: null
   };
-  var STREAM_PATIENCE = 3e3;
-  var RETRANSMIT = 200;
-  var QUEUE_MAX = 5e5;
-  var STREAMS_KEPT = 4096;
+  var STREAM_TIMEOUT_MS = 3e3;
+  var INITIAL_RETRANSMIT_MS = 200;
+  var MAX_QUEUE_DELAY_US = 5e5;
+  var STREAM_PRUNE_THRESHOLD = 4096;
   var Links = class {
     random;
     base;
-    /** The overrides in force, of which later ones win; bounded by the scenario. */
+    /** Later overrides take precedence; bounded by the scenario. */
     overrides = [];
-    /** Those of single nodes, which hold for fewer links than the others; bounded by the scenario. */
-    ofNodes = [];
-    /** The resulting link between two datacenters; bounded by their pairs. */
+    /** The overrides for specific nodes, which are applied last; bounded by the scenario. */
+    nodeOverrides = [];
+    /** Caches the effective link between two datacenters; bounded by their pairs. */
     effective = /* @__PURE__ */ new Map();
-    /** When the last frame from one host to another arrives; bounded, because past ones are forgotten. */
+    /**
+     * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
+     * pruned.
+     */
     streams = /* @__PURE__ */ new Map();
-    streamsMax = STREAMS_KEPT;
-    /** When the last bytes of a sender have left for a datacenter; bounded by senders and datacenters. */
-    busy = /* @__PURE__ */ new Map();
+    streamsMax = STREAM_PRUNE_THRESHOLD;
+    /** When a sender's queue to a datacenter will be empty; bounded by senders and datacenters. */
+    busyUntil = /* @__PURE__ */ new Map();
     constructor(random, link, overrides = []) {
       this.random = random;
       this.base = link;
       this.overrides.push(...overrides);
-      this.changed();
+      this.invalidate();
     }
-    /** The link between any two datacenters that have none of their own. */
+    /** The default link, before overrides. */
     get link() {
       return this.base;
     }
     set link(link) {
       this.base = link;
-      this.changed();
+      this.invalidate();
     }
-    /** Changes links until `lift` is called. */
+    /** Applies an override until `lift` is called. */
     override(what) {
       this.overrides.push(what);
-      this.changed();
+      this.invalidate();
     }
     lift(what) {
-      const place2 = this.overrides.indexOf(what);
-      if (place2 >= 0) this.overrides.splice(place2, 1);
-      this.changed();
+      const index = this.overrides.indexOf(what);
+      if (index >= 0) this.overrides.splice(index, 1);
+      this.invalidate();
     }
-    /** The link from one host to another. */
     from(from, to) {
       const link = this.between(from.dc, to.dc);
-      if (this.ofNodes.length === 0) return link;
-      const isMeant = (each) => (each.from?.has(from.name) ?? true) && (each.to?.has(to.name) ?? true) && (each.between === void 0 || joins(each.between, from.dc, to.dc));
-      return merged(link, this.ofNodes.filter(isMeant));
+      if (this.nodeOverrides.length === 0) return link;
+      const applies = (each) => (each.from?.has(from.name) ?? true) && (each.to?.has(to.name) ?? true) && (each.between === void 0 || connects(each.between, from.dc, to.dc));
+      return applyOverrides(link, this.nodeOverrides.filter(applies));
     }
-    /** The link between two datacenters, without what holds for some of their nodes. */
+    /** The link between two datacenters, ignoring overrides for specific nodes. */
     between(from, to) {
       const found = this.effective.get(from)?.get(to);
       if (found !== void 0) return found;
-      const meant = this.overrides.filter(
-        (each) => !isOfNodes(each) && (each.between === void 0 || joins(each.between, from, to))
+      const applicable = this.overrides.filter(
+        (each) => !isNodeOverride(each) && (each.between === void 0 || connects(each.between, from, to))
       );
-      const link = merged(this.base, meant);
+      const link = applyOverrides(this.base, applicable);
       if (!this.effective.has(from)) this.effective.set(from, /* @__PURE__ */ new Map());
-      known(this.effective.get(from), "a row").set(to, link);
+      assertDefined(this.effective.get(from), "a row").set(to, link);
       return link;
     }
     /**
-     * When a datagram arrives, NEVER when it is lost.
+     * Returns a datagram's arrival time, or `NEVER` if it is lost.
      *
-     * @param loss the share that barriers lose beside the link, 0..1
+     * @param loss the additional loss rate from network faults, 0..1
      */
     datagram(link, loss, now) {
-      if (this.happens(link.loss) || this.happens(loss)) return NEVER;
-      const late = this.happens(link.late) ? this.lateness(link) : 0;
+      if (this.chance(link.loss) || this.chance(loss)) return NEVER;
+      const late = this.chance(link.late) ? this.drawLateness(link) : 0;
       return now + this.delay(link) + late;
     }
-    /** When a datagram arrives a second time, NEVER when it does not. */
+    /** Returns the arrival time of a datagram's duplicate, or `NEVER` if there is none. */
     again(link, now) {
-      return this.happens(link.repeated) ? now + this.delay(link) + this.lateness(link) : NEVER;
+      return this.chance(link.repeated) ? now + this.delay(link) + this.drawLateness(link) : NEVER;
     }
-    /** How much later a frame comes again, NEVER when it does not. */
+    /** Returns the delay of a frame's duplicate, or `NEVER` if there is none. */
     echo({ share, late }) {
-      return this.happens(share) ? Math.round(this.random.between(0, late)) : NEVER;
+      return this.chance(share) ? Math.round(this.random.between(0, late)) : NEVER;
     }
-    /** When bytes have left the sender over a link of limited capacity, NEVER when its buffer is full. */
+    /** Returns when the bytes will have left the sender, or `NEVER` if its queue is full. */
     leaves(link, from, to, size, now) {
       if (link.capacity === null) return now;
       const pair = `${from.index} ${to.dc}`;
-      const free = Math.max(now, this.busy.get(pair) ?? 0);
-      if (free - now > QUEUE_MAX) return NEVER;
+      const free = Math.max(now, this.busyUntil.get(pair) ?? 0);
+      if (free - now > MAX_QUEUE_DELAY_US) return NEVER;
       const left = free + Math.ceil(size * 1e6 / link.capacity);
-      this.busy.set(pair, left);
+      this.busyUntil.set(pair, left);
       return left;
     }
     /**
-     * When a frame arrives, which is never before the last one; NEVER when the stream breaks.
+     * Returns a frame's arrival time, which never precedes that of the previous frame, or `NEVER` if
+     * the stream breaks.
      *
      * @param lag extra delay
      */
     frame(link, from, to, { loss, lag }, now) {
       let wait = this.delay(link) + this.delay(link) + this.delay(link);
-      let again = RETRANSMIT;
-      while (this.happens(link.loss) || this.happens(loss)) {
-        wait += microsOf(again);
-        again *= 2;
-        if (wait > microsOf(STREAM_PATIENCE)) return NEVER;
+      let retransmitDelay = INITIAL_RETRANSMIT_MS;
+      while (this.chance(link.loss) || this.chance(loss)) {
+        wait += toMicros(retransmitDelay);
+        retransmitDelay *= 2;
+        if (wait > toMicros(STREAM_TIMEOUT_MS)) return NEVER;
       }
       const pair = from.index * 4294967296 + to.index;
       const arrival = Math.max(now + wait + lag, this.streams.get(pair) ?? 0);
-      if (this.streams.size >= this.streamsMax) this.forget(now);
+      if (this.streams.size >= this.streamsMax) this.pruneStreams(now);
       this.streams.set(pair, arrival);
       return arrival;
     }
     delay(link) {
-      return microsOf(drawDelay(link.delay, this.random));
+      return toMicros(drawDelay(link.delay, this.random));
     }
-    lateness(link) {
-      return microsOf(this.random.between(0, link.lateMax));
+    drawLateness(link) {
+      return toMicros(this.random.between(0, link.lateMax));
     }
-    /** Draws a random number only where the result is open, so that faults that are off do not change a run. */
-    happens(share) {
+    /** Draws no random number for a probability of 0, so that disabled faults do not change a run. */
+    chance(share) {
       return share > 0 && this.random.between(0, 1) < share;
     }
-    changed() {
+    invalidate() {
       this.effective.clear();
-      this.ofNodes = this.overrides.filter(isOfNodes).map(({ from, to, ...others }) => ({
+      this.nodeOverrides = this.overrides.filter(isNodeOverride).map(({ from, to, ...others }) => ({
         ...others,
         from: from && new Set(from),
         to: to && new Set(to)
       }));
     }
-    /** Forgets frames that have arrived: they no longer delay others. */
-    forget(now) {
+    /** Drops the entries of frames that have arrived, which can no longer delay others. */
+    pruneStreams(now) {
       for (const [pair, arrival] of this.streams) if (arrival <= now) this.streams.delete(pair);
-      this.streamsMax = Math.max(STREAMS_KEPT, this.streams.size * 2);
+      this.streamsMax = Math.max(STREAM_PRUNE_THRESHOLD, this.streams.size * 2);
     }
   };
-  function isOfNodes({ from, to }) {
+  function isNodeOverride({ from, to }) {
     return from !== void 0 || to !== void 0;
   }
-  function merged(link, changes) {
+  function applyOverrides(link, changes) {
     return changes.reduce((sum, { link: part }) => ({ ...sum, ...part }), link);
   }
-  function joins(between, from, to) {
+  function connects(between, from, to) {
     const [one, other] = between;
     return one === from && other === to || one === to && other === from;
   }
@@ -278,7 +281,7 @@
       const unit = text.charCodeAt(i);
       if (unit < 128) size += 1;
       else if (unit < 2048) size += 2;
-      else if (isPair(text, i)) {
+      else if (isSurrogatePair(text, i)) {
         size += 4;
         i++;
       } else size += 3;
@@ -293,9 +296,9 @@
         into[end++] = unit;
         continue;
       }
-      const pair = isPair(text, i);
+      const pair = isSurrogatePair(text, i);
       const point = pair ? text.codePointAt(i++) ?? 0 : isSurrogate(unit) ? 65533 : unit;
-      end = writePoint(point, into, end);
+      end = writeCodePoint(point, into, end);
     }
   }
   function encodeUtf8(text) {
@@ -303,31 +306,31 @@
     writeUtf8(text, bytes, 0);
     return bytes;
   }
-  var RUN = 1024;
+  var ASCII_RUN_BYTES = 1024;
   function readUtf8(bytes, from = 0, to = bytes.length) {
     let text = "";
-    for (let i = from, tried = from; i < to; ) {
-      if (i >= tried && to - i >= RUN) {
-        tried = i + RUN;
-        const run = bytes.subarray(i, tried);
+    for (let i = from, checkedUpTo = from; i < to; ) {
+      if (i >= checkedUpTo && to - i >= ASCII_RUN_BYTES) {
+        checkedUpTo = i + ASCII_RUN_BYTES;
+        const run = bytes.subarray(i, checkedUpTo);
         if (run.every((byte) => byte < 128)) {
           text += String(Reflect.apply(String.fromCharCode, void 0, run));
-          i += RUN;
+          i += ASCII_RUN_BYTES;
           continue;
         }
       }
       const lead = bytes[i] ?? 0;
       const size = lead < 128 ? 1 : lead >= 194 && lead < 224 ? 2 : lead >= 224 && lead < 240 ? 3 : 4;
       if (size === 4 && !(lead >= 240 && lead < 245)) return void 0;
-      const point = size === 1 ? lead : readPoint(bytes, i, size, to);
+      const point = size === 1 ? lead : readCodePoint(bytes, i, size, to);
       if (point === void 0) return void 0;
       text += String.fromCodePoint(point);
       i += size;
     }
     return text;
   }
-  var SMALLEST = [0, 0, 128, 2048, 65536];
-  function readPoint(bytes, from, size, to) {
+  var MIN_CODE_POINT_BY_LENGTH = [0, 0, 128, 2048, 65536];
+  function readCodePoint(bytes, from, size, to) {
     if (from + size > to) return void 0;
     let point = (bytes[from] ?? 0) & 127 >> size;
     for (let i = 1; i < size; i++) {
@@ -335,10 +338,10 @@
       if ((byte & 192) !== 128) return void 0;
       point = point * 64 + (byte & 63);
     }
-    const overlong = point < (SMALLEST[size] ?? 0);
+    const overlong = point < (MIN_CODE_POINT_BY_LENGTH[size] ?? 0);
     return overlong || point > 1114111 || isSurrogate(point) ? void 0 : point;
   }
-  function writePoint(point, into, offset) {
+  function writeCodePoint(point, into, offset) {
     let end = offset;
     if (point < 2048) into[end++] = 192 | point >> 6;
     else if (point < 65536) {
@@ -355,14 +358,14 @@
   function isSurrogate(unit) {
     return unit >= 55296 && unit < 57344;
   }
-  function isPair(text, i) {
+  function isSurrogatePair(text, i) {
     const next = text.charCodeAt(i + 1);
     const unit = text.charCodeAt(i);
     return unit >= 55296 && unit < 56320 && next >= 56320 && next < 57344;
   }
 
   // src/base/random.ts
-  var WARM_UP = 12;
+  var WARM_UP_ROUNDS = 12;
   var Random = class _Random {
     seed;
     a;
@@ -374,15 +377,18 @@
       this.a = a;
       this.b = b;
       this.c = c;
-      for (let i = 0; i < WARM_UP; i++) this.bits();
+      for (let i = 0; i < WARM_UP_ROUNDS; i++) this.bits();
     }
-    /** @param seed any integer; only its low 53 bits count */
+    /** @param seed any integer; only the low 53 bits are used */
     static from(seed) {
-      const low2 = seed >>> 0;
-      const high2 = Math.floor(seed / 4294967296) >>> 0;
-      return new _Random(scramble(low2, high2), low2, high2, 2654435769);
+      const low = seed >>> 0;
+      const high = Math.floor(seed / 4294967296) >>> 0;
+      return new _Random(scramble(low, high), low, high, 2654435769);
     }
-    /** A generator for one purpose. Its numbers do not depend on how many this one has drawn. */
+    /**
+     * Derives an independent generator for one purpose. Its sequence does not depend on how many
+     * numbers the parent has drawn.
+     */
     fork(purpose) {
       let hash = this.seed;
       for (let i = 0; i < purpose.length; i++) hash = scramble(hash, purpose.charCodeAt(i));
@@ -413,22 +419,22 @@
     shuffle(list) {
       for (let i = list.length - 1; i > 0; i--) {
         const j = this.int(i + 1);
-        const held = at(list, i);
+        const swapped = at(list, i);
         list[i] = at(list, j);
-        list[j] = held;
+        list[j] = swapped;
       }
     }
     /** Up to `count` different elements, in random order. */
     sample(list, count) {
       const pool = [...list];
-      const taken = Math.min(count, pool.length);
-      for (let i = 0; i < taken; i++) {
+      const sampleSize = Math.min(count, pool.length);
+      for (let i = 0; i < sampleSize; i++) {
         const j = i + this.int(pool.length - i);
-        const held = at(pool, i);
+        const swapped = at(pool, i);
         pool[i] = at(pool, j);
-        pool[j] = held;
+        pool[j] = swapped;
       }
-      return pool.slice(0, taken);
+      return pool.slice(0, sampleSize);
     }
   };
   function scramble(a, b) {
@@ -440,52 +446,54 @@
   }
 
   // src/gossip/identity.ts
-  var readLast = Array.from({ length: 256 });
+  var hostIdCache = Array.from({ length: 256 });
   function hostIdFromWords(a, b, c, d) {
-    const place2 = (a ^ d) & 255;
-    const held = readLast[place2];
-    if (held !== void 0) {
-      const { words } = held;
-      if (words[0] === a && words[1] === b && words[2] === c && words[3] === d) return held.hostId;
+    const slot = (a ^ d) & 255;
+    const cached = hostIdCache[slot];
+    if (cached !== void 0) {
+      const { words } = cached;
+      if (words[0] === a && words[1] === b && words[2] === c && words[3] === d) return cached.hostId;
     }
-    const hostId = `${high(a)}${low(a)}-${high(b)}-${low(b)}-${high(c)}-${low(c)}${high(d)}${low(d)}`;
-    readLast[place2] = { words: [a, b, c, d], hostId };
+    const hostId = `${formatHighHalf(a)}${formatLowHalf(a)}-${formatHighHalf(b)}-${formatLowHalf(b)}-${formatHighHalf(c)}-${formatLowHalf(c)}${formatHighHalf(d)}${formatLowHalf(d)}`;
+    hostIdCache[slot] = { words: [a, b, c, d], hostId };
     return hostId;
   }
-  var BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
-  function high(word) {
-    return at(BYTES, word >>> 24) + at(BYTES, word >>> 16 & 255);
+  var HEX_BY_BYTE = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+  function formatHighHalf(word) {
+    return at(HEX_BY_BYTE, word >>> 24) + at(HEX_BY_BYTE, word >>> 16 & 255);
   }
-  function low(word) {
-    return at(BYTES, word >>> 8 & 255) + at(BYTES, word & 255);
+  function formatLowHalf(word) {
+    return at(HEX_BY_BYTE, word >>> 8 & 255) + at(HEX_BY_BYTE, word & 255);
   }
 
   // simulations/heap.ts
-  var SHIFT = 2;
-  var WAYS = 1 << SHIFT;
-  var Heap = class {
+  var ARITY_BITS = 2;
+  var ARITY = 1 << ARITY_BITS;
+  var EventHeap = class {
     size = 0;
-    /** The event that was taken last: its time, its kind, two numbers and a reference. */
+    /**
+     * The fields of the most recently popped event: its time, its kind, two numbers and a payload.
+     */
     time = 0;
     kind = 0;
     a = 0;
     b = 0;
-    what;
+    payload;
     pushed = 0;
-    /** By place in the tree; like all arrays below bounded by the events that are planned. */
+    /** By heap index; like all arrays below, bounded by the scheduled events. */
     times = new Float64Array(64);
     orders = new Float64Array(64);
     /**
-     * The slot of each event, which has all else of it: only the slot moves within the tree. The places from `size` on
-     * have the free slots.
+     * Maps a heap index to the slot that holds the event's other fields, so that sifting need not
+     * move them. The entries from `size` on are the free slots.
      */
     slots = new Int32Array(64);
     /** By slot, like the arrays below. */
     kinds = new Uint8Array(64);
     firsts = new Float64Array(64);
     seconds = new Float64Array(64);
-    /** By slot; bounded likewise. */
-    whats = [];
+    /** By slot; bounded by the scheduled events. */
+    payloads = [];
     constructor() {
       for (let slot = 0; slot < this.slots.length; slot++) this.slots[slot] = slot;
     }
@@ -493,66 +501,66 @@
     get next() {
       return this.size === 0 ? Infinity : this.times[0] ?? 0;
     }
-    push(time, kind, a, b, what) {
-      assert(Number.isInteger(time), "a time is whole");
+    push(time, kind, a, b, payload) {
+      assert(Number.isInteger(time), "event times are integers");
       if (this.size === this.slots.length) this.grow();
       const slot = this.slots[this.size] ?? 0;
       this.kinds[slot] = kind;
       this.firsts[slot] = a;
       this.seconds[slot] = b;
-      this.whats[slot] = what;
-      this.rise(this.size++, time, this.pushed++, slot);
+      this.payloads[slot] = payload;
+      this.siftUp(this.size++, time, this.pushed++, slot);
     }
-    /** Removes the next event, and puts it into the fields above. */
-    take() {
-      assert(this.size > 0, "something is left to take");
+    /** Removes the earliest event, and exposes it through the public fields. */
+    pop() {
+      assert(this.size > 0, "the heap is not empty");
       const slot = this.slots[0] ?? 0;
       this.time = this.times[0] ?? 0;
       this.kind = this.kinds[slot] ?? 0;
       this.a = this.firsts[slot] ?? 0;
       this.b = this.seconds[slot] ?? 0;
-      this.what = this.whats[slot];
-      this.whats[slot] = void 0;
+      this.payload = this.payloads[slot];
+      this.payloads[slot] = void 0;
       const last = --this.size;
-      this.sink(this.times[last] ?? 0, this.orders[last] ?? 0, this.slots[last] ?? 0);
+      this.siftDown(this.times[last] ?? 0, this.orders[last] ?? 0, this.slots[last] ?? 0);
       this.slots[last] = slot;
     }
-    rise(from, time, order, slot) {
+    siftUp(from, time, order, slot) {
       const { times, orders, slots } = this;
-      let place2 = from;
-      while (place2 > 0) {
-        const parent = place2 - 1 >> SHIFT;
+      let index = from;
+      while (index > 0) {
+        const parent = index - 1 >> ARITY_BITS;
         if ((times[parent] ?? 0) <= time) break;
-        times[place2] = times[parent] ?? 0;
-        orders[place2] = orders[parent] ?? 0;
-        slots[place2] = slots[parent] ?? 0;
-        place2 = parent;
+        times[index] = times[parent] ?? 0;
+        orders[index] = orders[parent] ?? 0;
+        slots[index] = slots[parent] ?? 0;
+        index = parent;
       }
-      times[place2] = time;
-      orders[place2] = order;
-      slots[place2] = slot;
+      times[index] = time;
+      orders[index] = order;
+      slots[index] = slot;
     }
-    sink(time, order, slot) {
+    siftDown(time, order, slot) {
       const { times, orders, slots, size } = this;
-      let place2 = 0;
+      let index = 0;
       for (; ; ) {
-        const child = this.earliestChild(place2);
+        const child = this.earliestChild(index);
         if (child >= size) break;
         const at2 = times[child] ?? 0;
         if (time < at2 || time === at2 && order < (orders[child] ?? 0)) break;
-        times[place2] = at2;
-        orders[place2] = orders[child] ?? 0;
-        slots[place2] = slots[child] ?? 0;
-        place2 = child;
+        times[index] = at2;
+        orders[index] = orders[child] ?? 0;
+        slots[index] = slots[child] ?? 0;
+        index = child;
       }
-      times[place2] = time;
-      orders[place2] = order;
-      slots[place2] = slot;
+      times[index] = time;
+      orders[index] = order;
+      slots[index] = slot;
     }
-    earliestChild(place2) {
+    earliestChild(index) {
       const { times, orders } = this;
-      let best = WAYS * place2 + 1;
-      const end = Math.min(best + WAYS, this.size);
+      let best = ARITY * index + 1;
+      const end = Math.min(best + ARITY, this.size);
       for (let child = best + 1; child < end; child++) {
         const [time, least] = [times[child] ?? 0, times[best] ?? 0];
         const sooner = time === least && (orders[child] ?? 0) < (orders[best] ?? 0);
@@ -562,126 +570,121 @@
     }
     grow() {
       const former = this.slots.length;
-      this.times = copied(this.times, new Float64Array(former * 2));
-      this.orders = copied(this.orders, new Float64Array(former * 2));
-      this.firsts = copied(this.firsts, new Float64Array(former * 2));
-      this.seconds = copied(this.seconds, new Float64Array(former * 2));
-      this.slots = copied(this.slots, new Int32Array(former * 2));
-      this.kinds = copied(this.kinds, new Uint8Array(former * 2));
+      this.times = copyInto(this.times, new Float64Array(former * 2));
+      this.orders = copyInto(this.orders, new Float64Array(former * 2));
+      this.firsts = copyInto(this.firsts, new Float64Array(former * 2));
+      this.seconds = copyInto(this.seconds, new Float64Array(former * 2));
+      this.slots = copyInto(this.slots, new Int32Array(former * 2));
+      this.kinds = copyInto(this.kinds, new Uint8Array(former * 2));
       for (let slot = former; slot < this.slots.length; slot++) this.slots[slot] = slot;
     }
   };
-  function copied(from, into) {
+  function copyInto(from, into) {
     into.set(from);
     return into;
   }
 
   // simulations/host.ts
-  var BACKLOG_MAX = 200;
+  var MAX_BACKLOG = 200;
   var VirtualHost = class {
     name;
-    /** Its place among the hosts of the world. */
+    /** The position in the kernel's list of hosts. */
     index;
     dc;
-    /** As its settings say, which may change with a restart. */
+    /** Comes from the settings, so it may change with a restart. */
     rack;
     clock = new HostClock();
     hostId;
-    /** Where its packets come from. */
+    /** The source address of the host's packets. */
     address;
-    /** The number of this address in the network. */
+    /** The network's index of `address`. */
     addressNumber = -1;
-    /** The address that it advertises, where that is another one. */
+    /** The advertised address, if it differs from `address`. */
     advertised;
-    /** The name of its cluster, where that is not the world's. */
+    /** The cluster name, if it differs from the world's. */
     cluster;
-    /** The dead member whose place it takes in the ring; '' for a place of its own. */
+    /** The dead member that this host replaces in the ring; '' for a normal join. */
     replaces = "";
-    /** Whether it has ever started with an old copy of its disk, and so may have forgotten members. */
+    /** Whether the host ever started from a stale disk, and so may have forgotten members. */
     recalled = false;
-    /** How far its wall clock is wrong. */
     clockOff = 0;
-    /** Whether its disk takes writes, refuses them, or never answers. */
+    /** Whether disk writes succeed, fail, or never complete. */
     storing = "works";
-    /** The longest time that a write takes beyond the usual one. */
+    /** The maximum latency of a write, in addition to the base latency. */
     writes = 0;
-    /** When the last write will be done. Later writes are done after it. */
+    /** When the last write will complete. Writes complete in order. */
     writtenAt = 0;
-    /** Whether the process ends when its node says that it may or must stop, as an agent does. */
+    /** Whether the process exits when its node signals that it may or must stop, as an agent does. */
     quits = true;
-    /** What was stored; bounded by the keys of a node. */
+    /** Bounded by the keys of a node. */
     disk = /* @__PURE__ */ new Map();
-    /** An older copy of the disk, made at each start but the first, like a backup; bounded like the disk. */
+    /** A backup of the disk, taken at each start but the first; bounded like the disk. */
     formerDisk = /* @__PURE__ */ new Map();
-    /** The disk that was lost last, with the identity on it, for the case that it is found again. */
+    /** The most recently lost disk and its identity, in case it is found again. */
     lostDisk;
-    /** The machine of its process; undefined while the process does not run. */
+    /** The state machine of the process; undefined while the process is not running. */
     node;
-    /** Whether the whole machine is off, so that nothing refuses connections. */
+    /** Whether the whole machine is off, so that connections time out instead of being refused. */
     dark = false;
-    /** When its process ended last. */
+    /** When the process last exited. */
     diedAt = 0;
-    /** How often it was started. Events that were planned in an earlier life are dropped. */
+    /** The number of starts. Events scheduled before the latest start are dropped. */
     life = 0;
-    /** Until then the process takes no input, because it was stopped or is busy. */
+    /** The process handles no input until then, because it is stopped or busy. */
     heldUntil = 0;
-    /** Until then its sockets neither send nor receive, while its timers go on. */
+    /** The sockets neither send nor receive until then, while timers keep firing. */
     blockedUntil = 0;
-    /** The time that each input takes; 0 for a host that is not slow. */
+    /** The processing time of each input; 0 unless the host is slow. */
     perInput = 0;
-    /** The cores that it shares with others; without them a step takes no time. */
+    /** The cores shared with other hosts. If undefined, steps take no time. */
     processor;
-    /** The time of the next wake event that is planned. */
+    /** The time of the next scheduled wake event. */
     armedAt = NEVER;
-    /** When its machine wants to be woken, as of its last step. */
+    /** The wake-up time that the state machine requested in its last step. */
     dueAt = 0;
-    /** Inputs taken from the backlog since the timer was looked at. */
+    /** Inputs taken from the backlog since the timer was last checked. */
     readInARow = 0;
     bytesSent = 0;
     packetsSent = 0;
-    /** Inputs that came while the process was held; at most BACKLOG_MAX, further ones are dropped. */
+    /** Inputs that arrived while the process was paused; at most `MAX_BACKLOG`. */
     backlog = [];
-    constructor(name, index, place2, hostId, address) {
+    constructor(name, index, location, hostId, address) {
       this.name = name;
       this.index = index;
-      this.dc = place2.dc;
-      this.rack = place2.rack;
+      this.dc = location.dc;
+      this.rack = location.rack;
       this.hostId = hostId;
       this.address = address;
     }
-    /** Gives it another disk, with the identity on that disk. */
+    /** Swaps the disk, and with it the host's identity. */
     changeDisk(hostId, disk) {
       this.lostDisk = { hostId: this.hostId, disk: this.disk };
       this.hostId = hostId;
       this.disk = disk;
       this.formerDisk = /* @__PURE__ */ new Map();
     }
-    /** Gives it the disk that it lost last. */
     findDisk() {
       if (this.lostDisk !== void 0) this.changeDisk(this.lostDisk.hostId, this.lostDisk.disk);
     }
-    /** Sets its disk back to the older copy. */
     recallDisk() {
       this.recalled = true;
       this.disk = new Map(this.formerDisk);
     }
-    /** Puts an input into the backlog. */
     keep(input) {
-      if (this.backlog.length < BACKLOG_MAX) this.backlog.push(input);
+      if (this.backlog.length < MAX_BACKLOG) this.backlog.push(input);
     }
-    /** Takes the oldest input from the backlog. */
     takeKept() {
       return this.backlog.shift();
     }
     get keeps() {
       return this.backlog.length > 0;
     }
-    /** Ends the process, which loses its backlog. */
+    /** Stops the process and discards its backlog. */
     end() {
       this.node = void 0;
       this.backlog = [];
     }
-    /** Begins a new life, with what is on the disk. */
+    /** Resets the per-process state for a new start. The disk is retained. */
     begin() {
       this.life++;
       this.dark = false;
@@ -700,60 +703,58 @@
     }
   };
 
-  // simulations/barriers.ts
-  var Barriers = class {
-    /** The barriers in force; bounded by the scenario. */
-    standing = [];
-    raise(barrier) {
-      this.standing.push(barrier);
+  // simulations/network-faults.ts
+  var NetworkFaults = class {
+    /** Bounded by the scenario. */
+    active = [];
+    raise(fault) {
+      this.active.push(fault);
     }
-    lift(barrier) {
-      const place2 = this.standing.indexOf(barrier);
-      if (place2 >= 0) this.standing.splice(place2, 1);
+    lift(fault) {
+      const index = this.active.indexOf(fault);
+      if (index >= 0) this.active.splice(index, 1);
     }
-    /** The share of messages from one host to another that is lost, 0..1. */
+    /** The fraction of messages from one host to another that is lost, 0..1. */
     loss(from, to, now) {
       let passes = 1;
-      for (const barrier of this.standing) passes *= 1 - lossAt(barrier, from, to, now);
+      for (const fault of this.active) passes *= 1 - computeLossRate(fault, from, to, now);
       return 1 - passes;
     }
-    /** The extra delay from one host to another. */
     lag(from, to) {
       let lag = 0;
-      for (const barrier of this.standing)
-        if (barrier.kind === "lag" && barrier.from.has(from) && barrier.to.has(to)) lag += barrier.by;
+      for (const fault of this.active)
+        if (fault.kind === "lag" && fault.from.has(from) && fault.to.has(to)) lag += fault.by;
       return lag;
     }
     /** Whether connections from one host to another are refused, or datagrams dropped. */
     refuses(from, to, what) {
-      for (const barrier of this.standing)
-        if (barrier.kind === "refuse" && barrier.from.has(from) && barrier.to.has(to)) {
-          if (what === "streams" || barrier.datagrams) return true;
+      for (const fault of this.active)
+        if (fault.kind === "refuse" && fault.from.has(from) && fault.to.has(to)) {
+          if (what === "streams" || fault.datagrams) return true;
         }
       return false;
     }
-    /** The barrier that repeats frames to a host, if there is one. */
+    /** Returns the fault that duplicates frames to a host, if there is one. */
     echo(to) {
-      for (const barrier of this.standing)
-        if (barrier.kind === "echo" && barrier.hosts.has(to)) return barrier;
+      for (const fault of this.active) if (fault.kind === "echo" && fault.hosts.has(to)) return fault;
       return void 0;
     }
   };
-  function lossAt(barrier, from, to, now) {
-    switch (barrier.kind) {
+  function computeLossRate(fault, from, to, now) {
+    switch (fault.kind) {
       case "cut":
-        return barrier.from.has(from) && barrier.to.has(to) ? 1 : 0;
+        return fault.from.has(from) && fault.to.has(to) ? 1 : 0;
       case "flipflop": {
-        const { on, off, since } = barrier;
-        const closed2 = (now - since) % (on + off) < on;
-        return closed2 && barrier.from.has(from) && barrier.to.has(to) ? 1 : 0;
+        const { on, off, since } = fault;
+        const closed = (now - since) % (on + off) < on;
+        return closed && fault.from.has(from) && fault.to.has(to) ? 1 : 0;
       }
       case "partition":
-        return barrier.sides.get(from) === barrier.sides.get(to) ? 0 : 1;
+        return fault.sides.get(from) === fault.sides.get(to) ? 0 : 1;
       case "lossy": {
-        const out = barrier.way !== "in" && barrier.hosts.has(from);
-        const into = barrier.way !== "out" && barrier.hosts.has(to);
-        const { share } = barrier;
+        const out = fault.way !== "in" && fault.hosts.has(from);
+        const into = fault.way !== "out" && fault.hosts.has(to);
+        const { share } = fault;
         return out && into ? 1 - (1 - share) * (1 - share) : out || into ? share : 0;
       }
       case "lag":
@@ -761,63 +762,69 @@
       case "echo":
         return 0;
       default:
-        return assertNever(barrier);
+        return assertNever(fault);
     }
   }
 
-  // simulations/held-lines.ts
-  var HeldLines = class {
-    /** The other ends of the streams of each host; bounded by the edges. */
-    ends = /* @__PURE__ */ new Map();
+  // simulations/idle-connections.ts
+  var IdleConnections = class {
+    /** The connected peers of each host; bounded by the monitored peers. */
+    peers = /* @__PURE__ */ new Map();
     open(one, other) {
-      this.of(one).add(other);
-      this.of(other).add(one);
+      this.getPeers(one).add(other);
+      this.getPeers(other).add(one);
     }
     isOpen(one, other) {
-      return this.ends.get(one)?.has(other) === true;
+      return this.peers.get(one)?.has(other) === true;
     }
     close(one, other) {
-      this.ends.get(one)?.delete(other);
-      this.ends.get(other)?.delete(one);
+      this.peers.get(one)?.delete(other);
+      this.peers.get(other)?.delete(one);
     }
-    /** Closes all streams of a host. @returns the hosts at the other ends */
-    closeAll(of) {
-      const others = [...this.ends.get(of) ?? []];
-      for (const other of others) this.close(of, other);
+    /**
+     * Closes all connections of a host.
+     * @returns the peers that were connected
+     */
+    closeAll(host) {
+      const others = [...this.peers.get(host) ?? []];
+      for (const other of others) this.close(host, other);
       return others;
     }
-    of(host) {
-      const others = this.ends.get(host) ?? /* @__PURE__ */ new Set();
-      this.ends.set(host, others);
+    getPeers(host) {
+      const others = this.peers.get(host) ?? /* @__PURE__ */ new Set();
+      this.peers.set(host, others);
       return others;
     }
   };
 
   // simulations/network.ts
-  var DATAGRAM_OVERHEAD = 42;
-  var STREAM_OVERHEAD = 400;
+  var DATAGRAM_OVERHEAD_BYTES = 42;
+  var STREAM_OVERHEAD_BYTES = 400;
   var STREAM_PACKETS = 5;
-  var SEGMENT_OVERHEAD = 132;
+  var SEGMENT_OVERHEAD_BYTES = 132;
   var SEGMENT_PACKETS = 2;
-  var NOWHERE = -1;
+  var UNKNOWN_ADDRESS = -1;
   var Network = class {
-    /** A filter that tests can set: whether messages get from one host to another. A stream needs both directions. */
+    /**
+     * A filter for tests: whether messages pass from one host to another. A stream needs both
+     * directions.
+     */
     passes = () => true;
     /** Called for every message that is sent. */
     onSent;
     links;
-    barriers = new Barriers();
-    lines = new HeldLines();
-    carriage;
-    /** The number of each address that was ever used; bounded by the run. */
+    barriers = new NetworkFaults();
+    connections = new IdleConnections();
+    scheduler;
+    /** The index of each address ever used; bounded by the run. */
     numbers = /* @__PURE__ */ new Map();
-    /** The addresses by number; bounded by the run. */
+    /** The addresses by index; bounded by the run. */
     addresses = [];
-    /** The hosts that have these addresses now; bounded by the run. */
+    /** The current host of each address, by index; bounded by the run. */
     owners = [];
-    constructor(links, carriage) {
+    constructor(links, scheduler) {
       this.links = links;
-      this.carriage = carriage;
+      this.scheduler = scheduler;
     }
     attach(host) {
       host.addressNumber = this.numberOf(host.address);
@@ -846,137 +853,144 @@
       return number;
     }
     datagram(from, to, bytes, now) {
-      const size = bytes.length + DATAGRAM_OVERHEAD;
+      const size = bytes.length + DATAGRAM_OVERHEAD_BYTES;
       from.bytesSent += size;
       from.packetsSent++;
       this.onSent?.({ at: now / 1e3, from, to, bytes, via: "datagram" });
-      const there = this.numbers.get(to) ?? NOWHERE;
-      const target = this.owners[there];
+      const destination = this.numbers.get(to) ?? UNKNOWN_ADDRESS;
+      const target = this.owners[destination];
       if (target === void 0 || !this.passes(from, target)) return;
       if (this.barriers.refuses(from.index, target.index, "datagrams")) return;
       const loss = this.barriers.loss(from.index, target.index, now);
       if (loss === 1) return;
       const link = this.links.from(from, target);
-      const left = this.links.leaves(link, from, target, size, now);
-      const first = left === NEVER ? NEVER : this.links.datagram(link, loss, left);
+      const sentAt = this.links.leaves(link, from, target, size, now);
+      const first = sentAt === NEVER ? NEVER : this.links.datagram(link, loss, sentAt);
       if (first === NEVER) return;
       const lag = this.barriers.lag(from.index, target.index);
-      this.carriage.deliver(first + lag, "datagram", there, from.addressNumber, bytes);
-      const second = this.links.again(link, left);
+      this.scheduler.deliver(first + lag, "datagram", destination, from.addressNumber, bytes);
+      const second = this.links.again(link, sentAt);
       if (second === NEVER) return;
-      this.carriage.deliver(second + lag, "datagram", there, from.addressNumber, bytes);
+      this.scheduler.deliver(second + lag, "datagram", destination, from.addressNumber, bytes);
     }
     frame(from, to, bytes, now, hold) {
       const target = this.at(to);
-      const open = hold !== void 0 && target !== void 0 && this.lines.isOpen(from, target);
-      const size = bytes.length + (open ? SEGMENT_OVERHEAD : STREAM_OVERHEAD);
+      const open = hold !== void 0 && target !== void 0 && this.connections.isOpen(from, target);
+      const size = bytes.length + (open ? SEGMENT_OVERHEAD_BYTES : STREAM_OVERHEAD_BYTES);
       from.bytesSent += size;
       from.packetsSent += open ? SEGMENT_PACKETS : STREAM_PACKETS;
       this.onSent?.({ at: now / 1e3, from, to, bytes, via: "stream" });
       if (target === void 0 || !this.passes(from, target) || !this.passes(target, from)) {
-        return this.close(from, to, "lost", now);
+        return this.failStream(from, to, "lost", now);
       }
       if (!open && this.barriers.refuses(from.index, target.index, "streams"))
-        return this.close(from, to, "refused", now);
-      const arrival = this.frameArrives(from, target, size, now);
-      if (arrival === NEVER) return this.close(from, to, "lost", now);
+        return this.failStream(from, to, "refused", now);
+      const arrival = this.computeFrameArrival(from, target, size, now);
+      if (arrival === NEVER) return this.failStream(from, to, "lost", now);
       if (target.node === void 0) {
-        return this.close(from, to, target.dark ? "lost" : "refused", now);
+        return this.failStream(from, to, target.dark ? "lost" : "refused", now);
       }
-      if (hold === "own") this.lines.open(from, target);
-      const there = this.numberOf(to);
-      this.carriage.deliver(arrival, "stream", there, from.addressNumber, bytes);
+      if (hold === "own") this.connections.open(from, target);
+      const destination = this.numberOf(to);
+      this.scheduler.deliver(arrival, "stream", destination, from.addressNumber, bytes);
       const echo = this.barriers.echo(target.index);
       const late = echo === void 0 ? NEVER : this.links.echo(echo);
       if (late < NEVER)
-        this.carriage.deliver(arrival + late, "stream", there, from.addressNumber, bytes);
+        this.scheduler.deliver(arrival + late, "stream", destination, from.addressNumber, bytes);
     }
-    /** Closes the streams of a process that has ended, as its system does. A machine that is off closes none. */
+    /**
+     * Closes the connections of an exited process, as its operating system would. If the machine is
+     * off, the peers are not notified.
+     */
     hangUp(ended, now) {
-      for (const other of this.lines.closeAll(ended)) if (!ended.dark) this.tell(other, ended, now);
+      for (const other of this.connections.closeAll(ended))
+        if (!ended.dark) this.notifyClosed(other, ended, now);
     }
-    /** Closes the stream between two hosts at both ends, as a proxy in between could do. */
+    /** Closes the connection between two hosts at both ends, as a proxy could. */
     breakLine(one, other, now) {
-      if (!this.lines.isOpen(one, other)) return;
-      this.lines.close(one, other);
-      this.tell(one, other, now);
-      this.tell(other, one, now);
+      if (!this.connections.isOpen(one, other)) return;
+      this.connections.close(one, other);
+      this.notifyClosed(one, other, now);
+      this.notifyClosed(other, one, now);
     }
-    tell(host, of, now) {
-      if (!this.passes(of, host) || !this.passes(host, of)) return;
-      const arrival = this.frameArrives(of, host, SEGMENT_OVERHEAD, now);
-      if (arrival < NEVER) this.carriage.close(arrival, host, of.address, "ended");
+    notifyClosed(host, peer, now) {
+      if (!this.passes(peer, host) || !this.passes(host, peer)) return;
+      const arrival = this.computeFrameArrival(peer, host, SEGMENT_OVERHEAD_BYTES, now);
+      if (arrival < NEVER) this.scheduler.close(arrival, host, peer.address, "ended");
     }
-    frameArrives(from, target, size, now) {
+    computeFrameArrival(from, target, size, now) {
       const { barriers, links } = this;
-      const there = barriers.loss(from.index, target.index, now);
-      const back = barriers.loss(target.index, from.index, now);
-      const loss = 1 - (1 - there) * (1 - back);
+      const forwardLoss = barriers.loss(from.index, target.index, now);
+      const reverseLoss = barriers.loss(target.index, from.index, now);
+      const loss = 1 - (1 - forwardLoss) * (1 - reverseLoss);
       if (loss === 1) return NEVER;
       const link = links.from(from, target);
-      const left = links.leaves(link, from, target, size, now);
-      if (left === NEVER) return NEVER;
+      const sentAt = links.leaves(link, from, target, size, now);
+      if (sentAt === NEVER) return NEVER;
       const lag = barriers.lag(from.index, target.index);
-      return links.frame(link, from, target, { loss, lag }, left);
+      return links.frame(link, from, target, { loss, lag }, sentAt);
     }
-    close(host, peer, why, now) {
+    failStream(host, peer, why, now) {
       const { links } = this;
       const other = this.at(peer);
-      if (other !== void 0) this.lines.close(host, other);
+      if (other !== void 0) this.connections.close(host, other);
       const refused = () => links.delay(links.from(host, other ?? host));
-      const wait = why === "lost" ? microsOf(STREAM_PATIENCE) : refused();
-      this.carriage.close(now + wait, host, peer, why);
+      const wait = why === "lost" ? toMicros(STREAM_TIMEOUT_MS) : refused();
+      this.scheduler.close(now + wait, host, peer, why);
     }
   };
 
   // simulations/processor.ts
   var Processor = class {
-    /** The time of one step. */
-    step;
-    /** When each core has no more steps to do; bounded by the cores. */
-    free;
+    stepTime;
+    /** When each core becomes idle; bounded by the cores. */
+    freeAt;
     constructor(cores, step) {
-      this.step = step;
-      this.free = Array.from({ length: cores }, () => 0);
+      this.stepTime = step;
+      this.freeAt = Array.from({ length: cores }, () => 0);
     }
-    /** @returns when a step that is asked for now is done */
+    /**
+     * Queues a step on the first core to become idle.
+     * @returns when the step completes
+     */
     work(now) {
-      const core = this.free.indexOf(Math.min(...this.free));
-      const done = Math.max(now, at(this.free, core)) + this.step;
-      this.free[core] = done;
+      const core = this.freeAt.indexOf(Math.min(...this.freeAt));
+      const done = Math.max(now, at(this.freeAt, core)) + this.stepTime;
+      this.freeAt[core] = done;
       return done;
     }
   };
 
   // simulations/trace.ts
-  var PRIME = 16777619;
-  var OTHER = 2246822507;
+  var FNV_PRIME = 16777619;
+  var HIGH_LANE_MULTIPLIER = 2246822507;
   var RunTrace = class {
     low = 2166136261;
     high = 2654435769;
-    /** Adds a whole number below 2^53. */
-    number(value) {
+    /** Adds an integer below 2^53. */
+    addNumber(value) {
       const rest = Math.floor(value / 4294967296);
-      this.low = Math.imul(this.low ^ value, PRIME);
-      this.low = Math.imul(this.low ^ this.low >>> 15 ^ rest, PRIME);
-      this.high = Math.imul(this.high ^ this.high >>> 13 ^ value, OTHER) + rest;
+      this.low = Math.imul(this.low ^ value, FNV_PRIME);
+      this.low = Math.imul(this.low ^ this.low >>> 15 ^ rest, FNV_PRIME);
+      this.high = Math.imul(this.high ^ this.high >>> 13 ^ value, HIGH_LANE_MULTIPLIER) + rest;
     }
-    /** Adds the bytes of a message. By index, because an iterator takes three times as long. */
-    bytes(bytes) {
-      let { low: low2, high: high2 } = this;
+    /** Loops by index, because an iterator takes three times as long. */
+    addBytes(bytes) {
+      let { low, high } = this;
       const { length } = bytes;
       for (let i = 0; i < length; i++) {
         const byte = bytes[i] ?? 0;
-        low2 = Math.imul(low2 ^ byte, PRIME);
-        high2 = Math.imul(high2 + byte, OTHER) ^ high2 >>> 11;
+        low = Math.imul(low ^ byte, FNV_PRIME);
+        high = Math.imul(high + byte, HIGH_LANE_MULTIPLIER) ^ high >>> 11;
       }
-      this.low = low2;
-      this.high = high2;
-      this.number(length);
+      this.low = low;
+      this.high = high;
+      this.addNumber(length);
     }
-    text(text) {
-      for (let i = 0; i < text.length; i++) this.low = Math.imul(this.low ^ text.charCodeAt(i), PRIME);
-      this.number(text.length);
+    addText(text) {
+      for (let i = 0; i < text.length; i++)
+        this.low = Math.imul(this.low ^ text.charCodeAt(i), FNV_PRIME);
+      this.addNumber(text.length);
     }
     /** The hash as 16 hexadecimal digits. */
     get hash() {
@@ -986,55 +1000,74 @@
   };
 
   // simulations/kernel.ts
-  var DISK_DELAY = 1e3;
-  var READ_BEFORE_TIMER = 32;
-  var WHAT = {
-    /** A callback, without numbers. */
+  var BASE_WRITE_LATENCY_US = 1e3;
+  var MAX_INPUTS_BEFORE_TIMER = 32;
+  var EVENT_KIND = {
+    /** A callback; the numbers are unused. */
     act: 0,
-    /** The numbers of the addresses that it goes to and comes from. The host that has the address then gets it. */
+    /**
+     * The indexes of the destination and source addresses. The host that owns the destination at
+     * delivery receives the message.
+     */
     datagram: 1,
     frame: 2,
-    /** For this and all below: the host and its life. A later life does not get the event. */
+    /**
+     * This kind and those below: the host index and start count. The event is dropped if the host has
+     * restarted since.
+     */
     closed: 3,
     written: 4,
     wake: 5,
     resume: 6
   };
-  var DEFAULT_PLACE = { dc: "dc1", rack: "rack1" };
+  var DEFAULT_LOCATION = { dc: "dc1", rack: "rack1" };
   var Kernel = class {
     /** The hosts in order of creation; bounded by the scenario. */
     hosts = [];
-    /** All events of machines, unless `onTold` was replaced; bounded by the length of the run. */
+    /** All emitted events, unless `onTold` was replaced; bounded by the length of the run. */
     told = [];
-    onTold = (told) => void this.told.push(told);
+    onTold = (entry) => void this.told.push(entry);
     /** Called after every step of a host's machine. */
     onStep = () => void 0;
-    /** For `flow`: resolves when no promise of a machine can go on by itself; undefined where none is open. */
+    /**
+     * Used by `flow`. Resolves once all async code of the machines is blocked; returns undefined if
+     * none is runnable.
+     */
     promises = () => void 0;
     network;
-    /** How many steps all machines have made. */
+    /** The total number of steps of all machines. */
     steps = 0;
     random;
     options;
     /** The hosts by name; bounded by the run. */
     byName = /* @__PURE__ */ new Map();
-    heap = new Heap();
+    heap = new EventHeap();
     trace = new RunTrace();
     micros = 0;
-    fates;
-    disks;
+    networkRandom;
+    diskRandom;
     constructor(options) {
       this.options = options;
       this.random = Random.from(options.seed);
-      this.fates = this.random.fork("network");
-      this.disks = this.random.fork("disks");
-      const links = new Links(this.fates, { ...CALM, ...options.link }, options.links);
+      this.networkRandom = this.random.fork("network");
+      this.diskRandom = this.random.fork("disks");
+      const links = new Links(
+        this.networkRandom,
+        { ...FAULT_FREE_LINK, ...options.link },
+        options.links
+      );
       this.network = new Network(links, {
         deliver: (at2, via, to, from, bytes) => {
-          this.heap.push(at2, via === "stream" ? WHAT.frame : WHAT.datagram, to, from, bytes);
+          this.heap.push(
+            at2,
+            via === "stream" ? EVENT_KIND.frame : EVENT_KIND.datagram,
+            to,
+            from,
+            bytes
+          );
         },
         close: (at2, host, peer, why) => {
-          this.heap.push(at2, WHAT.closed, host.index, host.life, { peer, why });
+          this.heap.push(at2, EVENT_KIND.closed, host.index, host.life, { peer, why });
         }
       });
     }
@@ -1045,21 +1078,23 @@
     get traceHash() {
       return this.trace.hash;
     }
-    /** Adds a host, which is not started yet. */
+    /** Adds a host without starting it. */
     add(name, place2 = {}) {
       const index = this.hosts.length;
       const hostId = this.drawHostId(`host ${index}`);
-      const where = { ...DEFAULT_PLACE, ...place2 };
-      const host = new VirtualHost(name, index, where, hostId, addressNumber(index));
+      const where = { ...DEFAULT_LOCATION, ...place2 };
+      const host = new VirtualHost(name, index, where, hostId, addressForIndex(index));
       this.hosts.push(host);
       this.byName.set(name, host);
       this.network.attach(host);
       return host;
     }
     host(name) {
-      return known(this.byName.get(name), `host ${name}`);
+      return assertDefined(this.byName.get(name), `host ${name}`);
     }
-    /** Starts the process of a host: makes its machine from what is on the disk, and gives it its first commands. */
+    /**
+     * Starts a host's process: creates its machine from the disk, and sends it the initial commands.
+     */
     begin(host, commands) {
       host.begin();
       const random = this.random.fork(`${host.address} life ${host.life}`);
@@ -1068,7 +1103,7 @@
       for (const command of commands) this.tell(host, command);
       return node;
     }
-    /** Ends the process of a host at once. Its disk stays. */
+    /** Kills a host's process immediately. The disk is retained. */
     crash(host) {
       if (host.node !== void 0) host.diedAt = this.now;
       host.end();
@@ -1077,118 +1112,122 @@
     breakLine(one, other) {
       this.network.breakLine(one, other, this.micros);
     }
-    /** Takes the disk of a host away, and with it the identity: after its next start it is a new node. */
+    /** Wipes a host's disk, and with it the identity, so that the host restarts as a new node. */
     loseDisk(host) {
       host.changeDisk(this.drawHostId(`${host.address} after life ${host.life}`), /* @__PURE__ */ new Map());
     }
-    /** Gives a host another address. Messages to the old one are lost from now on. */
+    /** Changes a host's address. Messages to the old address are lost from now on. */
     move(host, address) {
       this.network.detach(host);
       host.address = address;
       this.network.attach(host);
     }
-    /** Stops the process of a host for a while, as SIGSTOP does. */
+    /** Pauses a host's process, as SIGSTOP does. */
     stall(host, span) {
-      this.hold(host, this.micros + microsOf(span));
+      this.pauseUntil(host, this.micros + toMicros(span));
     }
-    /** Stops the sockets of a host for a while, in both directions, while its timers go on. */
+    /** Blocks a host's sockets in both directions, while its timers keep firing. */
     block(host, span) {
-      host.blockedUntil = Math.max(host.blockedUntil, this.micros + microsOf(span));
-      this.heap.push(host.blockedUntil, WHAT.resume, host.index, host.life, void 0);
+      host.blockedUntil = Math.max(host.blockedUntil, this.micros + toMicros(span));
+      this.heap.push(host.blockedUntil, EVENT_KIND.resume, host.index, host.life, void 0);
     }
-    /** Makes each input of a host take a time; 0 makes it fast again. */
+    /** Sets the processing time of each input; 0 restores full speed. */
     slow(host, perInput) {
-      host.perInput = microsOf(perInput);
+      host.perInput = toMicros(perInput);
     }
-    /** Makes hosts share so many cores, of which each step of their machines takes one for a time. */
+    /** Makes hosts share `cores` cores. Each step of a machine occupies one for `step`. */
     crowd(hosts, cores, step) {
-      const processor = new Processor(cores, microsOf(step));
+      const processor = new Processor(cores, toMicros(step));
       for (const host of hosts) host.processor = processor;
       return processor;
     }
     /**
-     * Makes the clocks of a host jump. Backwards only the wall clock does, which the machine reads at its next start;
-     * a monotonic clock never goes back.
+     * Makes a host's clocks jump. A backward jump affects only the wall clock, which the machine
+     * reads at its next start; the monotonic clock never goes back.
      */
     jump(host, by) {
       if (by < 0) host.clockOff += by;
       else host.clock.jump(this.micros, by);
       this.rearm(host);
     }
-    /** Makes the clock of a host run fast or slow. @param rate its seconds in a second of the world */
+    /** @param rate clock seconds per second of world time */
     drift(host, rate) {
       host.clock.run(this.micros, rate);
       this.rearm(host);
     }
-    /** Calls `act` after a time of the world. */
+    /** Calls `act` after `span` of world time. */
     after(span, act) {
-      this.heap.push(this.micros + Math.max(0, microsOf(span)), WHAT.act, 0, 0, act);
+      this.heap.push(this.micros + Math.max(0, toMicros(span)), EVENT_KIND.act, 0, 0, act);
     }
-    /** Gives a command to the machine of a host. */
     tell(host, command) {
       this.drive(host, (node, now) => node.command(command, now));
     }
-    /** Makes a step of a host's machine now, even while the host is held. */
+    /** Runs one step of a host's machine now, even if the host is paused. */
     drive(host, step) {
       const { node } = host;
-      if (node !== void 0) this.perform(host, step(node, host.clock.at(this.micros)));
+      if (node !== void 0) this.applyEffects(host, step(node, host.clock.at(this.micros)));
     }
-    /** Delivers bytes that no host of this world has sent now, such as junk or a late copy. */
+    /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
     inject(to, from, bytes, via = "datagram") {
       const host = this.network.at(to);
-      if (host !== void 0) this.arrive(host, from, bytes, via);
+      if (host !== void 0) this.deliver(host, from, bytes, via);
     }
     /**
-     * Lets time pass.
+     * Advances virtual time by `span`.
      *
-     * @param most events after which it ends early
-     * @returns whether all of the time has passed
+     * @param maxEvents stop early after this many events
+     * @returns whether the whole span has elapsed
      */
-    run(span, most = Infinity) {
-      const until = this.micros + microsOf(span);
+    run(span, maxEvents = Infinity) {
+      const until = this.micros + toMicros(span);
       const { heap } = this;
-      for (let happened = 0; heap.next <= until; happened++) {
-        if (happened >= most) return false;
-        heap.take();
+      for (let eventCount = 0; heap.next <= until; eventCount++) {
+        if (eventCount >= maxEvents) return false;
+        heap.pop();
         this.micros = heap.time;
-        this.happen(heap.kind, heap.a, heap.b, heap.what);
+        this.dispatch(heap.kind, heap.a, heap.b, heap.payload);
       }
       this.micros = until;
       return true;
     }
-    /** Lets time pass until a condition holds. @returns how long it took; undefined where it took longer than `limit` */
-    until(holds, limit, step = 50) {
+    /**
+     * Advances time until a condition holds.
+     * @returns the elapsed time; undefined if it exceeded `limit`
+     */
+    until(condition, limit, step = 50) {
       const from = this.now;
-      while (!holds()) {
+      while (!condition()) {
         if (this.now - from >= limit) return void 0;
         this.run(step);
       }
       return this.now - from;
     }
-    /** Like `run`, for machines that use promises: time goes on only when all of these wait for an event. */
+    /**
+     * Like `run`, for machines with async code: time advances only once all of that code is blocked.
+     */
     async flow(span) {
-      const until = this.micros + microsOf(span);
+      const until = this.micros + toMicros(span);
       const { heap } = this;
       await this.promises();
       while (heap.next <= until) {
-        heap.take();
+        heap.pop();
         this.micros = heap.time;
-        this.happen(heap.kind, heap.a, heap.b, heap.what);
-        const going = this.promises();
-        if (going !== void 0) await going;
+        this.dispatch(heap.kind, heap.a, heap.b, heap.payload);
+        const pending = this.promises();
+        if (pending !== void 0) await pending;
       }
       this.micros = until;
     }
-    /** Like `until`, for machines that use promises. */
-    async flowUntil(holds, limit, step = 50) {
+    /** Like `until`, for machines with async code. */
+    async flowUntil(condition, limit, step = 50) {
       const from = this.now;
-      while (!holds()) {
+      while (!condition()) {
         if (this.now - from >= limit) return void 0;
         await this.flow(step);
       }
       return this.now - from;
     }
-    /** The hosts whose processes run. */
+    /** The hosts whose processes are running. */
     get live() {
       return this.hosts.filter((host) => host.node !== void 0);
     }
@@ -1196,38 +1235,41 @@
       const ids = this.random.fork(purpose);
       return hostIdFromWords(ids.bits(), ids.bits(), ids.bits(), ids.bits());
     }
-    happen(kind, a, b, what) {
-      if (what instanceof Uint8Array) {
+    dispatch(kind, a, b, payload) {
+      if (payload instanceof Uint8Array) {
         const host2 = this.network.owner(a);
-        const via = kind === WHAT.frame ? "stream" : "datagram";
-        if (host2 !== void 0) this.arrive(host2, this.network.addressOf(b), what, via);
+        const via = kind === EVENT_KIND.frame ? "stream" : "datagram";
+        if (host2 !== void 0) this.deliver(host2, this.network.addressOf(b), payload, via);
         return;
       }
-      if (typeof what === "function") return what();
+      if (typeof payload === "function") return payload();
       const host = at(this.hosts, a);
       if (host.life !== b || host.node === void 0) return;
-      if (kind === WHAT.wake) return this.micros === host.armedAt ? this.wake(host) : void 0;
-      if (kind === WHAT.resume) return this.resume(host);
-      if (what !== void 0)
-        this.take(host, "peer" in what ? closed(what) : this.written(host, what));
+      if (kind === EVENT_KIND.wake) return this.micros === host.armedAt ? this.wake(host) : void 0;
+      if (kind === EVENT_KIND.resume) return this.resume(host);
+      if (payload !== void 0)
+        this.handleInput(
+          host,
+          "peer" in payload ? toClosedInput(payload) : this.completeWrite(host, payload)
+        );
     }
-    arrive(host, from, bytes, via) {
+    deliver(host, from, bytes, via) {
       const { node } = host;
       if (node === void 0) return;
-      const held = Math.max(host.heldUntil, host.blockedUntil);
-      if (this.micros < held) return host.keep({ kind: "arrive", from, bytes, via });
-      this.perform(host, node.receive(from, bytes, via, host.clock.at(this.micros)));
+      const pausedUntil = Math.max(host.heldUntil, host.blockedUntil);
+      if (this.micros < pausedUntil) return host.keep({ kind: "arrive", from, bytes, via });
+      this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.micros)));
     }
-    take(host, input) {
-      if (input.kind === "arrive") return this.arrive(host, input.from, input.bytes, input.via);
+    handleInput(host, input) {
+      if (input.kind === "arrive") return this.deliver(host, input.from, input.bytes, input.via);
       if (this.micros < host.heldUntil) return host.keep(input);
       const { node } = host;
       const now = host.clock.at(this.micros);
       if (node === void 0) return;
-      if (input.kind === "stored") this.perform(host, node.stored(input.ticket, input.ok, now));
-      else this.perform(host, node.closed(input.peer, input.why, now));
+      if (input.kind === "stored") this.applyEffects(host, node.stored(input.ticket, input.ok, now));
+      else this.applyEffects(host, node.closed(input.peer, input.why, now));
     }
-    written(host, { ticket, key, bytes }) {
+    completeWrite(host, { ticket, key, bytes }) {
       const ok = host.storing === "works";
       if (ok) host.write(key, bytes);
       return { kind: "stored", ticket, ok };
@@ -1238,55 +1280,57 @@
       if (node === void 0 || this.micros < host.heldUntil) return;
       if (this.micros + 1 < host.dueAt) return this.armAt(host, host.dueAt);
       const now = host.clock.at(this.micros);
-      if (node.wakeAt <= now) this.perform(host, node.wake(now));
+      if (node.wakeAt <= now) this.applyEffects(host, node.wake(now));
       else this.arm(host);
     }
-    hold(host, until) {
+    pauseUntil(host, until) {
       host.heldUntil = Math.max(host.heldUntil, until);
-      this.heap.push(until, WHAT.resume, host.index, host.life, void 0);
+      this.heap.push(until, EVENT_KIND.resume, host.index, host.life, void 0);
     }
-    /** Takes the inputs that came while a host was held, as a process does: messages first, then timers. */
+    /**
+     * Handles the inputs that arrived during a pause in the order of a real process: messages first,
+     * then timers.
+     */
     resume(host) {
       while (this.micros >= Math.max(host.heldUntil, host.blockedUntil)) {
         if (host.node === void 0) return;
-        const kept = host.readInARow < READ_BEFORE_TIMER ? host.takeKept() : void 0;
-        if (kept === void 0) {
+        const input = host.readInARow < MAX_INPUTS_BEFORE_TIMER ? host.takeKept() : void 0;
+        if (input === void 0) {
           host.readInARow = 0;
           this.wake(host);
           if (!host.keeps) return;
         } else {
           host.readInARow++;
-          this.take(host, kept);
+          this.handleInput(host, input);
         }
       }
     }
-    /** Carries out the effects of a step. */
-    perform(host, effects) {
+    applyEffects(host, effects) {
       const { trace } = this;
       this.steps++;
-      trace.number(this.micros);
-      trace.number(host.index);
-      for (const effect of effects) this.effect(host, effect);
+      trace.addNumber(this.micros);
+      trace.addNumber(host.index);
+      for (const effect of effects) this.applyEffect(host, effect);
       this.onStep(host);
-      if (host.perInput > 0) this.hold(host, this.micros + host.perInput);
-      if (host.processor !== void 0) this.hold(host, host.processor.work(this.micros));
+      if (host.perInput > 0) this.pauseUntil(host, this.micros + host.perInput);
+      if (host.processor !== void 0) this.pauseUntil(host, host.processor.work(this.micros));
       this.arm(host);
     }
-    effect(host, effect) {
+    applyEffect(host, effect) {
       const { trace } = this;
-      const leaves = Math.max(this.micros, host.blockedUntil);
+      const sentAt = Math.max(this.micros, host.blockedUntil);
       switch (effect.kind) {
         case "send":
-          trace.bytes(effect.bytes);
-          return this.network.datagram(host, effect.to, effect.bytes, leaves);
+          trace.addBytes(effect.bytes);
+          return this.network.datagram(host, effect.to, effect.bytes, sentAt);
         case "stream":
-          trace.bytes(effect.bytes);
-          return this.network.frame(host, effect.to, effect.bytes, leaves, effect.hold);
+          trace.addBytes(effect.bytes);
+          return this.network.frame(host, effect.to, effect.bytes, sentAt, effect.hold);
         case "persist":
-          trace.text(effect.key);
-          return this.store(host, effect);
+          trace.addText(effect.key);
+          return this.scheduleWrite(host, effect);
         case "event":
-          trace.text(effect.event.kind);
+          trace.addText(effect.event.kind);
           this.onTold({ at: this.now, by: host.name, event: effect.event });
           if (host.quits && this.options.ends?.(effect.event) === true) this.crash(host);
           return;
@@ -1307,19 +1351,19 @@
     armAt(host, when) {
       if (when >= host.armedAt) return;
       host.armedAt = when;
-      this.heap.push(when, WHAT.wake, host.index, host.life, void 0);
+      this.heap.push(when, EVENT_KIND.wake, host.index, host.life, void 0);
     }
-    store(host, write) {
+    scheduleWrite(host, write) {
       if (host.storing === "hangs") return;
-      const more = host.writes > 0 ? microsOf(this.disks.between(0, host.writes)) : 0;
-      host.writtenAt = Math.max(this.micros + DISK_DELAY + more, host.writtenAt);
-      this.heap.push(host.writtenAt, WHAT.written, host.index, host.life, write);
+      const more = host.writes > 0 ? toMicros(this.diskRandom.between(0, host.writes)) : 0;
+      host.writtenAt = Math.max(this.micros + BASE_WRITE_LATENCY_US + more, host.writtenAt);
+      this.heap.push(host.writtenAt, EVENT_KIND.written, host.index, host.life, write);
     }
   };
-  function closed({ peer, why }) {
+  function toClosedInput({ peer, why }) {
     return { kind: "closed", peer, why };
   }
-  function addressNumber(index) {
+  function addressForIndex(index) {
     return `10.${index >> 16}.${index >> 8 & 255}.${index & 255}:7946`;
   }
 
@@ -1328,31 +1372,31 @@
     /** Emptied at the end of every call, and so bounded. */
     outbox = [];
     // ANCHOR: toy
-    /** When `due` is to be called. */
+    /** When to call `due`. */
     wakeAt = NEVER;
     /** Sends a message, which may get lost. */
     send(to, ...words) {
       this.outbox.push({ kind: "send", to, bytes: encodeUtf8(words.join(" ")) });
     }
     /** Reports an event. The simulator records it with the time and the node. */
-    say(event) {
+    emit(event) {
       this.outbox.push({ kind: "event", event });
     }
     // ANCHOR_END: toy
-    /** Called when the lesson asks this node for something. */
-    asked(_words, _now) {
+    /** Called when the lesson sends this node a command. */
+    onCommand(_words, _now) {
     }
     receive(from, bytes, _via, now) {
-      this.hear(from, (readUtf8(bytes) ?? "").split(" "), now);
-      return this.emptied();
+      this.onMessage(from, (readUtf8(bytes) ?? "").split(" "), now);
+      return this.drainOutbox();
     }
     wake(now) {
       if (now >= this.wakeAt) this.due(now);
-      return this.emptied();
+      return this.drainOutbox();
     }
     command(words, now) {
-      this.asked(words, now);
-      return this.emptied();
+      this.onCommand(words, now);
+      return this.drainOutbox();
     }
     /** Toys have no disk and no streams. */
     stored() {
@@ -1361,7 +1405,7 @@
     closed() {
       return [];
     }
-    emptied() {
+    drainOutbox() {
       const all = this.outbox;
       this.outbox = [];
       return all;
@@ -1389,7 +1433,7 @@
     /** All other nodes; bounded by the cluster. */
     peers;
     random;
-    told = 0;
+    roundsPushed = 0;
     constructor(settings, { peers, random, now }) {
       super();
       this.settings = settings;
@@ -1397,10 +1441,10 @@
       this.random = random;
       this.wakeAt = now + random.between(0, settings.period);
     }
-    asked([word]) {
+    onCommand([word]) {
       if (word === "learn") this.learn();
     }
-    hear(from, [word]) {
+    onMessage(from, [word]) {
       if (word === "rumor") this.learn();
       if (word === "any?" && this.knows) this.send(from, "rumor");
     }
@@ -1410,18 +1454,18 @@
       const pushes = this.knows && way !== "pull" && this.isFresh();
       const pulls = !this.knows && way !== "push";
       if (!pushes && !pulls) return;
-      if (pushes) this.told++;
+      if (pushes) this.roundsPushed++;
       for (const peer of this.random.sample(this.peers, fanOut)) {
         this.send(peer, pushes ? "rumor" : "any?");
       }
     }
     isFresh() {
-      return this.settings.rounds === 0 || this.told < this.settings.rounds;
+      return this.settings.rounds === 0 || this.roundsPushed < this.settings.rounds;
     }
     learn() {
       if (this.knows) return;
       this.knows = true;
-      this.say({ kind: "infected" });
+      this.emit({ kind: "infected" });
     }
   };
 
@@ -1565,7 +1609,7 @@
     }
     fresh() {
       const settings = this.settings();
-      const link = { ...CALM, loss: this.loss.value / 100 };
+      const link = { ...FAULT_FREE_LINK, loss: this.loss.value / 100 };
       const kernel = toyCluster(
         NODES,
         { seed: this.seed++, link },
@@ -1603,11 +1647,11 @@
       this.kernel.run(STEP);
       this.paint();
       const { live } = this.kernel;
-      const known2 = live.filter(({ node }) => node?.knows === true).length;
+      const known = live.filter(({ node }) => node?.knows === true).length;
       const rounds = (this.kernel.now - (this.startedAt ?? 0)) / PERIOD;
       const messages = this.kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0);
-      const done = known2 === live.length;
-      const text = `${known2} of ${live.length} know after ${rounds.toFixed(1)} rounds; ${messages} messages.`;
+      const done = known === live.length;
+      const text = `${known} of ${live.length} know after ${rounds.toFixed(1)} rounds; ${messages} messages.`;
       this.words.say(text, done);
       if (done || rounds > 60) this.stop();
     }

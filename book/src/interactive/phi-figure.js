@@ -4,8 +4,8 @@
   var Bug = class extends Error {
     name = "Bug";
   };
-  function assert(holds, belief) {
-    if (!holds) throw new Bug(`assertion failed: ${belief}`);
+  function assert(condition, invariant) {
+    if (!condition) throw new Bug(`assertion failed: ${invariant}`);
   }
   function at(list, index) {
     const value = list[index];
@@ -46,7 +46,7 @@
   }
 
   // src/base/random.ts
-  var WARM_UP = 12;
+  var WARM_UP_ROUNDS = 12;
   var Random = class _Random {
     seed;
     a;
@@ -58,15 +58,18 @@
       this.a = a;
       this.b = b;
       this.c = c;
-      for (let i = 0; i < WARM_UP; i++) this.bits();
+      for (let i = 0; i < WARM_UP_ROUNDS; i++) this.bits();
     }
-    /** @param seed any integer; only its low 53 bits count */
+    /** @param seed any integer; only the low 53 bits are used */
     static from(seed2) {
       const low = seed2 >>> 0;
       const high = Math.floor(seed2 / 4294967296) >>> 0;
       return new _Random(scramble(low, high), low, high, 2654435769);
     }
-    /** A generator for one purpose. Its numbers do not depend on how many this one has drawn. */
+    /**
+     * Derives an independent generator for one purpose. Its sequence does not depend on how many
+     * numbers the parent has drawn.
+     */
     fork(purpose) {
       let hash = this.seed;
       for (let i = 0; i < purpose.length; i++) hash = scramble(hash, purpose.charCodeAt(i));
@@ -97,22 +100,22 @@
     shuffle(list) {
       for (let i = list.length - 1; i > 0; i--) {
         const j = this.int(i + 1);
-        const held = at(list, i);
+        const swapped = at(list, i);
         list[i] = at(list, j);
-        list[j] = held;
+        list[j] = swapped;
       }
     }
     /** Up to `count` different elements, in random order. */
     sample(list, count) {
       const pool = [...list];
-      const taken = Math.min(count, pool.length);
-      for (let i = 0; i < taken; i++) {
+      const sampleSize = Math.min(count, pool.length);
+      for (let i = 0; i < sampleSize; i++) {
         const j = i + this.int(pool.length - i);
-        const held = at(pool, i);
+        const swapped = at(pool, i);
         pool[i] = at(pool, j);
-        pool[j] = held;
+        pool[j] = swapped;
       }
-      return pool.slice(0, taken);
+      return pool.slice(0, sampleSize);
     }
   };
   function scramble(a, b) {
@@ -125,102 +128,103 @@
 
   // src/gossip/probes/phi.ts
   var LN10 = 2.302585092994046;
-  var PHI_MAX = 25.5;
-  var FAR_OUT = 25.3;
-  function phiOf(y2) {
+  var MAX_PHI = 25.5;
+  var PHI_SATURATION = 25.3;
+  function computePhi(y2) {
     const u = y2 * (1.5976 + 0.070566 * y2 * y2);
-    if (u > FAR_OUT * LN10) return PHI_MAX;
+    if (u > PHI_SATURATION * LN10) return MAX_PHI;
     if (u < -30) return 0;
     return u > 30 ? u / LN10 : ln(1 + exp(u)) / LN10;
   }
-  var TICKS = 10;
-  var Window = class {
-    /** A ring; bounded by the window's size. */
+  var TICKS_PER_MS = 10;
+  var IntervalWindow = class {
+    /** A ring buffer; bounded by the window size. */
     samples;
     next = 0;
     sum = 0;
-    squares = 0;
+    sumOfSquares = 0;
     count = 0;
     constructor(size) {
       this.samples = new Float64Array(size);
     }
     add(interval) {
-      const sample = Math.min(94e4, Math.round(interval * TICKS));
-      const former = this.samples[this.next] ?? 0;
-      this.sum += sample - former;
-      this.squares += sample * sample - former * former;
+      const sample = Math.min(94e4, Math.round(interval * TICKS_PER_MS));
+      const evicted = this.samples[this.next] ?? 0;
+      this.sum += sample - evicted;
+      this.sumOfSquares += sample * sample - evicted * evicted;
       this.samples[this.next] = sample;
       this.next = (this.next + 1) % this.samples.length;
       this.count = Math.min(this.count + 1, this.samples.length);
     }
     get mean() {
-      return this.sum / this.count / TICKS;
+      return this.sum / this.count / TICKS_PER_MS;
     }
     get deviation() {
       const mean = this.sum / this.count;
-      const variance = this.squares / this.count - mean * mean;
-      return Math.sqrt(Math.max(0, variance)) / TICKS;
+      const variance = this.sumOfSquares / this.count - mean * mean;
+      return Math.sqrt(Math.max(0, variance)) / TICKS_PER_MS;
     }
   };
-  var OUTAGE = 10;
-  var Accrual = class {
+  var OUTAGE_FACTOR = 10;
+  var PhiAccrual = class {
     settings;
-    prior;
+    expectedInterval;
     window;
-    /** When the last sign of life came, and the last answer to a steady probe. */
+    /** The times of the last sign of life of any kind, and of the last heartbeat. */
     lastArrival;
-    lastSteady;
+    lastHeartbeat;
     /**
-     * @param prior the interval to expect before any was seen; it counts as two samples
-     * @param apart how far these lie from it, as a share
+     * @param expectedInterval the interval to assume before any is measured; added as two samples
+     * @param spread the distance of those samples from the interval, as a fraction of it
      */
-    constructor(settings, prior, now, apart = 0.25) {
+    constructor(settings, expectedInterval, now, spread = 0.25) {
       this.settings = settings;
-      this.prior = prior;
-      this.window = new Window(settings.phiWindow);
+      this.expectedInterval = expectedInterval;
+      this.window = new IntervalWindow(settings.phiWindow);
       this.lastArrival = now;
-      this.lastSteady = now;
-      this.window.add(prior * (1 - apart));
-      this.window.add(prior * (1 + apart));
+      this.lastHeartbeat = now;
+      this.window.add(expectedInterval * (1 - spread));
+      this.window.add(expectedInterval * (1 + spread));
     }
-    /** The first steady answer: what came before was no interval. */
-    begin(now) {
+    /** Records the first heartbeat, which yields no interval sample. */
+    recordFirstHeartbeat(now) {
       this.lastArrival = now;
-      this.lastSteady = now;
+      this.lastHeartbeat = now;
     }
-    /** A steady answer arrived. */
-    arrive(now) {
-      const interval = now - this.lastSteady;
+    recordHeartbeat(now) {
+      const interval = now - this.lastHeartbeat;
       this.lastArrival = now;
-      this.lastSteady = now;
-      if (interval > 0 && interval < this.prior * OUTAGE) this.window.add(interval);
+      this.lastHeartbeat = now;
+      if (interval > 0 && interval < this.expectedInterval * OUTAGE_FACTOR) this.window.add(interval);
     }
-    /** The silence ends, by another first-hand sign of life; but that is no steady interval. */
-    touch(now) {
+    /** Records a direct sign of life other than a heartbeat. Adds no interval sample. */
+    resetSilence(now) {
       this.lastArrival = now;
     }
-    /** When the next is to be expected. */
+    /** When the next heartbeat is expected. */
     get expectedAt() {
       return this.lastArrival + this.window.mean;
     }
     phi(now) {
       const deviation = Math.max(this.settings.phiFloor, this.window.deviation);
-      return phiOf((now - this.expectedAt - this.settings.phiPause) / deviation);
+      return computePhi((now - this.expectedAt - this.settings.phiPause) / deviation);
     }
-    /** When phi will reach the threshold, if nothing arrives. */
-    reaches(deviations) {
+    /**
+     * When the silence will reach the given number of standard deviations if no heartbeat arrives.
+     */
+    thresholdTime(deviations) {
       const deviation = Math.max(this.settings.phiFloor, this.window.deviation);
       return this.expectedAt + this.settings.phiPause + deviations * deviation;
     }
-    /** This process stood still: the silence was ours. */
-    shift(by) {
+    /** Discounts a pause of this process, which is not the peer's silence. */
+    compensateForPause(by) {
       this.lastArrival += by;
-      this.lastSteady += by;
+      this.lastHeartbeat += by;
     }
   };
 
-  // src/base/described.ts
-  function described(value) {
+  // src/base/describe-value.ts
+  function describeValue(value) {
     switch (typeof value) {
       case "undefined":
         return "undefined";
@@ -236,54 +240,54 @@
     }
   }
 
-  // src/base/nearest.ts
-  function nearest(given, names) {
+  // src/base/closest-name.ts
+  function findClosestName(input, names) {
     let best;
-    let least = Math.floor(Math.max(given.length, 3) / 3) + 1;
+    let bestDistance = Math.floor(Math.max(input.length, 3) / 3) + 1;
     for (const name of names) {
-      if (Math.abs(given.length - name.length) >= least) continue;
-      const distance = editDistance(given.toLowerCase(), name.toLowerCase());
-      if (distance < least) {
-        least = distance;
+      if (Math.abs(input.length - name.length) >= bestDistance) continue;
+      const distance = editDistance(input.toLowerCase(), name.toLowerCase());
+      if (distance < bestDistance) {
+        bestDistance = distance;
         best = name;
       }
     }
     return best;
   }
   function editDistance(a, b) {
-    let above = Array.from({ length: b.length + 1 }, (_, column) => column);
+    let previousRow = Array.from({ length: b.length + 1 }, (_, column) => column);
     for (let row2 = 1; row2 <= a.length; row2++) {
       const current = [row2];
       for (let column = 1; column <= b.length; column++) {
-        const swap = (above[column - 1] ?? 0) + (a[row2 - 1] === b[column - 1] ? 0 : 1);
-        const drop = (above[column] ?? 0) + 1;
-        const add = (current[column - 1] ?? 0) + 1;
-        current.push(Math.min(swap, drop, add));
+        const substitution = (previousRow[column - 1] ?? 0) + (a[row2 - 1] === b[column - 1] ? 0 : 1);
+        const deletion = (previousRow[column] ?? 0) + 1;
+        const insertion = (current[column - 1] ?? 0) + 1;
+        current.push(Math.min(substitution, deletion, insertion));
       }
-      above = current;
+      previousRow = current;
     }
-    return above[b.length] ?? 0;
+    return previousRow[b.length] ?? 0;
   }
 
   // src/base/settings.ts
-  function settle(declarations, given) {
-    const problems = Object.keys(given).filter((name) => findKey(declarations, name) === void 0).map((name) => unknownSetting(declarations, name));
+  function resolveSettings(declarations, input) {
+    const problems = Object.keys(input).filter((name) => findKey(declarations, name) === void 0).map((name) => unknownSettingProblem(declarations, name));
     const values = {};
     for (const [key, setting] of Object.entries(declarations)) {
       values[key] = setting.default;
       let validName;
       for (const name of acceptedNames(key, setting)) {
-        if (given[name] === void 0) continue;
-        const read = readValue(setting, given[name]);
-        const conflicts = validName !== void 0 && JSON.stringify(read.value) !== JSON.stringify(values[key]);
-        const problem = read.problem ?? (conflicts ? conflictWith(validName ?? key) : void 0);
-        if (problem === void 0) [values[key], validName] = [read.value, name];
+        if (input[name] === void 0) continue;
+        const parsed = parseValue(setting, input[name]);
+        const conflicts = validName !== void 0 && JSON.stringify(parsed.value) !== JSON.stringify(values[key]);
+        const problem = parsed.problem ?? (conflicts ? formatAliasConflict(validName ?? key) : void 0);
+        if (problem === void 0) [values[key], validName] = [parsed.value, name];
         else problems.push({ setting: name, says: `${name}: ${problem}` });
       }
     }
     return { values, problems };
   }
-  function conflictWith(documented) {
+  function formatAliasConflict(documented) {
     return `is a deprecated alias of ${documented}, which is set to a different value; remove one`;
   }
   function documentedName(key, { name }) {
@@ -299,7 +303,7 @@
     if (Object.hasOwn(declarations, name)) return name;
     return Object.keys(declarations).find((key) => declarations[key]?.name === name);
   }
-  function validRange(setting) {
+  function describeValidRange(setting) {
     switch (setting.kind) {
       case "number":
         return `${setting.min} to ${setting.max}${setting.unit === "" ? "" : ` ${setting.unit}`}`;
@@ -313,85 +317,88 @@
         return `${setting.shape},...`;
     }
   }
-  function readValue(setting, given) {
+  function parseValue(setting, input) {
     switch (setting.kind) {
       case "number":
-        return readNumber(setting, given);
+        return parseNumber(setting, input);
       case "text":
-        return readText(setting, given);
+        return parseText(setting, input);
       case "choice": {
-        const value = setting.choices.find((choice) => choice === given);
-        return value === void 0 ? refuse(setting, given) : { value };
+        const value = setting.choices.find((choice) => choice === input);
+        return value === void 0 ? rejectValue(setting, input) : { value };
       }
       case "flag": {
-        if (given === true || given === "true" || given === "1") return { value: true };
-        return given === false || given === "false" || given === "0" ? { value: false } : refuse(setting, given);
+        if (input === true || input === "true" || input === "1") return { value: true };
+        return input === false || input === "false" || input === "0" ? { value: false } : rejectValue(setting, input);
       }
       case "list":
-        return readList(setting, given);
+        return parseList(setting, input);
     }
   }
-  function readNumber(setting, given) {
-    const value = typeof given === "string" && given.trim() !== "" ? Number(given) : given;
-    if (typeof value !== "number" || !Number.isFinite(value)) return refuse(setting, given);
+  function parseNumber(setting, input) {
+    const value = typeof input === "string" && input.trim() !== "" ? Number(input) : input;
+    if (typeof value !== "number" || !Number.isFinite(value)) return rejectValue(setting, input);
     if (setting.fraction !== true && !Number.isInteger(value))
-      return refuse(setting, given, ", as an integer");
-    return value < setting.min || value > setting.max ? refuse(setting, given) : { value };
+      return rejectValue(setting, input, ", as an integer");
+    return value < setting.min || value > setting.max ? rejectValue(setting, input) : { value };
   }
-  function readText(setting, given) {
-    const value = typeof given === "number" ? String(given) : given;
-    if (typeof value !== "string") return refuse(setting, given);
+  function parseText(setting, input) {
+    const value = typeof input === "number" ? String(input) : input;
+    if (typeof value !== "string") return rejectValue(setting, input);
     const problem = setting.problem?.(value);
     return problem === void 0 ? { value } : { value: setting.default, problem };
   }
-  function readList(setting, given) {
-    const parts = typeof given === "string" ? textsIn(given, setting.between) : given;
-    if (!isTextList(parts)) return refuse(setting, given);
+  function parseList(setting, input) {
+    const parts = typeof input === "string" ? splitList(input, setting.between) : input;
+    if (!isStringArray(parts)) return rejectValue(setting, input);
     for (const part of parts) {
       const problem = setting.problem?.(part);
       if (problem !== void 0) return { value: setting.default, problem };
     }
     return { value: parts };
   }
-  function textsIn(list, between = ",") {
-    const parts = list.split(between).map((part) => part.trim());
+  function splitList(list, separator = ",") {
+    const parts = list.split(separator).map((part) => part.trim());
     return parts.filter((part) => part !== "");
   }
-  function refuse(setting, given, more = "") {
-    const what = given === null ? "has no value" : `${quoted(given)} is not valid`;
-    const problem = `${what}; expected ${validRange(setting)}${more}`;
+  function rejectValue(setting, input, suffix = "") {
+    const what = input === null ? "has no value" : `${quoteValue(input)} is not valid`;
+    const problem = `${what}; expected ${describeValidRange(setting)}${suffix}`;
     return { value: setting.default, problem };
   }
-  function quoted(given) {
-    if (typeof given === "number") return String(given);
-    if (typeof given === "function" || typeof given === "symbol") return described(given);
+  function quoteValue(input) {
+    if (typeof input === "number") return String(input);
+    if (typeof input === "function" || typeof input === "symbol") return describeValue(input);
     try {
-      return JSON.stringify(given);
+      return JSON.stringify(input);
     } catch {
-      return described(given);
+      return describeValue(input);
     }
   }
-  function unknownSetting(declarations, key) {
-    const near = suggestName(declarations, key);
-    const hint = near === void 0 ? "" : `, did you mean ${near}?`;
+  function unknownSettingProblem(declarations, key) {
+    const suggestion = suggestName(declarations, key);
+    const hint = suggestion === void 0 ? "" : `, did you mean ${suggestion}?`;
     return { setting: key, says: `${key}: unknown setting${hint}` };
   }
   function suggestName(declarations, mistyped) {
-    const near = nearest(mistyped, [...documentedNames(declarations), ...Object.keys(declarations)]);
-    return near === void 0 ? void 0 : declarations[near]?.name ?? near;
+    const suggestion = findClosestName(mistyped, [
+      ...documentedNames(declarations),
+      ...Object.keys(declarations)
+    ]);
+    return suggestion === void 0 ? void 0 : declarations[suggestion]?.name ?? suggestion;
   }
-  function isTextList(value) {
+  function isStringArray(value) {
     return Array.isArray(value) && value.every((part) => typeof part === "string");
   }
 
   // simulations/lessons/lesson.ts
-  function lesson(name, about, options2, run) {
+  function defineLesson(name, about, options2, run) {
     return {
       name,
       about,
       options: options2,
-      tell(given) {
-        const { values, problems } = settle(options2, given);
+      run(given) {
+        const { values, problems } = resolveSettings(options2, given);
         return problems.length > 0 ? { kind: "refused", problems } : { kind: "told", ...run(values) };
       }
     };
@@ -402,94 +409,96 @@
     default: 7,
     min: 0,
     max: 4294967295,
-    why: "all chance comes from it: the same seed is the same run"
+    why: "random seed: the same seed gives the same run"
   };
-  function table(rows) {
+  function formatTextTable(rows) {
     const widths = [];
     for (const row2 of rows) {
       row2.forEach((cell, i) => widths[i] = Math.max(widths[i] ?? 0, String(cell).length));
     }
-    const line2 = (row2) => row2.map((cell, i) => padded(cell, widths[i] ?? 0, i)).join("  ");
-    return rows.map((row2) => `${line2(row2).trimEnd()}
+    const line = (row2) => row2.map((cell, i) => padCell(cell, widths[i] ?? 0, i)).join("  ");
+    return rows.map((row2) => `${line(row2).trimEnd()}
 `).join("");
   }
-  function padded(cell, width, column) {
+  function padCell(cell, width, column) {
     return column === 0 ? String(cell).padEnd(width) : String(cell).padStart(width);
   }
-  function fixed(value, decimals = 1) {
+  function formatFixed(value, decimals = 1) {
     return value.toFixed(decimals);
   }
-  var WIDTH = 60;
-  function wrapped(text2, indent = 0) {
+  var LINE_WIDTH_CHARS = 60;
+  function wrapLessonText(text, indent = 0) {
     const lines = [];
-    let line2 = "";
-    for (const word of text2.split(" ")) {
-      const longer = line2 === "" ? word : `${line2} ${word}`;
-      if (longer.length <= WIDTH - indent) line2 = longer;
+    let line = "";
+    for (const word of text.split(" ")) {
+      const longer = line === "" ? word : `${line} ${word}`;
+      if (longer.length <= LINE_WIDTH_CHARS - indent) line = longer;
       else {
-        lines.push(line2);
-        line2 = word;
+        lines.push(line);
+        line = word;
       }
     }
-    return [...lines, line2].join(`
+    return [...lines, line].join(`
 ${" ".repeat(indent)}`);
   }
-  function page(sentences, rows, last) {
+  function formatLessonText(sentences, rows, last) {
     const end = last === void 0 ? "" : `
-${wrapped(last)}
+${wrapLessonText(last)}
 `;
-    return `${wrapped(sentences.join(" "))}
+    return `${wrapLessonText(sentences.join(" "))}
 
-${table(rows)}${end}`;
+${formatTextTable(rows)}${end}`;
   }
 
-  // src/base/shown.ts
-  var UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
-  function shown(text2) {
-    return text2.replace(UNSEEN, (character) => {
+  // src/base/escape-text.ts
+  var INVISIBLE_CHARACTERS = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
+  function escapeText(text) {
+    return text.replace(INVISIBLE_CHARACTERS, (character) => {
       const code = character.codePointAt(0) ?? 0;
       return code > 65535 ? `\\u{${code.toString(16)}}` : `\\u${code.toString(16).padStart(4, "0")}`;
     });
   }
 
   // src/ring/svg.ts
-  function element(name, attributes, inside = []) {
-    const given = Object.entries(attributes).map(([key, value]) => ` ${key}="${typeof value === "number" ? fixed2(value) : escape(value)}"`).join("");
-    return inside.length === 0 ? `<${name}${given}/>` : `<${name}${given}>${inside.join("")}</${name}>`;
+  function svgElement(name, attributes, children = []) {
+    const formatted = Object.entries(attributes).map(
+      ([key, value]) => ` ${key}="${typeof value === "number" ? formatNumber(value) : escapeXml(value)}"`
+    ).join("");
+    return children.length === 0 ? `<${name}${formatted}/>` : `<${name}${formatted}>${children.join("")}</${name}>`;
   }
-  function text(x2, y2, content, more = {}) {
-    return element("text", { x: x2, y: y2, ...more }, [escape(content)]);
+  function svgText(x2, y2, content, attributes = {}) {
+    return svgElement("text", { x: x2, y: y2, ...attributes }, [escapeXml(content)]);
   }
-  function title(content) {
-    return element("title", {}, [escape(content)]);
+  function svgTooltip(content) {
+    return svgElement("title", {}, [escapeXml(content)]);
   }
-  function escape(content) {
-    return shown(content).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;").replaceAll('"', "&quot;");
+  function escapeXml(content) {
+    return escapeText(content).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;").replaceAll('"', "&quot;");
   }
-  function fixed2(value) {
+  function formatNumber(value) {
     return String(Number(value.toFixed(6)));
   }
 
   // simulations/lessons/plot.ts
-  var WIDTH2 = 460;
+  var WIDTH = 460;
   var HEIGHT = 300;
-  var LEFT = 62;
-  var RIGHT = 16;
-  var BOTTOM = 48;
-  var LEGEND = 20;
+  var MARGIN_LEFT = 62;
+  var MARGIN_RIGHT = 16;
+  var MARGIN_BOTTOM = 48;
+  var LEGEND_ROW_HEIGHT = 20;
   var COLOURS = ["#0072b2", "#d55e00", "#008060", "#a8518a", "#8f6a00", "#3a6ea5"];
-  function plot(figure) {
-    const top = 10 + LEGEND * Math.ceil(figure.series.length / 2);
-    const place = placing(figure, top);
+  function renderLessonPlot(figure) {
+    const top = 10 + LEGEND_ROW_HEIGHT * Math.ceil(figure.series.length / 2);
+    const scales = createScales(figure, top);
     const parts = [
-      ...grid(figure, place, top),
-      ...(figure.marks ?? []).map((mark) => markAt(place.x(mark.x), mark.label, top)),
-      ...figure.series.map((series, i) => curve(series, i, place)),
-      ...figure.series.map((series, i) => legend(series, i))
+      ...renderGrid(figure, scales, top),
+      ...(figure.marks ?? []).map((mark) => renderMarker(scales.x(mark.x), mark.label, top)),
+      ...figure.series.map((series, i) => renderSeries(series, i, scales)),
+      ...figure.series.map((series, i) => renderLegendEntry(series, i))
     ];
-    return sheet(figure.title, WIDTH2, HEIGHT, parts);
+    return renderSvgFrame(figure.title, WIDTH, HEIGHT, parts);
   }
-  function sheet(heading, width, height, parts) {
+  function renderSvgFrame(heading, width, height, parts) {
     const attributes = {
       xmlns: "http://www.w3.org/2000/svg",
       viewBox: `0 0 ${width} ${height}`,
@@ -499,11 +508,11 @@ ${table(rows)}${end}`;
       "font-family": "system-ui, sans-serif",
       "font-size": 14
     };
-    const svg = element("svg", attributes, [title(heading), look(), ...parts]);
+    const svg = svgElement("svg", attributes, [svgTooltip(heading), renderStyles(), ...parts]);
     return `${svg.replaceAll("><", ">\n<")}
 `;
   }
-  function look() {
+  function renderStyles() {
     const series = COLOURS.map((colour, i) => {
       const value = `var(--series-${i},${colour})`;
       return `.figure .s${i}{stroke:${value}}.figure .f${i}{fill:${value}}`;
@@ -512,18 +521,18 @@ ${table(rows)}${end}`;
     const faint = ".figure .grid{stroke:var(--fg,#222);stroke-opacity:.13}";
     return `<style>${ink}${faint}.figure .line{fill:none;stroke-width:2}${series.join("")}</style>`;
   }
-  function placing(figure, top) {
+  function createScales(figure, top) {
     return {
-      x: (value) => LEFT + along(figure.x, value) * (WIDTH2 - LEFT - RIGHT),
-      y: (value) => HEIGHT - BOTTOM - along(figure.y, value) * (HEIGHT - BOTTOM - top)
+      x: (value) => MARGIN_LEFT + positionOnAxis(figure.x, value) * (WIDTH - MARGIN_LEFT - MARGIN_RIGHT),
+      y: (value) => HEIGHT - MARGIN_BOTTOM - positionOnAxis(figure.y, value) * (HEIGHT - MARGIN_BOTTOM - top)
     };
   }
-  function along(axis, value) {
+  function positionOnAxis(axis, value) {
     const inside = Math.min(axis.to, Math.max(axis.from, value));
     if (axis.log !== true) return (inside - axis.from) / (axis.to - axis.from);
-    return octaves(inside / axis.from) / octaves(axis.to / axis.from);
+    return approximateLog2(inside / axis.from) / approximateLog2(axis.to / axis.from);
   }
-  function octaves(ratio) {
+  function approximateLog2(ratio) {
     let rest = ratio;
     let whole = 0;
     while (rest >= 2) {
@@ -532,67 +541,71 @@ ${table(rows)}${end}`;
     }
     return whole + (rest - 1);
   }
-  function grid(figure, place, top) {
-    const [bottom, right] = [HEIGHT - BOTTOM, WIDTH2 - RIGHT];
+  function renderGrid(figure, scales, top) {
+    const [bottom, right] = [HEIGHT - MARGIN_BOTTOM, WIDTH - MARGIN_RIGHT];
     const across = figure.y.ticks.flatMap((tick) => [
-      line(LEFT, place.y(tick), right, place.y(tick), "grid"),
-      text(LEFT - 6, place.y(tick) + 5, String(tick), { "text-anchor": "end" })
+      renderLine(MARGIN_LEFT, scales.y(tick), right, scales.y(tick), "grid"),
+      svgText(MARGIN_LEFT - 6, scales.y(tick) + 5, String(tick), { "text-anchor": "end" })
     ]);
     const upright = figure.x.ticks.flatMap((tick) => [
-      line(place.x(tick), bottom, place.x(tick), bottom + 4, "axis"),
-      text(place.x(tick), bottom + 19, String(tick), { "text-anchor": "middle" })
+      renderLine(scales.x(tick), bottom, scales.x(tick), bottom + 4, "axis"),
+      svgText(scales.x(tick), bottom + 19, String(tick), { "text-anchor": "middle" })
     ]);
     const middle = (top + bottom) / 2;
     const turned = { "text-anchor": "middle", transform: `rotate(-90 14 ${middle})` };
     return [
       ...across,
       ...upright,
-      line(LEFT, bottom, right, bottom, "axis"),
-      text((LEFT + right) / 2, HEIGHT - 8, figure.x.label, { "text-anchor": "middle" }),
-      text(14, middle, figure.y.label, turned)
+      renderLine(MARGIN_LEFT, bottom, right, bottom, "axis"),
+      svgText((MARGIN_LEFT + right) / 2, HEIGHT - 8, figure.x.label, { "text-anchor": "middle" }),
+      svgText(14, middle, figure.y.label, turned)
     ];
   }
-  function line(x1, y1, x2, y2, look2) {
-    return element("line", {
-      x1: tenth(x1),
-      y1: tenth(y1),
-      x2: tenth(x2),
-      y2: tenth(y2),
-      class: look2
+  function renderLine(x1, y1, x2, y2, className) {
+    return svgElement("line", {
+      x1: roundToTenth(x1),
+      y1: roundToTenth(y1),
+      x2: roundToTenth(x2),
+      y2: roundToTenth(y2),
+      class: className
     });
   }
-  function markAt(x2, label, top) {
-    const upright = element("line", {
-      x1: tenth(x2),
+  function renderMarker(x2, label, top) {
+    const upright = svgElement("line", {
+      x1: roundToTenth(x2),
       y1: top,
-      x2: tenth(x2),
-      y2: HEIGHT - BOTTOM,
+      x2: roundToTenth(x2),
+      y2: HEIGHT - MARGIN_BOTTOM,
       class: "axis",
       "stroke-dasharray": "3 3"
     });
-    return upright + text(tenth(x2) + 4, top + 12, label);
+    return upright + svgText(roundToTenth(x2) + 4, top + 12, label);
   }
-  function curve({ points, as, words }, index, place) {
-    const at2 = points.map(([x2, y2]) => [tenth(place.x(x2)), tenth(place.y(y2))]);
+  function renderSeries({ points, as, words }, index, scales) {
+    const at2 = points.map(([x2, y2]) => [roundToTenth(scales.x(x2)), roundToTenth(scales.y(y2))]);
     if (as === "dots") {
-      const dots = at2.map(([cx, cy]) => element("circle", { cx, cy, r: 3, class: `f${index}` }));
-      const beside = at2.map(([x2, y2], i) => text(x2 + 6, y2 - 5, words?.[i] ?? ""));
+      const dots = at2.map(([cx, cy]) => svgElement("circle", { cx, cy, r: 3, class: `f${index}` }));
+      const beside = at2.map(([x2, y2], i) => svgText(x2 + 6, y2 - 5, words?.[i] ?? ""));
       return [...dots, ...words === void 0 ? [] : beside].join("");
     }
     const steps = as === "steps";
     const path = at2.map(([x2, y2], i) => i === 0 ? `M${x2} ${y2}` : steps ? `H${x2}V${y2}` : `L${x2} ${y2}`);
-    return element("path", { d: path.join(""), class: `line s${index}`, ...dash(index) });
+    return svgElement("path", { d: path.join(""), class: `line s${index}`, ...getDashPattern(index) });
   }
-  function dash(index) {
+  function getDashPattern(index) {
     const pattern = ["", "7 3", "2 3", "10 3 2 3", "4 2", "1 3"][index] ?? "";
     return pattern === "" ? {} : { "stroke-dasharray": pattern };
   }
-  function legend({ name, as }, index) {
-    const [x2, y2] = [LEFT + index % 2 * 195, 15 + LEGEND * Math.floor(index / 2)];
-    const sign = as === "dots" ? element("circle", { cx: x2 + 11, cy: y2 - 4, r: 3, class: `f${index}` }) : element("path", { d: `M${x2} ${y2 - 4}H${x2 + 22}`, class: `line s${index}`, ...dash(index) });
-    return `${sign}<text x="${x2 + 28}" y="${y2}">${escape(name)}</text>`;
+  function renderLegendEntry({ name, as }, index) {
+    const [x2, y2] = [MARGIN_LEFT + index % 2 * 195, 15 + LEGEND_ROW_HEIGHT * Math.floor(index / 2)];
+    const sign = as === "dots" ? svgElement("circle", { cx: x2 + 11, cy: y2 - 4, r: 3, class: `f${index}` }) : svgElement("path", {
+      d: `M${x2} ${y2 - 4}H${x2 + 22}`,
+      class: `line s${index}`,
+      ...getDashPattern(index)
+    });
+    return `${sign}<text x="${x2 + 28}" y="${y2}">${escapeXml(name)}</text>`;
   }
-  function tenth(value) {
+  function roundToTenth(value) {
     return Math.round(value * 10) / 10;
   }
 
@@ -621,7 +634,7 @@ ${table(rows)}${end}`;
       default: 2500,
       min: 0,
       max: 1e4,
-      why: "how long the sender stands still after 20 s"
+      why: "how long the sender pauses after 20 s"
     },
     threshold: {
       kind: "number",
@@ -630,7 +643,7 @@ ${table(rows)}${end}`;
       min: 0.5,
       max: 20,
       fraction: true,
-      why: "phi at which somebody acts"
+      why: "phi threshold"
     },
     floor: {
       kind: "number",
@@ -638,7 +651,7 @@ ${table(rows)}${end}`;
       default: 100,
       min: 1,
       max: 2e3,
-      why: "smallest standard deviation that is believed"
+      why: "minimum standard deviation"
     },
     allowed: {
       kind: "number",
@@ -646,82 +659,86 @@ ${table(rows)}${end}`;
       default: 0,
       min: 0,
       max: 5e3,
-      why: "silence beyond the mean that is acceptable in any case"
+      why: "acceptable pause beyond the mean interval"
     },
     seed
   };
-  var INTERVAL = 1e3;
-  var PAUSE_AT = 2e4;
+  var HEARTBEAT_INTERVAL_MS = 1e3;
+  var PAUSE_AT_MS = 2e4;
   var DEATH_AT = 4e4;
   var END = 5e4;
-  var STEP = 50;
-  var WINDOW = 64;
-  function arrivals(stream) {
+  var SAMPLE_INTERVAL_MS = 50;
+  var PHI_WINDOW_SAMPLES = 64;
+  function drawArrivalTimes(stream) {
     const random = Random.from(stream.seed).fork("heartbeats");
     const found = [];
-    for (let sent = 0; sent < DEATH_AT; sent += INTERVAL) {
-      const held = sent >= PAUSE_AT && sent < PAUSE_AT + stream.pause;
+    for (let sent = 0; sent < DEATH_AT; sent += HEARTBEAT_INTERVAL_MS) {
+      const isPaused = sent >= PAUSE_AT_MS && sent < PAUSE_AT_MS + stream.pause;
       const late = -ln(1 - random.between(0, 1)) * stream.jitter;
       const lost = random.between(0, 1) < stream.loss;
-      if (!lost) found.push((held ? PAUSE_AT + stream.pause : sent) + late);
+      if (!lost) found.push((isPaused ? PAUSE_AT_MS + stream.pause : sent) + late);
     }
     return found.sort((a, b) => a - b);
   }
   function phiCurve(stream) {
-    const settings = { phiWindow: WINDOW, phiFloor: stream.floor, phiPause: stream.allowed };
-    const detector = new Accrual(settings, INTERVAL, 0);
-    const waiting = arrivals(stream);
+    const settings = {
+      phiWindow: PHI_WINDOW_SAMPLES,
+      phiFloor: stream.floor,
+      phiPause: stream.allowed
+    };
+    const detector = new PhiAccrual(settings, HEARTBEAT_INTERVAL_MS, 0);
+    const waiting = drawArrivalTimes(stream);
     const points = [];
     let [falseAlarms, detection, above] = [0, Infinity, false];
-    for (let now = 0; now <= END; now += STEP) {
-      while ((waiting[0] ?? Infinity) <= now) detector.arrive(waiting.shift() ?? now);
-      const phi2 = detector.phi(now);
-      points.push([now / 1e3, phi2]);
-      if (phi2 >= stream.threshold && !above && now < DEATH_AT) falseAlarms++;
-      if (phi2 >= stream.threshold && now >= DEATH_AT) detection = Math.min(detection, now - DEATH_AT);
-      above = phi2 >= stream.threshold;
+    for (let now = 0; now <= END; now += SAMPLE_INTERVAL_MS) {
+      while ((waiting[0] ?? Infinity) <= now) detector.recordHeartbeat(waiting.shift() ?? now);
+      const phi = detector.phi(now);
+      points.push([now / 1e3, phi]);
+      if (phi >= stream.threshold && !above && now < DEATH_AT) falseAlarms++;
+      if (phi >= stream.threshold && now >= DEATH_AT) detection = Math.min(detection, now - DEATH_AT);
+      above = phi >= stream.threshold;
     }
     return { points, falseAlarms, detection };
   }
   var RUNS = 20;
-  var phi = lesson(
+  var phiLesson = defineLesson(
     "phi",
-    "what phi says while heartbeats come late, get lost, pause and end",
+    "how phi changes while heartbeats come late, get lost, pause and end",
     options,
     (stream) => {
-      const shown2 = phiCurve(stream);
+      const shown = phiCurve(stream);
       const runs = Array.from({ length: RUNS }, (_, i) => phiCurve({ ...stream, seed: i + 1 }));
       const alarms = runs.reduce((sum, run) => sum + run.falseAlarms, 0);
       const times = runs.map((run) => run.detection).sort((a, b) => a - b);
       const median = times[RUNS / 2] ?? Infinity;
-      const seconds = (time) => time === Infinity ? "not within 10 s" : `${fixed(time / 1e3, 2)} s`;
+      const seconds = (time) => time === Infinity ? "not within 10 s" : `${formatFixed(time / 1e3, 2)} s`;
       return {
-        text: page(
+        text: formatLessonText(
           [`Heartbeats each second; a pause of ${stream.pause} ms after 20 s, death after 40 s.`],
           [
             ["", "this run", `${RUNS} runs`],
-            ["false alarms", shown2.falseAlarms, alarms],
-            ["death noticed after", seconds(shown2.detection), seconds(median)],
-            ["highest phi before", fixed(highest(shown2)), ""]
+            ["false alarms", shown.falseAlarms, alarms],
+            ["death noticed after", seconds(shown.detection), seconds(median)],
+            ["highest phi before", formatFixed(findPeakBeforeCrash(shown)), ""]
           ]
         ),
         measures: {
-          falseAlarms: shown2.falseAlarms,
+          falseAlarms: shown.falseAlarms,
           falseAlarmsInAll: alarms,
-          detection: shown2.detection / 1e3,
+          detection: shown.detection / 1e3,
           medianDetection: median / 1e3,
-          highest: Math.round(highest(shown2) * 10) / 10
+          highest: Math.round(findPeakBeforeCrash(shown) * 10) / 10
         },
-        figure: drawn(stream, shown2)
+        figure: plotPhiCurve(stream, shown)
       };
     }
   );
-  function highest({ points }) {
+  function findPeakBeforeCrash({ points }) {
     const before = points.filter(([seconds]) => seconds * 1e3 < DEATH_AT);
     return before.reduce((most, [, value]) => Math.max(most, value), 0);
   }
-  function drawn({ threshold }, { points }) {
-    return plot({
+  function plotPhiCurve({ threshold }, { points }) {
+    return renderLessonPlot({
       title: "phi over 50 seconds: a saw of heartbeats, a peak in the pause, a climb after the death",
       x: { label: "seconds", from: 0, to: 50, ticks: [0, 10, 20, 30, 40, 50] },
       y: { label: "phi", from: 0, to: 28, ticks: [0, 8, 16, 24] },
@@ -758,13 +775,13 @@ ${table(rows)}${end}`;
     return svg;
   }
   function shape(name, attributes, content = "") {
-    const element2 = document.createElementNS(SVG, name);
-    for (const [key, value] of Object.entries(attributes)) element2.setAttribute(key, String(value));
-    element2.textContent = content;
-    return element2;
+    const element = document.createElementNS(SVG, name);
+    for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, String(value));
+    element.textContent = content;
+    return element;
   }
   function slider(label, range, unit, onChange) {
-    const element2 = document.createElement("label");
+    const element = document.createElement("label");
     const words = document.createElement("span");
     const input = document.createElement("input");
     input.type = "range";
@@ -781,66 +798,66 @@ ${table(rows)}${end}`;
       onChange();
     });
     show();
-    element2.append(words, input);
+    element.append(words, input);
     return {
-      element: element2,
+      element,
       get value() {
         return Number(input.value);
       }
     };
   }
   function button(label, act) {
-    const element2 = document.createElement("button");
-    element2.type = "button";
-    element2.textContent = label;
-    element2.addEventListener("click", act);
-    return element2;
+    const element = document.createElement("button");
+    element.type = "button";
+    element.textContent = label;
+    element.addEventListener("click", act);
+    return element;
   }
   function row(...elements) {
-    const element2 = document.createElement("div");
-    element2.className = "controls";
-    element2.append(...elements);
-    return element2;
+    const element = document.createElement("div");
+    element.className = "controls";
+    element.append(...elements);
+    return element;
   }
   function said() {
-    const element2 = document.createElement("div");
+    const element = document.createElement("div");
     const seen = document.createElement("p");
     const heard = document.createElement("p");
     seen.className = "said";
     seen.setAttribute("aria-hidden", "true");
     heard.className = "heard";
     heard.setAttribute("role", "status");
-    element2.append(seen, heard);
+    element.append(seen, heard);
     return {
-      element: element2,
-      say(text2, aloud = true) {
-        seen.textContent = text2;
-        if (aloud) heard.textContent = text2;
+      element,
+      say(text, aloud = true) {
+        seen.textContent = text;
+        if (aloud) heard.textContent = text;
       }
     };
   }
 
   // book/interactive/phi-figure.ts
-  var WIDTH3 = 460;
+  var WIDTH2 = 460;
   var HEIGHT2 = 260;
-  var LEFT2 = 34;
-  var RIGHT2 = 20;
-  var BOTTOM2 = 30;
+  var LEFT = 34;
+  var RIGHT = 20;
+  var BOTTOM = 30;
   var TOP = 12;
   var MOST = 28;
   var LABEL = "phi over 50 seconds, with a pause after 20 and the death of the sender after 40";
   function x(seconds) {
-    return LEFT2 + seconds / (END / 1e3) * (WIDTH3 - LEFT2 - RIGHT2);
+    return LEFT + seconds / (END / 1e3) * (WIDTH2 - LEFT - RIGHT);
   }
-  function y(phi2) {
-    return HEIGHT2 - BOTTOM2 - Math.min(phi2, MOST) / MOST * (HEIGHT2 - BOTTOM2 - TOP);
+  function y(phi) {
+    return HEIGHT2 - BOTTOM - Math.min(phi, MOST) / MOST * (HEIGHT2 - BOTTOM - TOP);
   }
   function frame() {
-    const across = [0, 8, 16, 24].flatMap((phi2) => [
-      shape("line", { x1: LEFT2, y1: y(phi2), x2: WIDTH3 - RIGHT2, y2: y(phi2), class: "grid" }),
-      shape("text", { x: LEFT2 - 6, y: y(phi2) + 4, "text-anchor": "end" }, String(phi2))
+    const across = [0, 8, 16, 24].flatMap((phi) => [
+      shape("line", { x1: LEFT, y1: y(phi), x2: WIDTH2 - RIGHT, y2: y(phi), class: "grid" }),
+      shape("text", { x: LEFT - 6, y: y(phi) + 4, "text-anchor": "end" }, String(phi))
     ]);
-    const along2 = [0, 10, 20, 30, 40, 50].map(
+    const along = [0, 10, 20, 30, 40, 50].map(
       (seconds) => shape("text", { x: x(seconds), y: HEIGHT2 - 8, "text-anchor": "middle" }, `${seconds} s`)
     );
     const marks = [20, 40].map(
@@ -857,11 +874,11 @@ ${table(rows)}${end}`;
       shape("text", { x: x(20) + 4, y: TOP + 10 }, "pause"),
       shape("text", { x: x(40) + 4, y: TOP + 10 }, "death")
     ];
-    return [...across, ...along2, ...marks, ...names];
+    return [...across, ...along, ...marks, ...names];
   }
   function build(place) {
     let seed2 = 7;
-    const picture = drawing(WIDTH3, HEIGHT2, LABEL);
+    const picture = drawing(WIDTH2, HEIGHT2, LABEL);
     const words = said();
     const update = () => draw();
     const jitter = slider("Irregular by", { min: 0, max: 900, step: 10, from: 60 }, " ms", update);
@@ -889,26 +906,26 @@ ${table(rows)}${end}`;
     });
     function draw() {
       const given = stream();
-      const curve2 = phiCurve(given);
-      const points = curve2.points.map(
-        ([seconds, phi2]) => `${x(seconds).toFixed(1)},${y(phi2).toFixed(1)}`
+      const curve = phiCurve(given);
+      const points = curve.points.map(
+        ([seconds, phi]) => `${x(seconds).toFixed(1)},${y(phi).toFixed(1)}`
       );
       const level = y(given.threshold);
       picture.replaceChildren(
         ...frame(),
         shape("line", {
-          x1: LEFT2,
+          x1: LEFT,
           y1: level,
-          x2: WIDTH3 - RIGHT2,
+          x2: WIDTH2 - RIGHT,
           y2: level,
           class: "line s1",
           "stroke-dasharray": "7 3"
         }),
         shape("polyline", { points: points.join(" "), class: "line s0" })
       );
-      words.say(verdict(curve2));
+      words.say(verdict(curve));
     }
-    const controls = [jitter, loss, pause, threshold, allowed].map(({ element: element2 }) => element2);
+    const controls = [jitter, loss, pause, threshold, allowed].map(({ element }) => element);
     place.append(picture, words.element, row(...controls, again));
     draw();
   }
