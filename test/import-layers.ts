@@ -13,11 +13,11 @@ import * as v from 'valibot'
  */
 const clusterModulesForRows: readonly string[] = [
   'src/cluster/record',
-  ...['footprint', 'layout', 'places', 'refill'].map((file) => `src/cluster/plan/${file}.ts`),
-  ...['node', 'ring-event', 'locks/lock', 'changes/copy-fact'].map(
+  ...['affected-ranges', 'layout', 'replica-plan', 'refill'].map((file) => `src/cluster/plan/${file}.ts`),
+  ...['node', 'ring-event', 'locks/lock', 'changes/streaming-metadata'].map(
     (file) => `src/cluster/${file}.ts`,
   ),
-  ...['current-fact', 'finding', 'missed-fact', 'proof', 'repair-fact'].map(
+  ...['caught-up-metadata', 'finding', 'missed-writes-metadata', 'repair-progress', 'repair-metadata'].map(
     (file) => `src/cluster/reports/${file}.ts`,
   ),
 ]
@@ -28,11 +28,11 @@ const clusterModulesForRows: readonly string[] = [
  */
 const publicRowsModules: readonly string[] = [
   'src/rows/contract',
-  ...['guard', 'versioned-store'].map((file) => `src/rows/store/${file}.ts`),
+  ...['row-fence', 'versioned-store'].map((file) => `src/rows/store/${file}.ts`),
   ...['coordinator', 'key-value', 'missed-log', 'request'].map(
     (file) => `src/rows/requests/${file}.ts`,
   ),
-  ...['copy-journal', 'snapshots'].map((file) => `src/rows/copying/${file}.ts`),
+  ...['streaming-journal', 'snapshots'].map((file) => `src/rows/copying/${file}.ts`),
   ...['hints', 'repairer', 'repair-now', 'repair-service', 'external-store', 'store-replica'].map(
     (file) => `src/rows/repair/${file}.ts`,
   ),
@@ -44,7 +44,7 @@ const publicRowsModules: readonly string[] = [
  */
 const cliOutputModules: readonly string[] = [
   ...['src/cli/layout', 'src/cli/terminal'],
-  ...['agent-command', 'command-context', 'failure', 'text'].map((file) => `src/cli/${file}.ts`),
+  ...['agent-command', 'command-context', 'failure', 'text-files'].map((file) => `src/cli/${file}.ts`),
 ]
 
 /** What each layer may import besides itself. A listed subdirectory is a layer of its own. */
@@ -59,7 +59,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   simulations: ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows'],
   'simulations/laboratory': [
     ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows', 'src/client'],
-    ...['system/entropy', 'system/release', 'configuration/yaml-text'].map(
+    ...['system/entropy', 'system/release', 'configuration/bounded-yaml'].map(
       (file) => `src/agent/${file}.ts`,
     ),
     ...['simulations', ...cliOutputModules],

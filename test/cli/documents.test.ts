@@ -123,7 +123,7 @@ describe('src/README.md', () => {
       ...read('src/gossip/wire/message.ts').matchAll(/readonly kind: '(?!junk)([\w-]+)'/g),
       ...[
         ...['cluster/changes/message', 'cluster/locks/lock-message'],
-        'rows/requests/request-bytes',
+        'rows/requests/request-codec',
       ].flatMap((path) => [...read(`src/${path}.ts`).matchAll(/\b(\w+): \{/g)]),
       ...readSources(join(root, 'src/rows')).flatMap(({ text }) => [
         ...text.matchAll(/^(?:export )?const \w+ = '(\w+\/\w+)'$/gm),
