@@ -35,7 +35,7 @@ import { root, runTool } from './run.mjs'
 
 /** Tests that start processes, open sockets or wait for the disk. */
 const REAL_IO_TESTS =
-  /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|pages|released[/]data)[.]test)/
+  /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|released[/]data)[.]test)/
 
 /** The static checks are rerun if any of these change. Includes the tools' configuration. */
 const STATIC_CHECK_INPUTS = [

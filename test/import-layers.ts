@@ -13,13 +13,19 @@ import * as v from 'valibot'
  */
 const clusterModulesForRows: readonly string[] = [
   'src/cluster/record',
-  ...['affected-ranges', 'layout', 'replica-plan', 'refill'].map((file) => `src/cluster/plan/${file}.ts`),
+  ...['affected-ranges', 'layout', 'replica-plan', 'refill'].map(
+    (file) => `src/cluster/plan/${file}.ts`,
+  ),
   ...['node', 'ring-event', 'locks/lock', 'changes/streaming-metadata'].map(
     (file) => `src/cluster/${file}.ts`,
   ),
-  ...['caught-up-metadata', 'finding', 'missed-writes-metadata', 'repair-progress', 'repair-metadata'].map(
-    (file) => `src/cluster/reports/${file}.ts`,
-  ),
+  ...[
+    'caught-up-metadata',
+    'finding',
+    'missed-writes-metadata',
+    'repair-progress',
+    'repair-metadata',
+  ].map((file) => `src/cluster/reports/${file}.ts`),
 ]
 
 /**
@@ -44,7 +50,9 @@ const publicRowsModules: readonly string[] = [
  */
 const cliOutputModules: readonly string[] = [
   ...['src/cli/layout', 'src/cli/terminal'],
-  ...['agent-command', 'command-context', 'failure', 'text-files'].map((file) => `src/cli/${file}.ts`),
+  ...['agent-command', 'command-context', 'failure', 'text-files'].map(
+    (file) => `src/cli/${file}.ts`,
+  ),
 ]
 
 /** What each layer may import besides itself. A listed subdirectory is a layer of its own. */

@@ -9,14 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 /** Tests that need a browser, a database or another program that npm does not provide. */
 const TESTS_WITH_SYSTEM_PACKAGES = [
   ...['agent/api/dashboard', 'agent/api/prometheus', 'agent/consul/libraries'],
-  ...[
-    'agent/consul/postgresql',
-    'book/languages',
-    'book/print',
-    'cli/three-agents',
-    'deploy/chart',
-  ],
-  ...['examples/engines', 'pages', 'site', 'spec/search', 'spec/trace'],
+  ...['book/languages', 'book/print', 'cli/three-agents', 'deploy/chart'],
+  ...['site', 'spec/search', 'spec/trace'],
 ].map((name) => `test/${name}.test.ts`)
 
 // A renamed test would silently stop waiting, and be skipped whenever installation is slow.

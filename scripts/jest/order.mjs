@@ -9,15 +9,10 @@ import { statSync } from 'node:fs'
  * packages come after those that do not.
  */
 const SLOW_TESTS = [
-  ...['test/book.', 'test/cli/cluster.', 'test/cli/rows.', 'test/agent/advice.'],
-  ...['test/agent/api/dashboard.', 'test/agent/consul/postgresql.', 'test/pages.'],
-  ...[
-    'test/examples/engines.',
-    'test/cli/three-agents.',
-    'test/cli/package.',
-    'test/released/data.',
-  ],
-  ...['test/course.', 'test/swarm/', 'test/library.', 'test/world/'],
+  ...['test/book.', 'test/cli/cluster.', 'test/agent/advice.', 'test/released/data.'],
+  ...['test/cli/tutorial.', 'test/agent/api/dashboard.', 'test/deploy/chart.'],
+  ...['test/cli/three-agents.', 'test/cli/package.', 'test/course.', 'test/swarm/'],
+  ...['test/library.', 'test/world/', 'test/spec/', 'test/released/planner.'],
 ]
 
 /** @param {string} path */

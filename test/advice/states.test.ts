@@ -60,7 +60,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/consul/unwritable.test.ts': ['database.unwritable'],
   'test/agent/consul/store-capacity.test.ts': ['databases.full'],
   'test/agent/services/agents.test.ts': ['service.failing'],
-  'test/agent/operator-mistakes.test.ts': ['rows.old-disk', 'locks.old-disk', 'state.lost'],
+  'test/agent/operator-mistakes.soak.ts': ['rows.old-disk', 'locks.old-disk', 'state.lost'],
   'test/agent/data/corrupt-rows.test.ts': ['rows.damaged'],
   'simulations/data/simulated-row-services.ts': ['rows.lost'],
 }

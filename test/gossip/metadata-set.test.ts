@@ -144,7 +144,9 @@ test('every metadata key that the agent publishes is listed as reserved', () => 
   const files = readdirSync('src', { recursive: true, encoding: 'utf8' })
   const named = files
     .filter((file) => file.endsWith('.ts'))
-    .flatMap((file) => [...readFileSync(`src/${file}`, 'utf8').matchAll(/_METADATA_KEY = '([^']+)'/g)])
+    .flatMap((file) => [
+      ...readFileSync(`src/${file}`, 'utf8').matchAll(/_METADATA_KEY = '([^']+)'/g),
+    ])
     .map(([, name]) => name)
   expect(named.sort()).toEqual([...RESERVED_METADATA_KEYS].sort())
 })

@@ -140,6 +140,6 @@ test('every class in src/gossip and src/cluster is registered for snapshots', ()
     [...text.matchAll(classes)].map(([, name = '']) => name),
   )
   expect(declared.length).toBeGreaterThan(20)
-  const registered = [...Object.keys(nodeClasses), 'ToldMoves']
+  const registered = [...Object.keys(nodeClasses), 'MoveNotifier']
   expect(declared.filter((name) => !registered.includes(name))).toEqual([])
 })
