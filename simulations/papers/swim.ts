@@ -3,7 +3,7 @@
  * independent of the group size.
  */
 import { Random } from '../../src/base/random.js'
-import { suspicionTimeout } from '../../src/gossip/detector/failure-detector.js'
+import { suspicionTimeout } from '../../src/gossip/detector/suspicions.js'
 import { mean } from '../measures/statistics.js'
 import type { Summary } from '../measures/summary.js'
 import { detectionScenario } from '../scenarios/detection.js'

@@ -9,7 +9,7 @@ import {
   expectedConfirmations,
   Suspicions,
   suspicionTimeout,
-} from '../../src/gossip/detector/failure-detector.js'
+} from '../../src/gossip/detector/suspicions.js'
 
 const settings = createGossipSettings('lan')
 const MEMBER_INDEX = 7

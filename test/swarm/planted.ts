@@ -107,7 +107,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   {
     bug: 'in a cluster of two nobody is ever found dead',
     seed: 31,
-    file: 'gossip/detector/failure-detector.ts',
+    file: 'gossip/detector/suspicions.ts',
     right: `if (expected === 0) return minTimeout`,
     wrong: `if (expected === 0) return Infinity`,
   },
@@ -158,7 +158,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'the verdict comes at a quarter of its time',
     seed: 1,
     quick: true,
-    file: 'gossip/detector/failure-detector.ts',
+    file: 'gossip/detector/suspicions.ts',
     right: `suspicion.startedAt + span`,
     wrong: `suspicion.startedAt + span / 4`,
   },

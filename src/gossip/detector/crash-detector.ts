@@ -23,7 +23,8 @@ import { PHI_CRASH_PROOF } from '../probes/phi.js'
 import type { Prober } from '../probes/prober.js'
 import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
 import type { Accusation } from '../wire/member-update.js'
-import type { FailureDetector, Suspicions } from './failure-detector.js'
+import type { FailureDetector } from './failure-detector.js'
+import type { Suspicions } from './suspicions.js'
 
 export interface CrashSettings {
   readonly crashWait: Millis

@@ -1,0 +1,266 @@
+/**
+ * The active suspicions and their timers. `failure-detector.ts` decides when a suspicion starts and
+ * ends; this file computes when its final pings and its timeout are due.
+ *
+ * The timeout follows Lifeguard (section IV-B). It starts at a maximum and shrinks with each
+ * independent confirmation, towards a minimum that grows with log N. It counts from the first
+ * suspicion; repeats from the same accuser neither restart nor shorten it.
+ */
+import { NEVER, type Millis } from '../../base/machine.js'
+import { ln, log10 } from '../../base/math.js'
+import type { AccuserSource } from '../dissemination/message-sender.js'
+import { PHI_CRASH_PROOF } from '../probes/phi.js'
+import type { RttEstimator } from '../probes/round-trip.js'
+import type { MemberIndex } from '../table/members.js'
+import { MAX_ACCUSERS, type Accusation, type MemberUpdate } from '../wire/member-update.js'
+
+interface SuspicionSettings {
+  readonly suspicionFactor: number
+  readonly suspicionRange: number
+  readonly confirmations: number
+}
+
+/**
+ * In clusters up to this size, the maximum suspicion timeout is capped at
+ * `SMALL_CLUSTER_MAX_FACTOR` times the minimum.
+ */
+const SMALL_CLUSTER_SIZE = 4
+const SMALL_CLUSTER_MAX_FACTOR = 3
+
+/**
+ * Minimum delay before marking a suspect down after a local pause, or after an ack that did not
+ * refute the suspicion.
+ */
+const GRACE_PERIOD_MS: Millis = 1000
+
+// ANCHOR: suspicion-time
+/**
+ * The time from the first suspicion until the member is marked down.
+ * @param present alive and suspected members, including this node
+ * @param accusers independent accusers so far, at least 1
+ */
+export function suspicionTimeout(
+  settings: SuspicionSettings,
+  present: number,
+  accusers: number,
+): Millis {
+  const minTimeout = settings.suspicionFactor * Math.max(1, log10(Math.max(1, present))) * 1000
+  const range =
+    present <= SMALL_CLUSTER_SIZE
+      ? Math.min(SMALL_CLUSTER_MAX_FACTOR, settings.suspicionRange)
+      : settings.suspicionRange
+  const expected = expectedConfirmations(settings, present)
+  if (expected === 0) return minTimeout
+  const confirmed = Math.min(expected, Math.max(0, accusers - 1))
+  const progress = ln(confirmed + 1) / ln(expected + 1)
+  return minTimeout * (range - (range - 1) * progress)
+}
+// ANCHOR_END: suspicion-time
+
+/**
+ * How many confirmations reduce the timeout to its minimum. Only N - 2 members can confirm,
+ * excluding this node and the suspect.
+ */
+export function expectedConfirmations(settings: SuspicionSettings, present: number): number {
+  return Math.max(0, Math.min(settings.confirmations, present - 2))
+}
+
+interface Suspicion {
+  readonly startedAt: Millis
+  /** Distinct accusers; bounded by `MAX_ACCUSERS`. */
+  readonly accusers: Accusation[]
+  /** 0, 1 or 2. */
+  finalPingsSent: number
+  /** When the suspicion times out, unless more confirmations arrive. */
+  deadline: Millis
+  /** The end of the latest grace period. The deadline is never set earlier than this. */
+  notBefore: Millis
+  /** When the next final ping or the timeout is due. */
+  nextActionAt: Millis
+}
+
+interface DueAction {
+  readonly index: MemberIndex
+  readonly action: 'check' | 'verdict'
+}
+
+interface SuspicionLimits extends SuspicionSettings {
+  readonly checkGap: Millis
+}
+
+/**
+ * Tracks the active suspicions with their accusers and timers, and related state of members
+ * reported down.
+ */
+export class Suspicions implements AccuserSource {
+  private readonly settings: SuspicionLimits
+  private readonly rtt: Pick<RttEstimator, 'slowMemberAllowance'>
+  /** Bounded by the present members. */
+  private readonly active = new Map<MemberIndex, Suspicion>()
+  private earliest: Millis = NEVER
+  /**
+   * Down reports from other nodes that this node is verifying with a ping; bounded by the present
+   * members.
+   */
+  readonly verifying = new Map<MemberIndex, MemberUpdate>()
+  /**
+   * Down members with a revival ping in flight; bounded by the down members. Without this set,
+   * every gossiped refutation would trigger another ping and further overload a slow member.
+   */
+  readonly pendingRevivals = new Set<MemberIndex>()
+  /** The accusers of each down member; bounded by the down members. */
+  readonly downAccusers = new Map<MemberIndex, readonly Accusation[]>()
+  /**
+   * Members that announced their shutdown directly to this node; bounded by the present members.
+   */
+  readonly announcedShutdown = new Set<MemberIndex>()
+
+  constructor(settings: SuspicionLimits, rtt: Pick<RttEstimator, 'slowMemberAllowance'>) {
+    this.settings = settings
+    this.rtt = rtt
+  }
+
+  has(index: MemberIndex): boolean {
+    return this.active.has(index)
+  }
+
+  get size(): number {
+    return this.active.size
+  }
+
+  accusers(index: MemberIndex): readonly Accusation[] {
+    return this.active.get(index)?.accusers ?? this.downAccusers.get(index) ?? []
+  }
+
+  /** Returns another node's down report that is being forwarded while this node verifies it. */
+  getUnverifiedReport(index: MemberIndex): MemberUpdate | undefined {
+    return this.verifying.get(index)
+  }
+
+  start(index: MemberIndex, now: Millis): void {
+    this.downAccusers.delete(index)
+    const times = { startedAt: now, notBefore: now, deadline: NEVER, nextActionAt: NEVER }
+    this.active.set(index, { ...times, accusers: [], finalPingsSent: 0 })
+  }
+
+  /**
+   * Adds an accuser, or upgrades an existing accusation to one with crash proof.
+   * @returns false if nothing changed, because the accuser is already listed or the list is full
+   */
+  addAccuser(index: MemberIndex, accusation: Accusation): boolean {
+    const accusers = this.active.get(index)?.accusers
+    if (accusers === undefined) return false
+    const position = accusers.findIndex(({ by }) => by === accusation.by)
+    if (position >= 0) {
+      const addsProof =
+        accusation.phi === PHI_CRASH_PROOF && accusers[position]?.phi !== PHI_CRASH_PROOF
+      if (addsProof) accusers[position] = accusation
+      return addsProof
+    }
+    if (accusers.length >= MAX_ACCUSERS) return false
+    accusers.push(accusation)
+    return true
+  }
+
+  /**
+   * Recomputes the deadline after a confirmation, or after a change in cluster size or local
+   * health.
+   */
+  updateDeadline(index: MemberIndex, present: number, healthMultiplier: number): void {
+    const suspicion = this.active.get(index)
+    if (suspicion === undefined) return
+    const time =
+      suspicionTimeout(this.settings, present, suspicion.accusers.length) * healthMultiplier
+    const span = time + this.rtt.slowMemberAllowance(index)
+    suspicion.deadline = Math.max(suspicion.startedAt + span, suspicion.notBefore)
+    if (suspicion.finalPingsSent === 0) this.scheduleFinalPings(suspicion)
+  }
+
+  updateDeadlines(present: number, healthMultiplier: number): void {
+    for (const index of this.active.keys()) this.updateDeadline(index, present, healthMultiplier)
+  }
+
+  /**
+   * Returns the final pings and timeouts that are due, each only once. After a timeout the caller
+   * must postpone or end the suspicion.
+   */
+  takeDueActions(now: Millis): DueAction[] {
+    if (now < this.earliest) return []
+    const due: DueAction[] = []
+    this.earliest = NEVER
+    for (const [index, suspicion] of this.active) {
+      if (suspicion.nextActionAt <= now) due.push({ index, action: this.advance(suspicion, now) })
+      this.earliest = Math.min(this.earliest, suspicion.nextActionAt)
+    }
+    return due
+  }
+
+  /**
+   * Extends a suspicion by a grace period, for example after an ack that did not refute it. The
+   * final pings are sent again.
+   */
+  postpone(index: MemberIndex, now: Millis, by: Millis = GRACE_PERIOD_MS): void {
+    const suspicion = this.active.get(index)
+    if (suspicion === undefined) return
+    suspicion.finalPingsSent = 0
+    suspicion.notBefore = Math.max(suspicion.notBefore, now + by)
+    suspicion.deadline = Math.max(suspicion.deadline, now + by)
+    this.scheduleFinalPings(suspicion)
+  }
+
+  end(index: MemberIndex): void {
+    this.active.delete(index)
+  }
+
+  /** Ends the suspicion of a member that was marked down, and remembers its accusers. */
+  recordDown(index: MemberIndex, accusers: readonly Accusation[]): void {
+    this.clear(index)
+    this.downAccusers.set(index, accusers)
+  }
+
+  /** Drops all suspicion state of a member that is alive or permanently gone. */
+  clear(index: MemberIndex): void {
+    this.active.delete(index)
+    this.verifying.delete(index)
+    this.pendingRevivals.delete(index)
+    this.announcedShutdown.delete(index)
+    this.downAccusers.delete(index)
+  }
+
+  /** Extends every suspicion by the length of a pause of this process. */
+  compensateForPause(by: Millis): void {
+    for (const [index, { startedAt, notBefore, deadline, nextActionAt, ...rest }] of this.active)
+      this.active.set(index, {
+        ...rest,
+        startedAt: startedAt + by,
+        notBefore: notBefore + by,
+        deadline: deadline + by,
+        nextActionAt: nextActionAt + by,
+      })
+    this.earliest += by
+  }
+
+  /** Postpones all timeouts after a local pause, so that queued packets are read first. */
+  grantGracePeriod(now: Millis): void {
+    for (const index of this.active.keys()) this.postpone(index, now)
+  }
+
+  get wakeAt(): Millis {
+    return this.earliest
+  }
+
+  private scheduleFinalPings(suspicion: Suspicion): void {
+    suspicion.nextActionAt = suspicion.deadline - 2 * this.settings.checkGap
+    this.earliest = Math.min(this.earliest, suspicion.nextActionAt)
+  }
+
+  private advance(suspicion: Suspicion, now: Millis): DueAction['action'] {
+    if (this.settings.checkGap === 0 || suspicion.finalPingsSent === 2) {
+      suspicion.nextActionAt = NEVER
+      return 'verdict'
+    }
+    suspicion.finalPingsSent++
+    suspicion.nextActionAt = now + this.settings.checkGap
+    return 'check'
+  }
+}
