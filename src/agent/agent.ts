@@ -17,12 +17,9 @@ import { openApi, type Api } from './api/server.js'
 import type { ApiSources } from './api/sources.js'
 import type { AgentDataPlane } from './data/agent-data-plane.js'
 import { readBothClocks } from './system/clock.js'
-import {
-  getPreviousMembership,
-  getManagedKeyringPath,
-  adviseFreshStart,
-  checkReplaceSetting,
-} from './configuration/rejoin-advice.js'
+import { getManagedKeyringPath } from './configuration/managed-keyring.js'
+import { getPreviousMembership, adviseFreshStart } from './configuration/rejoin-advice.js'
+import { checkReplaceSetting } from './configuration/replace-setting.js'
 import type { Configuration } from './configuration/configuration.js'
 import type { ConsulListener } from './consul/listener.js'
 import type { DnsServer } from './dns/server.js'

@@ -45,9 +45,9 @@ import { Channels, type ChannelsDeps, type ChannelOptions } from './programs/cha
 import type { ProgramChannel, ProgramNode } from './programs/channels.js'
 import { openApplicationRpc, type ApplicationRpc } from './programs/application-rpc.js'
 import { monotonic, wallTime } from './system/clock.js'
+import { getManagedKeyringPath } from './configuration/managed-keyring.js'
 import {
   getPreviousMembership,
-  getManagedKeyringPath,
   adviseStopAndFreshStart,
   type PreviousMembership,
 } from './configuration/rejoin-advice.js'

@@ -2,28 +2,18 @@
  * Advice for operators on how to rejoin a cluster with an empty data directory, without
  * bootstrapping a second ring by accident.
  */
-import { existsSync, statSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import type { Address } from '../../base/machine.js'
-import {
-  command,
-  joinMessages,
-  msg,
-  remoteCommand,
-  setting,
-  type MessageText,
-} from '../../base/message.js'
-import { shellQuote } from '../../base/shell-quote.js'
-import type { RestoredRing } from '../../cluster/durable-ring.js'
-import { findRingMember, type RecordMember, type RingRecord } from '../../cluster/record/record.js'
+import { command, joinMessages, msg, remoteCommand, setting } from '../../base/message.js'
+import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { getCommandLineName } from '../../cluster/recovery-advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Configuration } from './configuration.js'
-import { OperatorError } from '../failure.js'
+import { getManagedKeyringPath } from './managed-keyring.js'
+import { createMoveAsideCommand } from './move-aside-command.js'
 
 /** The settings that determine how an agent finds its cluster. */
-type JoinSettings = Pick<Configuration, 'dataDir' | 'seeds' | 'join' | 'keyring' | 'new'> &
+export type JoinSettings = Pick<Configuration, 'dataDir' | 'seeds' | 'join' | 'keyring' | 'new'> &
   Partial<Pick<Configuration, 'ephemeral'>>
 
 /** What is known about the ring that this host belonged to. */
@@ -53,13 +43,6 @@ export function getPreviousMembership(
 }
 
 /**
- * Returns the path of the keyring that the agent generates itself or receives through a join token.
- */
-export function getManagedKeyringPath(dataDir: string): string {
-  return join(dataDir, 'keyring')
-}
-
-/**
  * Returns the steps to replace an unusable data directory. The old one is moved aside, not deleted:
  * it may hold data that no other node has, and it shows that the host belongs to a cluster (see
  * `bootstrap-guard.ts`).
@@ -73,127 +56,50 @@ export function adviseFreshStart(
 }
 
 /**
- * Like `adviseFreshStart`, for a running agent. It must first be stopped safely, because its peers may
- * depend on its data.
+ * Like `adviseFreshStart`, for a running agent. It must first be stopped safely, because its peers
+ * may depend on its data.
  */
 export function adviseStopAndFreshStart(
   settings: JoinSettings,
   record: RingRecord | undefined,
   hostId: HostId,
-): AdvisedStep[] {
+): [stop: AdvisedStep, ...restart: AdvisedStep[]] {
   const previous = getPreviousMembership(record, hostId)
   const node = previous.replaces ?? hostId
   const why = msg`once ${command('drain --check')} on this host reports that it is safe`.text
   return [{ do: 'stop', node, why }, ...adviseFreshStart(settings, previous)]
 }
 
-/** Name prefix of the subdirectory that receives the old contents of a mounted data directory. */
-export const BACKUP_DIR_PREFIX = 'away'
-
-/**
- * Returns a shell command that moves the data directory aside. A mount point, as in a container,
- * cannot be moved, so its contents go into a subdirectory instead.
- */
-function createMoveAsideCommand(dataDir: string): string[] {
-  const path = resolve(dataDir)
-  const isMounted = existsSync(path) && statSync(path).dev !== statSync(dirname(path)).dev
-  const base = isMounted ? join(path, BACKUP_DIR_PREFIX) : `${path}.away`
-  let target = base
-  for (let i = 2; existsSync(target); i++) target = `${base}-${i}`
-  if (!isMounted) return ['mv', path, target]
-  const findArgs = ['-mindepth', '1', '-maxdepth', '1', '!', '-name', `${BACKUP_DIR_PREFIX}*`]
-  // `lost+found` belongs to the file system, and only root may move it.
-  findArgs.push('!', '-name', 'lost+found')
-  const move = `mkdir "$1" && find -H "$0" ${findArgs.map(shellQuote).join(' ')} -exec mv -t "$1" {} +`
-  return ['sh', '-c', move, path, target]
-}
-
-/**
- * Returns the step that restarts the agent with the settings needed to rejoin. An agent that has
- * seeds or a join token normally needs no further address.
- */
+/** Returns the step that restarts the agent with the settings needed to rejoin. */
 export function adviseRejoin(
   settings: JoinSettings,
   { peerAddresses, replaces }: PreviousMembership = {},
 ): AdvisedStep {
-  const { seeds, join: joinToken, keyring, dataDir } = settings
-  const isAlone = peerAddresses?.length === 0
-  const needsNoFlags = isAlone || joinToken !== ''
-  // A managed keyring is lost with the data directory, so a new join token is needed.
-  const needsJoinToken =
-    !needsNoFlags &&
-    (keyring === getManagedKeyringPath(dataDir) || (!peerAddresses && seeds.length === 0))
-  const needsSeeds = !needsNoFlags && !needsJoinToken && seeds.length === 0
+  // A sole member has no cluster to rejoin, so it bootstraps again with unchanged settings.
+  if (peerAddresses?.length === 0) return manualStep(msg`Start this agent again`)
+  const missing = findMissingJoinSetting(settings, peerAddresses)
   const flags = [
-    ...(replaces === undefined || isAlone ? [] : [setting('replace', replaces)]),
-    ...(needsJoinToken ? [setting('join', 'TOKEN')] : []),
-    ...(needsSeeds ? [setting('seeds', (peerAddresses ?? []).join())] : []),
+    ...(replaces === undefined ? [] : [setting('replace', replaces)]),
+    ...(missing === 'join' ? [setting('join', 'TOKEN')] : []),
+    ...(missing === 'seeds' ? [setting('seeds', (peerAddresses ?? []).join())] : []),
   ]
-  const added = flags.length === 0 ? '' : msg` with ${joinMessages(flags, ' and ')}`
-  const withoutNew = settings.new && !isAlone ? msg`, and without ${setting('new')}` : ''
-  const tokenHint = needsJoinToken
-    ? msg`. To get the TOKEN, run ${remoteCommand('cluster join-token')}
-    on another host`
-    : ''
-  return manualStep(msg`Start this agent again${added}${withoutNew}${tokenHint}`)
+  const withFlags = flags.length === 0 ? '' : msg` with ${joinMessages(flags, ' and ')}`
+  const withoutNew = settings.new ? msg`, and without ${setting('new')}` : ''
+  const tokenHint =
+    missing === 'join'
+      ? msg`. To get the TOKEN, run ${remoteCommand('cluster join-token')} on another host`
+      : ''
+  return manualStep(msg`Start this agent again${withFlags}${withoutNew}${tokenHint}`)
 }
 
-const REMOVE_REPLACE_STEP = manualStep(msg`Remove ${setting('replace')}`)
-
-/** The node state found in the data directory. */
-interface RestoredState {
-  readonly restored: { readonly hostId: HostId } | null
-  readonly restoredRing: Pick<RestoredRing, 'record'>
-  /** The disk is stale: its votes or rows were rolled back to an earlier state. */
-  readonly isStale: boolean
-}
-
-/**
- * Explains why `--replace` is ignored: it names this node itself, or the agent knows no cluster.
- * Returns undefined if the setting may take effect or already has.
- *
- * @throws {OperatorError} replace.itself if it names this node and the disk is stale, because the
- *   node could neither vote nor serve rows
- */
-export function checkReplaceSetting(
-  configuration: JoinSettings & Pick<Configuration, 'replace'>,
-  { restored, restoredRing: { record }, isStale }: RestoredState,
-): { readonly reason: MessageText; readonly steps: readonly AdvisedStep[] } | undefined {
-  const { replace, dataDir, seeds, join: joinToken } = configuration
-  // With `--new`, a separate check rejects `--replace`.
-  if (
-    replace !== '' &&
-    record === null &&
-    seeds.length === 0 &&
-    joinToken === '' &&
-    !configuration.new
-  )
-    return {
-      reason: msg`${setting('replace')} is ignored until a member contacts this node: neither
-          ${setting('seeds')} nor ${setting('join')} is set`,
-      steps: [adviseRejoin(configuration)],
-    }
-  const self = restored && record && findRingMember(record.record, restored.hostId)
-  const isReplaceTarget = ({ name, hostId }: Pick<RecordMember, 'name' | 'hostId'>): boolean =>
-    replace === name || replace === hostId
-  if (!self || !isReplaceTarget(self)) return undefined
-  // The node has already replaced one with the same name, and the flag was left in its settings.
-  if (record.record.banned.some((each) => each.as === 'replaced' && isReplaceTarget(each)))
-    return undefined
-  const cause = `the data directory ${dataDir} belongs to ${self.name} itself`
-  // A sole member is exempt, because its data exists nowhere else.
-  if (isStale && record.record.members.length > 1)
-    throw new OperatorError(
-      'replace.itself',
-      `This agent cannot replace ${replace}: ${cause}.`,
-      adviseFreshStart(configuration, getPreviousMembership(record.record, self.hostId)),
-    )
-  const [stop, ...others] = adviseStopAndFreshStart(configuration, record.record, self.hostId)
-  const replacementSteps = stop
-    ? [{ ...stop, why: `to replace its disk, ${stop.why}` }, ...others]
-    : []
-  return {
-    reason: msg`${setting('replace')} is ignored: ${cause}`,
-    steps: [REMOVE_REPLACE_STEP, ...(record.record.members.length > 1 ? replacementSteps : [])],
-  }
+/** Returns the setting that an agent with an empty data directory lacks to reach its cluster. */
+function findMissingJoinSetting(
+  { seeds, join: joinToken, keyring, dataDir }: JoinSettings,
+  peerAddresses: readonly Address[] | undefined,
+): 'join' | 'seeds' | undefined {
+  if (joinToken !== '') return undefined
+  // A managed keyring is lost with the data directory, and only a join token restores it.
+  if (keyring === getManagedKeyringPath(dataDir)) return 'join'
+  if (seeds.length > 0) return undefined
+  return peerAddresses === undefined ? 'join' : 'seeds'
 }

@@ -20,7 +20,8 @@ import {
   type RestoredGossipState,
 } from '../../gossip/table/persisted-state.js'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
-import { getManagedKeyringPath, adviseFreshStart } from '../configuration/rejoin-advice.js'
+import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
+import { adviseFreshStart } from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { getNodeName } from '../configuration/ring-placement.js'
 import { OperatorError } from '../failure.js'

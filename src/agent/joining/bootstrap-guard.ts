@@ -14,12 +14,9 @@ import { createFinding, type Finding } from '../../cluster/reports/finding.js'
 import { MAX_DATAGRAM_BYTES } from '../../gossip/dissemination/message-sender.js'
 import { ClusterIdentity } from '../../gossip/wire/cluster-identity.js'
 import { decodeGossipMessage } from '../../gossip/wire/codec.js'
-import {
-  BACKUP_DIR_PREFIX,
-  adviseRejoin,
-  getManagedKeyringPath,
-  adviseFreshStart,
-} from '../configuration/rejoin-advice.js'
+import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
+import { BACKUP_DIR_PREFIX } from '../configuration/move-aside-command.js'
+import { adviseRejoin, adviseFreshStart } from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import { hasLeftMarker, readNodeManifest, type NodeManifest } from '../disk/node-manifest.js'

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
-import { getManagedKeyringPath } from '../configuration/rejoin-advice.js'
+import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'

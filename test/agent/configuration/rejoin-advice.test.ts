@@ -7,12 +7,9 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  adviseRejoin,
-  getManagedKeyringPath,
-  adviseFreshStart,
-  checkReplaceSetting,
-} from '../../../src/agent/configuration/rejoin-advice.js'
+import { getManagedKeyringPath } from '../../../src/agent/configuration/managed-keyring.js'
+import { adviseRejoin, adviseFreshStart } from '../../../src/agent/configuration/rejoin-advice.js'
+import { checkReplaceSetting } from '../../../src/agent/configuration/replace-setting.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { createFatalError } from '../../../src/agent/process/fatal.js'
 
