@@ -135,7 +135,7 @@ export class EmulatedCluster {
       settings.datagram,
     )
     const parts = { members, outbox, clocks, rumorWriter, counters: new Counters() }
-    const tombstones = { canAcknowledge: true }
+    const tombstones = { checkCanAcknowledge: () => true }
     // The sender's rumor queue stays empty, so that messages carry only mirrored rumors.
     this.sender = new MessageSender(
       { ...parts, tombstones, rumors: new RumorQueue(1) },

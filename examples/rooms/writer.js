@@ -55,10 +55,10 @@ export class Writer {
   }
 
   /**
-   * The edit to send, or undefined. Stays the same until it is confirmed; reading it then starts
-   * the next turn.
+   * Returns the edit to send, or undefined. It stays the same until it is confirmed; a call after
+   * that starts the next turn.
    */
-  get turn() {
+  prepareBatch() {
     if (this.version < 0) return undefined
     if (this.#sent.length === 0 && this.#typed.length > 0) {
       this.#sent = this.#typed

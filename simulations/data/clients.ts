@@ -65,7 +65,7 @@ export interface ClientObserver {
   reportViolation(check: RingCheckName, host: VirtualHost, what: string): void
   readonly excuses: Exemptions
   /** Whether this coordinator's responses are subject to the consistency checks. */
-  isAuthoritative(host: VirtualHost): boolean
+  checkAuthoritative(host: VirtualHost): boolean
   getRowStore(hostId: string): RowStore
   readonly usesExternalStores: boolean
   /** Called when a write is acknowledged by the replicas of the given epoch. */
@@ -303,7 +303,7 @@ export class SimulatedClients {
         !outcome.missed.includes(host.hostId) && this.world.now - began < OPERATION_TIMEOUT_MS - 1
       if (isSound) this.checkOwnDisk(host, node, key, outcome.version)
       session.seen = keyValue.getSessionTimestamp(stamp)
-      if (!this.observer.isAuthoritative(host)) return outcome
+      if (!this.observer.checkAuthoritative(host)) return outcome
       const { version, epoch } = outcome
       if (fence !== undefined) this.tokenOrder.recordResult(fence, key, text)
       const hidden = this.history.checkNotShadowed(key, floor, version)
@@ -404,7 +404,7 @@ export class SimulatedClients {
       if (outcome.kind === 'row') {
         this.checkRead(session, key, floor, outcome.value, host)
         this.checkTokens(key, before, outcome.value, fence, host)
-        if (outcome.value !== null && this.observer.isAuthoritative(host))
+        if (outcome.value !== null && this.observer.checkAuthoritative(host))
           this.history.recordRead(key, level, describeCoordinator(host, node), outcome.value)
       }
       then?.(outcome)
@@ -421,7 +421,7 @@ export class SimulatedClients {
     host: VirtualHost,
   ): void {
     const violation = this.history.checkRead(key, floor, value)
-    if (violation !== undefined && this.observer.isAuthoritative(host))
+    if (violation !== undefined && this.observer.checkAuthoritative(host))
       this.observer.reportViolation('history', host, `${violation}, read by a client`)
     if (value === null) return
     const row = assertDefined(
@@ -444,7 +444,7 @@ export class SimulatedClients {
     fence: Fence | undefined,
     host: VirtualHost,
   ): void {
-    if (!this.observer.isAuthoritative(host)) return
+    if (!this.observer.checkAuthoritative(host)) return
     const value = version && decodeRowVersion(version)?.value
     const text = value ? assertDefined(readUtf8(value), 'what a client wrote') : null
     if (text !== null && this.rejectedValues.has(text))

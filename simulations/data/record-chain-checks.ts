@@ -91,9 +91,10 @@ export class RecordChainChecks {
 
   /**
    * Whether the latest record is lost: a majority of its voters have lost their disks, and no live
-   * node has it. No protocol can keep its guarantees then, so all further checks are skipped.
+   * node has it. No protocol can keep its guarantees then, so the result is latched and all
+   * further checks are skipped.
    */
-  get isLatestRecordLost(): boolean {
+  checkRecordLoss(): boolean {
     this.recordLost ||= this.detectRecordLoss()
     return this.recordLost
   }
@@ -115,7 +116,7 @@ export class RecordChainChecks {
     const encoded = host.node?.record
     const before = this.last.get(host)
     if (encoded === undefined || (before?.held === encoded && before.life === host.life)) return
-    if (this.isLatestRecordLost) return
+    if (this.checkRecordLoss()) return
     this.last.set(host, { life: host.life, held: encoded })
     const { epoch } = encoded.record
     if (before?.life === host.life && before.held.record.epoch >= epoch)
@@ -261,21 +262,23 @@ export class RecordChainChecks {
   private hasStreamed(hostId: string, move: string): boolean {
     const host = this.hosts().find((other) => other.hostId === hostId)
     const isOnDisk = restoreRingKeys(host?.disk, 'copied')?.copied.includes(move) === true
-    return isOnDisk || this.hasLostDisk(hostId)
+    return isOnDisk || this.exemptLostDisk(hostId)
   }
 
   /** Whether the disk of a voter shows that it has accepted a record, or has this or a later one. */
   private hasAccepted(hostId: string, encoded: EncodedRecord): boolean {
     const host = this.hosts().find((other) => other.hostId === hostId)
     const stored = restoreRingKeys(host?.disk, 'vote', 'record')
-    if (stored === undefined) return this.hasLostDisk(hostId)
+    if (stored === undefined) return this.exemptLostDisk(hostId)
     const { vote, record } = stored
     const value = vote.epoch === encoded.record.epoch ? vote.accepted?.value : undefined
     const same = value !== undefined && String(value) === String(encoded.bytes)
-    return same || (record?.record.epoch ?? 0) >= encoded.record.epoch || this.hasLostDisk(hostId)
+    return (
+      same || (record?.record.epoch ?? 0) >= encoded.record.epoch || this.exemptLostDisk(hostId)
+    )
   }
 
-  private hasLostDisk(hostId: string): boolean {
+  private exemptLostDisk(hostId: string): boolean {
     return (
       this.lostDisks.has(hostId) && this.listener.excuses.allow('the disk that showed it is lost')
     )

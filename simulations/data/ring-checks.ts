@@ -163,7 +163,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
 
   reportViolation(check: RingCheckName, host: VirtualHost, what: string): void {
     if (this.violations.length >= MAX_VIOLATIONS) return
-    if (this.isLatestRecordLost && this.excuses.allow('the newest record was lost with most disks'))
+    if (this.checkRecordLoss() && this.excuses.allow('the newest record was lost with most disks'))
       return
     const at = Math.round(this.now())
     this.violations.push({ at, check, host: host.name, what })
@@ -244,9 +244,9 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     return this.chainChecks.records.at(-1)
   }
 
-  /** Whether the newest record was lost with the disks of a majority, see `RecordChainChecks.isSetBack`. */
-  get isLatestRecordLost(): boolean {
-    return this.chainChecks.isLatestRecordLost
+  /** See `RecordChainChecks.checkRecordLoss`. */
+  checkRecordLoss(): boolean {
+    return this.chainChecks.checkRecordLoss()
   }
 
   /** Called before a host loses its disk or gets a stale one. */
@@ -258,9 +258,9 @@ export class RingChecks implements ClientObserver, ReplicaStates {
 
   /**
    * Whether this coordinator's responses are checked. They are not while its record predates an
-   * accepted data loss.
+   * accepted data loss, which counts as an exemption.
    */
-  isAuthoritative({ node }: VirtualHost): boolean {
+  checkAuthoritative({ node }: VirtualHost): boolean {
     const isCurrent = (node?.record?.record.epoch ?? 0) >= this.dataLossEpoch
     return isCurrent || !this.excuses.allow('a coordinator knows nothing of data given up')
   }
@@ -277,7 +277,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     return this.live.some((hostId) => this.getRowStore(hostId).missedWrites.hasPendingWrites)
   }
 
-  private get isDataLossAccepted(): boolean {
+  private exemptAcceptedDataLoss(): boolean {
     return this.dataLossEpoch > 0 && this.excuses.allow('an operator has given up data')
   }
 
@@ -315,7 +315,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   checkWatermarks(everywhere: boolean): void {
     const { newest, disks, counts } = this
     const [host] = this.hosts()
-    if (newest === undefined || host === undefined || this.isDataLossAccepted) return
+    if (newest === undefined || host === undefined || this.exemptAcceptedDataLoss()) return
     const hasDiskFaults = counts['rows lost'] + counts['rows damaged'] > 0
     if (hasDiskFaults && this.excuses.allow('floors where disks have lost or damaged rows')) return
     for (const what of findWatermarkViolations(newest, disks, everywhere))
@@ -329,7 +329,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   checkNoLostWrites(): void {
     const { newest, history, counts, time } = this
     const [host] = this.hosts()
-    if (newest === undefined || host === undefined || this.isDataLossAccepted) return
+    if (newest === undefined || host === undefined || this.exemptAcceptedDataLoss()) return
     const isDamaged = counts['rows damaged'] > 0
     if (isDamaged && this.excuses.allow('damaged rows may be the only copies of writes at ONE'))
       return
@@ -355,7 +355,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   /** The latest writes that a majority acknowledged; empty after an accepted data loss. */
   get quorumAckedRows(): readonly Entry[] {
     const keyspace = this.newest?.keyspaces.find(({ name }) => name === KEYSPACE)
-    if (keyspace === undefined || this.isDataLossAccepted) return []
+    if (keyspace === undefined || this.exemptAcceptedDataLoss()) return []
     return [...this.history.keys].flatMap((name) => {
       const value = this.history.getQuorumVersion(name)
       return value === undefined
@@ -378,7 +378,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   checkAtEnd(): void {
     const { newest, disks } = this
     const [host] = this.hosts()
-    if (newest === undefined || host === undefined || this.isDataLossAccepted) return
+    if (newest === undefined || host === undefined || this.exemptAcceptedDataLoss()) return
     for (const what of this.missedWrites.findUnreportedMisses(newest, disks))
       this.reportViolation('behind', host, what)
     for (const what of this.missedWrites.findCorruptRows(newest, disks))
@@ -515,7 +515,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   }
 
   private checkOverlap(host: VirtualHost, keys: readonly string[]): void {
-    if (this.isDataLossAccepted) return
+    if (this.exemptAcceptedDataLoss()) return
     for (const key of keys)
       for (const { check, what } of this.overlap.findViolations(
         key,

@@ -504,7 +504,8 @@ export class RingRun {
   }
 
   private get hasSurvivingQuorums(): boolean {
-    const { newest, isLatestRecordLost } = this.checks
+    const { newest } = this.checks
+    const isLatestRecordLost = this.checks.checkRecordLoss()
     return newest !== undefined && !isLatestRecordLost && isSalvageable(this.world, newest)
   }
 

@@ -605,7 +605,7 @@ export class RunningAgent implements Agent {
     return Promise.resolve().then(() => {
       if (this.stopping) throw new ShareError('share.closed', 'This agent is stopping.')
       this.noRingAdvisor.wanted()
-      this.shares ??= new SharedGroups(this.applicationDeps)
+      this.shares ??= new SharedGroups(this.openApplicationDeps())
       return this.shares.share(group, options)
     })
   }
@@ -668,11 +668,11 @@ export class RunningAgent implements Agent {
   }
 
   private openChannels(): Channels {
-    return (this.channels ??= new Channels(this.applicationDeps))
+    return (this.channels ??= new Channels(this.openApplicationDeps()))
   }
 
-  /** What channels and shard groups need from this agent. */
-  private get applicationDeps(): ChannelsDeps & ShareHost {
+  /** Returns what channels and shard groups need from this agent. Opens their RPC on first use. */
+  private openApplicationDeps(): ChannelsDeps & ShareHost {
     const { node, address, locks, owners } = this
     const subscribe = (listener: Listener): (() => void) => this.subscribe(listener)
     this.applicationRpc ??= openApplicationRpc({ ...this.deps, subscribe })

@@ -84,7 +84,7 @@ class RoomSimulation {
   }
 
   private async send(writer: Writer): Promise<void> {
-    const request = readAsked(JSON.stringify({ kind: 'edit', ...writer.turn }))
+    const request = readAsked(JSON.stringify({ kind: 'edit', ...writer.prepareBatch() }))
     if (request?.kind !== 'edit') return
     const room = await this.open()
     await room.edit(request).catch(() => undefined)

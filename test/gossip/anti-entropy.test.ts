@@ -40,7 +40,7 @@ function createPeer(members: MemberTable, datagram: number): Peer {
       rumors,
       rumorWriter,
       outbox,
-      tombstones: { canAcknowledge: true },
+      tombstones: { checkCanAcknowledge: () => true },
       clocks: createClocks(outbox),
     },
     new ClusterIdentity('test'),

@@ -48,7 +48,7 @@ function createSender(datagram = 1400, passed?: MemberUpdate, buddy = true): Sen
       rumors,
       rumorWriter,
       outbox,
-      tombstones: { canAcknowledge: true },
+      tombstones: { checkCanAcknowledge: () => true },
       clocks: createClocks(outbox),
     },
     new ClusterIdentity('test'),

@@ -68,7 +68,7 @@ describe('gossip rounds', () => {
         rumors,
         rumorWriter,
         outbox,
-        tombstones: { canAcknowledge: true },
+        tombstones: { checkCanAcknowledge: () => true },
         clocks: createClocks(outbox),
       },
       new ClusterIdentity('test'),

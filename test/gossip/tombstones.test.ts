@@ -23,7 +23,7 @@ function createWithTombstone(size = 4): Fixture {
     MIN_AGE_MS,
     members,
     { areTombstonesPersisted: true },
-    { hasAny: false },
+    { pruneAndCheckAny: () => false },
   )
   tombstones.start(0)
   return { members, tombstones }
@@ -105,7 +105,7 @@ describe('a tombstone', () => {
       MIN_AGE_MS,
       members,
       { areTombstonesPersisted: true },
-      { hasAny: false },
+      { pruneAndCheckAny: () => false },
     )
     tombstones.start(0)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 3)).toEqual([])
@@ -145,7 +145,7 @@ test('sweeps begin after start and run every sixtieth of the minimum age', () =>
     MIN_AGE_MS,
     createMemberTable(2),
     { areTombstonesPersisted: true },
-    { hasAny: false },
+    { pruneAndCheckAny: () => false },
   )
   expect(tombstones.wakeAt).toBe(Infinity)
   tombstones.start(1000)

@@ -18,7 +18,7 @@ test('a replica that detects a mismatch leads rounds until the replicas are equa
   const schedule = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
   schedule.updateRing(record, 1, 0)
   const led: (readonly string[])[] = []
-  for (let piece = schedule.next(0); piece !== undefined; piece = schedule.next(0)) {
+  for (let piece = schedule.takeNext(0); piece !== undefined; piece = schedule.takeNext(0)) {
     led.push(piece.replicas)
     schedule.onRoundEnded(piece, CLEAN_RESULT, 0)
   }
@@ -29,24 +29,24 @@ test('a replica that detects a mismatch leads rounds until the replicas are equa
     'a piece of another',
   )
   schedule.dispute(other.keyspace, other.range.right)
-  expect(schedule.next(0)).toBe(other)
+  expect(schedule.takeNext(0)).toBe(other)
   schedule.onRoundEnded(other, { ...CLEAN_RESULT, isEqual: false }, 0)
-  expect(schedule.next(MINUTE_MS - 1)).toBeUndefined()
-  expect(schedule.next(MINUTE_MS)).toBe(other)
+  expect(schedule.takeNext(MINUTE_MS - 1)).toBeUndefined()
+  expect(schedule.takeNext(MINUTE_MS)).toBe(other)
   schedule.onRoundEnded(other, CLEAN_RESULT, MINUTE_MS)
-  expect(schedule.next(2 * MINUTE_MS)).toBeUndefined()
+  expect(schedule.takeNext(2 * MINUTE_MS)).toBeUndefined()
 })
 
 test("a segment blocked by a former owner's rows is repaired again after their cleanup", () => {
   const self = hostIdFor('n1')
   const schedule = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
   schedule.updateRing(record, 1, 0)
-  const first = assertDefined(schedule.next(0), 'a piece')
-  for (let piece = schedule.next(0); piece !== undefined; piece = schedule.next(0))
+  const first = assertDefined(schedule.takeNext(0), 'a piece')
+  for (let piece = schedule.takeNext(0); piece !== undefined; piece = schedule.takeNext(0))
     schedule.onRoundEnded(piece, { ...CLEAN_RESULT, awaitsCleanup: piece === first }, 0)
-  expect([schedule.awaitsCleanup, schedule.next(MINUTE_MS)]).toEqual([true, undefined])
+  expect([schedule.awaitsCleanup, schedule.takeNext(MINUTE_MS)]).toEqual([true, undefined])
   schedule.onCleanupDone()
-  expect([schedule.awaitsCleanup, schedule.next(MINUTE_MS)]).toEqual([false, first])
+  expect([schedule.awaitsCleanup, schedule.takeNext(MINUTE_MS)]).toEqual([false, first])
 })
 
 test('a segment is repaired again if a replica returns during its round', () => {
@@ -56,12 +56,12 @@ test('a segment is repaired again if a replica returns during its round', () => 
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing(record, 1, 0)
-  const piece = assertDefined(schedule.next(0), 'a piece')
+  const piece = assertDefined(schedule.takeNext(0), 'a piece')
   schedule.onReplicaReturned(hostIdFor('n3'))
   schedule.onRoundEnded(piece, { ...CLEAN_RESULT, allParticipated: false }, 0)
-  expect(schedule.next(0)).toBe(piece)
+  expect(schedule.takeNext(0)).toBe(piece)
   schedule.onRoundEnded(piece, CLEAN_RESULT, 0)
-  expect(schedule.next(0)).not.toBe(piece)
+  expect(schedule.takeNext(0)).not.toBe(piece)
 })
 
 test('rounds are not postponed after a clock that was a year ahead is corrected', () => {
@@ -75,7 +75,11 @@ test('rounds are not postponed after a clock that was a year ahead is corrected'
   const all = (now: number): number => {
     schedule.updateRing(record, 1, now)
     let count = 0
-    for (let piece = schedule.next(now); piece !== undefined; piece = schedule.next(now), count++)
+    for (
+      let piece = schedule.takeNext(now);
+      piece !== undefined;
+      piece = schedule.takeNext(now), count++
+    )
       schedule.onRoundEnded(piece, CLEAN_RESULT, now)
     return count
   }
@@ -101,9 +105,9 @@ test("a node with a slow clock does not repeat another node's rounds", () => {
   schedule.updateRing(record, 1, 0)
   const led = schedule.segments.filter(({ replicas }) => replicas[0] === hostIdFor('n2'))
   for (const piece of led) schedule.onRoundEnded(piece, CLEAN_RESULT, now)
-  expect(schedule.next(now)).toBeDefined()
+  expect(schedule.takeNext(now)).toBeDefined()
   floor = now + MINUTE_MS
-  expect(schedule.next(now)).toBeUndefined()
+  expect(schedule.takeNext(now)).toBeUndefined()
 })
 
 test.each([

@@ -100,7 +100,11 @@ export class ServiceHealth {
     return this.draining && this.isOpen !== false
   }
 
-  getStatus(now: Millis): ServiceStatus {
+  /**
+   * Returns the current status, and remembers if it is up. A service that was never observed up is
+   * `starting` instead of `failing`.
+   */
+  observeStatus(now: Millis): ServiceStatus {
     if (this.draining) return { state: 'draining', words: '' }
     const { isHealthy } = this
     if (isHealthy && now >= this.upFrom) {

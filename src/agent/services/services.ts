@@ -216,7 +216,7 @@ export class LocalServices {
     // Refresh the port table first, so that the status applies to the current process. If that
     // process were noticed later, it would count as a restart and clear the status.
     const isEnd =
-      status === 'draining' || (status === 'failing' && watched.unhealthyStatus === undefined)
+      status === 'draining' || (status === 'failing' && watched.observeStatus() === undefined)
     if (isEnd && !this.closed) this.applyPortTable(this.ports.pollUncached(monotonic()))
     watched.reportStatus(status, words)
     return true
@@ -226,7 +226,7 @@ export class LocalServices {
   drain(): Promise<void> {
     if (this.drained !== undefined) return this.drained
     const isAnyUp = [...this.watched.values()].some(
-      ({ unhealthyStatus }) => unhealthyStatus === undefined,
+      (watched) => watched.observeStatus() === undefined,
     )
     this.drained = isAnyUp ? sleep(SERVICE_DRAIN_DELAY_MS) : Promise.resolve()
     this.publishHealth()
@@ -292,7 +292,7 @@ export class LocalServices {
     const unwell = [...this.watched.values()].flatMap((watched): UnhealthyService | [] =>
       isDrainingAll
         ? { id: watched.service.id, state: 'draining', words: '' }
-        : (watched.unhealthyStatus ?? []),
+        : (watched.observeStatus() ?? []),
     )
     const whole = JSON.stringify(unwell)
     if (whole === this.published.whole) return

@@ -26,7 +26,7 @@ export class WatchedService {
   /** False for services from the settings or the embedding application. */
   isRegisteredByApi = false
   private readonly usesPortTable: boolean
-  /** Updated by `unhealthyStatus`. Set it to undefined to restart the count. */
+  /** Updated by `observeStatus`. Set it to undefined to restart the count. */
   unhealthySince: Millis | undefined
   private readonly health: ServiceHealth
   private readonly host: string
@@ -82,10 +82,13 @@ export class WatchedService {
       )
   }
 
-  /** The status to publish, or undefined while the service is up. */
-  get unhealthyStatus(): UnhealthyService | undefined {
+  /**
+   * Samples the service's health, and starts or resets `unhealthySince`.
+   * @returns the status to publish, or undefined while the service is up
+   */
+  observeStatus(): UnhealthyService | undefined {
     const now = monotonic()
-    const { state, words } = this.health.getStatus(now)
+    const { state, words } = this.health.observeStatus(now)
     this.unhealthySince = this.health.isHealthy ? undefined : (this.unhealthySince ?? now)
     return state === 'up' ? undefined : { id: this.service.id, state, words }
   }
@@ -95,7 +98,7 @@ export class WatchedService {
     return this.health.isDraining && host === this.host && port === this.service.port
   }
 
-  /** How long the service has been unhealthy, as observed by `unhealthyStatus`. */
+  /** How long the service has been unhealthy, as observed by `observeStatus`. */
   getUnhealthyDuration(now: Millis): Millis {
     return now - (this.unhealthySince ?? now)
   }

@@ -89,7 +89,7 @@ export class MessageSender {
   private readonly members: MemberTable
   private readonly rumors: RumorQueue
   private readonly rumorWriter: RumorWriter
-  private readonly tombstones: Pick<TombstoneCollector, 'canAcknowledge'>
+  private readonly tombstones: Pick<TombstoneCollector, 'checkCanAcknowledge'>
   private readonly outbox: Outbox
   private readonly clocks: Pick<
     ClusterClock,
@@ -104,7 +104,7 @@ export class MessageSender {
       readonly members: MemberTable
       readonly rumors: RumorQueue
       readonly rumorWriter: RumorWriter
-      readonly tombstones: Pick<TombstoneCollector, 'canAcknowledge'>
+      readonly tombstones: Pick<TombstoneCollector, 'checkCanAcknowledge'>
       readonly outbox: Outbox
       readonly clocks: Pick<ClusterClock, 'shouldSendClock' | 'needsSamples' | 'localTime' | 'time'>
     },
@@ -241,7 +241,7 @@ export class MessageSender {
       incarnation: this.members.ownIncarnation,
       digest: this.members.digest,
       whoAreYou,
-      settled: this.tombstones.canAcknowledge,
+      settled: this.tombstones.checkCanAcknowledge(),
     }
   }
 }

@@ -76,7 +76,8 @@ export class Reconnector {
     const attempts: ReconnectAttempt[] = this.seeds
       .listUnjoined()
       .map((address) => ({ kind: 'seed', address }))
-    for (const stranger of this.missing.listToPing()) attempts.push({ kind: 'missing', stranger })
+    for (const stranger of this.missing.pruneAndListToPing())
+      attempts.push({ kind: 'missing', stranger })
     if (this.members.count('down') === 0) return attempts
     for (let index = SELF + 1; index < this.members.end; index++) {
       if (this.members.has(index) && this.members.state(index) === 'down')

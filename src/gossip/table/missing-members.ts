@@ -19,8 +19,8 @@ interface MissingMember extends UnverifiedMember {
 export class MissingMembers {
   private readonly members: MemberTable
   /**
-   * By host ID; bounded by the persisted members plus `MAX_RUMORED_MEMBERS`. Members that have since entered
-   * the table are removed lazily.
+   * By host ID; bounded by the persisted members plus `MAX_RUMORED_MEMBERS`. Members that have
+   * since entered the table are removed lazily.
    */
   private readonly entries = new Map<HostId, MissingMember>()
 
@@ -53,16 +53,18 @@ export class MissingMembers {
   }
 
   /**
-   * Whether any member is missing. Runs for every message, so it stops at the first match, pruning
-   * obsolete entries on the way.
+   * Removes entries of members that have entered the table. Runs for every message, so it stops at
+   * the first member that is still missing.
+   * @returns whether any member is missing
    */
-  get hasAny(): boolean {
+  pruneAndCheckAny(): boolean {
     if (this.entries.size === 0) return false
     for (const hostId of this.entries.keys()) if (!this.removeIfInTable(hostId)) return true
     return false
   }
 
-  listToPing(): UnverifiedMember[] {
+  /** Removes entries of members that have entered the table, and returns those to ping. */
+  pruneAndListToPing(): UnverifiedMember[] {
     for (const hostId of this.entries.keys()) this.removeIfInTable(hostId)
     return [...this.entries.values()].filter(({ shouldPing }) => shouldPing)
   }

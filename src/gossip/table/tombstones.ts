@@ -17,7 +17,7 @@ export class TombstoneCollector {
   private readonly minAge: Millis
   private readonly members: MemberTable
   private readonly store: Pick<MemberStore, 'areTombstonesPersisted'>
-  private readonly missing: Pick<MissingMembers, 'hasAny'>
+  private readonly missing: Pick<MissingMembers, 'pruneAndCheckAny'>
   /**
    * The table revision at which each tombstone was first seen. The instance ID is included because
    * a member may rejoin and leave again between two scans. Bounded by the tombstones in the table.
@@ -32,7 +32,7 @@ export class TombstoneCollector {
     minAge: Millis,
     members: MemberTable,
     store: Pick<MemberStore, 'areTombstonesPersisted'>,
-    missing: Pick<MissingMembers, 'hasAny'>,
+    missing: Pick<MissingMembers, 'pruneAndCheckAny'>,
   ) {
     this.minAge = minAge
     this.members = members
@@ -42,10 +42,11 @@ export class TombstoneCollector {
 
   /**
    * Whether this node may acknowledge tombstones: all of them are on disk, and no member is
-   * missing. A missing member may have left, or may still consider a departed node alive.
+   * missing. A missing member may have left, or may still consider a departed node alive. Also
+   * prunes the list of missing members.
    */
-  get canAcknowledge(): boolean {
-    return this.store.areTombstonesPersisted && !this.missing.hasAny
+  checkCanAcknowledge(): boolean {
+    return this.store.areTombstonesPersisted && !this.missing.pruneAndCheckAny()
   }
 
   start(now: Millis): void {
@@ -98,7 +99,7 @@ export class TombstoneCollector {
       return false
     }
     if (!this.members.isRetired(index)) this.members.retire(index)
-    if (!this.canAcknowledge) return false
+    if (!this.checkCanAcknowledge()) return false
     for (let other: MemberIndex = SELF + 1; other < this.members.end; other++) {
       if (!this.members.has(other) || isGone(this.members.state(other))) continue
       if (this.members.agreed(other) < revision) return false

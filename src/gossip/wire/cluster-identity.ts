@@ -57,22 +57,23 @@ export class ClusterIdentity {
   }
 
   /**
-   * Whether a message comes from another cluster, or another ring with the same name, and must be
-   * ignored. As a side effect, a node without a ring may tentatively adopt the sender's ring.
+   * Checks that a message belongs to this cluster and ring. A node without a ring may tentatively
+   * adopt the sender's ring.
+   * @returns false if the message must be ignored
    */
-  isForeign({ cluster, clusterName, clusterId }: ClusterFields, now: Millis): boolean {
+  admit({ cluster, clusterName, clusterId }: ClusterFields, now: Millis): boolean {
     if (Math.floor(cluster / RING_HASH_RANGE) !== Math.floor(this.fingerprint / RING_HASH_RANGE))
-      return true
-    if (clusterName !== '' && clusterName !== this.name) return true
-    if (clusterId !== '' && this.ringId !== '' && clusterId !== this.ringId) return true
+      return false
+    if (clusterName !== '' && clusterName !== this.name) return false
+    if (clusterId !== '' && this.ringId !== '' && clusterId !== this.ringId) return false
     const ring = cluster % RING_HASH_RANGE
-    if (ring === 0) return false
-    if (this.ringId !== '') return ring !== this.fingerprint % RING_HASH_RANGE
+    if (ring === 0) return true
+    if (this.ringId !== '') return ring === this.fingerprint % RING_HASH_RANGE
     if (this.tentativeRing === 0 || now - this.tentativeRingSeenAt > TENTATIVE_RING_TIMEOUT_MS)
       this.tentativeRing = ring
-    if (ring !== this.tentativeRing) return true
+    if (ring !== this.tentativeRing) return false
     this.tentativeRingSeenAt = now
-    return false
+    return true
   }
 
   /**

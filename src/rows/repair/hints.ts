@@ -363,7 +363,7 @@ export class Hints {
     const fresh: Hint[] = []
     for (let from = 0; from < hints.length; from += MAX_CONCURRENT_LOOKUPS) {
       const batch = hints.slice(from, from + MAX_CONCURRENT_LOOKUPS)
-      const isNew = await Promise.all(batch.map((hint) => this.isNew(hint)))
+      const isNew = await Promise.all(batch.map((hint) => this.checkIsNewOrMarkLost(hint)))
       fresh.push(...batch.filter((_, i) => isNew[i]))
     }
     return fresh
@@ -373,7 +373,7 @@ export class Hints {
    * Whether the store lacks a hint. A corrupt hint counts as present; any other read error is
    * recorded as an unhinted miss.
    */
-  private isNew(hint: Hint): Promise<boolean> {
+  private checkIsNewOrMarkLost(hint: Hint): Promise<boolean> {
     return this.storage.get(this.toEntry(hint).key).then(
       (existing) => existing === undefined,
       (error: unknown) => {

@@ -283,7 +283,7 @@ export class Repairer implements RepairControl {
     const now = sight.time(this.time.now())
     this.schedule.updateRing(record, size() / TARGET_SEGMENT_BYTES, now)
     this.watermarks = await versions.boundsNow()
-    return this.schedule.next(now)
+    return this.schedule.takeNext(now)
   }
 
   private async leadRound(segment: RepairSegment): Promise<void> {

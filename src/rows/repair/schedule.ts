@@ -172,10 +172,10 @@ export class RepairSchedule {
 
   // ANCHOR: next
   /**
-   * Returns the segment to repair next, or undefined if none is due.
+   * Returns the segment to repair next and clears its rerun flag, or undefined if none is due.
    * @param now epoch milliseconds
    */
-  next(now: Millis): RepairSegment | undefined {
+  takeNext(now: Millis): RepairSegment | undefined {
     let best: { readonly turn: SegmentState; readonly floor: Millis } | undefined
     for (const state of this.states) {
       if (state.notBefore > now || !this.shouldLead(state, now)) continue
