@@ -112,7 +112,7 @@ export class RemovalChecks {
       this.recordAcceptance(host, head.epoch, ballot, now)
     } else if (body.kind === 'accepted') this.recordAcceptance(host, head.epoch, body.ballot, now)
     // This kind of nack means that the voter has no objection to the ballot's value.
-    else if (body.kind === 'bound' && body.ballot.by === NO_AUTHOR)
+    else if (body.kind === 'nack' && body.ballot.by === NO_AUTHOR)
       this.recordAcceptance(host, head.epoch, body.by, now)
   }
 

@@ -6,8 +6,8 @@ import { decodeBytes } from '../base/codec.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../gossip/dissemination/message-sender.js'
 import { decodeGossipMessage } from '../gossip/wire/codec.js'
 import { formatGossipMessage, type MessageLabels } from '../gossip/wire/format-message.js'
-import { isRingMessage, decodeRingMessage } from './changes/message.js'
-import { isLockMessage, decodeLockMessage } from './locks/lock-message.js'
+import { isRingMessage, decodeRingMessage, type RingMessageBody } from './changes/message.js'
+import { isLockMessage, decodeLockMessage, type LockBody } from './locks/lock-message.js'
 import { RingRecord } from './record/record.js'
 
 /** Further list items are only counted. */
@@ -15,21 +15,39 @@ const MAX_LISTED_ITEMS = 4
 /** The longest string (in UTF-16 units) or byte array that is printed in full. */
 const MAX_INLINE_LENGTH = 32
 
+/**
+ * The printed labels of the Paxos replies. Three differ from the kinds in the source, because they
+ * are part of the released output of `murmur replay --json`.
+ */
+const RING_NACK_LABEL = 'bound'
+const LOCK_REPLY_LABELS = { promise: 'state', accepted: 'accepted', nack: 'outranked' } as const
+
 export function formatWireMessage(bytes: Uint8Array, legend: MessageLabels): string {
   const lockMessage = isLockMessage(bytes) ? decodeLockMessage(bytes) : undefined
   if (lockMessage !== undefined) {
     const { head, body } = lockMessage
-    return `locks: ${formatTaggedObject(body, legend, [`voter set of epoch ${head.since}`])}`
+    return `locks: ${formatTaggedObject(labelLockBody(body), legend, [`voter set of epoch ${head.since}`])}`
   }
   const ringMessage = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
   if (ringMessage !== undefined) {
     const { head, body } = ringMessage
-    return `ring: ${formatTaggedObject(body, legend, [`sender epoch ${head.epoch}`])}`
+    return `ring: ${formatTaggedObject(labelRingBody(body), legend, [`sender epoch ${head.epoch}`])}`
   }
   const message = decodeGossipMessage(bytes, MAX_RECEIVED_FRAME_BYTES)
   return 'kind' in message
     ? `undecodable (${message.reason})`
     : formatGossipMessage(message, legend)
+}
+
+function labelRingBody(body: RingMessageBody): { readonly kind: string } {
+  return body.kind === 'nack' ? { ...body, kind: RING_NACK_LABEL } : body
+}
+
+function labelLockBody(body: LockBody): { readonly kind: string } {
+  if (body.kind !== 'answers') return body
+  const answers = body.answers.map((reply) => ({ ...reply, kind: LOCK_REPLY_LABELS[reply.kind] }))
+  const labelled = { ...body, answers }
+  return labelled
 }
 
 /**

@@ -190,7 +190,7 @@ const body: fc.Arbitrary<RingMessageBody> = fc.oneof(
   fc.record({ kind: fc.constantFrom('prepare', 'accepted'), ballot }),
   fc.record({ kind: fc.constant('promise'), ballot, accepted }),
   fc.record({ kind: fc.constant('accept'), ballot, value: bytes, inputs: fc.option(inputs) }),
-  fc.record({ kind: fc.constant('bound'), ballot, by: ballot }),
+  fc.record({ kind: fc.constant('nack'), ballot, by: ballot }),
   fc.record({ kind: fc.constant('refused'), ballot, reason: fc.string({ maxLength: 20 }) }),
   fc.record({ kind: fc.constant('pledge'), value: bytes }),
   fc.record({ kind: fc.constantFrom('pledged', 'unpledged'), digest }),

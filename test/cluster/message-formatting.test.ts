@@ -51,3 +51,14 @@ test('a lock message shows the voter set and at most four of its requests', () =
 test('an unknown message is shown as undecodable, with the reason', () => {
   expect(formatWireMessage(Uint8Array.of(0x52, 9), legend)).toMatch(/^undecodable \(\w+\)$/)
 })
+
+test('the Paxos replies are printed with their released labels', () => {
+  const ballot = { round: 2, by: hostIdFor('n3') }
+  expect(formatRingMessage({ kind: 'nack', ballot, by: ballot })).toMatch(/^ring: bound \{/)
+  const nack = { kind: 'nack', name: 'a', ballot: 6, top: 7 } as const
+  const state = { promised: true, at: 0, value: { token: 0, holder: null }, closed: false }
+  const answers = [nack, { ...nack, ...state, kind: 'promise' } as const]
+  expect(formatLockMessage({ kind: 'answers', life: 3, answers })).toMatch(
+    /answers \[outranked \{ name a; ballot 6; top 7 \}, state \{/,
+  )
+})

@@ -274,7 +274,7 @@ class Voters {
     }
     const result =
       body.kind === 'prepare' ? applyPrepare(vote, ballot) : applyAccept(vote, ballot, body.value)
-    if (result.kind === 'bound') return { kind: 'bound', ballot, by: result.by }
+    if (result.kind === 'nack') return { kind: 'nack', ballot, by: result.by }
     this.votes.set(to, result.vote)
     return body.kind === 'prepare'
       ? { kind: 'promise', ballot, accepted: vote.accepted }

@@ -6,13 +6,27 @@ import { fromHex, readJsonLines, toHex, toPlainJson, type MessageSample } from '
 
 const samples = readJsonLines<MessageSample>('messages-c9db32be.jsonl')
 
+/** Message kinds that have been renamed since c9db32be, by format. The wire has only positions. */
+const RENAMED_KINDS: Record<string, Record<string, string>> = {
+  'a message of the chain': { bound: 'nack' },
+  'a message of the locks': { state: 'promise', outranked: 'nack' },
+}
+
+function renameKinds({ format, decoded }: MessageSample): unknown {
+  return JSON.parse(JSON.stringify(decoded), (key, value: unknown) =>
+    key === 'kind' && typeof value === 'string' ? (RENAMED_KINDS[format]?.[value] ?? value) : value,
+  )
+}
+
 describe.each([...new Set(samples.map(({ format }) => format))])('format "%s"', (name) => {
   test('keeps the bytes and the meaning that it had in c9db32be', () => {
     const format = assertDefined(
       formats.find((each) => each.name === name),
       name,
     )
-    for (const { hex, decoded, roundTrips } of samples.filter((each) => each.format === name)) {
+    for (const sample of samples.filter((each) => each.format === name)) {
+      const { hex, roundTrips } = sample
+      const decoded = renameKinds(sample)
       const bytes = fromHex(hex)
       expect({ decoded: toPlainJson(format.decode(bytes)) }).toMatchObject({ decoded })
       if (roundTrips)

@@ -321,7 +321,7 @@ acceptor['handlePrepare'] = wrap(
     const count = replies.immediate.length
     return () => {
       const reply = replies.immediate[count] ?? replies.afterPersist.at(-1)
-      if (name !== LOCK || reply?.kind !== 'state') return
+      if (name !== LOCK || reply?.kind !== 'promise') return
       const { promised, at } = reply
       const key = [
         self['self'],
@@ -344,7 +344,7 @@ acceptor['handleAccept'] = wrap(
   (self: LockAcceptor, from, request, { immediate }) => {
     const count = immediate.length
     return () => {
-      if (request.name !== LOCK || immediate[count]?.kind === 'outranked') return
+      if (request.name !== LOCK || immediate[count]?.kind === 'nack') return
       const key = [
         from,
         self['configuration']?.since,

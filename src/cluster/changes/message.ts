@@ -3,9 +3,9 @@
  * its cluster and its latest persisted record. Any message therefore reveals a node that is behind,
  * and the node that is ahead replies with the missing records.
  *
- * - Paxos phase 1: `prepare`, answered by `promise` or `bound` (the nack).
- * - Validation: `accept` with inputs, answered by `refused` (an objection) or `bound`.
- * - Paxos phase 2: `accept` without inputs, answered by `accepted` or `bound`.
+ * - Paxos phase 1: `prepare`, answered by `promise` or `nack`.
+ * - Validation: `accept` with inputs, answered by `refused` (an objection) or `nack`.
+ * - Paxos phase 2: `accept` without inputs, answered by `accepted` or `nack`.
  * - Catching up and joining: `ask`, answered by `records`.
  * - History for watchers: `recall`, answered by `past`.
  * - Bootstrap: `pledge`, answered by `pledged` or `unpledged`.
@@ -76,11 +76,10 @@ const RingMessageBody = union({
   accept: { ballot: Ballot, value: blob(MAX_RING_MESSAGE_BYTES), inputs: nullable(PlannerInputs) },
   accepted: { ballot: Ballot },
   /**
-   * The nack: the voter has promised ballot `by` and accepts nothing lower. In reply to a
-   * validation request, a `by` equal to the proposer's own ballot means that the voter has no
-   * objection.
+   * The voter has promised ballot `by` and accepts nothing lower. In reply to a validation request,
+   * a `by` equal to the proposer's own ballot means that the voter has no objection.
    */
-  bound: { ballot: Ballot, by: Ballot },
+  nack: { ballot: Ballot, by: Ballot },
   refused: { ballot: Ballot, reason: textTruncatedToBytes(MAX_REASON_BYTES) },
   pledge: { value: blob(MAX_RING_MESSAGE_BYTES) },
   pledged: { digest },

@@ -897,7 +897,7 @@ export class RingProposer {
    * @returns the ballot's outcome, if this reply determines it
    */
   handleReply(from: HostId, body: RingMessageBody): BallotOutcome | undefined {
-    if (body.kind === 'bound') this.observeBallot(body.by)
+    if (body.kind === 'nack') this.observeBallot(body.by)
     const { attempt } = this
     if (attempt?.voters.includes(from) !== true) return undefined
     const isOurs = 'ballot' in body && isSameBallot(body.ballot, attempt.ballot)
@@ -910,7 +910,7 @@ export class RingProposer {
         return isOurs ? this.handleAccepted(attempt, from) : undefined
       case 'refused':
         return isValidationReply ? this.handleObjection(attempt, from, body.reason) : undefined
-      case 'bound':
+      case 'nack':
         if (isValidationReply && isSameBallot(body.by, attempt.ballot))
           this.handleApproval(attempt, from)
         else if (isOurs || isValidationReply)

@@ -50,16 +50,16 @@ export function toValidationBallot({ round }: Ballot): Ballot {
   return { round, by: NO_AUTHOR }
 }
 
-/** The acceptor's new state, or a nack (`bound`) because it has promised the higher ballot `by`. */
+/** The acceptor's new state, or a nack because it has promised the higher ballot `by`. */
 type AcceptorResult =
   | { readonly kind: 'given'; readonly vote: RingAcceptorState }
-  | { readonly kind: 'bound'; readonly by: Ballot }
+  | { readonly kind: 'nack'; readonly by: Ballot }
 
 // ANCHOR: promise
 /** Phase 1: promises to ignore lower ballots, unless a higher one is already promised. */
 export function applyPrepare(vote: RingAcceptorState, ballot: Ballot): AcceptorResult {
   const { promised } = vote
-  if (promised !== null && isHigherBallot(promised, ballot)) return { kind: 'bound', by: promised }
+  if (promised !== null && isHigherBallot(promised, ballot)) return { kind: 'nack', by: promised }
   return { kind: 'given', vote: { ...vote, promised: ballot, ballots: vote.ballots + 1 } }
 }
 // ANCHOR_END: promise
@@ -70,7 +70,7 @@ export function applyAccept(
   value: Uint8Array,
 ): AcceptorResult {
   const promised = applyPrepare(vote, ballot)
-  if (promised.kind === 'bound') return promised
+  if (promised.kind === 'nack') return promised
   return { kind: 'given', vote: { ...promised.vote, accepted: { ballot, value } } }
 }
 
@@ -187,8 +187,7 @@ export class RingAcceptor {
     body: RingMessageBody,
   ): void {
     if (!this.canVote) return
-    if (result.kind === 'bound')
-      return this.outbox.send(to, { kind: 'bound', ballot, by: result.by })
+    if (result.kind === 'nack') return this.outbox.send(to, { kind: 'nack', ballot, by: result.by })
     const { vote } = result
     assert(
       vote.ballots > this.persistedVoteCount,

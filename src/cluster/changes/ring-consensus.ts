@@ -371,7 +371,7 @@ export class RingConsensus {
       case 'accept':
       case 'promise':
       case 'accepted':
-      case 'bound':
+      case 'nack':
       case 'refused':
         return this.handlePaxosMessage(message, from, now)
     }

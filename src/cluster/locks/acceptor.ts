@@ -738,7 +738,7 @@ export class LockAcceptor {
     const { name, ballot, insists } = request
     const { promised: highest, promisedTo: last, at, value } = this.registers.get(name)
     if (name < FIRST_LOCK_NAME && !this.writerQueues.tryAcquire(to, request, now)) {
-      replies.immediate.push({ kind: 'outranked', name, ballot, top: highest })
+      replies.immediate.push({ kind: 'nack', name, ballot, top: highest })
       return
     }
     const session = value.holder?.session
@@ -751,7 +751,7 @@ export class LockAcceptor {
     const promised = (ballot > highest || isRetry) && (insists || isAvailable)
     if (promised) this.registers.promise(name, ballot, to)
     const top = promised ? ballot : highest
-    const reply = { kind: 'state', name, ballot, promised, top, at, value, closed } as const
+    const reply = { kind: 'promise', name, ballot, promised, top, at, value, closed } as const
     if (promised && !this.reserveBallot(ballot)) replies.afterPersist.push(reply)
     else replies.immediate.push(reply)
   }
@@ -770,7 +770,7 @@ export class LockAcceptor {
     const isRetry = ballot === at
     if (isRetry && this.unpersistedValues.get(name) === ballot) return
     if (ballot < top && !isRetry) {
-      replies.immediate.push({ kind: 'outranked', name, ballot, top })
+      replies.immediate.push({ kind: 'nack', name, ballot, top })
       return
     }
     if (!isRetry) this.registers.accept(name, ballot, value)

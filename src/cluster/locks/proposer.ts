@@ -42,7 +42,7 @@ import {
   type ClusterClock,
 } from './timing.js'
 
-type PrepareReply = Extract<LockReply, { readonly kind: 'state' }>
+type PrepareReply = Extract<LockReply, { readonly kind: 'promise' }>
 
 /** Maximum number of held and requested locks on one agent. */
 const MAX_CALLERS = 200_000
@@ -489,10 +489,10 @@ export class LockProposer {
     // Ballot 0 marks an attempt that is between two ballots.
     if (attempt?.ballot !== reply.ballot || reply.ballot === 0) return
     const { phase, prepareReplies, accepted, nacked } = attempt
-    if (reply.kind === 'state' && phase === 'prepare') {
+    if (reply.kind === 'promise' && phase === 'prepare') {
       prepareReplies.set(from, reply)
       if (prepareReplies.size >= this.quorumSize) this.evaluatePrepareReplies(attempt, now)
-    } else if (reply.kind === 'state' && phase === 'wait') {
+    } else if (reply.kind === 'promise' && phase === 'wait') {
       // A slow voter may be the only one that has accepted a release.
       if (
         !this.mayLearnMore(attempt) &&
@@ -505,7 +505,7 @@ export class LockProposer {
     } else if (reply.kind === 'accepted' && phase === 'accept') {
       accepted.add(from)
       if (accepted.size === this.quorumSize) this.handleChosen(attempt, reply.wanted, now)
-    } else if (reply.kind === 'outranked' && phase === 'accept') {
+    } else if (reply.kind === 'nack' && phase === 'accept') {
       nacked.add(from)
       if (this.voters.length - nacked.size < this.quorumSize) this.backOff(attempt, now)
       else this.retrySoon(attempt, now)

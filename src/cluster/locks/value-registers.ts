@@ -106,7 +106,7 @@ interface PendingWrite {
   /** The last ballot that proposed this write, or 0 if none has. */
   lastProposedBallot: number
   /** At most one reply per voter, as in the next two collections. */
-  readonly prepareReplies: Map<HostId, ReplyByKind<'state'>>
+  readonly prepareReplies: Map<HostId, ReplyByKind<'promise'>>
   readonly accepted: Map<HostId, ReplyByKind<'accepted'>>
   /** Voters that sent a nack, because another agent has the turn or a higher ballot. */
   readonly nacked: Set<HostId>
@@ -449,20 +449,20 @@ export class ValueRegisters {
     const write = this.writeQueues.get(reply.name)?.[0]
     if (write === undefined) {
       // This agent got its turn but has nothing left to write, so it gives up the turn.
-      if (reply.kind === 'state') this.giveUpTurn(reply.name, [from])
+      if (reply.kind === 'promise') this.giveUpTurn(reply.name, [from])
       return
     }
     // Ballot 0 marks a write that is between two ballots.
     if (write.ballot !== reply.ballot || reply.ballot === 0) return
     const { phase, prepareReplies, accepted, nacked } = write
-    if (reply.kind === 'outranked') nacked.add(from)
+    if (reply.kind === 'nack') nacked.add(from)
     if (phase === 'prepare') {
-      if (reply.kind === 'state') prepareReplies.set(from, reply)
+      if (reply.kind === 'promise') prepareReplies.set(from, reply)
       this.evaluatePrepareReplies(write, now)
     } else if (reply.kind === 'accepted') {
       accepted.set(from, reply)
       if (accepted.size === this.quorumSize) this.handleChosen(write, now)
-    } else if (reply.kind === 'outranked') {
+    } else if (reply.kind === 'nack') {
       if (this.voters.length - nacked.size < this.quorumSize) return this.backOff(write, now)
       // The outcome depends on voters that have not replied and may be down.
       write.retryAt = Math.min(write.retryAt, this.computeRetryTime(now))

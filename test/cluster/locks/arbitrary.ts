@@ -34,9 +34,9 @@ const request = fc.oneof(
 )
 const state = { name, ballot: count, promised: flag, top: count, at: count, value, closed: flag }
 const reply = fc.oneof(
-  fc.record({ kind: fc.constant('state' as const), ...state }),
+  fc.record({ kind: fc.constant('promise' as const), ...state }),
   fc.record({ kind: fc.constant('accepted' as const), name, ballot: count, wanted: flag }),
-  fc.record({ kind: fc.constant('outranked' as const), name, ballot: count, top: count }),
+  fc.record({ kind: fc.constant('nack' as const), name, ballot: count, top: count }),
 )
 
 /** One generator per message kind. The type makes a missing kind a compile error. */
