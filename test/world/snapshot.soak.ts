@@ -63,9 +63,9 @@ test('every field type reachable from Node can be serialized', () => {
   )
   // This field holds a record, a list of change requests and two numbers, for comparison by
   // identity.
-  expect(unserializable).toEqual(['Requests.seen: unknown'])
-  // Pages is abstract.
-  expect(Object.keys(nodeClasses).filter((name) => !reachedClasses.has(name))).toEqual(['Pages'])
+  expect(unserializable).toEqual(['PendingRequests.lastInputs: unknown'])
+  // CopyOnWritePages is abstract.
+  expect(Object.keys(nodeClasses).filter((name) => !reachedClasses.has(name))).toEqual(['CopyOnWritePages'])
 })
 
 test('the check detects a class that is missing from the registry', () => {
