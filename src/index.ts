@@ -4,17 +4,24 @@
  */
 export { agentSettings } from './agent/configuration/settings.js'
 export { configurationOf, loadConfiguration } from './agent/configuration/configuration.js'
-export type { Configuration, Loaded, Sources } from './agent/configuration/configuration.js'
+export type {
+  Configuration,
+  Loaded as ConfigurationResult,
+  Sources,
+} from './agent/configuration/configuration.js'
 export type { AgentSettings } from './agent/configuration/agent-settings.js'
 export { runAgent } from './agent/agent.js'
 export type { AgentOptions } from './agent/agent.js'
 export type { OpenEngine } from './agent/data/open-storage.js'
-export type { Agent } from './agent/running-agent.js'
-export type { Share, ShareOptions } from './agent/locks/shared-group.js'
-export type { ShardLease as Tenure } from './agent/locks/shared-group.js'
-export type { AskOptions } from './agent/locks/shared-group.js'
+export type { Agent, NodeReader } from './agent/running-agent.js'
+export type { StopHow as StopMode } from './agent/api/sources.js'
+export type { Listener as AgentEventListener } from './agent/events/journal.js'
+export type { ServedService } from './agent/services/served-service.js'
+export type { ServiceDefinition } from './client/request-schemas.js'
+export type { ServiceInstance } from './cluster/reports/service-metadata.js'
+export type { AskOptions, ShardLease, Share, ShareOptions } from './agent/locks/shared-group.js'
 export { ShareError } from './agent/locks/share-error.js'
-export type { ShareErrorCode as ShareTrouble } from './agent/locks/share-error.js'
+export type { ShareErrorCode } from './agent/locks/share-error.js'
 export type {
   ChannelOptions,
   ChannelReply,
@@ -23,14 +30,14 @@ export type {
   SendOptions,
 } from './agent/programs/channels.js'
 export { ChannelError } from './agent/programs/channel-error.js'
-export type { ChannelErrorCode as ChannelTrouble } from './agent/programs/channel-error.js'
-export type { Announcement, Detail, LogLevel as Level } from './agent/events/event-types.js'
+export type { ChannelErrorCode } from './agent/programs/channel-error.js'
+export type { Announcement, Detail, LogLevel } from './agent/events/event-types.js'
 export type { AgentEvent, EventDetails, EventName } from './agent/events/events.js'
 export type { LockOptions } from './agent/locks/locks.js'
 export type { Lock } from './agent/locks/locks.js'
 export type { Leadership, LeadOptions, LeaderRun } from './agent/locks/lead.js'
 export { LockError } from './agent/locks/lock-error.js'
-export type { LockHolder, LockErrorCode as LockTrouble } from './agent/locks/lock-error.js'
+export type { LockHolder, LockErrorCode } from './agent/locks/lock-error.js'
 export { openLog } from './agent/events/agent-log.js'
 export type { LogOptions } from './agent/events/agent-log.js'
 export type { LogFile } from './agent/events/log-file.js'
@@ -65,9 +72,9 @@ export { formatToken, parseToken, tokenOf } from './ring/token.js'
 export type { Token } from './ring/token.js'
 export type { Member } from './ring/member.js'
 export {
-  networkTopologyStrategy as network,
+  networkTopologyStrategy,
   parseReplication as readReplication,
-  simpleStrategy as simple,
+  simpleStrategy,
 } from './ring/replication.js'
 export type { Replication } from './ring/replication.js'
 export { allocateTokens as allocate, allocateTokensForAll as allocateAll } from './ring/allocate.js'
@@ -82,13 +89,7 @@ export {
   MAX_RPC_PAYLOAD_BYTES as PIECE_BYTES,
   RpcError,
 } from './base/rpc.js'
-export type {
-  CallOptions,
-  StreamChunk as Piece,
-  Rpc,
-  RpcErrorKind as RpcTrouble,
-  Service,
-} from './base/rpc.js'
+export type { CallOptions, StreamChunk as Piece, Rpc, RpcErrorKind, Service } from './base/rpc.js'
 export {
   MAX_STORAGE_KEY_BYTES as KEY_BYTES,
   MAX_SCAN_BATCH_BYTES as SCAN_BYTES,
@@ -96,17 +97,13 @@ export {
   MAX_STORAGE_VALUE_BYTES as VALUE_BYTES,
 } from './rows/storage.js'
 export type { Change, Digest, Engine, Entry, Span, Storage } from './rows/storage.js'
-export type { StorageErrorCode as StorageTrouble } from './rows/storage.js'
+export type { StorageErrorCode } from './rows/storage.js'
 export { MAX_WAL_RECORD_BYTES as RECORD_BYTES } from './rows/wal.js'
 export type { Logged, Position, Wal } from './rows/wal.js'
 export { Digester } from './rows/digester.js'
 export type { Hash } from './rows/digester.js'
 export { ContractError } from './rows/contract/case.js'
-export type {
-  ContractCase as Case,
-  ContractFixtureFactory as Make,
-  ContractFixture as Trial,
-} from './rows/contract/case.js'
+export type { ContractCase, ContractFixtureFactory, ContractFixture } from './rows/contract/case.js'
 export { batchesForever, checkBatches, engineContract } from './rows/contract/engine-contract.js'
 export { storageContract } from './rows/contract/storage-contract.js'
 export { walContract } from './rows/contract/wal-contract.js'
@@ -120,9 +117,9 @@ export type { RpcOptions } from './agent/data/tcp-rpc.js'
 export type { RpcHandshake as Introduction } from './agent/data/rpc-handshake.js'
 export type { Traffic } from './agent/data/rpc-socket.js'
 export { MemoryStorage } from './rows/memory-storage.js'
-export { VersionedStore as Merging } from './rows/store/versioned-store.js'
+export { VersionedStore } from './rows/store/versioned-store.js'
 export {
-  pickNewerVersion as newer,
+  pickNewerVersion,
   decodeRowEntry as readRow,
   encodeRowEntry as rowEntry,
   encodeRowKey as rowKey,
@@ -136,7 +133,7 @@ export {
 } from './rows/row.js'
 export type { Row } from './rows/row.js'
 export type {
-  FenceToken as Bid,
+  FenceToken,
   Fence,
   RowGuard as Guard,
   RowTimestamp as Stamp,
@@ -144,33 +141,27 @@ export type {
 } from './rows/version.js'
 export { HostedPlane as DataPlane } from './rows/requests/hosted-plane.js'
 export type {
-  HostedStartResult as Begun,
+  HostedStartResult as DataPlaneStartResult,
   HostedOutcome as Outcome,
   HostedEffect as PlaneEffect,
 } from './rows/requests/hosted-plane.js'
-export type { PutRequest as Put, Serial, WallClock as Wall } from './rows/requests/data-plane.js'
+export type { PutRequest as Put, Serial, WallClock } from './rows/requests/data-plane.js'
 export type {
   RowOperationFailure as Failure,
   RingReader,
-  RowErrorCode as Trouble,
+  RowErrorCode,
 } from './rows/requests/coordinator.js'
-/** Aliases from earlier releases. */
-export type { RingReader as Outlook } from './rows/requests/coordinator.js'
-export type { RingAccess as Standing } from './rows/requests/replica.js'
-export { getAckRequirements as needsOf } from './rows/requests/consistency.js'
-export { CONSISTENCY_LEVELS as LEVELS } from './base/consistency-level.js'
-export type {
-  AckRequirement as Need,
-  AckShortfall as Shortfall,
-} from './rows/requests/consistency.js'
+export { getAckRequirements } from './rows/requests/consistency.js'
+export { CONSISTENCY_LEVELS } from './base/consistency-level.js'
+export type { AckRequirement, AckShortfall } from './rows/requests/consistency.js'
 export type { ConsistencyLevel } from './base/consistency-level.js'
 export { HybridClock } from './rows/hybrid-clock.js'
 export type { HlcTime as Moment } from './rows/hybrid-clock.js'
 export { NodeSight } from './rows/cluster-view.js'
-export { getReplicaPlan as placesOf } from './cluster/plan/replica-plan.js'
+export { getReplicaPlan } from './cluster/plan/replica-plan.js'
 export type {
-  ReplicaSet as Copies,
-  ReplicaPlan as Places,
+  ReplicaSet,
+  ReplicaPlan,
   RowLocation as RowPlace,
 } from './cluster/plan/replica-plan.js'
 export type { RingAccess } from './rows/requests/replica.js'
@@ -178,7 +169,7 @@ export type {
   ReplicaResponse as Answer,
   ReplicaCommand as Ask,
   ReplicaReply as Reply,
-  ReplicaRowRequest as Request,
+  ReplicaRowRequest,
 } from './rows/requests/request.js'
 export {
   decodeReplicaReply as readReply,
@@ -190,7 +181,7 @@ export {
 export { NEVER } from './base/machine.js'
 export type {
   Address,
-  Channel,
+  Channel as TransportKind,
   Effect,
   StreamCloseReason as Ending,
   Machine,
@@ -206,10 +197,12 @@ export type {
   SimulatedProtocol,
 } from './base/simulated-protocol.js'
 export { Random } from './base/random.js'
-export { resolveSettings as settle, withDefaults } from './base/settings.js'
+export { resolveSettings, withDefaults } from './base/settings.js'
 export type {
-  SettingDeclarations as Declarations,
-  SettingProblem as Problem,
+  SettingDeclarations,
+  SettingProblem,
   Setting,
-  SettingValues as Values,
+  SettingValues,
 } from './base/settings.js'
+
+export * from './deprecated.js'

@@ -127,7 +127,8 @@ const findLayer = (path: string): string | undefined =>
     .sort((a, b) => b.length - a.length)[0]
 const isCore = (path: string): boolean =>
   isWithin(path, ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows'])
-const isPublicEntryPoint = (path: string): boolean => /^src[/](client[/])?index[.]ts$/.test(path)
+const isPublicEntryPoint = (path: string): boolean =>
+  /^src[/](client[/])?(index|deprecated)[.]ts$/.test(path)
 
 const rules: readonly Rule[] = [
   ...Object.entries(allowedImportsByLayer).map(([folder, below]): Rule => ({
@@ -176,7 +177,8 @@ const rules: readonly Rule[] = [
   {
     // index.ts files are for external users. Internal code imports the declaring file directly.
     name: 'nothing imports the public face from inside',
-    breaks: ({ from, to }) => isWithin(from, ['src', 'simulations']) && isPublicEntryPoint(to),
+    breaks: ({ from, to }) =>
+      isWithin(from, ['src', 'simulations']) && !isPublicEntryPoint(from) && isPublicEntryPoint(to),
   },
   {
     name: 'examples use the public face',

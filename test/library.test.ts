@@ -194,6 +194,30 @@ describe("the library's type declarations", () => {
       expect(each).toEqual([each[0], expect.stringMatching(/ Default: .+\.$/s)])
   })
 
+  test.each(['dist', 'dist/client'])(
+    'mark each name in %s/deprecated.d.ts as deprecated, in favour of a current export',
+    (folder) => {
+      const checker = program.getTypeChecker()
+      const getExports = (file: string): ts.Symbol[] => {
+        const source = program.getSourceFile(resolve(folder, file))
+        const module = source && checker.getSymbolAtLocation(source)
+        return module === undefined ? [] : checker.getExportsOfModule(module)
+      }
+      const deprecated = getExports('deprecated.d.ts')
+      const current = getExports('index.d.ts').filter((each) => !deprecated.includes(each))
+      expect(deprecated.length).toBeGreaterThan(0)
+      for (const symbol of deprecated) {
+        const tags = symbol.declarations?.map((each) => ts.getJSDocDeprecatedTag(each))
+        const notice = ts.getTextOfJSDocComment(tags?.[0]?.comment) ?? ''
+        const successor = current.find(({ name }) => notice.includes(`\`${name}\``))
+        const isSame =
+          successor !== undefined &&
+          checker.getAliasedSymbol(successor) === checker.getAliasedSymbol(symbol)
+        expect([symbol.name, isSame]).toEqual([symbol.name, true])
+      }
+    },
+  )
+
   test('document every export', () => {
     const checker = program.getTypeChecker()
     const index = program.getSourceFile(resolve('dist/index.d.ts'))

@@ -9,7 +9,7 @@
  * @import { SimulatedEffect, SimulatedNode, SimulatedMachine } from 'murmuration-cluster'
  */
 
-/** @satisfies {import('murmuration-cluster').Declarations} */
+/** @satisfies {import('murmuration-cluster').SettingDeclarations} */
 export const settings = {
   interval: {
     kind: 'number',

@@ -12,9 +12,8 @@ const RETRY_DELAY_MS = 100
 /**
  * @param {{ api: string }} agent
  * @param {string} room
- * @param {import('murmuration-cluster').Tenure} tenure the lease on the room's shard. Its signal
- *   cancels
- *   requests, and its fencing token locks out the previous owner
+ * @param {import('murmuration-cluster').ShardLease} lease the lease on the room's shard. Its signal
+ *   cancels requests, and its fencing token locks out the previous owner
  * @returns {Rows}
  */
 export function rowsOf({ api }, room, { lock, token, signal }) {

@@ -12,7 +12,7 @@ import { createKeyspace, rowsOf } from './rows.js'
  * @typedef {import('murmuration-cluster').Agent} Agent
  * @typedef {import('node:http').IncomingMessage} Request
  * @typedef {import('node:http').ServerResponse} Response
- * @typedef {{ tenure: import('murmuration-cluster').Tenure, since: number, rooms: Map<string, Promise<Room>> }} Part
+ * @typedef {{ lease: import('murmuration-cluster').ShardLease, since: number, rooms: Map<string, Promise<Room>> }} Part
  */
 
 /**
@@ -64,9 +64,9 @@ function shareRooms(agent) {
   const shards = new Map()
   return agent.share('rooms', {
     parts: SHARD_COUNT,
-    start: async (part, tenure) => {
+    start: async (part, lease) => {
       if (part === 0) await createKeyspace(agent)
-      shards.set(part, { tenure, since: Date.now(), rooms: new Map() })
+      shards.set(part, { lease, since: Date.now(), rooms: new Map() })
     },
     stop: (part) => shards.delete(part),
     answer: async (part, name, bytes) => {
@@ -74,7 +74,7 @@ function shareRooms(agent) {
       const shard = shards.get(part)
       if (request === undefined || shard === undefined) throw new Error('this cannot be read')
       const room =
-        shard.rooms.get(name) ?? Room.open(rowsOf(agent, name, shard.tenure), shard.tenure.signal)
+        shard.rooms.get(name) ?? Room.open(rowsOf(agent, name, shard.lease), shard.lease.signal)
       shard.rooms.set(name, room)
       const opened = await room
       const result =

@@ -5,12 +5,14 @@
 export { Client } from './client.js'
 export type {
   ClientOptions,
-  DataPlaneTaskOptions as Copies,
-  DataPlaneTask as Copying,
+  DataPlaneTaskOptions,
+  DataPlaneTask,
   KeyspaceQuery,
-  StreamOptions as Listening,
+  StreamOptions,
   RowOptions,
 } from './client.js'
 export { ClientError } from './client-error.js'
 export { HeldLock } from './held-lock.js'
-export type { ClientLockOptions as LockWish } from './held-lock.js'
+export type { ClientLockOptions } from './held-lock.js'
+
+export type * from './deprecated.js'

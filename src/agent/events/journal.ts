@@ -9,6 +9,7 @@ import type { Announcement, EventPayload } from './event-types.js'
 /** The number of events retained for replay. Each takes a few hundred bytes. */
 const DEFAULT_CAPACITY = 4096
 
+/** Receives the events of an agent. */
 export type Listener = (entry: Announcement) => void
 
 export interface MissedEvents {
