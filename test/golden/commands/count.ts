@@ -6,7 +6,7 @@ import { requireArgument, type Command } from '../command.js'
 export const count: Command = {
   name: 'count',
   usage: 'count NODE COUNTER...',
-  does: 'what it has counted, and its health score',
+  does: "prints the node's counters and local health score",
   run(scene, [label, ...names]) {
     const seen = scene.host(requireArgument(label, 'a node')).node?.view(scene.world.now)
     const counts = names.map((name) => `${name} ${seen?.counters[name] ?? 0}`)

@@ -5,7 +5,7 @@ import { parseSecondsAsMillis, splitArguments, type Command } from '../command.j
 export const cut: Command = {
   name: 'cut',
   usage: 'cut NODE... -> NODE... for SECONDS',
-  does: 'one way: what the first send does not reach the second',
+  does: 'drops messages in one direction',
   run(scene, words) {
     const [before, [span]] = splitArguments(words, 'for')
     const [from, to] = splitArguments(before, '->')

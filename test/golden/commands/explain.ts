@@ -4,7 +4,7 @@ import { requireArgument, splitArguments, type Command } from '../command.js'
 export const explain: Command = {
   name: 'explain',
   usage: 'explain NODE by NODE',
-  does: 'the evidence that the second holds about the first, oldest first',
+  does: "prints the second node's evidence about the first, oldest first",
   run(scene, words) {
     const [[about], [by]] = splitArguments(words, 'by')
     const { hostId } = scene.host(requireArgument(about, 'a node'))

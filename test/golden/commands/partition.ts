@@ -5,7 +5,7 @@ import { parseSecondsAsMillis, splitArguments, type Command } from '../command.j
 export const partition: Command = {
   name: 'partition',
   usage: 'partition NODE... / NODE... for SECONDS',
-  does: 'neither side hears the other',
+  does: 'drops messages in both directions',
   run(scene, words) {
     const [before, [span]] = splitArguments(words, 'for')
     injectFault(scene.world, {

@@ -4,7 +4,7 @@ import { parseSecondsAsMillis, type Command } from '../command.js'
 export const run: Command = {
   name: 'run',
   usage: 'run SECONDS',
-  does: 'lets so much time pass',
+  does: 'advances time',
   run(scene, [span]) {
     scene.world.run(parseSecondsAsMillis(span))
     return scene.takeOutput()

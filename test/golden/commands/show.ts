@@ -4,7 +4,7 @@ import { splitArguments, type Command } from '../command.js'
 export const show: Command = {
   name: 'show',
   usage: 'show KIND... [of NODE...]',
-  does: 'what is printed from now on: events, messages, or kinds of either (ping, member.down)',
+  does: 'selects the output from now on: events, messages, or kinds of either (ping, member.down)',
   run(scene, words) {
     const [kinds, of] = splitArguments(words, 'of')
     scene.filter = { kinds, nodes: of }

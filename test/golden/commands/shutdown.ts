@@ -13,8 +13,8 @@ function createNodeCommand(kind: 'leave' | 'drain' | 'rejoin', does: string): Co
   }
 }
 
-export const leave = createNodeCommand(
-  'leave',
-  'it announces leaving for this generation, and ends',
+export const leave = createNodeCommand('leave', 'the node announces that it leaves, and exits')
+export const drain = createNodeCommand(
+  'drain',
+  'the node announces a shutdown without leaving, and exits',
 )
-export const drain = createNodeCommand('drain', 'it announces going down without leaving, and ends')

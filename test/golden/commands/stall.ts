@@ -4,7 +4,7 @@ import { requireArgument, parseSecondsAsMillis, type Command } from '../command.
 export const stall: Command = {
   name: 'stall',
   usage: 'stall NODE SECONDS',
-  does: 'its process stands still, as under SIGSTOP',
+  does: 'pauses the process, like SIGSTOP',
   run(scene, [label, span]) {
     scene.world.stall(scene.host(requireArgument(label, 'a node')), parseSecondsAsMillis(span))
     return scene.takeOutput()

@@ -7,7 +7,7 @@ import { requireArgument, splitArguments, type Command } from '../command.js'
 export const start: Command = {
   name: 'start',
   usage: 'start NODE [called NAME] [by SEED...]',
-  does: 'starts a new node, or one that crashed or left, on what its disk holds',
+  does: 'starts a new node, or restarts one from its disk',
   run(scene, words) {
     const [before, seeds] = splitArguments(words, 'by')
     const [[label], [name]] = splitArguments(before, 'called')

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 120_000
 export const until: Command = {
   name: 'until',
   usage: 'until TEXT',
-  does: 'lets time pass until a line with these words is printed, for two minutes at most',
+  does: 'advances time until a line with this text is printed, for at most two minutes',
   run(scene, words) {
     const text = requireArgument(words.join(' ') || undefined, 'a text')
     const lines: string[] = []

@@ -4,7 +4,7 @@ import type { Command } from '../command.js'
 export const view: Command = {
   name: 'view',
   usage: 'view [NODE...]',
-  does: 'how each of them, or everybody, sees the members',
+  does: 'prints the member list of these nodes, or of all',
   run(scene, labels) {
     const asked = labels.length > 0 ? labels : scene.labels
     return asked.map((label) => {
