@@ -3,12 +3,14 @@ import { errorMessage } from '../../src/base/error-details.js'
 import { escapeDeep, escapeText } from '../../src/base/escape-text.js'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { Recording } from '../../src/agent/recording/recording.js'
+import { OperatorError } from '../../src/agent/failure.js'
+import { RecordedSegment, Recording } from '../../src/agent/recording/recording.js'
 import { Replayer, type StopCondition } from './replayer.js'
 import { getVersion } from '../../src/agent/system/release.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../src/cli/command-context.js'
 import type { ReplayFlags } from './flags.js'
+import { listInputs } from './input-list.js'
 import { formatReplayReport } from './report-lines.js'
 import { createReplayReport, type ReplayReport } from './report.js'
 import { NodeLegend, formatReplayedStep } from './step-lines.js'
@@ -19,10 +21,10 @@ export async function replayFile(
   flags: ReplayFlags,
   context: CommandContext,
 ): Promise<void> {
-  const recording = Recording.open(await readRecordingFile(file, context.cwd), file, getVersion())
+  const recording = openOrList(await readRecordingFile(file, context.cwd), file, flags, context)
   const replayer = new Replayer(recording)
   const replay = replayer.run(
-    toStopCondition(flags, replayer, recording.head.now),
+    toStopCondition(flags, recording.head.wall),
     createStepPrinter(flags, context, recording),
   )
   const report = createReplayReport(file, recording, replayer, replay)
@@ -42,16 +44,35 @@ async function readRecordingFile(file: string, cwd: string): Promise<Uint8Array>
   }
 }
 
-function toStopCondition(
-  { until, untilEvent }: ReplayFlags,
-  replayer: Replayer,
-  startTime: number,
-): StopCondition {
+/**
+ * Opens the recording. If only another build can re-execute it, prints its header and inputs, and
+ * then throws the error that names that build's version.
+ */
+function openOrList(
+  bytes: Uint8Array,
+  file: string,
+  flags: ReplayFlags,
+  context: CommandContext,
+): Recording {
+  try {
+    return Recording.open(bytes, file, getVersion())
+  } catch (error) {
+    if (error instanceof OperatorError && error.code === 'recording.version') {
+      const segment = new RecordedSegment(bytes, file, getVersion())
+      const out = flags.json ? context.err : context.out
+      for (const line of listInputs(segment, toStopCondition(flags, segment.head.wall)))
+        out.write(`${escapeText(line)}\n`)
+    }
+    throw error
+  }
+}
+
+/** @param start the start of the segment, in epoch milliseconds */
+function toStopCondition({ until, untilEvent }: ReplayFlags, start: number): StopCondition {
   if (until !== undefined && untilEvent !== undefined)
     throw usageError('--until and --until-event cannot be combined.')
   if (untilEvent !== undefined) return { kind: 'event', event: untilEvent }
   if (until === undefined) return { kind: 'end' }
-  const start = replayer.toWallTime(startTime)
   if (until.kind === 'after') return { kind: 'time', wall: start + until.millis }
   if (until.wall >= start) return { kind: 'time', wall: until.wall }
   throw new CommandFailure(

@@ -8,6 +8,7 @@ Create a recording with murmur agent --record FILE. FILE is the newest segment; 
 so on are older. Each segment can be replayed on its own. TIME is either +SECONDS from the start of
 the segment, or a date and time such as 2026-03-01T08:33:12.5Z (local time if it has no zone).
 The exit code is 1 if the replay diverges from the recording or the file cannot be read.
+A recording from another version is not replayed: its inputs are listed, and the exit code is 1.
 
 Examples:
   murmur replay n1.rec

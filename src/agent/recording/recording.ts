@@ -33,36 +33,28 @@ export type RecordedStep =
   | { readonly kind: 'step'; readonly bytes: Uint8Array; readonly trace: Trace<NodeCommand> }
   | { readonly kind: 'end'; readonly end: SegmentEnd }
 
-export class Recording {
+/** The header and steps of a segment. Unlike its snapshot, these are readable by later versions. */
+export class RecordedSegment {
   readonly head: SegmentHeader
-  /** The node's state at the start of the segment. */
-  readonly node: Node
+  /** The deflated snapshot of the node. */
+  readonly packed: Uint8Array
   private readonly segment: SegmentReader
   private readonly traces = new TraceReader(isNodeCommand)
-
-  private constructor(head: SegmentHeader, node: Node, segment: SegmentReader) {
-    this.head = head
-    this.node = node
-    this.segment = segment
-  }
 
   /**
    * @param name the file name to use in messages
    * @param release the running version
-   * @throws {OperatorError} if the file cannot be replayed
+   * @throws {OperatorError} if the header cannot be read
    */
-  static open(bytes: Uint8Array, name: string, release: string): Recording {
+  constructor(bytes: Uint8Array, name: string, release: string) {
     const offset = checkPreamble(bytes, name, release)
-    const segment = new SegmentReader(bytes)
-    const read = segment.readHeader(offset)
+    this.segment = new SegmentReader(bytes)
+    const read = this.segment.readHeader(offset)
     if (read === 'cut')
       throw recordingError('recording.cut', `${name} is truncated before its first step`)
     if (read === 'damaged') throw corruptRecordingError(name)
-    const { head, packed } = read
-    if (head.release !== release) throw versionMismatchError(name, head.release, release)
-    const node = deserializeNode(inflateSnapshot(packed, name))
-    if (node === undefined) throw versionMismatchError(name, `another build of ${release}`, release)
-    return new Recording(head, node, segment)
+    this.head = read.head
+    this.packed = read.packed
   }
 
   next(): RecordedStep {
@@ -73,6 +65,38 @@ export class Recording {
     const trace = this.traces.read(frame.bytes)
     if (trace === undefined) return { kind: 'end', end: { kind: 'damaged' } }
     return { kind: 'step', bytes: frame.bytes, trace }
+  }
+}
+
+/** A segment with its restored node, which this build can re-execute. */
+export class Recording {
+  readonly head: SegmentHeader
+  /** The node's state at the start of the segment. */
+  readonly node: Node
+  private readonly segment: RecordedSegment
+
+  private constructor(segment: RecordedSegment, node: Node) {
+    this.head = segment.head
+    this.node = node
+    this.segment = segment
+  }
+
+  /**
+   * @param name the file name to use in messages
+   * @param release the running version
+   * @throws {OperatorError} if the file cannot be replayed
+   */
+  static open(bytes: Uint8Array, name: string, release: string): Recording {
+    const segment = new RecordedSegment(bytes, name, release)
+    const { head, packed } = segment
+    if (head.release !== release) throw versionMismatchError(name, head.release, release)
+    const node = deserializeNode(inflateSnapshot(packed, name))
+    if (node === undefined) throw versionMismatchError(name, `another build of ${release}`, release)
+    return new Recording(segment, node)
+  }
+
+  next(): RecordedStep {
+    return this.segment.next()
   }
 }
 
