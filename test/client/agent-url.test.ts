@@ -15,7 +15,7 @@ test.each([
   // An agent behind a reverse proxy with a path prefix.
   ['https://host/murmur/', 'https://host/murmur'],
   ['unix:/run/murmur.sock', 'unix:/run/murmur.sock'],
-])('agentUrl normalizes %s to %s', (input, url) => {
+])('parseAgentUrl normalizes %s to %s', (input, url) => {
   expect(parseAgentUrl(input)).toBe(url)
 })
 
@@ -26,6 +26,6 @@ test.each([
   ...['localhost/', 'host:1/', 'host/path:1', 'host\\path', 'host?a=1', 'host#a'],
   ...['ftp://host', 'ftp://host:1', 'file:///host', 'mailto:me@host', 'http:/host'],
   ...['http://host:1?', 'http://host:1/?a=1', 'http://host:1/#a'],
-])('agentUrl rejects %j', (input) => {
+])('parseAgentUrl rejects %j', (input) => {
   expect(parseAgentUrl(input)).toBeUndefined()
 })

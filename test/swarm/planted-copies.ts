@@ -83,7 +83,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
       {
         file: 'rows/repair/repair-replica.ts',
         right: `    for (let from = 0; from < purgeable.length; from += PURGE_BATCH_TOMBSTONES)`,
-        wrong: `    await this.updateWatermarks(round, raiseWatermarksTo({ raiseWriteBarrier: round.raiseWriteBarrier }))
+        wrong: `    await this.updateWatermarks(round, raiseWatermarksTo({ promise: round.promise }))
     for (let from = 0; from < purgeable.length; from += PURGE_BATCH_TOMBSTONES)`,
       },
     ],

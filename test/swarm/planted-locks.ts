@@ -10,7 +10,7 @@ export const lockBugs: readonly PlantedBug[] = [
     seed: 107,
     file: 'cluster/locks/acceptor.ts',
     right: `    this.startRevocation(session, to, now)`,
-    wrong: `    this.outbox.sendMessage(to, { kind: 'silence', session, completeRevocation: close, remainingMs: 0 })`,
+    wrong: `    this.outbox.sendMessage(to, { kind: 'silence', session, close, left: 0 })`,
   },
   {
     bug: 'a new voter answers before it has copied',

@@ -39,7 +39,7 @@ export const externalStoreBugs: readonly PlantedBug[] = [
     since: assertDefined(since, 'an epoch'),
   }`,
     wrong: `const olds = writes.slice(0, 1).map(getIds)
-  return { writes: olds, reads: olds.flattenEvent(), since: assertDefined(since, 'an epoch') }`,
+  return { writes: olds, reads: olds.flat(), since: assertDefined(since, 'an epoch') }`,
   },
   {
     bug: 'barriers wait for agents, not for the stores beside them',

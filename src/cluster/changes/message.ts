@@ -70,7 +70,7 @@ const RingMessageBody = union({
   promise: { ballot: Ballot, accepted: nullable(AcceptedRecord) },
   /**
    * With `inputs`, a validation request: the voter only checks the value for objections (see
-   * `questionOf`). Without, the Paxos accept, for a value that a majority has validated in this or
+   * `toValidationBallot`). Without, the Paxos accept, for a value that a majority has validated in this or
    * an earlier ballot.
    */
   accept: { ballot: Ballot, value: blob(MAX_RING_MESSAGE_BYTES), inputs: nullable(PlannerInputs) },

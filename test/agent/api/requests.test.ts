@@ -56,11 +56,11 @@ beforeEach(async () => {
     }),
     record: () => currentRecord,
     command: ({ kind }: { kind: string }) => recordAction(kind),
-    meet: () => recordAction('meet'),
+    addSeeds: () => recordAction('addSeeds'),
     stop: (how: string) => recordAction(how),
     journal: new Journal({ name: 'n1', hostId: 'a' }, () => 0, 4),
     log: LOG,
-    locks: { size: 0, namesHeld: () => [] },
+    locks: { size: 0, listHeldNames: () => [] },
     kv: {
       put: ({ value }: { value: Uint8Array | null }) => {
         if (value !== null) values.push(Buffer.from(value).toString())

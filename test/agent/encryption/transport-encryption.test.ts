@@ -73,7 +73,7 @@ test('an encrypted datagram has 36 bytes of overhead and cannot be replayed', ()
   expect(b.counts()).toEqual({ replayed: 1 })
 })
 
-test('a datagram from sealAlone is accepted however late it arrives', () => {
+test('a datagram from sealDetached is accepted however late it arrives', () => {
   const [a, b] = [createCipher(), createCipher()]
   const sealed = a.shield.sealDetached(HELLO)
   for (let i = 0; i < 2000; i++) b.shield.open(a.shield.seal(HELLO), FROM)

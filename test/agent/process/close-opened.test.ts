@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { undoStartupSteps } from '../../../src/agent/process/close-opened.js'
 
-test('closeOpened closes in reverse order and continues after a failure', async () => {
+test('undoStartupSteps closes in reverse order and continues after a failure', async () => {
   const [closed, warnings]: [string[], string[]] = [[], []]
   const steps = [
     () => void closed.push('sockets'),
