@@ -17,7 +17,7 @@ const config = {
     'examples/{engines,protocols}/*.mjs',
     'bench/*.ts',
     'test/swarm/thread.ts',
-    'test/agent/{programs/socket,process/http}-copy.ts',
+    'test/agent/{programs/socket,process/http}-instance.ts',
     'test/judge/{run.ts,share.mjs}',
     'test/**/*.soak.ts',
     'book/workshop/{lesson,record,references}.ts',
