@@ -42,7 +42,7 @@ import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../../src/gossip/dissemination/message-sender.js'
 import {
   MAX_RECEIVED_FRAME_BYTES,
-  type SendOptions,
+  type GossipSendOptions,
 } from '../../src/gossip/dissemination/message-sender.js'
 import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
 import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.js'
@@ -358,7 +358,7 @@ export class EmulatedCluster {
     index: MemberIndex,
     body: MessageBody,
     rumors: readonly Rumor[],
-    options: Partial<SendOptions> = {},
+    options: Partial<GossipSendOptions> = {},
     reply?: Reply,
   ): void {
     const write = (out: Writer): void => {

@@ -22,7 +22,7 @@ interface TrackedHost {
   readonly command: (command: NodeCommand) => void
 }
 
-export class MissedWriteTracker {
+export class SimulatedMissedWriteTracker {
   /** The log as stored on disk. */
   stored: StoredMisses = { missed: [] }
   /** The log as published in gossip. */

@@ -24,7 +24,7 @@ import {
   type WriteOrigin,
   type WriteResult,
 } from '../../src/rows/store/write-rules.js'
-import { MissedWriteTracker } from './missed-write-tracker.js'
+import { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
 import type { StoreRing } from './store-ring.js'
 import { rangeContains, type Range } from '../../src/ring/range.js'
 
@@ -73,7 +73,7 @@ export class RowStore {
   private cachedBounds: WatermarkMap | undefined
   /** Whether the disk was restored from a backup. */
   isStale = false
-  readonly missedWrites = new MissedWriteTracker()
+  readonly missedWrites = new SimulatedMissedWriteTracker()
   /** The version that each row had when it was last corrupted; bounded by the rows. */
   private readonly corruptedVersions = new Map<string, Uint8Array>()
   /** The number of active disk-full faults; 0 if the disk has space. */

@@ -25,7 +25,7 @@ import type { RingRecord } from '../../src/cluster/record/record.js'
 import { Hints } from '../../src/rows/repair/hints.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import { rangeContains } from '../../src/ring/range.js'
-import type { MissedWriteTracker } from './missed-write-tracker.js'
+import type { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
 import type { RingCount } from './ring-counts.js'
 import { scheduleRepairRounds, createRepairTimes } from './repair-rounds.js'
 import type { RowStore } from './row-store.js'
@@ -273,10 +273,10 @@ export class SimulatedRowServices {
 
 /** A `VersionedStore` that also tracks client writes until they are on disk. */
 class ObservedStore extends VersionedStore {
-  private readonly notes: MissedWriteTracker
+  private readonly notes: SimulatedMissedWriteTracker
   private readonly self: string
 
-  constructor(storage: VirtualStorage, notes: MissedWriteTracker, self: string) {
+  constructor(storage: VirtualStorage, notes: SimulatedMissedWriteTracker, self: string) {
     super(storage)
     this.notes = notes
     this.self = self

@@ -38,7 +38,7 @@ import {
   type AgentNotification,
   type StoreProcessDeps,
 } from './store-process.js'
-import type { StoreRing, RangesResponse } from './store-ring.js'
+import type { StoreRing, SimulatedRangesResponse } from './store-ring.js'
 import { createStoreAdapters } from './store-rows.js'
 import type { VirtualProcess } from './virtual-process.js'
 import type { ObservedDataPlane } from './watched-plane.js'
@@ -245,7 +245,7 @@ export class StoreAgent implements StoreAgentApi {
     return this.deps.sight.isDown(hostId)
   }
 
-  ranges(): RangesResponse | undefined {
+  ranges(): SimulatedRangesResponse | undefined {
     const { node } = this.deps
     const keyspace = node.record && findKeyspace(node.record.record, KEYSPACE)
     if (node.record === undefined || keyspace === undefined) return undefined

@@ -20,7 +20,7 @@ import type {
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Range } from '../../src/ring/range.js'
 import { formatToken } from '../../src/ring/token.js'
-import type { StoreRing, RangesResponse } from './store-ring.js'
+import type { StoreRing, SimulatedRangesResponse } from './store-ring.js'
 import type { RowStore } from './row-store.js'
 
 const RETRY_DELAY_MS: Millis = 200
@@ -63,7 +63,7 @@ export interface StoreAgentApi {
   readonly epoch: number
   isDown(hostId: HostId): boolean
   /** @returns undefined while there is no ring */
-  ranges(): RangesResponse | undefined
+  ranges(): SimulatedRangesResponse | undefined
   /**
    * Reports that the store serves under this epoch.
    * @param then called with whether the agent accepted the report

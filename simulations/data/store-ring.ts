@@ -39,7 +39,7 @@ const EMPTY_RECORD: RingRecord = {
 }
 
 /** The response to `GET /v1/ranges`, with the feature level from `GET /v1/cluster`. */
-export interface RangesResponse {
+export interface SimulatedRangesResponse {
   readonly ranges: KeyspaceRanges
   readonly features: number
 }
@@ -92,7 +92,7 @@ export class StoreRing implements RingReader, RingAccess {
    * Applies a response from the agent if it has a newer epoch.
    * @returns whether it was applied
    */
-  update({ ranges, features }: RangesResponse): boolean {
+  update({ ranges, features }: SimulatedRangesResponse): boolean {
     const { epoch, label, keyspace: name } = ranges
     if (epoch === null || epoch <= this.epoch) return false
     this.keyspace = label ?? ''

@@ -10,7 +10,7 @@ import { FencedCounter } from './fenced-counter.js'
 import { ZERO_LOCK_COUNTS, type LockCount, type LockCounts } from './lock-counts.js'
 
 /** A lock that a client has been granted and has not yet lost or released. */
-export interface HeldLock {
+export interface ObservedHeldLock {
   readonly host: string
   readonly claim: number
   readonly name: string
@@ -24,7 +24,7 @@ interface GrantHistory {
   /** The highest token so far. */
   token: number
   /** The current holders. A correct run has at most one that is running. */
-  readonly holders: Set<HeldLock>
+  readonly holders: Set<ObservedHeldLock>
   readonly counter: FencedCounter
   /** The host whose lease expired most recently, and when. */
   expired: { readonly host: string; readonly at: Millis } | undefined
@@ -71,7 +71,7 @@ export class LockChecks {
     this.isAwake = isAwake
   }
 
-  recordGrant(holding: HeldLock): void {
+  recordGrant(holding: ObservedHeldLock): void {
     const { host, name, token } = holding
     const grants = this.getHistory(name)
     this.count('grants')
@@ -99,12 +99,12 @@ export class LockChecks {
   /**
    * Records that the holder's lease expired. No other host may be granted the lock for `MIN_TAKEOVER_DELAY_MS`.
    */
-  recordExpiry({ name, host }: HeldLock): void {
+  recordExpiry({ name, host }: ObservedHeldLock): void {
     this.getHistory(name).expired = { host, at: this.now() }
   }
 
   /** Records that the work protected by the lock has ended. */
-  recordWorkEnd(holding: HeldLock): void {
+  recordWorkEnd(holding: ObservedHeldLock): void {
     this.getHistory(holding.name).holders.delete(holding)
   }
 
@@ -124,7 +124,7 @@ export class LockChecks {
     }
   }
 
-  private isRunning({ host, isCommand }: HeldLock): boolean {
+  private isRunning({ host, isCommand }: ObservedHeldLock): boolean {
     return isCommand || this.isAwake(host)
   }
 

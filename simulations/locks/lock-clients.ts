@@ -16,7 +16,7 @@ import {
 } from '../../src/cluster/locks/timing.js'
 import type { AcquireRequest, LockEvent } from '../../src/cluster/locks/lock-event.js'
 import type { LockCount } from './lock-counts.js'
-import type { HeldLock, LockChecks } from './lock-checks.js'
+import type { ObservedHeldLock, LockChecks } from './lock-checks.js'
 import type { LockLoad } from './lock-scenario.js'
 import type { VirtualLockHost, LockWorld } from './lock-world.js'
 import { RequestScheduler } from './request-scheduler.js'
@@ -31,7 +31,7 @@ interface SimulatedLockClient {
   /** How long the client holds the lock. If undefined, the duration is random. */
   readonly holdMs: Millis | undefined
   readonly isCommand: boolean
-  holding: HeldLock | undefined
+  holding: ObservedHeldLock | undefined
 }
 
 /** Interval between the heartbeats that an agent sends to an external command. */
@@ -180,7 +180,7 @@ export class SimulatedLockClients {
     })
   }
 
-  private incrementCounter(holding: HeldLock, value: number | undefined): void {
+  private incrementCounter(holding: ObservedHeldLock, value: number | undefined): void {
     const { host, name, token } = holding
     const how = value === undefined ? 'refused' : this.checks.getCounter(name).write(token, value)
     if (how === 'lost')

@@ -59,7 +59,7 @@ export interface Sample {
   readonly value: number
 }
 
-export interface RecorderOptions {
+export interface RunRecorderOptions {
   /** Names of the nodes that faults target. */
   readonly troubled: ReadonlySet<string>
   /** The node whose phi is recorded. */
@@ -98,7 +98,7 @@ export class RunRecorder implements Check {
   private wholeAt: Millis | null = null
   private samples = 0
 
-  constructor(options: RecorderOptions) {
+  constructor(options: RunRecorderOptions) {
     this.followed = options.followed
     this.alarms = new FalseAlarmCounter(options.troubled)
   }

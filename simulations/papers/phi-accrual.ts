@@ -5,7 +5,7 @@
  */
 import { Random } from '../../src/base/random.js'
 import { ln } from '../../src/base/math.js'
-import { IntervalWindow } from '../protocols/intervals.js'
+import { HeartbeatIntervals } from '../protocols/intervals.js'
 import { createTimeoutFunction } from '../protocols/phi-accrual.js'
 import type { Paper } from './paper.js'
 
@@ -87,7 +87,7 @@ function evaluateThresholds(): ThresholdResult[] {
   )
   const mistakes = timeouts.map(() => 0)
   const waits = timeouts.map(() => 0)
-  const window = new IntervalWindow(WINDOW_SAMPLES)
+  const window = new HeartbeatIntervals(WINDOW_SAMPLES)
   let before = 0
   for (let i = 0; i < HEARTBEAT_COUNT + WINDOW_SAMPLES; i++) {
     const late = random.int(LATE_ONE_IN) === 0 ? -MEAN_LATENESS_MS * ln(random.between(1e-9, 1)) : 0

@@ -18,7 +18,7 @@ import type {
   SimulatedNode,
 } from '../../src/base/simulated-protocol.js'
 import { defineBuiltIn, MAX_LIST_ITEMS, StepEffects, shortText } from './built-in.js'
-import { IntervalWindow } from './intervals.js'
+import { HeartbeatIntervals } from './intervals.js'
 
 const durationSetting = { kind: 'number', unit: 'ms', min: 10, max: 600_000 } as const
 
@@ -115,7 +115,7 @@ interface Endpoint {
    * gossip target.
    */
   status: 'new' | 'live' | 'unreachable'
-  readonly window: IntervalWindow
+  readonly window: HeartbeatIntervals
   lastHeartbeatAt: Millis
 }
 
@@ -283,7 +283,8 @@ class Gossiper implements SimulatedMachine {
   private addEndpoint(met: Pick<Endpoint, 'name' | 'address' | 'started'>, now: Millis): Endpoint {
     const { name, address, started } = met
     const former = this.endpoints.get(name)
-    const window = former?.status === 'live' ? former.window : new IntervalWindow(WINDOW_SAMPLES)
+    const window =
+      former?.status === 'live' ? former.window : new HeartbeatIntervals(WINDOW_SAMPLES)
     if (window.count === 0) window.add(this.settings.fd_initial_value_ms)
     const status = former?.status ?? 'new'
     const endpoint = {

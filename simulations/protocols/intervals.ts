@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 
-export class IntervalWindow {
+export class HeartbeatIntervals {
   private readonly size: number
   /** A ring buffer once it is full; bounded by `size`. */
   private readonly samples: Millis[] = []

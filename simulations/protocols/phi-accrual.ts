@@ -17,7 +17,7 @@ import type {
   SimulatedNode,
 } from '../../src/base/simulated-protocol.js'
 import { defineBuiltIn, StepEffects, shortText } from './built-in.js'
-import { IntervalWindow } from './intervals.js'
+import { HeartbeatIntervals } from './intervals.js'
 
 const phiAccrualSettings = {
   threshold: {
@@ -75,7 +75,7 @@ const WARM_UP_SAMPLES = 10
 const COLD_DEVIATION = 0.25
 
 /** Returns a function that computes the silence after which phi reaches the threshold. */
-export function createTimeoutFunction(settings: Settings): (window: IntervalWindow) => Millis {
+export function createTimeoutFunction(settings: Settings): (window: HeartbeatIntervals) => Millis {
   const { interval, threshold, minStdDeviation } = settings
   const deviations = normalDeviations(threshold)
   return (window) => {
@@ -108,7 +108,7 @@ const Heartbeat = struct({ name: shortText, started: varint, sequence: varint, k
 interface MonitoredPeer {
   readonly name: string
   readonly started: Millis
-  readonly window: IntervalWindow
+  readonly window: HeartbeatIntervals
   /** The sequence number of the latest heartbeat; 0 before the first. */
   sequence: number
   last: Millis
@@ -120,7 +120,7 @@ class PhiAccrualNode implements SimulatedMachine {
   wakeAt: Millis
   private readonly node: SimulatedNode
   private readonly settings: Settings
-  private readonly timeout: (window: IntervalWindow) => Millis
+  private readonly timeout: (window: HeartbeatIntervals) => Millis
   private readonly out = new StepEffects<Infer<typeof Heartbeat>>(Heartbeat, 'send')
   /** By name; bounded by the nodes. */
   private readonly peers = new Map<string, MonitoredPeer>()
@@ -187,7 +187,7 @@ class PhiAccrualNode implements SimulatedMachine {
   }
 
   private addPeer(name: string, started: Millis): MonitoredPeer {
-    const window = new IntervalWindow(this.settings.WS)
+    const window = new HeartbeatIntervals(this.settings.WS)
     const peer = { name, started, window, sequence: 0, last: 0, deadline: Infinity }
     this.peers.set(name, peer)
     return peer

@@ -75,7 +75,7 @@ export async function createValidBook(): Promise<Book> {
   const { text, figure } = await perform(COMMAND)
   const appendices = [...appendicesNow()]
   const entries = ['[One](01-one.md)', '[Two](two.md)', '[Settings](appendix/settings.md)']
-  const summary = `# Summary\n\n${[...entries, '[Commands](appendix/commands.md)'].map((each) => `- ${each}`).join('\n')}\n`
+  const summary = `# Summary\n\n${[...entries, '[Command reference](appendix/commands.md)'].map((each) => `- ${each}`).join('\n')}\n`
   return {
     pages: new Map([
       ['SUMMARY.md', summary],

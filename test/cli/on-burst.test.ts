@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { CommandFailure } from '../../src/cli/failure.js'
-import type { AgentLock, AcquireRequest } from '../../src/cli/locks/lock.js'
+import type { AgentLock, LockCommandRequest } from '../../src/cli/locks/lock.js'
 import { OncePerClusterRunner } from '../../src/cli/locks/on.js'
 import { parseDisplayEvent } from '../../src/cli/layout/event-text.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -20,7 +20,7 @@ afterEach(() => void jest.useRealTimers())
 test('on --once runs the command exactly once per event of a burst', async () => {
   jest.useFakeTimers()
   const held = new Set<string>()
-  const acquire = async ({ name, wait = 0 }: AcquireRequest): Promise<AgentLock> => {
+  const acquire = async ({ name, wait = 0 }: LockCommandRequest): Promise<AgentLock> => {
     for (let left = wait; held.has(name); left -= RETRY_INTERVAL_MS) {
       if (left <= 0) throw Object.assign(new CommandFailure('held'), { code: 'lock.held' })
       await abortableSleep(RETRY_INTERVAL_MS, undefined)

@@ -16,7 +16,7 @@ import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
 import type { Message } from '../../src/gossip/wire/message.js'
 import { Outbox } from '../../src/gossip/outbox.js'
 import {
-  type SendOptions,
+  type GossipSendOptions,
   ENCRYPTION_OVERHEAD_BYTES,
   MessageSender,
   RumorWriter,
@@ -32,7 +32,7 @@ interface Sender {
   readonly members: MemberTable
   readonly rumors: RumorQueue
   readonly rumorWriter: RumorWriter
-  readonly send: (dispatch?: Partial<SendOptions>) => Message
+  readonly send: (dispatch?: Partial<GossipSendOptions>) => Message
 }
 
 function createSender(datagram = 1400, passed?: MemberUpdate, buddy = true): Sender {
@@ -54,7 +54,7 @@ function createSender(datagram = 1400, passed?: MemberUpdate, buddy = true): Sen
     new ClusterIdentity('test'),
     createGossipSettings('lan', { datagram, buddy }),
   )
-  const send = (dispatch: Partial<SendOptions> = {}): Message => {
+  const send = (dispatch: Partial<GossipSendOptions> = {}): Message => {
     post.send({ kind: 'gossip' }, { to: TO, via: 'datagram', ...dispatch })
     const effect = at(outbox.drain(), 0)
     if (effect.kind !== 'send' && effect.kind !== 'stream') throw new Error(effect.kind)

@@ -12,9 +12,30 @@ const RENAMED_KINDS: Record<string, Record<string, string>> = {
   'a message of the locks': { state: 'promise', outranked: 'nack' },
 }
 
-function renameKinds({ format, decoded }: MessageSample): unknown {
-  return JSON.parse(JSON.stringify(decoded), (key, value: unknown) =>
-    key === 'kind' && typeof value === 'string' ? (RENAMED_KINDS[format]?.[value] ?? value) : value,
+/** Fields that have been renamed since c9db32be, by format. A nested field is `parent.field`. */
+const RENAMED_FIELDS: Record<string, Record<string, string>> = {
+  'a message of gossip': {
+    patience: 'nackTimeout',
+    wants: 'fetchRequests',
+    rows: 'memberDigests',
+    'rows.fold': 'bucketCount',
+    'rows.told': 'includedBuckets',
+    'rows.rows': 'digests',
+    'rows.stand': 'stateVersion',
+  },
+}
+
+/** Translates a value that c9db32be decoded into today's names. */
+function translateNames(format: string, value: unknown, parent = ''): unknown {
+  if (Array.isArray(value)) return value.map((item) => translateNames(format, item, parent))
+  if (typeof value === 'string' && parent === 'kind') return RENAMED_KINDS[format]?.[value] ?? value
+  if (typeof value !== 'object' || value === null) return value
+  const renamed = RENAMED_FIELDS[format] ?? {}
+  return Object.fromEntries(
+    Object.entries(value).map(([name, field]) => [
+      renamed[`${parent}.${name}`] ?? renamed[name] ?? name,
+      translateNames(format, field, name),
+    ]),
   )
 }
 
@@ -26,7 +47,7 @@ describe.each([...new Set(samples.map(({ format }) => format))])('format "%s"', 
     )
     for (const sample of samples.filter((each) => each.format === name)) {
       const { hex, roundTrips } = sample
-      const decoded = renameKinds(sample)
+      const decoded = translateNames(name, sample.decoded)
       const bytes = fromHex(hex)
       expect({ decoded: toPlainJson(format.decode(bytes)) }).toMatchObject({ decoded })
       if (roundTrips)

@@ -65,7 +65,9 @@ test('every field type reachable from Node can be serialized', () => {
   // identity.
   expect(unserializable).toEqual(['PendingRequests.lastInputs: unknown'])
   // CopyOnWritePages is abstract.
-  expect(Object.keys(nodeClasses).filter((name) => !reachedClasses.has(name))).toEqual(['CopyOnWritePages'])
+  expect(Object.keys(nodeClasses).filter((name) => !reachedClasses.has(name))).toEqual([
+    'CopyOnWritePages',
+  ])
 })
 
 test('the check detects a class that is missing from the registry', () => {

@@ -18,7 +18,7 @@ export const MAX_CONNECTIONS = 2048
 /** Limit on the memory for incomplete frames, across all connections. */
 export const MAX_PARTIAL_FRAME_BYTES = 128 * 1024 * 1024
 
-export interface StreamOptions {
+export interface TcpStreamOptions {
   readonly onFrame: (from: Address, bytes: Uint8Array) => void
   readonly onClosed: (peer: Address, why: StreamCloseReason) => void
   /** Defaults to `IDLE_TIMEOUT_MS`. */
@@ -69,11 +69,11 @@ export class StreamTransport {
   private partialFrameBytes = 0
   private readonly server: Server
   private readonly endpoints: EndpointParser
-  private readonly options: StreamOptions
+  private readonly options: TcpStreamOptions
   private interceptor: ConnectionInterceptor | undefined
   private closing = false
 
-  constructor(server: Server, endpoints: EndpointParser, options: StreamOptions) {
+  constructor(server: Server, endpoints: EndpointParser, options: TcpStreamOptions) {
     this.server = server
     this.endpoints = endpoints
     this.options = options

@@ -134,7 +134,7 @@ export function createDefaultNote([program = '']: readonly string[]): string {
 
 // ---- Acquiring the lock ----
 
-export interface AcquireRequest {
+export interface LockCommandRequest {
   readonly url: string
   readonly name: string
   /** Identifies the requester in lock listings. */
@@ -162,7 +162,7 @@ export interface AgentLock {
  *
  * @throws {CommandFailure} with status `EXIT_NOT_ACQUIRED` on timeout
  */
-export async function acquireAgentLock(request: AcquireRequest): Promise<AgentLock> {
+export async function acquireAgentLock(request: LockCommandRequest): Promise<AgentLock> {
   const { url, note, stop: signal } = request
   const name = validateLockName(request.name)
   // `fetch` pools and hides its connections, so the command could not inherit one.

@@ -50,7 +50,7 @@ import {
   SessionId,
   estimateValueSize,
 } from './lock.js'
-import { MAX_CLOCK_DRIFT, type ClusterClock } from './timing.js'
+import { MAX_CLOCK_DRIFT, type LockWallClock } from './timing.js'
 
 /** After a recovery, new voters wait this long so that all earlier sessions have expired. */
 export const MAX_SESSION_TTL_MS: Millis = 60_000
@@ -236,7 +236,7 @@ type AcceptorPhase =
   | 'storing'
   | 'voting'
 
-export interface AcceptorMembers extends ClusterClock {
+export interface AcceptorMembers extends LockWallClock {
   /**
    * Whether any member is ephemeral. If all members have a disk, one of them would remember an
    * earlier ring.
@@ -1279,7 +1279,7 @@ interface Renewal {
 
 /** One acceptor's view of the sessions of all agents, timed by its own clock alone. */
 export class SessionTable {
-  private readonly members: ClusterClock
+  private readonly members: LockWallClock
   /** When this acceptor started or began to vote. Every session counts as renewed at that time. */
   private readonly since: Millis
   /**
@@ -1291,7 +1291,7 @@ export class SessionTable {
   /** Rejected sessions whose revocation is durable and so may be reported; bounded by the hosts. */
   private readonly revoked = new Map<HostId, SessionId>()
 
-  constructor(members: ClusterClock, since: Millis, refused: readonly SessionId[]) {
+  constructor(members: LockWallClock, since: Millis, refused: readonly SessionId[]) {
     this.members = members
     this.since = since
     this.rejected = new Map(refused.map((session) => [session.host, session]))

@@ -29,7 +29,7 @@ import { NEVER, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
 import { majority, type LockVoters } from '../record/record.js'
-import type { AcquireRequest, WaitReason } from './lock-event.js'
+import type { AcquireRequest, AcquireWaitReason } from './lock-event.js'
 import type { LockReply, LockBodyByKind, LockBody } from './lock-message.js'
 import type { LockOutbox } from './lock-outbox.js'
 import { isQuorum, isSameId, findLockNameProblem, type LockValue, type SessionId } from './lock.js'
@@ -39,7 +39,7 @@ import {
   WORK_STOP_MS,
   CLIENT_STOP_MS,
   computeSessionTtl,
-  type ClusterClock,
+  type LockWallClock,
 } from './timing.js'
 
 type PrepareReply = Extract<LockReply, { readonly kind: 'promise' }>
@@ -110,7 +110,7 @@ interface CallerQueue {
   /** Callers that have not received any notification yet. */
   readonly unnotified: Map<number, Caller>
   /** The wait reason last sent to the other callers. */
-  waitReason: WaitReason | undefined
+  waitReason: AcquireWaitReason | undefined
 }
 
 type RemoteGrant = LockValue & { readonly holder: NonNullable<LockValue['holder']> }
@@ -169,7 +169,7 @@ type Outcome =
   | {
       readonly kind: 'waiting'
       readonly name: string
-      readonly why: WaitReason
+      readonly why: AcquireWaitReason
       readonly value: LockValue | null
     }
 
@@ -183,13 +183,13 @@ export interface LockProposerOptions {
    */
   readonly isNew: boolean
   readonly random: Random
-  readonly members: ClusterClock
+  readonly members: LockWallClock
 }
 
 export class LockProposer {
   private readonly self: HostId
   private readonly ttl: Millis
-  private readonly members: ClusterClock
+  private readonly members: LockWallClock
   private readonly outbox: LockOutbox
   private readonly random: Random
   private readonly lease: Lease
@@ -916,7 +916,7 @@ export class LockProposer {
    * Notifies the callers whose wait reason has changed. If only the holder has changed, notifies
    * just new callers and the first `NOTIFIED_QUEUE_HEAD_LENGTH`.
    */
-  private notifyWaiting(name: string, why: WaitReason, value: LockValue | null): void {
+  private notifyWaiting(name: string, why: AcquireWaitReason, value: LockValue | null): void {
     const queue = this.queues.get(name)
     if (queue === undefined) return
     const status = `${why} ${value?.token ?? 0}`

@@ -67,6 +67,6 @@ export function computeBallotBackoff(failures: number): Millis {
 }
 
 /** Provides the wall time, in epoch milliseconds by the clocks of most members. */
-export interface ClusterClock {
+export interface LockWallClock {
   time(now: Millis): number
 }

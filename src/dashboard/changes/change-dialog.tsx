@@ -9,7 +9,7 @@ import { CopyableCommand, AgentMessage } from '../message.js'
 import type { ChangeDraft, DraftInput } from './draft.js'
 import { Preview } from './preview.js'
 
-export interface RequestTarget {
+export interface ChangeTarget {
   readonly hostId: string
   /** Null if there is no ring. */
   readonly clusterId: string | null
@@ -21,7 +21,7 @@ interface ChangeDialogProps {
    * The agent and cluster that the page showed when the dialog opened. The page's address may lead
    * to another agent by now.
    */
-  readonly target: RequestTarget
+  readonly target: ChangeTarget
   readonly onSubmitted: () => void
   readonly onClose: () => void
 }
@@ -162,7 +162,7 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
 /** Builds the headers that make an agent reject a request intended for another agent or cluster. */
 function buildIdentityHeaders(
   { targetsAgent }: ChangeDraft,
-  { hostId, clusterId }: RequestTarget,
+  { hostId, clusterId }: ChangeTarget,
 ): Record<string, string> {
   return {
     ...(targetsAgent === true && { [HOST_ID_HEADER]: hostId }),

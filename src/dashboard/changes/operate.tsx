@@ -4,12 +4,12 @@
  */
 import { createContext, type ComponentChildren } from 'preact'
 import { useContext, useState } from 'preact/hooks'
-import { ChangeDialog, type RequestTarget } from './change-dialog.js'
+import { ChangeDialog, type ChangeTarget } from './change-dialog.js'
 import type { ChangeDraft } from './draft.js'
 
 interface OpenDialog {
   readonly draft: ChangeDraft
-  readonly target: RequestTarget
+  readonly target: ChangeTarget
 }
 
 interface ChangeContextValue {
@@ -23,7 +23,7 @@ const ChangeContext = createContext<ChangeContextValue>({ roles: [], open: () =>
 
 interface ChangeProviderProps {
   /** The agent and cluster that currently serve the page. */
-  readonly self: RequestTarget
+  readonly self: ChangeTarget
   readonly roles: readonly string[]
   /** Called after any change has been submitted. */
   readonly onSubmitted: () => void

@@ -2,7 +2,7 @@
  * The details of one node: its outages and their causes, whether it is safe to stop, and the
  * evidence in order.
  */
-import { findOutages, findUpSince, type Outage } from './outages.js'
+import { findOutages, findUpSince, type OutagePeriod } from './outages.js'
 import type { EvidenceEntry } from '../../client/response-schemas.js'
 import { describeSuspicion, formatPhi } from '../../cli/layout/phi.js'
 import { formatElapsed } from '../../cli/layout/time.js'
@@ -102,7 +102,7 @@ function formatUpSince(evidence: readonly EvidenceEntry[], { self, time }: Dashb
   return from === undefined ? `${self.name} first saw it` : formatMoment(from, time)
 }
 
-function formatOutage(name: string, { from, to, why }: Outage, now: number): string {
+function formatOutage(name: string, { from, to, why }: OutagePeriod, now: number): string {
   const since = formatMoment(from, now)
   if (to === null) return `${name} has been unavailable since ${since}. Cause: ${why}.`
   return `${name} was unavailable from ${since} to ${formatMoment(to, now)}, for ${formatElapsed(to - from)}. Cause: ${why}.`

@@ -1,7 +1,7 @@
 /** Derives a node's outages, and their causes, from the evidence about it. */
 import type { EvidenceEntry } from '../../client/response-schemas.js'
 
-export interface Outage {
+export interface OutagePeriod {
   /** Epoch milliseconds. */
   readonly from: number
   /** Null while the outage lasts. */
@@ -14,9 +14,9 @@ const MAX_EVIDENCE_ENTRIES = 32
 const UNAVAILABLE_KINDS = new Set(['down', 'left', 'removed', 'replaced'])
 
 /** Returns the outages, oldest first, as far back as the evidence goes. */
-export function findOutages(evidence: readonly EvidenceEntry[]): Outage[] {
-  const outages: Outage[] = []
-  let open: Outage | undefined
+export function findOutages(evidence: readonly EvidenceEntry[]): OutagePeriod[] {
+  const outages: OutagePeriod[] = []
+  let open: OutagePeriod | undefined
   for (const { time, kind, detail } of evidence) {
     if (UNAVAILABLE_KINDS.has(kind)) open ??= { from: time, to: null, why: detail }
     else if (kind === 'up' && open !== undefined) {

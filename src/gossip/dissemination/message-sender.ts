@@ -48,7 +48,7 @@ export const MAX_RECEIVED_FRAME_BYTES = 1048576
 const HEADER_RESERVE_BYTES = 64
 
 /** The destination of a message and what to include besides its body. */
-export interface SendOptions {
+export interface GossipSendOptions {
   readonly to: Address
   readonly via: Channel
   /**
@@ -123,7 +123,11 @@ export class MessageSender {
   }
 
   /** Sends one message. @returns its size in bytes */
-  send(body: MessageBody, options: SendOptions, sections: readonly SectionWriter[] = []): number {
+  send(
+    body: MessageBody,
+    options: GossipSendOptions,
+    sections: readonly SectionWriter[] = [],
+  ): number {
     const bytes = this.compose(body, options, sections).take()
     this.outbox.send(options.to, bytes, options.via, options.hold)
     return bytes.length
@@ -136,7 +140,7 @@ export class MessageSender {
 
   private compose(
     body: MessageBody,
-    options: SendOptions,
+    options: GossipSendOptions,
     sections: readonly SectionWriter[],
   ): Writer {
     const out = options.via === 'stream' ? frameWriter.reset() : this.resetDatagramWriter()
@@ -159,7 +163,7 @@ export class MessageSender {
     return datagramWriter.reset(this.datagramLimit)
   }
 
-  private appendRumors(out: Writer, options: SendOptions): Writer {
+  private appendRumors(out: Writer, options: GossipSendOptions): Writer {
     const offset = openSection(out, SECTION.rumors)
     if (out.full) {
       out.rewind(offset)
@@ -193,7 +197,7 @@ export class MessageSender {
    * Whether the message needs a rumor section even without piggybacking: for this node's
    * introduction, or to notify the receiver that it is not considered alive.
    */
-  private hasMandatoryRumors(options: SendOptions): boolean {
+  private hasMandatoryRumors(options: GossipSendOptions): boolean {
     return (
       options.introduce === true ||
       (options.row !== undefined && this.shouldNotifyOfState(options.row))
@@ -217,7 +221,10 @@ export class MessageSender {
    * The wall clock is included in introductions and requests for one, since an unknown node's clock
    * may be wrong, and in some pings.
    */
-  private shouldIncludeClock(body: MessageBody, { introduce, whoAreYou }: SendOptions): boolean {
+  private shouldIncludeClock(
+    body: MessageBody,
+    { introduce, whoAreYou }: GossipSendOptions,
+  ): boolean {
     if (introduce === true || whoAreYou === true) return true
     return body.kind === 'ping' && this.clocks.shouldSendClock(body.seq)
   }
@@ -226,7 +233,7 @@ export class MessageSender {
    * Writes this node's wall clock. An unknown receiver has probably sampled few other clocks, so if
    * the local clock is wrong, the cluster's median time is included too.
    */
-  private writeClock(out: Writer, { whoAreYou }: SendOptions): void {
+  private writeClock(out: Writer, { whoAreYou }: GossipSendOptions): void {
     const { localTime, time } = this.clocks
     const offset = openSection(out, SECTION.clock)
     out.u48(Math.max(0, localTime))

@@ -1,7 +1,11 @@
 /**
  * A fake node that grants locks immediately, in request order, for testing the agent's lock layer.
  */
-import type { LockCommand, LockEvent, WaitReason } from '../../../src/cluster/locks/lock-event.js'
+import type {
+  LockCommand,
+  LockEvent,
+  AcquireWaitReason,
+} from '../../../src/cluster/locks/lock-event.js'
 import type { Holder } from '../../../src/cluster/locks/lock.js'
 import type { LockHost } from '../../../src/agent/locks/locks.js'
 
@@ -15,7 +19,7 @@ export class FakeVoters implements LockHost {
   readonly commands: LockCommand[] = []
   readonly warnings: string[] = []
   /** If set, no lock is granted, for this reason. */
-  obstacle: WaitReason | undefined
+  obstacle: AcquireWaitReason | undefined
   /** If set, the reason why the agent cannot join an existing ring. */
   joinProblem: { readonly what: string; readonly next: string } | undefined
   onEvent: (event: LockEvent) => void = () => undefined

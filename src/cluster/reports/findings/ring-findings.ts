@@ -64,7 +64,7 @@ function describeLostQuorum(evidence: LostQuorum): string {
   return `The ring has no quorum at epoch ${evidence.epoch}: ${describeVoters(evidence)}${missing}`
 }
 
-export interface BlockedChange {
+export interface BlockedChangeEvidence {
   readonly id: string
   /** What the change does; '' if that is not known. */
   readonly change: string
@@ -73,7 +73,7 @@ export interface BlockedChange {
   readonly waitingFor: readonly HostId[]
 }
 
-function describeBlocked(noun: string, { id, change, reason }: BlockedChange): string {
+function describeBlocked(noun: string, { id, change, reason }: BlockedChangeEvidence): string {
   return `${noun} ${id}${change && ` (${change})`}: ${reason}`
 }
 
@@ -221,14 +221,14 @@ export const RING_FINDINGS = {
     steps: () => [{ do: 'run', argv: ['murmur', 'config', 'upgrade'], when: 'final' }],
   }),
 
-  'intent.waits': defineFinding<BlockedChange>({
+  'intent.waits': defineFinding<BlockedChangeEvidence>({
     summary: 'a requested ring change is blocked',
     critical: false,
     cause: (evidence) => describeBlocked('Pending change', evidence),
     impact: 'The change has not started.',
   }),
 
-  'movement.waits': defineFinding<BlockedChange>({
+  'movement.waits': defineFinding<BlockedChangeEvidence>({
     summary: 'a range movement is blocked',
     critical: false,
     cause: (evidence) => describeBlocked('Range movement', evidence),
