@@ -45,8 +45,8 @@ const { values, positionals } = parseArgs({
 })
 
 /**
- * Seconds until there was a new leader, and until all shards had owners. `Alone`: the child
- * processes were killed too.
+ * Seconds until there was a new leader, and until all shards had owners. For the figures that end
+ * in `Alone`, the child processes were killed too.
  */
 type Figures = Record<'leads' | 'parts' | 'leadsAlone' | 'partsAlone', number[]>
 

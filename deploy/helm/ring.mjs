@@ -1,11 +1,11 @@
 /**
  * The Helm chart's hook Jobs: node ring.mjs found|shrink PREFIX POD...
  *
- * `prepareUpgrade` runs before an upgrade, against the running agents (RUNNING_API, RUNNING_PODS). It
+ * `shrink` runs before an upgrade, against the running agents (RUNNING_API, RUNNING_PODS). It
  * rejects unsafe upgrades, decommissions the nodes whose pods will be removed, and pauses the
  * rollout of the RACKS.
  *
- * `rollOutAndBootstrap` runs afterwards. It rolls the change out one rack at a time, and bootstraps the ring, if
+ * `found` runs afterwards. It rolls the change out one rack at a time, and bootstraps the ring, if
  * there is none, once all pods are up.
  */
 import { execFileSync } from 'node:child_process'

@@ -1,6 +1,6 @@
 /**
  * Converts mdBook's pages into static chapters for print, without folding, scripts or scrolling.
- * Each becomes `NAME.toXhtml`. Its IDs are prefixed with its name, so that all chapters can also be
+ * Each becomes `NAME.xhtml`. Its IDs are prefixed with its name, so that all chapters can also be
  * joined into one document.
  */
 import { readdirSync, readFileSync } from 'node:fs'

@@ -1,6 +1,7 @@
 /**
  * The simulated disk that holds a host's rows and survives its crashes. An agent's storage changes
- * rows through `write`. An external store uses `merge`, `bid`, `drop` and `purgeTombstones` instead.
+ * rows through `write`. An external store uses `merge`, `presentFencingToken`, `drop` and
+ * `purgeTombstones` instead.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -275,7 +276,7 @@ export class RowStore {
   }
 
   /**
-   * Equivalent to `VersionedStore.purgeTombstones`.
+   * Equivalent to `VersionedStore.settle`.
    * @returns the number of tombstones purged
    */
   purgeTombstones(tombstones: readonly Entry[]): number {

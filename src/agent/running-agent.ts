@@ -226,7 +226,7 @@ export interface Agent {
    * that join it, and each key has at most one owner at a time.
    *
    * @throws {ShareError}
-   * @throws {RangeError} if `deps` is not a power of two up to 4096
+   * @throws {RangeError} if `parts` is not a power of two up to 4096
    */
   share(group: string, options: ShareOptions): Promise<Share>
   /**

@@ -82,7 +82,7 @@ export function msg(
 }
 
 /**
- * A command for the reader to run: `command('removenode', name, '--force')`.
+ * A command for the reader to run: `command('remove', name, '--dry-run')`.
  *
  * @param fixed the constant arguments after `murmur`, separated by spaces
  * @param args further arguments, each one word, which is quoted for the shell if necessary

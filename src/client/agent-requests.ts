@@ -114,7 +114,7 @@ function isBatchUnexecuted({ results }: RouteResponse<BatchRoute>): boolean {
 
 /**
  * Validates a response body and returns it untransformed.
- * @throws {ClientError} `result.strange` if it does not match the schema
+ * @throws {ClientError} `answer.strange` if it does not match the schema
  */
 export function assertResponse<S extends Schema>(
   schema: S,

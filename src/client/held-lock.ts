@@ -143,7 +143,7 @@ function isAgentFailure(error: unknown): error is ClientError {
 }
 
 /**
- * Whether to retry after all agents have been tried. A stream that breaks before any `listener`
+ * Whether to retry after all agents have been tried. A stream that breaks before any `waiting`
  * message would break again every time. Retrying after `lock.closed` cannot loop, since a stopping
  * agent accepts no new request.
  */

@@ -4,6 +4,7 @@ import { joinMessages, StructuredMessage, type MessagePart } from '../base/messa
 
 /** The advice in a response of the API. */
 export interface ReceivedAdvice {
+  /** The advice as one string. It is used only if there are no `steps`. */
   readonly next?: string | null | undefined
   readonly steps?:
     | readonly { readonly says: string; readonly saysParts?: readonly MessagePart[] | undefined }[]

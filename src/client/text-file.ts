@@ -139,7 +139,8 @@ function startsWithUtf8Lines(bytes: Uint8Array): boolean {
 }
 
 /**
- * Whether the bytes at `at` cannot be UTF-8 text: a zero, or a byte of a UTF-16 byte-order mark.
+ * Whether UTF-16 may start at `at`: this byte or the next is zero, or this one may belong to a
+ * byte-order mark.
  */
 function isNonUtf8At(bytes: Uint8Array, at: number): boolean {
   return bytes[at] === 0 || bytes[at + 1] === 0 || (bytes[at] ?? 0) >= 0xfe

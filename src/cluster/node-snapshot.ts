@@ -1,6 +1,6 @@
 /**
  * Serializes and restores a node's complete state. The restored node produces the same effects for
- * the same inputs. Every recording starts with such a snapshot.
+ * the same inputs. A recording of a node's inputs, kept for replay, starts with such a snapshot.
  */
 import { LinkedQueue } from '../base/linked-queue.js'
 import { Random } from '../base/random.js'

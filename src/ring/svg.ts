@@ -42,7 +42,7 @@ export function svgRect(
   return svgElement('rect', { x, y, width, height, rx: 2, ...attributes })
 }
 
-/** Renders a `svgTooltip` element, which browsers show on hover. */
+/** Renders a `title` element, which browsers show on hover. */
 export function svgTooltip(content: string): string {
   return svgElement('title', {}, [escapeXml(content)])
 }

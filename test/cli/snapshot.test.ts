@@ -222,7 +222,7 @@ test('corruption is detected if the checksum is in a later chunk than the last l
   expect(world.err.text).toContain('is corrupt')
 })
 
-test('restore and import handle rows that fit neither a URL path nor a text batch', async () => {
+test("restore and import write 200 KB values under the key '..' and under a 20 KB key", async () => {
   const keys = ['..', 'k'.repeat(20_000)]
   writeFileSync(
     join(folder, 'odd.snapshot'),

@@ -7,11 +7,13 @@ import { pauseRollout, rollOutByRack, type Rack } from '../../deploy/helm/turns.
 import { errorMessage } from '../../src/base/error-details.js'
 
 /**
- * Simulates a rollout over racks of two pods. In each pause, Kubernetes updates every rack that is
- * released. Returns the order in which racks started, and the outcome.
+ * Simulates a rollout over racks of two pods. Each time the rollout sleeps, the model updates every
+ * rack whose partition is 0. Returns the order in which racks started, and the outcome. In 'bc a
+ * done', b and c started together; 'waits' means that the rollout never finished.
  *
  * @param ready number of ready pods in each rack before the rollout
- * @param stuck racks whose new pods never become ready
+ * @param stuck racks whose new pods never become ready, one letter each
+ * @param hasReserve whether the cluster can tolerate another failure
  */
 async function simulateRollout(ready: Record<string, number>, stuck: string, hasReserve = false) {
   const all = Object.entries(ready).map(([name, count]): Rack => {

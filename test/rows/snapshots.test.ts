@@ -17,7 +17,7 @@ const UNUSED_RPC: Rpc = {
   close: () => Promise.resolve(),
 }
 
-test('a node with a possibly stale disk is read only for a partial snapshot', () => {
+test('a full snapshot skips possibly stale and non-voting nodes; a partial one reads from a possibly stale node', () => {
   const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
   const ids = ['n1', 'n2', 'n3'].map(hostIdFor)
   const [self = '', ...others] = ids

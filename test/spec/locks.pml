@@ -194,7 +194,7 @@ inline handleAccepted(p) {
   fi
 }
 
-/* ---- Acceptor: the register (voter.ts) ---- */
+/* ---- Acceptor: the register (acceptor.ts) ---- */
 
 inline persist(a) {
   A[a].diskValue = DISK(A[a].value);
@@ -240,7 +240,7 @@ inline accept(a, m, isDurable) {
 #define CAN_EVICT(a) (A[a].value == FREE)
 inline evict(a) { A[a].acceptedAt = 0; A[a].promisedTo = 0 }
 
-/* ---- Leases (proposer.ts: Lease, LockHolders; voter.ts: Sessions) ---- */
+/* ---- Leases (proposer.ts: Lease, LeaseWatcher; acceptor.ts: SessionTable) ---- */
 
 #define RENEWS(p, a, set) (!HAS(set, a) || (VOTES_IN(a, P[p].config) && !HAS(P[p].rejectedBy, a)))
 #define CAN_RENEW(p, set) (QUORUM(set, members[P[p].config]) && EVERY_ACCEPTOR(RENEWS, p, set))
@@ -266,7 +266,7 @@ inline startLeaseTimers(a) {
   i = 0
 }
 
-/* ---- Acceptor: reconfiguration (voter.ts) ---- */
+/* ---- Acceptor: reconfiguration (acceptor.ts) ---- */
 
 inline dropRegister(a) {
   A[a].acceptedAt = 0; A[a].value = FREE; A[a].promisedTo = 0; clearRevocations(a)
@@ -358,7 +358,7 @@ inline startReconfiguration() { ring++ }
 #define CAN_END_RECONFIGURATION (ring % 2 && QUORUM(ready, members[CONFIG(ring)]))
 inline endReconfiguration() { ring++; ready = 0 }
 
-/* ---- Recovery, and ephemeral rings: a configuration starts empty (voter.ts) ---- */
+/* ---- Recovery, and ephemeral rings: a configuration starts empty (acceptor.ts) ---- */
 
 inline recover() { ring = 2 * (CONFIG(ring) + 1); ready = 0 }
 

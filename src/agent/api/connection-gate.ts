@@ -19,8 +19,8 @@ export const API_IDLE_TIMEOUT_MS = 60_000
 /** Time that a connection over the limit has to send its request, which is then rejected. */
 const OVER_LIMIT_TIMEOUT_MS = 1000
 /**
- * Closes idle keep-alive connections. It is much longer than the time advertised in `REUSE`, so
- * that the close does not race with a request.
+ * Closes idle keep-alive connections. It is much longer than the time advertised in
+ * `KEEP_ALIVE_VALUE`, so that the close does not race with a request.
  */
 const KEEP_ALIVE_TIMEOUT_MS = 15_000
 /**

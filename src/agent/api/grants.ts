@@ -1,5 +1,5 @@
 /**
- * The format of the tokens file: one `NAME_PATTERN ROLES SHA-256` per line. A token is 32 random bytes and
+ * The format of the tokens file: one `NAME ROLES SHA-256` per line. A token is 32 random bytes and
  * cannot be recovered from its hash, so the file may be world-readable. Write access to it amounts
  * to full API access.
  */

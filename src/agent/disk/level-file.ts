@@ -88,7 +88,8 @@ export function writeBatch(level: LevelDatabase, changes: readonly Change[]): Pr
 
 /**
  * Performs a write.
- * @param doubtful whether the previous write failed, in which case it may still have been applied
+ * @param lastWriteFailed whether the previous write failed, in which case it may still have been
+ *   applied
  */
 type WriteOperation = (level: LevelDatabase, lastWriteFailed: boolean) => Promise<void>
 

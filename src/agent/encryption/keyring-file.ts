@@ -24,7 +24,10 @@ const GROUP_AND_OTHER_BITS = 0o077
  */
 const FORBIDDEN_BITS_IF_ROOT_OWNED = 0o037
 
-/** @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable or keyring.damaged */
+/**
+ * @throws {OperatorError} keyring.missing, keyring.open (other users can access the file),
+ *   keyring.unreadable or keyring.damaged
+ */
 export async function openKeyring(path: string): Promise<Keyring> {
   const bytes = await readPrivateFile(path)
   try {

@@ -10,7 +10,7 @@ export function formatEvent(entry: Announcement, localHostId: string = entry.hos
   const isAboutSelf = entry.node === entry.agent && entry.hostId === localHostId
   const subject = isAboutSelf ? '' : ` ${entry.node} (${entry.hostId.slice(0, 8)})`
   const details = Object.entries(entry.details)
-    // `reason` already contains the steps as text.
+    // Skip the structured `steps` detail: the `reason` detail has the same advice as text.
     .filter(([key]) => key !== 'steps')
     .map(([key, value]) => ` ${key}=${formatDetail(value)}`)
   return `${entry.event}${subject}${details.join('')}`

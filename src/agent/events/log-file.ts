@@ -25,7 +25,7 @@ export interface LogFile {
   readonly path: string
   /** The size in bytes at which the file is rotated, or 0 for no limit. */
   readonly size: number
-  /** The age in days at which the file is rotated, at midnight UTC, or 0 for no limit. */
+  /** The rotation period in days, aligned to midnight UTC (Monday for 7), or 0 for none. */
   readonly days: number
   /** The number of rotated files to keep. */
   readonly keep: number

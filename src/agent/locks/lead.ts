@@ -76,7 +76,7 @@ async function campaign(
     if (error.code === 'lock.closed') return 'over'
     if (error.waiting || error.code === 'lock.name') throw error
     // The remaining errors need an operator. `lock` waits several seconds before it throws them, so
-    // retrying does not spin. A missing ring is already logged by `Ringless`.
+    // retrying does not spin. The agent reports a missing ring separately.
     if (error.code !== 'lock.ring')
       locks.host.warn(
         `${error.message} ${error.next} Until then, no leader can be elected for ${name}.`,

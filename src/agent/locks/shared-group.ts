@@ -499,7 +499,7 @@ export interface AskOptions {
   readonly wait?: Millis | undefined
   /**
    * Whether the request is safe to execute twice. If so, it is retried when its outcome is unknown,
-   * for example after a broken connection. Otherwise a `ShareError` with code `share.createUnknownOutcomeError` is
+   * for example after a broken connection. Otherwise a `ShareError` with code `share.unsure` is
    * thrown.
    */
   readonly repeatable?: boolean | undefined

@@ -1,4 +1,4 @@
-/** Runs a user's module inside `murmur agent` (the setting `application`). */
+/** Runs a user's module inside `murmur agent` (the setting `program`). */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { msg, setting } from '../../base/message.js'

@@ -26,7 +26,10 @@ export class WatchedService {
   /** False for services from the settings or the embedding application. */
   isRegisteredByApi = false
   private readonly usesPortTable: boolean
-  /** Updated by `observeStatus`. Set it to undefined to restart the count. */
+  /**
+   * When `observeStatus` first saw the service unhealthy; undefined while it is healthy. Set it to
+   * undefined to restart the count.
+   */
   unhealthySince: Millis | undefined
   private readonly health: ServiceHealth
   private readonly host: string

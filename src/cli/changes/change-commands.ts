@@ -1,6 +1,6 @@
 /**
- * Names, flags and help of the commands that change the ring or report on changes. They are
- * implemented in `changes.ts`.
+ * Names, flags and help of the commands that change the ring or report on changes. Their
+ * implementations are imported lazily from this directory.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { createLazyAction, apiOption, jsonOption, type CommandHandler } from '../query-command.js'
@@ -164,7 +164,7 @@ Examples:
   murmur doctor --json | jq -r '.findings[].code'
 `
 
-/** Adds the commands that remove nodes from the cluster, and `printCleanupStatus`. */
+/** Adds the commands that remove nodes from the cluster, and `cleanup`. */
 function addMemberCommands(program: Command, context: CommandContext): void {
   addChangeCommand<{ force?: true }>(
     program,

@@ -61,7 +61,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
  * a line.
  */
 const ESCAPABLE_CHARACTERS = [...Object.keys(ESCAPES), 'x', 'N', '"', '\\', '\n', '']
-/** How database exports write NULL_CELL. */
+/** How database exports write NULL. */
 const NULL_CELL = '\\N'
 
 function unescapeCell(cell: string): string {
@@ -76,9 +76,9 @@ function unescapeCell(cell: string): string {
 }
 
 /**
- * Guesses from one record whether its file uses backslash escapes: `yes` if a cell is `NULL_CELL` or its
- * quotes are valid only with escapes, `no` if a backslash precedes a character that no database
- * escapes, and undefined if there is no backslash.
+ * Guesses from one record whether its file uses backslash escapes: `yes` if a cell is `\N` (NULL)
+ * or its quotes are valid only with escapes, `no` if a backslash precedes a character that no
+ * database escapes, and undefined if there is no backslash.
  */
 export function detectEscapes(text: string, delimiter: string): 'yes' | 'no' | 'maybe' | undefined {
   if (!text.includes('\\')) return undefined

@@ -26,7 +26,10 @@ export interface TopDetails {
   readonly moves: Pick<MovesResponse, 'moves' | 'intents'>
   /** The first 1,000 locks in name order. */
   readonly locks: readonly HeldLockEntry[]
-  /** For a few of the nodes that are not up: since when, in epoch milliseconds. */
+  /**
+   * When each node stopped being up, in epoch milliseconds, or null if unknown. Fetched for at most
+   * `MAX_EXPLAINED_NODES` nodes.
+   */
   readonly since: readonly (readonly [hostId: string, since: number | null])[]
 }
 

@@ -29,7 +29,7 @@ const connection = new Socket({ fd: LOCK_CONNECTION_FD, readable: true, writable
 let heartbeatTimer = setTimeout(handleLockLost, CLIENT_HEARTBEAT_TIMEOUT_MS)
 connection.on('data', (chunk) => {
   if (hasCommandExited()) process.exit()
-  // An agent that is shutting down sends `handleLockLost`, then waits for the command to exit.
+  // An agent that is shutting down sends `lost`, then waits for the command to exit.
   if (chunk.includes('"event":"lost"')) return handleLockLost()
   clearTimeout(heartbeatTimer)
   heartbeatTimer = setTimeout(handleLockLost, CLIENT_HEARTBEAT_TIMEOUT_MS)

@@ -1,5 +1,5 @@
 /**
- * Defines `printRing`, `printEndpoints` and `printRanges`, which show ownership as the contacted agent sees
+ * Defines `ring`, `endpoints` and `describering`, which show ownership as the contacted agent sees
  * it.
  */
 import { Option, type Command } from 'commander'

@@ -1,7 +1,7 @@
 /**
  * The Paxos learner: fetches the ring records that the voters have chosen.
  *
- * Catching up: if a peer has a later epoch, this node requests the missing records with an `requestNewerRecords`
+ * Catching up: if a peer has a later epoch, this node requests the missing records with an `ask`
  * message. All nodes have the same sequence of records, so any peer will do, and another is tried
  * after a timeout.
  *
@@ -17,7 +17,7 @@
  * for from any node.
  *
  * History: a node that is new or was down for long has only the latest record, and requests earlier
- * ones with a `fetchHistory` message. Each is verified by its digest, so any member may send them.
+ * ones with a `recall` message. Each is verified by its digest, so any member may send them.
  */
 import { assert, assertDefined } from '../../base/assert.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'

@@ -130,7 +130,7 @@ export class Proposals {
   private readonly deps: ProposalsDeps
   private readonly settings: RingSettings
   private readonly gossipPeriod: Millis
-  /** The last `VoterAgreement.mark` seen. */
+  /** The last `VoterAgreement.fingerprint` seen. */
   private agreementFingerprint = ''
   /** When the voters' states last changed. */
   private stableSince: Millis = 0

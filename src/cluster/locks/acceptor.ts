@@ -6,14 +6,12 @@
  *   every ballot up to the ceiling counts as promised. For example, with a ceiling of 8192, ballots 5
  *   and 6 are promised without a write, and a restarted acceptor rejects both.
  * - A held lock is promised only to its holder until this acceptor has revoked the holder's
- *   session. For
- *   example, while A holds a lock, B's `handlePrepare` returns the value but no promise, so it cannot disrupt A's
- *   release. A session is revoked only after a full TTL without renewal by this acceptor's clock,
- *   never because gossip considers the host down.
+ *   session. For example, while A holds a lock, B's `prepare` returns the value but no promise, so
+ *   it cannot disrupt A's release. A session is revoked only after a full TTL without renewal by
+ *   this acceptor's clock, never because gossip considers the host down.
  * - A reply on which a grant or a revocation depends is sent only once the change is durable.
  * - The acceptors of a new configuration fetch the registers from a majority of the previous ones,
- *   which
- *   have stopped voting by then.
+ *   which have stopped voting by then.
  *
  * The class covers, in order: reconfiguration, state transfer, Paxos requests, sessions, stale
  * disks and persistence. The in-memory registers, sessions and queues follow at the end of the
@@ -423,7 +421,7 @@ export class LockAcceptor {
       return isStarting ? undefined : this.sendPage(head.sender, body.after, now)
     if (this.phase !== 'voting') return
     if (body.kind === 'renew') return this.handleRenew(body, now)
-    // `completeWrite` has no reply. Other agents learn of the revocation when they query the lease.
+    // `end` has no reply. Other agents learn of the revocation when they query the lease.
     if (body.kind === 'end') return this.startRevocation(body.session, body.session.host, now)
     if (isStarting) return
     switch (body.kind) {

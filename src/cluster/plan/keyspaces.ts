@@ -60,8 +60,8 @@ export function planCreateKeyspace(
   const keyspaces = [...record.keyspaces, created]
   keyspaces.sort((a, b) => (a.name < b.name ? -1 : 1))
   const next = { ...record, keyspaces }
-  // With one or two replicas, the barriers of a running removal would wait for the node being
-  // removed.
+  // With one or two replicas, a quorum needs every replica, including a dead node that is being
+  // removed. Creating the keyspace now would stall that removal.
   const blockingRemoval = record.moves.find(
     (move) => findGroupsWithoutQuorum(next, move).length > 0,
   )

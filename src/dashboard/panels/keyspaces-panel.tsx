@@ -1,4 +1,7 @@
-/** The keyspaces with their replication and repair status. Hidden if the cluster has no use for them. */
+/**
+ * The keyspaces with their replication and repair status. Hidden if there are no keyspaces and the
+ * cluster stores no data.
+ */
 
 import {
   repairDraft,

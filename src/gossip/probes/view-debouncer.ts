@@ -23,7 +23,7 @@ const MAX_VIEW_WINDOWS = 20
 const MAX_CUT_WINDOWS = 4
 
 /**
- * How a member changed since the last view. `onNewGeneration` means a new generation of a member that was
+ * How a member changed since the last view. `renewed` means a new generation of a member that was
  * in that view.
  */
 type ChangeKind = 'joined' | 'renewed' | 'gone'

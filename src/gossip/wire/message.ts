@@ -44,8 +44,8 @@ export interface MemberDigest {
 }
 
 /**
- * Requests a member's state and its metadata after a version. `about` is an instance ID, or a host
- * tag to match any generation.
+ * Requests a member's state, and its metadata that is newer than the metadata version `after`.
+ * `about` is an instance ID, or a host tag (a hash of the host ID alone) to match any generation.
  */
 export interface FetchRequest {
   readonly about: InstanceId
@@ -63,11 +63,12 @@ export interface Message {
   readonly incarnation: Incarnation
   /** The hash of the sender's member table. Nodes with equal hashes have equal views. */
   readonly digest: number
-  /** Requests the receiver's introduction. */
+  /** Asks the receiver to reply with its full identity and its cluster name. */
   readonly whoAreYou: boolean
   /**
-   * Set if all of the sender's tombstones are on disk and no member is missing. A matching table
-   * hash then acknowledges all tombstones.
+   * Set if all of the sender's tombstones are on disk and it has contacted, since it started, every
+   * member that it believes to be present (see `missing-members.ts`). A matching table hash then
+   * acknowledges all tombstones.
    */
   readonly settled: boolean
   /** The cluster name. Sent only with a self-introduction, and '' otherwise. */

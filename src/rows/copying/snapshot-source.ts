@@ -77,6 +77,7 @@ export class SnapshotSource {
     return found.floor
   }
 
+  /** Forgets the corrupt keys up to and including `key`. */
   advancePast(key: Uint8Array): void {
     if (this.corruptKeys.length > 0)
       this.corruptKeys = this.corruptKeys.slice(countKeysUpTo(this.corruptKeys, key))

@@ -2,10 +2,10 @@
  * Publishes whether this replica is up to date. Coordinators contact replicas that are behind last.
  *
  * After a start, the node is behind until every live member confirms that it has no hints for it. A
- * member that comes up is polled too, because it may have considered this node down. So is a member
- * that reports missed writes without hints; the node is then behind until repair has covered that
- * time. If its disk turns out to be stale (restored from a backup, say) or has lost rows, it is
- * behind until all rows have been repaired.
+ * member that comes up is polled too, because it may have considered this node down. A member is
+ * also polled if it reports that this node missed writes for which it kept no hints. This node is
+ * then behind until repair has covered those writes. If its disk turns out to be stale (restored
+ * from a backup, say) or has lost rows, it is behind until all rows have been repaired.
  *
  * A node that is behind still serves requests. Other replicas have the writes that it lacks, and
  * without it no quorum read could succeed while one more replica is down.
@@ -188,7 +188,8 @@ export class CatchUp implements Pick<Service, 'answer'> {
       unconfirmed = this.unconfirmedMembers
     ) {
       const { sight } = this.deps
-      // Until it has reached a quorum, this node does not know which members are up.
+      // This node becomes `trusted` only after it has heard from a quorum of voters. Before that,
+      // it does not know which members are up.
       const isKnown = sight.record !== undefined && sight.trusted
       if (isKnown && unconfirmed.length === 0 && !this.needsFullRepair) break
       const hasHints: (boolean | undefined)[] = []

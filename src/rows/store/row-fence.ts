@@ -4,6 +4,9 @@
  * rejects lower ones, so a lock holder paused beyond its lease can change nothing. The token is
  * also the most significant part of a version, so an earlier holder's write stays older than a
  * later holder's, however it is streamed or repaired.
+ *
+ * A `Fence` is a lock and a token, as a client sends them. A `FenceToken` adds the time at which
+ * the token was presented. A `RowGuard` is the fence under which a stored version was written.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import type { ConsistencyLevel } from '../../base/consistency-level.js'
@@ -34,8 +37,9 @@ export function levelWithFence(level: ConsistencyLevel): ConsistencyLevel {
 }
 
 /**
- * Merges two versions of a row into the newer one with the higher presented token. The merge is
- * commutative, associative and idempotent, unless two locks race for a row that neither guards yet.
+ * Returns the newer of two versions of a row, carrying the higher of their presented tokens. The
+ * merge is commutative, associative and idempotent, unless two locks race for a row that neither
+ * guards yet.
  *
  * @returns `a` or `b` itself, unless the two have to be combined
  */
@@ -112,9 +116,9 @@ export function findRejectingFence(
 }
 
 /**
- * Returns the lock and token that an incoming version presents. If the lock holder adopted the
- * value unchanged, the result includes the timestamp at which the holder presented its token, so
- * that a later presentation rejects the write.
+ * Returns the lock and token that an incoming version presents. If the lock holder only rewrote an
+ * existing value under its token (`own` is false), the result includes the timestamp at which the
+ * holder presented its token, so that a later presentation of the same token rejects the write.
  */
 export function getWriteFence(value: Uint8Array): Fence | FenceToken | undefined {
   if (!hasGuardOrToken(value)) return undefined

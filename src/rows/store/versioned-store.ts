@@ -123,7 +123,7 @@ interface BatchFailure {
 
 /**
  * Restores a corrupt row from other replicas, and rejects on a temporary failure. Resolves to
- * `lostKeys` if too many replicas are corrupt to recover the row, in which case the next write replaces
+ * `lost` if too many replicas are corrupt to recover the row, in which case the next write replaces
  * it.
  */
 export type RestoreRow = (key: Uint8Array) => Promise<'mended' | 'lost'>

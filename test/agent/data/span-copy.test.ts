@@ -120,7 +120,8 @@ test('rows that are fetched again are throttled too', async () => {
   }
   const request = { of: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
   await streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
-  // The second pass waits until the limiter has charged for the first.
+  // The digest differs, so the rows are fetched again. The second fetch waits until the rate limit
+  // has allowed the first one's bytes.
   expect(now).toBeGreaterThanOrEqual(bytes.length)
 })
 

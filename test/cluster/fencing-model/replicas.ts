@@ -140,7 +140,7 @@ export class Replicas {
     return decision.result
   }
 
-  /** Restores a corrupt row from the other replicas, as `KeyValue.learn` and `CorruptRowRepairer` do. */
+  /** Restores a corrupt row from the other replicas, as `KeyValue` and `CorruptRowRepairer` do. */
   private restore(hostId: HostId): 'readable' | 'lost' | 'unknown' {
     const { isCorrupt, knowsGuards } = this.getDisk(hostId)
     if (!isCorrupt) return 'readable'
