@@ -107,7 +107,8 @@ export class StoreAgent implements StoreAgentApi {
    * comparison.
    */
   private segmentCache:
-    { readonly record: RingRecord; readonly pieces: readonly RepairSegment[] } | undefined
+    | { readonly record: RingRecord; readonly pieces: readonly RepairSegment[] }
+    | undefined
 
   /**
    * @param origin the first request ID. It must exceed all IDs of earlier starts, whose responses

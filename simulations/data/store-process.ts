@@ -105,7 +105,9 @@ export interface StoreProcessDeps {
  * What a coroutine can wait for: another store's response, a delay, or the end of other coroutines.
  */
 type CoroutineWait =
-  { readonly to: HostId; readonly exchange: ExchangeRequest } | Millis | readonly Coroutine[]
+  | { readonly to: HostId; readonly exchange: ExchangeRequest }
+  | Millis
+  | readonly Coroutine[]
 type Coroutine<T = void> = Generator<CoroutineWait, T, ExchangeResponse | undefined>
 
 export class StoreProcess {

@@ -140,7 +140,7 @@ describe('a writer with a size limit', () => {
         for (const one of fields) writeField(out, one)
         expect(out.length).toBeLessThanOrEqual(limit)
         expect(out.full).toBe(encodeFields(...fields).length > limit)
-        if (out.full) expect(() => out.take()).toThrow('did not fit')
+        if (out.full) expect(() => out.take()).toThrow('not overflowed')
         else expect(out.take()).toEqual(encodeFields(...fields))
       }),
     )
@@ -167,7 +167,7 @@ describe('a writer with a size limit', () => {
     out.reset()
     out.u32(4)
     expect([...out.take()]).toEqual([0, 0, 0, 4])
-    expect(() => out.reset(5)).toThrow('limit within')
+    expect(() => out.reset(5)).toThrow('limit is within')
   })
 
   test('never overwrites a buffer that it has already returned', () => {
@@ -194,7 +194,7 @@ describe('a writer with a size limit', () => {
     const out = new Writer(5)
     out.u32(0)
     out.patch24(1, 0x010203)
-    expect(() => out.patch24(2, 9)).toThrow('patch within')
+    expect(() => out.patch24(2, 9)).toThrow('patched bytes')
     expect([...out.take()]).toEqual([0, 1, 2, 3])
   })
 })

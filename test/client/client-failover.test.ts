@@ -237,11 +237,15 @@ test("a lock wait beyond the agent's maximum is sent as unlimited", async () => 
 
 test.each([
   ['not to a different node at a discovered address', { hostIds: ['0', 'stranger'] }, 3],
-  ['to one of the same datacenter first', { unlike: [{}, { dc: 'far' }] }, 3],
-  ['to one on another address of loopback', { unlike: [{}, { address: '127.0.0.2:2' }] }, 2],
+  ['to one of the same datacenter first', { gossipOverrides: [{}, { dc: 'far' }] }, 3],
+  [
+    'to one on another address of loopback',
+    { gossipOverrides: [{}, { address: '127.0.0.2:2' }] },
+    2,
+  ],
   [
     'even if that agent saw all others as down',
-    { unlike: [{}, { liveness: 'down' }, { liveness: 'down' }] },
+    { gossipOverrides: [{}, { liveness: 'down' }, { liveness: 'down' }] },
     2,
   ],
 ])('the client fails over from an unreachable agent: %s', async (_, setup, port) => {

@@ -261,9 +261,13 @@ test('a change started at an older feature level whose acknowledgements do not f
   const begun = applyChanges(largeRing(4600, FEATURE_LEVELS.ackSizeCheck - 1), [alter])
   const { epoch, clusterId, moves } = begun.record
   const [move] = moves
-  const outcome = { ring: { clusterId }, applied: epoch, copied: moves.map(({ id }) => id) }
+  const outcome = {
+    ring: { clusterId },
+    appliedEpoch: epoch,
+    streamedMoves: moves.map(({ id }) => id),
+  }
   const peers = { get: () => outcome } as unknown as Peers
-  const own = { hostId: hostIdFor('n10000'), clusterId, epoch, copied: outcome.copied }
+  const own = { hostId: hostIdFor('n10000'), clusterId, epoch, copied: outcome.streamedMoves }
   const { acks, without } = collectAcksWithinLimit(begun, peers, own)
   expect(without).toEqual([move])
   const cancel = { kind: 'cancel', move: move?.id ?? '' } as const

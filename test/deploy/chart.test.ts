@@ -24,7 +24,10 @@ test("the chart's schema lists exactly the keys of values.yaml", () => {
   const values = v.parse(Keys, parse(readFileSync('deploy/helm/values.yaml', 'utf8')))
   const schema: unknown = parse(readFileSync('deploy/helm/values.schema.json', 'utf8'))
   const { properties } = v.parse(v.object({ properties: Keys }), schema)
-  expect(Object.keys(properties).sort()).toEqual([...Object.keys(values), 'global'].sort())
+  // values.yaml has `stopTimeout` only as a comment, so that its deprecated name can still apply.
+  expect(Object.keys(properties).sort()).toEqual(
+    [...Object.keys(values), 'stopTimeout', 'global'].sort(),
+  )
 })
 
 const testWithKubernetes = missingPrerequisites.length === 0 ? test : test.skip

@@ -201,7 +201,7 @@ describe('a member slot', () => {
     members.renew(1, next, 5)
     expect([members.version(1), members.facts(1)]).toEqual([0, []])
     expect(members.rowOfTag(createTestIdentity(1).tag)).toBe(NO_MEMBER)
-    expect(() => members.renew(SELF, next, 5)).toThrow('same host id')
+    expect(() => members.renew(SELF, next, 5)).toThrow('same host ID')
   })
 
   test('records the time of its last state change, which can be backdated', () => {

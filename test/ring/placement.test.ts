@@ -270,5 +270,5 @@ test('a fractional replication factor throws', () => {
   const ring = Ring.of(
     ['1', '2', '3'].map((id) => ({ id, dc: 'd', rack: 'r', tokens: [token(id)] })),
   )
-  expect(() => new Placement(ring, simpleStrategy(1.5))).toThrow(/1\.5 copies/)
+  expect(() => new Placement(ring, simpleStrategy(1.5))).toThrow(/replication factor .* 1\.5/)
 })

@@ -244,8 +244,8 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
 test('the snapshot stream sends keepalives while it waits for the next row', async () => {
   const late = deferred<undefined>()
   const snapshots = {
-    holders: () => ({ there: [], away: [], short: [] }),
-    async *rowsOf() {
+    checkCoverage: () => ({ there: [], away: [], short: [] }),
+    async *mergeRows() {
       await late.promise
       yield row('a')
     },

@@ -50,5 +50,7 @@ test('the heap grows beyond its initial capacity and stays sorted', () => {
 })
 
 test('a time that is not a whole number of microseconds throws', () => {
-  expect(() => new EventHeap<undefined>().push(0.5, 0, 0, 0, undefined)).toThrow('is whole')
+  expect(() => new EventHeap<undefined>().push(0.5, 0, 0, 0, undefined)).toThrow(
+    'event times are integers',
+  )
 })

@@ -121,7 +121,7 @@ test('without phiAccuses, failure detection on the wan profile is slower', () =>
 })
 
 test("without lifeProof, only rumors clear a suspicion, not the suspect's own messages", () => {
-  const isDirectEvidence = (detail: string): boolean => detail.startsWith('spoke')
+  const isDirectEvidence = (detail: string): boolean => detail.startsWith('responded directly')
   expect(collectRefutations({}, 3).some(isDirectEvidence)).toBe(true)
   expect(collectRefutations({ lifeProof: false }, 3).some(isDirectEvidence)).toBe(false)
 })

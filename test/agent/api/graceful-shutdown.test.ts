@@ -19,7 +19,7 @@ let commands: NodeCommand[]
 beforeEach(async () => {
   commands = []
   const command = (given: NodeCommand): undefined => void commands.push(given)
-  const journal = { speaker: { name: 'n1' } }
+  const journal = { localNode: { name: 'n1' } }
   const sources = Promise.resolve({ command, journal, log: silentLog } as unknown as ApiSources)
   api = await openApi({ host: '127.0.0.1', port: 0 }, sources)
 })
@@ -64,7 +64,7 @@ test('a client that disconnects during startup gets no lock and does not delay s
   const locks = {
     lock: (name: string) => (requestedLocks.push(name), new Promise(() => undefined)),
   }
-  const journal = { speaker: { name: 'n1' } }
+  const journal = { localNode: { name: 'n1' } }
   await api.close()
   api = await openApi({ host: '127.0.0.1', port: 0 }, pendingSources.promise)
   const address = splitAddress(api.address) ?? { port: 0 }
@@ -92,7 +92,7 @@ test('shutdown waits for a chunked response to finish', async () => {
       return { kind: 'done', outcome: { kind: 'row', value: null } }
     },
   }
-  const journal = { speaker: { name: 'n1' } }
+  const journal = { localNode: { name: 'n1' } }
   await api.close()
   const sources = { kv, journal, log: silentLog } as unknown as ApiSources
   api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))

@@ -94,7 +94,7 @@ test('a change rejected by a full store does not fail the rest of its batch', as
   const large = put('history', MAX_REGISTER_VALUE_BYTES)
   const renewed = one.update((document) => renewSession(document, 'a'))
   await first
-  await expect(large).rejects.toMatchObject({ why: 'full', largest: 'history' })
+  await expect(large).rejects.toMatchObject({ why: 'full', largestKey: 'history' })
   expect(await renewed).toMatchObject({ renewals: 1 })
   expect([...one.latest.keys.keys()]).toEqual(['config'])
 })

@@ -6,7 +6,7 @@ import type { ClusterKey } from '../../../src/agent/encryption/session.js'
 import { TunnelAcceptor } from '../../../src/agent/encryption/tunnels.js'
 
 test('a TLS session ticket is rejected after its key is removed', async () => {
-  const key = { id: 7, tunnel: Buffer.alloc(32, 7) } as unknown as ClusterKey
+  const key = { id: 7, tlsPsk: Buffer.alloc(32, 7) } as unknown as ClusterKey
   let keys = [key]
   const outcomes: string[] = []
   const tunnels = new TunnelAcceptor(() => keys)

@@ -58,10 +58,10 @@ testOnLinux('running out of file descriptors does not make all servers look stop
     import { ListeningPorts } from './src/agent/services/listening-ports.ts'
     const server = createServer().listen(0, '127.0.0.1', () => {
       const listeners = new ListeningPorts()
-      listeners.look(0)
+      listeners.poll(0)
       createServer().listen(0, '127.0.0.1', () => {
         try { for (;;) openSync('/dev/null', 'r') } catch {}
-        process.stdout.write(String(listeners.look(100)?.has(server.address().port)))
+        process.stdout.write(String(listeners.poll(100)?.has(server.address().port)))
         process.exit()
       })
       process.stdout.write('')
