@@ -211,7 +211,10 @@ function injectLinkFault<M extends Machine<C, E>, C, E extends MachineEvent>(
   })
 }
 
-/** Gives a host another address. A process learns its address only when it starts, so a running one restarts. */
+/**
+ * Gives a host another address. A process learns its address only when it starts, so a running one
+ * restarts.
+ */
 function readdress<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   host: VirtualHost<M>,

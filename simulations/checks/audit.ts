@@ -19,7 +19,9 @@ const MIN_STEPS_BETWEEN_AUDITS = 32
 interface HostAuditState {
   readonly life: number
   steps: number
-  /** Whether a host id is present according to the events since the start; bounded by the members. */
+  /**
+   * Whether a host id is present according to the events since the start; bounded by the members.
+   */
   readonly present: Map<string, boolean>
 }
 

@@ -1,6 +1,6 @@
 /**
- * Checks that the crash of a single member does not worsen the local health of the others, as long as the network works.
- * That is what the nacks of relays are for (Lifeguard, section IV-A).
+ * Checks that the crash of a single member does not worsen the local health of the others, as long
+ * as the network works. That is what the nacks of relays are for (Lifeguard, section IV-A).
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { NodeEvent } from '../../src/cluster/node.js'

@@ -9,8 +9,8 @@ import type { Check, HostStep } from './check.js'
 import type { CheckContext } from './check-context.js'
 
 /**
- * A node may send `BASE_MESSAGE_LIMIT` messages per second, plus this many per member. Even anti-entropy needs
- * far fewer.
+ * A node may send `BASE_MESSAGE_LIMIT` messages per second, plus this many per member. Even
+ * anti-entropy needs far fewer.
  */
 const MAX_MESSAGES_PER_MEMBER = 100
 const BASE_MESSAGE_LIMIT = 2000

@@ -48,7 +48,10 @@ export interface Workload {
   readonly atOne?: boolean
   /** Whether rows are written through the batch API, as in an import. */
   readonly batches?: boolean
-  /** Whether half of the keys are protected by a lock, whose fencing token most of their reads and writes carry. */
+  /**
+   * Whether half of the keys are protected by a lock, whose fencing token most of their reads and
+   * writes carry.
+   */
   readonly guards?: boolean
   /** Whether one in eight operations uses a key that is too long for the engine. */
   readonly longKeys?: boolean
@@ -459,7 +462,8 @@ export class SimulatedClients {
   }
 
   /**
-   * Runs an operation on a coordinator. The session stays busy until it ends or `CLIENT_TIMEOUT_MS` elapses.
+   * Runs an operation on a coordinator. The session stays busy until it ends or `CLIENT_TIMEOUT_MS`
+   * elapses.
    */
   private runOperation(
     host: VirtualHost,

@@ -61,7 +61,10 @@ export function withLostNode(drawn: RingScenario, random: Random): RingScenario 
   }
 }
 
-/** Sometimes creates a keyspace, which may then have dead replicas, and which the next change has to move too. */
+/**
+ * Sometimes creates a keyspace, which may then have dead replicas, and which the next change has to
+ * move too.
+ */
 function drawKeyspaceCreation(random: Random, at: number, by: string): RingStep[] {
   if (random.int(KEYSPACE_CREATION_ONE_IN) > 0) return []
   const copies = random.pick([1, 2, 3])

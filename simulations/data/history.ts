@@ -62,7 +62,9 @@ export class ClientHistory {
   private readonly written = new Map<string, Write[]>()
   /** The newest acknowledged version by key and quorum scope; bounded by the run. */
   private readonly lowerBounds = new Map<string, Map<QuorumScope, Uint8Array>>()
-  /** The newest version that was acknowledged at ALL under each record, by key; bounded by the run. */
+  /**
+   * The newest version that was acknowledged at ALL under each record, by key; bounded by the run.
+   */
   private readonly fullyAcked = new Map<string, FullyAckedVersion[]>()
   /** The newest version that was acknowledged at any level, by key; bounded by the run. */
   private readonly latest = new Map<string, Uint8Array>()
@@ -84,7 +86,8 @@ export class ClientHistory {
 
   /** Records that a client read a version. Later reads must return it or a later one. */
   recordRead(key: string, level: ConsistencyLevel, by: CoordinatorInfo, version: Uint8Array): void {
-    // While a range moves, a read at ALL needs only a majority of the replicas that are not read from.
+    // While a range moves, a read at ALL needs only a majority of the replicas that are not read
+    // from.
     this.raiseLowerBounds(
       key,
       this.getQuorumScopes(level === 'ALL' ? 'QUORUM' : level, by.dc),

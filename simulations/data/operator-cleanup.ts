@@ -102,7 +102,10 @@ function createSurvivorPredicate(world: World): SurvivorPredicate {
   return (hostId) => ids.has(hostId)
 }
 
-/** Whether a node must never vote again. One that cannot vote because its disk fails may do so later. */
+/**
+ * Whether a node must never vote again. One that cannot vote because its disk fails may do so
+ * later.
+ */
 function isMuted({ node, disk }: VirtualHost): boolean {
   return node !== undefined && !node.ringView().votes && disk.has(ringKeys.muted)
 }

@@ -40,7 +40,10 @@ interface OverlapViolation {
 
 /** Queries the current state of the replicas. */
 export interface ReplicaStates {
-  /** Whether a replica would serve a request of this epoch. @param key always the same array for the same key */
+  /**
+   * Whether a replica would serve a request of this epoch.
+   * @param key always the same array for the same key
+   */
   serves(hostId: HostId, epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean
   /** Whether a replica has this version or a newer one, or has purged its tombstone. */
   knows(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean
@@ -68,7 +71,10 @@ export class QuorumOverlapCheck {
     this.replicas = replicas
   }
 
-  /** The violations for a key. @param quorumVersion the newest version that a majority has acknowledged */
+  /**
+   * The violations for a key.
+   * @param quorumVersion the newest version that a majority has acknowledged
+   */
   findViolations(name: string, quorumVersion: Uint8Array | undefined): OverlapViolation[] {
     const { replicas } = this
     const record = this.records.at(-1)

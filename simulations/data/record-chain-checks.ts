@@ -265,7 +265,9 @@ export class RecordChainChecks {
     return isOnDisk || this.exemptLostDisk(hostId)
   }
 
-  /** Whether the disk of a voter shows that it has accepted a record, or has this or a later one. */
+  /**
+   * Whether the disk of a voter shows that it has accepted a record, or has this or a later one.
+   */
   private hasAccepted(hostId: string, encoded: EncodedRecord): boolean {
     const host = this.hosts().find((other) => other.hostId === hostId)
     const stored = restoreRingKeys(host?.disk, 'vote', 'record')

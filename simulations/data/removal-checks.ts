@@ -34,7 +34,10 @@ const WITHDRAWAL_PROPAGATION_MS: Millis = 10_000
 /** A proposed record that removes or replaces members. */
 interface RemovalProposal {
   readonly removed: readonly HostId[]
-  /** The voters that accepted it while they had these members as down, and when; bounded by the voters. */
+  /**
+   * The voters that accepted it while they had these members as down, and when; bounded by the
+   * voters.
+   */
   readonly acceptedAt: Map<HostId, Millis>
 }
 

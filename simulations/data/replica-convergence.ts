@@ -31,8 +31,8 @@ const FUTURE_TIMESTAMP_MS: Millis = 1_000_000
  * tombstone. A superseded version that only a minority holds is exempt, because a repair round may
  * have copied it just after another replica was compared.
  *
- * @param includeFormerReplicas whether to include former replicas, which must hand over their rows before any
- *   watermark rises
+ * @param includeFormerReplicas whether to include former replicas, which must hand over their rows
+ *   before any watermark rises
  */
 export function findWatermarkViolations(
   record: RingRecord,

@@ -27,7 +27,9 @@ export class RequestOrder {
   private readonly submissions = new Map<string, Submission>()
   /** The requests that records have carried out, in order. */
   private readonly applied: Submission[] = []
-  /** Decommissions that voters rolled back after their agent had died, until they are resubmitted. */
+  /**
+   * Decommissions that voters rolled back after their agent had died, until they are resubmitted.
+   */
   private orphaned: readonly Submission[] = []
 
   constructor(excuses: Exemptions) {

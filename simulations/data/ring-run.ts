@@ -378,7 +378,10 @@ export class RingRun {
     world.start(host, world.seedsOf(host))
   }
 
-  /** Raises the feature level of the ring, as an operator does after an upgrade. @returns whether that succeeded */
+  /**
+   * Raises the feature level of the ring, as an operator does after an upgrade.
+   * @returns whether that succeeded
+   */
   private async raiseFeatureLevel(): Promise<boolean> {
     const { world, checks } = this
     const isDone = (): boolean => (checks.newest?.features ?? this.features) >= this.features

@@ -138,7 +138,8 @@ export interface RingScenario {
   readonly policies?: Policies
   /**
    * The highest feature level of the nodes; by default the current one. The level is part of every
-   * record's digest, which seeds tokens and turns, so a stored scenario needs it to stay the same run.
+   * record's digest, which seeds tokens and turns, so a stored scenario needs it to stay the same
+   * run.
    */
   readonly features?: number
   /** In chronological order. */

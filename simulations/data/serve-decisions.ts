@@ -12,7 +12,10 @@ type RecordHistory = readonly RingRecord[]
 type DecisionsByRequest = Map<string, boolean>
 
 export class ServeDecisionCache {
-  /** By the records of a replica, the key and the request; bounded by the records that replicas hold. */
+  /**
+   * By the records of a replica, the key and the request; bounded by the records that replicas
+   * hold.
+   */
   private readonly decisions = new WeakMap<RecordHistory, Map<Uint8Array, DecisionsByRequest>>()
   /** By the key and both epochs; bounded by the keys and epochs of a run. */
   private readonly staleDecisions = new Map<Uint8Array, DecisionsByRequest>()

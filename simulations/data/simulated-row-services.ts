@@ -42,7 +42,8 @@ const STREAMING_RATES = [0, 0, 1000]
 /** One in this many reads waits for the disk. */
 const CACHE_MISS_ONE_IN = 8
 /**
- * One in this many writes is slow. The others are `FAST_WRITE_SPEEDUP` times as fast, or writes would pile up.
+ * One in this many writes is slow. The others are `FAST_WRITE_SPEEDUP` times as fast, or writes
+ * would pile up.
  */
 const SLOW_WRITE_ONE_IN = 4
 const FAST_WRITE_SPEEDUP = 20

@@ -209,9 +209,9 @@ function withRotatingPartition(random: Random, scenario: LockScenario): LockScen
 }
 
 /**
- * Like `withRotatingPartition`, but every second partition affects the same voter, whose replies reach the
- * waiters one period late. The waiters conclude that the lease has expired on a majority, and make
- * the voters revoke the holder's session one after the other.
+ * Like `withRotatingPartition`, but every second partition affects the same voter, whose replies
+ * reach the waiters one period late. The waiters conclude that the lease has expired on a majority,
+ * and make the voters revoke the holder's session one after the other.
  */
 function withDelayedReplies(random: Random, scenario: LockScenario): LockScenario {
   const voters = ['n1', 'n2', 'n3']

@@ -97,7 +97,8 @@ export class LockChecks {
   }
 
   /**
-   * Records that the holder's lease expired. No other host may be granted the lock for `MIN_TAKEOVER_DELAY_MS`.
+   * Records that the holder's lease expired. No other host may be granted the lock for
+   * `MIN_TAKEOVER_DELAY_MS`.
    */
   recordExpiry({ name, host }: ObservedHeldLock): void {
     this.getHistory(name).expired = { host, at: this.now() }

@@ -255,8 +255,8 @@ export class SimulatedLockClients {
 
   /**
    * Removes a client and records when its work under the lock ends.
-   * @param stopSignalDelay delay until an external command is signalled to stop, or undefined if its work
-   *   is done
+   * @param stopSignalDelay delay until an external command is signalled to stop, or undefined if
+   *   its work is done
    */
   private removeClient(
     client: SimulatedLockClient,

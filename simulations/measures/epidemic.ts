@@ -57,7 +57,10 @@ export function computeEpidemicCurve({
   return curve
 }
 
-/** The logistic curve of gossip that is sent only once a period, to `fanout` others, as in the documentation of Serf. */
+/**
+ * The logistic curve of gossip that is sent only once a period, to `fanout` others, as in the
+ * documentation of Serf.
+ */
 export function computeLogisticCurve(
   { nodes, fanout, period }: EpidemicModel,
   points = 120,

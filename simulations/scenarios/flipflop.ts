@@ -1,6 +1,7 @@
 /**
- * Flip-flop: some nodes receive nothing for 20 s, then everything for 20 s, and so on, or they lose most of what they
- * send. These are the asymmetric failures in the evaluation of Rapid (Suresh et al., ATC 2018, section 7).
+ * Flip-flop: some nodes receive nothing for 20 s, then everything for 20 s, and so on, or they lose
+ * most of what they send. These are the asymmetric failures in the evaluation of Rapid (Suresh et
+ * al., ATC 2018, section 7).
  */
 import type { Fault, FaultStep } from '../fault.js'
 import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'

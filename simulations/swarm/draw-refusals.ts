@@ -11,9 +11,14 @@ import { getFaultDuration } from '../scenario.js'
 const REFUSAL_KINDS = [
   /** Processes crash, and their supervisor starts them again. */
   'supervisor',
-  /** New connections to the nodes are refused, and datagrams to them dropped; open connections stay. */
+  /**
+   * New connections to the nodes are refused, and datagrams to them dropped; open connections stay.
+   */
   'firewall',
-  /** The proxy in front of the nodes restarts: connections to them break, and new ones are refused. Datagrams pass. */
+  /**
+   * The proxy in front of the nodes restarts: connections to them break, and new ones are refused.
+   * Datagrams pass.
+   */
   'proxy',
   /** The proxy for one node's outgoing traffic restarts. Other nodes can still reach that node. */
   'sidecar',
@@ -94,7 +99,8 @@ function drawRefusal(
   names: readonly string[],
   { at, span }: { readonly at: Millis; readonly span: Millis },
 ): FaultStep[] {
-  // Only one node has a broken sidecar: two would suspect all others, and confirm each other's suspicions.
+  // Only one node has a broken sidecar: two would suspect all others, and confirm each other's
+  // suspicions.
   const nodes = random.sample(names, kind === 'sidecar' ? 1 : random.pick([1, 1, 1, 2]))
   const others = names.filter((name) => !nodes.includes(name))
   const refuse = { kind: 'refuse', from: others, to: nodes, span } as const

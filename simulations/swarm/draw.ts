@@ -161,8 +161,8 @@ function removeIncompatibleKinds(enabled: readonly FaultKind[]): FaultKind[] {
 /**
  * Starts the seeds that are down, and gives banned seeds a new identity.
  *
- * @param restartAll whether to restart the running seeds too, because a node whose disk failed stays
- *   silent
+ * @param restartAll whether to restart the running seeds too, because a node whose disk failed
+ *   stays silent
  */
 function restartSeeds(
   { names, banned }: FaultDrawState,

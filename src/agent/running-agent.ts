@@ -156,7 +156,8 @@ export interface Agent {
   readonly ready: Promise<void>
   /**
    * Resolves when another node is up, or when the agent has no seed except itself. An `ephemeral`
-   * agent also waits to join the ring, if one exists or is expected. Rejects if the agent stops first.
+   * agent also waits to join the ring, if one exists or is expected. Rejects if the agent stops
+   * first.
    */
   readonly joined: Promise<void>
   /** Resolves after `stop`. Rejects with an OperatorError if a fatal error stops the agent. */
@@ -246,7 +247,9 @@ export interface Agent {
    * @throws {OperatorError} if the agent's limit on services is reached
    */
   serve(service: ServiceDefinition): ServedService
-  /** Returns the service instances in the cluster, in any state, optionally only those of one name. */
+  /**
+   * Returns the service instances in the cluster, in any state, optionally only those of one name.
+   */
   services(name?: string): readonly ServiceInstance[]
   /**
    * The HTTP URL of this application, such as http://10.0.0.5:8080. Other instances see it as this

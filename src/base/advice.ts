@@ -55,7 +55,9 @@ export type AdvisedAction =
       readonly to: readonly string[]
       readonly isFirst?: true
     }
-  /** Restores connectivity. A node that seems down may hang, or this agent may be the isolated one. */
+  /**
+   * Restores connectivity. A node that seems down may hang, or this agent may be the isolated one.
+   */
   | { readonly do: 'reconnect'; readonly nodes: readonly string[] }
   /** Follows a procedure in the runbook. */
   | { readonly do: 'read'; readonly section: string }

@@ -14,8 +14,8 @@ export const MAX_NESTING_DEPTH = 100
 export const TOO_DEEP_MESSAGE = `it is nested more than ${MAX_NESTING_DEPTH} levels deep`
 
 /**
- * Whether a value is nested deeper than `MAX_NESTING_DEPTH`, so that a recursive walk could overflow the
- * stack.
+ * Whether a value is nested deeper than `MAX_NESTING_DEPTH`, so that a recursive walk could
+ * overflow the stack.
  */
 export function isTooDeep(value: unknown): boolean {
   // The set removes duplicates at each level: through aliases, a YAML list can contain itself

@@ -1,6 +1,7 @@
 /**
  * The only code that parses English. It recovers values from text that arrives without them: from
- * agents of version 0.1.0, from gossip below feature level 5, and in API fields that are plain strings.
+ * agents of version 0.1.0, from gossip below feature level 5, and in API fields that are plain
+ * strings.
  */
 import type { Address } from './machine.js'
 import { StructuredMessage, type MessagePart } from './message.js'
@@ -10,7 +11,10 @@ const COMMAND = /`murmur ([^`\n]+)`(?=((?: shows(?: it| the CODE)?)? on \w+ host
 /** A shell word: bare characters, quoted sections and escaped quotes. */
 const SHELL_WORD = /(?:'[^']*'|\\'|[^\s'])+/g
 
-/** Turns each command in backticks into a value. Rendered in the default style, the text is unchanged. */
+/**
+ * Turns each command in backticks into a value. Rendered in the default style, the text is
+ * unchanged.
+ */
 export function parseLegacyMessage(text: string): StructuredMessage {
   const parts: MessagePart[] = []
   let end = 0

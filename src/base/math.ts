@@ -1,6 +1,7 @@
 /**
- * Logarithms and the exponential function for deterministic code. `Math.log` and `Math.exp` may differ between engines.
- * These use only + - * /, whose rounding IEEE 754 prescribes, so that a simulation has the same trace everywhere.
+ * Logarithms and the exponential function for deterministic code. `Math.log` and `Math.exp` may
+ * differ between engines. These use only + - * /, whose rounding IEEE 754 prescribes, so that a
+ * simulation has the same trace everywhere.
  */
 import { assert } from './assert.js'
 

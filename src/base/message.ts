@@ -103,7 +103,9 @@ function toArguments(fixed: string, args: readonly (string | number)[]): string[
   return [...fixed.split(' ').filter((word) => word !== ''), ...args.map(String)]
 }
 
-/** An agent setting: `setting('dataDir')`, `setting('bind', 'HOST:PORT')`. The value is unquoted. */
+/**
+ * An agent setting: `setting('dataDir')`, `setting('bind', 'HOST:PORT')`. The value is unquoted.
+ */
 export function setting(key: string, value?: string | number): StructuredMessage {
   return new StructuredMessage([
     { setting: key, ...(value !== undefined && { value: String(value) }) },

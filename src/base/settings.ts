@@ -12,7 +12,10 @@ interface SettingBase {
    * and as the name under which code, recordings and JSON output hold the value.
    */
   readonly name?: string
-  /** What the setting is for, and what a higher or lower value costs; shown by `--help` and in the reference. */
+  /**
+   * What the setting is for, and what a higher or lower value costs; shown by `--help` and in the
+   * reference.
+   */
   readonly why: string
   /** If set, the setting is listed in the reference but not in `--help`. */
   readonly rare?: boolean
@@ -177,7 +180,8 @@ export function findKey(declarations: SettingDeclarations, name: string): string
 
 /**
  * Replaces documented names by keys and drops undefined values, so that sources of settings can be
- * merged. Validate each source with `resolveSettings` first: this function does not detect conflicts.
+ * merged. Validate each source with `resolveSettings` first: this function does not detect
+ * conflicts.
  */
 export function indexByKey(
   declarations: SettingDeclarations,

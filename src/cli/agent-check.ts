@@ -15,7 +15,8 @@ import { hasBootstrapOptions, resolveBootstrapOptions } from '../agent/joining/b
 import { joinAddress } from '../base/address.js'
 
 /**
- * Shown if the agent would choose its ports and data directory automatically (see `local-discovery.ts`).
+ * Shown if the agent would choose its ports and data directory automatically (see
+ * `local-discovery.ts`).
  */
 const AUTO_PORTS_NOTE =
   'If another agent is running on this host, this one uses the next free ports and, ' +

@@ -63,7 +63,9 @@ function printFullHelp(command: Command): void {
   throw new CommanderError(0, 'commander.helpDisplayed', '')
 }
 
-/** The flag of a setting. A flag for a list may be repeated: `--seeds a --seeds b` is `--seeds a,b`. */
+/**
+ * The flag of a setting. A flag for a list may be repeated: `--seeds a --seeds b` is `--seeds a,b`.
+ */
 export function createSettingOption(key: string, setting: Setting): Option {
   const option = new Option(
     `${flagName(key)}${formatPlaceholder(setting)}`,

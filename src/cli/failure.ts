@@ -58,8 +58,8 @@ export function usageError(sentence: MessageText): CommandFailure {
 }
 
 /**
- * What to print when a bug ends the process. Node's own report would begin with the source line, and
- * in a bundle that line is the whole file.
+ * What to print when a bug ends the process. Node's own report would begin with the source line,
+ * and in a bundle that line is the whole file.
  */
 export function formatBugReport(thrown: unknown): string {
   const problem = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown)

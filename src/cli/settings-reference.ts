@@ -1,4 +1,6 @@
-/** `murmur settings`: renders the declarations as text, as JSON, or as the page docs/settings.md. */
+/**
+ * `murmur settings`: renders the declarations as text, as JSON, or as the page docs/settings.md.
+ */
 import {
   documentedName,
   flagName,

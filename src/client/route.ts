@@ -34,8 +34,8 @@ export interface RouteDeclaration {
   readonly name: string
   readonly does: string
   /**
-   * The required role; see `getRequiredRole` for the default. `anyone` needs no token, and is for routes
-   * that reveal nothing sensitive.
+   * The required role; see `getRequiredRole` for the default. `anyone` needs no token, and is for
+   * routes that reveal nothing sensitive.
    */
   readonly whom?: Role | 'anyone'
   /** The query parameters. */

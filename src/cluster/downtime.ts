@@ -100,7 +100,9 @@ export class DowntimeTracker {
     if (this.gaps.length > MAX_GAPS) this.observedFrom = this.gaps.shift()?.to ?? to
   }
 
-  /** For how long a member was observed to be absent, for any reason; undefined if it is present. */
+  /**
+   * For how long a member was observed to be absent, for any reason; undefined if it is present.
+   */
   absentFor(hostId: HostId, now: Millis): Millis | undefined {
     if (isPresent(this.members.state(hostId) ?? 'down')) return undefined
     const from = this.findStart(hostId)

@@ -80,7 +80,9 @@ import { Node } from './node.js'
 import { Peers } from './peers.js'
 import { RingOutbox, DurableMetadata } from './ring-outbox.js'
 
-/** All classes that occur in a node's state. `writeSnapshot` reports any class that is missing here. */
+/**
+ * All classes that occur in a node's state. `writeSnapshot` reports any class that is missing here.
+ */
 export const nodeClasses: SnapshotClasses = {
   AntiEntropy,
   AutomaticRules,

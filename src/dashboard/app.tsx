@@ -113,7 +113,9 @@ function useSelectedNode(
   return [selected, toggle]
 }
 
-/** Shows the state in the title and the icon of the tab, for people who have several clusters open. */
+/**
+ * Shows the state in the title and the icon of the tab, for people who have several clusters open.
+ */
 function useTabStatus(liveState: LiveState): void {
   const { view, authError } = liveState
   const state = view && getBannerState(liveState, view)

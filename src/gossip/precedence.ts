@@ -15,8 +15,8 @@ export const MEMBER_STATES = ['alive', 'suspect', 'down', 'left', 'removed', 're
 export type MemberState = (typeof MEMBER_STATES)[number]
 
 /**
- * Returns the index of a state in `MEMBER_STATES`. Uses a switch because property lookups with varying
- * keys are slower.
+ * Returns the index of a state in `MEMBER_STATES`. Uses a switch because property lookups with
+ * varying keys are slower.
  */
 export function getStateCode(state: MemberState): number {
   switch (state) {

@@ -28,8 +28,8 @@ const MAX_TOKENS_FOR_RELOCATION = 512
 const MAX_RELOCATIONS = 24
 
 /**
- * Moves tokens in a balancing domain until no node owns more than `maxImbalance` times its fair share, or as
- * close to that as possible.
+ * Moves tokens in a balancing domain until no node owns more than `maxImbalance` times its fair
+ * share, or as close to that as possible.
  *
  * @param maxImbalance at least 1
  */

@@ -44,7 +44,10 @@ function multiplyHigh32(a: number, b: number): number {
   return (Math.imul(a1, b1) + (middle >>> 16) + (carry >>> 16)) | 0
 }
 
-/** The upper half of the product of two 64-bit integers modulo 2^64. The lower half is `Math.imul` of the lower halves. */
+/**
+ * The upper half of the product of two 64-bit integers modulo 2^64. The lower half is `Math.imul`
+ * of the lower halves.
+ */
 function multiply64High(high: number, low: number, timesHigh: number, timesLow: number): number {
   return (multiplyHigh32(low, timesLow) + Math.imul(high, timesLow) + Math.imul(low, timesHigh)) | 0
 }

@@ -170,8 +170,8 @@ const adHocPlacementCache = new WeakMap<Ring, Map<string, Placement>>()
 const MAX_AD_HOC_PLACEMENTS = 8
 
 /**
- * Like `getPlacement`, but caches only the latest few. Use it for arbitrary replications, such as those
- * in API requests.
+ * Like `getPlacement`, but caches only the latest few. Use it for arbitrary replications, such as
+ * those in API requests.
  */
 export function getAdHocPlacement(ring: Ring, replication: Replication): Placement {
   return getOrCreatePlacement(adHocPlacementCache, ring, replication, MAX_AD_HOC_PLACEMENTS)

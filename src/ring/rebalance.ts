@@ -122,8 +122,8 @@ function unchangedResult(ring: Ring, imbalanceBefore: number, reason: string): R
  * Datacenters are evaluated separately, so that one that cannot be balanced does not block the
  * others.
  *
- * @param isOverallBetter whether the imbalance of the entire ring decreased, which outweighs a regression
- *   in one datacenter
+ * @param isOverallBetter whether the imbalance of the entire ring decreased, which outweighs a
+ *   regression in one datacenter
  */
 function findImprovedDatacenters(
   old: Placement,

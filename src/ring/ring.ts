@@ -32,8 +32,8 @@ export class Ring {
    */
   readonly clashes: readonly TokenCollision[]
   /**
-   * All tokens in ascending order, with their owners' indexes; at most `MAX_RING_TOKENS`. Callers must
-   * not modify the arrays.
+   * All tokens in ascending order, with their owners' indexes; at most `MAX_RING_TOKENS`. Callers
+   * must not modify the arrays.
    */
   readonly tokens: sorted.SortedTokens
   private readonly searchIndex: sorted.PrefixIndex

@@ -91,7 +91,10 @@ function interleave(counts: readonly number[], offset: (index: number) => number
   return Array.from(Float64Array.from(turns).sort(), (turn) => turn % OWNER_RANGE)
 }
 
-/** Swaps entries with later ones so that, if possible, no index recurs within `minDistance` positions. */
+/**
+ * Swaps entries with later ones so that, if possible, no index recurs within `minDistance`
+ * positions.
+ */
 function separateRepeats(turns: readonly number[], minDistance: number): readonly number[] {
   const order = [...turns]
   const isNear = (turn: number, position: number): boolean => {

@@ -63,7 +63,9 @@ export class AdaptiveRateLimiter {
     return drainIterator(this.acquireWithKeepalives(bytes, undefined))
   }
 
-  /** Finishes when these bytes may be sent or read, and yields `keepalive` periodically until then. */
+  /**
+   * Finishes when these bytes may be sent or read, and yields `keepalive` periodically until then.
+   */
   async *acquireWithKeepalives<T>(bytes: number, keepalive: T): AsyncGenerator<T, void> {
     if (this.bytesPerMs === 0) return
     this.unchargedBytes += bytes

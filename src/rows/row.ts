@@ -150,8 +150,8 @@ function keyAfterKeyspace(keyspace: string): Uint8Array {
 }
 
 /**
- * Allocates a key with the keyspace label, the byte `end`, and `extraBytes` spare bytes. Avoids `Writer`,
- * which is ten times slower, because spans are built for every range request.
+ * Allocates a key with the keyspace label, the byte `end`, and `extraBytes` spare bytes. Avoids
+ * `Writer`, which is ten times slower, because spans are built for every range request.
  */
 function allocateKey(keyspace: string, end: number, extraBytes: number): Uint8Array {
   const size = utf8Length(keyspace)

@@ -92,8 +92,9 @@ export interface Engine {
 // ANCHOR_END: engine
 
 /**
- * An engine as the data plane uses it. Scan batches are never empty, and exceed `MAX_SCAN_BATCH_BYTES` only
- * if they hold a single entry. After `close`, every call rejects with the code `closed`.
+ * An engine as the data plane uses it. Scan batches are never empty, and exceed
+ * `MAX_SCAN_BATCH_BYTES` only if they hold a single entry. After `close`, every call rejects with
+ * the code `closed`.
  */
 export interface Storage extends Engine {
   /** Returns the value, or undefined if the key does not exist. */
@@ -182,8 +183,8 @@ export function countEntryBytes(changes: readonly Change[]): number {
 }
 
 /**
- * Splits entries into non-empty batches of at most `MAX_SCAN_BATCH_BYTES`. A larger entry forms its own
- * batch.
+ * Splits entries into non-empty batches of at most `MAX_SCAN_BATCH_BYTES`. A larger entry forms its
+ * own batch.
  */
 export function* splitIntoScanBatches(entries: readonly Entry[]): Generator<Entry[]> {
   let batch: Entry[] = []

@@ -46,8 +46,8 @@ const timestampCodec: Codec<RowTimestamp> = {
 
 /**
  * A fencing token as a client presents it: the lock, and the number of the client's grant. It is
- * unrelated to the epoch fence in `epoch-fence.ts`, which rejects requests based on an outdated ring
- * record.
+ * unrelated to the epoch fence in `epoch-fence.ts`, which rejects requests based on an outdated
+ * ring record.
  */
 export interface Fence {
   readonly lock: string

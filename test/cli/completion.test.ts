@@ -28,8 +28,8 @@ afterAll(() => rmSync(folder, { recursive: true }))
 /**
  * Simulates TAB after these words, split as bash would split them.
  *
- * @param joinedWord the last word as the bash-completion package would rejoin it, if that package is
- *   simulated
+ * @param joinedWord the last word as the bash-completion package would rejoin it, if that package
+ *   is simulated
  */
 function pressTab(
   words: readonly string[],

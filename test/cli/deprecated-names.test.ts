@@ -1,4 +1,6 @@
-/** Renamed settings, flags and commands: both names have the same effect wherever one is accepted. */
+/**
+ * Renamed settings, flags and commands: both names have the same effect wherever one is accepted.
+ */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { selectVariants, applySettingOptions } from '../../simulations/laboratory/plan.js'

@@ -34,7 +34,9 @@ const SETTINGS = [
   ['app.long', `x${'😀'.repeat(150)}`],
 ] as const
 
-/** The first requests of some histories, by seed. They reach rules that random requests rarely do. */
+/**
+ * The first requests of some histories, by seed. They reach rules that random requests rarely do.
+ */
 const OPENINGS: Readonly<Record<number, readonly RingChange[]>> = {
   1: [
     { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3, dc2: 3 }) },

@@ -1,7 +1,7 @@
 /**
- * An exhaustive test of one repair round over one row and three replicas, on the shipped `RepairLeader`,
- * `RepairReplica` and `VersionedStore`. One replica lacks the row. At any step a client may reach
- * some of the replicas, and from any step on one replica may stop responding.
+ * An exhaustive test of one repair round over one row and three replicas, on the shipped
+ * `RepairLeader`, `RepairReplica` and `VersionedStore`. One replica lacks the row. At any step a
+ * client may reach some of the replicas, and from any step on one replica may stop responding.
  *
  * Below its purge watermark (`floor`) a replica takes a missing row for a deleted one. So the round
  * must neither delete a live row nor raise the watermark of a replica that still lacks it.

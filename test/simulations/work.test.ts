@@ -6,7 +6,9 @@ import { expect, test } from '@jest/globals'
 import { WorkBudget } from '../../simulations/data/work-budget.js'
 import { World } from '../../simulations/world.js'
 
-/** @returns the reports for a node that starts `count` ballots, one every `intervalMs` milliseconds */
+/**
+ * @returns the reports for a node that starts `count` ballots, one every `intervalMs` milliseconds
+ */
 function collectReports(
   count: number,
   intervalMs: number,

@@ -40,7 +40,9 @@ export class Verifier {
   private readonly defines: Values
   private directory: string | undefined
 
-  /** The model is compiled on first use. `-O1` takes three times as long, and runs twice as fast. */
+  /**
+   * The model is compiled on first use. `-O1` takes three times as long, and runs twice as fast.
+   */
   constructor(model: string, optimization: '-O0' | '-O1', defines: Values = {}) {
     this.model = model
     this.optimization = optimization

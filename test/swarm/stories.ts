@@ -70,8 +70,8 @@ export const hasReturningNode: ScenarioFilter = ({ steps, founders }) =>
   steps.some(({ act }) => act.kind === 'return' && act.late > 20 && act.to.length > 1)
 
 /**
- * Like `hasReturningNode`, and the proposer crashes after sending its requests, before a majority has
- * replied.
+ * Like `hasReturningNode`, and the proposer crashes after sending its requests, before a majority
+ * has replied.
  */
 export const hasReturnAndProposerCrash: ScenarioFilter = (scenario) =>
   hasReturningNode(scenario) &&

@@ -1,4 +1,6 @@
-/** Regression tests for the changes that nodes request by themselves, after outages and partitions. */
+/**
+ * Regression tests for the changes that nodes request by themselves, after outages and partitions.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { withDefaults } from '../../src/base/settings.js'

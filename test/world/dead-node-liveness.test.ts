@@ -33,8 +33,8 @@ import { nth, findEvents } from './cluster-helpers.js'
 const DETECTION_MS = 8000
 
 /**
- * Bootstraps a ring with data at the given feature level. Streaming does not finish until `completeStreams` is
- * called.
+ * Bootstraps a ring with data at the given feature level. Streaming does not finish until
+ * `completeStreams` is called.
  */
 function bootstrapWithData(count: number, features: number, replicas = 3): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(count, {

@@ -205,8 +205,8 @@ test.each(Object.entries(scenarios))(
     const observedStates: string[] = []
     const hasEnded = (): boolean => {
       const state = observeRequestState(world, n1, id, observedStates.at(-1))
-      // If a record ends the request, the requester learns of it slightly later. Ignore that apparent
-      // return to `stored`.
+      // If a record ends the request, the requester learns of it slightly later. Ignore that
+      // apparent return to `stored`.
       if (
         state !== observedStates.at(-1) &&
         !(state === 'stored' && observedStates.includes('told'))

@@ -90,7 +90,9 @@ function toDataRows(unit: string, points: readonly Point[]): Datum[] {
   }))
 }
 
-/** The name of the one option or setting that varies, if it is a number with at least three values. */
+/**
+ * The name of the one option or setting that varies, if it is a number with at least three values.
+ */
 function findNumericAxis(groups: readonly RunGroup[]): string | undefined {
   const [name, ...others] = Object.keys(groups[0]?.varied ?? {})
   if (name === undefined || others.length > 0) return undefined

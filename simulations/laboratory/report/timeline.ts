@@ -38,7 +38,9 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
   ]
 }
 
-/** The bands that get a label: the first of each kind, at most four, so that labels do not overlap. */
+/**
+ * The bands that get a label: the first of each kind, at most four, so that labels do not overlap.
+ */
 function selectLabelledBands(bands: readonly Band[]): Band[] {
   const seen = new Set<string>()
   return bands.filter(({ what }) => {

@@ -40,7 +40,9 @@ export async function runInThreads(
     unsubscribe = context.onStop(() => done(undefined))
   })
   await withProgress(context, async (progress, stopped) => {
-    /** Each entry awaits one task's result, in run order; bounded by `TASKS_PER_THREAD` per thread. */
+    /**
+     * Each entry awaits one task's result, in run order; bounded by `TASKS_PER_THREAD` per thread.
+     */
     const inFlight: (() => Promise<void>)[] = []
     for (let run = from; run < runs && !stopped(); run++) {
       const pending = pool.run(createTask(run))

@@ -20,7 +20,8 @@ export function encodeApiAddress(api: Address, address: Address): Uint8Array | n
 /**
  * Returns the address at which other hosts can reach a server in this process.
  *
- * @param listenAddress the server's listen address. A wildcard host is replaced by the host of `address`.
+ * @param listenAddress the server's listen address. A wildcard host is replaced by the host of
+ *   `address`.
  * @param address the node's advertised address
  * @returns undefined if the server does not listen on a TCP port
  */

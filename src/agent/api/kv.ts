@@ -708,8 +708,8 @@ function formatTimestamp(stamp: RowTimestamp): string {
 }
 
 /**
- * Parses the output of `formatTimestamp`. If the host ID is missing, returns the first timestamp after
- * the given time.
+ * Parses the output of `formatTimestamp`. If the host ID is missing, returns the first timestamp
+ * after the given time.
  */
 function parseTimestamp(text: string): RowTimestamp | undefined {
   const [time = '', hostId] = text.split('@')

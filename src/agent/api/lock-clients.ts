@@ -214,7 +214,8 @@ class LockClient {
   /** Called for each lock that the client loses. */
   readonly onLost: (lock: Lock, why: LockError) => void
   /**
-   * Keyed by name and token. Bounded: one for a dedicated stream, `MAX_LOCKS_PER_SESSION` for a session.
+   * Keyed by name and token. Bounded: one for a dedicated stream, `MAX_LOCKS_PER_SESSION` for a
+   * session.
    */
   private readonly held = new Map<string, Lock>()
   /** One abort controller per pending acquisition. Bounded like the held locks. */

@@ -96,7 +96,8 @@ export function createRouter(
     if (method === 'HEAD' && respondsWithMedia(declared, 'text/event-stream'))
       return new HttpResponse(200, null, SSE_HEADERS)
     let query = parseQuery(target.query)
-    // Streaming handlers write their own headers. For other routes, `sendResponse` adds the request ID.
+    // Streaming handlers write their own headers. For other routes, `sendResponse` adds the request
+    // ID.
     if (streamingRoutes.has(route)) response.setHeader(REQUEST_ID_HEADER, requestId)
     let bodyText = ''
     let answer: HttpResponse

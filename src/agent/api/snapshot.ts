@@ -26,8 +26,8 @@ const MAX_SILENCE_MS = 10_000
 
 /**
  * @param partial whether to accept missing rows, due to unavailable nodes or corruption
- * @param allowsTrailer whether a line that lists incomplete keyspaces may follow the row count. Older
- *   CLIs expect the count to be the last line.
+ * @param allowsTrailer whether a line that lists incomplete keyspaces may follow the row count.
+ *   Older CLIs expect the count to be the last line.
  */
 export function serveSnapshot(
   sources: ApiSources,

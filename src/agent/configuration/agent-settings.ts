@@ -13,7 +13,10 @@ import type {
 } from '../../base/settings.js'
 import type { agentSettings, coreAgentSettings } from './settings.js'
 
-/** The type of one setting's value. Numbers and flags may be text, because they often come from the environment. */
+/**
+ * The type of one setting's value. Numbers and flags may be text, because they often come from the
+ * environment.
+ */
 type SettingValue<S extends Setting, Text> = S extends NumberSetting
   ? number | `${number}` | Text
   : S extends FlagSetting

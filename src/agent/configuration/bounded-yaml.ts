@@ -18,7 +18,8 @@ export function parseYamlDocument(text: string, options: { schema?: 'failsafe' }
   const parser = new Parser()
   for (const lexeme of new Lexer().lex(text)) {
     Array.from(parser.next(lexeme))
-    // The parser's stack holds the document itself and the token being read, beside the open brackets.
+    // The parser's stack holds the document itself and the token being read, beside the open
+    // brackets.
     if (parser.stack.length > MAX_NESTING_DEPTH + 2) throw new TypeError(TOO_DEEP_MESSAGE)
   }
   return parseDocument(text, options)

@@ -1,7 +1,7 @@
 /**
- * Consul's keys and sessions as one immutable document, with a function for each change. Because it is one
- * document, a session and its keys end in a single step. The index is Consul's: it grows by one with each
- * change that a blocking query may wait for.
+ * Consul's keys and sessions as one immutable document, with a function for each change. Because it
+ * is one document, a session and its keys end in a single step. The index is Consul's: it grows by
+ * one with each change that a blocking query may wait for.
  */
 import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
@@ -25,7 +25,10 @@ const sessionSchema = v.object({
   ttl: v.number(),
   /** What happens to the session's keys when it ends. */
   behavior: v.picklist(['delete', 'release']),
-  /** The number of renewals. An agent that sees the same number for twice the ttl may end the session. */
+  /**
+   * The number of renewals. An agent that sees the same number for twice the ttl may end the
+   * session.
+   */
   renewals: v.number(),
 })
 export type ConsulSession = v.InferOutput<typeof sessionSchema>

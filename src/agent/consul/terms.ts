@@ -1,7 +1,7 @@
 /**
- * Records which member was the primary of a database, and when. Patroni writes the name of the primary into
- * a key that its session holds, so a change of that key begins or ends a term. Terms are part of the
- * document, because the log of a single host would miss some.
+ * Records which member was the primary of a database, and when. Patroni writes the name of the
+ * primary into a key that its session holds, so a change of that key begins or ends a term. Terms
+ * are part of the document, because the log of a single host would miss some.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { ConsulDocument, Term } from './document.js'

@@ -1,7 +1,7 @@
 /**
- * The frames of the data plane's transport. A frame has a header of 16 bytes (checksum, size, call, kind, size of
- * the head), a head and a body. The checksum is the CRC-32 of everything after it. After a frame with a wrong one
- * the connection is closed, because the next frame cannot be found.
+ * The frames of the data plane's transport. A frame has a header of 16 bytes (checksum, size, call,
+ * kind, size of the head), a head and a body. The checksum is the CRC-32 of everything after it.
+ * After a frame with a wrong one the connection is closed, because the next frame cannot be found.
  */
 import { crc32 } from 'node:zlib'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../base/rpc.js'

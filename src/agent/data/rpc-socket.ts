@@ -1,6 +1,6 @@
 /**
- * Sends and receives RPC frames on a socket. Callers that send many frames first await `waitUntilWritable`,
- * which bounds the memory used by unsent bytes.
+ * Sends and receives RPC frames on a socket. Callers that send many frames first await
+ * `waitUntilWritable`, which bounds the memory used by unsent bytes.
  */
 import type { Socket } from 'node:net'
 import { compareBytes } from '../../base/byte-order.js'

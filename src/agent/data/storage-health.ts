@@ -23,7 +23,10 @@ export class StorageHealth {
   private timer: NodeJS.Timeout | undefined
   private truncationReported = false
 
-  /** @param replacementSteps returns the steps for replacing this host's disk while its agent is running */
+  /**
+   * @param replacementSteps returns the steps for replacing this host's disk while its agent is
+   *   running
+   */
   constructor(say: Log['say'], replacementSteps: () => readonly AdvisedStep[] = () => []) {
     this.log = say
     this.diskReplacementSteps = replacementSteps

@@ -1,6 +1,6 @@
 /**
- * Opens the write-ahead log that records streaming progress (see `streaming-journal.ts`). A corrupt log
- * is deleted, which is safe: streaming then restarts from the beginning.
+ * Opens the write-ahead log that records streaming progress (see `streaming-journal.ts`). A corrupt
+ * log is deleted, which is safe: streaming then restarts from the beginning.
  */
 import { rm } from 'node:fs/promises'
 import { StorageError } from '../../rows/storage.js'

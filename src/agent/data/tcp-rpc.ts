@@ -47,7 +47,9 @@ export class TcpRpc implements Rpc {
   readonly traffic: Traffic = { bytesIn: 0, bytesOut: 0, junk: 0 }
   private readonly options: RpcOptions
   private service: Service | undefined
-  /** Outbound request connections by peer and lane, oldest first; at most `MAX_REQUEST_CONNECTIONS`. */
+  /**
+   * Outbound request connections by peer and lane, oldest first; at most `MAX_REQUEST_CONNECTIONS`.
+   */
   private readonly requestConnections = new Map<string, ClientConnection>()
   /** All outbound connections; bounded by `MAX_REQUEST_CONNECTIONS` plus the open streams. */
   private readonly clients = new Set<ClientConnection>()

@@ -40,7 +40,8 @@ export interface LevelOptions {
    */
   readonly heard?: (failure: StorageError | undefined) => void
   /**
-   * Milliseconds after which a pending write is reported as a hung disk. Defaults to `DISK_STALL_TIMEOUT_MS`.
+   * Milliseconds after which a pending write is reported as a hung disk. Defaults to
+   * `DISK_STALL_TIMEOUT_MS`.
    */
   readonly patience?: number
   /**

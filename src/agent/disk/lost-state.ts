@@ -27,8 +27,8 @@ export const STATE_LOST = createFinding('state.lost', { isCertain: true })
 export const STATE_LOG_ZEROED = createFinding('state.lost', { isCertain: false })
 
 /**
- * Looks for a log that ends in zeros, and records a loss if the log itself shows one. Call it before
- * the database is opened.
+ * Looks for a log that ends in zeros, and records a loss if the log itself shows one. Call it
+ * before the database is opened.
  *
  * @returns whether there is such a log
  */

@@ -33,7 +33,10 @@ export function hasEngineIdFile(directory: string): boolean {
 
 const STALE_MARKER_FILE = 'rows-are-earlier'
 
-/** Returns the value saved by `writeStaleDiskMarker`, or undefined if this disk is not marked as stale. */
+/**
+ * Returns the value saved by `writeStaleDiskMarker`, or undefined if this disk is not marked as
+ * stale.
+ */
 export async function readStaleDiskMarker(directory: string): Promise<number | undefined> {
   const text = await readFile(join(directory, STALE_MARKER_FILE), 'utf8').catch(() => '')
   return /^\d+\n$/.test(text) ? Number(text) : undefined

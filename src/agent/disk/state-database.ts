@@ -143,7 +143,9 @@ const CHECKSUM_BYTES = 8
 /** Ends a summary, so that an intact batch never ends in a zero byte. */
 const SUMMARY_END = 0xff
 
-/** Encodes the value of `STATE_CHECKSUM_KEY`. Older versions read the checksum and ignore the rest. */
+/**
+ * Encodes the value of `STATE_CHECKSUM_KEY`. Older versions read the checksum and ignore the rest.
+ */
 function encodeSummary(checksum: StateChecksum, batchNumber: number): Uint8Array {
   const out = new Writer(CHECKSUM_BYTES + 7)
   out.raw(checksum.encode())

@@ -62,8 +62,8 @@ export class KeyringCipher implements TransportCipher {
   }
 
   /**
-   * Changes the keys and the mode. Outgoing connections with an outdated key emit `STALE_SOCKET_EVENT`, so that
-   * their owners reconnect.
+   * Changes the keys and the mode. Outgoing connections with an outdated key emit
+   * `STALE_SOCKET_EVENT`, so that their owners reconnect.
    */
   setKeyring(keyring: Keyring, mode: Mode): void {
     const [oldPrimary] = this.keys

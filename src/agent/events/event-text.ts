@@ -3,8 +3,8 @@ import { PHI_CRASH_PROOF } from '../../gossip/probes/phi.js'
 import type { Announcement, Detail } from './event-types.js'
 
 /**
- * @param localHostId the emitting agent's host ID. Names alone are ambiguous, because a replacement can
- *   share the name of the node that it replaces.
+ * @param localHostId the emitting agent's host ID. Names alone are ambiguous, because a replacement
+ *   can share the name of the node that it replaces.
  */
 export function formatEvent(entry: Announcement, localHostId: string = entry.hostId): string {
   const isAboutSelf = entry.node === entry.agent && entry.hostId === localHostId

@@ -14,7 +14,8 @@ const CHECK_INTERVAL_MS: Millis = 5000
 
 export interface WatchdogCallbacks {
   /**
-   * Called when the agent stops listening at an address. `onReopened` is called when it listens again.
+   * Called when the agent stops listening at an address. `onReopened` is called when it listens
+   * again.
    */
   readonly onClosed: (address: string) => void
   readonly onReopened: (address: string) => void

@@ -19,7 +19,10 @@ export interface ReadinessInputs {
   readonly stopping: boolean
   readonly view: GossipView
   readonly seeds: readonly SeedResolution[]
-  /** Whether a peer was ever up. An agent that has joined once stays ready, even if it is alone later. */
+  /**
+   * Whether a peer was ever up. An agent that has joined once stays ready, even if it is alone
+   * later.
+   */
   readonly joined: boolean
   /** If the ring has banned this node, the reason. A banned node can never own ranges again. */
   readonly banned: string | undefined

@@ -262,7 +262,10 @@ async function wasJoinedByToken({
   return isLocalAddress(splitValidAddress(address)[0]) && (await probeTcpPort(address)) !== 'open'
 }
 
-/** @param localAddress this agent's address, which is skipped because it may reuse a former member's port */
+/**
+ * @param localAddress this agent's address, which is skipped because it may reuse a former member's
+ *   port
+ */
 async function findLiveMember(
   oldDirectories: readonly OldDataDirectory[],
   localAddress: Address,

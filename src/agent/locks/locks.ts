@@ -1,7 +1,7 @@
 /**
  * The promise and signal API for the locks of one agent, used by the embedding application and by
- * API clients. The node's proposer (`cluster/locks/proposer.ts`) decides who holds a lock. Each call
- * of `lock` corresponds to one request there, until the lock is released or lost.
+ * API clients. The node's proposer (`cluster/locks/proposer.ts`) decides who holds a lock. Each
+ * call of `lock` corresponds to one request there, until the lock is released or lost.
  */
 import type { Millis } from '../../base/machine.js'
 import { describeValue } from '../../base/describe-value.js'

@@ -3,13 +3,12 @@
  * determine which node is assigned each shard, and the shard's lock determines which node owns it.
  *
  * - The agent acquires the lock of each shard assigned to it. The application owns the shard from
- *   `start`
- *   to `stop`, both within the lifetime of the lock, so a shard is handed over only after it has stopped.
- *   If the lock is lost, the shard stops at once and any response that completes later is discarded.
+ *   `start` to `stop`, both within the lifetime of the lock, so a shard is handed over only after
+ *   it has stopped. If the lock is lost, the shard stops at once and any response that completes
+ *   later is discarded.
  * - A request goes to the node that is assigned its shard. Until it times out, it follows redirects
- *   and
- *   is retried if it was certainly not executed. A request that may have been executed is retried only
- *   if the application marks it as repeatable.
+ *   and is retried if it was certainly not executed. A request that may have been executed is
+ *   retried only if the application marks it as repeatable.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { anySignal } from '../../client/any-signal.js'

@@ -10,7 +10,10 @@ import { errorMessage } from '../../base/error-details.js'
 import { parseSrvSeed } from '../configuration/settings.js'
 
 const REFRESH_INTERVAL_MS: Millis = 30_000
-/** While a seed fails to resolve, the retry delay doubles from this value up to `REFRESH_INTERVAL_MS`. */
+/**
+ * While a seed fails to resolve, the retry delay doubles from this value up to
+ * `REFRESH_INTERVAL_MS`.
+ */
 const INITIAL_RETRY_MS: Millis = 1000
 /** Minimum time between reports about the same unresolvable seed. */
 const PROBLEM_REPORT_INTERVAL_MS: Millis = 60_000

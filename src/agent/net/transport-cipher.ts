@@ -15,8 +15,8 @@ export interface TransportCipher {
   /** Returns the plaintext of a received datagram, or undefined if it must be dropped. */
   open(bytes: Uint8Array, from: Address): Uint8Array | undefined
   /**
-   * Starts connecting. The socket emits `STALE_SOCKET_EVENT` if the keys or mode change so that peers will soon
-   * reject it. Its owner should then reconnect.
+   * Starts connecting. The socket emits `STALE_SOCKET_EVENT` if the keys or mode change so that
+   * peers will soon reject it. Its owner should then reconnect.
    */
   connect(to: HostAndPort): Socket
   /**

@@ -172,8 +172,8 @@ export class RecordingFiles {
   }
 
   /**
-   * The asynchronous `rotate` may already have closed or renamed the file. A descriptor left open is
-   * closed by the exit.
+   * The asynchronous `rotate` may already have closed or renamed the file. A descriptor left open
+   * is closed by the exit.
    */
   private rotateSync(head: SegmentHeader, fd: number | undefined): number {
     if (this.segmentNumber === head.number && fd !== undefined) return fd

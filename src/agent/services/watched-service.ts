@@ -49,8 +49,9 @@ export class WatchedService {
 
   /**
    * @param host the host at which the service is reached
-   * @param usesPortTable whether the caller supplies port tables through `applyPortTable`. Otherwise an idle
-   *   connection monitors the port, unless the service has a command or heartbeat check.
+   * @param usesPortTable whether the caller supplies port tables through `applyPortTable`.
+   *   Otherwise an idle connection monitors the port, unless the service has a command or heartbeat
+   *   check.
    */
   constructor(
     service: PublishedService,

@@ -1,4 +1,7 @@
-/** Keyring files: `murmur key new`, `murmur key check`, and the keyring of `murmur local up --secure`. */
+/**
+ * Keyring files: `murmur key new`, `murmur key check`, and the keyring of
+ * `murmur local up --secure`.
+ */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { openKeyring } from '../../agent/encryption/keyring-file.js'

@@ -124,8 +124,8 @@ function findClosingQuote(
 export class CsvRecordReader {
   private readonly dialect: CsvDialect
   /**
-   * The lines of a record whose last cell is still open. At most `MAX_LINE_LENGTH` characters plus one
-   * line.
+   * The lines of a record whose last cell is still open. At most `MAX_LINE_LENGTH` characters plus
+   * one line.
    */
   private pendingLines: Line[] = []
   private pendingLength = 0

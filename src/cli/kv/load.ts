@@ -28,7 +28,8 @@ const RETRY_DELAY_MS = 500
 /** Generous, because on a busy machine the rows of a batch may time out one after another. */
 const BATCH_TIMEOUT_MS = 60_000
 /**
- * Retries stop after this long without a response, since each attempt may take up to `BATCH_TIMEOUT_MS`.
+ * Retries stop after this long without a response, since each attempt may take up to
+ * `BATCH_TIMEOUT_MS`.
  */
 const MAX_UNRESPONSIVE_MS = 2 * BATCH_TIMEOUT_MS
 /**
@@ -413,9 +414,9 @@ export function formatFailures(failed: readonly FailedRow[], retryAdvice = ''): 
 const utf8 = new TextEncoder()
 
 /**
- * Counts different keys by their 64-bit hashes, in an open-addressing table. It takes 16 to 32 bytes a
- * key, so that a file of many millions can be counted. The chance that two of 10^7 keys share a hash is
- * below one in 10^5.
+ * Counts different keys by their 64-bit hashes, in an open-addressing table. It takes 16 to 32
+ * bytes a key, so that a file of many millions can be counted. The chance that two of 10^7 keys
+ * share a hash is below one in 10^5.
  */
 class DistinctKeyCounter {
   count = 0
@@ -453,8 +454,9 @@ class DistinctKeyCounter {
 }
 
 /**
- * Small enough for a batch to complete well within `BATCH_TIMEOUT_MS`. If an agent has to write the rows
- * individually, `MAX_BATCHES_IN_FLIGHT` batches use half of its limit on concurrent operations.
+ * Small enough for a batch to complete well within `BATCH_TIMEOUT_MS`. If an agent has to write the
+ * rows individually, `MAX_BATCHES_IN_FLIGHT` batches use half of its limit on concurrent
+ * operations.
  */
 const MAX_BATCH_ROWS = 500
 /** The limit for a request's JSON body. An agent accepts 1 MiB. */

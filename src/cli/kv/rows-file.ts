@@ -158,8 +158,8 @@ function parseRow(
 }
 
 /**
- * How release 0.1.0 read a line, so that `kv verify` recognizes the rows that it imported. It left quotes
- * around values, knew no delimiter but the comma, and read a .tsv as a list of words.
+ * How release 0.1.0 read a line, so that `kv verify` recognizes the rows that it imported. It left
+ * quotes around values, knew no delimiter but the comma, and read a .tsv as a list of words.
  *
  * @param hasBom whether the file begins with a byte-order mark, which became part of the first key
  */

@@ -73,7 +73,9 @@ export class FileSurvey {
     this.filledColumns = Math.max(this.filledColumns, last + 1)
   }
 
-  /** Whether only the first two columns are filled, and the others are the padding of a spreadsheet. */
+  /**
+   * Whether only the first two columns are filled, and the others are the padding of a spreadsheet.
+   */
   get isPadded(): boolean {
     return this.filledColumns <= 2 && this.maxCells > 2 && this.minCells === this.maxCells
   }

@@ -1,4 +1,6 @@
-/** The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance. */
+/**
+ * The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance.
+ */
 import { formatList } from '../../base/format-list.js'
 import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
 import type { DoctorResponse, MovesResponse } from '../../client/change-schemas.js'

@@ -57,7 +57,8 @@ export function formatRing(ring: RingResponse, names = false, columns = Infinity
     const lines = rows.map(({ node, token }) =>
       formatFixedRow(widest, [labelFor(node), ...formatNodeCells(node), token]),
     )
-    // The range of the first token begins at the last one, so nodetool prints that token above the others.
+    // The range of the first token begins at the last one, so nodetool prints that token above the
+    // others.
     const last =
       rows.length > 1 ? formatFixedRow(widest, ['', '', '', '', '', '', rows.at(-1)?.token]) : ''
     return [
@@ -181,7 +182,10 @@ function formatMissingTokens(waitingFor: RingResponse['waitingFor']): string[] {
   return waits === '' ? [] : [`Waiting for the tokens of ${waits}`]
 }
 
-/** The line below the endpoints: keyspace, replication and token, and the nodes whose tokens are not known yet. */
+/**
+ * The line below the endpoints: keyspace, replication and token, and the nodes whose tokens are not
+ * known yet.
+ */
 export function formatEndpointsNote(response: EndpointsResponse): string {
   const { keyspace, replication, replicationFrom, token, waitingFor } = response
   const defaultNote =

@@ -87,9 +87,9 @@ class AgentBanned extends CommandFailure {
 }
 
 /**
- * Like `waitForConvergence`, but continues without nodes that were removed or replaced. These cannot be
- * identified in advance from their data directories, because they learn of their removal from
- * peers.
+ * Like `waitForConvergence`, but continues without nodes that were removed or replaced. These
+ * cannot be identified in advance from their data directories, because they learn of their removal
+ * from peers.
  *
  * @param print prints a line for each such node
  */

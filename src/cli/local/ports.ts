@@ -62,8 +62,8 @@ export async function findTakenPorts(
 const SEARCH_STEPS = 50
 
 /**
- * Searches above `preferred` for a base port with free ports for `count` agents. Returns undefined if
- * there is none.
+ * Searches above `preferred` for a base port with free ports for `count` agents. Returns undefined
+ * if there is none.
  */
 export async function findFreeBasePort(
   preferred: number,

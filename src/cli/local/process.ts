@@ -128,7 +128,9 @@ function openLogs({ out, err }: AgentFiles): readonly [out: number, err: number]
   }
 }
 
-/** Opens a log to append to. A long one is renamed to FILE.old first, so the two take 8 MiB at most. */
+/**
+ * Opens a log to append to. A long one is renamed to FILE.old first, so the two take 8 MiB at most.
+ */
 function openLog(path: string): number {
   if (existsSync(path) && statSync(path).size > MAX_LOG_BYTES) renameSync(path, `${path}.old`)
   return openSync(path, 'a')

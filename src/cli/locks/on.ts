@@ -31,8 +31,8 @@ export interface OnOptions {
  */
 const LOCK_WAIT_MS = 30_000
 /**
- * How long the winner holds the lock. It exceeds `LOCK_WAIT_MS`, because some hosts receive an event
- * late.
+ * How long the winner holds the lock. It exceeds `LOCK_WAIT_MS`, because some hosts receive an
+ * event late.
  */
 const LOCK_HOLD_MS = 60_000
 /** For most events in flight the command has already finished, and only the lock is still held. */
@@ -170,8 +170,8 @@ export class OncePerClusterRunner {
     const lock = await this.acquireEventLock(task)
     if (lock === undefined) return
     // Occupy an in-flight slot for as long as the winning host does. Otherwise this host would run
-    // ahead after `MAX_EVENTS_IN_FLIGHT` events, and release the locks of later events while the other host
-    // still waits for them.
+    // ahead after `MAX_EVENTS_IN_FLIGHT` events, and release the locks of later events while the
+    // other host still waits for them.
     if (lock === 'held')
       return abortableSleep(LOCK_HOLD_MS - (performance.now() - requestedAt), this.stopping.signal)
     const start = performance.now()

@@ -77,7 +77,9 @@ function formatReleasedLocks(locks: StopSafetyResponse['locks']): string {
   return `Stopping it releases ${locks.count === 1 ? 'lock' : 'locks'} ${names} and ends the work under ${locks.count === 1 ? 'it' : 'them'}.\n`
 }
 
-/** @param args the command to suggest for the node's host, which must be as cautious as this call */
+/**
+ * @param args the command to suggest for the node's host, which must be as cautious as this call
+ */
 async function resolveAgentUrl(
   node: string | undefined,
   args: readonly string[],

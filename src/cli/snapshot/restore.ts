@@ -152,8 +152,8 @@ function addReplicationAdvice(thrown: unknown, keyspace: string): unknown {
 
 /**
  * @param only the keyspace to keep; undefined for all
- * @param onTruncated called if the snapshot is truncated. Throwing instead would drop the rows that are
- *   waiting to be sent.
+ * @param onTruncated called if the snapshot is truncated. Throwing instead would drop the rows that
+ *   are waiting to be sent.
  */
 async function* filterRows(
   rows: AsyncIterable<SavedRow>,

@@ -53,8 +53,8 @@ export function wrap(line: string, width: number): string[] {
 }
 
 /**
- * Wraps a paragraph with a hanging indent. Nothing is cut, and a command in backticks is not broken,
- * so that it can be copied: if it is too long, it gets a line of its own.
+ * Wraps a paragraph with a hanging indent. Nothing is cut, and a command in backticks is not
+ * broken, so that it can be copied: if it is too long, it gets a line of its own.
  *
  * @param prefix starts the first line; the other lines are indented by its width
  */

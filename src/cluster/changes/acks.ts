@@ -58,9 +58,9 @@ export function collectAcks(
 }
 
 /**
- * Like `collectAcks`, but respects the size limit of a proposal. If not all acknowledgements fit next
- * to the record, those of some movements are omitted, so that an oversized movement blocks neither
- * other movements nor change requests.
+ * Like `collectAcks`, but respects the size limit of a proposal. If not all acknowledgements fit
+ * next to the record, those of some movements are omitted, so that an oversized movement blocks
+ * neither other movements nor change requests.
  *
  * @returns the acknowledgements, and in `without` the omitted movements, which must not advance
  */

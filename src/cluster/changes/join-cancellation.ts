@@ -27,7 +27,9 @@ export function findDoomedMembers(pending: readonly ChangeRequest[], peers: Peer
   return new Set(hostIds.filter((hostId) => !peers.isPresent(hostId)))
 }
 
-/** Why this voter objects to the automatic cancellation of a join; undefined for any other request. */
+/**
+ * Why this voter objects to the automatic cancellation of a join; undefined for any other request.
+ */
 export function findObjectionToCancel(
   request: ChangeRequest,
   record: RingRecord,

@@ -323,8 +323,8 @@ export class Learner {
       catchUpFetch.attempts = 0
       return
     }
-    // A response holds at most `MAX_RESPONSE_RECORDS` records, so after progress the rest is requested
-    // immediately.
+    // A response holds at most `MAX_RESPONSE_RECORDS` records, so after progress the rest is
+    // requested immediately.
     const madeProgress = log.epoch > catchUpFetch.fromEpoch && !log.isWriting
     if (!madeProgress && !catchUpFetch.retryTimer.isDue(now)) return
     const ahead: HostId[] = []
@@ -377,7 +377,8 @@ export class Learner {
   }
 
   /**
-   * After `MAX_CATCH_UP_ATTEMPTS` failed attempts the reported epoch is doubtful, so retries slow down.
+   * After `MAX_CATCH_UP_ATTEMPTS` failed attempts the reported epoch is doubtful, so retries slow
+   * down.
    */
   private scheduleCatchUpRetry(now: Millis): void {
     this.catchUpFetch.retryTimer.restart(

@@ -132,7 +132,8 @@ export class RecordLog {
     const newRecords = records.filter((encoded) => this.isNewer(encoded))
     const newest = newRecords.at(-1)
     if (newest === undefined) return undefined
-    // The newest one replaces the current one under `ringKeys.record`; earlier ones get their own keys.
+    // The newest one replaces the current one under `ringKeys.record`; earlier ones get their own
+    // keys.
     const former = [...this.writing, ...newRecords.slice(0, -1)]
     this.persistHistory(this.current === undefined ? former : [this.current, ...former])
     this.outbox.persist(ringKeys.record, newest.bytes)

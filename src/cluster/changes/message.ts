@@ -29,7 +29,9 @@ import { MAX_STREAMED_MOVES } from '../ring-metadata.js'
 /** The first byte of every ring message. Gossip messages start with their version instead. */
 const RING_MAGIC_BYTE = 0x52
 const WIRE_VERSION = 1
-/** Limit on records per message. For large records, `MAX_RING_MESSAGE_BYTES` is the tighter limit. */
+/**
+ * Limit on records per message. For large records, `MAX_RING_MESSAGE_BYTES` is the tighter limit.
+ */
 const MAX_MESSAGE_RECORDS = 64
 /** Longer rejection reasons, which may list very many nodes, are truncated. */
 const MAX_REASON_BYTES = 1024
@@ -70,8 +72,8 @@ const RingMessageBody = union({
   promise: { ballot: Ballot, accepted: nullable(AcceptedRecord) },
   /**
    * With `inputs`, a validation request: the voter only checks the value for objections (see
-   * `toValidationBallot`). Without, the Paxos accept, for a value that a majority has validated in this or
-   * an earlier ballot.
+   * `toValidationBallot`). Without, the Paxos accept, for a value that a majority has validated in
+   * this or an earlier ballot.
    */
   accept: { ballot: Ballot, value: blob(MAX_RING_MESSAGE_BYTES), inputs: nullable(PlannerInputs) },
   accepted: { ballot: Ballot },

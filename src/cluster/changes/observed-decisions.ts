@@ -1,7 +1,7 @@
 /**
  * Detects stale requests in a ring below feature level 5, whose planner must not change and whose
- * records do not say what a decided request was about. Each agent remembers that for the requests it
- * saw decided, so it can withdraw a stale request or, as a voter, cancel and object to it.
+ * records do not say what a decided request was about. Each agent remembers that for the requests
+ * it saw decided, so it can withdraw a stale request or, as a voter, cancel and object to it.
  *
  * The memory does not survive a restart. A stale drop or alter of a recreated keyspace is detected
  * without it, because every record has the epoch that created a keyspace.
@@ -12,7 +12,10 @@ import { hasFeature } from '../record/features.js'
 import type { RingRecord, RecordedDecision } from '../record/record.js'
 
 export class ObservedDecisions {
-  /** Bounded by `MAX_RECORDED_DECISIONS`, because decisions at or below the record's `horizon` are dropped. */
+  /**
+   * Bounded by `MAX_RECORDED_DECISIONS`, because decisions at or below the record's `horizon` are
+   * dropped.
+   */
   private decisions: readonly RecordedDecision[] = []
 
   /**

@@ -775,7 +775,10 @@ function blockForLostQuorum(
   return free.map(({ id }) => ({ id, why: 'waits for a majority of the voters', missing: [] }))
 }
 
-/** Rounds that gossip needs to reach this many members: the base-2 logarithm, rounded up, at least 1. */
+/**
+ * Rounds that gossip needs to reach this many members: the base-2 logarithm, rounded up, at least
+ * 1.
+ */
 function estimateGossipRounds(members: number): number {
   let rounds = 1
   for (let reached = 2; reached < members; reached *= 2) rounds++

@@ -5,8 +5,8 @@
  *
  * `log.ts` stores the current and earlier records, `learner.ts` fetches chosen records, and
  * `bootstrap.ts` bootstraps the first record. `proposals.ts` builds and validates proposals,
- * `requests.ts` tracks change requests, and `stream-tasks.ts` drives streaming and cleanup. This file
- * dispatches messages, completed disk writes and timer deadlines to those components.
+ * `requests.ts` tracks change requests, and `stream-tasks.ts` drives streaming and cleanup. This
+ * file dispatches messages, completed disk writes and timer deadlines to those components.
  */
 import { NEVER, type Address, type Millis, type Ticket } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -126,8 +126,8 @@ export class RingConsensus {
   private dirty = true
   private seenRevision = -1
   /**
-   * The inputs of the last `persistEphemeralMembers` call. Lets it skip its scan of all members, which would
-   * otherwise run on every gossip update.
+   * The inputs of the last `persistEphemeralMembers` call. Lets it skip its scan of all members,
+   * which would otherwise run on every gossip update.
    */
   private lastEphemeralInputs: { readonly members: unknown; readonly revision: number } | undefined
   private readonly presumedDown: PresumedDownStore
@@ -668,7 +668,10 @@ export class RingConsensus {
     }
   }
 
-  /** See `AutomaticRules.audit`. Skipped while a tick is due, because the rules are about to run anyway. */
+  /**
+   * See `AutomaticRules.audit`. Skipped while a tick is due, because the rules are about to run
+   * anyway.
+   */
   auditRules(now: Millis): string | undefined {
     const { current } = this
     if (current === undefined || !this.running || this.wakeAt <= now) return undefined

@@ -1,7 +1,7 @@
 /**
  * Change requests that nodes make automatically. Each rule is a function from this node's view to
- * the requests that should be pending. `AutomaticRules` submits the new ones and withdraws those that are no
- * longer needed.
+ * the requests that should be pending. `AutomaticRules` submits the new ones and withdraws those
+ * that are no longer needed.
  *
  * Some rules run on every node: joining, and reporting the supported feature level. The rest run on
  * voters, and depend on the record and on which members are down. Most of their requests have no

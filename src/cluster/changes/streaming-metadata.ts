@@ -34,8 +34,8 @@ export const STORE_KIND_METADATA_KEY = 'keeps'
 const MAX_MOVES = 8
 const MAX_WAIT_REASONS = 3
 /**
- * Buffer size for the encoded entry: `MAX_MOVES` times a movement ID, a few numbers and `MAX_WAIT_REASONS`
- * strings.
+ * Buffer size for the encoded entry: `MAX_MOVES` times a movement ID, a few numbers and
+ * `MAX_WAIT_REASONS` strings.
  */
 const MAX_ENCODED_BYTES = 16_384
 

@@ -3,8 +3,8 @@
  * as a Paxos acceptor does (CASPaxos, Rystsov 2018). Four rules go beyond the paper:
  *
  * - Promises are kept in memory. The disk stores a ceiling above all of them, and after a restart
- *   every ballot up to the ceiling counts as promised. For example, with a ceiling of 8192, ballots 5
- *   and 6 are promised without a write, and a restarted acceptor rejects both.
+ *   every ballot up to the ceiling counts as promised. For example, with a ceiling of 8192, ballots
+ *   5 and 6 are promised without a write, and a restarted acceptor rejects both.
  * - A held lock is promised only to its holder until this acceptor has revoked the holder's
  *   session. For example, while A holds a lock, B's `prepare` returns the value but no promise, so
  *   it cannot disrupt A's release. A session is revoked only after a full TTL without renewal by
@@ -261,7 +261,10 @@ export class LockAcceptor {
   private configuration: LockVoters | undefined
   private features = 0
   private phase: AcceptorPhase = 'away'
-  /** When to call `persistVotingStatus`: at the end of the lease grace period, and again if its write failed. */
+  /**
+   * When to call `persistVotingStatus`: at the end of the lease grace period, and again if its
+   * write failed.
+   */
   private persistStatusAt: Millis = NEVER
   /**
    * Until this time, agents may still rely on sessions from before the registers were reset. A
@@ -322,8 +325,8 @@ export class LockAcceptor {
   private deleteAt: Millis = NEVER
 
   /**
-   * @param startupGraceMs the startup grace period, in which only renewals are acknowledged; 0 for a new
-   *   disk
+   * @param startupGraceMs the startup grace period, in which only renewals are acknowledged; 0 for
+   *   a new disk
    */
   constructor(
     { self, members, restored, isNew, lostRingLeaseMs }: LockAcceptorOptions,
@@ -528,8 +531,8 @@ export class LockAcceptor {
 
   /**
    * Returns a ballot above all those of earlier rings, provided that wall clocks are not set back.
-   * Returns 0 while the feature level admits agents that use only `BALLOTS_PER_RESET`, because their ballots
-   * would be lower after the next recovery.
+   * Returns 0 while the feature level admits agents that use only `BALLOTS_PER_RESET`, because
+   * their ballots would be lower after the next recovery.
    */
   private computeClockBallot(now: Millis): number {
     if (!hasFeature(this.features, 'ephemeralMembers')) return 0

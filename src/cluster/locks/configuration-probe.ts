@@ -37,13 +37,18 @@ export class ConfigurationProbe {
     return this.probed !== undefined && this.rounds <= MAX_PENDING_ROUNDS
   }
 
-  /** Whether the acceptor cannot have voted, before its restart, in `configuration` or any later one. */
+  /**
+   * Whether the acceptor cannot have voted, before its restart, in `configuration` or any later
+   * one.
+   */
   isUntouched({ since, voters }: LockVoters): boolean {
     const { confirmed } = this
     return confirmed !== undefined && (since > confirmed || !voters.includes(this.self))
   }
 
-  /** Probes the acceptors of `configuration`, unless an earlier configuration is already confirmed. */
+  /**
+   * Probes the acceptors of `configuration`, unless an earlier configuration is already confirmed.
+   */
   start(configuration: LockVoters, now: Millis): void {
     if (this.confirmed !== undefined) return
     if (configuration.since !== this.probed?.since) {

@@ -142,7 +142,10 @@ export class FragmentTransport {
   private lastMessageId: number
   /** Keyed by message ID; at most `MAX_MESSAGES`. */
   private readonly outgoing = new Map<number, OutgoingMessage>()
-  /** Keyed by sender and message ID, oldest first; at most `MAX_MESSAGES` and `MAX_REASSEMBLY_BYTES`. */
+  /**
+   * Keyed by sender and message ID, oldest first; at most `MAX_MESSAGES` and
+   * `MAX_REASSEMBLY_BYTES`.
+   */
   private readonly incoming = new Map<string, IncomingMessage>()
   private reassemblyBytes = 0
   /** Sender and ID of the delivered messages, oldest first; at most `MAX_DELIVERED_IDS`. */

@@ -3,22 +3,19 @@
  * single-register Paxos (CASPaxos) and a lease.
  *
  * - Lease. The agent holds all its locks under one session, which it renews with every voter five
- *   times
- *   per TTL.
+ *   times per TTL.
  * - Acquire. `prepare` reads the lock's register and requests a promise if the lock is free;
- *   `accept`
- *   proposes this agent as the holder. Once a majority accepts, the lock is granted with the ballot as
- *   its fencing token. Finding this agent's own name in a register is not a grant: only the acceptance
- *   of the current proposal is.
+ *   `accept` proposes this agent as the holder. Once a majority accepts, the lock is granted with
+ *   the ballot as its fencing token. Finding this agent's own name in a register is not a grant:
+ *   only the acceptance of the current proposal is.
  * - Wait. If another agent holds the lock, the proposer waits until a voter reports it free, and
- *   polls
- *   the voters for the holder's remaining lease. Once the lease has expired on a majority, it asks the
- *   voters to revoke (`close`) the session. Callers are notified that the lock is held only after the
- *   voters confirm a live lease; otherwise a caller that tries once would give up on a dead holder's lock.
+ *   polls the voters for the holder's remaining lease. Once the lease has expired on a majority, it
+ *   asks the voters to revoke (`close`) the session. Callers are notified that the lock is held
+ *   only after the voters confirm a live lease; otherwise a caller that tries once would give up on
+ *   a dead holder's lock.
  * - Release. The proposer proposes an empty holder. Unlike in basic Paxos, each acceptance includes
- *   a
- *   promise for the next ballot. For example, a grant in ballot 7 is released with `accept` in ballot 8
- *   and acquired again with `accept` in ballot 9, both without `prepare`.
+ *   a promise for the next ballot. For example, a grant in ballot 7 is released with `accept` in
+ *   ballot 8 and acquired again with `accept` in ballot 9, both without `prepare`.
  *
  * If the session expires, all locks are lost. Local callers that want the same lock form a queue,
  * and the proposer runs one ballot per name at a time, on behalf of the first caller.
@@ -210,8 +207,8 @@ export class LockProposer {
   private readonly releasing = new Map<string, number>()
   /**
    * For each released lock, the next ballot, which a majority promised when it accepted the
-   * release; at most `MAX_CACHED_PROMISES`. If another agent has held the lock since, the voters reject
-   * that ballot.
+   * release; at most `MAX_CACHED_PROMISES`. If another agent has held the lock since, the voters
+   * reject that ballot.
    */
   private readonly cachedPromises = new Map<string, number>()
   /** Bounded by what one step causes. */
@@ -470,8 +467,8 @@ export class LockProposer {
     for (const replies of [prepareReplies, accepted, nacked]) replies.clear()
     attempt.phase = 'prepare'
     attempt.force = force
-    // Recording a known revocation here saves a round trip. One recorded by `evaluatePrepareReplies` may be newer,
-    // so it takes precedence.
+    // Recording a known revocation here saves a round trip. One recorded by
+    // `evaluatePrepareReplies` may be newer, so it takes precedence.
     const rival = attempt.blockingGrant?.holder.session
     if (rival !== undefined && this.leaseWatcher.isRevoked(rival)) attempt.revoked ??= rival
     attempt.ballot = ++this.highestBallot

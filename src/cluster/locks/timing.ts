@@ -39,8 +39,8 @@ const TTL_ALLOWANCE_MS: Millis = 800
 
 /**
  * Converts the configured lock TTL to a session TTL. Voters wait that long after the last renewal,
- * plus `MAX_CLOCK_DRIFT`. The agent relies on the session for `WORK_STOP_MS` less, so the added allowance leaves
- * room for a process pause even with the shortest TTL.
+ * plus `MAX_CLOCK_DRIFT`. The agent relies on the session for `WORK_STOP_MS` less, so the added
+ * allowance leaves room for a process pause even with the shortest TTL.
  */
 export function computeSessionTtl(ttl: Millis): Millis {
   return Math.floor((ttl + TTL_ALLOWANCE_MS) / (1 + MAX_CLOCK_DRIFT))

@@ -4,22 +4,21 @@
  * last write.
  *
  * - Read. The agent queries all voters, and each replies once its value is durable. A value that a
- *   majority
- *   accepted in the same ballot is the result, because it was the newest chosen value when the first of them
- *   replied. If no majority agrees, a write is in flight; if that persists for a few rereads, this agent
- *   completes it with a ballot. A ballot also confirms a value that new voters have only inherited.
+ *   majority accepted in the same ballot is the result, because it was the newest chosen value when
+ *   the first of them replied. If no majority agrees, a write is in flight; if that persists for a
+ *   few rereads, this agent completes it with a ballot. A ballot also confirms a value that new
+ *   voters have only inherited.
  * - Long poll. The agent sends the token that it has, and voters reply only once theirs differs.
  * - Write. The agent proposes a new value in place of the version that its caller has seen, with
- *   Paxos
- *   `prepare` and `accept`. Each acceptance includes a promise for the next ballot, so the last writer
- *   needs only `accept` unless other agents are waiting.
+ *   Paxos `prepare` and `accept`. Each acceptance includes a promise for the next ballot, so the
+ *   last writer needs only `accept` unless other agents are waiting.
  * - Contention. Writers take turns: a voter that has promised a ballot to one writer queues the
- *   requests
- *   of the others until that write is done. If voters see the writers in different orders, the first
- *   responsive voter arbitrates, and the writer whose turn it is there forces its turn at the others.
+ *   requests of the others until that write is done. If voters see the writers in different orders,
+ *   the first responsive voter arbitrates, and the writer whose turn it is there forces its turn at
+ *   the others.
  * - Lost replies. A write may be applied although its replies were lost. Each write therefore has
- *   an ID, and
- *   the register lists the last write of every agent. An agent that finds its own ID there is done.
+ *   an ID, and the register lists the last write of every agent. An agent that finds its own ID
+ *   there is done.
  */
 import { assert, assertDefined } from '../../base/assert.js'
 import { NEVER, type Millis } from '../../base/machine.js'
@@ -603,8 +602,8 @@ export class ValueRegisters {
     )
     const index = writes.indexOf(write)
     writes.splice(index, 1)
-    // Restart the long polls. A voter keeps only one per agent, which the request from `watchForCompetingWrite`
-    // replaces and this agent's own write ends.
+    // Restart the long polls. A voter keeps only one per agent, which the request from
+    // `watchForCompetingWrite` replaces and this agent's own write ends.
     for (const read of this.reads.values())
       if (read.name === write.name && now < read.waitsUntil) this.sendReadRequests(read, now)
     const [next] = writes
@@ -626,8 +625,8 @@ function determineWriteOutcome(
   const changes = value?.kept?.changes ?? []
   if (changes.some((each) => isSameId(each, change))) return 'made'
   if (priorChanges === undefined) return 'not made'
-  // After writes by `MAX_TRACKED_WRITERS` other agents, this write may have been applied and evicted from
-  // the list. It cannot have been evicted while the list still has an older write.
+  // After writes by `MAX_TRACKED_WRITERS` other agents, this write may have been applied and
+  // evicted from the list. It cannot have been evicted while the list still has an older write.
   const isSeen = changes.some((each) => priorChanges.some((earlier) => isSameId(each, earlier)))
   if (!isSeen && changes.length === MAX_TRACKED_WRITERS) return 'forgotten'
   // Voters do not persist an agreement on an empty register, so only another value rules the write

@@ -309,7 +309,9 @@ export function changesQuorumGroups(
   )
 }
 
-/** Whether the remaining replicas need a refill that the feature level of the record does not allow. */
+/**
+ * Whether the remaining replicas need a refill that the feature level of the record does not allow.
+ */
 export function needsUnsupportedRefill(
   record: RingRecord,
   before: Placement,
@@ -329,8 +331,8 @@ function needsRefill(record: RingRecord, before: Placement, after: Placement): b
 }
 
 /**
- * Whether, after a change of strategy, a quorum can consist of replicas that missed a write which an
- * old quorum acknowledged. New replicas cannot: they copied from a quorum of each kind.
+ * Whether, after a change of strategy, a quorum can consist of replicas that missed a write which
+ * an old quorum acknowledged. New replicas cannot: they copied from a quorum of each kind.
  */
 function canQuorumMissWrite(before: Placement, after: Placement): boolean {
   const smallestQuorum = ({ quotas, width }: Placement): number =>

@@ -237,7 +237,9 @@ function hasLostLockQuorum(locks: LockVoters, isUnusable: (hostId: HostId) => bo
   return findLostLockQuorum(locks, isUnusable) !== undefined
 }
 
-/** Returns the lock voters, or else the previous ones, if too few of them are usable for a quorum. */
+/**
+ * Returns the lock voters, or else the previous ones, if too few of them are usable for a quorum.
+ */
 export function findLostLockQuorum(
   { voters, before }: LockVoters,
   isUnusable: (hostId: HostId) => boolean,

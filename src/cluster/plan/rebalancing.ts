@@ -11,7 +11,9 @@ import { createMove } from './membership.js'
 import { checkRebalanceFits } from './record-size.js'
 import { noEffect, deferChange, type RequestDecision } from './step.js'
 
-/** @param maxImbalance the highest ownership allowed for a node, in thousandths of its rack's mean */
+/**
+ * @param maxImbalance the highest ownership allowed for a node, in thousandths of its rack's mean
+ */
 export function planRebalanceMove(
   record: RingRecord,
   id: string,
@@ -47,7 +49,9 @@ function roundRatio(ratio: number): number {
  */
 const lastPassCache = new WeakMap<Ring, { readonly of: string; readonly pass: Rebalance }>()
 
-/** @param maxImbalance the highest ownership allowed for a node, in thousandths of its rack's mean */
+/**
+ * @param maxImbalance the highest ownership allowed for a node, in thousandths of its rack's mean
+ */
 export function computeRebalancePass(record: RingRecord, maxImbalance: number): Rebalance {
   const ring = getTokenRing(record)
   const replication = getAllocationReplication(record, [])

@@ -143,7 +143,9 @@ export function getMoveValues(record: RingRecord, { kind, nodes, by, alters }: M
   return { kind, nodes: listNodeNames(record, nodes), by: by && getNodeName(record, by), keyspace }
 }
 
-/** The `what` of a movement in API responses. Released clients compare it with `formatChangeLabel`. */
+/**
+ * The `what` of a movement in API responses. Released clients compare it with `formatChangeLabel`.
+ */
 export function formatMoveLabel(record: RingRecord, move: Move): string {
   const names = formatNodeNames(record, move.nodes)
   if (move.kind === 'rebalance') return 'rebalance'
@@ -470,8 +472,8 @@ const UNLIMITED_EPOCH = Infinity
  * halfway.
  *
  * @param acks what the absent members acknowledged while they were still up
- * @param hasUnusableDisk whether a present member has a failing or stale disk, and so applies records but
- *   cannot stream
+ * @param hasUnusableDisk whether a present member has a failing or stale disk, and so applies
+ *   records but cannot stream
  */
 export function findRequiredAbsentNodes(
   record: RingRecord,

@@ -1,14 +1,14 @@
 /**
  * Detects stale requests. A request can be delayed for any length of time, because its agent is cut
- * off or because it waits for a dead node. Meanwhile the operator may repeat, revise or cancel it at
- * another agent, and the delayed request must not undo that.
+ * off or because it waits for a dead node. Meanwhile the operator may repeat, revise or cancel it
+ * at another agent, and the delayed request must not undo that.
  *
  * A request is superseded by a decision that its agent had not seen (one after its `base` epoch) if
  *
  * - the decided request has the same subject and a later timestamp, or
  * - the decided request is a later cancel of the same change, or
- * - it drops or alters a keyspace that was created since. This case risks data, so it holds whatever
- *   the timestamps say, unless the request was evidently queued behind that very creation.
+ * - it drops or alters a keyspace that was created since. This case risks data, so it holds
+ *   whatever the timestamps say, unless the request was evidently queued behind that very creation.
  *
  * Timestamps only order concurrent requests: a request made after its agent saw a decision is never
  * superseded by that decision.
@@ -61,7 +61,9 @@ function findLaterRequest(
   return later.findLast(({ subject }) => subjects.includes(subject))?.epoch
 }
 
-/** The epoch that created the keyspace, if it is not the one that a drop or an alter was meant for. */
+/**
+ * The epoch that created the keyspace, if it is not the one that a drop or an alter was meant for.
+ */
 function findNewerKeyspace(
   { author, base, wish: change }: ChangeRequest,
   record: RingRecord,
@@ -74,8 +76,8 @@ function findNewerKeyspace(
   const history = unseen.filter((decision) => decision.subject === subject)
   const creation = history.find(({ kind, epoch }) => kind === 'create' && epoch === createdEpoch)
   if (creation === undefined) return createdEpoch
-  // After a drop, the request may be meant for the dropped keyspace. Only the timestamps of a single
-  // agent can show that it is not.
+  // After a drop, the request may be meant for the dropped keyspace. Only the timestamps of a
+  // single agent can show that it is not.
   const drops = history.filter(({ kind }) => kind === 'drop')
   const isFromOneAgent = [...drops, creation].every(({ agent }) => agent === hash(author))
   return drops.length === 0 || isFromOneAgent ? undefined : createdEpoch

@@ -3,8 +3,8 @@
  *
  * At feature levels 1 to 4 a ring record stores its reasons as English sentences. Voters recompute
  * each proposed record and compare digests, so these sentences are wire format: changing one
- * character stalls ring changes in a cluster that also runs a released version. The texts that users
- * read are in `reason-text.ts`.
+ * character stalls ring changes in a cluster that also runs a released version. The texts that
+ * users read are in `reason-text.ts`.
  */
 import { findClosestName } from '../../base/closest-name.js'
 import type { PlanReason, ReasonCode, ReasonTexts, RecordedReason } from './reason.js'

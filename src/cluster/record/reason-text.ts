@@ -1,4 +1,6 @@
-/** Renders reason codes for people. None of these texts is stored, so they can be reworded freely. */
+/**
+ * Renders reason codes for people. None of these texts is stored, so they can be reworded freely.
+ */
 import { validateClusterSetting } from '../cluster-settings.js'
 import type { PlanReason, ReasonCode, ReasonTexts } from './reason.js'
 

@@ -28,8 +28,8 @@ export interface Endpoints {
    */
   readonly label: string | null
   /**
-   * `writes`, `reads` and `since` are as in `ReplicaSets`. They are empty or null if the ring record has
-   * no such keyspace.
+   * `writes`, `reads` and `since` are as in `ReplicaSets`. They are empty or null if the ring
+   * record has no such keyspace.
    */
   readonly writes: ReplicaSets['writes']
   readonly reads: ReplicaSets['reads']

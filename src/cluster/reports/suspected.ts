@@ -47,7 +47,10 @@ export function checkFlappingMember(
 }
 // ANCHOR_END: text
 
-/** Counts the refutations within `REFUTATION_WINDOW_MS`. Returns 0 if there are fewer than `MIN_REPORTED_REFUTATIONS`. */
+/**
+ * Counts the refutations within `REFUTATION_WINDOW_MS`. Returns 0 if there are fewer than
+ * `MIN_REPORTED_REFUTATIONS`.
+ */
 export function countRecentRefutations(evidence: readonly Evidence[], now: number): number {
   const recent = evidence.filter(
     ({ kind, time }) => kind === 'refuted' && now - time < REFUTATION_WINDOW_MS,

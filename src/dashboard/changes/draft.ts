@@ -131,7 +131,9 @@ export function removeDraft(nodes: readonly NodeRef[]): ChangeDraft {
   }
 }
 
-/** @param candidates the names of possible replacements: nodes that are up and not yet ring members */
+/**
+ * @param candidates the names of possible replacements: nodes that are up and not yet ring members
+ */
 export function replaceDraft(node: NodeRef, candidates: readonly string[]): ChangeDraft {
   const { hostId, name } = node
   const by = { name: 'by', label: 'Replacement', value: candidates[0] ?? '', choices: candidates }

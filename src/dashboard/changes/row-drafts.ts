@@ -8,7 +8,8 @@ export interface RowRef {
 }
 
 /**
- * @param currentValue the current value: null if the row does not exist, undefined if no replica responded
+ * @param currentValue the current value: null if the row does not exist, undefined if no replica
+ *   responded
  */
 export function writeRowDraft(row: RowRef, currentValue: string | null | undefined): ChangeDraft {
   const noValueMessage =

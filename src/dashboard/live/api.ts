@@ -99,7 +99,9 @@ export function sendAuthorized(path: string, options: RequestOptions): Promise<R
   })
 }
 
-/** Fetches a path relative to the page, because a proxy may serve the page under a path of its own. */
+/**
+ * Fetches a path relative to the page, because a proxy may serve the page under a path of its own.
+ */
 function fetchRelative(path: string, { body, ...init }: TransportInit): Promise<Response> {
   return fetch(path.slice(1), { ...init, ...(typeof body === 'string' && { body }) })
 }

@@ -64,7 +64,9 @@ export class LiveCluster {
     this.onChange = onChange
   }
 
-  /** Starts streaming and polling. Also called after `enterBackground` or when the token changes. */
+  /**
+   * Starts streaming and polling. Also called after `enterBackground` or when the token changes.
+   */
   resume(): void {
     this.isBackground = false
     this.stream.abort()

@@ -73,7 +73,9 @@ function summarizeDetails(steps: number, findings: number): string {
   return `${title} and ${findings} more ${findings === 1 ? 'finding' : 'findings'}`
 }
 
-/** How many more nodes may fail, which ones must keep running, and whether all agree on the ring. */
+/**
+ * How many more nodes may fail, which ones must keep running, and whether all agree on the ring.
+ */
 function FaultTolerance({ view }: { readonly view: DashboardView }) {
   const { doctor, status } = view
   const up = status.nodes.filter(({ liveness }) => liveness === 'up').length

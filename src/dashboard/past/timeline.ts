@@ -25,8 +25,8 @@ export interface Timeline {
 }
 
 /**
- * @param selectedSpan the span that the user chose; undefined for the shortest one that contains a node
- *   or ring change
+ * @param selectedSpan the span that the user chose; undefined for the shortest one that contains a
+ *   node or ring change
  * @param at the selected entry, which the timeline always includes
  */
 export function createTimeline(

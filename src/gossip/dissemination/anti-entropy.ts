@@ -23,8 +23,8 @@ import type { Message, MemberDigest, MemberDigestSection, FetchRequest } from '.
 import type { MessageSender, RumorWriter } from './message-sender.js'
 
 /**
- * The origin of a message, to which replies are sent. The member index is `NO_MEMBER` if the sender is
- * unknown.
+ * The origin of a message, to which replies are sent. The member index is `NO_MEMBER` if the sender
+ * is unknown.
  */
 export interface MessageOrigin {
   readonly to: Address
@@ -151,7 +151,8 @@ export class AntiEntropy {
   // ANCHOR_END: noticed
 
   /**
-   * Delays the next run until the given time, but by at most `MAX_POSTPONEMENT_MS` after the previous run.
+   * Delays the next run until the given time, but by at most `MAX_POSTPONEMENT_MS` after the
+   * previous run.
    */
   postponeUntil(until: Millis): void {
     this.notBefore = Math.min(until, this.lastAt + MAX_POSTPONEMENT_MS)

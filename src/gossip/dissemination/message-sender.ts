@@ -52,8 +52,8 @@ export interface GossipSendOptions {
   readonly to: Address
   readonly via: Channel
   /**
-   * The receiver's member index, or `NO_MEMBER` if unknown. If the receiver is suspected or down, that
-   * rumor is written first.
+   * The receiver's member index, or `NO_MEMBER` if unknown. If the receiver is suspected or down,
+   * that rumor is written first.
    */
   readonly row?: MemberIndex
   /** Include this node's introduction, for a receiver that may not know it. */

@@ -107,8 +107,8 @@ export class NodeMetadata {
   /**
    * Applies a gossiped metadata entry.
    * @param from the sender, from which any missing earlier entries are fetched
-   * @param isSelfIntroduction whether the entry came with a self-introduction. Every member gets that
-   *   directly, so the entry is not gossiped further.
+   * @param isSelfIntroduction whether the entry came with a self-introduction. Every member gets
+   *   that directly, so the entry is not gossiped further.
    */
   handleEntry(
     update: MetadataUpdate,

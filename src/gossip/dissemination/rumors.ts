@@ -312,8 +312,8 @@ export class GossipRounds {
   }
 
   /**
-   * Delays the next round until the given time, but by at most `MAX_POSTPONEMENT_MS` after the previous
-   * round.
+   * Delays the next round until the given time, but by at most `MAX_POSTPONEMENT_MS` after the
+   * previous round.
    */
   postponeUntil(until: Millis): void {
     this.notBefore = Math.min(until, this.lastAt + MAX_POSTPONEMENT_MS)

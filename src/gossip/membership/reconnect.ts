@@ -59,7 +59,9 @@ export class Reconnector {
     return attempts.length === 0 ? undefined : this.random.pick(attempts)
   }
 
-  /** Picks a random live member to query about a missing one. Returns `NO_MEMBER` if there is none. */
+  /**
+   * Picks a random live member to query about a missing one. Returns `NO_MEMBER` if there is none.
+   */
   pickLiveMember(): MemberIndex {
     return pickRandomMembers(this.members, this.random, 1, NO_MEMBER)[0] ?? NO_MEMBER
   }

@@ -76,8 +76,8 @@ export class IsolationGuard {
   private lastConnectivityAt: Millis
 
   /**
-   * @param timeout how long failures are attributed to isolation. Without a limit, the sole survivor of
-   *   three nodes would never mark the others down.
+   * @param timeout how long failures are attributed to isolation. Without a limit, the sole
+   *   survivor of three nodes would never mark the others down.
    */
   constructor(timeout: Millis, now: Millis) {
     this.timeout = timeout

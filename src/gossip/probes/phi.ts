@@ -35,7 +35,8 @@ export function computePhi(y: number): number {
 }
 
 /**
- * The number of deviations at which phi reaches a threshold: the inverse of `computePhi`, by bisection.
+ * The number of deviations at which phi reaches a threshold: the inverse of `computePhi`, by
+ * bisection.
  */
 export function deviationsForPhi(phi: number): number {
   assert(phi > 0.31 && phi < MAX_PHI, `threshold ${phi} within 0.31..${MAX_PHI}`)

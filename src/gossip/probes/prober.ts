@@ -5,8 +5,8 @@
  * sends a nack (Lifeguard section IV-A), which shows that this node's own network works. If no ack
  * arrives in time, the probe fails and the failure detector decides what follows.
  *
- * Monitored peers (`monitored-peers.ts`) also get heartbeat probes at a fixed interval, for phi accrual.
- * Single pings without relays are tracked in `pending-pings.ts`.
+ * Monitored peers (`monitored-peers.ts`) also get heartbeat probes at a fixed interval, for phi
+ * accrual. Single pings without relays are tracked in `pending-pings.ts`.
  */
 import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'

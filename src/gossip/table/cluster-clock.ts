@@ -24,7 +24,8 @@ const MAX_CLOCK_SAMPLES = 2 * MEDIAN_SAMPLE_SIZE
 /** Costs 11 bytes about every ten seconds. */
 const CLOCK_EVERY_N_PINGS = 16
 /**
- * After its clock jumps by at least `MIN_ANNOUNCED_STEP_MS`, a node includes its clock in every ping for this long.
+ * After its clock jumps by at least `MIN_ANNOUNCED_STEP_MS`, a node includes its clock in every
+ * ping for this long.
  */
 const STEP_ANNOUNCE_PERIOD_MS: Millis = 30_000
 const MIN_ANNOUNCED_STEP_MS: Millis = 500

@@ -12,7 +12,8 @@ const MAX_LOGGED_MEMBERS = 512
 export class EvidenceLog {
   private readonly wall: WallTime
   /**
-   * Least recently updated first. Bounded by `MAX_LOGGED_MEMBERS` members with `MAX_EVIDENCE_ENTRIES` entries each.
+   * Least recently updated first. Bounded by `MAX_LOGGED_MEMBERS` members with
+   * `MAX_EVIDENCE_ENTRIES` entries each.
    */
   private readonly logs = new Map<HostId, Evidence[]>()
 

@@ -213,8 +213,8 @@ export class MemberTable {
   }
 
   /**
-   * Adds a new host. Returns `NO_MEMBER` if its 48-bit ID collides with another member's (probability
-   * 2^-48 per pair).
+   * Adds a new host. Returns `NO_MEMBER` if its 48-bit ID collides with another member's
+   * (probability 2^-48 per pair).
    */
   add(member: KnownMember, now: Millis): MemberIndex {
     const { tag, hostTag } = member.identity

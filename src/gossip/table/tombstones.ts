@@ -93,7 +93,8 @@ export class TombstoneCollector {
     const { revision } = tracked?.tag === tag ? tracked : this.members
     if (tracked?.tag !== tag) this.revisions.set(index, { tag, revision })
     const leftAt = this.members.since(index)
-    // Use the same sum as `scheduleRetirement`. With different rounding the scan could be due forever.
+    // Use the same sum as `scheduleRetirement`. With different rounding the scan could be due
+    // forever.
     if (now < leftAt + this.minAge) {
       this.scheduleRetirement(leftAt, now)
       return false

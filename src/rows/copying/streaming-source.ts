@@ -34,8 +34,8 @@ import {
 import { drainIterator, type AdaptiveRateLimiter } from '../rate-limiter.js'
 
 /**
- * RPC method names. `STREAM_ROWS_METHOD` streams a span's rows, `STREAM_DIGESTS_METHOD` streams one digest per batch, and
- * `SPAN_DIGEST_METHOD` returns one digest for the whole span.
+ * RPC method names. `STREAM_ROWS_METHOD` streams a span's rows, `STREAM_DIGESTS_METHOD` streams one
+ * digest per batch, and `SPAN_DIGEST_METHOD` returns one digest for the whole span.
  */
 export const STREAM_ROWS_METHOD = 'copy/rows'
 export const STREAM_DIGESTS_METHOD = 'copy/digests'

@@ -20,7 +20,10 @@ import { StoreReplica, type StoreReplicaDeps } from './store-replica.js'
 
 /** A cluster view in which a node counts as down while its external store is not connected. */
 export class ExternalStoreView extends NodeSight {
-  /** The session ID of each connected store, by node (see `EXTERNAL_STORE_METADATA_KEY`); bounded by the members. */
+  /**
+   * The session ID of each connected store, by node (see `EXTERNAL_STORE_METADATA_KEY`); bounded by
+   * the members.
+   */
   sessionIds: ReadonlyMap<HostId, number> = new Map<HostId, number>()
 
   override get trusted(): boolean {

@@ -13,8 +13,8 @@ import type { Entry, Span } from '../storage.js'
 import { hostId as hostIdOf } from '../../cluster/record/fields.js'
 
 /**
- * A hint's key is `!h`, the replica's host ID, and then either the row's storage key or `HASHED_KEY_MARKER`
- * and its hash.
+ * A hint's key is `!h`, the replica's host ID, and then either the row's storage key or
+ * `HASHED_KEY_MARKER` and its hash.
  */
 const HINT_PREFIX = Uint8Array.of(0x21, 0x68)
 /** The key of a replica's hint totals is `!i` and its host ID. */

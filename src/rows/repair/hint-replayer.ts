@@ -34,14 +34,15 @@ const MAX_CONCURRENT_ROWS = 8
  */
 const ESTIMATED_VALUE_BYTES = 1024
 /**
- * The pause before each pass. It doubles, up to `MAX_PAUSE_MS`, after a pass that delivered nothing.
+ * The pause before each pass. It doubles, up to `MAX_PAUSE_MS`, after a pass that delivered
+ * nothing.
  */
 const INITIAL_PAUSE_MS = 200
 const MAX_PAUSE_MS = 2000
 /**
  * A pass that delivered nothing is followed by a pause this many times its duration, up to
- * `MAX_BACKOFF_MS`. There may be a million hints waiting for a replica that is down for days. The pause
- * ends when that replica returns.
+ * `MAX_BACKOFF_MS`. There may be a million hints waiting for a replica that is down for days. The
+ * pause ends when that replica returns.
  */
 const BACKOFF_TO_PASS_RATIO = 9
 const MAX_BACKOFF_MS = 600_000

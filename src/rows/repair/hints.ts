@@ -3,9 +3,9 @@
  *
  * Unlike in Cassandra, a hint holds only the row's key, and replay reads the row again. For
  * example, if a replica misses a write of k and k is later deleted, the hint delivers the deletion
- * instead of resurrecting the value. Up to `MAX_HINT_BYTES_PER_REPLICA` are kept per replica; beyond that, only the
- * time of the last miss is recorded, and repair does the rest. Hints never make a write fail, and a
- * crash loses those not yet flushed.
+ * instead of resurrecting the value. Up to `MAX_HINT_BYTES_PER_REPLICA` are kept per replica;
+ * beyond that, only the time of the last miss is recorded, and repair does the rest. Hints never
+ * make a write fail, and a crash loses those not yet flushed.
  */
 import { at } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
@@ -75,9 +75,9 @@ export class Hints {
   private readonly needsRecount = new Set<HostId>()
   private isFlushScheduled = false
   /**
-   * The storage keys of the hints being replayed, by replica and hint ID; bounded by `MAX_BATCH_HINTS` per
-   * replica. If a row is missed again during replay, it is removed from here so that its hint is
-   * not deleted.
+   * The storage keys of the hints being replayed, by replica and hint ID; bounded by
+   * `MAX_BATCH_HINTS` per replica. If a row is missed again during replay, it is removed from here
+   * so that its hint is not deleted.
    */
   private readonly replaying = new Map<HostId, Map<string, Uint8Array>>()
   /** Tail of the queue of store mutations, which run one at a time. */

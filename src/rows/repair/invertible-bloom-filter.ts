@@ -3,9 +3,9 @@
  * SIGCOMM 2011). It finds the rows that differ between two replicas, in space proportional to the
  * difference rather than to the number of rows.
  *
- * Each row is XORed into `CELLS_PER_ITEM` cells. The XOR of two replicas' filters therefore contains only
- * the rows that one has and the other lacks. A cell with a single row identifies that row; removing
- * the row from its other cells leaves more cells with a single row, and so on.
+ * Each row is XORed into `CELLS_PER_ITEM` cells. The XOR of two replicas' filters therefore
+ * contains only the rows that one has and the other lacks. A cell with a single row identifies that
+ * row; removing the row from its other cells leaves more cells with a single row, and so on.
  */
 import { ln } from '../../base/math.js'
 import { scramble } from '../../base/random.js'

@@ -1,7 +1,7 @@
 /**
  * Anti-entropy repair: compares this node's rows with the other replicas, segment by segment, and
- * sends each replica the rows that it lacks. `RepairSchedule` picks the next segment, and `RepairLeader`
- * runs the round.
+ * sends each replica the rows that it lacks. `RepairSchedule` picks the next segment, and
+ * `RepairLeader` runs the round.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import type { VersionedStore } from '../store/versioned-store.js'

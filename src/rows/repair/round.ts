@@ -410,8 +410,8 @@ function isBucketEqual(
 }
 
 /**
- * Groups consecutive ranges into batches of at most `MAX_SUMMARIES_PER_REQUEST` rows. A larger range forms its own
- * batch.
+ * Groups consecutive ranges into batches of at most `MAX_SUMMARIES_PER_REQUEST` rows. A larger
+ * range forms its own batch.
  */
 function groupIntoBatches(
   differences: readonly DifferingRange[],

@@ -13,7 +13,9 @@ import { splitRangeEvenly, computeRepairSegments, type RepairSegment } from './s
 
 /** The interval at which every segment is repaired. */
 export const REPAIR_INTERVAL_MS: Millis = 12 * 3_600_000
-/** Replicas other than the first wait this multiple of `REPAIR_INTERVAL_MS` before leading a round. */
+/**
+ * Replicas other than the first wait this multiple of `REPAIR_INTERVAL_MS` before leading a round.
+ */
 const BACKUP_LEADER_DELAY_FACTOR = 1.25
 /** The minimum time between two rounds of a segment, unless a replica returns. */
 const MIN_ROUND_GAP_MS: Millis = 60_000

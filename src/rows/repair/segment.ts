@@ -64,8 +64,8 @@ export function mergeAdjacentRanges(ranges: readonly Range[]): readonly Range[] 
 /**
  * Divides all ranges that a node owns into segments.
  *
- * @param targetCount the approximate number of segments. Each range gets a number proportional to its
- *   width, because keys are spread evenly over tokens
+ * @param targetCount the approximate number of segments. Each range gets a number proportional to
+ *   its width, because keys are spread evenly over tokens
  */
 export function computeRepairSegments(
   record: RingRecord,
@@ -105,7 +105,10 @@ function splitAtWraparound(range: Range): readonly Range[] {
 
 const FULL_RING: Range = { left: GREATEST_TOKEN, right: GREATEST_TOKEN }
 
-/** Caches `findMovingRanges` by ring record and keyspace label. An entry lives as long as its record. */
+/**
+ * Caches `findMovingRanges` by ring record and keyspace label. An entry lives as long as its
+ * record.
+ */
 const movingRangesCache = new WeakMap<RingRecord, Map<string, readonly Range[]>>()
 
 /**

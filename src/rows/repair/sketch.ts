@@ -22,7 +22,10 @@ import { getSubrangeEnd } from './segment.js'
 
 /** The time window that selects which row versions are compared. */
 export interface ComparisonWindow {
-  /** Rows with later timestamps are excluded, unless they are later by more than `MAX_CLOCK_AHEAD_MS`. */
+  /**
+   * Rows with later timestamps are excluded, unless they are later by more than
+   * `MAX_CLOCK_AHEAD_MS`.
+   */
   readonly upTo: Millis
   /** The leader's purge watermark. Tombstones at or below it are excluded. */
   readonly floor: Millis

@@ -199,8 +199,8 @@ export class StoreReplica {
   /**
    * Orders the store to compare a segment.
    *
-   * @param callback called with the replicas that the store reached, or with undefined if it did not
-   *   report in time
+   * @param callback called with the replicas that the store reached, or with undefined if it did
+   *   not report in time
    */
   private orderComparison(
     scope: OrderScope,

@@ -8,8 +8,8 @@
  * Each attempt runs under one record, and decides which replicas to contact and when their
  * responses suffice:
  *
- * - `createQueryAttempt` reads the replicas' latest timestamp or their version of the row before a write,
- *   or presents a fencing token to them.
+ * - `createQueryAttempt` reads the replicas' latest timestamp or their version of the row before a
+ *   write, or presents a fencing token to them.
  * - `createWriteAttempt` sends a version to all replicas.
  * - `ReadAttempt` reads from as many replicas as the consistency level needs, and repairs outdated
  *   ones.

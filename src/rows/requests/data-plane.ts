@@ -112,7 +112,8 @@ export interface StartedRequest<Effect> {
 }
 
 /**
- * The client's timestamp is more than `MAX_CLOCK_AHEAD_MS` in the future, so the clock must not follow it.
+ * The client's timestamp is more than `MAX_CLOCK_AHEAD_MS` in the future, so the clock must not
+ * follow it.
  */
 export interface TooFarAhead {
   readonly kind: 'too far ahead'

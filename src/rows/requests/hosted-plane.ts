@@ -64,8 +64,8 @@ export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
 
   /**
    * Starts a write.
-   * @param previous the already timestamped write, if replicas may have stored it: the entry itself,
-   *   or the result of `stamped`
+   * @param previous the already timestamped write, if replicas may have stored it: the entry
+   *   itself, or the result of `stamped`
    */
   override put(
     request: PutRequest,

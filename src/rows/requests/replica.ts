@@ -60,8 +60,8 @@ export type StoreQuery =
   /** The host must read the row, then call `onReadDone`. */
   | { readonly kind: 'read'; readonly ticket: Ticket; readonly key: Uint8Array }
   /**
-   * The host must record the fencing token like `VersionedStore.bid`, then call `onReadDone` with the
-   * resulting row.
+   * The host must record the fencing token like `VersionedStore.bid`, then call `onReadDone` with
+   * the resulting row.
    */
   | {
       readonly kind: 'bid'
@@ -112,7 +112,9 @@ interface AdmittedRequest<Caller> extends PendingRequest<Caller> {
 export class Replica<Caller> {
   private readonly self: HostId
   private readonly ring: RingAccess
-  /** Requests waiting for a ring record or for disk confirmation; bounded by `MAX_HELD_REQUESTS`. */
+  /**
+   * Requests waiting for a ring record or for disk confirmation; bounded by `MAX_HELD_REQUESTS`.
+   */
   private held: PendingRequest<Caller>[] = []
   /** Bounded by `MAX_STORE_REQUESTS`. */
   private readonly inStore = new Map<Ticket, AdmittedRequest<Caller>>()

@@ -13,8 +13,8 @@ const MAX_QUEUE_DELAY_MS: Millis = 50
 
 interface ReplicaQueue {
   /**
-   * Resolves when the last request completes or has taken `MAX_QUEUE_DELAY_MS`. Undefined if none is in
-   * flight.
+   * Resolves when the last request completes or has taken `MAX_QUEUE_DELAY_MS`. Undefined if none
+   * is in flight.
    */
   inFlight: Promise<unknown> | undefined
   next: { readonly epoch: number; readonly reply: Promise<ReplicaReply | undefined> } | undefined

@@ -145,7 +145,9 @@ export function* writeRowSteps(
   let hasPropagated = false
   const isLocal =
     target.fencesDatacenters === true && fence === null && target.level === 'LOCAL_QUORUM'
-  /** Whether a LOCAL_QUORUM write has found that the row is fenced, and so needs a global quorum. */
+  /**
+   * Whether a LOCAL_QUORUM write has found that the row is fenced, and so needs a global quorum.
+   */
   let isEscalated = isLocal && entry !== undefined && hasGuardOrToken(entry.value)
   for (;;) {
     if (entry === undefined || !isReady) {

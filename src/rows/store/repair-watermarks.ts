@@ -66,7 +66,9 @@ const STORED_BYTES = 1 + 2 * 6
 
 /** The watermarks of a whole store, as an immutable step function over keys. */
 export class WatermarkMap {
-  /** Sorted by key; `NO_WATERMARKS` applies before the first step. Bounded by the repair segments. */
+  /**
+   * Sorted by key; `NO_WATERMARKS` applies before the first step. Bounded by the repair segments.
+   */
   private readonly steps: readonly Step[]
 
   private constructor(steps: readonly Step[]) {
@@ -160,8 +162,8 @@ export class WatermarkMap {
   }
 
   /**
-   * Returns the storage changes that turn `current` into this map. Steps are compared by identity, so
-   * this map must be derived from `current`.
+   * Returns the storage changes that turn `current` into this map. Steps are compared by identity,
+   * so this map must be derived from `current`.
    */
   changesFrom(current: WatermarkMap): readonly Change[] {
     const [oldSteps, newSteps] = [new Set(current.steps), new Set(this.steps)]

@@ -87,8 +87,8 @@ export class SelfRepairingStorage implements Storage {
   /**
    * Repairs the corrupt row named by an error.
    *
-   * @param lastRepairedKey the key repaired last; if that row is corrupt again, the store is not keeping
-   *   what it writes
+   * @param lastRepairedKey the key repaired last; if that row is corrupt again, the store is not
+   *   keeping what it writes
    * @returns the row's key
    * @throws the same error, if it names no row, names the same row again, or the row cannot be
    *   recovered

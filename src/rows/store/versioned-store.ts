@@ -54,8 +54,8 @@ const HAS_FENCED_ROWS_MARKER: Entry = { key: Uint8Array.of(0x21, 0x67), value: U
  */
 export const MAX_GROUP_COMMIT_BYTES = 4 * 1024 * 1024
 /**
- * Bounds memory: each stored value may be as large as `MAX_STORAGE_VALUE_BYTES`, even if the incoming versions
- * are small.
+ * Bounds memory: each stored value may be as large as `MAX_STORAGE_VALUE_BYTES`, even if the
+ * incoming versions are small.
  */
 const MAX_CONCURRENT_LOOKUPS = 16
 /**

@@ -144,8 +144,8 @@ export function purgeIfBelowWatermark(
 }
 
 /**
- * Returns the time to compare with watermarks: the version's epoch milliseconds, or `ABOVE_ALL_WATERMARKS` if it
- * is fenced or malformed.
+ * Returns the time to compare with watermarks: the version's epoch milliseconds, or
+ * `ABOVE_ALL_WATERMARKS` if it is fenced or malformed.
  */
 export function getWatermarkTime(value: Uint8Array): Millis {
   if (isPlainVersion(value)) return decodeVersionMillis(value)

@@ -77,7 +77,9 @@ describeWithBrowser(
     const clickButton = (name: string | RegExp, on = page): Promise<void> =>
       on.getByRole('button', { name, exact: true }).click()
 
-    /** Waits until `count` rows of the node table show `answer` in the last column (safe to stop). */
+    /**
+     * Waits until `count` rows of the node table show `answer` in the last column (safe to stop).
+     */
     const waitForCanStop = (on: Page, answer: 'yes' | 'no', count: number): Promise<void> =>
       on
         .getByRole('row', { name: new RegExp(`^n\\d .* ${answer}$`) })

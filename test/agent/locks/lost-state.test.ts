@@ -1,4 +1,6 @@
-/** A state database that has lost writes may also have lost the record that made it a lock voter. */
+/**
+ * A state database that has lost writes may also have lost the record that made it a lock voter.
+ */
 import { expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

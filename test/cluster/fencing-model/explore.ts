@@ -1,7 +1,8 @@
 /**
  * Explores every execution of a script of requests to one row. Each round trip may reach any subset
  * of the replicas. Between any two round trips the range movement may advance and disks may lose
- * the row. All nodes use the same ring record here; `../range-movement-model.test.ts` covers differing epochs.
+ * the row. All nodes use the same ring record here; `../range-movement-model.test.ts` covers
+ * differing epochs.
  */
 import { at } from '../../../src/base/assert.js'
 import { readUtf8 } from '../../../src/base/utf8.js'
@@ -210,7 +211,9 @@ class Model {
     return { ...state, disks, hasCorrupted: true, progress: this.excuse(state) }
   }
 
-  /** A LOCAL_QUORUM write to a row that was never fenced may be lost with its datacenter's disks. */
+  /**
+   * A LOCAL_QUORUM write to a row that was never fenced may be lost with its datacenter's disks.
+   */
   private excuse({ progress }: State): Progress[] {
     const fencedBy = this.requests.find(({ token }, i) => {
       return token !== undefined && progress[i] === 'acknowledged'

@@ -1,6 +1,6 @@
 /**
- * A client request as a tree of steps. The shipped generators `writeRowSteps` and `readRowSteps` cannot be
- * cloned, so each new branch replays the outcomes that lead to it.
+ * A client request as a tree of steps. The shipped generators `writeRowSteps` and `readRowSteps`
+ * cannot be cloned, so each new branch replays the outcomes that lead to it.
  */
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'

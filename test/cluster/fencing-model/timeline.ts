@@ -1,4 +1,6 @@
-/** The ring records and streaming tasks of one range movement, as the shipped planner makes them. */
+/**
+ * The ring records and streaming tasks of one range movement, as the shipped planner makes them.
+ */
 import { assert, assertDefined } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { planStreamTasks } from '../../../src/cluster/changes/stream-tasks.js'

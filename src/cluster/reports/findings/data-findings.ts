@@ -16,7 +16,9 @@ const TEST_DISK = 'Test the disk, including whether it keeps writes that it has 
 /** How many ranges lack replicas. */
 export interface RangeCounts {
   readonly total: number
-  /** Ranges with at least one replica that is down or rejects writes, including unavailable ones. */
+  /**
+   * Ranges with at least one replica that is down or rejects writes, including unavailable ones.
+   */
   readonly underReplicated: number
   /** Ranges without a quorum of replicas. */
   readonly unavailable: number

@@ -19,7 +19,9 @@ export interface FindingDefinition<Evidence> {
    * gossiped, because their evidence does not reach other agents below feature level 5.
    */
   readonly impact: string | ((evidence: Evidence) => string)
-  /** The fix. Absent if it depends on the state of the cluster, in which case the caller gives it. */
+  /**
+   * The fix. Absent if it depends on the state of the cluster, in which case the caller gives it.
+   */
   readonly steps?: (evidence: Evidence) => readonly (AdvisedStep | MessageText)[]
 }
 
