@@ -135,68 +135,70 @@ test('the part list grows with each chapter and never restores a replaced part',
 /** Results for the complete solution, cached by check description. */
 const solutionResults = new Map<string, readonly Judged[]>()
 
-describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const))(
-  '%s',
-  (_, chapter) => {
-    const { number, checks, planted: bugs, part } = chapter
-    const now = checks.filter(({ until }) => until === undefined || until <= number)
+/** The suite checks every fourth chapter, and the soak all of them. */
+const checkedChapters = soaking ? all : all.filter((_, index) => index % 4 === 0)
 
-    test('the complete solution passes and prints the recorded output', async () => {
-      const isReplaced = all.some((later) => part && later.part?.instead === part.name)
-      const known = isReplaced ? undefined : solutionResults
-      const slow = soaking ? [] : checks.filter(({ isSlow }) => isSlow)
-      const quick = { ...chapter, checks: checks.filter((check) => !slow.includes(check)) }
-      const written = await shownFor(chapter)
-      const { lines, failures } = await reportOf(quick, [quick], written, { known })
-      const command = `$ npm run mine -- ${number} --as solution`
-      const recorded = readFileSync(`book/src/outputs/mine-${number}.txt`, 'utf8').split('\n')
-      const isSkipped = (line = ''): boolean => slow.some(({ promise }) => line.includes(promise))
-      // A check that a later chapter fixes is followed by an indented continuation line.
-      const shown = recorded.filter(
-        (line, i) => !isSkipped(line.startsWith(' '.repeat(8)) ? recorded[i - 1] : line),
-      )
-      expect(shown).toEqual([command, ...lines, ''])
-      expect(failures).toBe(0)
-    })
+describe.each(
+  checkedChapters.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const),
+)('%s', (_, chapter) => {
+  const { number, checks, planted: bugs, part } = chapter
+  const now = checks.filter(({ until }) => until === undefined || until <= number)
 
-    const quick = bugs.filter(({ isSlow }) => isSlow !== true)
-    const tried = soaking ? bugs : quick.slice(0, 1)
-    test.each(tried.map((bug) => [bug.bug, bug] as const))(
-      'detects the planted bug: %s',
-      async (_bug, bug) => {
-        const [wanted] = checks.filter(({ promise }) => promise.startsWith(bug.breaks))
-        const written = await planted(number, bug)
-        // Use only the seed that readers run with, since they would not see a failure under any
-        // other.
-        expect(await findFailuresForSeed(written, wanted ? [wanted] : [], SEED)).not.toEqual([])
-      },
+  test('the complete solution passes and prints the recorded output', async () => {
+    const isReplaced = all.some((later) => part && later.part?.instead === part.name)
+    const known = isReplaced ? undefined : solutionResults
+    const slow = soaking ? [] : checks.filter(({ isSlow }) => isSlow)
+    const quick = { ...chapter, checks: checks.filter((check) => !slow.includes(check)) }
+    const written = await shownFor(chapter)
+    const { lines, failures } = await reportOf(quick, [quick], written, { known })
+    const command = `$ npm run mine -- ${number} --as solution`
+    const recorded = readFileSync(`book/src/outputs/mine-${number}.txt`, 'utf8').split('\n')
+    const isSkipped = (line = ''): boolean => slow.some(({ promise }) => line.includes(promise))
+    // A check that a later chapter fixes is followed by an indented continuation line.
+    const shown = recorded.filter(
+      (line, i) => !isSkipped(line.startsWith(' '.repeat(8)) ? recorded[i - 1] : line),
     )
+    expect(shown).toEqual([command, ...lines, ''])
+    expect(failures).toBe(0)
+  })
 
-    if (soaking || FAST_FIGURE_CHAPTERS.includes(number))
-      test('the recorded figure matches a fresh run', async () => {
-        const recorded = readFileSync(`book/src/figures/mine-${number}.svg`, 'utf8')
-        expect(await figureOf(chapter, await solution(number))).toBe(recorded)
-      })
+  const quick = bugs.filter(({ isSlow }) => isSlow !== true)
+  const tried = soaking ? bugs : quick.slice(0, 1)
+  test.each(tried.map((bug) => [bug.bug, bug] as const))(
+    'detects the planted bug: %s',
+    async (_bug, bug) => {
+      const [wanted] = checks.filter(({ promise }) => promise.startsWith(bug.breaks))
+      const written = await planted(number, bug)
+      // Use only the seed that readers run with, since they would not see a failure under any
+      // other.
+      expect(await findFailuresForSeed(written, wanted ? [wanted] : [], SEED)).not.toEqual([])
+    },
+  )
 
-    if (soaking ? number >= 23 : number === 27)
-      test('a solution in the legacy layout passes', async () => {
-        const applicable = now.filter(({ isSlow }) => soaking || isSlow !== true)
-        expect(await findFailures(await earlier(number), applicable, [SEED])).toEqual([])
-      })
-
-    if (!soaking) return
-    test('the solution up to this chapter passes', async () => {
-      expect(await findFailures(await solution(number), now, [SEED, ...EXTRA_SEEDS])).toEqual([])
+  if (soaking || FAST_FIGURE_CHAPTERS.includes(number))
+    test('the recorded figure matches a fresh run', async () => {
+      const recorded = readFileSync(`book/src/figures/mine-${number}.svg`, 'utf8')
+      expect(await figureOf(chapter, await solution(number))).toBe(recorded)
     })
 
-    test('the skeleton fails each new check', async () => {
-      const found = await findFailures(await skeleton(number), now, [SEED])
-      expect(found.map((each) => each.split(':')[0])).toEqual(now.map(({ promise }) => promise))
+  if (soaking ? number >= 23 : number === 27)
+    test('a solution in the legacy layout passes', async () => {
+      const applicable = now.filter(({ isSlow }) => soaking || isSlow !== true)
+      expect(await findFailures(await earlier(number), applicable, [SEED])).toEqual([])
     })
 
-    test('the production node passes the applicable checks', async () => {
-      const applicable = checks.filter(({ shipped }) => shipped)
-      expect((await Promise.all(applicable.map(findProductionFailures))).flat()).toEqual([])
-    })
-  },
-)
+  if (!soaking) return
+  test('the solution up to this chapter passes', async () => {
+    expect(await findFailures(await solution(number), now, [SEED, ...EXTRA_SEEDS])).toEqual([])
+  })
+
+  test('the skeleton fails each new check', async () => {
+    const found = await findFailures(await skeleton(number), now, [SEED])
+    expect(found.map((each) => each.split(':')[0])).toEqual(now.map(({ promise }) => promise))
+  })
+
+  test('the production node passes the applicable checks', async () => {
+    const applicable = checks.filter(({ shipped }) => shipped)
+    expect((await Promise.all(applicable.map(findProductionFailures))).flat()).toEqual([])
+  })
+})
