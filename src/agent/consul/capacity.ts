@@ -49,7 +49,8 @@ export function trimTermsToFit(
   if (excess <= 0 || excess > SMALL_UPDATE_BYTES) return { document: after, text }
   const kept = new Set(after.terms)
   const endOf = ({ until }: Term): number => until ?? Number.MAX_SAFE_INTEGER
-  for (const term of [...kept].sort((a, b) => endOf(a) - endOf(b))) {
+  // Terms are stored newest first. Reversing them drops the older of two that end together.
+  for (const term of [...kept].reverse().sort((a, b) => endOf(a) - endOf(b))) {
     if (excess <= 0) break
     excess -= utf8Length(JSON.stringify(term))
     kept.delete(term)

@@ -25,13 +25,13 @@ let registries: ConsulStore[] = []
 let ended: string[] = []
 let primaries: string[] = []
 
-function createRegistry(): ConsulStore {
+function createRegistry(wall = (): number => Date.now()): ConsulStore {
   const made = new ConsulStore({
     locks: store,
     clock: machineClock,
     random: () => 0,
     self: `h${registries.length + 1}`,
-    wall: () => Date.now(),
+    wall,
     onExpired: (name) => ended.push(name),
     onChange: () => undefined,
     onPrimary: ({ primary }, before) => primaries.push(`${before?.primary ?? ''}>${primary}`),
@@ -143,7 +143,8 @@ test.each<[string, string, number]>([
 })
 
 test('a completely full store evicts old terms to fit a new leader or a renewal', async () => {
-  const one = createRegistry()
+  // With a stopped clock, consecutive terms end at the same time.
+  const one = createRegistry(() => 1_790_000_000_000)
   const [history, leader] = ['service/shop/history', 'service/shop/leader']
   const lead = (acquire: string): Promise<boolean | undefined> =>
     one.update((document) => putKey(document, leader, { value: btoa(acquire), acquire }))
