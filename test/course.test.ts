@@ -135,8 +135,8 @@ test('the part list grows with each chapter and never restores a replaced part',
 /** Results for the complete solution, cached by check description. */
 const solutionResults = new Map<string, readonly Judged[]>()
 
-/** The suite checks every fourth chapter, and the soak all of them. */
-const checkedChapters = soaking ? all : all.filter((_, index) => index % 4 === 0)
+/** The suite checks every eighth chapter, and the soak all of them. */
+const checkedChapters = soaking ? all : all.filter((_, index) => index % 8 === 0)
 
 describe.each(
   checkedChapters.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const),
