@@ -143,8 +143,8 @@ test.each<[string, string, number]>([
 })
 
 test('a completely full store evicts old terms to fit a new leader or a renewal', async () => {
-  // With a stopped clock, consecutive terms end at the same time.
-  const one = createRegistry(() => 1_790_000_000_000)
+  let now = 1_790_000_000_000
+  const one = createRegistry(() => now)
   const [history, leader] = ['service/shop/history', 'service/shop/leader']
   const lead = (acquire: string): Promise<boolean | undefined> =>
     one.update((document) => putKey(document, leader, { value: btoa(acquire), acquire }))
@@ -165,6 +165,8 @@ test('a completely full store evicts old terms to fit a new leader or a renewal'
 
   await put(one, history, 1)
   for (const id of ['pg1', 'pg2', 'pg1']) {
+    // The clock advances only once, so the last two finished terms end in the same millisecond.
+    if (id === 'pg2') now += 1000
     await resign()
     await lead(id)
   }
