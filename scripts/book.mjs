@@ -21,7 +21,7 @@ export async function buildBook() {
   if (program === null) return 'no mdbook'
   await bundleFigures()
   await bundleExerciseWorker()
-  const { status, stdout, stderr } = spawnSync(program, ['build', resolve(root, 'book')], {
+  const { status, stdout, stderr } = spawnSync(program, ['build', root], {
     encoding: 'utf8',
   })
   const output = `${stdout}${stderr}`
@@ -42,7 +42,7 @@ async function serve() {
   if (program === null) return 1
   await bundleFigures()
   await bundleExerciseWorker()
-  const args = ['serve', resolve(root, 'book'), '--port', '3000', ...process.argv.slice(3)]
+  const args = ['serve', root, '--port', '3000', ...process.argv.slice(3)]
   return spawnSync(program, args, { stdio: 'inherit' }).status ?? 1
 }
 

@@ -79,7 +79,7 @@ describeIfAvailable(
       folder = mkdtempSync(join(tmpdir(), 'murmur-book-'))
       const built = spawnSync(
         assertDefined(mdbook, 'mdbook'),
-        ['build', 'book', '--dest-dir', folder],
+        ['build', '.', '--dest-dir', folder],
         {
           encoding: 'utf8',
           timeout: TEST_TIMEOUT_MS,

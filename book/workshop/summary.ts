@@ -1,7 +1,7 @@
-/** SUMMARY.md lists every page once, every page it lists is there, and its words are the headings. */
+/** Checks that SUMMARY.md lists every page exactly once, under its number and the page's heading. */
 import { chapters, type Book, type Breach, type Rule } from './book.js'
 
-const ENTRY = /^\s*(?:- )?\[([^\]]+)\]\(([^)]*)\)\s*$/gm
+const ENTRY = /^\s*(?:- )?\[(?:[\d.]+ )?([^\]]+)\]\(([^)]*)\)\s*$/gm
 
 export const summaryRule: Rule = {
   name: 'SUMMARY.md and the pages match',

@@ -43,7 +43,7 @@ export function readPages(folder) {
   /** @type {Shared} */
   const shared = { entries, figures: new Map(), read, highlight }
   const chapters = entries.map((entry) => ({ ...entry, body: renderChapter(entry, shared) }))
-  const settings = readFileSync(new URL('../../book/book.toml', import.meta.url), 'utf8')
+  const settings = readFileSync(new URL('../../book.toml', import.meta.url), 'utf8')
   const [title = '', author = '', description = ''] = ['title', 'authors', 'description'].map(
     (key) => new RegExp(`^${key} = \\[?"(.*?)"`, 'm').exec(settings)?.[1],
   )
@@ -57,10 +57,8 @@ export function readPages(folder) {
 function parseContents(html) {
   const { body } = parseBody(/<ol.*<\/ol>/s.exec(html)?.[0] ?? '').document
   return body.querySelectorAll('.part-title, a[href]').map((each, i) => {
-    const numbered = each.querySelector('strong')?.textContent ?? ''
-    const number = numbered.slice(0, -1)
-    const title = each.textContent.slice(numbered.length).trim()
-    const depth = numbered.split('.').length - 1
+    const [, number = '', title = ''] = /^(?:([\d.]+) )?(.*)$/.exec(each.textContent.trim()) ?? []
+    const depth = number === '' ? 0 : 1
     return { name: `c${i}`, path: each.getAttribute('href'), number, title, depth }
   })
 }

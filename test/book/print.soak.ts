@@ -40,7 +40,7 @@ describeIfAvailable(
 
     beforeAll(async () => {
       folder = mkdtempSync(join(tmpdir(), 'murmur-print-'))
-      const build = ['build', 'book', '--dest-dir', folder]
+      const build = ['build', '.', '--dest-dir', folder]
       execFileSync(assertDefined(tools.mdBook, 'mdbook'), build, { stdio: 'ignore' })
       await printBook(folder, () => undefined)
       const text = poppler('pdftotext', ['-layout'], '-')
@@ -60,7 +60,7 @@ describeIfAvailable(
 
     test('each chapter starts on the page listed in the table of contents', () => {
       const summary = readFileSync('book/src/SUMMARY.md', 'utf8')
-      const titles = [...summary.matchAll(/\[(.*)\]\(/g)].map(([, title = '']) => title)
+      const titles = [...summary.matchAll(/\[(?:[\d.]+ )?(.*)\]\(/g)].map(([, title = '']) => title)
       const contents = pages.slice(2, 4).join(' ')
       const wrong = titles.filter((title) => {
         const page = pages[parseInt(contents.split(` ${title} `)[1] ?? '', 10)]
@@ -94,7 +94,7 @@ describeIfAvailable(
     test('PDF bookmarks do not repeat their heading text', () => {
       const xml = poppler('pdftohtml', ['-xml', '-stdout', '-i', '-l', '1'])
       const marks = [...xml.matchAll(/<item page="\d+">([^<]*)/g)].map(([, title = '']) => title)
-      expect(marks).toContain('18 One ping a second')
+      expect(marks).toContain('18 SWIM failure detection')
       expect(marks.filter((title) => /^(.{3,})\1$/.test(title))).toEqual([])
     })
   },

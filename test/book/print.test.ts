@@ -18,7 +18,7 @@ const interactiveFigureHtml = (name: string): string =>
 
 const PAGES = {
   'SUMMARY.md':
-    '# Summary\n\n# Part I\n\n- [One](one.md)\n  - [Two](more/two.md)\n- [Three](three.md)\n',
+    '# Summary\n\n# Part I\n\n- [1 One](one.md)\n- [1.1 Two](more/two.md)\n- [2 Three](three.md)\n',
   'one.md': `# One
 
 <details>
@@ -51,6 +51,7 @@ describeIfAvailable(`the book in print${mdbook === null ? ': mdBook is missing' 
     folder = mkdtempSync(join(tmpdir(), 'murmur-print-'))
     mkdirSync(join(folder, 'src/more'), { recursive: true })
     cpSync('book/src/interactive', join(folder, 'src/interactive'), { recursive: true })
+    writeFileSync(join(folder, 'book.toml'), '[output.html]\nno-section-label = true\n')
     for (const [name, text] of Object.entries(PAGES)) writeFileSync(join(folder, 'src', name), text)
     expect(spawnSync(assertDefined(mdbook, 'mdbook'), ['build', folder]).status).toBe(0)
     await printBook(
@@ -84,9 +85,9 @@ describeIfAvailable(`the book in print${mdbook === null ? ': mdBook is missing' 
     expect(read('c2.xhtml')).toMatch(/href="c1.xhtml#c1">Back.*example.org\/\?a&#38;b.*<br\/>/)
   })
 
-  test('nests the table of contents like SUMMARY.md', () => {
+  test('lists the chapters under their part, with their numbers', () => {
     const outline = read('contents.xhtml').replace(/<\/?(?!ol|\/ol)[^>]*>|\n/g, '')
-    expect(outline).toContain('<ol>Part I<ol>1 One<ol>1.1 Two</ol>2 Three</ol></ol>')
+    expect(outline).toContain('<ol>Part I<ol>1 One1.1 Two2 Three</ol></ol>')
   })
 
   test('highlights every line of a multi-line comment', () => {

@@ -118,7 +118,7 @@ function need<Field extends keyof Design>(
 
 export const chapter = chapterOf<typeof solution>({
   number: 11.1,
-  title: 'Two customers',
+  title: 'Design choices: leader or leaderless, hash or range',
   file: 'choices',
   checks: [
     need(

@@ -160,7 +160,7 @@ const telling: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 11,
-  title: 'Promises',
+  title: 'Requirements and SLOs',
   file: 'promises',
   checks: [
     kept('notice', 'seconds until all have heard of a death', 1),

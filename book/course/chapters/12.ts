@@ -7,7 +7,7 @@ import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../li
 
 export const chapter = chapterOf<typeof solution>({
   number: 12,
-  title: 'A node without a socket',
+  title: 'The node as a deterministic state machine',
   file: 'heartbeat',
   part: {
     name: 'heartbeat',

@@ -150,7 +150,7 @@ const refuses: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 13,
-  title: 'Doors',
+  title: 'Interfaces: WAL, storage, RPC, admin API',
   file: 'doors',
   part: {
     name: 'operator',

@@ -182,7 +182,7 @@ const oneWay: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 14,
-  title: 'Who outranks whom?',
+  title: 'Membership state and incarnation numbers',
   file: 'precedence',
   checks: [sameEnd, believed, oneWay],
   planted: [

@@ -201,7 +201,7 @@ function withStages(change: (stages: readonly solution.Stage[]) => readonly solu
 
 export const chapter = chapterOf<typeof solution>({
   number: 15,
-  title: 'While it moves',
+  title: 'Moving a range safely',
   file: 'stages',
   checks: [fromOldToNew, noneMissed, mayTurnBack, oneMayDie],
   planted: [

@@ -90,7 +90,7 @@ function convicts(whom: string, Accused: Make, question: string): Check {
 
 export const chapter = chapterOf<typeof solution>({
   number: 16,
-  title: 'The judge',
+  title: 'Invariant checking',
   file: 'judge',
   checks: [
     acquits,

@@ -148,7 +148,7 @@ const rests: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 17,
-  title: 'Tell one other',
+  title: 'Gossip dissemination',
   file: 'facts',
   part: {
     name: 'facts',

@@ -30,7 +30,7 @@ const growsTogether: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 18,
-  title: 'One ping a second',
+  title: 'SWIM failure detection',
   file: 'swim',
   part: {
     name: 'swim',

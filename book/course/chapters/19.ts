@@ -125,7 +125,7 @@ const awaitsObjections: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 19,
-  title: 'Is it them, or me?',
+  title: 'Fewer false positives: local health',
   file: 'doubt',
   part: {
     name: 'swim',

@@ -124,7 +124,7 @@ const staysAway: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 20,
-  title: 'Coming, going, coming back',
+  title: 'Join, leave and restart',
   file: 'members',
   part: {
     name: 'facts',

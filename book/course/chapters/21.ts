@@ -129,7 +129,7 @@ const replicas: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 21,
-  title: 'Who keeps this key?',
+  title: 'Consistent hashing with racks',
   file: 'ring',
   checks: [even, owners, replicas],
   planted: [

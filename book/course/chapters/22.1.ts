@@ -205,7 +205,7 @@ const byChance: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 22.1,
-  title: 'One log',
+  title: 'Raft log replication',
   file: 'replica',
   checks: [inOrder, overwritten, behind, oldTerm, slowDisk, byChance],
   planted: [

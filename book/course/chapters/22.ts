@@ -150,7 +150,7 @@ const moves: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 22,
-  title: 'Where does the eleventh go?',
+  title: 'Token allocation and rebalancing',
   file: 'balance',
   checks: [joins, leaves, moves],
   planted: [

@@ -104,7 +104,7 @@ const sameBytes: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 23.1,
-  title: 'A ring from wishes',
+  title: 'Planning topology changes',
   file: 'plan',
   checks: [grants, levelled, stale, sameBytes],
   planted: [

@@ -86,7 +86,7 @@ const goesOn: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 23,
-  title: 'One next ring',
+  title: 'Agreeing on the ring with Paxos',
   file: 'ballot',
   part: {
     name: 'ballot',

@@ -169,7 +169,7 @@ const oneRing: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 24,
-  title: 'Five join at once',
+  title: 'Concurrent joins and leaves',
   file: 'joining',
   part: {
     name: 'joining',

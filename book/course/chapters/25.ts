@@ -93,7 +93,7 @@ const late: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 25,
-  title: 'Two of three',
+  title: 'Quorum reads and writes',
   file: 'rows',
   part: {
     name: 'rows',

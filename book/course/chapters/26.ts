@@ -50,7 +50,7 @@ const onlyItsOwn: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 26,
-  title: 'The rows move too',
+  title: 'Streaming data to new replicas',
   file: 'copying',
   part: {
     name: 'copying',

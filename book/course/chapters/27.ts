@@ -123,7 +123,7 @@ const turnsBack: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 27,
-  title: 'No row is lost',
+  title: 'Rebalancing under live traffic',
   file: 'moving',
   part: {
     name: 'moving',

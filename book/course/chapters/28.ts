@@ -160,7 +160,7 @@ function sentFor({ messages }: Cluster): number {
 
 export const chapter = chapterOf<typeof solution>({
   number: 28,
-  title: 'What the dead missed',
+  title: 'Repair: hinted handoff, Merkle trees, tombstones',
   file: 'repair',
   part: {
     name: 'repair',

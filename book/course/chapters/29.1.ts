@@ -85,7 +85,7 @@ const nothingLost: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 29.1,
-  title: 'The leader that slept',
+  title: 'Fencing tokens',
   file: 'shard',
   checks: [nothingLost],
   planted: [

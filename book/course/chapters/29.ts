@@ -189,7 +189,7 @@ function withVoter(spoil: (Voter: typeof solution.Voter) => typeof solution.Vote
 
 export const chapter = chapterOf<typeof solution>({
   number: 29,
-  title: 'Who leads this shard?',
+  title: 'Leader election with leases',
   file: 'lease',
   part: {
     name: 'lease',

@@ -241,7 +241,7 @@ function sameAtFirst(Seal: typeof solution.Seal): typeof solution.Seal {
 
 export const chapter = chapterOf<typeof solution>({
   number: 30,
-  title: 'Out of the simulator',
+  title: 'Real disks, sockets and encryption',
   file: 'outside',
   checks: [remembers, torn, neverHalf, leftOver, carries, hides, proves, varies],
   planted: [

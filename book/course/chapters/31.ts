@@ -113,7 +113,7 @@ const cutOff: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 31,
-  title: 'One node',
+  title: 'Automatic recovery from node loss',
   file: 'healer',
   part: {
     name: 'healer',

@@ -139,7 +139,7 @@ const versions: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 32.1,
-  title: 'Sold once',
+  title: 'The client API: retries and idempotency keys',
   file: 'orders',
   checks: [once, refusalStays, silence, versions],
   planted: [

@@ -196,7 +196,7 @@ function without(field: string) {
 
 export const chapter = chapterOf<typeof solution>({
   number: 32,
-  title: 'Ask twice',
+  title: 'The admin API: conditional changes',
   file: 'changes',
   part: {
     name: 'changes',

@@ -190,7 +190,7 @@ const sick: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 33,
-  title: 'Old beside new',
+  title: 'Rolling upgrades',
   file: 'running',
   part: {
     name: 'running',

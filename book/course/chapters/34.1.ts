@@ -141,7 +141,7 @@ const sleeps: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 34.1,
-  title: 'Who is woken?',
+  title: 'Latency and alerting',
   file: 'alerts',
   checks: [percentiles, wakesInTime, sleeps],
   planted: [

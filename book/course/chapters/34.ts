@@ -81,7 +81,7 @@ const namesWires: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 34,
-  title: 'Three in the morning',
+  title: 'Diagnosing failures',
   file: 'doctor',
   checks: [namesProcesses, namesWires],
   planted: [

@@ -69,7 +69,7 @@ const bites: Check = {
 
 export const chapter = chapterOf<typeof solution>({
   number: 35,
-  title: 'Break it',
+  title: 'Fault injection',
   file: 'trouble',
   checks: [mine, theirs, bites],
   planted: [
