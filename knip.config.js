@@ -6,11 +6,11 @@
 const config = {
   entry: [
     'src/{,client/}index.ts',
-    'src/agent/programs/socket-io.ts',
+    'src/features/channels/agent/socket-io.ts',
     'src/cli/main.ts',
-    'src/cli/locks/watcher.ts',
+    'src/features/locks/cli/watcher.ts',
     'simulations/laboratory/{swarm,sweep}/worker.ts',
-    'src/dashboard/main.tsx',
+    'src/features/dashboard/page/main.tsx',
     'scripts/*.mjs',
     'scripts/jest/{environment,framework,order,runner}.mjs',
     'examples/**/*.ts',

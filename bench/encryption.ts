@@ -16,13 +16,13 @@ import { inspect, parseArgs } from 'node:util'
 import { splitAddress } from '../src/base/address.js'
 import { Random } from '../src/base/random.js'
 import { callAgent } from '../src/cli/client/api.js'
-import { listLocalAgents } from '../src/cli/local/cluster.js'
+import { listLocalAgents } from '../src/features/local-cluster/cli/cluster.js'
 import { ENCRYPTION_METADATA_KEY } from '../src/cluster/reports/encryption-metadata.js'
 import { buildCommand, waitForExit, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
-import { WorkloadClient } from '../test/cli/proof/client.js'
-import { TopologyDriver, until } from '../test/cli/proof/topology-steps.js'
-import { Ledger } from '../test/cli/proof/ledger.js'
-import { readValuesAtAll } from '../test/cli/proof/consistency-run.js'
+import { WorkloadClient } from '../test/cli/consistency/client.js'
+import { TopologyDriver, until } from '../test/cli/consistency/topology-steps.js'
+import { Ledger } from '../test/cli/consistency/ledger.js'
+import { readValuesAtAll } from '../test/cli/consistency/consistency-run.js'
 
 const { values } = parseArgs({
   options: {

@@ -13,7 +13,7 @@ import type { ChildProcess } from 'node:child_process'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildCommand, waitForExit, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
-import { until } from '../test/cli/proof/topology-steps.js'
+import { until } from '../test/cli/consistency/topology-steps.js'
 import { buildCommit } from './released.js'
 
 const { values } = parseArgs({

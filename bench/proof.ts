@@ -9,12 +9,12 @@
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildCommand, LiveCluster } from '../test/cli/live-cluster.js'
-import { stepNames } from '../test/cli/proof/topology-steps.js'
+import { stepNames } from '../test/cli/consistency/topology-steps.js'
 import {
   runConsistencyCheck,
   type ConsistencyReport,
   type StepTiming,
-} from '../test/cli/proof/consistency-run.js'
+} from '../test/cli/consistency/consistency-run.js'
 
 const { values } = parseArgs({
   options: {

@@ -62,7 +62,7 @@ async function buildBundle() {
   console.error('Building the command ...')
   const esbuild = await import('esbuild')
   const threads = {
-    'lock-watcher': 'src/cli/locks/watcher.ts',
+    'lock-watcher': 'src/features/locks/cli/watcher.ts',
     'swarm-worker': 'simulations/laboratory/swarm/worker.ts',
     'sweep-worker': 'simulations/laboratory/sweep/worker.ts',
   }

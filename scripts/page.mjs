@@ -8,7 +8,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { root } from './run.mjs'
 
-const DASHBOARD_FOLDER = join(root, 'src/dashboard')
+const DASHBOARD_FOLDER = join(root, 'src/features/dashboard/page')
 
 /**
  * @returns {Promise<{

@@ -6,15 +6,15 @@ export type {
 export type {
   /** @deprecated Use `ShardLease`. */
   ShardLease as Tenure,
-} from './agent/locks/shared-group.js'
+} from './features/sharding/agent/shared-group.js'
 export type {
   /** @deprecated Use `ShareErrorCode`. */
   ShareErrorCode as ShareTrouble,
-} from './agent/locks/share-error.js'
+} from './features/sharding/agent/share-error.js'
 export type {
   /** @deprecated Use `ChannelErrorCode`. */
   ChannelErrorCode as ChannelTrouble,
-} from './agent/programs/channel-error.js'
+} from './features/channels/agent/channel-error.js'
 export type {
   /** @deprecated Use `LogLevel`. */
   LogLevel as Level,
@@ -22,7 +22,7 @@ export type {
 export type {
   /** @deprecated Use `LockErrorCode`. */
   LockErrorCode as LockTrouble,
-} from './agent/locks/lock-error.js'
+} from './features/locks/agent/lock-error.js'
 export {
   /** @deprecated Use `networkTopologyStrategy`. */
   networkTopologyStrategy as network,
@@ -36,7 +36,7 @@ export type {
 export type {
   /** @deprecated Use `StorageErrorCode`. */
   StorageErrorCode as StorageTrouble,
-} from './rows/storage.js'
+} from './base/storage.js'
 export type {
   /** @deprecated Use `ContractCase`. */
   ContractCase as Case,
@@ -44,41 +44,41 @@ export type {
   ContractFixtureFactory as Make,
   /** @deprecated Use `ContractFixture`. */
   ContractFixture as Trial,
-} from './rows/contract/case.js'
+} from './features/kv/core/contract/case.js'
 export {
   /** @deprecated Use `VersionedStore`. */
   VersionedStore as Merging,
-} from './rows/store/versioned-store.js'
+} from './features/kv/core/store/versioned-store.js'
 export {
   /** @deprecated Use `pickNewerVersion`. */
   pickNewerVersion as newer,
-} from './rows/row.js'
+} from './features/kv/core/row.js'
 export type {
   /** @deprecated Use `FenceToken`. */
   FenceToken as Bid,
-} from './rows/version.js'
+} from './features/kv/core/version.js'
 export type {
   /** @deprecated Use `DataPlaneStartResult`. */
   HostedStartResult as Begun,
-} from './rows/requests/hosted-plane.js'
+} from './features/kv/core/requests/hosted-plane.js'
 export type {
   /** @deprecated Use `WallClock`. */
   WallClock as Wall,
-} from './rows/requests/data-plane.js'
+} from './features/kv/core/requests/data-plane.js'
 export type {
   /** @deprecated Use `RowErrorCode`. */
   RowErrorCode as Trouble,
   /** @deprecated Use `RingReader`. */
   RingReader as Outlook,
-} from './rows/requests/coordinator.js'
+} from './features/kv/core/requests/coordinator.js'
 export type {
   /** @deprecated Use `RingAccess`. */
   RingAccess as Standing,
-} from './rows/requests/replica.js'
+} from './features/kv/core/requests/replica.js'
 export {
   /** @deprecated Use `getAckRequirements`. */
   getAckRequirements as needsOf,
-} from './rows/requests/consistency.js'
+} from './features/kv/core/requests/consistency.js'
 export {
   /** @deprecated Use `CONSISTENCY_LEVELS`. */
   CONSISTENCY_LEVELS as LEVELS,
@@ -88,7 +88,7 @@ export type {
   AckRequirement as Need,
   /** @deprecated Use `AckShortfall`. */
   AckShortfall as Shortfall,
-} from './rows/requests/consistency.js'
+} from './features/kv/core/requests/consistency.js'
 export {
   /** @deprecated Use `getReplicaPlan`. */
   getReplicaPlan as placesOf,
@@ -102,7 +102,7 @@ export type {
 export type {
   /** @deprecated Use `ReplicaRowRequest`. */
   ReplicaRowRequest as Request,
-} from './rows/requests/request.js'
+} from './features/kv/core/requests/request.js'
 export type {
   /** @deprecated Use `TransportKind`. */
   Channel,

@@ -12,32 +12,37 @@ export type {
 export type { AgentSettings } from './agent/configuration/agent-settings.js'
 export { runAgent } from './agent/agent.js'
 export type { AgentOptions } from './agent/agent.js'
-export type { OpenEngine } from './agent/data/open-storage.js'
+export type { OpenEngine } from './features/kv/agent/open-storage.js'
 export type { Agent, NodeReader } from './agent/running-agent.js'
 export type { StopHow as StopMode } from './agent/api/sources.js'
 export type { Listener as AgentEventListener } from './agent/events/journal.js'
-export type { ServedService } from './agent/services/served-service.js'
+export type { ServedService } from './features/services/agent/served-service.js'
 export type { ServiceDefinition } from './client/request-schemas.js'
 export type { ServiceInstance } from './cluster/reports/service-metadata.js'
-export type { AskOptions, ShardLease, Share, ShareOptions } from './agent/locks/shared-group.js'
-export { ShareError } from './agent/locks/share-error.js'
-export type { ShareErrorCode } from './agent/locks/share-error.js'
+export type {
+  AskOptions,
+  ShardLease,
+  Share,
+  ShareOptions,
+} from './features/sharding/agent/shared-group.js'
+export { ShareError } from './features/sharding/agent/share-error.js'
+export type { ShareErrorCode } from './features/sharding/agent/share-error.js'
 export type {
   ChannelOptions,
   ChannelReply,
   ProgramChannel,
   ProgramNode,
   SendOptions,
-} from './agent/programs/channels.js'
-export { ChannelError } from './agent/programs/channel-error.js'
-export type { ChannelErrorCode } from './agent/programs/channel-error.js'
+} from './features/channels/agent/channels.js'
+export { ChannelError } from './features/channels/agent/channel-error.js'
+export type { ChannelErrorCode } from './features/channels/agent/channel-error.js'
 export type { Announcement, Detail, LogLevel } from './agent/events/event-types.js'
 export type { AgentEvent, EventDetails, EventName } from './agent/events/events.js'
-export type { LockOptions } from './agent/locks/locks.js'
-export type { Lock } from './agent/locks/locks.js'
-export type { Leadership, LeadOptions, LeaderRun } from './agent/locks/lead.js'
-export { LockError } from './agent/locks/lock-error.js'
-export type { LockHolder, LockErrorCode } from './agent/locks/lock-error.js'
+export type { LockOptions } from './features/locks/agent/locks.js'
+export type { Lock } from './features/locks/agent/locks.js'
+export type { Leadership, LeadOptions, LeaderRun } from './features/locks/agent/lead.js'
+export { LockError } from './features/locks/agent/lock-error.js'
+export type { LockHolder, LockErrorCode } from './features/locks/agent/lock-error.js'
 export { openLog } from './agent/events/agent-log.js'
 export type { LogOptions } from './agent/events/agent-log.js'
 export type { LogFile } from './agent/events/log-file.js'
@@ -95,29 +100,37 @@ export {
   MAX_SCAN_BATCH_BYTES as SCAN_BYTES,
   StorageError,
   MAX_STORAGE_VALUE_BYTES as VALUE_BYTES,
-} from './rows/storage.js'
-export type { Change, Digest, Engine, Entry, Span, Storage } from './rows/storage.js'
-export type { StorageErrorCode } from './rows/storage.js'
-export { MAX_WAL_RECORD_BYTES as RECORD_BYTES } from './rows/wal.js'
-export type { Logged, Position, Wal } from './rows/wal.js'
-export { Digester } from './rows/digester.js'
-export type { Hash } from './rows/digester.js'
-export { ContractError } from './rows/contract/case.js'
-export type { ContractCase, ContractFixtureFactory, ContractFixture } from './rows/contract/case.js'
-export { batchesForever, checkBatches, engineContract } from './rows/contract/engine-contract.js'
-export { storageContract } from './rows/contract/storage-contract.js'
-export { walContract } from './rows/contract/wal-contract.js'
-export { rpcContract } from './rows/contract/rpc-contract.js'
-export type { RpcPair } from './rows/contract/rpc-contract.js'
-export { LevelStorage } from './agent/data/level-storage.js'
-export { LevelWal } from './agent/data/level-wal.js'
+} from './base/storage.js'
+export type { Change, Digest, Engine, Entry, Span, Storage } from './base/storage.js'
+export type { StorageErrorCode } from './base/storage.js'
+export { MAX_WAL_RECORD_BYTES as RECORD_BYTES } from './features/kv/core/wal.js'
+export type { Logged, Position, Wal } from './features/kv/core/wal.js'
+export { Digester } from './features/kv/core/digester.js'
+export type { Hash } from './features/kv/core/digester.js'
+export { ContractError } from './features/kv/core/contract/case.js'
+export type {
+  ContractCase,
+  ContractFixtureFactory,
+  ContractFixture,
+} from './features/kv/core/contract/case.js'
+export {
+  batchesForever,
+  checkBatches,
+  engineContract,
+} from './features/kv/core/contract/engine-contract.js'
+export { storageContract } from './features/kv/core/contract/storage-contract.js'
+export { walContract } from './features/kv/core/contract/wal-contract.js'
+export { rpcContract } from './features/kv/core/contract/rpc-contract.js'
+export type { RpcPair } from './features/kv/core/contract/rpc-contract.js'
+export { LevelStorage } from './features/kv/agent/level-storage.js'
+export { LevelWal } from './features/kv/agent/level-wal.js'
 export type { LevelOptions } from './agent/disk/level-file.js'
-export { TcpRpc } from './agent/data/tcp-rpc.js'
-export type { RpcOptions } from './agent/data/tcp-rpc.js'
-export type { RpcHandshake as Introduction } from './agent/data/rpc-handshake.js'
-export type { Traffic } from './agent/data/rpc-socket.js'
-export { MemoryStorage } from './rows/memory-storage.js'
-export { VersionedStore } from './rows/store/versioned-store.js'
+export { TcpRpc } from './agent/rpc/tcp-rpc.js'
+export type { RpcOptions } from './agent/rpc/tcp-rpc.js'
+export type { RpcHandshake as Introduction } from './agent/rpc/rpc-handshake.js'
+export type { Traffic } from './agent/rpc/rpc-socket.js'
+export { MemoryStorage } from './features/kv/core/memory-storage.js'
+export { VersionedStore } from './features/kv/core/store/versioned-store.js'
 export {
   pickNewerVersion,
   decodeRowEntry as readRow,
@@ -126,57 +139,61 @@ export {
   decodeRowLocation as rowPlace,
   getRangeSpans as spansOf,
   decodeRowToken as tokenIn,
-} from './rows/row.js'
+} from './features/kv/core/row.js'
 export {
   MAX_ROW_KEY_BYTES as ROW_KEY_BYTES,
   MAX_ROW_VALUE_BYTES as ROW_VALUE_BYTES,
-} from './rows/row.js'
-export type { Row } from './rows/row.js'
+} from './features/kv/core/row.js'
+export type { Row } from './features/kv/core/row.js'
 export type {
   FenceToken,
   Fence,
   RowGuard as Guard,
   RowTimestamp as Stamp,
   Version,
-} from './rows/version.js'
-export { HostedPlane as DataPlane } from './rows/requests/hosted-plane.js'
+} from './features/kv/core/version.js'
+export { HostedPlane as DataPlane } from './features/kv/core/requests/hosted-plane.js'
 export type {
   HostedStartResult as DataPlaneStartResult,
   HostedOutcome as Outcome,
   HostedEffect as PlaneEffect,
-} from './rows/requests/hosted-plane.js'
-export type { PutRequest as Put, Serial, WallClock } from './rows/requests/data-plane.js'
+} from './features/kv/core/requests/hosted-plane.js'
+export type {
+  PutRequest as Put,
+  Serial,
+  WallClock,
+} from './features/kv/core/requests/data-plane.js'
 export type {
   RowOperationFailure as Failure,
   RingReader,
   RowErrorCode,
-} from './rows/requests/coordinator.js'
-export { getAckRequirements } from './rows/requests/consistency.js'
+} from './features/kv/core/requests/coordinator.js'
+export { getAckRequirements } from './features/kv/core/requests/consistency.js'
 export { CONSISTENCY_LEVELS } from './base/consistency-level.js'
-export type { AckRequirement, AckShortfall } from './rows/requests/consistency.js'
+export type { AckRequirement, AckShortfall } from './features/kv/core/requests/consistency.js'
 export type { ConsistencyLevel } from './base/consistency-level.js'
-export { HybridClock } from './rows/hybrid-clock.js'
-export type { HlcTime as Moment } from './rows/hybrid-clock.js'
-export { NodeSight } from './rows/cluster-view.js'
+export { HybridClock } from './features/kv/core/hybrid-clock.js'
+export type { HlcTime as Moment } from './features/kv/core/hybrid-clock.js'
+export { NodeSight } from './features/kv/core/cluster-view.js'
 export { getReplicaPlan } from './cluster/plan/replica-plan.js'
 export type {
   ReplicaSet,
   ReplicaPlan,
   RowLocation as RowPlace,
 } from './cluster/plan/replica-plan.js'
-export type { RingAccess } from './rows/requests/replica.js'
+export type { RingAccess } from './features/kv/core/requests/replica.js'
 export type {
   ReplicaResponse as Answer,
   ReplicaCommand as Ask,
   ReplicaReply as Reply,
   ReplicaRowRequest,
-} from './rows/requests/request.js'
+} from './features/kv/core/requests/request.js'
 export {
   decodeReplicaReply as readReply,
   decodeReplicaRequest as readRequest,
   encodeReplicaReply as replyBytes,
   encodeReplicaRequest as requestBytes,
-} from './rows/requests/request-codec.js'
+} from './features/kv/core/requests/request-codec.js'
 
 export { NEVER } from './base/machine.js'
 export type {

@@ -15,10 +15,14 @@ const planted: readonly (readonly [file: string, line: string, breaks: readonly 
   ['src/ring/aside.ts', "import '../gossip/leaf.js'", ['floor of src/ring']],
   ['src/cluster/up.ts', "import '../agent/leaf.js'", ['floor of src/cluster']],
   ['src/cluster/rows.ts', "import '../rows/leaf.js'", ['floor of src/cluster']],
-  ['src/rows/up.ts', "import '../agent/leaf.js'", ['floor of src/rows']],
-  ['src/rows/deep.ts', "import '../cluster/leaf.js'", ['floor of src/rows']],
-  ['src/rows/timer.ts', "import 'node:timers'", ['no operating system in the core']],
-  ['src/agent/deep.ts', "import '../rows/store/leaf.js'", ['door of src/rows']],
+  ['src/features/kv/core/up.ts', "import '../agent/leaf.js'", ['floor of src/features/kv/core']],
+  [
+    'src/features/kv/core/deep.ts',
+    "import '../cluster/leaf.js'",
+    ['floor of src/features/kv/core'],
+  ],
+  ['src/features/kv/core/timer.ts', "import 'node:timers'", ['no operating system in the core']],
+  ['src/agent/deep.ts', "import '../rows/store/leaf.js'", ['door of src/features/kv/core']],
   ['src/client/up.ts', "import '../agent/leaf.js'", ['floor of src/client']],
   ['src/agent/aside.ts', "import '../../simulations/leaf.js'", ['floor of src/agent']],
   ['src/agent/up.ts', "import type { X } from '../cli/leaf.js'", ['floor of src/agent']],
@@ -55,19 +59,23 @@ const validImports: readonly (readonly [file: string, line: string])[] = [
     'src/cli/down.ts',
     "import '../agent/leaf.js'\nimport '../../simulations/leaf.js'\nimport 'jest'",
   ],
-  ['src/rows/down.ts', "import '../cluster/record/leaf.js'\nimport './store/leaf.js'"],
+  ['src/features/kv/core/down.ts', "import '../cluster/record/leaf.js'\nimport './store/leaf.js'"],
   ['src/agent/door.ts', "import '../rows/leaf.js'"],
   [
     'simulations/laboratory/inside.ts',
     "import '../leaf.js'\nimport '../../src/cli/layout/leaf.js'",
   ],
-  ['simulations/inside.ts', "import '../src/rows/store/leaf.js'"],
+  ['simulations/inside.ts', "import '../src/features/kv/core/store/leaf.js'"],
   ['examples/right.ts', "import '../src/index.js'"],
 ]
 
 const leaves = ['base', 'gossip', 'ring', 'cluster', 'rows', 'agent', 'cli']
   .map((folder) => `src/${folder}/leaf.ts`)
-  .concat('src/gossip/detector/leaf.ts', 'src/cluster/record/leaf.ts', 'src/rows/store/leaf.ts')
+  .concat(
+    'src/gossip/detector/leaf.ts',
+    'src/cluster/record/leaf.ts',
+    'src/features/kv/core/store/leaf.ts',
+  )
   .concat('src/index.ts', 'src/cli/layout/leaf.ts', 'test/leaf.ts')
   .concat('simulations/leaf.ts', 'simulations/laboratory/leaf.ts')
   .map((file) => [file, 'export type X = number'] as const)

@@ -8,7 +8,7 @@ import { join, posix } from 'node:path'
 import * as v from 'valibot'
 
 /**
- * The cluster modules that src/rows may import: ring records, replica placement and gossiped
+ * The cluster modules that src/features/kv/core may import: ring records, replica placement and gossiped
  * metadata. The consensus code is excluded.
  */
 const clusterModulesForRows: readonly string[] = [
@@ -29,18 +29,18 @@ const clusterModulesForRows: readonly string[] = [
 ]
 
 /**
- * The modules in subdirectories of src/rows that the rest of src/ may import. Files directly in
- * src/rows are always allowed. The simulator and tests are not restricted.
+ * The modules in subdirectories of src/features/kv/core that the rest of src/ may import. Files directly in
+ * src/features/kv/core are always allowed. The simulator and tests are not restricted.
  */
 const publicRowsModules: readonly string[] = [
-  'src/rows/contract',
-  ...['row-fence', 'versioned-store'].map((file) => `src/rows/store/${file}.ts`),
+  'src/features/kv/core/contract',
+  ...['row-fence', 'versioned-store'].map((file) => `src/features/kv/core/store/${file}.ts`),
   ...['coordinator', 'key-value', 'missed-log', 'request'].map(
-    (file) => `src/rows/requests/${file}.ts`,
+    (file) => `src/features/kv/core/requests/${file}.ts`,
   ),
-  ...['streaming-journal', 'snapshots'].map((file) => `src/rows/copying/${file}.ts`),
+  ...['streaming-journal', 'snapshots'].map((file) => `src/features/kv/core/streaming/${file}.ts`),
   ...['hints', 'repairer', 'repair-now', 'repair-service', 'external-store', 'store-replica'].map(
-    (file) => `src/rows/repair/${file}.ts`,
+    (file) => `src/features/kv/core/repair/${file}.ts`,
   ),
 ]
 
@@ -61,26 +61,46 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   'src/gossip': ['src/base'],
   'src/ring': ['src/base'],
   'src/cluster': ['src/base', 'src/gossip', 'src/ring'],
-  'src/rows': ['src/base', 'src/gossip/identity.ts', 'src/ring', ...clusterModulesForRows],
+  'src/features/kv/core': [
+    'src/base',
+    'src/gossip/identity.ts',
+    'src/ring',
+    ...clusterModulesForRows,
+  ],
   'src/client': ['src/base'],
-  'src/agent': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows', 'src/client'],
-  simulations: ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows'],
+  'src/agent': [
+    'src/base',
+    'src/gossip',
+    'src/ring',
+    'src/cluster',
+    'src/features/kv/core',
+    'src/client',
+  ],
+  simulations: ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/features/kv/core'],
   'simulations/laboratory': [
-    ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows', 'src/client'],
+    ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/features/kv/core', 'src/client'],
     ...['system/entropy', 'system/release', 'configuration/bounded-yaml'].map(
       (file) => `src/agent/${file}.ts`,
     ),
     ...['simulations', ...cliOutputModules],
   ],
   'simulations/replay': [
-    ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows', 'src/agent'],
+    ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/features/kv/core', 'src/agent'],
     ...cliOutputModules,
   ],
   // The dashboard shares response types and formatting with the CLI. Code that needs Node does not
   // compile there.
-  'src/dashboard': ['src/base', 'src/client', 'src/cli/layout'],
+  'src/features/dashboard/page': ['src/base', 'src/client', 'src/cli/layout'],
   'src/cli': [
-    ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows', 'src/client', 'src/agent'],
+    ...[
+      'src/base',
+      'src/gossip',
+      'src/ring',
+      'src/cluster',
+      'src/features/kv/core',
+      'src/client',
+      'src/agent',
+    ],
     'simulations',
   ],
 }
@@ -89,7 +109,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
 const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector'],
   'src/cluster': ['record', 'plan', 'locks', 'changes', 'reports'],
-  'src/rows': ['store', 'requests', 'copying', 'repair', 'contract'],
+  'src/features/kv/core': ['store', 'requests', 'copying', 'repair', 'contract'],
   'src/agent': [
     ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health', 'services'],
     ...['recording', 'encryption', 'data', 'programs', 'locks', 'joining'],
@@ -126,7 +146,7 @@ const findLayer = (path: string): string | undefined =>
     .filter((folder) => isWithin(path, [folder]))
     .sort((a, b) => b.length - a.length)[0]
 const isCore = (path: string): boolean =>
-  isWithin(path, ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows'])
+  isWithin(path, ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/features/kv/core'])
 const isPublicEntryPoint = (path: string): boolean =>
   /^src[/](client[/])?(index|deprecated)[.]ts$/.test(path)
 
@@ -149,10 +169,10 @@ const rules: readonly Rule[] = [
     }),
   ),
   {
-    name: 'door of src/rows',
+    name: 'door of src/features/kv/core',
     breaks: ({ from, to }) =>
       isWithin(from, ['src']) &&
-      !isWithin(from, ['src/rows']) &&
+      !isWithin(from, ['src/features/kv/core']) &&
       !isPublicEntryPoint(from) &&
       /^src[/]rows[/].*[/]/.test(to) &&
       !isWithin(to, publicRowsModules),
@@ -172,7 +192,7 @@ const rules: readonly Rule[] = [
     breaks: ({ from, kind }) =>
       kind === 'development' &&
       isWithin(from, ['src']) &&
-      !isWithin(from, ['src/cli', 'src/dashboard']),
+      !isWithin(from, ['src/cli', 'src/features/dashboard/page']),
   },
   {
     // index.ts files are for external users. Internal code imports the declaring file directly.

@@ -1,6 +1,6 @@
 /** Holds a log of the reader's to the cases that the shipped one has to pass. */
-import type { ContractFixtureFactory } from '../../src/rows/contract/case.js'
-import { walContract } from '../../src/rows/contract/wal-contract.js'
+import type { ContractFixtureFactory } from '../../src/features/kv/core/contract/case.js'
+import { walContract } from '../../src/features/kv/core/contract/wal-contract.js'
 import type { Verdict } from './chapter.js'
 import type { Wal } from './given/log.js'
 import { answerOf } from './waiting.js'

@@ -9,13 +9,14 @@ const SOURCES = fileURLToPath(new URL('../../src/', import.meta.url))
 const PURPOSES = [
   ['gossip/', 'who is there, and who is up (chapters 14, 17 to 20)'],
   ['ring/', 'who keeps which key (21, 22)'],
-  ['rows/contract/', 'contracts that others can run (13)'],
-  ['rows/', 'rows, quorums, fences and repair (25, 26, 28)'],
+  ['features/kv/core/contract/', 'contracts that others can run (13)'],
+  ['features/kv/', 'rows, quorums, fences and repair (25, 26, 28)'],
   ['cluster/reports/', 'telling an operator what is wrong (34)'],
   ['cluster/', 'one next ring, and how to get there (15, 23, 24, 27)'],
   ['agent/api/', 'answering clients and operators over HTTP (32, 33)'],
-  ['agent/recording/', 'recording what happened, to replay it'],
+  ['features/recording/', 'recording what happened, to replay it'],
   ['agent/', 'sockets, disks and settings of a real process (30)'],
+  ['features/', 'optional features: locks, services, security, the dashboard'],
   ['cli/', 'the command line'],
   ['', 'tools that all of it uses (12)'],
 ] as const

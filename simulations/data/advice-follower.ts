@@ -3,7 +3,7 @@
  * one at a time.
  */
 import { AUTO_REBALANCE_MAX_IMBALANCE } from '../../src/cluster/changes/rules.js'
-import { diagnose } from '../../src/cluster/reports/doctor.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'

@@ -6,16 +6,16 @@ import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { levelWithFence } from '../../src/rows/store/row-fence.js'
+import { levelWithFence } from '../../src/features/kv/core/store/row-fence.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
-import type { KeyValue, PutResult } from '../../src/rows/requests/key-value.js'
-import type { RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
+import type { KeyValue, PutResult } from '../../src/features/kv/core/requests/key-value.js'
+import type { RowOperationOutcome } from '../../src/features/kv/core/requests/coordinator.js'
 import {
   compareHlcTimes,
   isTooFarAhead,
   MIN_HLC_TIME,
   type HlcTime,
-} from '../../src/rows/hybrid-clock.js'
+} from '../../src/features/kv/core/hybrid-clock.js'
 import { includesReplica, getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import {
@@ -23,8 +23,12 @@ import {
   encodeRowEntry,
   encodeRowKey,
   decodeRowLocation,
-} from '../../src/rows/row.js'
-import { decodeRowVersion, type Fence, type RowTimestamp } from '../../src/rows/version.js'
+} from '../../src/features/kv/core/row.js'
+import {
+  decodeRowVersion,
+  type Fence,
+  type RowTimestamp,
+} from '../../src/features/kv/core/version.js'
 import type { Exemptions } from '../checks/exemptions.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
@@ -33,7 +37,7 @@ import { DataNode } from './data-node.js'
 import { KEYSPACE } from './keyspace.js'
 import type { RingCheckName } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
-import { getWatermarkTime } from '../../src/rows/store/write-rules.js'
+import { getWatermarkTime } from '../../src/features/kv/core/store/write-rules.js'
 import type { FencingOrderCheck } from './fencing-order.js'
 import type { ObservedPut } from './watched-plane.js'
 

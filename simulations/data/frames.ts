@@ -2,7 +2,7 @@
  * Encodes the messages of the simulated data plane, which share streams with gossip and consensus.
  */
 import { Reader, Writer } from '../../src/base/bytes.js'
-import type { Entry } from '../../src/rows/storage.js'
+import type { Entry } from '../../src/base/storage.js'
 import { range as rangeOf } from '../../src/cluster/record/fields.js'
 import type { ExchangeRequest, ExchangeResponse } from './store-process.js'
 

@@ -5,10 +5,10 @@
  * timestamp.
  */
 import { compareBytes } from '../../src/base/byte-order.js'
-import { compareHlcTimes } from '../../src/rows/hybrid-clock.js'
+import { compareHlcTimes } from '../../src/features/kv/core/hybrid-clock.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
-import { decodeRowEntry, encodeRowKey } from '../../src/rows/row.js'
-import { isWritten } from '../../src/rows/store/row-fence.js'
+import { decodeRowEntry, encodeRowKey } from '../../src/features/kv/core/row.js'
+import { isWritten } from '../../src/features/kv/core/store/row-fence.js'
 import {
   compareVersions,
   hasGuardOrToken,
@@ -16,7 +16,7 @@ import {
   decodeVersionMillis,
   decodeRowVersion,
   encodeRowVersion,
-} from '../../src/rows/version.js'
+} from '../../src/features/kv/core/version.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { mustReadSeeWrite } from './read-write-overlap.js'
 import { FencingOrderCheck } from './fencing-order.js'

@@ -7,7 +7,7 @@ import {
   getReplicaPlan,
   type ReplicaPlan,
 } from '../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/features/kv/core/row.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import { compareBytes } from '../../src/base/byte-order.js'

@@ -3,11 +3,11 @@
  * checks.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { REPLICA_REQUEST_METHOD } from '../../src/rows/requests/key-value.js'
-import { MissedLog, type StoredMisses } from '../../src/rows/requests/missed-log.js'
+import { REPLICA_REQUEST_METHOD } from '../../src/features/kv/core/requests/key-value.js'
+import { MissedLog, type StoredMisses } from '../../src/features/kv/core/requests/missed-log.js'
 import type { ServiceClock } from '../../src/base/timers.js'
-import type { NodeSight } from '../../src/rows/cluster-view.js'
-import { decodeReplicaRequest } from '../../src/rows/requests/request-codec.js'
+import type { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { decodeReplicaRequest } from '../../src/features/kv/core/requests/request-codec.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { NodeCommand } from '../../src/cluster/node.js'
 import type { HostId } from '../../src/gossip/identity.js'

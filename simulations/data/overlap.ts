@@ -18,7 +18,7 @@ import {
   type ReplicaPlan,
   type RowLocation,
 } from '../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/features/kv/core/row.js'
 import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { KEYSPACE } from './keyspace.js'

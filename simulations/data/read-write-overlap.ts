@@ -10,7 +10,7 @@ import {
   getReplicaPlan,
   type ReplicaPlan,
 } from '../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/features/kv/core/row.js'
 import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
 
 /** A read and a write of a key, with the records of their coordinators. */

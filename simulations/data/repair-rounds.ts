@@ -6,11 +6,11 @@
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import type { Repairer, RepairTimes } from '../../src/rows/repair/repairer.js'
+import type { Repairer, RepairTimes } from '../../src/features/kv/core/repair/repairer.js'
 import type { ServiceClock } from '../../src/base/timers.js'
-import type { WatermarkMap } from '../../src/rows/store/repair-watermarks.js'
-import { getRangeSpans } from '../../src/rows/row.js'
-import type { Span } from '../../src/rows/storage.js'
+import type { WatermarkMap } from '../../src/features/kv/core/store/repair-watermarks.js'
+import { getRangeSpans } from '../../src/features/kv/core/row.js'
+import type { Span } from '../../src/base/storage.js'
 
 /**
  * How far in the past a round's write barrier lies. The shorter the lag, the more writes arrive

@@ -5,7 +5,10 @@
  */
 import { compareBytes } from '../../src/base/byte-order.js'
 import type { Millis } from '../../src/base/machine.js'
-import { getWatermarkTime, purgeIfBelowWatermark } from '../../src/rows/store/write-rules.js'
+import {
+  getWatermarkTime,
+  purgeIfBelowWatermark,
+} from '../../src/features/kv/core/store/write-rules.js'
 import {
   includesReplica,
   getReplicaPlan,
@@ -17,7 +20,7 @@ import {
   hasGuardOrToken,
   isUnguardedTombstone,
   decodeVersionMillis,
-} from '../../src/rows/version.js'
+} from '../../src/features/kv/core/version.js'
 import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import type { RunningDisks } from './missed-write-checks.js'
 import type { PlacedRow, RowStore } from './row-store.js'

@@ -13,7 +13,7 @@ import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/recor
 import { ringSettings } from '../../src/cluster/ring-settings.js'
 import { Random } from '../../src/base/random.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
-import type { Entry } from '../../src/rows/storage.js'
+import type { Entry } from '../../src/base/storage.js'
 import { getClusterId, type RingRecord } from '../../src/cluster/record/record.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'

@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { TIMESTAMP_BOUND_KEY } from '../../src/rows/store/latest-timestamp.js'
+import { TIMESTAMP_BOUND_KEY } from '../../src/features/kv/core/store/latest-timestamp.js'
 import type { World } from '../world.js'
 import { DataNode } from './data-node.js'
 import type { RowStore } from './row-store.js'

@@ -6,25 +6,36 @@
 import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import type { Millis } from '../../src/base/machine.js'
-import { findRejectingFence, withPresentedToken } from '../../src/rows/store/row-fence.js'
-import { decodeRowEntry, encodeRowEntry, decodeRowLocation } from '../../src/rows/row.js'
+import {
+  findRejectingFence,
+  withPresentedToken,
+} from '../../src/features/kv/core/store/row-fence.js'
+import {
+  decodeRowEntry,
+  encodeRowEntry,
+  decodeRowLocation,
+} from '../../src/features/kv/core/row.js'
 import type { RowLocation } from '../../src/cluster/plan/replica-plan.js'
-import type { Change, Entry, Span } from '../../src/rows/storage.js'
-import { isTombstoneVersion, decodeVersionMillis, type FenceToken } from '../../src/rows/version.js'
-import { findPurgedRows } from '../../src/rows/copying/range-streamer.js'
-import type { Position } from '../../src/rows/wal.js'
+import type { Change, Entry, Span } from '../../src/base/storage.js'
+import {
+  isTombstoneVersion,
+  decodeVersionMillis,
+  type FenceToken,
+} from '../../src/features/kv/core/version.js'
+import { findPurgedRows } from '../../src/features/kv/core/streaming/range-streamer.js'
+import type { Position } from '../../src/features/kv/core/wal.js'
 import {
   WATERMARK_KEYS_SPAN,
   WatermarkMap,
   type WatermarkSpan,
-} from '../../src/rows/store/repair-watermarks.js'
+} from '../../src/features/kv/core/store/repair-watermarks.js'
 import {
   decideWrite,
   getWatermarkTime,
   purgeIfBelowWatermark,
   type WriteOrigin,
   type WriteResult,
-} from '../../src/rows/store/write-rules.js'
+} from '../../src/features/kv/core/store/write-rules.js'
 import { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
 import type { StoreRing } from './store-ring.js'
 import { rangeContains, type Range } from '../../src/ring/range.js'

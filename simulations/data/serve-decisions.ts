@@ -3,8 +3,11 @@
  * because the checks query them often and they depend only on the replica's immutable ring records.
  */
 import { assertDefined } from '../../src/base/assert.js'
-import { hasPlanChangedSince, checkEpochFence } from '../../src/rows/requests/epoch-fence.js'
-import { decodeRowLocation } from '../../src/rows/row.js'
+import {
+  hasPlanChangedSince,
+  checkEpochFence,
+} from '../../src/features/kv/core/requests/epoch-fence.js'
+import { decodeRowLocation } from '../../src/features/kv/core/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 

@@ -4,25 +4,25 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { STREAM_ROWS_METHOD } from '../../src/rows/copying/streaming-source.js'
-import { decodeStreamingRequest } from '../../src/rows/copying/streaming-codec.js'
-import { StreamingJournal } from '../../src/rows/copying/streaming-journal.js'
-import type { KeyValue } from '../../src/rows/requests/key-value.js'
-import { HINT_FLUSH_DELAY_MS, RowServices } from '../../src/rows/row-services.js'
-import type { WriteOrigin, WriteResult } from '../../src/rows/store/write-rules.js'
-import { VersionedStore, type Removal } from '../../src/rows/store/versioned-store.js'
-import type { NodeSight } from '../../src/rows/cluster-view.js'
-import { decodeRowLocation } from '../../src/rows/row.js'
+import { STREAM_ROWS_METHOD } from '../../src/features/kv/core/streaming/streaming-source.js'
+import { decodeStreamingRequest } from '../../src/features/kv/core/streaming/streaming-codec.js'
+import { StreamingJournal } from '../../src/features/kv/core/streaming/streaming-journal.js'
+import type { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
+import { HINT_FLUSH_DELAY_MS, RowServices } from '../../src/features/kv/core/row-services.js'
+import type { WriteOrigin, WriteResult } from '../../src/features/kv/core/store/write-rules.js'
+import { VersionedStore, type Removal } from '../../src/features/kv/core/store/versioned-store.js'
+import type { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { decodeRowLocation } from '../../src/features/kv/core/row.js'
 import {
   UNKNOWN_SERVICE_CODE,
   ServiceRejection,
   type Rpc,
   type Service,
 } from '../../src/base/rpc.js'
-import type { Entry } from '../../src/rows/storage.js'
+import type { Entry } from '../../src/base/storage.js'
 import type { NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { Hints } from '../../src/rows/repair/hints.js'
+import { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import { rangeContains } from '../../src/ring/range.js'
 import type { SimulatedMissedWriteTracker } from './missed-write-tracker.js'

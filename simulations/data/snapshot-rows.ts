@@ -3,8 +3,8 @@
  * can be checked.
  */
 import { readUtf8 } from '../../src/base/utf8.js'
-import type { Snapshots } from '../../src/rows/copying/snapshots.js'
-import { decodeRowEntry } from '../../src/rows/row.js'
+import type { Snapshots } from '../../src/features/kv/core/streaming/snapshots.js'
+import { decodeRowEntry } from '../../src/features/kv/core/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { KEYSPACE } from './keyspace.js'
 

@@ -4,24 +4,33 @@
  */
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { KeyValue } from '../../src/rows/requests/key-value.js'
-import type { MissedLog } from '../../src/rows/requests/missed-log.js'
-import { RepairService, type RepairResponder } from '../../src/rows/repair/repair-service.js'
-import { Repairer } from '../../src/rows/repair/repairer.js'
+import { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
+import type { MissedLog } from '../../src/features/kv/core/requests/missed-log.js'
+import {
+  RepairService,
+  type RepairResponder,
+} from '../../src/features/kv/core/repair/repair-service.js'
+import { Repairer } from '../../src/features/kv/core/repair/repairer.js'
 import { ServiceRouter } from '../../src/base/service-router.js'
-import type { NodeSight } from '../../src/rows/cluster-view.js'
+import type { NodeSight } from '../../src/features/kv/core/cluster-view.js'
 import { RpcError } from '../../src/base/rpc.js'
-import type { Entry } from '../../src/rows/storage.js'
+import type { Entry } from '../../src/base/storage.js'
 import { MoveNotifier } from '../../src/cluster/changes/stream-tasks.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { computeRepairSegments, type RepairSegment } from '../../src/rows/repair/segment.js'
-import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
+import {
+  computeRepairSegments,
+  type RepairSegment,
+} from '../../src/features/kv/core/repair/segment.js'
+import type {
+  RepairRoundRequest,
+  RepairResponse,
+} from '../../src/features/kv/core/repair/repair-messages.js'
 import {
   EXTERNAL_STORE_METADATA_KEY,
   ExternalStore,
   type ExternalStoreView,
-} from '../../src/rows/repair/external-store.js'
+} from '../../src/features/kv/core/repair/external-store.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { findKeyspace } from '../../src/cluster/keyspace.js'

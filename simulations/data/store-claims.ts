@@ -4,19 +4,19 @@
  */
 import { compareBytes } from '../../src/base/byte-order.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { getWatermarkTime } from '../../src/rows/store/write-rules.js'
+import { getWatermarkTime } from '../../src/features/kv/core/store/write-rules.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation } from '../../src/rows/row.js'
-import type { Entry } from '../../src/rows/storage.js'
+import { decodeRowLocation } from '../../src/features/kv/core/row.js'
+import type { Entry } from '../../src/base/storage.js'
 import {
   hasGuardOrToken,
   isTombstoneVersion,
   decodeRowVersion,
   encodeRowVersion,
-} from '../../src/rows/version.js'
+} from '../../src/features/kv/core/version.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import type { RepairSegment } from '../../src/rows/repair/segment.js'
-import type { RepairRoundRequest } from '../../src/rows/repair/repair-messages.js'
+import type { RepairSegment } from '../../src/features/kv/core/repair/segment.js'
+import type { RepairRoundRequest } from '../../src/features/kv/core/repair/repair-messages.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { rangeContains } from '../../src/ring/range.js'
 import { decodeClientKey } from './replica-convergence.js'

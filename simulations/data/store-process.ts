@@ -5,12 +5,15 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { raiseWatermarksTo, type RepairWatermarks } from '../../src/rows/store/repair-watermarks.js'
-import { selectNextSource } from '../../src/rows/copying/range-streamer.js'
-import { getRangeSpans } from '../../src/rows/row.js'
-import type { Entry } from '../../src/rows/storage.js'
+import {
+  raiseWatermarksTo,
+  type RepairWatermarks,
+} from '../../src/features/kv/core/store/repair-watermarks.js'
+import { selectNextSource } from '../../src/features/kv/core/streaming/range-streamer.js'
+import { getRangeSpans } from '../../src/features/kv/core/row.js'
+import type { Entry } from '../../src/base/storage.js'
 import type { MoveNotification } from '../../src/cluster/changes/stream-tasks.js'
-import type { StoreRepairOrder } from '../../src/rows/repair/store-replica.js'
+import type { StoreRepairOrder } from '../../src/features/kv/core/repair/store-replica.js'
 import type {
   RangeStreamTask,
   CleanupPermission,

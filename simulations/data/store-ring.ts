@@ -4,11 +4,14 @@
  */
 import { assertDefined } from '../../src/base/assert.js'
 import type { ReplicaSet, ReplicaPlan, RowLocation } from '../../src/cluster/plan/replica-plan.js'
-import type { RingReader } from '../../src/rows/requests/coordinator.js'
-import type { EpochFenceDecision } from '../../src/rows/requests/epoch-fence.js'
-import { decodeRowLocation } from '../../src/rows/row.js'
-import type { RingAccess } from '../../src/rows/requests/replica.js'
-import { getCommandKey, type ReplicaRowRequest } from '../../src/rows/requests/request.js'
+import type { RingReader } from '../../src/features/kv/core/requests/coordinator.js'
+import type { EpochFenceDecision } from '../../src/features/kv/core/requests/epoch-fence.js'
+import { decodeRowLocation } from '../../src/features/kv/core/row.js'
+import type { RingAccess } from '../../src/features/kv/core/requests/replica.js'
+import {
+  getCommandKey,
+  type ReplicaRowRequest,
+} from '../../src/features/kv/core/requests/request.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import type { KeyspaceRanges } from '../../src/cluster/reports/ranges.js'
 import type { ServedRange } from '../../src/cluster/reports/served-ranges.js'

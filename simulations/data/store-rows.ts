@@ -1,7 +1,7 @@
 /** Adapts an external store's rows to the storage interfaces that its coordinator uses. */
-import type { KeyValueDeps } from '../../src/rows/requests/key-value.js'
-import { MAX_HLC_TIME } from '../../src/rows/hybrid-clock.js'
-import { StorageError } from '../../src/rows/storage.js'
+import type { KeyValueDeps } from '../../src/features/kv/core/requests/key-value.js'
+import { MAX_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
+import { StorageError } from '../../src/base/storage.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { RowStore } from './row-store.js'
 import type { DiskDelay } from './virtual-storage.js'

@@ -4,8 +4,11 @@
  * or start, as if replayed from LevelDB's log.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { WATERMARK_KEYS_SPAN, decodeWatermarkStep } from '../../src/rows/store/repair-watermarks.js'
-import { Digester } from '../../src/rows/digester.js'
+import {
+  WATERMARK_KEYS_SPAN,
+  decodeWatermarkStep,
+} from '../../src/features/kv/core/store/repair-watermarks.js'
+import { Digester } from '../../src/features/kv/core/digester.js'
 import {
   DamagedRow,
   MAX_STORAGE_KEY_BYTES,
@@ -15,8 +18,8 @@ import {
   type Entry,
   type Span,
   type Storage,
-} from '../../src/rows/storage.js'
-import type { Logged, Position, Wal } from '../../src/rows/wal.js'
+} from '../../src/base/storage.js'
+import type { Logged, Position, Wal } from '../../src/features/kv/core/wal.js'
 import type { LogRecords, RowStore } from './row-store.js'
 
 /** Small, so that the few rows of a run still need several batches. */

@@ -1,11 +1,11 @@
 /** The `DataPlane` of a simulated node, with hooks for the checks. */
 import type { Millis } from '../../src/base/machine.js'
-import type { ReplyCallback } from '../../src/rows/requests/key-value.js'
-import { DataPlane, type PutRequest } from '../../src/rows/requests/data-plane.js'
-import type { ReplicaReply } from '../../src/rows/requests/request.js'
-import { decodeVersionTimestamp } from '../../src/rows/row.js'
-import type { Entry } from '../../src/rows/storage.js'
-import type { RowTimestamp } from '../../src/rows/version.js'
+import type { ReplyCallback } from '../../src/features/kv/core/requests/key-value.js'
+import { DataPlane, type PutRequest } from '../../src/features/kv/core/requests/data-plane.js'
+import type { ReplicaReply } from '../../src/features/kv/core/requests/request.js'
+import { decodeVersionTimestamp } from '../../src/features/kv/core/row.js'
+import type { Entry } from '../../src/base/storage.js'
+import type { RowTimestamp } from '../../src/features/kv/core/version.js'
 
 /**
  * A write whose `tried` callback receives the timestamp of each attempt before any replica does.

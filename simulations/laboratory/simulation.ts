@@ -2,7 +2,7 @@
 import { Random } from '../../src/base/random.js'
 import { flagName } from '../../src/base/settings.js'
 import { DEFAULT_VARIANT } from '../configurations.js'
-import { ProtocolError } from '../own/custom-node.js'
+import { ProtocolError } from '../custom/custom-node.js'
 import type { Scenario } from '../scenario.js'
 import type { NamedScenario } from '../scenarios/named.js'
 import { Transcript } from '../transcript.js'

@@ -2,7 +2,7 @@
 import { assertDefined } from '../../src/base/assert.js'
 import type { CustomProtocolSource } from '../configurations.js'
 import { MeasuredRun, type MeasurableRun } from '../measures/measured.js'
-import { CustomProtocolRun } from '../own/custom-run.js'
+import { CustomProtocolRun } from '../custom/custom-run.js'
 import { findBuiltInProtocol } from '../protocols/catalogue.js'
 import type { Scenario } from '../scenario.js'
 import type { Transcript } from '../transcript.js'

@@ -1,6 +1,6 @@
 /** Lists the header and inputs of a segment that this build cannot re-execute. */
-import type { RecordedSegment, SegmentEnd } from '../../src/agent/recording/recording.js'
-import type { StepOutcome } from '../../src/agent/recording/trace.js'
+import type { RecordedSegment, SegmentEnd } from '../../src/features/recording/agent/recording.js'
+import type { StepOutcome } from '../../src/features/recording/agent/trace.js'
 import type { MessageLabels } from '../../src/gossip/wire/format-message.js'
 import type { StopCondition } from './replayer.js'
 import { formatElapsed, formatInput } from './step-lines.js'

@@ -4,10 +4,14 @@
  */
 import type { Effect, Millis } from '../../src/base/machine.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
-import type { SegmentEnd, Recording } from '../../src/agent/recording/recording.js'
-import { formatTraceHash, TraceHash } from '../../src/agent/recording/segment.js'
-import { toStepFailure, toStepOutcome, TraceWriter } from '../../src/agent/recording/trace.js'
-import type { Input, StepOutcome, Trace } from '../../src/agent/recording/trace.js'
+import type { SegmentEnd, Recording } from '../../src/features/recording/agent/recording.js'
+import { formatTraceHash, TraceHash } from '../../src/features/recording/agent/segment.js'
+import {
+  toStepFailure,
+  toStepOutcome,
+  TraceWriter,
+} from '../../src/features/recording/agent/trace.js'
+import type { Input, StepOutcome, Trace } from '../../src/features/recording/agent/trace.js'
 
 export type StopCondition =
   | { readonly kind: 'end' }

@@ -1,6 +1,6 @@
 /** The report of a replay: the JSON that `murmur replay --json` prints (docs/recording.md). */
 import { createExplanation } from '../../src/agent/api/explain.js'
-import type { Recording } from '../../src/agent/recording/recording.js'
+import type { Recording } from '../../src/features/recording/agent/recording.js'
 import type { ReplayResult, Replayer } from './replayer.js'
 import type { ClusterStatus } from '../../src/cluster/reports/status.js'
 import {

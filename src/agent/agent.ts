@@ -11,22 +11,22 @@ import type { Address } from '../base/machine.js'
 import { Node } from '../cluster/node.js'
 import type { Finding } from '../cluster/reports/finding.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
-import { openAccessControl, type AccessControl } from './api/access.js'
-import type { Certificate, CertificateFiles } from './api/certificate.js'
+import { openAccessControl, type AccessControl } from '../features/security/api/access.js'
+import type { Certificate, CertificateFiles } from '../features/security/api/certificate.js'
 import { openApi, type Api } from './api/server.js'
 import type { ApiSources } from './api/sources.js'
-import type { AgentDataPlane } from './data/agent-data-plane.js'
+import type { AgentDataPlane } from '../features/kv/agent/agent-data-plane.js'
 import { readBothClocks } from './system/clock.js'
 import { getManagedKeyringPath } from './configuration/managed-keyring.js'
 import { getPreviousMembership, adviseFreshStart } from './configuration/rejoin-advice.js'
 import { checkReplaceSetting } from './configuration/replace-setting.js'
 import type { Configuration } from './configuration/configuration.js'
-import type { ConsulListener } from './consul/listener.js'
-import type { DnsServer } from './dns/server.js'
-import type { OpenEngine } from './data/open-storage.js'
+import type { ConsulListener } from '../features/consul/agent/listener.js'
+import type { DnsServer } from '../features/services/dns/server.js'
+import type { OpenEngine } from '../features/kv/agent/open-storage.js'
 import type { OpenedDataDirectory } from './disk/data-directory.js'
 import { deferred } from './system/deferred.js'
-import type { Encryption } from './encryption/encryption.js'
+import type { Encryption } from '../features/security/encryption/encryption.js'
 import { createSystemRandom, sha256 } from './system/entropy.js'
 import { OperatorError } from './failure.js'
 import { createIdentityInUseError } from './process/fatal.js'
@@ -59,7 +59,7 @@ import {
   createMessageStyle,
 } from './configuration/origins.js'
 import { checkPlacementUnchanged, getNodeName } from './configuration/ring-placement.js'
-import type { Recorder } from './recording/recorder.js'
+import type { Recorder } from '../features/recording/agent/recorder.js'
 import { checkRowsDirectory, hasEngineIdFile } from './disk/rows-directory.js'
 import { RunningAgent, type Agent } from './running-agent.js'
 import { systemResolver, type Resolver } from './net/seeds.js'
@@ -367,7 +367,7 @@ async function openEncryption(
       msg`Create one with ${command('key new')}, and set ${setting('keyring', 'FILE')}.`,
     )
   if (keyring === '' || encryption === 'off') return undefined
-  const { Encryption } = await import('./encryption/encryption.js')
+  const { Encryption } = await import('../features/security/encryption/encryption.js')
   const isOwn = keyring === getManagedKeyringPath(dataDir)
   return Encryption.open({ keyring, encryption, cluster, isOwn }, (level, text) =>
     log.say(level, text),
@@ -388,7 +388,7 @@ async function startRecorder(
   log: Log,
 ): Promise<Recorder | undefined> {
   if (record === '') return undefined
-  const { openRecorder } = await import('./recording/recorder.js')
+  const { openRecorder } = await import('../features/recording/agent/recorder.js')
   return openRecorder({ path: record, size: recordSize * 1024 * 1024, keep: recordKeep, self, log })
 }
 
@@ -436,11 +436,11 @@ async function openDataPlane(
       'Choose one, and use the same on every node of the ring.',
     )
   if (ownData) {
-    const { openExternalDataPlane } = await import('./data/external-data-plane.js')
+    const { openExternalDataPlane } = await import('../features/kv/agent/external-data-plane.js')
     return openExternalDataPlane(configuration, node, wires, address, hostId)
   }
   if (!kv) return undefined
-  const { openEmbeddedDataPlane } = await import('./data/rows-data-plane.js')
+  const { openEmbeddedDataPlane } = await import('../features/kv/agent/rows-data-plane.js')
   return openEmbeddedDataPlane(configuration, node, wires, address, hostId, log, storage)
 }
 
@@ -572,7 +572,7 @@ async function openConsulIfEnabled(
 ): Promise<ConsulListener | undefined> {
   const place = splitAddress(consul)
   if (place === undefined) return undefined
-  const { openConsul } = await import('./consul/listener.js')
+  const { openConsul } = await import('../features/consul/agent/listener.js')
   const opened = await openConsul(place, sources, access)
   if (tokensFile !== '' && isBeyondLoopback(opened.address))
     log.say('warn', `The Consul-compatible API at ${opened.address} ${PLAIN_HTTP_CONSUL_WARNING}`)
@@ -602,7 +602,7 @@ async function openDnsIfEnabled(
       getNodeHost: (node: string) => known.getNodeHost(node),
     }
   })
-  const { openDns } = await import('./dns/server.js')
+  const { openDns } = await import('../features/services/dns/server.js')
   return openDns(place, names)
 }
 
@@ -612,7 +612,7 @@ async function loadCertificate(
   log: Log,
 ): Promise<Certificate | undefined> {
   if (files.apiCert === '' && files.apiKey === '') return undefined
-  const { openCertificate } = await import('./api/certificate.js')
+  const { openCertificate } = await import('../features/security/api/certificate.js')
   return openCertificate(files, (level, text) => log.say(level, text))
 }
 

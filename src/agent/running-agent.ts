@@ -33,17 +33,24 @@ import { BUILD_METADATA_KEY, encodeBuild } from '../cluster/reports/build-info.j
 import { API_METADATA_KEY, SCHEME_METADATA_KEY } from '../client/address.js'
 import { requestSchemas, type ServiceDefinition } from '../client/request-schemas.js'
 import { encodeApiAddress } from './api/api-metadata.js'
-import type { AccessControl } from './api/access.js'
-import type { MetricRegistry } from './api/metrics.js'
+import type { AccessControl } from '../features/security/api/access.js'
+import type { MetricRegistry } from '../features/monitoring/agent/metrics.js'
 import type { Api } from './api/server.js'
-import type { ConsulListener } from './consul/listener.js'
-import { readPrimaryTerms } from './consul/consul-store.js'
+import type { ConsulListener } from '../features/consul/agent/listener.js'
+import { readPrimaryTerms } from '../features/consul/agent/consul-store.js'
 import type { ApiSources, StopHow } from './api/sources.js'
-import type { DnsServer } from './dns/server.js'
-import type { AgentDataPlane } from './data/agent-data-plane.js'
-import { Channels, type ChannelsDeps, type ChannelOptions } from './programs/channels.js'
-import type { ProgramChannel, ProgramNode } from './programs/channels.js'
-import { openApplicationRpc, type ApplicationRpc } from './programs/application-rpc.js'
+import type { DnsServer } from '../features/services/dns/server.js'
+import type { AgentDataPlane } from '../features/kv/agent/agent-data-plane.js'
+import {
+  Channels,
+  type ChannelsDeps,
+  type ChannelOptions,
+} from '../features/channels/agent/channels.js'
+import type { ProgramChannel, ProgramNode } from '../features/channels/agent/channels.js'
+import {
+  openApplicationRpc,
+  type ApplicationRpc,
+} from '../features/channels/agent/application-rpc.js'
 import { monotonic, wallTime } from './system/clock.js'
 import { getManagedKeyringPath } from './configuration/managed-keyring.js'
 import {
@@ -61,9 +68,9 @@ import type { OpenedDataDirectory } from './disk/data-directory.js'
 import { describeDiskError, describeDiskRemedy } from './disk/disk-fault.js'
 import { STATE_LOG_ZEROED, STATE_LOST } from './disk/lost-state.js'
 import { deferred, within } from './system/deferred.js'
-import type { Encryption } from './encryption/encryption.js'
-import { encodeJoinToken } from './keys/join-token.js'
-import { openKeyring } from './encryption/keyring-file.js'
+import type { Encryption } from '../features/security/encryption/encryption.js'
+import { encodeJoinToken } from '../features/security/keys/join-token.js'
+import { openKeyring } from '../features/security/encryption/keyring-file.js'
 import { Driver } from './driver.js'
 import { warnOnce } from '../client/warn-once.js'
 import { describeValue } from '../base/describe-value.js'
@@ -78,7 +85,7 @@ import { isUnauthenticatedApi, createOpenApiFinding } from './health/unauthentic
 import { LocalFindings } from './health/local-findings.js'
 import { msg, setting, type MessageText } from '../base/message.js'
 import { renderForOrigins } from './configuration/origins.js'
-import { detectOneSidedEncryption } from './encryption/one-sided-encryption.js'
+import { detectOneSidedEncryption } from '../features/security/encryption/one-sided-encryption.js'
 import {
   isLivePeer,
   NOT_READY_JOINING,
@@ -88,17 +95,17 @@ import {
 } from './health/readiness.js'
 import { ConnectivityMonitor } from './health/connectivity-monitor.js'
 import { AddressFamilyCheck } from './health/address-family.js'
-import type { Recorder } from './recording/recorder.js'
+import type { Recorder } from '../features/recording/agent/recorder.js'
 import { getLocalBuild, getVersion } from './system/release.js'
 import { reportRejection } from './joining/rejection.js'
 import { createNoRingAdvisor } from './health/no-ring-advice.js'
 import { routesToSelf } from './net/identity-check.js'
 import { SeedLookup, type Resolver } from './net/seeds.js'
-import { Catalogue } from './services/catalogue.js'
-import { PersistedServices } from './services/persisted-services.js'
-import type { ServedService } from './services/served-service.js'
-import { LocalServices } from './services/services.js'
-import type { ReportedStatus } from './services/watched-service.js'
+import { Catalogue } from '../features/services/agent/catalogue.js'
+import { PersistedServices } from '../features/services/agent/persisted-services.js'
+import type { ServedService } from '../features/services/agent/served-service.js'
+import { LocalServices } from '../features/services/agent/services.js'
+import type { ReportedStatus } from '../features/services/agent/watched-service.js'
 import { createPauseReporter } from './health/process-pauses.js'
 import { StateStore } from './disk/state-store.js'
 import { collectTrafficCounters } from './api/traffic.js'
@@ -124,16 +131,16 @@ import {
   checkMissingRing,
   checkForeignSeeds,
 } from '../cluster/reports/no-ring.js'
-import { findSoleFounder } from '../cluster/reports/non-members.js'
+import { findSoleFounder } from '../features/doctor/core/non-members.js'
 import type { Ring } from '../ring/ring.js'
-import { ReleaseOnExit } from './locks/release-on-exit.js'
-import { lead, type LeadOptions, type LeaderRun } from './locks/lead.js'
-import { AgentLocks, type Lock, type LockOptions } from './locks/locks.js'
-import { ChannelError } from './programs/channel-error.js'
-import { ShareError } from './locks/share-error.js'
-import type { Share, ShareOptions } from './locks/shared-group.js'
-import { SharedGroups, type ShareHost } from './locks/shared-groups.js'
-import { KeyOwners } from './locks/owners.js'
+import { ReleaseOnExit } from '../features/locks/agent/release-on-exit.js'
+import { lead, type LeadOptions, type LeaderRun } from '../features/locks/agent/lead.js'
+import { AgentLocks, type Lock, type LockOptions } from '../features/locks/agent/locks.js'
+import { ChannelError } from '../features/channels/agent/channel-error.js'
+import { ShareError } from '../features/sharding/agent/share-error.js'
+import type { Share, ShareOptions } from '../features/sharding/agent/shared-group.js'
+import { SharedGroups, type ShareHost } from '../features/sharding/agent/shared-groups.js'
+import { KeyOwners } from '../features/sharding/agent/owners.js'
 
 /** Advice for disk failures while the agent is running. */
 const DISK_ADVICE =
@@ -699,12 +706,12 @@ export class RunningAgent implements Agent {
 
   async metrics(): Promise<string> {
     // Imported lazily, because most agents are never scraped.
-    const { renderMetrics } = await import('./api/metrics.js')
+    const { renderMetrics } = await import('../features/monitoring/agent/metrics.js')
     return renderMetrics(this.sources)
   }
 
   async registerMetrics(registry: MetricRegistry): Promise<void> {
-    const { registerMetrics } = await import('./api/metrics.js')
+    const { registerMetrics } = await import('../features/monitoring/agent/metrics.js')
     registerMetrics(this.sources, registry)
   }
 

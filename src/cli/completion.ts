@@ -9,12 +9,12 @@ import { agentSettings } from '../agent/configuration/settings.js'
 import type { Setting } from '../base/settings.js'
 import { COMPLETION_EXAMPLES } from './completion-examples.js'
 import { COMPLETION_SCRIPTS } from './completion-scripts.js'
-import { LOCAL_DIR } from './local/directory.js'
-import { readLocalState } from './local/state.js'
+import { LOCAL_DIR } from './client/local-cluster-directory.js'
+import { readLocalState } from './client/local-cluster-state.js'
 import { EVENT_NAMES } from '../agent/events/event-names.js'
 import type { CommandContext } from './command-context.js'
 import { callAgent } from './client/api.js'
-import { resolveTargetUrl } from './local/target.js'
+import { resolveTargetUrl } from './client/target.js'
 
 const COMMANDS_WITH_AGENT_ARGUMENT = [
   ...['leave', 'drain', 'decommission', 'remove', 'forget'],

@@ -29,7 +29,7 @@ export async function runToExitCode(
  */
 async function addRestartAdvice(thrown: unknown, context: CommandContext): Promise<unknown> {
   if (!(thrown instanceof AgentUnreachable)) return thrown
-  const { findRestartCommand } = await import('./local/target.js')
+  const { findRestartCommand } = await import('./client/target.js')
   try {
     const restart = findRestartCommand(thrown.url, context)
     return restart === undefined ? thrown : thrown.withRestartAdvice(restart)

@@ -526,7 +526,7 @@ function createSelfReportedState(code: FindingCode): FailureState {
 
 const DESTRUCTIVE_ACTIONS = ['replace', 'join', 'murmur remove'] as const
 
-/** Findings that an agent reports about itself. They are raised in `src/agent` and `src/rows`. */
+/** Findings that an agent reports about itself. They are raised in `src/agent` and `src/features/kv/core`. */
 export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'api.open', 'address.shut'] as const),
   'address.family',

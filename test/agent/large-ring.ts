@@ -5,7 +5,7 @@
 import { noServices } from './services/no-services.js'
 import { Journal } from '../../src/agent/events/journal.js'
 import { silentLog } from '../../src/agent/events/log.js'
-import { AgentLocks } from '../../src/agent/locks/locks.js'
+import { AgentLocks } from '../../src/features/locks/agent/locks.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'

@@ -10,7 +10,7 @@ import {
   createCommandStyle,
 } from '../../src/cli/client/command-style.js'
 import { createAdvice, formatSteps, toApiStep } from '../../src/base/advice.js'
-import { resolveTargetUrl } from '../../src/cli/local/target.js'
+import { resolveTargetUrl } from '../../src/cli/client/target.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'

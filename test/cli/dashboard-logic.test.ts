@@ -5,28 +5,34 @@
 import { describe, expect, test } from '@jest/globals'
 import { text } from 'node:stream/consumers'
 import type { DoctorResponse } from '../../src/client/change-schemas.js'
-import { findOutages, findUpSince } from '../../src/dashboard/panels/outages.js'
+import { findOutages, findUpSince } from '../../src/features/dashboard/page/panels/outages.js'
 import type { DisplayEvent } from '../../src/cli/layout/event-text.js'
 import { EvidenceLog } from '../../src/gossip/table/evidence.js'
 import { WallTime } from '../../src/gossip/table/wall-time.js'
 import { runCli } from '../../src/cli/run.js'
-import * as drafts from '../../src/dashboard/changes/draft.js'
-import { deleteRowDraft, writeRowDraft } from '../../src/dashboard/changes/row-drafts.js'
+import * as drafts from '../../src/features/dashboard/page/changes/draft.js'
+import {
+  deleteRowDraft,
+  writeRowDraft,
+} from '../../src/features/dashboard/page/changes/row-drafts.js'
 import {
   createHeadline,
   formatRestartSafety,
   formatToleranceWithHint,
 } from '../../src/cli/layout/headline.js'
-import { isForgetSuggested, findSuggestedDraft } from '../../src/dashboard/changes/steps.js'
+import {
+  isForgetSuggested,
+  findSuggestedDraft,
+} from '../../src/features/dashboard/page/changes/steps.js'
 import {
   appendEvents,
   buildHistory,
   getNodesAt,
   findUnavailableIntervals,
-} from '../../src/dashboard/past/history.js'
-import { groupByRack, layOutSectors } from '../../src/dashboard/ring/sectors.js'
-import { abbreviateNames } from '../../src/dashboard/ring/short-names.js'
-import { computeTicks, createTimeline } from '../../src/dashboard/past/timeline.js'
+} from '../../src/features/dashboard/page/past/history.js'
+import { groupByRack, layOutSectors } from '../../src/features/dashboard/page/ring/sectors.js'
+import { abbreviateNames } from '../../src/features/dashboard/page/ring/short-names.js'
+import { computeTicks, createTimeline } from '../../src/features/dashboard/page/past/timeline.js'
 import {
   describeReplication,
   networkTopologyStrategy,

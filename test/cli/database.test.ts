@@ -1,6 +1,6 @@
 /** `murmur explain database` shows the current primary and why the previous one lost its role. */
 import { expect, test } from '@jest/globals'
-import { formatDatabaseHistory } from '../../src/cli/layout/database.js'
+import { formatDatabaseHistory } from '../../src/features/consul/cli/database-layout.js'
 import { formatDateTime } from '../../src/cli/layout/time.js'
 import type { DatabaseHistoryResponse } from '../../src/client/database-schemas.js'
 

@@ -123,9 +123,9 @@ describe('src/README.md', () => {
       ...read('src/gossip/wire/message.ts').matchAll(/readonly kind: '(?!junk)([\w-]+)'/g),
       ...[
         ...['cluster/changes/message', 'cluster/locks/lock-message'],
-        'rows/requests/request-codec',
+        'features/kv/core/requests/request-codec',
       ].flatMap((path) => [...read(`src/${path}.ts`).matchAll(/\b(\w+): \{/g)]),
-      ...readSources(join(root, 'src/rows')).flatMap(({ text }) => [
+      ...readSources(join(root, 'src/features/kv/core')).flatMap(({ text }) => [
         ...text.matchAll(/^(?:export )?const \w+ = '(\w+\/\w+)'$/gm),
       ]),
     ].map(([, kind = '']) => kind)

@@ -13,9 +13,9 @@ import {
 import { readFile, writeFile } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { withFileLock } from '../../src/cli/file-lock.js'
-import { findFreeBasePort } from '../../src/cli/local/ports.js'
-import { readLocalState } from '../../src/cli/local/state.js'
+import { withFileLock } from '../../src/features/security/cli/file-lock.js'
+import { findFreeBasePort } from '../../src/features/local-cluster/cli/ports.js'
+import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
 import { runCli } from '../../src/cli/run.js'
 import { FakeContext } from './fake-context.js'
 

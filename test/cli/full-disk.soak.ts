@@ -9,12 +9,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { callAgent } from '../../src/cli/client/api.js'
-import { listLocalAgents } from '../../src/cli/local/cluster.js'
-import { toLoopbackAddress, getAgentPorts } from '../../src/cli/local/ports.js'
-import { LOCAL_CLUSTER_NAME } from '../../src/cli/local/process.js'
+import { listLocalAgents } from '../../src/features/local-cluster/cli/cluster.js'
+import { toLoopbackAddress, getAgentPorts } from '../../src/features/local-cluster/cli/ports.js'
+import { LOCAL_CLUSTER_NAME } from '../../src/features/local-cluster/cli/process.js'
 import { buildCommand, freeBasePort, LiveCluster } from './live-cluster.js'
 import { awaitWithTimeout } from '../until.js'
-import { until } from './proof/topology-steps.js'
+import { until } from './consistency/topology-steps.js'
 
 const FAST_TIMING_FLAGS = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
 const FLAGS = ['--kv', '--data-reserve', '1', ...FAST_TIMING_FLAGS]

@@ -9,17 +9,26 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { withFileLock } from '../../src/cli/file-lock.js'
-import { addAgent, requireLocalAgent, planAgents, killAgent } from '../../src/cli/local/cluster.js'
-import { findRequiredApi, listLocalAgents, startCluster } from '../../src/cli/local/cluster.js'
-import { waitForOwnership } from '../../src/cli/local/join-wait.js'
+import { withFileLock } from '../../src/features/security/cli/file-lock.js'
+import {
+  addAgent,
+  requireLocalAgent,
+  planAgents,
+  killAgent,
+} from '../../src/features/local-cluster/cli/cluster.js'
+import {
+  findRequiredApi,
+  listLocalAgents,
+  startCluster,
+} from '../../src/features/local-cluster/cli/cluster.js'
+import { waitForOwnership } from '../../src/features/local-cluster/cli/join-wait.js'
 import {
   findFreeBasePort,
   maxBasePort,
   isPortFree,
   getAgentPorts,
   findTakenPorts,
-} from '../../src/cli/local/ports.js'
+} from '../../src/features/local-cluster/cli/ports.js'
 import {
   buildAgentArguments,
   sharedEnvironment,
@@ -29,22 +38,25 @@ import {
   getAgentPaths,
   signalAgent,
   spawnAgent,
-} from '../../src/cli/local/process.js'
+} from '../../src/features/local-cluster/cli/process.js'
 import {
   createLocalState,
   readLocalState,
   recordAgentPid,
   writeLocalState,
-} from '../../src/cli/local/state.js'
-import type { LocalAgent } from '../../src/cli/local/state.js'
-import { formatDroppedFlags } from '../../src/cli/local/up.js'
+} from '../../src/cli/client/local-cluster-state.js'
+import type { LocalAgent } from '../../src/cli/client/local-cluster-state.js'
+import { formatDroppedFlags } from '../../src/features/local-cluster/cli/up.js'
 import {
   seesAllUp,
   waitForClusterStart,
   waitForStableCluster,
-} from '../../src/cli/local/convergence.js'
+} from '../../src/features/local-cluster/cli/convergence.js'
 import { runCli } from '../../src/cli/run.js'
-import { formatDirFlag, getInvocationName } from '../../src/cli/local/invocation.js'
+import {
+  formatDirFlag,
+  getInvocationName,
+} from '../../src/features/local-cluster/cli/invocation.js'
 import { until } from '../until.js'
 import { FakeContext, clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.js'
 

@@ -4,8 +4,8 @@
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { CommandFailure } from '../../src/cli/failure.js'
-import type { AgentLock, LockCommandRequest } from '../../src/cli/locks/lock.js'
-import { OncePerClusterRunner } from '../../src/cli/locks/on.js'
+import type { AgentLock, LockCommandRequest } from '../../src/features/locks/cli/lock.js'
+import { OncePerClusterRunner } from '../../src/features/locks/cli/on.js'
 import { parseDisplayEvent } from '../../src/cli/layout/event-text.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { abortableSleep } from '../../src/client/when-aborted.js'

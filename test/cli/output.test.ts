@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { listRunningAgents } from '../../src/cli/local/cluster.js'
+import { listRunningAgents } from '../../src/features/local-cluster/cli/cluster.js'
 import { awaitWithTimeout, until } from '../until.js'
 import { clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.js'
 import { buildCommand, waitForExit, freeBasePort, LiveCluster } from './live-cluster.js'

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
-import type { FileOptions } from '../../src/cli/kv/options.js'
-import { openRowsFile } from '../../src/cli/kv/rows-file.js'
+import type { FileOptions } from '../../src/features/kv/cli/rows/options.js'
+import { openRowsFile } from '../../src/features/kv/cli/rows/rows-file.js'
 import { FakeContext } from './fake-context.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-rows-'))

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildCommand, LiveCluster } from './live-cluster.js'
-import { runConsistencyCheck } from './proof/consistency-run.js'
+import { runConsistencyCheck } from './consistency/consistency-run.js'
 
 /** Enough rows for streaming to take seconds at the configured rate. */
 const ROW_COUNT = 500

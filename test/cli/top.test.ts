@@ -6,7 +6,11 @@ import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { NodeStatus } from '../../src/cluster/reports/status.js'
 import { NO_COLOURS } from '../../src/cli/command-context.js'
-import { renderTop, type TopDetails, type TopView } from '../../src/cli/layout/top.js'
+import {
+  renderTop,
+  type TopDetails,
+  type TopView,
+} from '../../src/features/monitoring/cli/top-layout.js'
 import { visibleLength } from '../../src/cli/terminal/clip.js'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'

@@ -8,14 +8,14 @@ import { afterAll, beforeEach, describe, expect, test } from '@jest/globals'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openCertificate } from '../../src/agent/api/certificate.js'
-import { parseGrants } from '../../src/agent/api/grants.js'
+import { openCertificate } from '../../src/features/security/api/certificate.js'
+import { parseGrants } from '../../src/features/security/api/grants.js'
 import {
   MAX_CONFIGURATION_BYTES,
   readBoundedFile,
 } from '../../src/agent/configuration/configuration-file.js'
 import { loadConfiguration, type Loaded } from '../../src/agent/configuration/configuration.js'
-import { openKeyring } from '../../src/agent/encryption/keyring-file.js'
+import { openKeyring } from '../../src/features/security/encryption/keyring-file.js'
 import { decodeTextFile } from '../../src/client/text-file.js'
 import { runCli } from '../../src/cli/run.js'
 import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.js'

@@ -2,19 +2,28 @@
  * One encoded sample of each kind of gossip metadata, data-plane message and stored value. Ring
  * records, ballots and lock messages are not included.
  */
-import * as copies from '../../src/rows/copying/streaming-codec.js'
-import { encodeJournalRecord } from '../../src/rows/copying/streaming-journal.js'
-import { encodeRpcHandshake } from '../../src/agent/data/rpc-handshake.js'
-import { encodeShareRequest, encodeShareReply } from '../../src/agent/locks/share-messages.js'
+import * as copies from '../../src/features/kv/core/streaming/streaming-codec.js'
+import { encodeJournalRecord } from '../../src/features/kv/core/streaming/streaming-journal.js'
+import { encodeRpcHandshake } from '../../src/agent/rpc/rpc-handshake.js'
+import {
+  encodeShareRequest,
+  encodeShareReply,
+} from '../../src/features/sharding/agent/share-messages.js'
 import { encodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
-import { encodeReplicaReply, encodeReplicaRequest } from '../../src/rows/requests/request-codec.js'
-import { encodeRowVersion } from '../../src/rows/version.js'
-import { encodeGroupMemberships } from '../../src/cluster/locks/shard-assignment.js'
+import {
+  encodeReplicaReply,
+  encodeReplicaRequest,
+} from '../../src/features/kv/core/requests/request-codec.js'
+import { encodeRowVersion } from '../../src/features/kv/core/version.js'
+import { encodeGroupMemberships } from '../../src/features/sharding/agent/shard-assignment.js'
 import { encodeStreamProgress } from '../../src/cluster/changes/streaming-metadata.js'
 import { encodeLoad } from '../../src/cluster/changes/load-metadata.js'
-import { encodeNumberMetadata } from '../../src/rows/repair/cleanup-metadata.js'
-import { encodeHintTotals } from '../../src/rows/repair/hint-codec.js'
-import { encodeRepairRequest, encodeRepairResponse } from '../../src/rows/repair/repair-messages.js'
+import { encodeNumberMetadata } from '../../src/features/kv/core/repair/cleanup-metadata.js'
+import { encodeHintTotals } from '../../src/features/kv/core/repair/hint-codec.js'
+import {
+  encodeRepairRequest,
+  encodeRepairResponse,
+} from '../../src/features/kv/core/repair/repair-messages.js'
 import { encodeRepairMetadata } from '../../src/cluster/reports/repair-metadata.js'
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { encodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'

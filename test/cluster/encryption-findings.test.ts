@@ -5,7 +5,7 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
-import { checkEncryptionRollout } from '../../src/cluster/reports/encryption-findings.js'
+import { checkEncryptionRollout } from '../../src/features/doctor/core/encryption-findings.js'
 import type { MemberView } from '../../src/gossip/view.js'
 
 /** Builds a member from `NAME: MODE KEYS`. A `!` before the name means that the member is down. */

@@ -6,7 +6,7 @@ import { expect, test } from '@jest/globals'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { createRepairStatus } from '../../src/cluster/reports/repair-status.js'
-import { checkOverdueRepairs } from '../../src/cluster/reports/doctor.js'
+import { checkOverdueRepairs } from '../../src/features/doctor/core/doctor.js'
 import {
   CAUGHT_UP_METADATA_KEY,
   encodeCaughtUpGeneration,

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { hasPlanChangedSince } from '../../src/rows/requests/epoch-fence.js'
+import { hasPlanChangedSince } from '../../src/features/kv/core/requests/epoch-fence.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import {

@@ -2,9 +2,9 @@
  * Lists every binary format that has size limits, with its encoder, decoder and value generator.
  */
 import fc from 'fast-check'
-import { encodeRpcHandshake, decodeRpcHandshake } from '../../src/agent/data/rpc-handshake.js'
-import * as shares from '../../src/agent/locks/share-messages.js'
-import * as channels from '../../src/agent/programs/channel-codec.js'
+import { encodeRpcHandshake, decodeRpcHandshake } from '../../src/agent/rpc/rpc-handshake.js'
+import * as shares from '../../src/features/sharding/agent/share-messages.js'
+import * as channels from '../../src/features/channels/agent/channel-codec.js'
 import { encodeRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'
 import * as durable from '../../src/cluster/durable-ring.js'
 import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.js'
@@ -12,7 +12,7 @@ import { encodeLockMessage, decodeLockMessage } from '../../src/cluster/locks/lo
 import {
   decodeGroupMemberships,
   encodeGroupMemberships,
-} from '../../src/cluster/locks/shard-assignment.js'
+} from '../../src/features/sharding/agent/shard-assignment.js'
 import { createRegisterWrite, restoreLocks } from '../../src/cluster/locks/acceptor.js'
 import {
   encodeStreamProgress,
@@ -35,12 +35,12 @@ import { createIdentity } from '../../src/gossip/identity.js'
 import {
   encodeJournalRecord,
   decodeJournalRecord,
-} from '../../src/rows/copying/streaming-journal.js'
-import * as copies from '../../src/rows/copying/streaming-codec.js'
-import * as hints from '../../src/rows/repair/hint-codec.js'
-import * as questions from '../../src/rows/repair/repair-messages.js'
-import * as requests from '../../src/rows/requests/request-codec.js'
-import { decodeRowVersion, encodeRowVersion } from '../../src/rows/version.js'
+} from '../../src/features/kv/core/streaming/streaming-journal.js'
+import * as copies from '../../src/features/kv/core/streaming/streaming-codec.js'
+import * as hints from '../../src/features/kv/core/repair/hint-codec.js'
+import * as questions from '../../src/features/kv/core/repair/repair-messages.js'
+import * as requests from '../../src/features/kv/core/requests/request-codec.js'
+import { decodeRowVersion, encodeRowVersion } from '../../src/features/kv/core/version.js'
 import * as chain from '../cluster/arbitrary.js'
 import { lockMessage, value as lockValue } from '../cluster/locks/arbitrary.js'
 import * as gossip from '../gossip/arbitrary.js'

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { listInputs } from '../../simulations/replay/input-list.js'
-import { RecordedSegment } from '../../src/agent/recording/recording.js'
+import { RecordedSegment } from '../../src/features/recording/agent/recording.js'
 import { getVersion } from '../../src/agent/system/release.js'
 import { runCli } from '../../src/cli/run.js'
 import { FakeContext } from '../cli/fake-context.js'

@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import { formatBytes, formatSeconds } from '../../src/base/quantity.js'
-import { renderPlanPage } from '../../src/ring/plan-report.js'
-import { drawPlan } from '../../src/ring/plan-diagram.js'
+import { renderPlanPage } from '../../src/features/planner/core/plan-report.js'
+import { drawPlan } from '../../src/features/planner/core/plan-diagram.js'
 import {
   comparePlacements,
   createPlacement,

@@ -3,9 +3,12 @@
  * the tombstone purge watermark (`floor`).
  */
 import { expect, test } from '@jest/globals'
-import { createWatermarkAdoption, findPurgedRows } from '../../src/rows/copying/range-streamer.js'
-import { withPresentedToken } from '../../src/rows/store/row-fence.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
+import {
+  createWatermarkAdoption,
+  findPurgedRows,
+} from '../../src/features/kv/core/streaming/range-streamer.js'
+import { withPresentedToken } from '../../src/features/kv/core/store/row-fence.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 test('the write barrier is adopted before streaming and the purge watermark after, and neither decreases', () => {

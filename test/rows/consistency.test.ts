@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { getAckRequirements, AckTally } from '../../src/rows/requests/consistency.js'
+import { getAckRequirements, AckTally } from '../../src/features/kv/core/requests/consistency.js'
 import { CONSISTENCY_LEVELS, type ConsistencyLevel } from '../../src/base/consistency-level.js'
 import type { Member } from '../../src/ring/member.js'
 import {

@@ -4,15 +4,18 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { RpcError, type Rpc } from '../../src/base/rpc.js'
-import type { ContractCase } from '../../src/rows/contract/case.js'
-import { checkBatches, engineContract } from '../../src/rows/contract/engine-contract.js'
-import { rpcContract } from '../../src/rows/contract/rpc-contract.js'
-import { storageContract } from '../../src/rows/contract/storage-contract.js'
-import { walContract } from '../../src/rows/contract/wal-contract.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import type { Change, Digest, Engine, Entry, Span, Storage } from '../../src/rows/storage.js'
+import type { ContractCase } from '../../src/features/kv/core/contract/case.js'
+import {
+  checkBatches,
+  engineContract,
+} from '../../src/features/kv/core/contract/engine-contract.js'
+import { rpcContract } from '../../src/features/kv/core/contract/rpc-contract.js'
+import { storageContract } from '../../src/features/kv/core/contract/storage-contract.js'
+import { walContract } from '../../src/features/kv/core/contract/wal-contract.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import type { Change, Digest, Engine, Entry, Span, Storage } from '../../src/base/storage.js'
 import { sample } from '../soak.js'
-import type { Wal } from '../../src/rows/wal.js'
+import type { Wal } from '../../src/features/kv/core/wal.js'
 
 function createStorageCases(create: () => Storage): readonly ContractCase[] {
   return storageContract(() => {

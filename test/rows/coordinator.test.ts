@@ -7,11 +7,17 @@ import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { Coordinator, type CoordinatorEffect } from '../../src/rows/requests/coordinator.js'
-import type { RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
+import {
+  Coordinator,
+  type CoordinatorEffect,
+} from '../../src/features/kv/core/requests/coordinator.js'
+import type { RowOperationOutcome } from '../../src/features/kv/core/requests/coordinator.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
-import type { ReplicaResponse, ReplicaCommand } from '../../src/rows/requests/request.js'
-import { encodeRowKey } from '../../src/rows/row.js'
+import type {
+  ReplicaResponse,
+  ReplicaCommand,
+} from '../../src/features/kv/core/requests/request.js'
+import { encodeRowKey } from '../../src/features/kv/core/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import {
   applyChanges,

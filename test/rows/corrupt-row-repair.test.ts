@@ -5,9 +5,9 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
-import type { RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
-import { CorruptRowRepairer } from '../../src/rows/requests/corrupt-row-repair.js'
-import { encodeRowKey } from '../../src/rows/row.js'
+import type { RowOperationOutcome } from '../../src/features/kv/core/requests/coordinator.js'
+import { CorruptRowRepairer } from '../../src/features/kv/core/requests/corrupt-row-repair.js'
+import { encodeRowKey } from '../../src/features/kv/core/row.js'
 
 const apple = encodeRowKey('shop@1', encodeUtf8('apple'))
 const pear = encodeRowKey('shop@1', encodeUtf8('pear'))

@@ -5,12 +5,16 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../src/rows/hybrid-clock.js'
-import { ALL_ROWS } from '../../src/rows/row.js'
-import { DamagedRow } from '../../src/rows/storage.js'
-import { raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
-import { TIMESTAMP_BOUND_KEY } from '../../src/rows/store/latest-timestamp.js'
-import { isUnderLock, decodeRowVersion, encodeRowVersion } from '../../src/rows/version.js'
+import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
+import { ALL_ROWS } from '../../src/features/kv/core/row.js'
+import { DamagedRow } from '../../src/base/storage.js'
+import { raiseWatermarksTo } from '../../src/features/kv/core/store/repair-watermarks.js'
+import { TIMESTAMP_BOUND_KEY } from '../../src/features/kv/core/store/latest-timestamp.js'
+import {
+  isUnderLock,
+  decodeRowVersion,
+  encodeRowVersion,
+} from '../../src/features/kv/core/version.js'
 import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 import { NOON, createThreeReplicas, row } from './three-replicas.js'
 

@@ -9,10 +9,10 @@ import {
   hasPlanChangedSince,
   checkEpochFence,
   type EpochFenceDecision,
-} from '../../src/rows/requests/epoch-fence.js'
+} from '../../src/features/kv/core/requests/epoch-fence.js'
 import { getReplicaPlan, type RowLocation } from '../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
-import type { ReplicaRowRequest } from '../../src/rows/requests/request.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/features/kv/core/row.js'
+import type { ReplicaRowRequest } from '../../src/features/kv/core/requests/request.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import {

@@ -7,13 +7,13 @@ import { assertDefined } from '../../src/base/assert.js'
 import { CAUGHT_UP_METADATA_KEY } from '../../src/cluster/reports/caught-up-metadata.js'
 import type { NodeCommand } from '../../src/cluster/node.js'
 import { encodeRecord } from '../../src/cluster/record/record-codec.js'
-import { CLEANED_METADATA_KEY } from '../../src/rows/repair/cleanup-metadata.js'
-import { computeRepairSegments } from '../../src/rows/repair/segment.js'
+import { CLEANED_METADATA_KEY } from '../../src/features/kv/core/repair/cleanup-metadata.js'
+import { computeRepairSegments } from '../../src/features/kv/core/repair/segment.js'
 import {
   EXTERNAL_STORE_METADATA_KEY,
   ExternalStore,
   ExternalStoreView,
-} from '../../src/rows/repair/external-store.js'
+} from '../../src/features/kv/core/repair/external-store.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 const NOW = 1_000_000

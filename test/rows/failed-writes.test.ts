@@ -4,12 +4,15 @@
  */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { Hints } from '../../src/rows/repair/hints.js'
-import { encodeRowEntry, encodeRowKey, getKeyspaceSpan } from '../../src/rows/row.js'
-import { DamagedRow, type Change, type Entry } from '../../src/rows/storage.js'
-import { NO_WATERMARKS, raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
-import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { Hints } from '../../src/features/kv/core/repair/hints.js'
+import { encodeRowEntry, encodeRowKey, getKeyspaceSpan } from '../../src/features/kv/core/row.js'
+import { DamagedRow, type Change, type Entry } from '../../src/base/storage.js'
+import {
+  NO_WATERMARKS,
+  raiseWatermarksTo,
+} from '../../src/features/kv/core/store/repair-watermarks.js'
+import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import { hostIdFor } from '../cluster/fixture.js'
 import { FullDiskStorage } from './full-disk-storage.js'
 

@@ -7,7 +7,7 @@ import { Random } from '../../src/base/random.js'
 import {
   estimateFilterCells,
   InvertibleBloomFilter,
-} from '../../src/rows/repair/invertible-bloom-filter.js'
+} from '../../src/features/kv/core/repair/invertible-bloom-filter.js'
 import { formatToken, type Token } from '../../src/ring/token.js'
 
 const PARTS = 256

@@ -7,7 +7,7 @@ import {
   findRejectingFence,
   getWriteFence,
   withPresentedToken,
-} from '../../src/rows/store/row-fence.js'
+} from '../../src/features/kv/core/store/row-fence.js'
 import {
   decodeRowVersion,
   encodeRowVersion,
@@ -15,7 +15,7 @@ import {
   type RowGuard,
   type RowTimestamp,
   type Version,
-} from '../../src/rows/version.js'
+} from '../../src/features/kv/core/version.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 const hostId = hostIdFor('n1')

@@ -5,9 +5,13 @@
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { MAX_CLOCK_AHEAD_MS } from '../../src/rows/hybrid-clock.js'
-import { DataPlane } from '../../src/rows/requests/data-plane.js'
-import { decodeRowVersion, encodeRowVersion, type Fence } from '../../src/rows/version.js'
+import { MAX_CLOCK_AHEAD_MS } from '../../src/features/kv/core/hybrid-clock.js'
+import { DataPlane } from '../../src/features/kv/core/requests/data-plane.js'
+import {
+  decodeRowVersion,
+  encodeRowVersion,
+  type Fence,
+} from '../../src/features/kv/core/version.js'
 import { ClientHistory } from '../../simulations/data/history.js'
 import { sample } from '../soak.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'

@@ -1,10 +1,10 @@
 /** Tests hint replay to a recovered replica when some rows cannot be delivered. */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { HintReplayer } from '../../src/rows/repair/hint-replayer.js'
-import { Hints } from '../../src/rows/repair/hints.js'
-import { encodeRowKey } from '../../src/rows/row.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { HintReplayer } from '../../src/features/kv/core/repair/hint-replayer.js'
+import { Hints } from '../../src/features/kv/core/repair/hints.js'
+import { encodeRowKey } from '../../src/features/kv/core/row.js'
 import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 

@@ -8,8 +8,8 @@ import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DataPlane } from '../../src/index.js'
 import type { Fence, Outcome, PlaneEffect, Reply, Stamp } from '../../src/index.js'
 import { RowStore } from '../../simulations/data/row-store.js'
-import { decodeVersionTimestamp } from '../../src/rows/row.js'
-import { decodeRowVersion } from '../../src/rows/version.js'
+import { decodeVersionTimestamp } from '../../src/features/kv/core/row.js'
+import { decodeRowVersion } from '../../src/features/kv/core/version.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 type Caller = (reply: Reply) => void

@@ -10,7 +10,7 @@ import {
   HybridClock,
   isTooFarAhead,
   type HlcTime,
-} from '../../src/rows/hybrid-clock.js'
+} from '../../src/features/kv/core/hybrid-clock.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 const me = hostIdFor('n1')

@@ -5,10 +5,10 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
-import { MAX_CLOCK_AHEAD_MS, MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
-import type { ReplicaResponse } from '../../src/rows/requests/request.js'
-import { encodeRowEntry, decodeVersionTimestamp } from '../../src/rows/row.js'
+import { DataPlane, type PlaneEffect } from '../../src/features/kv/core/requests/data-plane.js'
+import { MAX_CLOCK_AHEAD_MS, MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
+import type { ReplicaResponse } from '../../src/features/kv/core/requests/request.js'
+import { encodeRowEntry, decodeVersionTimestamp } from '../../src/features/kv/core/row.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 const KEY = encodeUtf8('a')

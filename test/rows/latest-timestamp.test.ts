@@ -3,12 +3,12 @@
  * low.
  */
 import { expect, test } from '@jest/globals'
-import { MAX_HLC_TIME, type HlcTime } from '../../src/rows/hybrid-clock.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
-import type { Entry } from '../../src/rows/storage.js'
-import { raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
-import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { MAX_HLC_TIME, type HlcTime } from '../../src/features/kv/core/hybrid-clock.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
+import type { Entry } from '../../src/base/storage.js'
+import { raiseWatermarksTo } from '../../src/features/kv/core/store/repair-watermarks.js'
+import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 const NOON = 1_800_000_000_000

@@ -7,7 +7,7 @@ import { Random } from '../../src/base/random.js'
 import { sample } from '../soak.js'
 import { bootstrapRing, withKeyspace } from '../cluster/fixture.js'
 import { LossyCluster, type ClientOperation } from './lossy-cluster.js'
-import type { RowTimestamp } from '../../src/rows/version.js'
+import type { RowTimestamp } from '../../src/features/kv/core/version.js'
 
 // With five nodes and three replicas, two nodes only coordinate.
 const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 3)

@@ -4,17 +4,17 @@
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../../src/rows/hybrid-clock.js'
-import type { RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
-import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
+import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../../src/features/kv/core/hybrid-clock.js'
+import type { RowOperationOutcome } from '../../src/features/kv/core/requests/coordinator.js'
+import { DataPlane, type PlaneEffect } from '../../src/features/kv/core/requests/data-plane.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { decodeVersionTimestamp } from '../../src/rows/row.js'
+import { decodeVersionTimestamp } from '../../src/features/kv/core/row.js'
 import {
   decodeVersionTime,
   decodeRowVersion,
   type Fence,
   type RowTimestamp,
-} from '../../src/rows/version.js'
+} from '../../src/features/kv/core/version.js'
 import { RowStore } from '../../simulations/data/row-store.js'
 
 const KEY = encodeUtf8('row')

@@ -4,9 +4,9 @@
  */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
-import { MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
-import type { ReplicaResponse } from '../../src/rows/requests/request.js'
+import { DataPlane, type PlaneEffect } from '../../src/features/kv/core/requests/data-plane.js'
+import { MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
+import type { ReplicaResponse } from '../../src/features/kv/core/requests/request.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 /** Starts a write at TWO with a deadline of 1000 on four replicas, one local and three remote. */

@@ -5,8 +5,8 @@
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Outage } from '../../src/cluster/reports/outage.js'
-import { checkDataRisks } from '../../src/cluster/reports/data-risks.js'
-import { MissedWriteTracker } from '../../src/rows/requests/missed-write-tracker.js'
+import { checkDataRisks } from '../../src/features/doctor/core/data-risks.js'
+import { MissedWriteTracker } from '../../src/features/kv/core/requests/missed-write-tracker.js'
 import {
   MISSED_WRITES_METADATA_KEY,
   encodeMissedWrites,

@@ -11,10 +11,13 @@ import {
   Coordinator,
   type CoordinatorEffect,
   type RowOperationOutcome,
-} from '../../src/rows/requests/coordinator.js'
+} from '../../src/features/kv/core/requests/coordinator.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
-import type { ReplicaResponse, ReplicaCommand } from '../../src/rows/requests/request.js'
-import { encodeRowKey } from '../../src/rows/row.js'
+import type {
+  ReplicaResponse,
+  ReplicaCommand,
+} from '../../src/features/kv/core/requests/request.js'
+import { encodeRowKey } from '../../src/features/kv/core/row.js'
 import {
   applyChanges,
   createAllAcks,

@@ -2,9 +2,9 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
-import { mergeScans } from '../../src/rows/store/merge-scans.js'
-import type { Entry } from '../../src/rows/storage.js'
-import { encodeRowVersion } from '../../src/rows/version.js'
+import { mergeScans } from '../../src/features/kv/core/store/merge-scans.js'
+import type { Entry } from '../../src/base/storage.js'
+import { encodeRowVersion } from '../../src/features/kv/core/version.js'
 
 const HOST = '00000000-0000-0000-0000-000000000001'
 

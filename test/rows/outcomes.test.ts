@@ -10,14 +10,17 @@ import { machineClock } from '../../src/agent/system/clock.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { compareHlcTimes, MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { NodeSight } from '../../src/rows/cluster-view.js'
-import { Coordinator, type CoordinatorEffect } from '../../src/rows/requests/coordinator.js'
-import { KeyValue, type PutResult } from '../../src/rows/requests/key-value.js'
-import { encodeReplicaReply } from '../../src/rows/requests/request-codec.js'
-import { encodeRowEntry, decodeRowLocation } from '../../src/rows/row.js'
-import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { compareHlcTimes, MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import {
+  Coordinator,
+  type CoordinatorEffect,
+} from '../../src/features/kv/core/requests/coordinator.js'
+import { KeyValue, type PutResult } from '../../src/features/kv/core/requests/key-value.js'
+import { encodeReplicaReply } from '../../src/features/kv/core/requests/request-codec.js'
+import { encodeRowEntry, decodeRowLocation } from '../../src/features/kv/core/row.js'
+import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   applyChanges,

@@ -2,8 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
-import { findRoundRejection } from '../../src/rows/repair/round-admission.js'
-import { computeRepairSegments } from '../../src/rows/repair/segment.js'
+import { findRoundRejection } from '../../src/features/kv/core/repair/round-admission.js'
+import { computeRepairSegments } from '../../src/features/kv/core/repair/segment.js'
 import {
   applyChanges,
   finishMoves,

@@ -3,7 +3,7 @@
  * nodes are reported.
  */
 import { expect, test } from '@jest/globals'
-import { RepairNow } from '../../src/rows/repair/repair-now.js'
+import { RepairNow } from '../../src/features/kv/core/repair/repair-now.js'
 import { RpcError } from '../../src/base/rpc.js'
 import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 

@@ -6,23 +6,34 @@ import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { Random } from '../../src/base/random.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { ALL_ROWS, encodeRowEntry, getRangeSpans, decodeRowToken } from '../../src/rows/row.js'
-import type { Entry, Span } from '../../src/rows/storage.js'
-import { decodeRowVersion } from '../../src/rows/version.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
+import {
+  ALL_ROWS,
+  encodeRowEntry,
+  getRangeSpans,
+  decodeRowToken,
+} from '../../src/features/kv/core/row.js'
+import type { Entry, Span } from '../../src/base/storage.js'
+import { decodeRowVersion } from '../../src/features/kv/core/version.js'
 import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
-import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
-import { RepairReplica } from '../../src/rows/repair/repair-replica.js'
-import { computeRepairSegments, type RepairSegment } from '../../src/rows/repair/segment.js'
-import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
+import { AdaptiveRateLimiter } from '../../src/features/kv/core/rate-limiter.js'
+import { RepairReplica } from '../../src/features/kv/core/repair/repair-replica.js'
+import {
+  computeRepairSegments,
+  type RepairSegment,
+} from '../../src/features/kv/core/repair/segment.js'
+import type {
+  RepairRoundRequest,
+  RepairResponse,
+} from '../../src/features/kv/core/repair/repair-messages.js'
 import {
   encodeRepairRequest,
   decodeRepairRequest,
   decodeRepairResponse,
   encodeRepairResponse,
-} from '../../src/rows/repair/repair-messages.js'
-import { RepairLeader, type RepairRoundResult } from '../../src/rows/repair/round.js'
+} from '../../src/features/kv/core/repair/repair-messages.js'
+import { RepairLeader, type RepairRoundResult } from '../../src/features/kv/core/repair/round.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { rangeContains } from '../../src/ring/range.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { REPAIR_INTERVAL_MS, RepairSchedule } from '../../src/rows/repair/schedule.js'
+import { REPAIR_INTERVAL_MS, RepairSchedule } from '../../src/features/kv/core/repair/schedule.js'
 import { rangeFraction } from '../../src/ring/range.js'
 import { nextToken } from '../../src/ring/token.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'

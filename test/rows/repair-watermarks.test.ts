@@ -2,14 +2,14 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
 import {
   WATERMARK_KEYS_SPAN,
   WatermarkMap,
   NO_WATERMARKS,
   raiseWatermarksTo,
   type RepairWatermarks,
-} from '../../src/rows/store/repair-watermarks.js'
+} from '../../src/features/kv/core/store/repair-watermarks.js'
 
 const KEY_COUNT = 12
 const keyAt = (index: number): Uint8Array => Uint8Array.of(0x61, index)

@@ -2,12 +2,18 @@
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
-import type { NodeSight } from '../../src/rows/cluster-view.js'
-import { decodeRepairRequest, encodeRepairResponse } from '../../src/rows/repair/repair-messages.js'
-import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
-import { Repairer } from '../../src/rows/repair/repairer.js'
-import { EMPTY_SKETCH } from '../../src/rows/repair/sketch.js'
-import { WatermarkMap } from '../../src/rows/store/repair-watermarks.js'
+import type { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import {
+  decodeRepairRequest,
+  encodeRepairResponse,
+} from '../../src/features/kv/core/repair/repair-messages.js'
+import type {
+  RepairRoundRequest,
+  RepairResponse,
+} from '../../src/features/kv/core/repair/repair-messages.js'
+import { Repairer } from '../../src/features/kv/core/repair/repairer.js'
+import { EMPTY_SKETCH } from '../../src/features/kv/core/repair/sketch.js'
+import { WatermarkMap } from '../../src/features/kv/core/store/repair-watermarks.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 

@@ -4,9 +4,9 @@
  */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { Replica, type ReplicaEffect } from '../../src/rows/requests/replica.js'
-import type { ReplicaRowRequest } from '../../src/rows/requests/request.js'
-import { encodeRowKey } from '../../src/rows/row.js'
+import { Replica, type ReplicaEffect } from '../../src/features/kv/core/requests/replica.js'
+import type { ReplicaRowRequest } from '../../src/features/kv/core/requests/request.js'
+import { encodeRowKey } from '../../src/features/kv/core/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import {
   applyChanges,

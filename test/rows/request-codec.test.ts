@@ -6,13 +6,13 @@ import type {
   ReplicaCommand,
   ReplicaReply,
   ReplicaRowRequest,
-} from '../../src/rows/requests/request.js'
+} from '../../src/features/kv/core/requests/request.js'
 import {
   decodeReplicaReply,
   decodeReplicaRequest,
   encodeReplicaReply,
   encodeReplicaRequest,
-} from '../../src/rows/requests/request-codec.js'
+} from '../../src/features/kv/core/requests/request-codec.js'
 import { hostId } from '../cluster/arbitrary.js'
 import { anyCharacter } from '../any-character.js'
 

@@ -3,8 +3,8 @@
  */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { NodeSight, type HandoverOrigin } from '../../src/rows/cluster-view.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
+import { NodeSight, type HandoverOrigin } from '../../src/features/kv/core/cluster-view.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import {
   applyChanges,
   createAllAcks,

@@ -10,7 +10,7 @@ import {
   getRangeSpans,
   decodeRowToken,
   type Row,
-} from '../../src/rows/row.js'
+} from '../../src/features/kv/core/row.js'
 import { rangeContains } from '../../src/ring/range.js'
 import { compareTokens, tokenOf } from '../../src/ring/token.js'
 import { anyToken, token } from '../ring/arbitrary.js'

@@ -3,7 +3,7 @@
  * deletion was fully repaired.
  */
 import { expect, jest, test } from '@jest/globals'
-import { serveSnapshot } from '../../src/agent/api/snapshot.js'
+import { serveSnapshot } from '../../src/features/kv/agent/snapshot-handlers.js'
 import { deferred } from '../../src/agent/system/deferred.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -11,16 +11,22 @@ import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { MIN_TOKEN } from '../../src/ring/token.js'
-import { encodeAddressedRequest, decodeRowBatch } from '../../src/rows/copying/streaming-codec.js'
-import { RangeCleaner } from '../../src/rows/copying/range-cleaner.js'
-import { Snapshots } from '../../src/rows/copying/snapshots.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { NodeSight } from '../../src/rows/cluster-view.js'
-import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
-import { encodeRowEntry, getKeyspaceSpan } from '../../src/rows/row.js'
-import { DamagedRow, type Entry, type Span } from '../../src/rows/storage.js'
-import { NO_WATERMARKS, raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
-import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import {
+  encodeAddressedRequest,
+  decodeRowBatch,
+} from '../../src/features/kv/core/streaming/streaming-codec.js'
+import { RangeCleaner } from '../../src/features/kv/core/streaming/range-cleaner.js'
+import { Snapshots } from '../../src/features/kv/core/streaming/snapshots.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../src/features/kv/core/rate-limiter.js'
+import { encodeRowEntry, getKeyspaceSpan } from '../../src/features/kv/core/row.js'
+import { DamagedRow, type Entry, type Span } from '../../src/base/storage.js'
+import {
+  NO_WATERMARKS,
+  raiseWatermarksTo,
+} from '../../src/features/kv/core/store/repair-watermarks.js'
+import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 

@@ -1,10 +1,10 @@
 /** Tests which nodes a cluster snapshot reads from. */
 import { expect, test } from '@jest/globals'
-import { Snapshots } from '../../src/rows/copying/snapshots.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { NodeSight } from '../../src/rows/cluster-view.js'
-import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
-import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { Snapshots } from '../../src/features/kv/core/streaming/snapshots.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../src/features/kv/core/rate-limiter.js'
+import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 

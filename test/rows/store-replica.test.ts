@@ -4,10 +4,19 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { computeRepairSegments, type RepairSegment } from '../../src/rows/repair/segment.js'
-import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
-import { RepairLeader } from '../../src/rows/repair/round.js'
-import { StoreReplica, type StoreRepairOrder } from '../../src/rows/repair/store-replica.js'
+import {
+  computeRepairSegments,
+  type RepairSegment,
+} from '../../src/features/kv/core/repair/segment.js'
+import type {
+  RepairRoundRequest,
+  RepairResponse,
+} from '../../src/features/kv/core/repair/repair-messages.js'
+import { RepairLeader } from '../../src/features/kv/core/repair/round.js'
+import {
+  StoreReplica,
+  type StoreRepairOrder,
+} from '../../src/features/kv/core/repair/store-replica.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 

@@ -4,8 +4,11 @@
  */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { findStreamingRejection } from '../../src/rows/copying/streaming-source.js'
-import { selectNextSource, SourceSelector } from '../../src/rows/copying/range-streamer.js'
+import { findStreamingRejection } from '../../src/features/kv/core/streaming/streaming-source.js'
+import {
+  selectNextSource,
+  SourceSelector,
+} from '../../src/features/kv/core/streaming/range-streamer.js'
 import { MIN_TOKEN } from '../../src/ring/token.js'
 
 const task = {

@@ -2,8 +2,11 @@
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
-import { TombstoneCounts } from '../../src/rows/repair/tombstone-counts.js'
-import { splitRangeEvenly, computeRepairSegments } from '../../src/rows/repair/segment.js'
+import { TombstoneCounts } from '../../src/features/kv/core/repair/tombstone-counts.js'
+import {
+  splitRangeEvenly,
+  computeRepairSegments,
+} from '../../src/features/kv/core/repair/segment.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)

@@ -5,14 +5,17 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { WATERMARK_KEYS_SPAN } from '../../src/rows/store/repair-watermarks.js'
-import { MAX_GROUP_COMMIT_BYTES, VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
-import type { WriteResult } from '../../src/rows/store/write-rules.js'
-import { decodeRowVersion } from '../../src/rows/version.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { WATERMARK_KEYS_SPAN } from '../../src/features/kv/core/store/repair-watermarks.js'
+import {
+  MAX_GROUP_COMMIT_BYTES,
+  VersionedStore,
+} from '../../src/features/kv/core/store/versioned-store.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
+import type { WriteResult } from '../../src/features/kv/core/store/write-rules.js'
+import { decodeRowVersion } from '../../src/features/kv/core/version.js'
 import { hostIdFor } from '../cluster/fixture.js'
-import { DamagedRow, type Change, type Entry, type Span } from '../../src/rows/storage.js'
+import { DamagedRow, type Change, type Entry, type Span } from '../../src/base/storage.js'
 
 const ALL = { from: new Uint8Array(), to: null }
 

@@ -4,13 +4,16 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
-import type { Change, Entry } from '../../src/rows/storage.js'
-import { decodeRowVersion, type Version } from '../../src/rows/version.js'
-import { NO_WATERMARKS, raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
-import { purgeIfBelowWatermark } from '../../src/rows/store/write-rules.js'
+import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
+import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
+import type { Change, Entry } from '../../src/base/storage.js'
+import { decodeRowVersion, type Version } from '../../src/features/kv/core/version.js'
+import {
+  NO_WATERMARKS,
+  raiseWatermarksTo,
+} from '../../src/features/kv/core/store/repair-watermarks.js'
+import { purgeIfBelowWatermark } from '../../src/features/kv/core/store/write-rules.js'
 
 const HOST = '00000000-0000-0000-0000-000000000007'
 const ALL = { from: Uint8Array.of(0x30), to: null }

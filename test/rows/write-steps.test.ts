@@ -3,16 +3,19 @@
  * and must not change once a replica may have stored it.
  */
 import { expect, test } from '@jest/globals'
-import { MAX_CLOCK_AHEAD_MS, type HlcTime } from '../../src/rows/hybrid-clock.js'
-import type { ReplicaOperation, RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
+import { MAX_CLOCK_AHEAD_MS, type HlcTime } from '../../src/features/kv/core/hybrid-clock.js'
+import type {
+  ReplicaOperation,
+  RowOperationOutcome,
+} from '../../src/features/kv/core/requests/coordinator.js'
 import {
   writeRowSteps,
   type TimestampSource,
   type RequestSteps,
-} from '../../src/rows/requests/steps.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
-import type { RowTimestamp } from '../../src/rows/version.js'
-import type { Entry } from '../../src/rows/storage.js'
+} from '../../src/features/kv/core/requests/steps.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
+import type { RowTimestamp } from '../../src/features/kv/core/version.js'
+import type { Entry } from '../../src/base/storage.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 const NOON = 1_800_000_000_000

@@ -1,7 +1,7 @@
 /** Tests how the swarm's history checker tells a client's write from a row that no client wrote. */
 import { expect, test } from '@jest/globals'
 import { ClientHistory } from '../../simulations/data/history.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 
 const NOON = 1_800_000_000_000

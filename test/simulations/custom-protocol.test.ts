@@ -10,7 +10,7 @@ import { churnScenario } from '../../simulations/scenarios/churn.js'
 import { detectionScenario } from '../../simulations/scenarios/detection.js'
 import type { NamedScenario } from '../../simulations/scenarios/named.js'
 import { smallClusterScenario } from '../../simulations/scenarios/small.js'
-import { CustomProtocolRun } from '../../simulations/own/custom-run.js'
+import { CustomProtocolRun } from '../../simulations/custom/custom-run.js'
 import * as heartbeats from '../../examples/protocols/heartbeats.mjs'
 
 function runScenario(

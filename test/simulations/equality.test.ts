@@ -8,7 +8,7 @@ import { RowStore } from '../../simulations/data/row-store.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowEntry } from '../../src/rows/row.js'
+import { decodeRowLocation, encodeRowEntry } from '../../src/features/kv/core/row.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 test('a former replica is reported until it has dropped its rows', () => {

@@ -1,7 +1,7 @@
 /** Checks that the simulator's models of other protocols behave as their sources describe. */
 import { describe, expect, test } from '@jest/globals'
 import type { Fault } from '../../simulations/fault.js'
-import { CustomProtocolRun } from '../../simulations/own/custom-run.js'
+import { CustomProtocolRun } from '../../simulations/custom/custom-run.js'
 import { conflictRate } from '../../simulations/papers/rapid-conflicts.js'
 import type { BuiltInProtocol } from '../../simulations/protocols/built-in.js'
 import { cassandra } from '../../simulations/protocols/cassandra.js'

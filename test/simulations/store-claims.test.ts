@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { RowStore } from '../../simulations/data/row-store.js'
 import { StoreClaimChecks } from '../../simulations/data/store-claims.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import { MIN_TOKEN } from '../../src/ring/token.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 

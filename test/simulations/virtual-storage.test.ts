@@ -4,8 +4,8 @@ import { RowStore } from '../../simulations/data/row-store.js'
 import { VirtualStorage } from '../../simulations/data/virtual-storage.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { encodeRowEntry } from '../../src/rows/row.js'
-import { DamagedRow, type Entry } from '../../src/rows/storage.js'
+import { encodeRowEntry } from '../../src/features/kv/core/row.js'
+import { DamagedRow, type Entry } from '../../src/base/storage.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }

@@ -8,7 +8,7 @@ import { hasDelayedWrites, movesDuringRepair, restoresDiskDuringRepair } from '.
 export const replicaRepairBugs: readonly PlantedBug[] = [
   {
     bug: 'a mark is dropped by its age',
-    file: 'rows/store/write-rules.ts',
+    file: 'features/kv/core/store/write-rules.ts',
     right: `purgeWatermark === 0 ||
     !isUnguardedTombstone(value) ||
     getWatermarkTime(value) > purgeWatermark`,
@@ -17,62 +17,62 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
   {
     bug: 'replicas take old rows at or below the floor from anybody',
     seed: 30_574,
-    file: 'rows/store/write-rules.ts',
+    file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.floor : watermarks.promise`,
     wrong: `origin === 'copy' ? 0 : watermarks.promise`,
   },
   {
     bug: 'copies are refused at the promise too, as if it were the floor',
     seed: 30_574,
-    file: 'rows/store/write-rules.ts',
+    file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.floor : watermarks.promise`,
     wrong: `watermarks.promise`,
   },
   {
     bug: 'a new replica takes over the floor of its source before the rows',
     seed: 49,
-    file: 'rows/copying/range-streamer.ts',
+    file: 'features/kv/core/streaming/range-streamer.ts',
     right: `return raiseWatermarksTo(isComplete ? bounds : { promise: bounds.promise })`,
     wrong: `return raiseWatermarksTo(isComplete ? bounds : bounds)`,
   },
   {
     bug: 'a proof of the replicas that are there is taken for all',
     seed: 15,
-    file: 'rows/repair/round.ts',
+    file: 'features/kv/core/repair/round.ts',
     right: `if (!equal || !this.allParticipating || !mayRaise()) return result`,
     wrong: `if (!equal) return result`,
   },
   {
     bug: 'whoever lacks a row is believed that it was deleted, though most replicas hold it',
     seed: 30_574,
-    file: 'rows/repair/round.ts',
+    file: 'features/kv/core/repair/round.ts',
     right: `const isOnMajority = holders.length >= majority(this.replicas.length)`,
     wrong: `const isOnMajority = holders.length > this.replicas.length`,
   },
   {
     bug: 'a read believes one replica that a row was deleted, though most hold it',
-    file: 'rows/requests/coordinator.ts',
+    file: 'features/kv/core/requests/coordinator.ts',
     right: `holders.length < majority(order.length)`,
     wrong: `true`,
   },
   {
     bug: 'a proof is taken while a former replica has still to hand over',
     story: movesDuringRepair,
-    file: 'rows/repair/round.ts',
+    file: 'features/kv/core/repair/round.ts',
     right: `!this.allParticipating || !mayRaise()`,
     wrong: `!this.allParticipating`,
   },
   {
     bug: 'whoever has handed over under an earlier record is believed to hold nothing under this one',
     story: movesDuringRepair,
-    file: 'rows/repair/cleanup-metadata.ts',
+    file: 'features/kv/core/repair/cleanup-metadata.ts',
     right: `decodeNumberMetadata(cleanedEpochs.get(hostId)) < record.epoch`,
     wrong: `decodeNumberMetadata(cleanedEpochs.get(hostId)) === 0`,
   },
   {
     bug: 'rows are compared before the promise is made',
     story: hasDelayedWrites,
-    file: 'rows/repair/repair-replica.ts',
+    file: 'features/kv/core/repair/repair-replica.ts',
     right: `    await this.updateWatermarks(round, (current) => {
       before.push(current)
       return raiseWatermarksTo({ promise })(current)
@@ -81,7 +81,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     wrong: ``,
     also: [
       {
-        file: 'rows/repair/repair-replica.ts',
+        file: 'features/kv/core/repair/repair-replica.ts',
         right: `    for (let from = 0; from < purgeable.length; from += PURGE_BATCH_TOMBSTONES)`,
         wrong: `    await this.updateWatermarks(round, raiseWatermarksTo({ promise: round.promise }))
     for (let from = 0; from < purgeable.length; from += PURGE_BATCH_TOMBSTONES)`,
@@ -92,20 +92,20 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     bug: 'a round goes on with a replica that was started anew',
     seed: 419,
     story: restoresDiskDuringRepair,
-    file: 'rows/repair/round-admission.ts',
+    file: 'features/kv/core/repair/round-admission.ts',
     right: `life !== 0 && life !== localSessionId`,
     wrong: `life < 0`,
   },
   {
     bug: 'late writes are refused only once the floor has risen',
     story: hasDelayedWrites,
-    file: 'rows/store/write-rules.ts',
+    file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.floor : watermarks.promise`,
     wrong: `watermarks.floor`,
   },
   {
     bug: 'a new replica takes over no promise of its source',
-    file: 'rows/copying/range-streamer.ts',
+    file: 'features/kv/core/streaming/range-streamer.ts',
     right: `return raiseWatermarksTo(isComplete ? bounds : { promise: bounds.promise })`,
     wrong: `return raiseWatermarksTo(isComplete ? { floor: bounds.floor } : {})`,
   },

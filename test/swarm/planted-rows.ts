@@ -9,7 +9,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
   {
     bug: 'a write that the disk refused is acknowledged',
     seed: 17,
-    file: 'rows/requests/replica.ts',
+    file: 'features/kv/core/requests/replica.ts',
     right: `return this.complete(ticket, createRejection(why))`,
     wrong: `return this.complete(ticket, { kind: 'written' })`,
   },
@@ -17,27 +17,27 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     bug: 'a write is stamped by the clock of its coordinator alone',
     seed: 3,
     quick: true,
-    file: 'rows/requests/data-plane.ts',
+    file: 'features/kv/core/requests/data-plane.ts',
     right: `const entry = tried ?? (again && encodePut(request, key, again))`,
     wrong: `const entry = tried ?? this.stamped(request, key, now)`,
   },
   {
     bug: 'what the new holder of a lock read is not kept under its token',
     seed: 9,
-    file: 'rows/requests/steps.ts',
+    file: 'features/kv/core/requests/steps.ts',
     right: `const rewriteResult = yield createOperation(target, { kind: 'write', entry: { key, value } })`,
     wrong: `const rewriteResult = { kind: 'written' }`,
   },
   {
     bug: 'rows that cannot be given hold up those behind them',
     story: hasPermanentlyDeadNode,
-    file: 'rows/repair/hint-replayer.ts',
+    file: 'features/kv/core/repair/hint-replayer.ts',
     right: `      this.deliveredRows += succeeded.filter(Boolean).length`,
     wrong: `      this.deliveredRows += succeeded.filter(Boolean).length
       if (!succeeded.includes(true)) return delivered`,
     also: [
       {
-        file: 'rows/repair/hint-replayer.ts',
+        file: 'features/kv/core/repair/hint-replayer.ts',
         right: `count += delivered.length`,
         wrong: `count += delivered.length
       if (delivered.length === 0) return count`,
@@ -48,7 +48,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     bug: 'a read waits for the replicas that it asked first, however long',
     seed: 67,
     story: hasHangingDisk,
-    file: 'rows/requests/coordinator.ts',
+    file: 'features/kv/core/requests/coordinator.ts',
     right: `const hedgeAt = now + HEDGE_DELAY_MS`,
     wrong: `const hedgeAt = now + HEDGE_DELAY_MS * 100`,
   },

@@ -9,21 +9,21 @@ export const externalStoreBugs: readonly PlantedBug[] = [
   {
     bug: 'copies are called equal though a store did not reach all others',
     seed: 443,
-    file: 'rows/repair/store-replica.ts',
+    file: 'features/kv/core/repair/store-replica.ts',
     right: `callback(reachedAll ? {`,
     wrong: `callback(replicas.length >= 0 ? {`,
   },
   {
     bug: 'a store that has compared with nobody is called up to date',
     story: crashesExternalStores,
-    file: 'rows/repair/store-replica.ts',
+    file: 'features/kv/core/repair/store-replica.ts',
     right: `if (isEnough(reached)) this.raiseWatermarks`,
     wrong: `if (isEnough(replicas)) this.raiseWatermarks`,
   },
   {
     bug: 'a store that comes back is believed to have what it had compared before',
     story: crashesExternalStores,
-    file: 'rows/repair/store-replica.ts',
+    file: 'features/kv/core/repair/store-replica.ts',
     right: `    this.bounds = WatermarkMap.fromEntries([])
     this.cleaned = 0`,
     wrong: `    this.cleaned = 0`,

@@ -15,7 +15,7 @@ import {
 export const storageWorkerBugs: readonly PlantedBug[] = [
   {
     bug: 'a write is judged by what is held while another one is on its way to the disk',
-    file: 'rows/store/versioned-store.ts',
+    file: 'features/kv/core/store/versioned-store.ts',
     right: `if (!this.writing) void this.runCommitLoop()`,
     wrong: `void this.runCommitLoop()`,
   },
@@ -24,14 +24,14 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     seed: 18,
     quick: true,
     story: fillsDisk,
-    file: 'rows/store/versioned-store.ts',
+    file: 'features/kv/core/store/versioned-store.ts',
     right: `      for (const { reject } of tasks) reject(error)`,
     wrong: `      for (const { resolve } of tasks) resolve()`,
   },
   {
     bug: 'a movement is said to be copied while its ranges are on their way',
     seed: 140,
-    file: 'rows/copying/range-streamer.ts',
+    file: 'features/kv/core/streaming/range-streamer.ts',
     right: `const done = await Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))`,
     wrong: `const done = [true]
     void Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))`,
@@ -40,7 +40,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'a copy that broke off counts as whole',
     seed: 237,
     story: hasSingleReplica,
-    file: 'rows/copying/range-streamer.ts',
+    file: 'features/kv/core/streaming/range-streamer.ts',
     right: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
       return false`,
     wrong: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
@@ -50,19 +50,19 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   {
     bug: 'a snapshot has rows that were deleted, from an earlier copy of a disk',
     seed: 118,
-    file: 'rows/copying/snapshots.ts',
+    file: 'features/kv/core/streaming/snapshots.ts',
     right: `if (!this.isPurged(entry, sources)) yield entry`,
     wrong: `yield entry`,
   },
   {
     bug: 'a journal takes the copy of one source for that of another',
-    file: 'rows/copying/streaming-journal.ts',
+    file: 'features/kv/core/streaming/streaming-journal.ts',
     right: 'return `${move} ${part} ${source}`',
     wrong: 'return `${move} ${part} ${source.slice(0, 0)}`',
   },
   {
     bug: 'rows are deleted by a record that is no longer the last',
-    file: 'rows/copying/range-cleaner.ts',
+    file: 'features/kv/core/streaming/range-cleaner.ts',
     right: `sight.epoch === epoch && !this.shutdown.isStopped`,
     wrong: `sight.epoch >= epoch && !this.shutdown.isStopped`,
   },
@@ -70,12 +70,12 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'to take a few rows back, their owner reads all that lie between them',
     seed: 48,
     story: scansSlowly,
-    file: 'rows/copying/range-cleaner.ts',
+    file: 'features/kv/core/streaming/range-cleaner.ts',
     right: `if (most > MAX_UNCOMPARED_BYTES) {`,
     wrong: `if (most > 0) {`,
     also: [
       {
-        file: 'rows/copying/range-cleaner.ts',
+        file: 'features/kv/core/streaming/range-cleaner.ts',
         right: `encodeDigestRequest({ ...span, most })`,
         wrong: `encodeDigestRequest(span)`,
       },
@@ -85,7 +85,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'a copy is compared with its source for as long as the movement lasts',
     seed: 385,
     story: hasManyRows,
-    file: 'rows/copying/range-streamer.ts',
+    file: 'features/kv/core/streaming/range-streamer.ts',
     right: `  await verifyDigests(from, request, deps)
   await`,
     wrong: `  while (deps.isMoveActive()) await verifyDigests(from, request, deps)
@@ -95,7 +95,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'one row that the engine does not take has all refused that are written with it',
     seed: 97,
     story: hasLongKeys,
-    file: 'rows/store/versioned-store.ts',
+    file: 'features/kv/core/store/versioned-store.ts',
     right: `if (
         half > 0 &&
         failures`,
@@ -105,14 +105,14 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'rows that the disk has no room for are sent again and again, with hardly a pause',
     seed: 109,
     story: fillsDiskWhileStreaming,
-    file: 'rows/copying/range-streamer.ts',
+    file: 'features/kv/core/streaming/range-streamer.ts',
     right: `this.retryDelayMs = Math.min(retryDelayMs * 2, MAX_RETRY_DELAY_MS)`,
     wrong: `this.retryDelayMs = Math.min(retryDelayMs, 50)`,
   },
   {
     bug: 'rows are deleted though an owner refused them',
     seed: 152,
-    file: 'rows/copying/range-cleaner.ts',
+    file: 'features/kv/core/streaming/range-cleaner.ts',
     right: `if (!isUnknownMethodError(error)) throw error
         return call(LEGACY_HANDOVER_METHOD, rows)`,
     wrong: `      if (!isUnknownMethodError(error)) return new Uint8Array()

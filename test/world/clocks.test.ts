@@ -3,7 +3,7 @@
  * itself, and nodes with correct clocks are unaffected.
  */
 import { describe, expect, test } from '@jest/globals'
-import { diagnose } from '../../src/cluster/reports/doctor.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { CLOCK_SAMPLE_TTL_MS } from '../../src/gossip/table/cluster-clock.js'
 import type { VirtualHost } from '../../simulations/host.js'

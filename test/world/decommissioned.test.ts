@@ -2,7 +2,7 @@
  * Tests what a decommissioned node learns and reports, including after a restart with its old data.
  */
 import { expect, test } from '@jest/globals'
-import { diagnose } from '../../src/cluster/reports/doctor.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { assertDefined } from '../../src/base/assert.js'
 import {
   bootstrapCluster,

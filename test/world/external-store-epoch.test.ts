@@ -3,7 +3,7 @@
  * caught up.
  */
 import { expect, test } from '@jest/globals'
-import { diagnose } from '../../src/cluster/reports/doctor.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import {
   bootstrapCluster,
   getRingEpoch,

@@ -6,7 +6,11 @@ import { describe, expect, test } from '@jest/globals'
 import { crc32 } from 'node:zlib'
 import { at, assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { nodeClasses, deserializeNode, serializeNode } from '../../src/cluster/node-snapshot.js'
+import {
+  nodeClasses,
+  deserializeNode,
+  serializeNode,
+} from '../../src/features/recording/core/node-snapshot.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { sample } from '../soak.js'

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { diagnose } from '../../src/cluster/reports/doctor.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { getClusterId, type RingRecord } from '../../src/cluster/record/record.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'

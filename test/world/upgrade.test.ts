@@ -3,7 +3,7 @@
  * raised once all support it, and a node with an older version then stops following the ring.
  */
 import { expect, test } from '@jest/globals'
-import { diagnose } from '../../src/cluster/reports/doctor.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { Node } from '../../src/cluster/node.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import {

@@ -1,6 +1,6 @@
 /** What a node has saved, kept in the reader's log: `npm run mine -- up` begins each process with it. */
 import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.js'
-import type { Wal } from '../../../src/rows/wal.js'
+import type { Wal } from '../../../src/features/kv/core/wal.js'
 
 /** Records that the log may hold besides one for each key. */
 const SPARE = 1000

@@ -2,7 +2,7 @@
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../../src/agent/system/entropy.js'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
-import { ProtocolError } from '../../own/custom-node.js'
+import { ProtocolError } from '../../custom/custom-node.js'
 import { toSeriesLines } from '../series.js'
 import { startRun } from '../start-run.js'
 import type { SweepResult, SweepTask } from './task.js'

@@ -13,22 +13,25 @@ import {
 import { getKeyspaceLabel, getNodeName } from '../../cluster/record/record.js'
 import { ROLES } from '../../client/route.js'
 import { coreAgentSettings } from '../configuration/settings.js'
-import type { AccessControl } from './access.js'
+import type { AccessControl } from '../../features/security/api/access.js'
 import { HttpResponse, ALREADY_SENT } from './http-response.js'
 import type { RouteRequest, Handlers } from './route-handler.js'
 import { MAX_BODY_BYTES, readBody } from './body.js'
 import { findReasonNotInRing, serveChange } from './changes.js'
-import { createExternalStoreHandlers } from './external-store-handlers.js'
-import { serveDatabaseHistories, serveDatabaseHistory } from './database-history.js'
+import { createExternalStoreHandlers } from '../../features/kv/agent/external-store-handlers.js'
+import {
+  serveDatabaseHistories,
+  serveDatabaseHistory,
+} from '../../features/consul/agent/database-history.js'
 import { EventStream } from './event-stream.js'
 import { serveExplanation } from './explain.js'
 import { createGossipTable } from './gossip-table.js'
 import { createInfoReport } from './info.js'
-import { createKvHandlers } from './kv.js'
-import { createLockHandlers } from './lock-clients.js'
-import { createLockReportHandlers } from './lock-reports.js'
+import { createKvHandlers } from '../../features/kv/agent/kv-handlers.js'
+import { createLockHandlers } from '../../features/locks/agent/lock-clients.js'
+import { createLockReportHandlers } from '../../features/locks/agent/lock-reports.js'
 import { compressResponse } from './compression.js'
-import { servePage } from './pages.js'
+import { servePage } from '../../features/dashboard/agent/pages.js'
 import { parseWatchPosition, RecordStream } from './record-stream.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { serveEndpoints, serveRanges, serveRing, serveStatus } from './ring-responses.js'
@@ -41,9 +44,9 @@ import {
   createRepairReport,
   createStopSafetyReport,
 } from './ring-reports.js'
-import { listScrapeTargets } from './scrape-targets.js'
-import { createServiceHandlers } from './service-handlers.js'
-import { serveSnapshot } from './snapshot.js'
+import { listScrapeTargets } from '../../features/monitoring/agent/scrape-targets.js'
+import { createServiceHandlers } from '../../features/services/agent/service-handlers.js'
+import { serveSnapshot } from '../../features/kv/agent/snapshot-handlers.js'
 import type { ApiSources } from './sources.js'
 import { Throughput } from './throughput.js'
 import { createTrafficReport } from './traffic.js'
@@ -111,7 +114,8 @@ export function createRouteHandlers(
       return listScrapeTargets(sources.view(), { isNear, isSecure: 'encrypted' in socket })
     },
     'GET /metrics': async () => {
-      const { renderMetrics, METRICS_CONTENT_TYPE } = await import('./metrics.js')
+      const { renderMetrics, METRICS_CONTENT_TYPE } =
+        await import('../../features/monitoring/agent/metrics.js')
       return new HttpResponse(200, await renderMetrics(sources, throughput), {
         'content-type': METRICS_CONTENT_TYPE,
       })

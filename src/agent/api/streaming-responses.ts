@@ -4,7 +4,7 @@
  */
 import type { RangeStreamTask, CleanupPermission, PendingStream } from '../../cluster/ring-event.js'
 import { getNodeName } from '../../cluster/record/record.js'
-import type { StoreRepairOrder } from '../../rows/repair/store-replica.js'
+import type { StoreRepairOrder } from '../../features/kv/core/repair/store-replica.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Range } from '../../ring/range.js'
 import { formatToken } from '../../ring/token.js'

@@ -10,7 +10,7 @@
  */
 import { mkdir, open } from 'node:fs/promises'
 import type { ClassicLevel } from 'classic-level'
-import { StorageError, type Change } from '../../rows/storage.js'
+import { StorageError, type Change } from '../../base/storage.js'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import {

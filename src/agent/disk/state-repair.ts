@@ -6,7 +6,7 @@
  */
 import { copyFile, link, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { StorageError } from '../../rows/storage.js'
+import { StorageError } from '../../base/storage.js'
 import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
 import { StateDatabase } from './state-database.js'
 import { writeSynced } from './atomic-file.js'

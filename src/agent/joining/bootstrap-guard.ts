@@ -20,7 +20,7 @@ import { adviseRejoin, adviseFreshStart } from '../configuration/rejoin-advice.j
 import type { Configuration } from '../configuration/configuration.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import { hasLeftMarker, readNodeManifest, type NodeManifest } from '../disk/node-manifest.js'
-import { ENCRYPTED_MAGIC } from '../encryption/session.js'
+import { ENCRYPTED_MAGIC } from '../../features/security/encryption/session.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { splitValidAddress, isLocalAddress } from '../net/advertised-address.js'

@@ -12,9 +12,13 @@ import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
 import { readNodeManifest, NODE_MANIFEST_FORMAT } from '../disk/node-manifest.js'
 import { getClusterId } from '../../cluster/record/record.js'
-import { isJoinToken, decodeJoinToken, type JoinToken } from '../keys/join-token.js'
-import { openKeyring, writeKeyring } from '../encryption/keyring-file.js'
-import { MAX_KEYS, generateKey, type Keyring } from '../keys/keyring.js'
+import {
+  isJoinToken,
+  decodeJoinToken,
+  type JoinToken,
+} from '../../features/security/keys/join-token.js'
+import { openKeyring, writeKeyring } from '../../features/security/encryption/keyring-file.js'
+import { MAX_KEYS, generateKey, type Keyring } from '../../features/security/keys/keyring.js'
 import { errorCodes } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import { isBeyondLoopback } from '../health/unauthenticated-api.js'

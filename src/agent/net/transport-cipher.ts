@@ -1,6 +1,6 @@
 /**
  * The layer between an agent and its sockets: either a pass-through, or encryption with the
- * cluster's keys (`src/agent/encryption/`). The node, recordings and the data plane see plaintext
+ * cluster's keys (`src/features/security/encryption/`). The node, recordings and the data plane see plaintext
  * in both cases.
  */
 import { connect, type Socket } from 'node:net'

@@ -16,7 +16,7 @@ import { logMessage, type Log } from '../events/log.js'
 import { openLog } from '../events/agent-log.js'
 import { readLogIdentity } from '../disk/node-manifest.js'
 import type { Agent } from '../running-agent.js'
-import { formatJoinInstructions } from '../keys/join-token.js'
+import { formatJoinInstructions } from '../../features/security/keys/join-token.js'
 import { notifySystemd } from './systemd.js'
 
 /** SIGHUP applies only if standard output is a terminal. */

@@ -7,7 +7,7 @@ import type { ConfigResponse } from '../../client/change-schemas.js'
 import type { CommandContext } from '../command-context.js'
 import { usageError } from '../failure.js'
 import { formatSettings } from '../layout/changes.js'
-import { resolveTargetUrl } from '../local/target.js'
+import { resolveTargetUrl } from '../client/target.js'
 import { resolveNodeUrl } from '../queries/url-of-node.js'
 import type { QueryOptions } from '../query-command.js'
 

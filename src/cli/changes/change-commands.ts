@@ -8,7 +8,7 @@ import type { CommandContext } from '../command-context.js'
 import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'
 import type { SettingOptions } from './agent-settings.js'
 import type * as Changes from './changes.js'
-import type { JoinTokenOptions } from './join-token.js'
+import type { JoinTokenOptions } from '../../features/security/cli/join-token.js'
 import type { RecoverOptions } from './recover.js'
 
 function addQueryCommand<Options extends object>(
@@ -91,7 +91,7 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
     .option('--cluster <NAME>', 'name of the new cluster (with --first)')
     .addHelpText('after', JOIN_TOKEN_NOTES)
     .action(async (options: JoinTokenOptions) => {
-      const { printJoinToken } = await import('./join-token.js')
+      const { printJoinToken } = await import('../../features/security/cli/join-token.js')
       await printJoinToken(options, context)
     })
   cluster

@@ -1,7 +1,7 @@
 /**
  * Implements the ring change commands. Each sends a request to one agent and prints the response.
  */
-import { formatDoctorReport } from '../layout/doctor.js'
+import { formatDoctorReport } from '../../features/doctor/cli/doctor-layout.js'
 import { toSentence } from '../../base/sentence.js'
 import { escapeDeep, escapeText } from '../../base/escape-text.js'
 import { tryParseJson } from '../../base/json.js'
@@ -25,7 +25,7 @@ import { getStreamItemSchema, buildHttpRequest } from '../../client/route-types.
 import type { ChangeBody } from '../../client/request-schemas.js'
 import { waitForRing, type StableRing } from './ring-wait.js'
 import { printLine, type CommandContext } from '../command-context.js'
-import { resolveTargetUrl } from '../local/target.js'
+import { resolveTargetUrl } from '../client/target.js'
 import { fetchAndPrint } from '../queries/print-response.js'
 import { command, joinMessages, msg, renderMessage, type MessageText } from '../../base/message.js'
 

@@ -6,7 +6,7 @@ import type { QueryOptions } from '../query-command.js'
 import { callAgentWithBody, type ValidatedResponse } from '../client/api.js'
 import type { CommandContext, Output } from '../command-context.js'
 import type { TextFormat } from '../layout/advice.js'
-import { resolveTargetUrl } from '../local/target.js'
+import { resolveTargetUrl } from '../client/target.js'
 
 export function getTextFormat({ terminal, columns, style }: Output): TextFormat {
   return { columns: terminal ? columns : Infinity, style }

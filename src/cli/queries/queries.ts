@@ -9,7 +9,7 @@ import { formatEventLine } from '../layout/event.js'
 import { parseDisplayEvent } from '../layout/event-text.js'
 import { formatFailureDetector, formatGossipInfo } from '../layout/gossip.js'
 import { formatInfo } from '../layout/info.js'
-import { formatRepairStatus } from '../layout/repair.js'
+import { formatRepairStatus } from '../../features/kv/cli/repair-layout.js'
 import {
   drawRingStrip,
   formatEndpoints,
@@ -22,7 +22,7 @@ import { formatExplanation } from '../layout/explanation.js'
 import { createColours, type CommandContext } from '../command-context.js'
 import { fetchAndPrint } from './print-response.js'
 import { createNodeFilter, type NodeSelection } from './selection.js'
-import { getExplicitApi, findRunningAgentUrl, resolveTargetUrl } from '../local/target.js'
+import { getExplicitApi, findRunningAgentUrl, resolveTargetUrl } from '../client/target.js'
 
 interface ReplicationOptions extends QueryOptions {
   /** The replication factor to assume, such as `dc1=3`. */
@@ -117,7 +117,7 @@ export async function printRanges(
 }
 
 export async function runTop(options: QueryOptions, context: CommandContext): Promise<void> {
-  const { showTop } = await import('./top.js')
+  const { showTop } = await import('../../features/monitoring/cli/top.js')
   await showTop(createTargetChooser(options, context), options, context)
 }
 
@@ -155,7 +155,7 @@ export async function explainDatabases(
   } catch (thrown) {
     if (!(thrown instanceof CommandFailure) || thrown.code !== 'node.unknown') throw thrown
   }
-  const { formatDatabaseHistory } = await import('../layout/database.js')
+  const { formatDatabaseHistory } = await import('../../features/consul/cli/database-layout.js')
   await fetchAndPrint('GET /v1/databases', {}, options, context, ({ databases }) =>
     databases.length === 0
       ? ['No Patroni database is registered. See docs/postgresql.md.']
@@ -170,7 +170,7 @@ export async function explainDatabase(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { formatDatabaseHistory } = await import('../layout/database.js')
+  const { formatDatabaseHistory } = await import('../../features/consul/cli/database-layout.js')
   await fetchAndPrint('GET /v1/databases/:name', { name }, options, context, (report) =>
     formatDatabaseHistory(report, context.wall(), createColours(context)),
   )

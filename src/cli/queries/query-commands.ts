@@ -4,7 +4,7 @@
 import { Option, type Command } from 'commander'
 import { defineQueryCommand } from './query.js'
 import { KEYSPACE_HELP, replicationOption, addRingCommands } from './ring-commands.js'
-import { addServiceCommands } from './service-commands.js'
+import { addServiceCommands } from '../../features/services/cli/service-commands.js'
 import { stateOption, tagOption, type NodeSelection } from './selection.js'
 import type { CommandContext } from '../command-context.js'
 import { usageError } from '../failure.js'
@@ -94,7 +94,7 @@ function defineRepairCommands(program: Command, context: CommandContext): void {
     'now',
     'start a repair ahead of schedule',
     async (_, options, [keyspace]) => {
-      const { repairNow } = await import('./repair-now.js')
+      const { repairNow } = await import('../../features/kv/cli/repair-now.js')
       await repairNow(keyspace, options, context)
     },
   )
@@ -167,7 +167,7 @@ function defineExplainCommand(program: Command, context: CommandContext): void {
       if (name === undefined) return queries.explainNode(node, options, context)
       if (node === 'database') return queries.explainDatabase(name, options, context)
       if (node !== 'lock') throw usageError(EXPLAIN_USAGE_ERROR)
-      const { explainLock } = await import('../locks/list.js')
+      const { explainLock } = await import('../../features/locks/cli/list.js')
       return explainLock(name, options, context)
     },
   )
@@ -275,7 +275,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
     'leave',
     'stop an agent and remove it from gossip (it keeps its ranges)',
     async (_, options, [node]) => {
-      const { stopNode } = await import('./stopping.js')
+      const { stopNode } = await import('../../features/doctor/cli/stopping.js')
       await stopNode('leave', node, options, context)
     },
   )
@@ -288,7 +288,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
     'drain',
     'stop an agent gracefully for a restart',
     async (_, options, [node]) => {
-      const { printStopSafety, stopNode } = await import('./stopping.js')
+      const { printStopSafety, stopNode } = await import('../../features/doctor/cli/stopping.js')
       if (options.check === true) await printStopSafety(node, options, context)
       else await stopNode('drain', node, options, context)
     },

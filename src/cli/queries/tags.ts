@@ -10,7 +10,7 @@ import { CommandFailure, usageError } from '../failure.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatTags } from '../layout/status.js'
 import { formatTable } from '../layout/table.js'
-import { resolveTargetUrl } from '../local/target.js'
+import { resolveTargetUrl } from '../client/target.js'
 import type { QueryOptions } from '../query-command.js'
 
 /** A metadata key has at most 64 bytes, including the prefix that marks it as a tag. */

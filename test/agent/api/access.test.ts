@@ -8,7 +8,11 @@ import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
-import { validateGrant, createGrant, parseGrants } from '../../../src/agent/api/grants.js'
+import {
+  validateGrant,
+  createGrant,
+  parseGrants,
+} from '../../../src/features/security/api/grants.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import type { Announcement } from '../../../src/agent/events/event-types.js'

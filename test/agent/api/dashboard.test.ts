@@ -13,7 +13,7 @@ import { chromium, type Browser, type BrowserContextOptions } from 'playwright-c
 import type { Page, Route } from 'playwright-core'
 import { runAgent } from '../../../src/agent/agent.js'
 import { openApi } from '../../../src/agent/api/server.js'
-import { createGrant } from '../../../src/agent/api/grants.js'
+import { createGrant } from '../../../src/features/security/api/grants.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import { deferred } from '../../../src/agent/system/deferred.js'

@@ -9,7 +9,7 @@ import { checkPlacementUnchanged } from '../../../src/agent/configuration/ring-p
 import type { Agent } from '../../../src/agent/running-agent.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { weightToTokenCount } from '../../../src/cluster/record/record.js'
-import { NodeSight } from '../../../src/rows/cluster-view.js'
+import { NodeSight } from '../../../src/features/kv/core/cluster-view.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import type { ClusterStatus } from '../../../src/cluster/reports/status.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'

@@ -1,6 +1,6 @@
 /** Tests the Consul-compatible catalogue, health and service registration API. */
 import { expect, test } from '@jest/globals'
-import { handleCatalogueCall } from '../../../src/agent/consul/catalogue-handlers.js'
+import { handleCatalogueCall } from '../../../src/features/consul/agent/catalogue-handlers.js'
 import type { ServiceInstance } from '../../../src/cluster/reports/service-metadata.js'
 import { OperatorError } from '../../../src/agent/failure.js'
 import type { ServiceDefinition } from '../../../src/client/request-schemas.js'

@@ -2,7 +2,7 @@
  * Tests how `GET /v1/databases/NAME` resolves a Patroni scope that exists in several namespaces.
  */
 import { expect, test } from '@jest/globals'
-import { serveDatabaseHistory } from '../../../src/agent/api/database-history.js'
+import { serveDatabaseHistory } from '../../../src/features/consul/agent/database-history.js'
 import type { PrimaryTerm } from '../../../src/agent/api/sources.js'
 
 const view = { members: [] } as unknown as ReturnType<HistorySources['view']>

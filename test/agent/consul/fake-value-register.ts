@@ -3,7 +3,11 @@
  * share one instance.
  */
 import { deferred } from '../../../src/agent/system/deferred.js'
-import type { AgentLocks, ValueResponse, QueryFailure } from '../../../src/agent/locks/locks.js'
+import type {
+  AgentLocks,
+  ValueResponse,
+  QueryFailure,
+} from '../../../src/features/locks/agent/locks.js'
 
 export class FakeValueRegister implements Pick<AgentLocks, 'read' | 'write'> {
   token = 0

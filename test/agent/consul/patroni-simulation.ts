@@ -1,12 +1,12 @@
 /**
- * Simulates Patroni on a few hosts, each running the real store of `src/agent/consul` over
+ * Simulates Patroni on a few hosts, each running the real store of `src/features/consul/agent` over
  * simulated lock voters, under restarts, pauses and partitions. Checks two invariants: no second
  * leader is elected while the first one's session lasts, and no read returns a lower index than an
  * earlier read.
  */
-import { handleConsulCall } from '../../../src/agent/consul/kv-session-handlers.js'
-import { ConsulStore } from '../../../src/agent/consul/consul-store.js'
-import type { ValueResponse, QueryFailure } from '../../../src/agent/locks/locks.js'
+import { handleConsulCall } from '../../../src/features/consul/agent/kv-session-handlers.js'
+import { ConsulStore } from '../../../src/features/consul/agent/consul-store.js'
+import type { ValueResponse, QueryFailure } from '../../../src/features/locks/agent/locks.js'
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type { ServiceClock } from '../../../src/base/timers.js'

@@ -10,11 +10,11 @@ import {
   putKey,
   renewSession,
   serializeDocument,
-} from '../../../src/agent/consul/document.js'
+} from '../../../src/features/consul/agent/document.js'
 import { MAX_REGISTER_VALUE_BYTES } from '../../../src/cluster/locks/lock.js'
 import { machineClock } from '../../../src/agent/system/clock.js'
-import { ConsulStore } from '../../../src/agent/consul/consul-store.js'
-import { UNRESERVED_BYTES } from '../../../src/agent/consul/capacity.js'
+import { ConsulStore } from '../../../src/features/consul/agent/consul-store.js'
+import { UNRESERVED_BYTES } from '../../../src/features/consul/agent/capacity.js'
 import { until } from '../../until.js'
 import { FakeValueRegister } from './fake-value-register.js'
 

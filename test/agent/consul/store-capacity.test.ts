@@ -5,12 +5,12 @@ import {
   putKey,
   serializeDocument,
   type ConsulDocument,
-} from '../../../src/agent/consul/document.js'
+} from '../../../src/features/consul/agent/document.js'
 import {
   checkStoreCapacity,
   fitsInStore,
   UNRESERVED_BYTES,
-} from '../../../src/agent/consul/capacity.js'
+} from '../../../src/features/consul/agent/capacity.js'
 
 const CONSUL_ADDRESS = '127.0.0.1:8500'
 

@@ -1,9 +1,9 @@
 /** Tests the history of primary terms, including hosts with skewed clocks. */
 import { expect, test } from '@jest/globals'
-import { EMPTY_DOCUMENT, serializeDocument } from '../../../src/agent/consul/document.js'
-import type { ConsulDocument, ConsulEntry } from '../../../src/agent/consul/document.js'
-import { UNRESERVED_BYTES } from '../../../src/agent/consul/capacity.js'
-import { updateTerms } from '../../../src/agent/consul/terms.js'
+import { EMPTY_DOCUMENT, serializeDocument } from '../../../src/features/consul/agent/document.js'
+import type { ConsulDocument, ConsulEntry } from '../../../src/features/consul/agent/document.js'
+import { UNRESERVED_BYTES } from '../../../src/features/consul/agent/capacity.js'
+import { updateTerms } from '../../../src/features/consul/agent/terms.js'
 
 const MINUTE = 60_000
 

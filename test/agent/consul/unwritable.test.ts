@@ -3,8 +3,12 @@
  * servers.
  */
 import { expect, test } from '@jest/globals'
-import { EMPTY_DOCUMENT, putKey, type ConsulDocument } from '../../../src/agent/consul/document.js'
-import { findUnwritableDatabases } from '../../../src/agent/consul/unwritable.js'
+import {
+  EMPTY_DOCUMENT,
+  putKey,
+  type ConsulDocument,
+} from '../../../src/features/consul/agent/document.js'
+import { findUnwritableDatabases } from '../../../src/features/consul/agent/unwritable.js'
 import { createFinding } from '../../../src/cluster/reports/finding.js'
 
 const NO_QUORUM_FINDING = createFinding(

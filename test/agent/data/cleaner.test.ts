@@ -6,19 +6,19 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../../src/agent/system/clock.js'
 import type { ObsoleteRange } from '../../../src/cluster/ring-event.js'
-import { RangeCleaner } from '../../../src/rows/copying/range-cleaner.js'
-import { MemoryStorage } from '../../../src/rows/memory-storage.js'
-import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
-import { getKeyspaceSpan } from '../../../src/rows/row.js'
-import { raiseWatermarksTo } from '../../../src/rows/store/repair-watermarks.js'
+import { RangeCleaner } from '../../../src/features/kv/core/streaming/range-cleaner.js'
+import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
+import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
+import { getKeyspaceSpan } from '../../../src/features/kv/core/row.js'
+import { raiseWatermarksTo } from '../../../src/features/kv/core/store/repair-watermarks.js'
 import {
   ALL_KEYS,
   DamagedRow,
   StorageError,
   type Entry,
   type Span,
-} from '../../../src/rows/storage.js'
-import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
+} from '../../../src/base/storage.js'
+import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
 import { token } from '../../ring/arbitrary.js'
 import {
   toHex,

@@ -5,42 +5,50 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { syncBuiltinESMExports } from 'node:module'
 import { HttpResponse } from '../../../src/agent/api/http-response.js'
-import { getRow, putRow, parseRowQuery } from '../../../src/agent/api/kv.js'
+import { getRow, putRow, parseRowQuery } from '../../../src/features/kv/agent/kv-handlers.js'
 import { machineClock } from '../../../src/agent/system/clock.js'
-import { StreamingSource } from '../../../src/rows/copying/streaming-source.js'
-import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
-import { REPLICA_REQUEST_METHOD, KeyValue } from '../../../src/rows/requests/key-value.js'
-import { encodeReplicaRequest } from '../../../src/rows/requests/request-codec.js'
-import { SelfRepairingStorage } from '../../../src/rows/store/self-repairing-storage.js'
-import { RangeStreamer } from '../../../src/rows/copying/range-streamer.js'
-import { Snapshots } from '../../../src/rows/copying/snapshots.js'
+import { StreamingSource } from '../../../src/features/kv/core/streaming/streaming-source.js'
+import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
+import {
+  REPLICA_REQUEST_METHOD,
+  KeyValue,
+} from '../../../src/features/kv/core/requests/key-value.js'
+import { encodeReplicaRequest } from '../../../src/features/kv/core/requests/request-codec.js'
+import { SelfRepairingStorage } from '../../../src/features/kv/core/store/self-repairing-storage.js'
+import { RangeStreamer } from '../../../src/features/kv/core/streaming/range-streamer.js'
+import { Snapshots } from '../../../src/features/kv/core/streaming/snapshots.js'
 import {
   WATERMARK_KEYS_SPAN,
   NO_WATERMARKS,
   raiseWatermarksTo,
-} from '../../../src/rows/store/repair-watermarks.js'
-import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
-import { decodeRpcRejection, encodeRpcRejection } from '../../../src/rows/rpc-rejection.js'
+} from '../../../src/features/kv/core/store/repair-watermarks.js'
+import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
+import { decodeRpcRejection, encodeRpcRejection } from '../../../src/base/rpc-rejection.js'
 import {
   hasChecksum,
   addValueChecksum,
   stripValueChecksum,
-} from '../../../src/agent/data/checksummed-storage.js'
+} from '../../../src/features/kv/agent/checksummed-storage.js'
 import { compareBytes } from '../../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { MemoryStorage } from '../../../src/rows/memory-storage.js'
-import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
-import { NodeSight } from '../../../src/rows/cluster-view.js'
+import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
+import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
+import { NodeSight } from '../../../src/features/kv/core/cluster-view.js'
 import { RpcError, type Rpc } from '../../../src/base/rpc.js'
-import { ALL_ROWS, encodeRowEntry, encodeRowKey, getKeyspaceSpan } from '../../../src/rows/row.js'
-import { encodeRowVersion } from '../../../src/rows/version.js'
-import { DamagedRow, type Change, type Entry, type Span } from '../../../src/rows/storage.js'
+import {
+  ALL_ROWS,
+  encodeRowEntry,
+  encodeRowKey,
+  getKeyspaceSpan,
+} from '../../../src/features/kv/core/row.js'
+import { encodeRowVersion } from '../../../src/features/kv/core/version.js'
+import { DamagedRow, type Change, type Entry, type Span } from '../../../src/base/storage.js'
 import {
   STREAMING_METADATA_KEY,
   encodeStreamProgress,
 } from '../../../src/cluster/changes/streaming-metadata.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { diagnose } from '../../../src/cluster/reports/doctor.js'
+import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { MIN_TOKEN } from '../../../src/ring/token.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 import { bootstrapCluster, getRingView } from '../../world/ring-helpers.js'

@@ -10,14 +10,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { addValueChecksum } from '../../../src/agent/data/checksummed-storage.js'
-import { EngineStorage } from '../../../src/agent/data/supervised-engine.js'
-import { loadEngine } from '../../../src/agent/data/load-engine.js'
-import { openStorage, type OpenEngine } from '../../../src/agent/data/open-storage.js'
+import { addValueChecksum } from '../../../src/features/kv/agent/checksummed-storage.js'
+import { EngineStorage } from '../../../src/features/kv/agent/supervised-engine.js'
+import { loadEngine } from '../../../src/features/kv/agent/load-engine.js'
+import { openStorage, type OpenEngine } from '../../../src/features/kv/agent/open-storage.js'
 import { DiskReserve } from '../../../src/agent/disk/free-space.js'
 import { MAX_SERVICES } from '../../../src/cluster/reports/service-metadata.js'
-import { storageContract } from '../../../src/rows/contract/storage-contract.js'
-import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import { storageContract } from '../../../src/features/kv/core/contract/storage-contract.js'
+import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import {
   DamagedRow,
   ALL_KEYS,
@@ -25,7 +25,7 @@ import {
   type Engine,
   type Entry,
   type Span,
-} from '../../../src/rows/storage.js'
+} from '../../../src/base/storage.js'
 
 let directory = ''
 

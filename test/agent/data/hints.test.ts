@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { LevelStorage } from '../../../src/agent/data/level-storage.js'
+import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
 import type { Agent } from '../../../src/agent/running-agent.js'
-import { ALL_ROWS } from '../../../src/rows/row.js'
+import { ALL_ROWS } from '../../../src/features/kv/core/row.js'
 import { until } from '../../until.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const

@@ -3,8 +3,8 @@ import { afterAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openMissedLog } from '../../../src/agent/data/missed-file.js'
-import type { MissedLog } from '../../../src/rows/requests/missed-log.js'
+import { openMissedLog } from '../../../src/features/kv/agent/missed-file.js'
+import type { MissedLog } from '../../../src/features/kv/core/requests/missed-log.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-missed-'))

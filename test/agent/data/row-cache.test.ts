@@ -1,8 +1,8 @@
 /** Tests the in-memory cache of recently written and read rows. */
 import { expect, test } from '@jest/globals'
-import { LevelEngine } from '../../../src/agent/data/level-engine.js'
-import { ChecksummedStorage } from '../../../src/agent/data/checksummed-storage.js'
-import type { Change } from '../../../src/rows/storage.js'
+import { LevelEngine } from '../../../src/features/kv/agent/level-engine.js'
+import { ChecksummedStorage } from '../../../src/features/kv/agent/checksummed-storage.js'
+import type { Change } from '../../../src/base/storage.js'
 import { LevelFile } from '../../../src/agent/disk/level-file.js'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -13,18 +13,18 @@ import {
   encodeRpcFrame,
   RPC_HEADER_BYTES,
   type Frame,
-} from '../../../src/agent/data/rpc-frame.js'
+} from '../../../src/agent/rpc/rpc-frame.js'
 import {
   MAX_HANDSHAKE_BYTES,
   encodeRpcHandshake,
   MAGIC,
   type RpcHandshake,
-} from '../../../src/agent/data/rpc-handshake.js'
-import { ClientConnection } from '../../../src/agent/data/rpc-client.js'
-import { ServerConnection } from '../../../src/agent/data/rpc-server.js'
-import { TcpRpc } from '../../../src/agent/data/tcp-rpc.js'
+} from '../../../src/agent/rpc/rpc-handshake.js'
+import { ClientConnection } from '../../../src/agent/rpc/rpc-client.js'
+import { ServerConnection } from '../../../src/agent/rpc/rpc-server.js'
+import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
-import { rpcContract, type RpcPair } from '../../../src/rows/contract/rpc-contract.js'
+import { rpcContract, type RpcPair } from '../../../src/features/kv/core/contract/rpc-contract.js'
 import { RpcError, type Service } from '../../../src/base/rpc.js'
 import { until } from '../../until.js'
 

@@ -12,8 +12,8 @@ import {
   decodeEngineMessage,
   MAX_ENGINE_MESSAGE_BYTES,
   encodeEngineMessage,
-} from '../../../src/agent/data/socket-engine.js'
-import { SocketEngine } from '../../../src/agent/data/socket-engine.js'
+} from '../../../src/features/kv/agent/socket-engine.js'
+import { SocketEngine } from '../../../src/features/kv/agent/socket-engine.js'
 import { awaitWithTimeout, until } from '../../until.js'
 
 let directory = ''

@@ -1,18 +1,21 @@
 /** Tests streaming one key span: write failures, purged rows, throttling and cancellation. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
-import { STREAM_ROWS_METHOD } from '../../../src/rows/copying/streaming-source.js'
-import { encodeSpanDigest, encodeRowBatch } from '../../../src/rows/copying/streaming-codec.js'
-import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
-import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
-import { streamSpan } from '../../../src/rows/copying/range-streamer.js'
-import { Digester } from '../../../src/rows/digester.js'
-import { MemoryStorage } from '../../../src/rows/memory-storage.js'
-import { withPresentedToken } from '../../../src/rows/store/row-fence.js'
-import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
-import { ALL_ROWS } from '../../../src/rows/row.js'
+import { STREAM_ROWS_METHOD } from '../../../src/features/kv/core/streaming/streaming-source.js'
+import {
+  encodeSpanDigest,
+  encodeRowBatch,
+} from '../../../src/features/kv/core/streaming/streaming-codec.js'
+import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
+import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
+import { streamSpan } from '../../../src/features/kv/core/streaming/range-streamer.js'
+import { Digester } from '../../../src/features/kv/core/digester.js'
+import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
+import { withPresentedToken } from '../../../src/features/kv/core/store/row-fence.js'
+import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
+import { ALL_ROWS } from '../../../src/features/kv/core/row.js'
 import type { StreamChunk, Rpc } from '../../../src/base/rpc.js'
-import { StorageError } from '../../../src/rows/storage.js'
+import { StorageError } from '../../../src/base/storage.js'
 import { hostIdFor } from '../../cluster/fixture.js'
 import { MemoryWal, createRow } from './streaming-fixtures.js'
 

@@ -5,14 +5,14 @@
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { machineClock } from '../../../src/agent/system/clock.js'
-import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
-import { LevelStorage } from '../../../src/agent/data/level-storage.js'
-import { LevelWal } from '../../../src/agent/data/level-wal.js'
-import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
-import { streamSpan } from '../../../src/rows/copying/range-streamer.js'
-import { TcpRpc } from '../../../src/agent/data/tcp-rpc.js'
-import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
-import { getKeyspaceSpan } from '../../../src/rows/row.js'
+import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
+import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
+import { LevelWal } from '../../../src/features/kv/agent/level-wal.js'
+import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
+import { streamSpan } from '../../../src/features/kv/core/streaming/range-streamer.js'
+import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
+import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
+import { getKeyspaceSpan } from '../../../src/features/kv/core/row.js'
 
 /** @param rate the throttle in bytes per second */
 export async function copyAndDie(

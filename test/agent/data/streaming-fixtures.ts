@@ -6,24 +6,27 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { once } from 'node:events'
 import { machineClock } from '../../../src/agent/system/clock.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { StreamingSource, HANDOVER_METHOD } from '../../../src/rows/copying/streaming-source.js'
-import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
-import type { StreamingView, HandoverOrigin } from '../../../src/rows/cluster-view.js'
-import { RangeCleaner } from '../../../src/rows/copying/range-cleaner.js'
+import {
+  StreamingSource,
+  HANDOVER_METHOD,
+} from '../../../src/features/kv/core/streaming/streaming-source.js'
+import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
+import type { StreamingView, HandoverOrigin } from '../../../src/features/kv/core/cluster-view.js'
+import { RangeCleaner } from '../../../src/features/kv/core/streaming/range-cleaner.js'
 import {
   RangeStreamer,
   type RangeStreamerSettings,
-} from '../../../src/rows/copying/range-streamer.js'
-import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
+} from '../../../src/features/kv/core/streaming/range-streamer.js'
+import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
 import type { WorkerClock } from '../../../src/base/timers.js'
 import { ServiceRouter } from '../../../src/base/service-router.js'
-import { TcpRpc } from '../../../src/agent/data/tcp-rpc.js'
-import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
-import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
+import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
+import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import type { StreamChunk } from '../../../src/base/rpc.js'
-import { encodeRowEntry } from '../../../src/rows/row.js'
-import type { Entry, Storage } from '../../../src/rows/storage.js'
-import type { Logged, Position, Wal } from '../../../src/rows/wal.js'
+import { encodeRowEntry } from '../../../src/features/kv/core/row.js'
+import type { Entry, Storage } from '../../../src/base/storage.js'
+import type { Logged, Position, Wal } from '../../../src/features/kv/core/wal.js'
 
 export const TEST_MOVE_ID = 'm1'
 

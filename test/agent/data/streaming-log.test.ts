@@ -6,8 +6,8 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openStreamingLog } from '../../../src/agent/data/streaming-log.js'
-import { LevelWal } from '../../../src/agent/data/level-wal.js'
+import { openStreamingLog } from '../../../src/features/kv/agent/streaming-log.js'
+import { LevelWal } from '../../../src/features/kv/agent/level-wal.js'
 
 const leg = { move: 'm1', part: 'shop (0, 1] 0', source: 'c' }
 

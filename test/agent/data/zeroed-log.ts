@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { assertDefined } from '../../../src/base/assert.js'
-import type { Entry, Span, Storage } from '../../../src/rows/storage.js'
+import type { Entry, Span, Storage } from '../../../src/base/storage.js'
 
 /**
  * Overwrites one 512-byte sector of the store's log with zeros.

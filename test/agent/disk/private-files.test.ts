@@ -4,9 +4,9 @@ import { chmodSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { LevelStorage } from '../../../src/agent/data/level-storage.js'
-import { RecordingFiles } from '../../../src/agent/recording/files.js'
-import { MAGIC } from '../../../src/agent/recording/segment.js'
+import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
+import { RecordingFiles } from '../../../src/features/recording/agent/files.js'
+import { MAGIC } from '../../../src/features/recording/agent/segment.js'
 import { tornState, writeTornState } from './torn-state.js'
 
 /** Lists the files and directories under `directory` whose mode is not 600 or 700. */

@@ -5,7 +5,7 @@
 import { expect, test } from '@jest/globals'
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { detectOneSidedEncryption } from '../../../src/agent/encryption/one-sided-encryption.js'
+import { detectOneSidedEncryption } from '../../../src/features/security/encryption/one-sided-encryption.js'
 import type { Agent } from '../../../src/agent/running-agent.js'
 import { ENCRYPTION_METADATA_KEY } from '../../../src/cluster/reports/encryption-metadata.js'
 import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'

@@ -1,6 +1,6 @@
 /** Tests the queue that limits TLS handshakes per event-loop tick. */
 import { expect, test } from '@jest/globals'
-import { HandshakeThrottle } from '../../../src/agent/encryption/tunnels.js'
+import { HandshakeThrottle } from '../../../src/features/security/encryption/tunnels.js'
 
 test('a burst of 1,000 handshakes runs at most four per tick', async () => {
   const queue = new HandshakeThrottle()

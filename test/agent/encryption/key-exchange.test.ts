@@ -8,8 +8,8 @@ import {
   KEY_OFFER_METADATA_KEY,
   encodeKeyOffer,
   computeRotationStep,
-} from '../../../src/agent/encryption/key-rotation.js'
-import { generateKey, type Key, type Keyring } from '../../../src/agent/keys/keyring.js'
+} from '../../../src/features/security/encryption/key-rotation.js'
+import { generateKey, type Key, type Keyring } from '../../../src/features/security/keys/keyring.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import {
   ENCRYPTION_METADATA_KEY,

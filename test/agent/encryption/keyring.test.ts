@@ -13,9 +13,12 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { KeyringWatch, openKeyring } from '../../../src/agent/encryption/keyring-file.js'
-import { parseKeyring } from '../../../src/agent/keys/keyring.js'
-import { ensureKeyring } from '../../../src/cli/key/keyring-commands.js'
+import {
+  KeyringWatch,
+  openKeyring,
+} from '../../../src/features/security/encryption/keyring-file.js'
+import { parseKeyring } from '../../../src/features/security/keys/keyring.js'
+import { ensureKeyring } from '../../../src/features/security/cli/keyring-commands.js'
 import { runCli as run } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'

@@ -8,19 +8,19 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { createServer } from 'node:tls'
-import { KeyringCipher } from '../../../src/agent/encryption/keyring-cipher.js'
+import { KeyringCipher } from '../../../src/features/security/encryption/keyring-cipher.js'
 import {
   parseKeyring as readKeyring,
   type Keyring,
   type Mode,
-} from '../../../src/agent/keys/keyring.js'
-import { MAX_NEW_SESSIONS_PER_SECOND } from '../../../src/agent/encryption/datagram-opener.js'
+} from '../../../src/features/security/keys/keyring.js'
+import { MAX_NEW_SESSIONS_PER_SECOND } from '../../../src/features/security/encryption/datagram-opener.js'
 import {
   TRAFFIC_REJECTION_REASONS,
   TrafficRejections,
   type TrafficRejectionReason,
-} from '../../../src/agent/encryption/traffic-rejections.js'
-import { REPLAY_WINDOW_SIZE } from '../../../src/agent/encryption/datagram-opener.js'
+} from '../../../src/features/security/encryption/traffic-rejections.js'
+import { REPLAY_WINDOW_SIZE } from '../../../src/features/security/encryption/datagram-opener.js'
 import { encodeFrameHeader } from '../../../src/agent/net/frames.js'
 import { bindSockets } from '../../../src/agent/net/sockets.js'
 import { AgentTransport } from '../../../src/agent/net/transport.js'

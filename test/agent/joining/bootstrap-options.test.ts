@@ -18,8 +18,12 @@ import {
   formatJoinInstructions,
   encodeJoinToken,
   decodeJoinToken,
-} from '../../../src/agent/keys/join-token.js'
-import { formatKeyLine, generateKey, parseKeyring } from '../../../src/agent/keys/keyring.js'
+} from '../../../src/features/security/keys/join-token.js'
+import {
+  formatKeyLine,
+  generateKey,
+  parseKeyring,
+} from '../../../src/features/security/keys/keyring.js'
 import { resolveBootstrapOptions } from '../../../src/agent/joining/bootstrap-options.js'
 import type { Agent } from '../../../src/agent/running-agent.js'
 import { assertDefined } from '../../../src/base/assert.js'

@@ -7,7 +7,7 @@ import type {
   AcquireWaitReason,
 } from '../../../src/cluster/locks/lock-event.js'
 import type { Holder } from '../../../src/cluster/locks/lock.js'
-import type { LockHost } from '../../../src/agent/locks/locks.js'
+import type { LockHost } from '../../../src/features/locks/agent/locks.js'
 
 export const fakeHolder: Holder = {
   session: { host: '00000000-0000-4000-8000-000000000001', generation: 1, number: 1, ttl: 10_000 },

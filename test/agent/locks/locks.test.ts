@@ -1,9 +1,9 @@
 /** Tests the agent's lock API against fake voters that grant immediately. */
 import { beforeEach, expect, jest, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { lead } from '../../../src/agent/locks/lead.js'
-import type { LockError } from '../../../src/agent/locks/lock-error.js'
-import { AgentLocks } from '../../../src/agent/locks/locks.js'
+import { lead } from '../../../src/features/locks/agent/lead.js'
+import type { LockError } from '../../../src/features/locks/agent/lock-error.js'
+import { AgentLocks } from '../../../src/features/locks/agent/locks.js'
 import { until } from '../../until.js'
 import { FakeVoters, fakeHolder } from './fake-voters.js'
 

@@ -1,7 +1,10 @@
 /** Tests listing and watching more locks than fit into one page or one watch. */
 import { expect, test } from '@jest/globals'
 import { EventEmitter } from 'node:events'
-import { createLockReportHandlers, MAX_WATCHED_LOCKS } from '../../../src/agent/api/lock-reports.js'
+import {
+  createLockReportHandlers,
+  MAX_WATCHED_LOCKS,
+} from '../../../src/features/locks/agent/lock-reports.js'
 import type { RouteRequest } from '../../../src/agent/api/route-handler.js'
 import type { ApiSources } from '../../../src/agent/api/sources.js'
 import { until } from '../../until.js'

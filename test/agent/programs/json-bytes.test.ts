@@ -1,7 +1,10 @@
 /** Tests the encoding of socket.io messages: JSON with embedded binary data. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { encodeBinaryJson, decodeBinaryJson } from '../../../src/agent/programs/binary-json.js'
+import {
+  encodeBinaryJson,
+  decodeBinaryJson,
+} from '../../../src/features/channels/agent/binary-json.js'
 
 const binary = fc.uint8Array({ maxLength: 20 }).map((bytes) => Buffer.from(bytes))
 const text = fc.oneof(

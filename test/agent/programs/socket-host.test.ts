@@ -2,8 +2,8 @@
 import { expect, jest, test } from '@jest/globals'
 import { MessageType } from 'socket.io-adapter'
 import type { Agent, ChannelOptions } from '../../../src/index.js'
-import { encodeBinaryJson } from '../../../src/agent/programs/binary-json.js'
-import { createAdapter } from '../../../src/agent/programs/socket-io.js'
+import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
+import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
 import { until } from '../../until.js'
 
 test("a reply goes to the requester's current host ID, even if that has changed", async () => {

@@ -6,7 +6,7 @@ import { createServer } from 'node:http'
 import { Server } from 'socket.io'
 import { assertDefined } from '../../../src/base/assert.js'
 import { configurationOf, runAgent } from '../../../src/index.js'
-import { createAdapter } from '../../../src/agent/programs/socket-io.js'
+import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
 
 const [dataDir, seed] = process.argv.slice(2)
 const httpServer = createServer().listen(0, '127.0.0.1')

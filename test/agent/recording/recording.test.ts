@@ -9,22 +9,25 @@ import { renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
-import { listSegmentNumbers, RecordingFiles } from '../../../src/agent/recording/files.js'
-import { isNodeCommand } from '../../../src/agent/recording/node-command.js'
-import { Recording } from '../../../src/agent/recording/recording.js'
+import { listSegmentNumbers, RecordingFiles } from '../../../src/features/recording/agent/files.js'
+import { isNodeCommand } from '../../../src/features/recording/agent/node-command.js'
+import { Recording } from '../../../src/features/recording/agent/recording.js'
 import {
   Replayer,
   type ReplayResult,
   type StopCondition,
 } from '../../../simulations/replay/replayer.js'
-import { encodeSegmentHeader, MAX_SNAPSHOT_BYTES } from '../../../src/agent/recording/segment.js'
-import { openRecorder } from '../../../src/agent/recording/recorder.js'
+import {
+  encodeSegmentHeader,
+  MAX_SNAPSHOT_BYTES,
+} from '../../../src/features/recording/agent/segment.js'
+import { openRecorder } from '../../../src/features/recording/agent/recorder.js'
 import { getVersion } from '../../../src/agent/system/release.js'
 import { silentLog, type Log } from '../../../src/agent/events/log.js'
 import { Bug, assertDefined } from '../../../src/base/assert.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
-import { serializeNode } from '../../../src/cluster/node-snapshot.js'
+import { serializeNode } from '../../../src/features/recording/core/node-snapshot.js'
 import { until } from '../../until.js'
 import { RecordedPair } from './recorded-pair.js'
 

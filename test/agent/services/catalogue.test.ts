@@ -6,7 +6,7 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { World } from '../../../simulations/world.js'
 import { toEventPayload } from '../../../src/agent/events/events.js'
-import { Catalogue } from '../../../src/agent/services/catalogue.js'
+import { Catalogue } from '../../../src/features/services/agent/catalogue.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { isLockEvent } from '../../../src/cluster/locks/lock-event.js'
 import {

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
-import { checkHttp } from '../../../src/agent/services/check.js'
+import { checkHttp } from '../../../src/features/services/agent/check.js'
 
 test.each(['http://127.0.0.1:99999/health', 'http://[a:b]:80/', 'http://1.2.3.4.5:80/'])(
   'the check of the invalid URL %s fails',

@@ -6,7 +6,7 @@ import {
   ListeningPorts,
   parseListeningSockets,
   findListeningSockets,
-} from '../../../src/agent/services/listening-ports.js'
+} from '../../../src/features/services/agent/listening-ports.js'
 
 const PROC_NET_TCP = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0500000A:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1 0 100 0 0 10 0
@@ -55,7 +55,7 @@ testOnLinux('running out of file descriptors does not make all servers look stop
   const code = `
     import { openSync } from 'node:fs'
     import { createServer } from 'node:net'
-    import { ListeningPorts } from './src/agent/services/listening-ports.ts'
+    import { ListeningPorts } from './src/features/services/agent/listening-ports.ts'
     const server = createServer().listen(0, '127.0.0.1', () => {
       const listeners = new ListeningPorts()
       listeners.poll(0)

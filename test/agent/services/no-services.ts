@@ -1,5 +1,5 @@
 /** Service sources for a fake agent that has no services. */
-import type { ServiceSources } from '../../../src/agent/services/services.js'
+import type { ServiceSources } from '../../../src/features/services/agent/services.js'
 
 export const noServices: ServiceSources = {
   known: {

@@ -1,6 +1,6 @@
 /** Tests the health state machine of one service. */
 import { expect, test } from '@jest/globals'
-import { ServiceHealth } from '../../../src/agent/services/service-health.js'
+import { ServiceHealth } from '../../../src/features/services/agent/service-health.js'
 
 const SECOND = 1000
 

@@ -8,12 +8,12 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { PersistedServices } from '../../../src/agent/services/persisted-services.js'
+import { PersistedServices } from '../../../src/features/services/agent/persisted-services.js'
 import {
   decodeServices,
   decodeUnhealthyServices,
 } from '../../../src/cluster/reports/service-metadata.js'
-import { LocalServices } from '../../../src/agent/services/services.js'
+import { LocalServices } from '../../../src/features/services/agent/services.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
 import { until } from '../../until.js'
 

@@ -10,9 +10,9 @@ import type { HostId } from '../../../src/gossip/identity.js'
 import type {
   ReplicaOperation,
   RowOperationOutcome,
-} from '../../../src/rows/requests/coordinator.js'
-import { mergeVersions } from '../../../src/rows/store/row-fence.js'
-import { decodeRowVersion } from '../../../src/rows/version.js'
+} from '../../../src/features/kv/core/requests/coordinator.js'
+import { mergeVersions } from '../../../src/features/kv/core/store/row-fence.js'
+import { decodeRowVersion } from '../../../src/features/kv/core/version.js'
 import { hostIdFor } from '../fixture.js'
 import { EMPTY_DISK, Replicas, type Disk } from './replicas.js'
 import { COORDINATOR, getWrittenValue, internVersion, RequestStep } from './requests.js'

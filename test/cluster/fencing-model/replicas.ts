@@ -7,20 +7,26 @@ import { at, assertDefined } from '../../../src/base/assert.js'
 import { findRingMember } from '../../../src/cluster/record/record.js'
 import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import type { HostId } from '../../../src/gossip/identity.js'
-import { selectNextSource } from '../../../src/rows/copying/range-streamer.js'
-import { MIN_HLC_TIME } from '../../../src/rows/hybrid-clock.js'
-import { Coordinator } from '../../../src/rows/requests/coordinator.js'
+import { selectNextSource } from '../../../src/features/kv/core/streaming/range-streamer.js'
+import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.js'
+import { Coordinator } from '../../../src/features/kv/core/requests/coordinator.js'
 import type {
   ReplicaOperation,
   RowOperationOutcome,
-} from '../../../src/rows/requests/coordinator.js'
-import { isRestorableRemotely } from '../../../src/rows/requests/datacenter-fencing.js'
-import { Replica, type StoreReadResult } from '../../../src/rows/requests/replica.js'
-import type { ReplicaResponse, ReplicaRowRequest } from '../../../src/rows/requests/request.js'
-import { findRejectingFence, withPresentedToken } from '../../../src/rows/store/row-fence.js'
-import { decideWrite, HOLDER_OF_LOST_ROW } from '../../../src/rows/store/write-rules.js'
-import type { WriteOrigin, WriteResult } from '../../../src/rows/store/write-rules.js'
-import { hasGuardOrToken, type FenceToken } from '../../../src/rows/version.js'
+} from '../../../src/features/kv/core/requests/coordinator.js'
+import { isRestorableRemotely } from '../../../src/features/kv/core/requests/datacenter-fencing.js'
+import { Replica, type StoreReadResult } from '../../../src/features/kv/core/requests/replica.js'
+import type {
+  ReplicaResponse,
+  ReplicaRowRequest,
+} from '../../../src/features/kv/core/requests/request.js'
+import {
+  findRejectingFence,
+  withPresentedToken,
+} from '../../../src/features/kv/core/store/row-fence.js'
+import { decideWrite, HOLDER_OF_LOST_ROW } from '../../../src/features/kv/core/store/write-rules.js'
+import type { WriteOrigin, WriteResult } from '../../../src/features/kv/core/store/write-rules.js'
+import { hasGuardOrToken, type FenceToken } from '../../../src/features/kv/core/version.js'
 import type { Phase, Timeline } from './timeline.js'
 
 export interface Disk {

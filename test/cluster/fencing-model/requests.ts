@@ -4,13 +4,17 @@
  */
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'
-import type { HlcTime } from '../../../src/rows/hybrid-clock.js'
+import type { HlcTime } from '../../../src/features/kv/core/hybrid-clock.js'
 import type {
   ReplicaOperation,
   RowOperationOutcome,
-} from '../../../src/rows/requests/coordinator.js'
-import { createTarget, readRowSteps, writeRowSteps } from '../../../src/rows/requests/steps.js'
-import { encodeRowVersion } from '../../../src/rows/version.js'
+} from '../../../src/features/kv/core/requests/coordinator.js'
+import {
+  createTarget,
+  readRowSteps,
+  writeRowSteps,
+} from '../../../src/features/kv/core/requests/steps.js'
+import { encodeRowVersion } from '../../../src/features/kv/core/version.js'
 import { hostIdFor } from '../fixture.js'
 
 export interface ClientRequest {

@@ -11,7 +11,7 @@ import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import type { HostId } from '../../../src/gossip/identity.js'
 import { rangeContains } from '../../../src/ring/range.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { encodeRowKey, decodeRowLocation } from '../../../src/rows/row.js'
+import { encodeRowKey, decodeRowLocation } from '../../../src/features/kv/core/row.js'
 import { applyChanges, createAllAcks, hostIdFor, createJoiningNode } from '../fixture.js'
 
 export interface Topology {

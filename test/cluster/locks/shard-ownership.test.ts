@@ -11,7 +11,7 @@ import {
   computeShard,
   decodeGroupMemberships,
   encodeGroupMemberships,
-} from '../../../src/cluster/locks/shard-assignment.js'
+} from '../../../src/features/sharding/agent/shard-assignment.js'
 import { generateInitialTokens, decodeInitialTokens } from '../../../src/cluster/initial-tokens.js'
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Ring } from '../../../src/ring/ring.js'

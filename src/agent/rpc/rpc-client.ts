@@ -1,0 +1,254 @@
+/**
+ * The client end of an RPC connection. It sends the handshake, then multiplexes requests and
+ * streams by call ID. When the connection closes, all open calls fail.
+ */
+import type { Socket } from 'node:net'
+import { PendingCalls, type PendingCall } from '../../base/pending-calls.js'
+import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../base/rpc.js'
+import { machineClock, monotonic } from '../system/clock.js'
+import { decodeRpcRejection } from '../../base/rpc-rejection.js'
+import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
+import { encodeRpcHandshake, MAGIC, type RpcHandshake } from './rpc-handshake.js'
+import { RpcSocket, type Traffic, type RpcCloseReason } from './rpc-socket.js'
+
+/** An in-flight request or stream. */
+interface FramedCall extends PendingCall {
+  /**
+   * Handles a frame with this call's ID.
+   * @returns whether the call is finished
+   */
+  frame(frame: Frame): boolean
+}
+
+interface ConnectionListener {
+  /**
+   * Called if a request timed out and no bytes arrived in the meantime, so the connection may be
+   * dead.
+   */
+  silent(): void
+  ended(): void
+}
+
+export class ClientConnection {
+  private readonly wire: RpcSocket
+  private readonly listener: ConnectionListener
+  private readonly calls: PendingCalls<FramedCall>
+  private lastCallId = 0
+  private welcomed = false
+  private closeReason: RpcError | undefined
+
+  constructor(
+    socket: Socket,
+    handshake: RpcHandshake,
+    traffic: Traffic,
+    listener: ConnectionListener,
+  ) {
+    this.listener = listener
+    this.calls = new PendingCalls(machineClock, {
+      receivedCount: () => this.wire.received,
+      onUnresponsive: () => listener.silent(),
+      onDrained: () => this.wire.drop(),
+    })
+    this.wire = new RpcSocket(socket, traffic, new Uint8Array(), {
+      frame: (frame) => this.handleFrame(frame),
+      ended: (reason) => this.handleClose(reason),
+    })
+    this.wire.writeRaw(MAGIC)
+    this.wire.send('hello', 0, undefined, encodeRpcHandshake(handshake))
+  }
+
+  /** Whether no calls are in flight. */
+  get idle(): boolean {
+    return this.calls.size === 0
+  }
+
+  ask(method: string, body: Uint8Array, timeout: number): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      const call = this.nextCallId()
+      this.startCall(call, {
+        deadline: monotonic() + timeout,
+        frame: ({ kind, head, body: answer }) => {
+          if (kind === 'answer') resolve(answer)
+          else reject(decodeRpcRejection(head, answer))
+          return true
+        },
+        fail: reject,
+        onTimeout: () =>
+          reject(new RpcError('timeout', `no response to ${method} within ${timeout} ms`)),
+      })
+      this.wire.send('ask', call, Buffer.from(method), body)
+    })
+  }
+
+  /**
+   * Opens a stream and yields its chunks, with credit-based flow control. To abandon a stream,
+   * close the connection.
+   */
+  async *open(
+    method: string,
+    body: Uint8Array,
+    from: Uint8Array,
+    timeout: number,
+  ): AsyncGenerator<StreamChunk, void, undefined> {
+    const call = this.nextCallId()
+    const stream = new IncomingStream((credit) =>
+      this.wire.send('credit', call, encodeCredit(credit)),
+    )
+    this.startCall(call, stream)
+    this.wire.send('open', call, encodeStreamOpen(method, from), body)
+    yield* stream.readChunks(timeout)
+  }
+
+  /** Closes the connection once all in-flight calls have finished. */
+  closeWhenIdle(): void {
+    this.calls.retire()
+  }
+
+  close(reason: RpcError): void {
+    this.closeReason ??= reason
+    this.wire.drop()
+    this.calls.failAll(reason)
+  }
+
+  /**
+   * Call IDs have 32 bits and wrap around, which takes only days on a busy connection. ID 0 is
+   * reserved for the connection itself.
+   */
+  private nextCallId(): number {
+    return (this.lastCallId = (this.lastCallId % 0xffff_ffff) + 1)
+  }
+
+  private startCall(number: number, call: FramedCall): void {
+    if (this.wire.ended)
+      call.fail(this.closeReason ?? new RpcError('broken', 'the connection is closed'))
+    else this.calls.add(number, call)
+  }
+
+  private handleFrame(frame: Frame): void {
+    switch (frame.kind) {
+      case 'welcome':
+        this.welcomed = true
+        return
+      case 'deny':
+        this.close(decodeDenial(frame))
+        return
+      default:
+        if (this.calls.get(frame.call)?.frame(frame) === true) this.calls.finish(frame.call)
+    }
+  }
+
+  private handleClose(reason: RpcCloseReason): void {
+    this.calls.failAll(this.closeReason ?? createCloseError(reason, this.welcomed))
+    this.listener.ended()
+  }
+}
+
+function decodeDenial({ head, body }: Frame): RpcError {
+  return new RpcError(DENY_CONNECTION_LIMIT.equals(head) ? 'refused' : 'foreign', decodeUtf8(body))
+}
+
+/** An agent without --kv treats the handshake as malformed input and closes the connection. */
+const HANDSHAKE_CLOSED_MESSAGE =
+  'the peer closed the connection during the handshake: it has stopped, or runs without the key-value store'
+
+function createCloseError(reason: RpcCloseReason, welcomed: boolean): RpcError {
+  if (reason === 'refused') return new RpcError('unreachable', 'connection refused')
+  if (reason === 'lost' && !welcomed) return new RpcError('unreachable', HANDSHAKE_CLOSED_MESSAGE)
+  return new RpcError(
+    'broken',
+    reason === 'lost' ? 'connection lost' : `received an invalid frame (${reason})`,
+  )
+}
+
+function encodeStreamOpen(method: string, from: Uint8Array): Uint8Array {
+  const name = Buffer.from(method)
+  return Buffer.concat([Uint8Array.of(name.length >>> 8, name.length), name, from])
+}
+
+function encodeCredit(credit: number): Uint8Array {
+  const bytes = Buffer.allocUnsafe(4)
+  bytes.writeUInt32BE(credit, 0)
+  return bytes
+}
+
+function decodeUtf8(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString()
+}
+
+/** Credit is granted in batches of this size, to avoid a credit frame for every chunk. */
+const CREDIT_GRANT_BYTES = STREAM_WINDOW_BYTES / 8
+
+interface StreamEnd {
+  readonly error: RpcError | undefined
+}
+
+/**
+ * The receiving end of a stream. The sender may send as many bytes as it has credit for. Chunks are
+ * buffered here, and reading them grants the sender new credit.
+ */
+class IncomingStream {
+  private readonly sendCredit: (bytes: number) => void
+  /** Bounded by `STREAM_WINDOW_BYTES` plus one chunk. */
+  private readonly unreadChunks: StreamChunk[] = []
+  private ungrantedBytes = 0
+  private ending: StreamEnd | undefined
+  private wake: () => void = () => undefined
+
+  constructor(credit: (bytes: number) => void) {
+    this.sendCredit = credit
+  }
+
+  /**
+   * Handles a frame of this stream.
+   * @returns whether the stream is finished
+   */
+  frame({ kind, head, body }: Frame): boolean {
+    if (kind === 'piece') this.unreadChunks.push({ position: head, bytes: body })
+    else if (kind === 'end') this.ending = { error: undefined }
+    else this.ending = { error: decodeRpcRejection(head, body) }
+    this.wake()
+    return this.ending !== undefined
+  }
+
+  fail(error: RpcError): void {
+    this.ending ??= { error }
+    this.wake()
+  }
+
+  /**
+   * Yields chunks as they arrive.
+   * @param timeout the longest wait for a chunk, in milliseconds
+   */
+  async *readChunks(timeout: number): AsyncGenerator<StreamChunk, void, undefined> {
+    for (;;) {
+      const chunk = this.unreadChunks.shift()
+      if (chunk !== undefined) {
+        this.returnCredit(chunk.bytes.length)
+        yield chunk
+      } else if (this.ending === undefined) await this.waitForFrame(timeout)
+      else if (this.ending.error === undefined) return
+      else throw this.ending.error
+    }
+  }
+
+  private returnCredit(bytes: number): void {
+    this.ungrantedBytes += bytes
+    if (this.ungrantedBytes < CREDIT_GRANT_BYTES || this.ending !== undefined) return
+    this.sendCredit(this.ungrantedBytes)
+    this.ungrantedBytes = 0
+  }
+
+  private waitForFrame(timeout: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(
+        () => reject(new RpcError('timeout', `no stream chunk within ${timeout} ms`)),
+        timeout,
+      )
+      this.wake = () => {
+        clearTimeout(timer)
+        this.wake = () => undefined
+        resolve()
+      }
+    })
+  }
+}

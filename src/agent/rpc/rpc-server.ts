@@ -1,0 +1,234 @@
+/**
+ * The server end of an RPC connection. It validates the peer's handshake, responds to requests, and
+ * sends stream chunks as the peer grants credit.
+ */
+import type { Socket } from 'node:net'
+import { STREAM_WINDOW_BYTES, type StreamChunk, type Service } from '../../base/rpc.js'
+import { encodeRpcRejection } from '../../base/rpc-rejection.js'
+import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
+import {
+  MAX_HANDSHAKE_BYTES,
+  MAGIC,
+  findClusterMismatch,
+  decodeRpcHandshake,
+} from './rpc-handshake.js'
+import type { RpcHandshake } from './rpc-handshake.js'
+import { RpcSocket, type Traffic } from './rpc-socket.js'
+
+/** Per connection. At this limit the server stops reading until a request completes. */
+const MAX_IN_FLIGHT_REQUESTS = 256
+/**
+ * Per connection. Peers open each stream on its own connection, so this limit only guards against
+ * misuse.
+ */
+const MAX_STREAMS = 64
+export const HANDSHAKE_TIMEOUT_MS = 10_000
+
+interface OutgoingStream {
+  /** The number of bytes that the peer is ready to receive. */
+  credit: number
+  /** Whether the connection has ended. */
+  closed: boolean
+  /** Called when `credit` or `closed` has changed. */
+  wake: () => void
+}
+
+/** Limits the total body size of the requests being handled on one connection. */
+export const MAX_IN_FLIGHT_REQUEST_BYTES = 16 * 1024 * 1024
+
+/** What a server connection needs from the transport that accepted it. */
+export interface ConnectionHost {
+  /** Returns this node's identity. */
+  readonly introduce: () => RpcHandshake
+  readonly service: () => Service | undefined
+  readonly traffic: Traffic
+  /** Called when the peer's handshake has been accepted. */
+  onHandshake(): void
+  /** Called when the connection has ended. */
+  ended(): void
+}
+
+export class ServerConnection {
+  private readonly wire: RpcSocket
+  private readonly host: ConnectionHost
+  /** The peer's identity; undefined until the handshake completes. */
+  private peer: RpcHandshake | undefined
+  /** Open streams by call ID; at most `MAX_STREAMS`. */
+  private readonly streams = new Map<number, OutgoingStream>()
+  private rejected = false
+  private inFlightRequests = 0
+  private inFlightBytes = 0
+
+  constructor(socket: Socket, host: ConnectionHost) {
+    this.host = host
+    this.wire = new RpcSocket(socket, host.traffic, MAGIC, {
+      frame: (frame) => this.handleFrame(frame),
+      ended: () => {
+        for (const stream of this.streams.values()) closeStream(stream)
+        host.ended()
+      },
+    })
+    this.wire.setReadLimits(HANDSHAKE_TIMEOUT_MS, MAX_HANDSHAKE_BYTES)
+  }
+
+  /**
+   * Processes bytes that were read before the connection was identified as a data-plane connection.
+   */
+  receive(chunk: Buffer): void {
+    this.wire.receive(chunk)
+  }
+
+  /** Closes the connection because this node has too many, and sends the peer the reason. */
+  rejectOverLimit(reason: string): void {
+    this.rejected = true
+    this.wire.send('deny', 0, DENY_CONNECTION_LIMIT, Buffer.from(reason))
+    this.wire.end()
+  }
+
+  drop(): void {
+    this.wire.drop()
+  }
+
+  private handleFrame(frame: Frame): void {
+    const { peer } = this
+    if (this.rejected) return
+    if (peer === undefined) return this.handleHandshake(frame)
+    switch (frame.kind) {
+      case 'ask':
+        void this.handleRequest(frame, peer)
+        return
+      case 'open':
+        void this.handleStreamOpen(frame, peer)
+        return
+      case 'credit':
+        this.handleCredit(frame)
+        return
+      default:
+        this.dropMalformed()
+    }
+  }
+
+  private handleHandshake({ kind, body }: Frame): void {
+    const other = kind === 'hello' ? decodeRpcHandshake(body) : undefined
+    if (other === undefined) return this.dropMalformed()
+    const reason = findClusterMismatch(this.host.introduce(), other)
+    if (reason === undefined) {
+      this.peer = other
+      this.wire.markEstablished()
+      this.host.onHandshake()
+      this.wire.send('welcome', 0)
+      return
+    }
+    this.wire.send('deny', 0, undefined, Buffer.from(reason))
+    this.wire.end()
+  }
+
+  private dropMalformed(): void {
+    this.host.traffic.junk++
+    this.wire.drop()
+  }
+
+  private async handleRequest(
+    { call, head, body }: Frame,
+    { address }: RpcHandshake,
+  ): Promise<void> {
+    this.adjustInFlight(1, body.length)
+    try {
+      // Backpressure: do not handle more requests from a peer that is not reading its responses.
+      if (!this.wire.isWritable) await this.wire.waitUntilWritable()
+      const response = await this.requireService().answer(head.toString(), body, address)
+      this.wire.send('answer', call, undefined, response)
+    } catch (error) {
+      this.wire.send('refuse', call, ...encodeRpcRejection(error))
+    }
+    if (!this.wire.isWritable) await this.wire.waitUntilWritable()
+    this.adjustInFlight(-1, -body.length)
+  }
+
+  /** Updates the in-flight totals, and pauses reading while they are at their limits. */
+  private adjustInFlight(requests: number, bytes: number): void {
+    const before = this.isFull
+    this.inFlightRequests += requests
+    this.inFlightBytes += bytes
+    if (this.isFull !== before) this.wire.setPaused(this.isFull)
+  }
+
+  private get isFull(): boolean {
+    return (
+      this.inFlightRequests >= MAX_IN_FLIGHT_REQUESTS ||
+      this.inFlightBytes >= MAX_IN_FLIGHT_REQUEST_BYTES
+    )
+  }
+
+  private async handleStreamOpen(
+    { call, head, body }: Frame,
+    { address }: RpcHandshake,
+  ): Promise<void> {
+    const stream: OutgoingStream = {
+      credit: STREAM_WINDOW_BYTES,
+      closed: false,
+      wake: () => undefined,
+    }
+    try {
+      if (this.streams.size >= MAX_STREAMS)
+        throw new Error(`the limit of ${MAX_STREAMS} open streams is reached`)
+      this.streams.set(call, stream)
+      const { method, from } = decodeStreamOpen(head)
+      await this.sendChunks(call, stream, this.requireService().stream(method, body, from, address))
+      if (!stream.closed) this.wire.send('end', call)
+    } catch (error) {
+      if (!stream.closed) this.wire.send('refuse', call, ...encodeRpcRejection(error))
+    } finally {
+      this.streams.delete(call)
+    }
+  }
+
+  private async sendChunks(
+    call: number,
+    stream: OutgoingStream,
+    chunks: AsyncIterable<StreamChunk>,
+  ): Promise<void> {
+    const iterator = chunks[Symbol.asyncIterator]()
+    try {
+      for (;;) {
+        await this.waitForCredit(stream)
+        const next = stream.closed ? undefined : await iterator.next()
+        if (next === undefined || next.done === true) return
+        stream.credit -= next.value.bytes.length
+        if (!stream.closed) this.wire.send('piece', call, next.value.position, next.value.bytes)
+      }
+    } finally {
+      await iterator.return?.()
+    }
+  }
+
+  private async waitForCredit(stream: OutgoingStream): Promise<void> {
+    await this.wire.waitUntilWritable()
+    while (stream.credit <= 0 && !stream.closed)
+      await new Promise<void>((resolve) => (stream.wake = resolve))
+  }
+
+  private handleCredit({ call, head }: Frame): void {
+    const stream = this.streams.get(call)
+    if (stream === undefined || head.length !== 4) return
+    stream.credit += head.readUInt32BE(0)
+    stream.wake()
+  }
+
+  private requireService(): Service {
+    const service = this.host.service()
+    if (service === undefined) throw new Error('this node is not ready for requests yet')
+    return service
+  }
+}
+
+function closeStream(stream: OutgoingStream): void {
+  stream.closed = true
+  stream.wake()
+}
+
+function decodeStreamOpen(head: Buffer): { method: string; from: Uint8Array } {
+  const [high = 0, low = 0] = head
+  const end = 2 + high * 256 + low
+  return { method: head.toString(undefined, 2, end), from: head.subarray(end) }
+}

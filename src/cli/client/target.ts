@@ -1,0 +1,61 @@
+/**
+ * Chooses the agent that a command contacts: --api or MURMUR_API if set, else a running agent of
+ * the local cluster in this directory, else the default address.
+ */
+import { join } from 'node:path'
+import { command, type MessageText } from '../../base/message.js'
+import { DEFAULT_API } from '../../client/address.js'
+import { parseApiUrl } from './api.js'
+import { listLocalAgents, type ListedAgent } from '../../features/local-cluster/cli/cluster.js'
+import { LOCAL_DIR } from './local-cluster-directory.js'
+import type { CommandContext } from '../command-context.js'
+
+/**
+ * Returns the URL of the agent to contact. On a terminal, prints a notice if a local agent was
+ * chosen automatically.
+ *
+ * @param apiFlag HOST:PORT, a URL, or the name of an agent of the local cluster
+ */
+export function resolveTargetUrl(apiFlag: string | undefined, context: CommandContext): string {
+  const explicit = getExplicitApi(apiFlag, context.env)
+  if (explicit !== '') return parseApiUrl(findLocalApi(explicit, context) ?? explicit)
+  const first = findFirstRunning(context)
+  if (first === undefined) return parseApiUrl(DEFAULT_API)
+  if (context.err.terminal) {
+    context.err.write(`Using ${first.name} (${first.api}) of the local cluster in ${LOCAL_DIR}.\n`)
+  }
+  return parseApiUrl(first.api)
+}
+
+/**
+ * Returns the value of --api or else MURMUR_API, or '' if neither is set. An empty value counts as
+ * unset.
+ */
+export function getExplicitApi(apiFlag: string | undefined, env: CommandContext['env']): string {
+  return [apiFlag, env['MURMUR_API']].find(Boolean) ?? ''
+}
+
+/** Returns the URL of a running agent of the local cluster, if there is one. */
+export function findRunningAgentUrl(context: CommandContext): string | undefined {
+  const first = findFirstRunning(context)
+  return first === undefined ? undefined : parseApiUrl(first.api)
+}
+
+/** Returns the command that restarts the stopped local agent at this URL, if there is one. */
+export function findRestartCommand(url: string, { cwd }: CommandContext): MessageText | undefined {
+  const agents = listLocalAgents(join(cwd, LOCAL_DIR))
+  const stopped = agents.find(({ api, running }) => !running && parseApiUrl(api) === url)
+  // If no agent is running, the default advice applies: `murmur local up` starts them all.
+  return stopped && agents.some(({ running }) => running)
+    ? command('local restart', stopped.name)
+    : undefined
+}
+
+function findFirstRunning({ cwd }: CommandContext): ListedAgent | undefined {
+  return listLocalAgents(join(cwd, LOCAL_DIR)).find((agent) => agent.running)
+}
+
+function findLocalApi(name: string, context: CommandContext): string | undefined {
+  if (!/^n\d+$/.test(name)) return undefined
+  return listLocalAgents(join(context.cwd, LOCAL_DIR)).find((agent) => agent.name === name)?.api
+}

@@ -1,0 +1,111 @@
+/**
+ * RPC between application instances. It uses the agent's port, but separate connections from row
+ * traffic, because a call may take long and must not delay row requests.
+ */
+import type { Address } from '../../../base/machine.js'
+import { RpcError, type CallOptions, type Rpc, type Service } from '../../../base/rpc.js'
+import { ServiceRouter } from '../../../base/service-router.js'
+import type { Node } from '../../../cluster/node.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { Configuration } from '../../../agent/configuration/configuration.js'
+import type { Listener } from '../../../agent/events/journal.js'
+import type { AgentTransport } from '../../../agent/net/transport.js'
+import { deferred, type Deferred } from '../../../agent/system/deferred.js'
+import type { AgentDataPlane } from '../../kv/agent/agent-data-plane.js'
+import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
+
+interface ApplicationRpcDeps {
+  readonly rpc: Pick<Rpc, 'ask' | 'close'>
+  addressOf(hostId: HostId): Address | undefined
+  /** Whether the host is a live member, in this agent's view. */
+  isPresent(hostId: HostId): boolean
+  /** Subscribes to all agent events. */
+  subscribe(listener: Listener): () => void
+  serve(prefix: string, service: Partial<Service>): void
+}
+
+export class ApplicationRpc {
+  private readonly deps: ApplicationRpcDeps
+  /** Each call's recipient, and a deferred that fails the call. Bounded by the callers. */
+  private readonly inFlight = new Set<{ readonly to: HostId; readonly end: Deferred<never> }>()
+  private readonly unsubscribe: () => void
+
+  constructor(deps: ApplicationRpcDeps) {
+    this.deps = deps
+    this.unsubscribe = deps.subscribe(({ event }) => {
+      if (event.startsWith('member.')) this.failCallsToDownHosts()
+    })
+  }
+
+  /** Handles all methods that begin with `prefix` and a slash. */
+  serve(prefix: string, service: Partial<Service>): void {
+    this.deps.serve(prefix, service)
+  }
+
+  /**
+   * Sends a request.
+   *
+   * @throws {RpcError} also as soon as the host is marked down
+   */
+  async ask(
+    to: HostId,
+    method: string,
+    body: Uint8Array,
+    options: CallOptions,
+  ): Promise<Uint8Array> {
+    // Check liveness first, because a down member keeps its address.
+    const address = this.deps.isPresent(to) ? this.deps.addressOf(to) : undefined
+    if (address === undefined) throw new RpcError('unreachable', `${to} is not a live member`)
+    const call = { to, end: deferred<never>() }
+    this.inFlight.add(call)
+    try {
+      const response = this.deps.rpc.ask(address, method, body, options)
+      return await Promise.race([response, call.end.promise])
+    } finally {
+      this.inFlight.delete(call)
+    }
+  }
+
+  close(): Promise<void> {
+    this.unsubscribe()
+    return this.deps.rpc.close()
+  }
+
+  /**
+   * The connection to a dead or paused host can stay open, so its calls would otherwise wait until
+   * they time out.
+   */
+  private failCallsToDownHosts(): void {
+    for (const { to, end } of this.inFlight)
+      if (!this.deps.isPresent(to)) end.reject(new RpcError('broken', 'the node is down'))
+  }
+}
+
+/** The components of a running agent that application RPC needs. */
+interface AgentComponents {
+  readonly configuration: Pick<Configuration, 'cluster'>
+  readonly node: Node
+  readonly address: Address
+  readonly transport: AgentTransport
+  readonly data: Pick<AgentDataPlane, 'serve'> | undefined
+  subscribe(listener: Listener): () => void
+}
+
+export function openApplicationRpc(components: AgentComponents): ApplicationRpc {
+  const { configuration, node, address, transport, data } = components
+  const rpc = createNodeRpc(node, transport, configuration.cluster, address)
+  const services = new ServiceRouter()
+  if (data === undefined) {
+    rpc.serve(services)
+    transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
+  }
+  return new ApplicationRpc({
+    rpc,
+    addressOf: (hostId) => node.addressOf(hostId),
+    isPresent: (hostId) => node.isPresent(hostId),
+    subscribe: (listener) => components.subscribe(listener),
+    // A data plane already receives all RPC connections, so register with it if there is one.
+    serve: (prefix, service) =>
+      (data ?? { serve: services.add.bind(services) }).serve(prefix, service),
+  })
+}

@@ -1,0 +1,87 @@
+/**
+ * Wire formats for channels: the metadata entry that describes an application instance, and message
+ * chunks.
+ */
+import {
+  decodePrefix,
+  checked,
+  encodeToBytes,
+  list,
+  remainingBytes,
+  struct,
+  text,
+  varint,
+  type Infer,
+} from '../../../base/codec.js'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.js'
+import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
+
+/** The metadata entry with the application's URL and open channels. */
+export const APPLICATION_METADATA_KEY = 'ownProgram'
+
+export const MAX_URL_BYTES = 2048
+/** Per application instance. */
+export const MAX_CHANNELS = 64
+
+const ApplicationMetadata = struct({
+  /** The application's HTTP URL, or '' if it has none. */
+  url: text(MAX_URL_BYTES),
+  channels: list(text(MAX_NAME_BYTES), MAX_CHANNELS),
+})
+export type ApplicationMetadata = Infer<typeof ApplicationMetadata>
+
+export function encodeApplicationMetadata(metadata: ApplicationMetadata): Uint8Array {
+  return encodeToBytes(
+    ApplicationMetadata,
+    metadata,
+    MAX_URL_BYTES + (MAX_CHANNELS + 1) * (MAX_NAME_BYTES + 2),
+  )
+}
+
+export function decodeApplicationMetadata(bytes: Uint8Array): ApplicationMetadata | undefined {
+  return decodePrefix(ApplicationMetadata, bytes)
+}
+
+export const MAX_CHANNEL_MESSAGE_BYTES: number = 16 * 1024 * 1024
+/** An upper bound on the fields before a chunk's payload. */
+const MAX_CHUNK_HEADER_BYTES = 256
+/** A chunk must fit in one RPC request. */
+const MAX_CHUNK_PAYLOAD_BYTES = MAX_RPC_PAYLOAD_BYTES - MAX_CHUNK_HEADER_BYTES
+
+/** A whole message, or one of its consecutive chunks. */
+const ChannelChunk = struct({
+  channel: text(MAX_NAME_BYTES),
+  /** The sender's host ID. */
+  from: text(MAX_NAME_BYTES),
+  /** The message's sequence number, unique per sender. */
+  message: varint,
+  /** The chunk's byte offset in the message and, below, the message's total size. */
+  at: varint,
+  size: checked(varint, (size) => size <= MAX_CHANNEL_MESSAGE_BYTES),
+  bytes: remainingBytes,
+})
+export type ChannelChunk = Infer<typeof ChannelChunk>
+
+/** Splits a message into encoded chunks, one per RPC request. */
+export function encodeMessageChunks(
+  message: Omit<ChannelChunk, 'at' | 'size'>,
+): readonly Uint8Array[] {
+  const size = message.bytes.length
+  return Array.from({ length: Math.max(1, Math.ceil(size / MAX_CHUNK_PAYLOAD_BYTES)) }, (_, i) => {
+    const at = i * MAX_CHUNK_PAYLOAD_BYTES
+    return encodeChannelChunk({
+      ...message,
+      at,
+      size,
+      bytes: message.bytes.subarray(at, at + MAX_CHUNK_PAYLOAD_BYTES),
+    })
+  })
+}
+
+export function encodeChannelChunk(chunk: ChannelChunk): Uint8Array {
+  return encodeToBytes(ChannelChunk, chunk, MAX_CHUNK_HEADER_BYTES + chunk.bytes.length)
+}
+
+export function decodeChannelChunk(body: Uint8Array): ChannelChunk | undefined {
+  return decodePrefix(ChannelChunk, body)
+}

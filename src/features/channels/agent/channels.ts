@@ -1,0 +1,474 @@
+/**
+ * Messaging between the instances of an application. Each agent gossips its application's URL and
+ * open channels, so messages go only to instances that listen.
+ *
+ * Messages from one instance to another share a connection and are delivered in order. Delivery is
+ * at most once: a message without a response may have arrived, and is never resent.
+ */
+import { describeValue } from '../../../base/describe-value.js'
+import type { Millis } from '../../../base/machine.js'
+import {
+  MAX_RPC_PAYLOAD_BYTES,
+  RpcError,
+  ServiceRejection,
+  UNKNOWN_SERVICE_CODE,
+  unknownMethodError,
+  unknownStreamError,
+  type Service,
+} from '../../../base/rpc.js'
+import { errorMessage } from '../../../base/error-details.js'
+import { utf8Length } from '../../../base/utf8.js'
+import type { Endpoint } from '../../../cluster/reports/endpoints.js'
+import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
+import { callListenerSafely, type Listener } from '../../../agent/events/journal.js'
+import {
+  MAX_CHANNELS,
+  MAX_CHANNEL_MESSAGE_BYTES,
+  encodeMessageChunks,
+  APPLICATION_METADATA_KEY,
+  encodeApplicationMetadata,
+  decodeChannelChunk,
+  decodeApplicationMetadata,
+  MAX_URL_BYTES,
+  type ChannelChunk,
+} from './channel-codec.js'
+import { ChannelError } from './channel-error.js'
+import type { ApplicationRpc } from './application-rpc.js'
+
+/** A node, together with the application instance that embeds its agent. */
+export interface ProgramNode extends Endpoint {
+  /** The application's HTTP URL. Absent if it has published none or is not running. */
+  readonly url?: string
+}
+
+/** The application's callbacks for a channel. */
+export interface ChannelOptions {
+  /**
+   * Handles a message from another instance. It may return the response as bytes or a promise of
+   * bytes, or return nothing. Messages from one instance arrive in order, and wait for earlier
+   * responses only if 256 are outstanding.
+   *
+   * @param from the sender's host ID
+   */
+  answer?(bytes: Uint8Array, from: HostId): unknown
+  /**
+   * Called when another instance opens the channel, and initially for each that already has it
+   * open.
+   */
+  joined?(instance: ProgramNode): void
+  /** Called when another instance closes the channel, leaves or goes down. */
+  left?(instance: ProgramNode): void
+}
+
+/** Options for sending a message. */
+export interface SendOptions {
+  /** How long to wait for the response, in milliseconds. Defaults to 15,000. */
+  readonly wait?: Millis | undefined
+}
+
+/** One instance's result of `sendAll`. */
+export type ChannelReply =
+  | { readonly from: ProgramNode; readonly answer: Uint8Array; readonly error?: undefined }
+  | { readonly from: ProgramNode; readonly answer?: undefined; readonly error: ChannelError }
+
+/**
+ * Messages between the instances of an application.
+ *
+ * @example
+ *   const news = agent.channel('news', { answer: (bytes) => void showToBrowsers(bytes) })
+ *   await news.sendAll(new TextEncoder().encode('breaking'))
+ */
+export interface ProgramChannel extends Disposable {
+  readonly name: string
+  /** The other instances that currently have the channel open. */
+  readonly others: readonly ProgramNode[]
+  /**
+   * Sends a message to one instance. Resolves with its response, which is empty if its handler
+   * returns nothing.
+   *
+   * @param to the recipient's host ID
+   * @throws {ChannelError}
+   */
+  send(to: HostId, bytes: Uint8Array, options?: SendOptions): Promise<Uint8Array>
+  /**
+   * Sends a message to all other instances, and resolves with each one's result.
+   *
+   * @throws {ChannelError} if the message cannot be sent at all
+   */
+  sendAll(bytes: Uint8Array, options?: SendOptions): Promise<readonly ChannelReply[]>
+  close(): void
+}
+
+export interface ChannelsDeps {
+  readonly hostId: HostId
+  readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
+  endpoint(hostId: HostId): ProgramNode | undefined
+  /** Returns the value of a metadata key for every live member, including this agent. */
+  getMetadata(key: string): ReadonlyMap<HostId, Uint8Array>
+  /** @returns the reason if the entry was rejected */
+  publish(key: string, value: Uint8Array | null): string | undefined
+  subscribe(listener: Listener): () => void
+  warn(text: string): void
+}
+
+/**
+ * The RPC service and its only method. The method name ends in the recipient's host ID, because
+ * another instance may have taken over the address.
+ */
+const SERVICE_PREFIX = 'channel'
+const SEND_METHOD_PREFIX = `${SERVICE_PREFIX}/send/`
+/** The rejection code if the recipient does not have the channel open. */
+const ABSENT_CODE = 'channel.absent'
+
+const DEFAULT_TIMEOUT_MS: Millis = 15_000
+/**
+ * Per recipient, so that a paused instance cannot exhaust the memory of all others. A single
+ * message may use the whole limit.
+ */
+export const MAX_IN_FLIGHT_BYTES: number = MAX_CHANNEL_MESSAGE_BYTES
+/** Added to each message's size, so that many small messages count too. */
+const MESSAGE_OVERHEAD_BYTES = 1024
+
+/**
+ * Truncates errors thrown by `answer`. An error too large for a frame would close the connection
+ * for all messages.
+ */
+const MAX_ERROR_CHARS = 65_536
+
+const EMPTY_RESPONSE = new Uint8Array()
+
+/** Another instance, as described by its metadata. */
+interface PeerInstance {
+  readonly node: ProgramNode
+  readonly channels: readonly string[]
+}
+
+interface PartialMessage {
+  readonly message: number
+  readonly chunks: Uint8Array[]
+  length: number
+}
+
+export class Channels implements Service {
+  private readonly deps: ChannelsDeps
+  /** By name. Bounded by `MAX_CHANNELS`. */
+  private readonly open = new Map<string, OpenChannel>()
+  /** By recipient. Bounded by the cluster's members. */
+  private readonly inFlightBytes = new Map<HostId, number>()
+  /** By sender. Bounded: one per live member. */
+  private readonly partialMessages = new Map<HostId, PartialMessage>()
+  /** A cache, or undefined after a membership change. Bounded by the cluster's members. */
+  private peers: readonly PeerInstance[] | undefined
+  private refreshTimer: NodeJS.Immediate | undefined
+  private readonly unsubscribe: () => void
+  private lastMessageId = 0
+  private ownUrl = ''
+  private closed = false
+
+  constructor(deps: ChannelsDeps) {
+    this.deps = deps
+    this.unsubscribe = deps.subscribe(({ event }) => {
+      if (event.startsWith('member.')) this.scheduleRefresh()
+    })
+    deps.rpc.serve(SERVICE_PREFIX, this)
+  }
+
+  get url(): string | undefined {
+    return this.ownUrl === '' ? undefined : this.ownUrl
+  }
+
+  /** @throws {TypeError} if the value is not an HTTP or HTTPS URL */
+  set url(url: string | undefined) {
+    const isValid = url === undefined || (/^https?:/.test(url) && URL.canParse(url))
+    if (!isValid || utf8Length(url ?? '') > MAX_URL_BYTES)
+      throw new TypeError(`Invalid URL ${url}: expected one such as http://10.0.0.5:8080.`)
+    this.ownUrl = url ?? ''
+    const rejection = this.publish()
+    if (rejection !== undefined)
+      this.deps.warn(`Cannot publish the application's URL: ${rejection}`)
+  }
+
+  /** @throws {ChannelError} */
+  channel(name: string, options: ChannelOptions = {}): ProgramChannel {
+    if (typeof name !== 'string' || name === '' || utf8Length(name) > MAX_NAME_BYTES)
+      throw new ChannelError('channel.name', 'Invalid channel name.')
+    if (this.open.has(name))
+      throw new ChannelError('channel.twice', `The channel ${name} is already open.`)
+    if (this.open.size >= MAX_CHANNELS)
+      throw new ChannelError(
+        'channel.full',
+        `The limit of ${MAX_CHANNELS} open channels has been reached.`,
+      )
+    const channel = new OpenChannel(name, options, this)
+    this.open.set(name, channel)
+    const rejection = this.publish()
+    if (rejection !== undefined) {
+      this.open.delete(name)
+      throw new ChannelError(
+        'channel.full',
+        `Cannot announce the channel ${name} to other nodes: ${rejection}.`,
+      )
+    }
+    this.scheduleRefresh()
+    return channel
+  }
+
+  removeChannel(name: string): void {
+    if (this.open.delete(name) && !this.closed) this.publish()
+  }
+
+  /** Closes all channels when the agent stops. */
+  close(): void {
+    this.closed = true
+    this.unsubscribe()
+    clearImmediate(this.refreshTimer)
+    for (const channel of this.open.values()) channel.close()
+  }
+
+  /** Returns the other instances that have the channel open. */
+  listPeers(name: string): readonly ProgramNode[] {
+    this.peers ??= [...this.deps.getMetadata(APPLICATION_METADATA_KEY)].flatMap(
+      ([hostId, bytes]) => {
+        const node = hostId === this.deps.hostId ? undefined : this.deps.endpoint(hostId)
+        const metadata = decodeApplicationMetadata(bytes)
+        return node === undefined || metadata === undefined
+          ? []
+          : [{ node, channels: metadata.channels }]
+      },
+    )
+    return this.peers.filter(({ channels }) => channels.includes(name)).map(({ node }) => node)
+  }
+
+  /**
+   * Encodes a message as chunks that can be sent to any number of instances.
+   *
+   * @throws {ChannelError}
+   */
+  encodeMessage(channel: string, bytes: Uint8Array): readonly Uint8Array[] {
+    if (!(bytes instanceof Uint8Array))
+      throw new TypeError(`A message must be a Uint8Array, not ${describeValue(bytes)}.`)
+    const size = bytes.length
+    if (size > MAX_CHANNEL_MESSAGE_BYTES)
+      throw new ChannelError(
+        'channel.long',
+        `The message has ${size} bytes; the limit is ${MAX_CHANNEL_MESSAGE_BYTES}.`,
+      )
+    const message = ++this.lastMessageId
+    return encodeMessageChunks({ channel, from: this.deps.hostId, message, bytes })
+  }
+
+  /** @throws {ChannelError} */
+  async send(
+    to: HostId,
+    chunks: readonly Uint8Array[],
+    { wait }: SendOptions,
+  ): Promise<Uint8Array> {
+    if (typeof to !== 'string')
+      throw new TypeError(
+        `The recipient must be the \`hostId\` of an instance, not ${describeValue(to)}.`,
+      )
+    if (wait !== undefined && !(wait >= 0))
+      throw new RangeError(`wait must be a non-negative number of milliseconds, not ${wait}`)
+    const name = this.deps.endpoint(to)?.name ?? to
+    const size = chunks.reduce((sum, { length }) => sum + length, MESSAGE_OVERHEAD_BYTES)
+    const before = this.inFlightBytes.get(to) ?? 0
+    if (before > 0 && before + size > MAX_IN_FLIGHT_BYTES) {
+      const message = `${name} has not yet responded to ${before} bytes of earlier messages.`
+      throw new ChannelError('channel.busy', message)
+    }
+    this.inFlightBytes.set(to, before + size)
+    try {
+      // All chunks are sent synchronously, so no other message can come between them.
+      const options = { timeout: wait ?? DEFAULT_TIMEOUT_MS, lane: SERVICE_PREFIX }
+      const answers = await Promise.all(
+        chunks.map((chunk) => this.deps.rpc.ask(to, SEND_METHOD_PREFIX + to, chunk, options)),
+      )
+      return answers.at(-1) ?? EMPTY_RESPONSE
+    } catch (error) {
+      throw error instanceof RpcError ? toChannelError(name, error) : error
+    } finally {
+      const left = (this.inFlightBytes.get(to) ?? 0) - size
+      if (left > 0) this.inFlightBytes.set(to, left)
+      else this.inFlightBytes.delete(to)
+    }
+  }
+
+  async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
+    const chunk = method.startsWith(SEND_METHOD_PREFIX) ? decodeChannelChunk(body) : undefined
+    if (chunk === undefined) throw unknownMethodError(method)
+    if (method !== SEND_METHOD_PREFIX + this.deps.hostId)
+      throw new ServiceRejection(ABSENT_CODE, 'another instance now has its address')
+    const channel = this.open.get(chunk.channel)
+    if (channel === undefined)
+      throw new ServiceRejection(ABSENT_CODE, `the channel ${chunk.channel} is not open there`)
+    const bytes = this.reassemble(chunk)
+    return bytes === undefined ? EMPTY_RESPONSE : channel.handleMessage(bytes, chunk.from)
+  }
+
+  stream(method: string): never {
+    throw unknownStreamError(method)
+  }
+
+  /** Returns the message once its last chunk has arrived, and undefined before that. */
+  private reassemble({ from, message, at, size, bytes }: ChannelChunk): Uint8Array | undefined {
+    if (at === 0 && bytes.length === size) return bytes
+    const partial = at === 0 ? { message, chunks: [], length: 0 } : this.partialMessages.get(from)
+    if (partial?.message !== message || partial.length !== at)
+      throw new Error('an earlier chunk of the message is missing')
+    partial.chunks.push(bytes)
+    partial.length += bytes.length
+    this.partialMessages.set(from, partial)
+    if (partial.length < size) return undefined
+    this.partialMessages.delete(from)
+    return Buffer.concat(partial.chunks)
+  }
+
+  private publish(): string | undefined {
+    const channels = [...this.open.keys()]
+    const isEmpty = channels.length === 0 && this.ownUrl === ''
+    const value = isEmpty ? null : encodeApplicationMetadata({ url: this.ownUrl, channels })
+    return this.deps.publish(APPLICATION_METADATA_KEY, value)
+  }
+
+  /** Coalesces a burst of membership events into one round of callbacks. */
+  private scheduleRefresh(): void {
+    this.peers = undefined
+    this.refreshTimer ??= setImmediate(() => {
+      this.refreshTimer = undefined
+      for (const from of this.partialMessages.keys())
+        if ((this.deps.endpoint(from)?.liveness ?? 'down') === 'down')
+          this.partialMessages.delete(from)
+      for (const channel of this.open.values()) channel.notifyMembershipChanges()
+    })
+  }
+}
+
+/**
+ * Converts an error thrown by `answer` for the sender: its own message, followed by that of its
+ * cause.
+ */
+function toHandlerError(error: unknown): Error {
+  const messages = new Set([
+    ...(error instanceof Error ? [error.message] : []),
+    errorMessage(error),
+  ])
+  messages.delete('')
+  return new Error([...messages].join(': ').slice(0, MAX_ERROR_CHARS))
+}
+
+function toChannelError(name: string, error: RpcError): ChannelError {
+  const { trouble, code, message } = error
+  switch (trouble) {
+    case 'closed':
+      return new ChannelError('channel.closed', 'This agent has stopped.', error)
+    case 'refused':
+      return code === ABSENT_CODE || code === UNKNOWN_SERVICE_CODE
+        ? new ChannelError(
+            'channel.absent',
+            `Cannot deliver the message to ${name}: ${message}.`,
+            error,
+          )
+        : new ChannelError(
+            'channel.failed',
+            `${name} failed to handle the message: ${message}`,
+            error,
+          )
+    case 'unreachable':
+    case 'foreign':
+      return new ChannelError(
+        'channel.absent',
+        `${name} is unreachable or has no open channels.`,
+        error,
+      )
+    default:
+      return new ChannelError(
+        'channel.unsure',
+        `No response from ${name} (${message}). The message may have been delivered.`,
+        error,
+      )
+  }
+}
+
+class OpenChannel implements ProgramChannel {
+  readonly name: string
+  private readonly options: ChannelOptions
+  private readonly channels: Channels
+  /** The instances already reported through `joined`. Bounded by the cluster's members. */
+  private notifiedPeers = new Map<HostId, ProgramNode>()
+  private closed = false
+
+  constructor(name: string, options: ChannelOptions, manager: Channels) {
+    this.name = name
+    this.options = options
+    this.channels = manager
+  }
+
+  get others(): readonly ProgramNode[] {
+    return this.closed ? [] : this.channels.listPeers(this.name)
+  }
+
+  async send(to: HostId, bytes: Uint8Array, options: SendOptions = {}): Promise<Uint8Array> {
+    return this.channels.send(to, this.encodeMessage(bytes), options)
+  }
+
+  async sendAll(bytes: Uint8Array, options: SendOptions = {}): Promise<readonly ChannelReply[]> {
+    const chunks = this.encodeMessage(bytes)
+    return Promise.all(
+      this.others.map(async (from): Promise<ChannelReply> => {
+        try {
+          return { from, answer: await this.channels.send(from.hostId, chunks, options) }
+        } catch (error) {
+          if (error instanceof ChannelError) return { from, error }
+          throw error
+        }
+      }),
+    )
+  }
+
+  /** Runs the application's handler and validates its response. */
+  async handleMessage(bytes: Uint8Array, from: HostId): Promise<Uint8Array> {
+    let answer: unknown
+    try {
+      answer = await this.options.answer?.(bytes, from)
+    } catch (error) {
+      throw toHandlerError(error)
+    }
+    if (answer === undefined) return EMPTY_RESPONSE
+    if (!(answer instanceof Uint8Array))
+      throw new Error(`\`answer\` must return a Uint8Array, not ${describeValue(answer)}`)
+    if (answer.length > MAX_RPC_PAYLOAD_BYTES)
+      throw new Error(
+        `the response has ${answer.length} bytes; the limit is ${MAX_RPC_PAYLOAD_BYTES}`,
+      )
+    return answer
+  }
+
+  /** Calls `left` and `joined` for the changes since the last call. */
+  notifyMembershipChanges(): void {
+    const now = new Map(this.others.map((instance) => [instance.hostId, instance]))
+    const before = this.notifiedPeers
+    this.notifiedPeers = now
+    // A callback may close the channel.
+    for (const [hostId, instance] of before)
+      if (!this.closed && !now.has(hostId))
+        callListenerSafely((departed) => this.options.left?.(departed), instance)
+    for (const [hostId, instance] of now)
+      if (!this.closed && !before.has(hostId))
+        callListenerSafely((arrived) => this.options.joined?.(arrived), instance)
+  }
+
+  close(): void {
+    if (this.closed) return
+    this.closed = true
+    this.channels.removeChannel(this.name)
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  private encodeMessage(bytes: Uint8Array): readonly Uint8Array[] {
+    if (this.closed) throw new ChannelError('channel.closed', `The channel ${this.name} is closed.`)
+    return this.channels.encodeMessage(this.name, bytes)
+  }
+}

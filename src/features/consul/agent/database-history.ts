@@ -1,0 +1,84 @@
+/**
+ * `GET /v1/databases/NAME`: the history of a database's PostgreSQL primaries, with the current
+ * liveness of their hosts.
+ */
+import { groupBy } from '../../../base/group-by.js'
+import {
+  formatDatabaseName,
+  type DatabaseHistoryResponse,
+} from '../../../client/database-schemas.js'
+import { getNodeName } from '../../../cluster/record/record.js'
+import { LockError } from '../../locks/agent/lock-error.js'
+import { HttpResponse } from '../../../agent/api/http-response.js'
+import { toLockErrorResponse } from '../../locks/agent/lock-clients.js'
+import { errorResponse } from '../../../agent/api/error-response.js'
+import { collectFindings } from '../../../agent/api/ring-reports.js'
+import type { PrimaryTerm, ApiSources } from '../../../agent/api/sources.js'
+
+type HistorySources = Pick<ApiSources, 'primaries' | 'view' | 'record'>
+
+export async function serveDatabaseHistories(sources: HistorySources): Promise<HttpResponse> {
+  const all = await sources.primaries().catch(toLockErrorResponse)
+  if (all instanceof HttpResponse) return all
+  return new HttpResponse(200, { databases: groupTermsByDatabase(all, sources) })
+}
+
+function groupTermsByDatabase(
+  all: readonly PrimaryTerm[],
+  sources: HistorySources,
+): readonly DatabaseHistoryResponse[] {
+  const groups = groupBy(all, ({ namespace, database }) => JSON.stringify([namespace, database]))
+  return [...groups.values()].flatMap(([first, ...more]) => {
+    if (first === undefined) return []
+    const { namespace, database } = first
+    const terms = [first, ...more].map((term) => toTermResponse(term, sources))
+    return [{ ...(namespace !== undefined && { namespace }), database, terms }]
+  })
+}
+
+/** @param name the Patroni scope, or `NAMESPACE/SCOPE` if several databases share that scope */
+export async function serveDatabaseHistory(
+  name: string,
+  sources: ApiSources,
+): Promise<HttpResponse> {
+  const all = await sources.primaries().catch((error: unknown) => {
+    const found = collectFindings(sources).find(({ database }) => database === name)
+    if (found === undefined || !(error instanceof LockError)) return toLockErrorResponse(error)
+    return errorResponse(503, error.code, `${found.what}. ${error.message}`, found.steps)
+  })
+  if (all instanceof HttpResponse) return all
+  const histories = groupTermsByDatabase(all, sources)
+  const history =
+    histories.find((each) => formatDatabaseName(each) === name) ??
+    histories.find(({ database }) => database === name)
+  if (history !== undefined) return new HttpResponse(200, history)
+  const known = histories.map(formatDatabaseName).sort().join(', ')
+  const next =
+    known === ''
+      ? 'No Patroni cluster uses this agent. See docs/postgresql.md.'
+      : `Known databases: ${known}.`
+  return errorResponse(404, 'database.unknown', `Unknown database ${name}.`, next)
+}
+
+function toTermResponse(
+  { primary, host, since, until, heard }: PrimaryTerm,
+  sources: HistorySources,
+): DatabaseHistoryResponse['terms'][number] {
+  const member = sources.view().members.find(({ hostId }) => hostId === host)
+  const name = member?.name ?? getNodeName(sources.record()?.record, host)
+  const seen = {
+    liveness: member?.liveness ?? null,
+    seenSince: member ? toIsoString(member.since) : null,
+  }
+  return {
+    primary,
+    node: { hostId: host, name, ...seen },
+    since: toIsoString(since),
+    until: until === null ? null : toIsoString(until),
+    silentSince: heard === null ? null : toIsoString(heard),
+  }
+}
+
+function toIsoString(time: number): string {
+  return new Date(time).toISOString()
+}

@@ -1,0 +1,240 @@
+/**
+ * The listener for the Consul-compatible API. It needs its own port, because the agent's API also
+ * has `/v1/kv`.
+ *
+ * Patroni retries only after status 500 or a broken connection. Its Consul libraries recognize 400,
+ * 401, 403, 404 and 5xx, and python3-consul treats any other error status, such as 408, as success.
+ * Retryable requests are therefore rejected by closing the connection, and invalid ones with 400.
+ */
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
+import { hostname } from 'node:os'
+import { isLoopback, joinAddress } from '../../../base/address.js'
+import type { Address } from '../../../base/machine.js'
+import type { Role } from '../../../client/route.js'
+import { HttpResponse, sendResponse } from '../../../agent/api/http-response.js'
+import type { AccessControl } from '../../security/api/access.js'
+import { hasRole } from '../../security/api/grants.js'
+import { readBody } from '../../../agent/api/body.js'
+import { checkHostAndOrigin } from '../../../agent/api/origin-check.js'
+import { ConnectionGate } from '../../../agent/api/connection-gate.js'
+import { closePort, closeServer, createServer } from '../../../agent/api/web-server.js'
+import { machineClock, wallTime } from '../../../agent/system/clock.js'
+import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
+import type { Finding } from '../../../cluster/reports/finding.js'
+import type { EventDetails } from '../../../agent/events/events.js'
+import type { Journal } from '../../../agent/events/journal.js'
+import type { Log } from '../../../agent/events/log.js'
+import { createSystemRandom } from '../../../agent/system/entropy.js'
+import { errorMessage } from '../../../base/error-details.js'
+import type { AgentLocks } from '../../locks/agent/locks.js'
+import type { ServiceSources } from '../../services/agent/services.js'
+import { isBoundTo, type ListeningAddress } from '../../../agent/net/listening-address.js'
+import { listenTcp, resolveHost } from '../../../agent/net/sockets.js'
+import { handleConsulCall } from './kv-session-handlers.js'
+import { isServiceUpdate } from './catalogue-handlers.js'
+import { ConsulStore } from './consul-store.js'
+import { checkStoreCapacity } from './capacity.js'
+import { findUnwritableDatabases } from './unwritable.js'
+
+export interface ConsulListener {
+  readonly address: Address
+  readonly posts: readonly ListeningAddress[]
+  /**
+   * Findings about databases that accept no writes. Empty before the first request.
+   * @param outage why the store is unavailable
+   */
+  findUnwritableDatabases(outage: Finding<string> | undefined): Finding[]
+  /** Resolves when the port is free. */
+  close(): Promise<void>
+}
+
+/** What the listener needs of its agent. */
+export interface ConsulSources {
+  readonly locks: Pick<AgentLocks, 'read' | 'write'>
+  readonly log: Pick<Log, 'say'>
+  readonly journal: Pick<Journal, 'localNode'>
+  readonly services: ServiceSources
+  /** Called when a database has a new primary. */
+  reportNewPrimary(succession: EventDetails['database.primary']): void
+  /**
+   * Called after each change: with a finding if the store is nearly full, otherwise with undefined.
+   */
+  reportPatroniStoreFull(finding: Finding | undefined): void
+  /** The current ring record. */
+  record(): EncodedRecord | undefined
+}
+
+const SETTING = 'consul'
+/**
+ * Matches the request with which Patroni reads all keys of its database. Captures the key prefix.
+ */
+const DATABASE_READ_PATTERN = /^\/v1\/kv\/([\w./-]+\/)\?(?:.*&)?recurse/
+/** Limit on the databases that are remembered from such requests. */
+const MAX_REQUESTED_FOLDERS = 64
+
+/**
+ * @param sources resolves when the agent has started; requests wait for it
+ * @param access undefined if authentication is disabled
+ * @throws {OperatorError} if the address cannot be bound
+ */
+export async function openConsul(
+  place: { readonly host: string; readonly port: number },
+  sources: Promise<ConsulSources>,
+  access: AccessControl | undefined,
+): Promise<ConsulListener> {
+  const host = await resolveHost(place.host, SETTING)
+  const permittedHosts = {
+    boundToLoopback: isLoopback(host),
+    names: [place.host, hostname()],
+    anyName: true,
+  }
+  let registry: ConsulStore | undefined
+  const requestedFolders = new Set<string>()
+  let hasWarned = false
+
+  const handleRequest = async (
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<HttpResponse> => {
+    const { url: target = '', headers } = request
+    const method = getEffectiveMethod(request)
+    const why = checkHostAndOrigin(
+      { method, host: headers.host, origin: headers.origin },
+      permittedHosts,
+    )
+    if (why !== undefined) return new HttpResponse(403, why)
+    const url = new URL(target, 'http://agent')
+    copyTokenToAuthorization(request, url)
+    const grant = access?.grantShownBy(request)
+    const mayRegister = access === undefined || (grant !== undefined && hasRole(grant, 'operate'))
+    const authorization = access?.admit(
+      request,
+      response,
+      getRequiredRole(method, url.pathname, mayRegister),
+    )
+    if (authorization instanceof HttpResponse)
+      return new HttpResponse(403, `Permission denied: ${getBodyText(authorization)}`)
+    const body = await readBody(request, response)
+    if (body instanceof HttpResponse) return new HttpResponse(400, getBodyText(body))
+    const agent = await sources
+    registry ??= createRegistry(agent, address, access !== undefined)
+    const [, folder] = DATABASE_READ_PATTERN.exec(target) ?? []
+    if (folder !== undefined && requestedFolders.size < MAX_REQUESTED_FOLDERS)
+      requestedFolders.add(folder)
+    if (!mayRegister && !hasWarned && isServiceUpdate(method, url.pathname)) {
+      hasWarned = true
+      agent.log.say(
+        'warn',
+        `Ignoring service registrations from ${grant?.name}: its API token lacks the role operate.`,
+      )
+    }
+    const disconnected = new AbortController()
+    response.once('close', () => {
+      if (!response.writableFinished) disconnected.abort()
+    })
+    return handleConsulCall(
+      { method, path: url.pathname, query: url.searchParams, body, signal: disconnected.signal },
+      registry,
+      { known: agent.services.known, own: mayRegister ? agent.services.own : undefined },
+      () => agent.record()?.record,
+    )
+  }
+
+  const listener: RequestListener = (request, response) =>
+    void handleRequest(request, response)
+      .catch((error: unknown) => new HttpResponse(500, errorMessage(error)))
+      .then((result) => sendResponse(result, request, response))
+  const server = createServer()
+  const gate = new ConnectionGate(server, listener, { isTerse: true })
+  const port = await listenTcp(server, host, place.port, SETTING)
+  const address = joinAddress(host, port)
+  const listeningAddress = {
+    address: `HTTP ${address} (Consul API)`,
+    isListening: () => isBoundTo(port, server),
+    reopen: () => listenTcp(closePort(server), host, port, SETTING),
+  }
+  return {
+    address,
+    posts: [listeningAddress],
+    findUnwritableDatabases: (outage) =>
+      registry === undefined
+        ? []
+        : findUnwritableDatabases(
+            {
+              document: registry.latest,
+              silence: registry.msSinceLastResponse,
+              asked: requestedFolders,
+            },
+            outage,
+          ),
+    close: async () => {
+      gate.close()
+      registry?.close()
+      await closeServer(server)
+    },
+  }
+}
+
+/**
+ * With Debian's python3-consul, Patroni deregisters services by GET, so that is treated as PUT.
+ * Other GET requests must not change state, because any web page can trigger them.
+ */
+function getEffectiveMethod({ method = '', url = '', headers }: IncomingMessage): string {
+  const isPatroni = headers['user-agent']?.startsWith('Patroni/') === true
+  return isPatroni && url.startsWith('/v1/agent/service/deregister/') ? 'PUT' : method
+}
+
+/** @param mayRegister whether the client has the role `operate` */
+function getRequiredRole(method: string, path: string, mayRegister: boolean): Role {
+  // Reading the catalogue needs only `read`. Patroni's keys need `rows`.
+  if (method === 'GET' && !path.startsWith('/v1/kv/')) return 'read'
+  // Patroni treats any rejection as an outage, so its registrations are admitted with `rows` and
+  // then ignored.
+  const isIgnoredRegistration = !mayRegister && /^\/v1\/agent\/service\/(de)?register/.test(path)
+  return isServiceUpdate(method, path) && !isIgnoredRegistration ? 'operate' : 'rows'
+}
+
+/**
+ * Called on the first request, so that an agent without a Patroni never has to follow the store.
+ */
+function createRegistry(
+  agent: ConsulSources,
+  address: Address,
+  requiresToken: boolean,
+): ConsulStore {
+  const { locks, log, journal } = agent
+  const generator = createSystemRandom()
+  return new ConsulStore({
+    locks,
+    clock: machineClock,
+    wall: wallTime,
+    self: journal.localNode.hostId,
+    random: () => generator.between(0, 1),
+    onExpired: (name) =>
+      log.say('warn', `The Consul session of ${name} expired: it was not renewed within its TTL.`),
+    onChange: (document, size) =>
+      agent.reportPatroniStoreFull(checkStoreCapacity(document, size, address, requiresToken)),
+    onPrimary: ({ namespace = '', database, primary, since }, before) =>
+      agent.reportNewPrimary({
+        namespace,
+        database,
+        primary,
+        before: before?.primary ?? null,
+        since: new Date(since).toISOString(),
+        silentSince: before?.heard ? new Date(before.heard).toISOString() : null,
+      }),
+  })
+}
+
+/**
+ * Consul clients send the token in `X-Consul-Token` or `?token=`, but access control reads
+ * `Authorization`.
+ */
+function copyTokenToAuthorization({ headers }: IncomingMessage, { searchParams }: URL): void {
+  const token = headers['x-consul-token'] ?? searchParams.get('token')
+  if (token !== null && token !== '') headers.authorization ??= `Bearer ${String(token)}`
+}
+
+function getBodyText({ body }: HttpResponse): string {
+  return typeof body === 'string' ? body : JSON.stringify(body)
+}

@@ -1,0 +1,84 @@
+/**
+ * Expires sessions that are no longer renewed. Every agent that serves Patroni watches all
+ * sessions.
+ *
+ * If a session's renewal count stays the same for twice its TTL (as in Consul), the agent ends it
+ * with an update that is conditional on that count. An agent that was paused or has a faulty clock
+ * can therefore expire a session late, but cannot override a newer renewal.
+ */
+import type { Millis } from '../../../base/machine.js'
+import type { ServiceClock } from '../../../base/timers.js'
+import { MAX_CLOCK_DRIFT } from '../../../cluster/locks/timing.js'
+import type { ConsulDocument } from './document.js'
+
+/** All agents try to expire the same session, so a random delay reduces conflicts. */
+const EXPIRY_JITTER_MS: Millis = 100
+/** Delay before another attempt to expire a session, if too few voters responded. */
+const EXPIRY_RETRY_MS: Millis = 3000
+
+export interface ObservedSession {
+  readonly renewals: number
+  /** When this renewal count was first seen, in epoch milliseconds. */
+  readonly heard: number
+  /** On the monotonic clock. */
+  readonly dueAt: Millis
+}
+
+export interface SessionWatchOptions {
+  readonly clock: ServiceClock
+  /** Returns a number from 0 to 1. */
+  readonly random: () => number
+  /** Epoch milliseconds. */
+  readonly wall: () => number
+  /** Called with the name of a session that this agent has expired. */
+  readonly onExpired: (name: string) => void
+}
+
+/** @param end ends a session unless it was renewed meanwhile, and returns whether it did */
+export function watchSessions(
+  { clock, random, wall, onExpired }: SessionWatchOptions,
+  end: (id: string, seen: ObservedSession) => Promise<boolean>,
+) {
+  let sessions: ConsulDocument['sessions'] = new Map()
+  /** By session ID. Bounded by the sessions in the document. */
+  const seen = new Map<string, ObservedSession>()
+  let disarm = (): void => undefined
+  let isClosed = false
+
+  const arm = (): void => {
+    disarm()
+    const due = Math.min(...[...seen.values()].map(({ dueAt }) => dueAt))
+    if (due === Infinity || isClosed) return
+    disarm = clock.after(Math.max(1, due - clock.now()), () => void expireDueSessions())
+  }
+
+  const expireDueSessions = async (): Promise<void> => {
+    const now = clock.now()
+    for (const [id, session] of seen) {
+      if (session.dueAt > now) continue
+      seen.set(id, { ...session, dueAt: now + EXPIRY_RETRY_MS })
+      const name = sessions.get(id)?.name ?? id
+      if (await end(id, session).catch(() => false)) onExpired(name)
+    }
+    arm()
+  }
+
+  return {
+    /** Updates the timers from the sessions in the latest document. */
+    see: (latest: ConsulDocument['sessions']): void => {
+      sessions = latest
+      for (const id of seen.keys()) if (!sessions.has(id)) seen.delete(id)
+      for (const [id, session] of sessions) {
+        if (seen.get(id)?.renewals === session.renewals) continue
+        const dueAt =
+          clock.now() + 2 * session.ttl * (1 + MAX_CLOCK_DRIFT) + random() * EXPIRY_JITTER_MS
+        seen.set(id, { renewals: session.renewals, heard: wall(), dueAt })
+      }
+      arm()
+    },
+    close: (): void => {
+      isClosed = true
+      disarm()
+    },
+  }
+}

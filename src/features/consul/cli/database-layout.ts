@@ -1,0 +1,30 @@
+/** Formats the current PostgreSQL primary, and why each previous primary lost the role. */
+import {
+  formatDatabaseName,
+  type DatabaseHistoryResponse,
+} from '../../../client/database-schemas.js'
+import { NO_COLOURS, type Colours } from '../../../cli/command-context.js'
+import { formatFormerPrimary } from './former-primary.js'
+import { formatAge, formatDateTime } from '../../../cli/layout/time.js'
+
+export function formatDatabaseHistory(
+  history: DatabaseHistoryResponse,
+  now: number,
+  colours: Colours = NO_COLOURS,
+): string[] {
+  const { terms } = history
+  const database = formatDatabaseName(history)
+  const [last, ...earlier] = terms
+  if (last === undefined) return [`No primary of ${database} is known.`]
+  const former = last.until === null ? earlier : terms
+  const head =
+    last.until === null
+      ? `${colours.bold(database)}: ${colours.bold(last.primary)} has been the primary ${formatSince(last.since, now)}, on node ${last.node.name}.`
+      : `${colours.bold(database)}: ${colours.red('no primary')} ${formatSince(last.until, now)}.`
+  return [head, ...former.map((term) => `Previous primary: ${formatFormerPrimary(term)}`)]
+}
+
+function formatSince(time: string, now: number): string {
+  const at = Date.parse(time)
+  return `since ${formatDateTime(at)} (${formatAge(at, now)})`
+}

@@ -1,0 +1,31 @@
+/**
+ * `GET /` and `/runbook`: the web pages, each built as a single HTML file. They are read on every
+ * request and not cached.
+ */
+import { readFile } from 'node:fs/promises'
+import { errorResponse } from '../../../agent/api/error-response.js'
+import { HttpResponse } from '../../../agent/api/http-response.js'
+
+/**
+ * The location of the pages relative to the CLI bundle, the compiled library and the source tree.
+ */
+const PAGE_DIRECTORIES = ['..', '../..', '../../../dist']
+
+const HEADERS = {
+  'content-type': 'text/html; charset=utf-8',
+  // The page declares the rest of its policy itself, but `frame-ancestors` works only as a header.
+  'content-security-policy': "frame-ancestors 'none'",
+  'x-content-type-options': 'nosniff',
+  'referrer-policy': 'no-referrer',
+  'cache-control': 'no-cache',
+}
+
+export async function servePage(name: 'dashboard' | 'runbook'): Promise<HttpResponse> {
+  for (const directory of PAGE_DIRECTORIES) {
+    const path = new URL(`${directory}/${name}.html`, import.meta.url)
+    const page = await readFile(path).catch(() => undefined)
+    if (page !== undefined) return new HttpResponse(200, page, HEADERS)
+  }
+  const message = 'This build of the agent does not include the web pages.'
+  return errorResponse(404, 'dashboard.missing', message, 'Run `npm run build`, then reload.')
+}

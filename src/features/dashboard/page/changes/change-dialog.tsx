@@ -1,0 +1,229 @@
+/** The dialog for one change: it previews the effect, then submits the change. */
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import * as v from 'valibot'
+import type { PreviewResponse } from '../../../../client/change-schemas.js'
+import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../../../client/identity-headers.js'
+import { getResponseSchema } from '../../../../client/route-types.js'
+import { isErrorResponse, formatRequestError, sendJsonRequest as request } from '../live/api.js'
+import { CopyableCommand, AgentMessage } from '../message.js'
+import type { ChangeDraft, DraftInput } from './draft.js'
+import { Preview } from './preview.js'
+
+export interface ChangeTarget {
+  readonly hostId: string
+  /** Null if there is no ring. */
+  readonly clusterId: string | null
+}
+
+interface ChangeDialogProps {
+  readonly draft: ChangeDraft
+  /**
+   * The agent and cluster that the page showed when the dialog opened. The page's address may lead
+   * to another agent by now.
+   */
+  readonly target: ChangeTarget
+  readonly onSubmitted: () => void
+  readonly onClose: () => void
+}
+
+const SUBMITTED_MESSAGE = 'Submitted. The change continues even if you close this page.'
+const UNKNOWN_OUTCOME_MESSAGE =
+  'No response from the agent. The change may have been applied; check before you retry.'
+
+/** The dialog's progress: nothing sent yet, previewed, rejected or submitted. */
+type Stage =
+  | { readonly kind: 'open' }
+  | { readonly kind: 'previewed'; readonly preview: PreviewResponse }
+  | { readonly kind: 'refused'; readonly says: string }
+  | { readonly kind: 'asked' }
+
+export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDialogProps) {
+  const dialogRef = useRef<HTMLDialogElement>(null)
+  const first = Object.fromEntries((draft.fields ?? []).map(({ name, value }) => [name, value]))
+  const [input, setInput] = useState<DraftInput>({ values: first, isRisked: false })
+  const [typed, setTyped] = useState('')
+  const [stage, setStage] = useState<Stage>({ kind: 'open' })
+  /** Whether the change has been sent and its response is pending. */
+  const [isSent, setSent] = useState(false)
+  const { build, command, problem } = draft.request(input)
+  /** Responses to earlier requests are ignored, because the input has changed since. */
+  const latestRequestId = useRef(0)
+  const send = async (dry: boolean): Promise<void> => {
+    const requestId = ++latestRequestId.current
+    const updateStage = (nextStage: Stage): void => {
+      if (requestId === latestRequestId.current) setStage(nextStage)
+    }
+    if (problem !== undefined) {
+      updateStage({ kind: 'refused', says: problem })
+      return
+    }
+    if (!dry) setSent(true)
+    try {
+      const response = await request({
+        ...build(dry),
+        headers: buildIdentityHeaders(draft, target),
+      })
+      if (dry)
+        updateStage({
+          kind: 'previewed',
+          preview: v.parse(getResponseSchema('POST /v1/changes'), response),
+        })
+      else {
+        updateStage({ kind: 'asked' })
+        onSubmitted()
+      }
+    } catch (error) {
+      updateStage({
+        kind: 'refused',
+        says: dry || isErrorResponse(error) ? formatRequestError(error) : UNKNOWN_OUTCOME_MESSAGE,
+      })
+    }
+    if (!dry) setSent(false)
+  }
+  useEffect(() => dialogRef.current?.showModal(), [])
+  // A change with input fields is previewed on request, not on every keystroke.
+  const isPreviewedAtOnce = draft.hasPreview && draft.fields === undefined
+  // A layout effect, because on a busy page the next key press can precede the next frame, and
+  // Enter must not act on a stale preview.
+  useLayoutEffect(() => {
+    latestRequestId.current++
+    setStage({ kind: 'open' })
+    if (isPreviewedAtOnce) void send(true)
+  }, [input])
+  const canSubmit = draft.hasPreview
+    ? stage.kind === 'previewed' &&
+      (stage.preview.verdict === 'done' || stage.preview.verdict === 'waits')
+    : stage.kind !== 'asked'
+  // A row key may begin or end with a space, so the untrimmed input is accepted too.
+  const isConfirmed =
+    draft.confirmationText === undefined || [typed, typed.trim()].includes(draft.confirmationText)
+  return (
+    <dialog ref={dialogRef} class="card" onClose={onClose} aria-labelledby="change-title">
+      <form
+        class="change"
+        onSubmit={(event) => {
+          event.preventDefault()
+          // Pressing Enter twice must submit the change only once.
+          if (isSent || stage.kind === 'asked') return
+          if (!canSubmit || isConfirmed) void send(draft.hasPreview && !canSubmit)
+        }}
+      >
+        <h2 id="change-title">{draft.title}</h2>
+        {draft.description !== undefined && <p class="words">{draft.description}</p>}
+        <Fields draft={draft} input={input} isSent={isSent} onInputChange={setInput} />
+        <div role="status">
+          {stage.kind === 'previewed' && <Preview preview={stage.preview} />}
+          {stage.kind === 'refused' && (
+            <p class="grave">
+              <AgentMessage text={stage.says} />
+            </p>
+          )}
+          {stage.kind === 'asked' && <p>{draft.doneMessage ?? SUBMITTED_MESSAGE}</p>}
+        </div>
+        {stage.kind !== 'asked' && canSubmit && draft.confirmationText !== undefined && (
+          <label>
+            To confirm, type <strong>{draft.confirmationText}</strong>{' '}
+            <input
+              name="confirm"
+              autocomplete="off"
+              spellcheck={false}
+              value={typed}
+              onInput={(event) => setTyped(event.currentTarget.value)}
+            />
+          </label>
+        )}
+        <p class="soft">
+          Equivalent command: <CopyableCommand>{command}</CopyableCommand>
+        </p>
+        <p class="buttons">
+          {stage.kind !== 'asked' && (
+            <button
+              type="submit"
+              class="strong"
+              disabled={canSubmit && !isConfirmed}
+              onClick={(event) => {
+                // Otherwise the second click of a double click on "Preview" would submit the change
+                // unseen.
+                if (event.detail > 1) event.preventDefault()
+              }}
+            >
+              {canSubmit ? draft.title : 'Preview'}
+            </button>
+          )}
+          <button type="button" onClick={() => dialogRef.current?.close()}>
+            {stage.kind === 'asked' ? 'Close' : 'Cancel'}
+          </button>
+        </p>
+      </form>
+    </dialog>
+  )
+}
+
+/** Builds the headers that make an agent reject a request intended for another agent or cluster. */
+function buildIdentityHeaders(
+  { targetsAgent }: ChangeDraft,
+  { hostId, clusterId }: ChangeTarget,
+): Record<string, string> {
+  return {
+    ...(targetsAgent === true && { [HOST_ID_HEADER]: hostId }),
+    ...(clusterId !== null && { [CLUSTER_ID_HEADER]: clusterId }),
+  }
+}
+
+interface FieldsProps {
+  readonly draft: ChangeDraft
+  readonly input: DraftInput
+  /** Disables editing while the change is in flight, since an edit would discard its response. */
+  readonly isSent: boolean
+  readonly onInputChange: (input: DraftInput) => void
+}
+
+type Control = HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement
+
+function Fields({ draft, input, isSent, onInputChange }: FieldsProps) {
+  const { values, isRisked } = input
+  const set = (name: string, value: string): void =>
+    onInputChange({ isRisked, values: { ...values, [name]: value } })
+  return (
+    <>
+      {(draft.fields ?? []).map(({ name, label, choices, isMultiline }) => {
+        const controlProps = {
+          name,
+          value: values[name] ?? '',
+          onInput: ({ currentTarget }: { readonly currentTarget: Control }) =>
+            set(name, currentTarget.value),
+        }
+        const typed = { ...controlProps, autocomplete: 'off', spellcheck: false, readOnly: isSent }
+        return (
+          <label key={name}>
+            {label}{' '}
+            {choices !== undefined ? (
+              <select {...controlProps} disabled={isSent}>
+                {choices.map((each) => (
+                  <option key={each} value={each}>
+                    {each}
+                  </option>
+                ))}
+              </select>
+            ) : isMultiline === true ? (
+              <textarea rows={3} {...typed} />
+            ) : (
+              <input {...typed} />
+            )}
+          </label>
+        )
+      })}
+      {draft.risk !== undefined && (
+        <label>
+          <input
+            type="checkbox"
+            checked={isRisked}
+            disabled={isSent}
+            onChange={(event) => onInputChange({ values, isRisked: event.currentTarget.checked })}
+          />{' '}
+          {draft.risk}
+        </label>
+      )}
+    </>
+  )
+}

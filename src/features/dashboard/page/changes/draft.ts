@@ -1,0 +1,315 @@
+/**
+ * The changes that the dashboard offers. Each draft describes the fields of its dialog and builds
+ * the API request from their values.
+ */
+import { compareNatural } from '../../../../base/natural-order.js'
+import { shellQuote } from '../../../../base/shell-quote.js'
+import type { NodeResponse } from '../../../../client/response-schemas.js'
+import {
+  parseReplicationFactors,
+  formatReplicationError,
+} from '../../../../client/replication-factors.js'
+import { buildHttpRequest, type HttpRequestSpec } from '../../../../client/route-types.js'
+import type { ChangeBody } from '../../../../client/request-schemas.js'
+
+export interface ChangeDraft {
+  readonly title: string
+  /** A description of the effect, for changes that the agent cannot preview. */
+  readonly description?: string
+  readonly fields?: readonly DraftField[]
+  /** The label of a checkbox that accepts a risk, like `--force` on the command line. */
+  readonly risk?: string
+  /** Text that the user must type to confirm a destructive change. */
+  readonly confirmationText?: string
+  /**
+   * The message shown after submitting. The default says that the change continues in the
+   * background.
+   */
+  readonly doneMessage?: string
+  /** The role that a token needs for the change; `operate` by default. */
+  readonly role?: string
+  /** Whether the change applies to the agent that serves the page rather than to its cluster. */
+  readonly targetsAgent?: true
+  /** Whether the agent can preview the change. */
+  readonly hasPreview: boolean
+  readonly request: (given: DraftInput) => DraftRequest
+}
+
+export interface DraftField {
+  readonly name: string
+  readonly label: string
+  readonly value: string
+  /** The values to choose from. If absent, the field takes free text. */
+  readonly choices?: readonly string[]
+  /** Whether the value may have several lines. */
+  readonly isMultiline?: boolean
+}
+
+/** What the user has entered. */
+export interface DraftInput {
+  /** The field values by field name. */
+  readonly values: Readonly<Record<string, string>>
+  /** Whether the risk is accepted. */
+  readonly isRisked: boolean
+}
+
+export interface DraftRequest {
+  /**
+   * Builds the HTTP request.
+   * @param dry whether to request only a preview
+   */
+  readonly build: (dry: boolean) => HttpRequestSpec
+  /** The equivalent command line. */
+  readonly command: string
+  /** A validation error, if the input is invalid. */
+  readonly problem?: string
+}
+
+function createRingRequest(body: ChangeBody, command: string): DraftRequest {
+  const dryBody = { ...body, dry: true }
+  const question = (dry: boolean): HttpRequestSpec =>
+    buildHttpRequest('POST /v1/changes', { body: dry ? dryBody : body })
+  return { build: question, command }
+}
+
+/** Builds a `murmur` command line, skipping empty arguments. */
+function formatCommand(...args: readonly string[]): string {
+  return ['murmur', ...args.filter((word) => word !== '').map(shellQuote)].join(' ')
+}
+
+/**
+ * Builds a command line that ends with user-supplied text, inserting `--` if any of it looks like a
+ * flag.
+ */
+export function formatCommandWithText(command: string, ...texts: readonly string[]): string {
+  const end = texts.some((text) => text.startsWith('-')) ? ' --' : ''
+  return [`murmur ${command}${end}`, ...texts.map(shellQuote)].join(' ')
+}
+
+/** The request uses the host ID, because two nodes may share a name. */
+export function decommissionDraft(node: NodeRef): ChangeDraft {
+  const { hostId, name } = node
+  return {
+    title: `Decommission ${name}`,
+    risk: 'Force, even if fewer nodes or racks remain than the replication factor needs',
+    hasPreview: true,
+    request: ({ isRisked: force }) =>
+      createRingRequest(
+        { kind: 'leave', node: hostId, force },
+        formatCommand('decommission', toNodeArgument(node), force ? '--force' : ''),
+      ),
+  }
+}
+
+interface NodeRef {
+  readonly hostId: string
+  readonly name: string
+  /**
+   * Whether another node has the same name, for example this node's former identity before it lost
+   * its disk.
+   */
+  readonly hasDuplicateName?: boolean
+}
+
+/** Returns the node's name, or its host ID if the name is ambiguous. */
+function toNodeArgument({ hostId, name, hasDuplicateName }: NodeRef): string {
+  return hasDuplicateName === true ? hostId : name
+}
+
+/** Never accepts data loss; that requires `murmur remove --accept-data-loss`. */
+export function removeDraft(nodes: readonly NodeRef[]): ChangeDraft {
+  const names = nodes.map(({ name }) => name)
+  return {
+    title: `Remove ${names.join(', ')}`,
+    confirmationText: names.join(' '),
+    hasPreview: true,
+    request: () =>
+      createRingRequest(
+        { kind: 'remove', nodes: nodes.map(({ hostId }) => hostId), acceptDataLoss: false },
+        formatCommand('remove', ...nodes.map(toNodeArgument)),
+      ),
+  }
+}
+
+/**
+ * @param candidates the names of possible replacements: nodes that are up and not yet ring members
+ */
+export function replaceDraft(node: NodeRef, candidates: readonly string[]): ChangeDraft {
+  const { hostId, name } = node
+  const by = { name: 'by', label: 'Replacement', value: candidates[0] ?? '', choices: candidates }
+  return {
+    title: `Replace ${name}`,
+    fields: [by],
+    risk: 'Accept data loss in ranges that have no quorum of live replicas',
+    confirmationText: name,
+    hasPreview: true,
+    request: ({ values: { by = '' }, isRisked: acceptDataLoss }) =>
+      createRingRequest(
+        { kind: 'replace', node: hostId, by, acceptDataLoss },
+        formatCommand(
+          'replace',
+          toNodeArgument(node),
+          '--by',
+          by,
+          acceptDataLoss ? '--accept-data-loss' : '',
+        ),
+      ),
+  }
+}
+
+export function forgetDraft(node: NodeRef): ChangeDraft {
+  const { hostId, name } = node
+  return createSimpleDraft(
+    `Forget ${name}`,
+    { kind: 'forget', node: hostId },
+    ['forget', toNodeArgument(node)],
+    false,
+  )
+}
+
+export const bootstrapDraft: ChangeDraft = {
+  ...createSimpleDraft('Bootstrap the ring', { kind: 'found' }, ['cluster', 'bootstrap'], false),
+  description:
+    'All nodes that are up now become its initial members. Nodes started later join automatically.',
+}
+
+export function cancelDraft(id: string, what: string): ChangeDraft {
+  return createSimpleDraft(`Cancel: ${what || id}`, { kind: 'cancel', id }, ['cancel', id], true)
+}
+
+export const rebalanceDraft: ChangeDraft = {
+  title: 'Rebalance the ring',
+  fields: [{ name: 'bar', label: 'Max. imbalance (ratio to rack mean)', value: '1.05' }],
+  hasPreview: true,
+  request: ({ values: { bar = '' } }) =>
+    createRingRequest(
+      { kind: 'rebalance', bar: Number(bar) },
+      formatCommand('rebalance', '--max-imbalance', bar),
+    ),
+}
+
+/** @param replication in the form of `--replication`: `dc1=3,dc2=2` */
+export function keyspaceDraft(
+  kind: 'create' | 'alter',
+  name: string,
+  replication: string,
+): ChangeDraft {
+  const replicationField = { name: 'replication', label: 'Replication factor', value: replication }
+  return {
+    title: kind === 'create' ? 'Create a keyspace' : `Alter ${name}`,
+    fields:
+      kind === 'create'
+        ? [{ name: 'name', label: 'Name', value: name }, replicationField]
+        : [replicationField],
+    hasPreview: true,
+    request: ({ values }) => {
+      const named = values['name'] ?? name
+      const wanted = (values['replication'] ?? '').trim().replaceAll(/ *= */g, '=')
+      const read = parseReplicationFactors(wanted)
+      const request = createRingRequest(
+        { kind, keyspace: named, replication: read ?? {} },
+        formatCommand('keyspace', kind, named, '--replication', wanted),
+      )
+      return read === undefined
+        ? { ...request, problem: `Replication factor: ${formatReplicationError(wanted)}` }
+        : request
+    },
+  }
+}
+
+/** Proposes three replicas in each datacenter that has ring members. */
+export function createKeyspaceDraft(
+  nodes: readonly Pick<NodeResponse, 'dc' | 'state'>[],
+): ChangeDraft {
+  const members = nodes.filter(({ state }) => state !== 'left' && state !== 'joining')
+  const dcs = [...new Set(members.map(({ dc }) => dc))].sort(compareNatural)
+  return keyspaceDraft('create', '', dcs.map((dc) => `${dc}=3`).join())
+}
+
+export function dropKeyspaceDraft(name: string): ChangeDraft {
+  const body = { kind: 'drop', keyspace: name } as const
+  return {
+    ...createSimpleDraft(`Drop ${name}`, body, ['keyspace', 'drop', name], true),
+    confirmationText: name,
+  }
+}
+
+export function configureDraft(name: string, value: string): ChangeDraft {
+  return {
+    title: `Set ${name}`,
+    // A single-line field would drop the line breaks.
+    fields: [
+      { name: 'value', label: 'Value (empty resets it)', value, isMultiline: value.includes('\n') },
+    ],
+    hasPreview: true,
+    request: ({ values: { value: wanted = '' } }) =>
+      createRingRequest(
+        { kind: 'configure', name, value: wanted },
+        wanted === ''
+          ? formatCommand('config', 'reset', name)
+          : formatCommandWithText('config set', name, wanted),
+      ),
+  }
+}
+
+export const upgradeDraft = createSimpleDraft(
+  'Upgrade the feature level',
+  { kind: 'upgrade' },
+  ['config', 'upgrade'],
+  true,
+)
+
+/** Stops the agent that serves this page. */
+export function stopDraft(mode: 'drain' | 'leave', name: string): ChangeDraft {
+  return {
+    title: mode === 'drain' ? `Stop ${name} for a restart` : `Stop ${name} and mark it as left`,
+    targetsAgent: true,
+    risk: 'Force, even if this breaks a quorum',
+    confirmationText: name,
+    hasPreview: false,
+    request: ({ isRisked }) => ({
+      build: () => buildHttpRequest(`POST /v1/${mode}`, isRisked ? {} : { safe: true }),
+      command: formatCommand(mode, name, isRisked ? '' : '--if-safe'),
+    }),
+  }
+}
+
+/**
+ * Starts a repair ahead of schedule.
+ * @param name the keyspace, or '' for all
+ */
+export function repairDraft(name: string): ChangeDraft {
+  return {
+    title: name === '' ? 'Repair all keyspaces' : `Repair ${name}`,
+    hasPreview: false,
+    request: () => ({
+      build: () =>
+        buildHttpRequest('POST /v1/repair', { body: name === '' ? {} : { keyspace: name } }),
+      command: formatCommand('repair', 'now', name),
+    }),
+  }
+}
+
+/**
+ * Creates a draft without input fields.
+ * @param args the arguments of the equivalent command
+ */
+function createSimpleDraft(
+  title: string,
+  body: ChangeBody,
+  args: readonly string[],
+  previewed: boolean,
+): ChangeDraft {
+  const request = createRingRequest(body, formatCommand(...args))
+  return { title, hasPreview: previewed, request: () => request }
+}
+
+/**
+ * Converts a replication description to the form of `--replication`.
+ * @param replication `NetworkTopologyStrategy {dc1=3, dc2=2}` or `SimpleStrategy {3}`
+ */
+export function toReplicationFlag(replication: string): string {
+  const [, kind = '', inner = ''] = /^(\w+) \{(.*)\}$/.exec(replication) ?? []
+  // Remove only the spaces after commas, since a datacenter name may contain spaces.
+  return kind === 'SimpleStrategy' ? `simple:${inner}` : inner.replaceAll(', ', ',')
+}

@@ -1,0 +1,35 @@
+/** Formats values for the dashboard. Unknown sizes and shares are shown as ''. */
+import { formatBytes } from '../../../base/quantity.js'
+import { formatClockTime, formatDateTime, formatElapsed } from '../../../cli/layout/time.js'
+import type { NodeResponse } from '../../../client/response-schemas.js'
+
+export function describeBuild({ build }: Pick<NodeResponse, 'build'>): string {
+  if (!build) return 'version unknown (0.1.0 does not report it)'
+  const commit = build.commit === null ? '' : `, commit ${build.commit}`
+  return `version ${build.version}${commit}, supports feature level ${build.featureLevel}`
+}
+
+export function formatOptionalBytes(bytes: number | null): string {
+  return bytes === null ? '' : formatBytes(bytes)
+}
+
+export function formatShare(share: number | null): string {
+  if (share === null) return ''
+  const percent = (share * 100).toFixed(1)
+  return percent === '100.0' ? '100 %' : `${percent} %`
+}
+
+/** Formats a time such as `08:33:12`, with its date unless that is today. */
+export function formatMoment(time: number, now: number): string {
+  const isToday = formatDateTime(time).slice(0, 10) === formatDateTime(now).slice(0, 10)
+  return isToday ? formatClockTime(time).slice(0, 8) : formatDateTime(time).slice(0, 19)
+}
+
+/** A duration in its largest unit: `34 s`, `20 min`, `3 h`. */
+export function formatCoarseDuration(millis: number): string {
+  return formatElapsed(millis).replace(/^(\d+)(?:\.\d+)? (\S+).*$/, '$1 $2')
+}
+
+export function formatCoarseAge(time: number, now: number): string {
+  return `${formatCoarseDuration(now - time)} ago`
+}

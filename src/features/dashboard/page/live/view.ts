@@ -1,0 +1,69 @@
+/** The view: a snapshot of everything that one agent reports about its cluster. */
+import type * as v from 'valibot'
+import type { InfoResponse, RepairStatusResponse } from '../../../../client/response-schemas.js'
+import type {
+  ClusterResponse,
+  DoctorResponse,
+  MovesResponse,
+} from '../../../../client/change-schemas.js'
+import type { ResponseSchema } from '../../../../client/route-types.js'
+import { getAgentTime, callApi } from './api.js'
+
+export type Status = v.InferOutput<ResponseSchema<'GET /v1/status'>>
+export type ViewNode = Status['nodes'][number]
+
+export interface DashboardView {
+  /** Epoch milliseconds by the clock of the agent. */
+  readonly time: number
+  readonly status: Status
+  readonly doctor: DoctorResponse
+  readonly cluster: ClusterResponse
+  readonly moves: MovesResponse
+  readonly repair: RepairStatusResponse
+  /** The agent that reported this view. */
+  readonly self: InfoResponse
+  /** The agent's request statistics and network traffic. */
+  readonly traffic: v.InferOutput<ResponseSchema<'GET /v1/traffic'>>
+  /** The API token's owner (null if no token is required) and roles. */
+  readonly access: v.InferOutput<ResponseSchema<'GET /v1/access'>>
+}
+
+/** Whether any node reports a data size, which a cluster without a data store never does. */
+export function storesData({ status }: DashboardView): boolean {
+  return status.nodes.some(({ load }) => load !== null)
+}
+
+export async function fetchView(): Promise<DashboardView> {
+  const clusterRequest = callApi('GET /v1/cluster', {})
+  const [cluster, status, doctor, moves, repair, self, traffic, rights] = await Promise.all([
+    clusterRequest,
+    clusterRequest.then(({ keyspaces: [first] }) => fetchStatus(first?.name)),
+    callApi('GET /v1/doctor', {}),
+    callApi('GET /v1/moves', {}),
+    callApi('GET /v1/repair', {}),
+    callApi('GET /v1/info', {}),
+    callApi('GET /v1/traffic', {}),
+    callApi('GET /v1/access', {}),
+  ])
+  return {
+    time: getAgentTime(),
+    status,
+    doctor,
+    cluster,
+    moves,
+    repair,
+    self,
+    traffic,
+    access: rights,
+  }
+}
+
+/**
+ * Fetches the status with effective ownership in a keyspace. Plain token ownership means little in
+ * a cluster with several datacenters.
+ */
+function fetchStatus(keyspace = ''): Promise<Status> {
+  if (keyspace === '') return callApi('GET /v1/status', {})
+  // The keyspace may have been dropped meanwhile.
+  return callApi('GET /v1/status', { keyspace }).catch(() => fetchStatus())
+}

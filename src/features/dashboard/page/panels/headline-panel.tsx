@@ -1,0 +1,174 @@
+/**
+ * The banner. It shows the most severe problem, its impact and one action. Further steps and other
+ * findings are collapsed, so that the node table stays on the first screen of a phone.
+ */
+import {
+  createHeadline,
+  formatRestartSafety,
+  formatToleranceWithHint,
+  type Headline,
+} from '../../../../cli/layout/headline.js'
+import { formatWaitReasons } from '../../../../cli/layout/names.js'
+import { ChangeButton } from '../changes/operate.js'
+import { findSuggestedDraft } from '../changes/steps.js'
+import { AgentMessage } from '../message.js'
+import { formatStepTexts, StepList } from '../step-list.js'
+import type { LiveState } from '../live/live.js'
+import type { DashboardView } from '../live/view.js'
+import { formatMoment } from '../format.js'
+
+interface HeadlinePanelProps {
+  readonly liveState: LiveState
+  readonly view: DashboardView
+}
+
+export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
+  const { says, impact, steps, code, findings, tone } = getBannerState(liveState, view)
+  const [action, ...furtherSteps] = steps
+  const [first] = findings
+  const step = first && findSuggestedDraft(first, view.moves)
+  const others = view.doctor.findings.filter((each) => !findings.includes(each))
+  const style = { '--tone': `var(--${tone})`, '--tone-fill': `var(--${tone}-fill)` }
+  return (
+    <section class="headline card" aria-label="State" style={style}>
+      <div role="status">
+        <h1>
+          <AgentMessage text={says} />
+        </h1>
+        {impact !== '' && (
+          <p class="impact">
+            <AgentMessage text={impact} />
+          </p>
+        )}
+        {action !== undefined && (
+          <p class="action">
+            <AgentMessage text={action} />
+          </p>
+        )}
+        {step !== undefined && (
+          <p class="buttons">
+            <ChangeButton draft={step} />
+          </p>
+        )}
+        {tone === 'well' && <FaultTolerance view={view} />}
+      </div>
+      {code !== '' && (
+        <details>
+          <summary>{summarizeDetails(furtherSteps.length, others.length)}</summary>
+          <StepList steps={furtherSteps} start={2} />
+          <p>
+            <RunbookLink code={code} />
+          </p>
+          <FaultTolerance view={view} />
+          {others.length > 0 && <OtherFindings findings={others} shownSteps={steps} />}
+        </details>
+      )}
+    </section>
+  )
+}
+
+function summarizeDetails(steps: number, findings: number): string {
+  const title = steps === 0 ? 'Details' : 'Further steps'
+  if (findings === 0) return title
+  return `${title} and ${findings} more ${findings === 1 ? 'finding' : 'findings'}`
+}
+
+/**
+ * How many more nodes may fail, which ones must keep running, and whether all agree on the ring.
+ */
+function FaultTolerance({ view }: { readonly view: DashboardView }) {
+  const { doctor, status } = view
+  const up = status.nodes.filter(({ liveness }) => liveness === 'up').length
+  const size = status.nodes.filter(({ state }) => state !== 'left').length
+  return (
+    <>
+      <p class="tolerance">
+        <AgentMessage
+          text={`${formatToleranceWithHint(doctor, size)} ${formatRestartSafety(doctor, up)}`}
+        />
+      </p>
+      <p class="soft">{describeAgreement(view)}</p>
+    </>
+  )
+}
+
+interface OtherFindingsProps extends Pick<Headline, 'findings'> {
+  /** The headline's steps. Related findings often have the same steps, which are not repeated. */
+  readonly shownSteps: readonly string[]
+}
+
+function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
+  return (
+    <ul aria-label="Other findings">
+      {findings.map((finding) => {
+        const { code, what } = finding
+        const steps = formatStepTexts(finding)
+        const isRepeated = steps.every((step) => shownSteps.includes(step))
+        return (
+          <li key={`${code ?? ''} ${what}`}>
+            <strong>
+              <AgentMessage text={`${what}.`} />
+            </strong>{' '}
+            {code !== undefined && <RunbookLink code={code} />}
+            {!isRepeated && <StepList steps={steps} />}
+          </li>
+        )
+      })}
+    </ul>
+  )
+}
+
+interface BannerState extends Omit<Headline, 'next'> {
+  readonly tone: 'well' | 'warn' | 'bad'
+}
+
+/** Returns the most important problem and its severity. */
+export function getBannerState(liveState: LiveState, view: DashboardView): BannerState {
+  const headline =
+    getUnreachableHeadline(liveState, view) ?? createHeadline(view.doctor, view.moves)
+  const tone = headline.grave ? 'bad' : headline.code === '' ? 'well' : 'warn'
+  return { ...headline, tone }
+}
+
+/**
+ * A link to a finding's section of the runbook. It opens in a new tab, so that the dashboard stays
+ * open.
+ */
+function RunbookLink({ code }: { readonly code: string }) {
+  return (
+    <a href={`runbook#${code.replaceAll('.', '')}`} target="_blank" rel="noopener">
+      Runbook: {code}
+    </a>
+  )
+}
+
+/** Returns the headline for an unresponsive agent, which warns that the page may be outdated. */
+function getUnreachableHeadline(
+  { unreachableSince }: LiveState,
+  { self }: DashboardView,
+): Omit<Headline, 'next'> | undefined {
+  if (unreachableSince === undefined) return undefined
+  return {
+    says: `${self.name} has not responded since ${formatMoment(unreachableSince, Date.now())}.`,
+    impact: 'This page shows the last known state, which may be outdated.',
+    steps: ['Check that the agent is running, or open the dashboard of another agent.'],
+    code: '',
+    grave: true,
+    findings: [],
+  }
+}
+
+/**
+ * Describes whether all nodes have the same ring record, and which nodes this agent is waiting for.
+ */
+function describeAgreement({ cluster, status }: DashboardView): string {
+  const { epoch, agreed, versions } = cluster
+  const waits = formatWaitReasons(status.waitingFor)
+  const waiting = waits.length === 0 ? '' : ` Waiting for ${waits.slice(0, 4).join(', ')}.`
+  if (epoch === null) return `No ring yet.${waiting}`
+  if (agreed) return `All live nodes are at ring epoch ${epoch}.${waiting}`
+  const epochCounts = versions
+    .map((each) => `${each.nodes.length} at epoch ${each.epoch}`)
+    .join(', ')
+  return `Ring epochs differ: ${epochCounts}.${waiting}`
+}

@@ -1,0 +1,92 @@
+/**
+ * The range movements and pending change requests, with their estimated completion and what each is
+ * waiting for.
+ */
+import { formatBytes, formatSeconds } from '../../../../base/quantity.js'
+import type { MovesResponse } from '../../../../client/change-schemas.js'
+import { cancelDraft } from '../changes/draft.js'
+import { ChangeButton } from '../changes/operate.js'
+import { getAgentTime } from '../live/api.js'
+import { AgentMessage } from '../message.js'
+import { formatMoment } from '../format.js'
+
+type Move = MovesResponse['moves'][number]
+
+export function MovesPanel({ moves: response }: { readonly moves: MovesResponse }) {
+  const { moves, intents, ended = [] } = response
+  if (moves.length + intents.length + ended.length === 0) return null
+  return (
+    <section aria-labelledby="moves-title" class="card">
+      <h2 id="moves-title">Ring changes</h2>
+      <ul class="moves">
+        {moves.map((move) => (
+          <li key={move.id}>
+            <p>
+              <strong>{move.what}</strong>: {formatRemainingTime(move)}
+            </p>
+            <progress aria-label={move.what} value={estimateProgress(move)} />
+            <span class="soft">
+              {formatStreamingState(move)} {formatSince(move.stageSince)}
+            </span>
+            {move.stage !== 'back' && (
+              <ChangeButton draft={cancelDraft(move.id, move.what)}>Cancel</ChangeButton>
+            )}
+          </li>
+        ))}
+        {intents.map(({ id, what, stateSince, why }) => (
+          <li key={id}>
+            <p>
+              <strong>{what || id}</strong> is pending: <AgentMessage text={why} />.
+            </p>
+            <span class="soft">{formatSince(stateSince)}</span>
+            <ChangeButton draft={cancelDraft(id, what)}>Cancel</ChangeButton>
+          </li>
+        ))}
+        {ended.map(({ id, why, at }) => (
+          <li key={id}>
+            <p class="soft">
+              Ended: <AgentMessage text={why} />. {formatSince(at)}
+            </p>
+          </li>
+        ))}
+      </ul>
+    </section>
+  )
+}
+
+/** Formats when a state began. Empty if the agent did not report it. */
+function formatSince(time: string | null | undefined): string {
+  return typeof time === 'string' ? `Since ${formatMoment(Date.parse(time), getAgentTime())}.` : ''
+}
+
+/**
+ * Returns a movement's progress from 0 to 1. Streaming counts for 90%; the rest is for all nodes to
+ * apply the new ring record.
+ */
+function estimateProgress({ stage, copies }: Move): number {
+  if (stage !== 'prepare') return 0.95
+  const all = copies.reduce((sum, { fraction }) => sum + fraction, 0)
+  return copies.length === 0 ? 0 : (all / copies.length) * 0.9
+}
+
+function formatRemainingTime({ stage, copies }: Move): string {
+  if (stage === 'back') return 'rolling back.'
+  if (stage !== 'prepare') return 'streaming is complete; finishing.'
+  const left = copies.map(({ secondsLeft, fraction }) => (fraction === 1 ? 0 : secondsLeft))
+  const known = left.filter((seconds) => seconds !== null)
+  if (left.length === 0 || known.length < left.length) return 'estimating the remaining time.'
+  const most = Math.max(...known)
+  const at = formatMoment(getAgentTime() + most * 1000, getAgentTime()).slice(0, -3)
+  return `about ${formatSeconds(most + 1)} remaining (until ${at}).`
+}
+
+function formatStreamingState({ copies, waitsFor }: Move): string {
+  const bytes = copies.reduce((sum, stream) => sum + stream.bytes, 0)
+  const left = copies.reduce((sum, stream) => sum + (stream.bytesLeft ?? 0), 0)
+  const size =
+    copies.length === 0 ? '' : `${formatBytes(bytes)} streamed, ${formatBytes(left)} left. `
+  const reasons = [...new Set(copies.flatMap((stream) => stream.waitsFor))]
+  if (reasons.length > 0) return `${size}Waiting for ${reasons.join('; ')}.`
+  // Waiting for a stream that is making progress is normal, so it is not shown.
+  return copies.length > 0 || waitsFor === null ? size : `Status: ${waitsFor}.`
+}

@@ -1,0 +1,109 @@
+/**
+ * The details of one node: its outages and their causes, whether it is safe to stop, and the
+ * evidence in order.
+ */
+import { findOutages, findUpSince, type OutagePeriod } from './outages.js'
+import type { EvidenceEntry } from '../../../../client/response-schemas.js'
+import { describeSuspicion, formatPhi } from '../../../../cli/layout/phi.js'
+import { formatElapsed } from '../../../../cli/layout/time.js'
+import {
+  decommissionDraft,
+  forgetDraft,
+  removeDraft,
+  replaceDraft,
+  stopDraft,
+  type ChangeDraft,
+} from '../changes/draft.js'
+import { ChangeButton } from '../changes/operate.js'
+import { isForgetSuggested } from '../changes/steps.js'
+import { formatStepTexts, StepList } from '../step-list.js'
+import type { ViewNode, DashboardView } from '../live/view.js'
+import { useApi } from '../live/use-api.js'
+import { describeBuild, formatMoment } from '../format.js'
+
+interface NodeDetailProps {
+  readonly node: ViewNode
+  readonly view: DashboardView
+}
+
+/** Only the latest outages get a sentence; the evidence list covers all. */
+const MAX_OUTAGES_SHOWN = 5
+
+export function NodeDetail({ node, view }: NodeDetailProps) {
+  const { name, hostId, address, tokens, generation, phi } = node
+  const { data: explanation } = useApi('GET /v1/explain/:node', { node: hostId }, view.time)
+  const needed = view.doctor.needed.find((each) => each.hostId === hostId)
+  const ringVersion = view.cluster.versions.find(({ nodes }) => nodes.includes(name))
+  const outages = findOutages(explanation?.evidence ?? []).slice(-MAX_OUTAGES_SHOWN)
+  return (
+    <div class="detail">
+      {outages.reverse().map((outage) => (
+        <p key={outage.from}>{formatOutage(name, outage, view.time)}</p>
+      ))}
+      {explanation !== undefined && explanation.since !== null && outages.length === 0 && (
+        <p>{`${name} has been up since ${formatUpSince(explanation.evidence, view)}.`}</p>
+      )}
+      {explanation !== undefined && <StepList steps={formatStepTexts(explanation)} />}
+      {needed !== undefined && (
+        <p>Do not stop it now: {needed.reasons.map(({ what }) => what).join('; ')}.</p>
+      )}
+      <ol class="story" aria-label={`History of ${name}, as seen by ${view.self.name}`}>
+        {(explanation?.evidence ?? []).map((line) => (
+          <li key={`${line.time} ${line.kind} ${line.by ?? ''}`} class={line.kind}>
+            <time>{formatMoment(line.time, view.time)}</time> <strong>{line.kind}</strong>{' '}
+            {line.detail}
+            {line.phi !== null && <span class="soft"> ({describeSuspicion(line.phi)})</span>}
+          </li>
+        ))}
+      </ol>
+      <p class="soft">
+        {address}, {describeBuild(node)}, host ID {hostId}, {tokens} tokens, generation {generation}
+        {ringVersion !== undefined && `, epoch ${ringVersion.epoch}`}
+        {phi !== null && `, current phi ${formatPhi(phi)}`}
+      </p>
+      <p class="buttons">
+        {listNodeActions(node, view).map((draft) => (
+          <ChangeButton key={draft.title} draft={draft} />
+        ))}
+      </p>
+    </div>
+  )
+}
+
+/**
+ * Returns the changes that apply to a node in its current state. Only the agent that serves the
+ * page can be stopped.
+ */
+function listNodeActions(
+  viewNode: ViewNode,
+  { status, self, cluster, doctor }: DashboardView,
+): ChangeDraft[] {
+  const { hostId, name, liveness, state } = viewNode
+  const sameName = status.nodes.filter((each) => each.name === name && each.state !== 'left')
+  const node = { hostId, name, hasDuplicateName: sameName.length > 1 }
+  const stops = hostId === self.hostId ? [stopDraft('drain', name), stopDraft('leave', name)] : []
+  if (state === 'left' || state === 'leaving') return stops
+  const isMember = cluster.epoch !== null && state !== 'joining'
+  if (liveness !== 'down') return isMember ? [decommissionDraft(node), ...stops] : stops
+  if (!isMember)
+    return cluster.epoch === null || isForgetSuggested(node, doctor.findings)
+      ? [forgetDraft(node)]
+      : []
+  const joiningNodes = status.nodes.filter((it) => it.state === 'joining' && it.liveness === 'up')
+  const others = joiningNodes.map((each) => each.name)
+  return [
+    ...(others.length === 0 ? [] : [replaceDraft(node, others)]),
+    ...(doctor.removalLoses === false ? [removeDraft([node])] : []),
+  ]
+}
+
+function formatUpSince(evidence: readonly EvidenceEntry[], { self, time }: DashboardView): string {
+  const from = findUpSince(evidence)
+  return from === undefined ? `${self.name} first saw it` : formatMoment(from, time)
+}
+
+function formatOutage(name: string, { from, to, why }: OutagePeriod, now: number): string {
+  const since = formatMoment(from, now)
+  if (to === null) return `${name} has been unavailable since ${since}. Cause: ${why}.`
+  return `${name} was unavailable from ${since} to ${formatMoment(to, now)}, for ${formatElapsed(to - from)}. Cause: ${why}.`
+}

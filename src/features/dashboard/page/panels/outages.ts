@@ -1,0 +1,38 @@
+/** Derives a node's outages, and their causes, from the evidence about it. */
+import type { EvidenceEntry } from '../../../../client/response-schemas.js'
+
+export interface OutagePeriod {
+  /** Epoch milliseconds. */
+  readonly from: number
+  /** Null while the outage lasts. */
+  readonly to: number | null
+  readonly why: string
+}
+
+/** An agent keeps only this many evidence entries per node, dropping the oldest. */
+const MAX_EVIDENCE_ENTRIES = 32
+const UNAVAILABLE_KINDS = new Set(['down', 'left', 'removed', 'replaced'])
+
+/** Returns the outages, oldest first, as far back as the evidence goes. */
+export function findOutages(evidence: readonly EvidenceEntry[]): OutagePeriod[] {
+  const outages: OutagePeriod[] = []
+  let open: OutagePeriod | undefined
+  for (const { time, kind, detail } of evidence) {
+    if (UNAVAILABLE_KINDS.has(kind)) open ??= { from: time, to: null, why: detail }
+    else if (kind === 'up' && open !== undefined) {
+      outages.push({ ...open, to: time })
+      open = undefined
+    }
+  }
+  return open === undefined ? outages : [...outages, open]
+}
+
+/**
+ * For a node with no outage in its evidence, returns since when it is known to have been up, in
+ * epoch milliseconds. Undefined means since it was first seen. Repeated suspicions quickly push
+ * older outages out of the evidence.
+ */
+export function findUpSince(evidence: readonly EvidenceEntry[]): number | undefined {
+  if (evidence.length < MAX_EVIDENCE_ENTRIES) return undefined
+  return (evidence.findLast(({ kind }) => kind === 'up') ?? evidence[0])?.time
+}

@@ -1,0 +1,62 @@
+/** The service instances, unhealthy ones first. Hidden if there are none. */
+import { compareNatural } from '../../../../base/natural-order.js'
+import { useApi } from '../live/use-api.js'
+import { Table } from '../table.js'
+
+const MAX_INSTANCES_SHOWN = 20
+const STATE_CLASSES = { up: '', starting: 'soft', draining: 'soft', failing: 'warn', down: 'warn' }
+
+/** @param time the time of the latest view; the services are refetched with each view */
+export function ServicesPanel({ time }: { readonly time: number }) {
+  const { data } = useApi('GET /v1/services', {}, time)
+  if (data === undefined || data.services.length === 0) return null
+  const all = [...data.services].sort(
+    (a, b) =>
+      Number(a.state === 'up') - Number(b.state === 'up') ||
+      compareNatural(a.name, b.name) ||
+      compareNatural(a.node, b.node),
+  )
+  const up = all.filter(({ state }) => state === 'up')
+  const availableServices = new Set(up.map(({ name }) => name))
+  /** Use red only if the service has no healthy instance left; anything else is not urgent. */
+  const getStateClass = (name: string, state: keyof typeof STATE_CLASSES): string =>
+    STATE_CLASSES[state] === 'warn' && !availableServices.has(name) ? 'grave' : STATE_CLASSES[state]
+  return (
+    <section aria-labelledby="services-title" class="card">
+      <h2 id="services-title">Services</h2>
+      <p class="soft">
+        {up.length === all.length
+          ? 'All instances are up.'
+          : `${up.length} of ${all.length} instances are up.`}
+      </p>
+      <Table
+        columns={[
+          'Service',
+          'State',
+          ['Address', 'wide'],
+          'Node',
+          ['Tags', 'wide'],
+          'Check output',
+        ]}
+      >
+        {all
+          .slice(0, MAX_INSTANCES_SHOWN)
+          .map(({ name, id, hostId, state, address, node, tags, words }) => (
+            <tr key={`${hostId} ${id}`}>
+              <th scope="row">{name}</th>
+              <td class={getStateClass(name, state)}>{state}</td>
+              <td class="wide">{address}</td>
+              <td>{node}</td>
+              <td class="wide wraps">{tags.join(' ')}</td>
+              <td class="wraps">{words}</td>
+            </tr>
+          ))}
+      </Table>
+      {all.length > MAX_INSTANCES_SHOWN && (
+        <p class="soft">
+          {all.length - MAX_INSTANCES_SHOWN} more. List all with <code>murmur services</code>.
+        </p>
+      )}
+    </section>
+  )
+}

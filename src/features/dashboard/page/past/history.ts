@@ -1,0 +1,205 @@
+/**
+ * Turns an agent's events into a history: what happened, and the liveness of each node afterwards.
+ */
+import { formatEventDetails, type DisplayEvent } from '../../../../cli/layout/event-text.js'
+import type { DrawnNode } from '../ring/sectors.js'
+import { describeEvent } from './phrases.js'
+
+/**
+ * A node's liveness as the agent saw it: `away` after it left or was removed, `unmet` before the
+ * agent knew of it.
+ */
+export type PastLiveness = 'up' | 'suspect' | 'down' | 'away' | 'unmet'
+
+/** An event, and the agent's view of the cluster after it. */
+export interface HistoryEntry {
+  /** The ID of the entry's first event, so that it stays the same when the event repeats. */
+  readonly id: string
+  /** Epoch milliseconds. */
+  readonly time: number
+  readonly event: string
+  /** A short description of the event. */
+  readonly phrase: string
+  /** The event's remaining details. */
+  readonly says: string
+  /** The ring epoch at the time: 0 before bootstrap, null if it is still the current epoch. */
+  readonly epoch: number | null
+  /**
+   * By host ID, for the nodes that any event mentions. The liveness of the others has not changed.
+   */
+  readonly livenesses: ReadonlyMap<string, PastLiveness>
+  /** How many times the event occurred in a row. */
+  readonly times: number
+}
+
+/** Matches the number of events that an agent keeps. */
+const MAX_EVENTS = 4096
+/** Few enough to render instantly. Older events are in the agent's log. */
+const MAX_ENTRIES = 400
+
+const LIVENESS_AFTER: Readonly<Record<string, PastLiveness>> = {
+  'member.up': 'up',
+  'member.refuted': 'up',
+  'member.suspect': 'suspect',
+  'member.down': 'down',
+  'member.left': 'away',
+  'member.removed': 'away',
+}
+
+const LIVENESS_BEFORE: Readonly<Record<string, PastLiveness>> = {
+  'member.up': 'unmet',
+  'member.removed': 'down',
+}
+
+/** Event fields that are useful only to programs. */
+const HIDDEN_FIELDS = new Set([
+  ...['digest', 'clusterId', 'generation', 'cut', 'pid', 'millis', 'members', 'moves'],
+  // Already part of the entry's phrase.
+  ...['service', 'serviceId', 'state'],
+])
+
+/**
+ * Appends newly received events, up to the limit. If another agent now serves this address, for
+ * example through a new tunnel, it sends its full history, so the previous agent's events are
+ * dropped.
+ */
+export function appendEvents(
+  events: readonly DisplayEvent[],
+  incoming: readonly DisplayEvent[],
+): readonly DisplayEvent[] {
+  const isSame = events.at(-1)?.agent === incoming[0]?.agent
+  return [...(isSame ? events : []), ...incoming].slice(-MAX_EVENTS)
+}
+
+/**
+ * Builds the history, oldest first.
+ * @param events oldest first
+ */
+export function buildHistory(events: readonly DisplayEvent[]): HistoryEntry[] {
+  const entries: HistoryEntry[] = []
+  let livenesses = inferInitialLiveness(events)
+  const first = events.map(getRingEpoch).find((found) => found !== undefined)
+  let epoch = first === undefined ? null : first - 1
+  const firstKeptIndex = Math.max(0, events.length - MAX_ENTRIES)
+  for (const [i, event] of events.entries()) {
+    const liveness = LIVENESS_AFTER[event.event]
+    if (liveness !== undefined) {
+      // Only the entries that are kept need their own copy of the map.
+      if (i >= firstKeptIndex) livenesses = new Map(livenesses)
+      livenesses.set(event.hostId ?? '', liveness)
+    }
+    epoch = getRingEpoch(event) ?? epoch
+    if (i < firstKeptIndex) continue
+    const last = entries.at(-1)
+    const phrase = describeEvent(event)
+    const says = formatDetails(event)
+    const isSame = last?.event === event.event && last.phrase === phrase && last.says === says
+    const id = isSame ? last.id : String(event['id'])
+    const entry = {
+      id,
+      time: Date.parse(event.time),
+      event: event.event,
+      phrase,
+      says,
+      epoch,
+      livenesses,
+      times: isSame ? last.times + 1 : 1,
+    }
+    if (isSame) entries.pop()
+    entries.push(entry)
+  }
+  return entries
+}
+
+/**
+ * Infers each node's liveness before its first event: unknown to the agent if it came up, down if
+ * it was removed, and otherwise up.
+ */
+function inferInitialLiveness(events: readonly DisplayEvent[]): Map<string, PastLiveness> {
+  const livenesses = new Map<string, PastLiveness>()
+  for (const { event, hostId } of events) {
+    const liveness = LIVENESS_AFTER[event]
+    if (liveness === undefined || livenesses.has(hostId ?? '')) continue
+    livenesses.set(hostId ?? '', LIVENESS_BEFORE[event] ?? 'up')
+  }
+  return livenesses
+}
+
+function getRingEpoch({ event, epoch }: DisplayEvent): number | undefined {
+  return event === 'ring.changed' && typeof epoch === 'number' ? epoch : undefined
+}
+
+/** Formats an event's details for display, followed by its reason. */
+function formatDetails({ why, words, ...event }: DisplayEvent): string {
+  const visibleFields = Object.entries(event).filter(([key]) => !HIDDEN_FIELDS.has(key))
+  const fieldText = formatEventDetails({
+    ...Object.fromEntries(visibleFields),
+    time: event.time,
+    event: event.event,
+  })
+  const reasons = Array.isArray(why) ? why.join(', ') : typeof why === 'string' ? why : ''
+  const summary = event.event.startsWith('service.')
+    ? fieldText.replace('address', 'at')
+    : fieldText
+  // Phi values are stripped; `murmur explain` shows them.
+  return [
+    summary.replaceAll(/ \(phi [^)]*\)/g, ''),
+    reasons,
+    typeof words === 'string' ? words : '',
+  ]
+    .filter((part) => part !== '')
+    .join(': ')
+}
+
+/**
+ * Returns the nodes as the agent saw them at a history entry.
+ *
+ * @param ranges the ranges at that time, with their replica nodes
+ */
+export function getNodesAt(
+  { livenesses }: HistoryEntry,
+  ranges: { readonly epoch: number | null; readonly nodes: readonly DrawnNode[] } | undefined,
+  now: readonly DrawnNode[],
+): readonly DrawnNode[] {
+  const areMembers = ranges !== undefined && ranges.epoch !== null
+  return (ranges?.nodes ?? now).flatMap((node) => {
+    const seen = livenesses.get(node.hostId) ?? node.liveness
+    const isAbsent = seen === 'unmet' || seen === 'away'
+    if (isAbsent && !areMembers) return []
+    // An absent ring member counts as down, because its ranges lack a replica whatever the reason.
+    return [{ ...node, liveness: isAbsent ? 'down' : seen, state: 'normal' } as const]
+  })
+}
+
+/** Whether a node was suspected, down or gone. */
+export function isUnavailable(liveness: PastLiveness): boolean {
+  return liveness !== 'up' && liveness !== 'unmet'
+}
+
+/** A period during which a node had one liveness. */
+export interface LivenessInterval {
+  readonly liveness: PastLiveness
+  /** Epoch milliseconds, like `to`. */
+  readonly from: number
+  readonly to: number
+}
+
+/** Returns the periods during which a node was not up. */
+export function findUnavailableIntervals(
+  entries: readonly HistoryEntry[],
+  hostId: string,
+  now: number,
+): LivenessInterval[] {
+  const intervals: LivenessInterval[] = []
+  let before: PastLiveness = 'up'
+  for (const { livenesses, time } of entries) {
+    const liveness = livenesses.get(hostId) ?? 'up'
+    if (liveness === before) continue
+    const last = intervals.at(-1)
+    if (last !== undefined && isUnavailable(before))
+      intervals[intervals.length - 1] = { ...last, to: time }
+    if (isUnavailable(liveness)) intervals.push({ liveness, from: time, to: now })
+    before = liveness
+  }
+  return intervals
+}

@@ -1,0 +1,41 @@
+/** Readable descriptions of events. Their codes are meant for logs and programs. */
+import type { DisplayEvent } from '../../../../cli/layout/event-text.js'
+
+/**
+ * The kinds of events that the dashboard shows, with a description of each. Metadata updates, which
+ * arrive by the hundred, and lists of ranges are omitted.
+ */
+const PHRASES: Readonly<Record<string, (node: string, event: DisplayEvent) => string>> = {
+  'member.up': (node) => `${node} is up`,
+  'member.suspect': (node) => `${node} is suspected`,
+  'member.refuted': (node) => `${node} is responding again`,
+  'member.down': (node) => `${node} is down`,
+  'member.left': (node) => `${node} has left`,
+  'member.removed': (node) => `${node} was removed`,
+  'ring.founded': () => 'Ring bootstrapped',
+  'ring.changed': () => 'Ring changed',
+  'ring.configured': () => 'Cluster settings changed',
+  'ring.refused': () => 'Ring change rejected',
+  'ring.withdrawn': () => 'Ring change withdrawn',
+  'ring.frozen': () => 'Ring voters lost quorum',
+  'ring.thawed': () => 'Ring voters regained quorum',
+  'ring.muted': () => 'This agent stopped voting on ring changes',
+  'agent.ready': () => 'This agent started',
+  'agent.stopping': () => 'This agent is stopping',
+  'agent.stopped': () => 'This agent stopped',
+  'self.reborn': () => 'This agent rejoined with a new generation',
+  'self.left': () => 'This agent left',
+  'self.banned': () => 'This agent was removed or replaced',
+  'lock.lost': () => 'Lock lost',
+  'operator.acted': () => 'Operator request',
+  'node.stalled': () => 'This agent paused',
+  'store.failed': () => 'Disk write failed',
+  'service.up': (node, { service }) => `${String(service)} on ${node} is up`,
+  'service.down': (node, { service, state }) => `${String(service)} on ${node} is ${String(state)}`,
+}
+
+export const DISPLAYED_EVENT_KINDS: readonly string[] = Object.keys(PHRASES)
+
+export function describeEvent(event: DisplayEvent): string {
+  return PHRASES[event.event]?.(event.node ?? '', event) ?? event.event
+}

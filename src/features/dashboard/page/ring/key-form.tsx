@@ -1,0 +1,76 @@
+/** A form that looks up the replicas of a key and shows each replica's version of the row. */
+import { useEffect, useState } from 'preact/hooks'
+import type { EndpointsResponse } from '../../../../client/response-schemas.js'
+import { formatRequestError } from '../live/api.js'
+import { useApi } from '../live/use-api.js'
+import { AgentMessage } from '../message.js'
+import { RowVersions } from './row-versions.js'
+
+interface KeyFormProps {
+  readonly keyspaces: readonly string[]
+  readonly keyspace: string
+  readonly onKeyspace: (name: string) => void
+  /** The time of the last view. */
+  readonly time: number
+  readonly onFound: (found: EndpointsResponse | undefined) => void
+}
+
+export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyFormProps) {
+  const [key, setKey] = useState('')
+  const [submittedKey, setSubmittedKey] = useState('')
+  // Refetched with each view, since the key may move and its replicas may go down or recover.
+  const { data, error, isStale } = useApi(
+    'GET /v1/endpoints',
+    submittedKey === '' ? undefined : { keyspace: keyspace || 'any', key: submittedKey },
+    time,
+  )
+  // Hide a stale response, so that one key's row is never shown for another key.
+  const found = isStale ? undefined : data
+  useEffect(() => onFound(found), [found])
+  const row = { keyspace, key: submittedKey }
+  return (
+    <>
+      <form
+        class="key"
+        onSubmit={(event) => {
+          event.preventDefault()
+          setSubmittedKey(key)
+        }}
+      >
+        <label>
+          Key{' '}
+          <input
+            type="search"
+            name="key"
+            value={key}
+            placeholder="user:17"
+            autocomplete="off"
+            spellcheck={false}
+            onInput={(event) => setKey(event.currentTarget.value)}
+          />
+        </label>
+        {keyspaces.length > 0 && (
+          <label>
+            in{' '}
+            <select value={keyspace} onChange={(event) => onKeyspace(event.currentTarget.value)}>
+              {keyspaces.map((name) => (
+                <option key={name}>{name}</option>
+              ))}
+            </select>
+          </label>
+        )}
+        <button type="submit">Find</button>
+        <output>
+          {found &&
+            `Replicas of ${submittedKey}: ${found.endpoints.map(formatEndpoint).join(', ')}.`}
+          {!isStale && error && <AgentMessage text={formatRequestError(error)} />}
+        </output>
+      </form>
+      {found !== undefined && keyspaces.includes(keyspace) && <RowVersions row={row} time={time} />}
+    </>
+  )
+}
+
+function formatEndpoint({ name, liveness }: EndpointsResponse['endpoints'][number]): string {
+  return liveness === 'up' ? name : `${name} (${liveness})`
+}

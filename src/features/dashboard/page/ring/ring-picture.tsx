@@ -1,0 +1,257 @@
+/**
+ * The ring diagram, with two circles. The outer one has an arc per node, proportional to the data
+ * that the node owns. The inner one shows the token ranges and highlights under-replicated ones.
+ * Lines connect the range under the pointer to its replicas.
+ */
+import { useMemo } from 'preact/hooks'
+import { groupBy } from '../../../../base/group-by.js'
+import { createArcPath, formatPoint, pointAt, toPolar } from './circle.js'
+import { groupByRack, layOutSectors, type NodeSector, type DrawnNode } from './sectors.js'
+import { abbreviateNames } from './short-names.js'
+import { mergeAdjacentArcs, sumOwnership, type RingArc } from './range-arcs.js'
+
+export interface RingProps {
+  /** In pixels; the picture is as high as it is wide. */
+  readonly width: number
+  readonly nodes: readonly DrawnNode[]
+  readonly spans: readonly RingArc[]
+  /** The host ID of the selected node. */
+  readonly chosen: string | undefined
+  /** The position of the pointer or of a looked-up key, as a fraction of a turn. */
+  readonly marked: number | undefined
+  /** The range at the marked position. */
+  readonly span: RingArc | undefined
+  readonly onChoose: (hostId: string) => void
+  /**
+   * Called with the pointer's position on the inner circle, or undefined if the pointer is
+   * elsewhere.
+   */
+  readonly onPoint: (turn: number | undefined) => void
+}
+
+const OUTER_STROKE_PX = 20
+const INNER_STROKE_PX = 8
+const CIRCLE_GAP_PX = 12
+/**
+ * The space around the circles: a fixed margin, plus a width for each character of the longest
+ * name.
+ */
+const MARGIN_PX = 20
+const CHAR_WIDTH_PX = 7
+/** Shorter arcs get no label, because the labels would overlap. */
+const MIN_LABELLED_ARC_PX = 15
+/**
+ * With more tokens than this, the separators between ranges would fill the circle and are omitted.
+ */
+const MAX_TICKED_TOKENS = 200
+
+export function RingPicture(props: RingProps) {
+  const { width, nodes, spans, chosen, marked, span, onChoose, onPoint } = props
+  const half = width / 2
+  const names = useMemo(() => abbreviateNames(nodes.map(({ name }) => name)), [nodes])
+  const longest = Math.max(0, ...[...names.values()].map(({ length }) => length))
+  const outer = half - MARGIN_PX - longest * CHAR_WIDTH_PX
+  const inner = outer - OUTER_STROKE_PX / 2 - CIRCLE_GAP_PX - INNER_STROKE_PX / 2
+  const sectors = useMemo(
+    () => layOutSectors(groupByRack(nodes), sumOwnership(spans)),
+    [nodes, spans],
+  )
+  const point = (box: DOMRect, x: number, y: number): void => {
+    const { turn, distance } = toPolar(x - box.x - half, y - box.y - half)
+    onPoint(
+      distance < inner - 3 * INNER_STROKE_PX || distance > inner + INNER_STROKE_PX
+        ? undefined
+        : turn,
+    )
+  }
+  return (
+    <svg
+      class="ring"
+      role="img"
+      aria-label={describeRing(nodes, spans)}
+      width={width}
+      height={width}
+      viewBox={`${-half} ${-half} ${width} ${width}`}
+      onPointerMove={({ currentTarget, clientX, clientY }) =>
+        point(currentTarget.getBoundingClientRect(), clientX, clientY)
+      }
+      onPointerLeave={() => onPoint(undefined)}
+    >
+      {sectors.map((sector) => (
+        <NodeArc
+          key={sector.node.hostId}
+          sector={sector}
+          name={names.get(sector.node.name) ?? ''}
+          radius={outer}
+          isHighlighted={
+            sector.node.hostId === chosen || span?.replicas.includes(sector.node.hostId) === true
+          }
+          onChoose={onChoose}
+        />
+      ))}
+      <TokenCircle spans={spans} radius={inner} chosen={chosen} />
+      <RackNames sectors={sectors} radius={inner - 3 * INNER_STROKE_PX} />
+      {span === undefined && <CentreLabel nodes={nodes} />}
+      {span !== undefined && marked !== undefined && (
+        <ReplicaLines span={span} marked={marked} sectors={sectors} inner={inner} outer={outer} />
+      )}
+    </svg>
+  )
+}
+
+/** The node count in the centre. It is hidden while lines to replicas cross it. */
+function CentreLabel({ nodes }: Pick<RingProps, 'nodes'>) {
+  const present = nodes.filter(({ state }) => state !== 'left')
+  const up = present.filter(({ liveness }) => liveness === 'up').length
+  return (
+    <g class="middle" text-anchor="middle">
+      <text y={2}>{up === present.length ? up : `${up} of ${present.length}`}</text>
+      <text y={22}>nodes up</text>
+    </g>
+  )
+}
+
+interface NodeArcProps {
+  readonly sector: NodeSector
+  /** The short name. */
+  readonly name: string
+  readonly radius: number
+  readonly isHighlighted: boolean
+  readonly onChoose: (hostId: string) => void
+}
+
+function NodeArc({ sector, name, radius, isHighlighted, onChoose }: NodeArcProps) {
+  const { node, from, to } = sector
+  const length = (to - from) * 2 * Math.PI * radius
+  const gap = Math.min(1, length / 6) / (2 * Math.PI * radius)
+  const middle = (from + to) / 2
+  const [x, y] = pointAt(middle, radius + OUTER_STROKE_PX / 2 + 8)
+  const anchor = Math.abs(x) < radius / 8 ? 'middle' : x < 0 ? 'end' : 'start'
+  const path = createArcPath(from + gap, to - gap, radius)
+  const state = node.liveness === 'up' ? node.state : node.liveness
+  return (
+    <g class={`node ${state}${isHighlighted ? ' lit' : ''}`} onClick={() => onChoose(node.hostId)}>
+      <path d={path} stroke-width={OUTER_STROKE_PX} />
+      {state !== 'normal' && <path class="dashes" d={path} stroke-width={OUTER_STROKE_PX} />}
+      {(length >= MIN_LABELLED_ARC_PX || isHighlighted || state !== 'normal') && (
+        <text x={x} y={y + 4} text-anchor={anchor}>
+          {name}
+        </text>
+      )}
+      <title>{`${node.name}: ${state === 'normal' ? 'up' : state}`}</title>
+    </g>
+  )
+}
+
+interface RackNamesProps {
+  readonly sectors: readonly NodeSector[]
+  readonly radius: number
+}
+
+/** The number of labels that fit inside the circle. */
+const MAX_RACK_LABELS = 6
+
+/**
+ * Labels the racks, or the datacenters if there are too many racks. Renders nothing if neither
+ * fits.
+ */
+function RackNames({ sectors, radius }: RackNamesProps) {
+  const dcs = groupBy(sectors, ({ node }) => node.dc)
+  const racks = groupBy(sectors, ({ node: { dc, rack } }) =>
+    dcs.size === 1 ? rack : `${dc} ${rack}`,
+  )
+  const names = racks.size > MAX_RACK_LABELS && dcs.size > 1 ? dcs : racks
+  if (names.size < 2 || names.size > MAX_RACK_LABELS) return null
+  return (
+    <g class="racks">
+      {[...names].map(([name, own]) => {
+        const [x, y] = pointAt(((own[0]?.from ?? 0) + (own.at(-1)?.to ?? 0)) / 2, radius)
+        return (
+          <text key={name} x={x} y={y + 4} text-anchor={getTextAnchor(x, radius)}>
+            {name}
+          </text>
+        )
+      })}
+    </g>
+  )
+}
+
+/** Anchors a label so that it extends towards the centre. */
+function getTextAnchor(x: number, radius: number): 'start' | 'middle' | 'end' {
+  if (Math.abs(x) < radius / 3) return 'middle'
+  return x < 0 ? 'start' : 'end'
+}
+
+interface TokensProps {
+  readonly spans: readonly RingArc[]
+  readonly radius: number
+  readonly chosen: string | undefined
+}
+
+function TokenCircle({ spans, radius, chosen }: TokensProps) {
+  const draw = (some: readonly RingArc[], at = radius): string =>
+    mergeAdjacentArcs(some).reduce((path, [from, to]) => path + createArcPath(from, to, at), '')
+  const own = chosen === undefined ? [] : spans.filter(({ replicas }) => replicas.includes(chosen))
+  const ticks = spans.length > MAX_TICKED_TOKENS ? [] : spans
+  const tick = ({ to }: RingArc): string =>
+    `M${formatPoint(to, radius - INNER_STROKE_PX / 2)}L${formatPoint(to, radius + INNER_STROKE_PX / 2)}`
+  return (
+    <g class="tokens">
+      <circle r={radius} stroke-width={INNER_STROKE_PX} />
+      <path class="own" d={draw(own, radius - INNER_STROKE_PX)} />
+      {['thin', 'lost'].map((rangeState) => {
+        const some = spans.filter(({ state }) => state === rangeState)
+        return (
+          <path key={rangeState} class={rangeState} d={draw(some)} stroke-width={INNER_STROKE_PX} />
+        )
+      })}
+      <path class="ticks" d={ticks.map(tick).join('')} />
+    </g>
+  )
+}
+
+interface ReplicasProps {
+  readonly span: RingArc
+  readonly marked: number
+  readonly sectors: readonly NodeSector[]
+  readonly inner: number
+  readonly outer: number
+}
+
+/** Lines from a range to its replicas, with the primary's line emphasized. */
+function ReplicaLines({ span, marked, sectors, inner, outer }: ReplicasProps) {
+  const begin = formatPoint(marked, inner - INNER_STROKE_PX / 2)
+  const turns = span.replicas.flatMap((hostId) => {
+    const sector = sectors.find(({ node }) => node.hostId === hostId)
+    return sector === undefined ? [] : [(sector.from + sector.to) / 2]
+  })
+  return (
+    <g class="replicas">
+      <path
+        class="span"
+        d={createArcPath(span.from, span.to, inner)}
+        stroke-width={INNER_STROKE_PX}
+      />
+      {turns.map((turn, i) => (
+        <path
+          key={turn}
+          class={i === 0 ? 'first' : ''}
+          d={`M${begin}Q${formatPoint(marked, inner / 3)} ${formatPoint(turn, outer - OUTER_STROKE_PX / 2)}`}
+        />
+      ))}
+      <circle cx={pointAt(marked, inner)[0]} cy={pointAt(marked, inner)[1]} r={5} />
+    </g>
+  )
+}
+
+/** Describes the diagram for screen readers. */
+function describeRing(nodes: readonly DrawnNode[], spans: readonly RingArc[]): string {
+  const present = nodes.filter(({ state }) => state !== 'left')
+  const down = present.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)
+  const underReplicated = spans.filter(({ state }) => state !== 'whole').length
+  return [
+    `Ring of ${present.length} nodes and ${spans.length} ranges`,
+    ...(down.length === 0 ? [] : [`${down.join(', ')} down`]),
+    ...(underReplicated === 0 ? [] : [`${underReplicated} ranges under-replicated`]),
+  ].join('; ')
+}

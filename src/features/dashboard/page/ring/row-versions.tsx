@@ -1,0 +1,70 @@
+/** Each replica's version of a row, with buttons to write and delete the row. */
+import type { ReplicasResponse } from '../../../../client/row-schemas.js'
+import {
+  describeReplicaVersion,
+  formatReplicaValue,
+  getWriteTime,
+} from '../../../kv/cli/replicas-layout.js'
+import { ChangeButton, useRole } from '../changes/operate.js'
+import { deleteRowDraft, writeRowDraft, type RowRef } from '../changes/row-drafts.js'
+import { groupBy } from '../../../../base/group-by.js'
+import { useApi } from '../live/use-api.js'
+import { Table } from '../table.js'
+import { formatMoment } from '../format.js'
+
+interface RowVersionsProps {
+  readonly row: RowRef
+  /** The time of the last view. */
+  readonly time: number
+}
+
+/** Renders nothing if the agents store no rows or the user may not read them. */
+export function RowVersions({ row, time }: RowVersionsProps) {
+  const canReadRows = useRole('rows')
+  // Refetched with each view, since other clients and repair may change the row.
+  const { data: found } = useApi(
+    'GET /v1/kv/:keyspace/:key/replicas',
+    canReadRows ? { ...row } : undefined,
+    time,
+  )
+  if (found === undefined) return null
+  const newest = found.replicas.find((each) => each.newest)
+  const versions = groupBy(found.replicas, ({ why, stamp }) => why ?? stamp ?? '')
+  const currentValue = newest?.found === true ? formatReplicaValue(newest) : null
+  const noReplicaResponded = found.replicas.every(({ why }) => why !== null)
+  return (
+    <div class="row">
+      <Table columns={['Replicas', 'Version', 'Value']}>
+        {[...versions].map(([key, replicas]) => (
+          <VersionRow key={key} replicas={replicas} time={time} />
+        ))}
+      </Table>
+      <p class="buttons">
+        <ChangeButton draft={writeRowDraft(row, noReplicaResponded ? undefined : currentValue)} />
+        {currentValue !== null && <ChangeButton draft={deleteRowDraft(row, currentValue)} />}
+      </p>
+    </div>
+  )
+}
+
+interface VersionProps {
+  /** The replicas that have this version. */
+  readonly replicas: ReplicasResponse['replicas']
+  readonly time: number
+}
+
+function VersionRow({ replicas, time }: VersionProps) {
+  const [first] = replicas
+  if (first === undefined) return null
+  const written = getWriteTime(first)
+  return (
+    <tr>
+      <th scope="row">{replicas.map(({ name }) => name).join(', ')}</th>
+      <td class={first.newest ? '' : 'warn'}>
+        {describeReplicaVersion(first)}
+        {written !== null && `, written ${formatMoment(written, time)}`}
+      </td>
+      <td class="words">{formatReplicaValue(first)}</td>
+    </tr>
+  )
+}

@@ -1,0 +1,27 @@
+/** The steps of a finding as a numbered list. */
+import { renderMessage } from '../../../base/message.js'
+import { getStepMessages, type ReceivedAdvice } from '../../../client/received-advice.js'
+import { AgentMessage } from './message.js'
+
+export function formatStepTexts(advice: ReceivedAdvice): string[] {
+  return getStepMessages(advice).map((step) => renderMessage(step))
+}
+
+interface StepListProps {
+  readonly steps: readonly string[]
+  /** The number of the first step. */
+  readonly start?: number
+}
+
+export function StepList({ steps, start = 1 }: StepListProps) {
+  if (steps.length === 0) return null
+  return (
+    <ol class="steps" start={start}>
+      {steps.map((text) => (
+        <li key={text}>
+          <AgentMessage text={text} />
+        </li>
+      ))}
+    </ol>
+  )
+}

@@ -1,0 +1,177 @@
+/**
+ * Implements `murmur leave` and `murmur drain`, which stop a node immediately or only once that is
+ * safe.
+ */
+import { command, msg } from '../../../base/message.js'
+import { escapeDeep } from '../../../base/escape-text.js'
+import type { StopSafetyResponse } from '../../../client/response-schemas.js'
+import {
+  callAgent,
+  callAgentWithBody,
+  isAgentUnavailable,
+  shortUrl,
+  MAX_FAILED_POLLS,
+} from '../../../cli/client/api.js'
+import { abortableSleep } from '../../../client/when-aborted.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+import { CommandFailure, usageError } from '../../../cli/failure.js'
+import { resolveTargetUrl } from '../../../cli/client/target.js'
+import { resolveNodeUrl } from '../../../cli/queries/url-of-node.js'
+import type { QueryOptions } from '../../../cli/query-command.js'
+
+const POLL_INTERVAL_MS = 500
+
+type StopOptions = QueryOptions & { ifSafe?: true; wait?: number }
+
+/** @param node the node to stop; defaults to the contacted agent */
+export async function stopNode(
+  mode: 'leave' | 'drain',
+  node: string | undefined,
+  options: StopOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { ifSafe = false, wait = 0, json } = options
+  if (options.wait !== undefined && !ifSafe)
+    throw usageError('--wait requires --if-safe. Without it the node stops immediately.')
+  const url = await resolveAgentUrl(node, ifSafe ? [mode, '--if-safe'] : [mode], options, context)
+  // An old agent would ignore the `safe` parameter and stop anyway. It lacks the route for this
+  // check, so the command fails first.
+  if (ifSafe) checkSafe(await waitUntilSafe(url, wait, context))
+  const { body, answer } = await callAgentWithBody(
+    url,
+    `POST /v1/${mode}`,
+    ifSafe ? { safe: true } : {},
+  )
+  const { reasons } = escapeDeep(answer)
+  const verb = mode === 'leave' ? 'leaving' : 'draining'
+  const text = [
+    `The agent at ${shortUrl(url)} is ${verb} and will exit. The other nodes are notified.`,
+    ...reasons.map(({ what }) => `Warning, until it returns: ${what}.`),
+  ]
+  context.out.write(`${json ? JSON.stringify(body, null, 2) : text.join('\n')}\n`)
+}
+
+/**
+ * Implements `murmur drain --check`.
+ * @throws {CommandFailure} with the reasons if the node is not safe to stop
+ */
+export async function printStopSafety(
+  node: string | undefined,
+  options: StopOptions,
+  context: CommandContext,
+): Promise<void> {
+  const url = await resolveAgentUrl(node, ['drain', '--check'], options, context)
+  const answer = await waitUntilSafe(url, options.wait ?? 0, context)
+  if (options.json) context.out.write(`${JSON.stringify(answer, null, 2)}\n`)
+  checkSafe(answer)
+  if (options.json) return
+  const shown = escapeDeep(answer)
+  context.out.write(`${shown.node} is safe to stop.\n${formatReleasedLocks(shown.locks)}`)
+}
+
+/** Describes the locks that stopping the agent would release, even though stopping is safe. */
+function formatReleasedLocks(locks: StopSafetyResponse['locks']): string {
+  if (locks === undefined || locks.count === 0) return ''
+  const more = locks.count - locks.names.length
+  const names = locks.names.join(', ') + (more > 0 ? ` and ${more} more` : '')
+  return `Stopping it releases ${locks.count === 1 ? 'lock' : 'locks'} ${names} and ends the work under ${locks.count === 1 ? 'it' : 'them'}.\n`
+}
+
+/**
+ * @param args the command to suggest for the node's host, which must be as cautious as this call
+ */
+async function resolveAgentUrl(
+  node: string | undefined,
+  args: readonly string[],
+  { api, wait }: StopOptions,
+  context: CommandContext,
+): Promise<string> {
+  const target = resolveTargetUrl(api, context)
+  if (node === undefined) return target
+  return resolveNodeUrl(target, node, wait === undefined ? args : [...args, '--wait', String(wait)])
+}
+
+/** @throws {CommandFailure} with the reasons if the node is not safe to stop */
+function checkSafe(answer: StopSafetyResponse): void {
+  if (answer.safe) return
+  throw new CommandFailure(
+    msg`${escapeDeep(answer).node} is not safe to stop: ${formatReasons(answer)}. Run ${command('doctor')}
+      for details.`,
+  )
+}
+
+/**
+ * Polls until the node is safe to stop or `seconds` have passed, and returns the last response.
+ * Prints the reasons for waiting to stderr.
+ *
+ * @throws {CommandFailure} on Ctrl-C, even if the node has become safe to stop
+ */
+async function waitUntilSafe(
+  url: string,
+  seconds: number,
+  context: CommandContext,
+): Promise<StopSafetyResponse> {
+  const stop = new AbortController()
+  const wait = { isGivenUp: false }
+  const removeStopHandler = context.onStop(() => {
+    wait.isGivenUp = true
+    stop.abort()
+  })
+  const timer = setTimeout(() => stop.abort(), seconds * 1000)
+  let lastReasons = ''
+  let failedPolls = 0
+  try {
+    for (;;) {
+      const isLast = seconds === 0 || stop.signal.aborted
+      const answer = await fetchStopSafety(url).catch((thrown: unknown) => {
+        if (
+          isLast ||
+          lastReasons === '' ||
+          !isAgentUnavailable(thrown) ||
+          ++failedPolls === MAX_FAILED_POLLS
+        )
+          throw thrown
+      })
+      if (answer === undefined) {
+        await abortableSleep(POLL_INTERVAL_MS, stop.signal)
+        continue
+      }
+      failedPolls = 0
+      // Ctrl-C must not count as consent, since the caller would stop the node next.
+      if (answer.safe && wait.isGivenUp)
+        throw new CommandFailure('Interrupted. The node was not stopped.')
+      if (answer.safe || isLast) return answer
+      const why = formatReasons(answer)
+      if (why !== lastReasons) context.err.write(`Not safe yet: ${why}.\n`)
+      lastReasons = why
+      await abortableSleep(POLL_INTERVAL_MS, stop.signal)
+    }
+  } finally {
+    clearTimeout(timer)
+    removeStopHandler()
+  }
+}
+
+function formatReasons(answer: StopSafetyResponse): string {
+  return escapeDeep(answer)
+    .reasons.map(({ what }) => what)
+    .join('; ')
+}
+
+async function fetchStopSafety(url: string): Promise<StopSafetyResponse> {
+  try {
+    return await callAgent(url, 'GET /v1/drain', {})
+  } catch (thrown) {
+    const isOld = thrown instanceof CommandFailure && thrown.code === 'route.unknown'
+    throw isOld ? agentTooOldError(url) : thrown
+  }
+}
+
+/** The error for an agent that predates the safety check, as is common during a rolling upgrade. */
+function agentTooOldError(url: string): CommandFailure {
+  return new CommandFailure(
+    msg`The agent at ${shortUrl(url)} is too old to check whether it is safe to stop. Make sure that
+      ${command('status')} shows every node up and ${command('moves')} shows no movement, then stop
+      it without the check.`,
+  )
+}

@@ -1,0 +1,179 @@
+/**
+ * Findings about risks to data: replicas that are down or behind, too few nodes, and an unbalanced
+ * ring.
+ */
+import { waitStep, type AdvisedStep } from '../../../base/advice.js'
+import { command, msg } from '../../../base/message.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { GossipView } from '../../../gossip/view.js'
+import { getImbalance } from '../../../ring/ownership.js'
+import { getPlacement } from '../../../ring/placement.js'
+import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
+import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
+import type { Outage } from '../../../cluster/reports/outage.js'
+import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
+import { countKeyspaceRanges } from '../../../cluster/reports/range-counts.js'
+import { adviseQuorumRecovery } from '../../../cluster/reports/member-advice.js'
+import { collectMissedWrites } from '../../../cluster/reports/missed-writes-metadata.js'
+import {
+  getAllocationReplication,
+  listReplicaCounts,
+  getTokenRing,
+} from '../../../cluster/plan/layout.js'
+import { isExemptFromAutoReplace } from '../../../cluster/changes/cancel-requests.js'
+import { computeRebalancePass } from '../../../cluster/plan/rebalancing.js'
+import {
+  findSafelyRemovable,
+  isWorthRebalancing,
+  AUTO_REBALANCE_MAX_IMBALANCE,
+} from '../../../cluster/changes/rules.js'
+import { findRingMember, getNodeName, type RingRecord } from '../../../cluster/record/record.js'
+import type { RingView } from '../../../cluster/reports/ring-view.js'
+
+export function checkDataRisks(
+  record: RingRecord,
+  outage: Outage,
+  view: GossipView,
+  now: number,
+  downSince?: RingView['downSince'],
+): HostFinding[] {
+  return [
+    ...checkRangeAvailability(record, outage),
+    ...checkMissedWrites(record, outage, view, now),
+    ...checkReplicationFactors(record),
+    ...checkPendingAutoReplace(record, outage, view, now, downSince),
+    ...checkRingBalance(record),
+  ]
+}
+
+/** The advice if ranges lack only members that a recovery removed, which do not come back. */
+const WAIT_FOR_STREAMING = waitStep(
+  msg`their ranges are being streamed to other nodes. ${command('moves')} shows the progress`,
+)
+
+/** Reports ranges that are under-replicated because nodes are down or reject writes. */
+function checkRangeAvailability(record: RingRecord, outage: Outage): Finding[] {
+  const { down, rejectingWrites } = outage
+  const refuse = new Set([...rejectingWrites].filter((hostId) => !down.has(hostId)))
+  const absent = new Set([...down, ...refuse])
+  if (absent.size === 0) return []
+  const getNames = (hostIds: ReadonlySet<HostId>): string[] =>
+    [...hostIds].map((hostId) => getNodeName(record, hostId))
+  return record.keyspaces.flatMap((keyspace): Finding[] => {
+    const counts = countKeyspaceRanges(record, keyspace, absent)
+    if (counts.underReplicated === 0) return []
+    const [step = WAIT_FOR_STREAMING, ...more] = adviseQuorumRecovery(record, outage)
+    const evidence = {
+      keyspace: keyspace.name,
+      ...counts,
+      down: getNames(down),
+      rejectingWrites: getNames(refuse),
+    }
+    const code = counts.unavailable === 0 ? 'ranges.degraded' : 'ranges.unavailable'
+    return [createFinding(code, evidence, [step, ...more])]
+  })
+}
+
+/** Only repair finds the writes that a full disk rejected and for which no hint was stored. */
+const RUN_REPAIR_IF_LATE: AdvisedStep = {
+  do: 'run',
+  argv: ['murmur', 'repair', 'now'],
+  when: 'late',
+}
+
+/** Reports replicas that missed writes, according to the coordinators of those writes. */
+function checkMissedWrites(
+  record: RingRecord,
+  { down, steps }: Outage,
+  view: GossipView,
+  now: number,
+): HostFinding[] {
+  return collectMissedWrites(view, now, record).flatMap(({ hostId, from, away }) => {
+    const member = findRingMember(record, hostId)
+    if (member === undefined) return []
+    const evidence = { node: member.name, sinceMs: now - from, downMs: away }
+    // A node that is down does not catch up.
+    const advice =
+      down.has(hostId) && steps.length > 0 ? steps : [WAIT_FOR_CATCH_UP, RUN_REPAIR_IF_LATE]
+    return { ...createFinding('replica.behind', evidence, advice), hostId }
+  })
+}
+
+const WAIT_FOR_CATCH_UP = waitStep(
+  msg`the node catches up automatically. ${command('repair status')} shows what is left`,
+)
+
+/** Reports keyspaces whose replication factor exceeds the number of nodes. */
+function checkReplicationFactors(record: RingRecord): Finding[] {
+  const count = (dc: string): number =>
+    record.members.filter((member) => member.tokens.length > 0 && (dc === '' || member.dc === dc))
+      .length
+  return record.keyspaces.flatMap(({ name, replication }) => {
+    return listReplicaCounts(replication)
+      .filter(([dc, factor]) => count(dc) < factor)
+      .map(([dc, replicationFactor]) =>
+        createFinding('keyspace.few-nodes', {
+          keyspace: name,
+          dc,
+          replicationFactor,
+          nodes: count(dc),
+        }),
+      )
+  })
+}
+
+/**
+ * Reports down nodes that the cluster will soon replace automatically. Nodes that were stopped
+ * gracefully, or whose rows are still needed, are exempt.
+ */
+function checkPendingAutoReplace(
+  record: RingRecord,
+  outage: Outage,
+  view: GossipView,
+  now: number,
+  downSince: RingView['downSince'],
+): Finding[] {
+  const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
+  if (!autoReplace || outage.lacking === 'voters') return []
+  // A node named by a range movement is either joining or already being removed.
+  const moved = record.moves.flatMap(({ nodes, by }) => [...nodes, by])
+  const replaceable = findSafelyRemovable(record, [...outage.down], outage.down).filter(
+    (id) => !moved.includes(id),
+  )
+  return replaceable.flatMap((hostId) => {
+    // A member that has not been seen since this agent started is missing from the view.
+    const member = view.members.find((each) => each.hostId === hostId)
+    const since = downSince?.get(hostId) ?? (member?.gone === null ? member.since : undefined)
+    if (since === undefined || isExemptFromAutoReplace(record, hostId, member?.generation ?? 0))
+      return []
+    const secondsLeft = Math.max(0, Math.ceil(autoReplaceAfter - (now - since) / 1000))
+    return [
+      createFinding('node.expiring', {
+        node: member?.name ?? getNodeName(record, hostId),
+        secondsLeft,
+      }),
+    ]
+  })
+}
+
+function checkRingBalance(record: RingRecord): Finding[] {
+  const { autoRebalance, rebalanceAbove, rebalancePause } = parseClusterSettings(record.config)
+  if (record.moves.length > 0 || record.members.length < 2) return []
+  const maxImbalance = Math.max(rebalanceAbove, DEFAULT_MAX_IMBALANCE)
+  if (
+    getImbalance(getPlacement(getTokenRing(record), getAllocationReplication(record, []))) <=
+    maxImbalance
+  )
+    return []
+  // Check what rebalancing could improve: a node cannot own more than the whole ring, however many
+  // tokens it has.
+  const ratio = Math.max(
+    ...computeRebalancePass(record, AUTO_REBALANCE_MAX_IMBALANCE).evened.map(
+      ({ before }) => before,
+    ),
+  )
+  if (ratio <= maxImbalance) return []
+  const autoRebalanceAfterSeconds =
+    autoRebalance && isWorthRebalancing(record) ? rebalancePause : null
+  return [createFinding('ring.uneven', { imbalance: ratio, autoRebalanceAfterSeconds })]
+}

@@ -1,0 +1,523 @@
+/** Finds everything that blocks or endangers the ring. The text of findings is in `findings/`. */
+import { createAdvice, manualStep, type Advice, type AdvisedStep } from '../../../base/advice.js'
+import { groupBy } from '../../../base/group-by.js'
+import type { GossipView, MemberView } from '../../../gossip/view.js'
+import { previewChange } from '../../../cluster/changes/preview.js'
+import { formatChangeLabel } from '../../../cluster/change-request.js'
+import { listStreamProgress, getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
+import { findLostLockQuorum } from '../../../cluster/plan/committee.js'
+import { formatMoveLabel } from '../../../cluster/plan/stages.js'
+import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
+import {
+  majority,
+  findRingMember,
+  getNodeName,
+  type RingRecord,
+  weightToTokenCount,
+  getRingVoters,
+} from '../../../cluster/record/record.js'
+import { type Outage, assessOutage } from '../../../cluster/reports/outage.js'
+import { checkDataRisks } from './data-risks.js'
+import { checkEncryptionRollout } from './encryption-findings.js'
+import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
+import type { SettingMismatch } from '../../../cluster/reports/findings/node-findings.js'
+import {
+  findStaleLockVoters,
+  getSelfReportedFindings,
+} from '../../../cluster/reports/findings-metadata.js'
+import { checkMissingRing, checkForeignSeeds } from '../../../cluster/reports/no-ring.js'
+import { STALE_DISK_CODES } from '../../../cluster/reports/quorum-loss.js'
+import { getCommandLineName, getDisplayName } from '../../../cluster/recovery-advice.js'
+import {
+  adviseQuorumRecovery,
+  adviseDiskReplacement,
+  adviseRestart,
+} from '../../../cluster/reports/member-advice.js'
+import { addClusterFlags, FLAG_BY_STORE_KIND } from '../../../cluster/reports/start-flags.js'
+import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
+import type { RingView } from '../../../cluster/reports/ring-view.js'
+import { refineKeyMismatchFinding, checkNonMembers, checkForeignRings } from './non-members.js'
+
+const DAY_MS = 86_400_000
+const HOUR_MS = 3_600_000
+
+/**
+ * Returns all findings: those derived from this node's view of the cluster, and those that each
+ * node reports about itself.
+ *
+ * @param now epoch milliseconds
+ */
+export function diagnose(view: GossipView, ring: RingView, now: number): Finding<string>[] {
+  const record = ring.current?.record
+  const outage = record && assessOutage(record, view, ring)
+  const selfReported = view.members.flatMap((member) =>
+    getSelfReportedFindings(member).map((finding): HostFinding<string> => {
+      const each = { ...finding, hostId: member.hostId }
+      if (record === undefined || outage === undefined) return each
+      if (STALE_DISK_CODES.includes(each.code))
+        return { ...each, ...createAdvice(...adviseDiskReplacement(record, outage, member.hostId)) }
+      // A node that receives an unknown key cannot tell which keyring is right, so use the
+      // cluster-wide advice.
+      const copy = outage.steps.find((step) => step.do === 'copy keyring')
+      const isKnown = each.code === 'key.unknown' && copy !== undefined
+      return isKnown ? { ...each, ...createAdvice(copy) } : refineKeyMismatchFinding(record, each)
+    }),
+  )
+  const found = keepRootCauses([
+    ...(record && outage
+      ? checkRing(view, ring, { record, away: outage }, now)
+      : checkWithoutRing(view, ring)),
+    ...checkClocks(view),
+    ...checkEncryption(view, record && outage && { record, away: outage }),
+    ...selfReported.filter(({ code }) => code !== 'locks.resting'),
+    // All lock voters report the same grace period.
+    ...selfReported.filter(({ code }) => code === 'locks.resting').slice(0, 1),
+  ])
+  return found.map(({ hostId: _, ...each }) => ({ ...each, ...localizeAdvice(each, view) }))
+}
+
+/** Adapts the commands of a finding to this agent. The original text is kept if no step changes. */
+function localizeAdvice({ next, steps }: Finding<string>, view: GossipView): Advice {
+  const localized = addClusterFlags(steps, view)
+  return localized === steps ? { next, steps } : createAdvice(...localized)
+}
+
+function checkWithoutRing(view: GossipView, ring: RingView): Finding[] {
+  const missing = ring.outgrown === null ? checkMissingRing(view, ring) : checkVersionTooOld(ring)
+  return [...checkForeignSeeds(view, ring), ...missing]
+}
+
+interface RingAssessment {
+  readonly record: RingRecord
+  readonly away: Outage
+}
+
+function checkEncryption(view: GossipView, seen: RingAssessment | undefined): Finding[] {
+  if (seen === undefined) return checkEncryptionRollout(view)
+  const { record, away: outage } = seen
+  // Members that a recovery removed do not come back.
+  const members = record.members.filter(({ state }) => state !== 'lost')
+  return checkEncryptionRollout(view, members, ({ hostId }, flags) =>
+    adviseRestart(record, outage, hostId, flags),
+  )
+}
+
+function checkRing(
+  view: GossipView,
+  ring: RingView,
+  { record, away: outage }: RingAssessment,
+  now: number,
+): HostFinding[] {
+  const { current } = ring
+  // Every other check would be based on an outdated ring record.
+  if (current === null || ring.outgrown !== null) return checkVersionTooOld(ring)
+  return [
+    ...checkForeignSeeds(view, ring),
+    ...checkUnusedFeatures(record),
+    ...checkForeignRings(view, ring, record),
+    ...checkStaleVoters(record, outage),
+    ...checkRingQuorum(record, outage, view),
+    ...checkLockQuorum(record, outage, view),
+    ...checkDataRisks(record, outage, view, now, ring.downSince),
+    ...checkOverdueRepairs(view, record, outage, now),
+    ...checkDownNodes(record, outage),
+    ...checkLaggingNodes(current, ring),
+    ...checkLaggingStores(record, ring),
+    ...checkUnconfirmedRecords(view, record, outage, ring),
+    ...checkDuplicateNames(view, record, outage),
+    ...checkSettingMismatches(view, record, outage),
+    ...checkBlockedChanges(current, view, ring, outage),
+    ...checkBlockedStreams(view, ring),
+    ...checkMixedStores(view, record, outage),
+    ...checkNonMembers(view, record, ring),
+  ]
+}
+
+/**
+ * Reports that the ring uses features that this version does not support, and has moved on without
+ * this node.
+ */
+function checkVersionTooOld({ current, outgrown }: RingView): Finding[] {
+  if (outgrown === null) return []
+  const { epoch, features, understood } = outgrown
+  return [
+    createFinding('program.too-old', {
+      requiredLevel: features,
+      supportedLevel: understood,
+      ringEpoch: epoch,
+      epoch: current?.record.epoch ?? null,
+    }),
+  ]
+}
+
+/** Reports that all members support a higher feature level, so an operator may raise it. */
+function checkUnusedFeatures({ features, members }: RingRecord): Finding[] {
+  const understood = Math.min(...members.map((member) => member.features))
+  if (understood <= features) return []
+  return [createFinding('features.unused', { level: features, supportedLevel: understood })]
+}
+
+/** Reports keyspaces for which no full repair has completed for a day. */
+export function checkOverdueRepairs(
+  view: GossipView,
+  record: RingRecord,
+  { steps }: Pick<Outage, 'steps'>,
+  now: number,
+): Finding[] {
+  return createRepairStatus(view, record).keyspaces.flatMap((each) => {
+    const { keyspace, provedTo, since, waitsFor } = each
+    const age = now - (provedTo ?? since)
+    if (age <= DAY_MS) return []
+    const repairStep: AdvisedStep = { do: 'run', argv: ['murmur', 'repair', 'now', keyspace] }
+    const evidence = { keyspace, hours: Math.floor(age / HOUR_MS), waitingFor: waitsFor }
+    return [createFinding('copies.unproved', evidence, steps.length === 0 ? [repairStep] : steps)]
+  })
+}
+
+function checkDownNodes(record: RingRecord, { down, steps }: Outage): Finding[] {
+  return record.members
+    .filter(({ hostId, state }) => down.has(hostId) && state !== 'lost')
+    .map((member) => {
+      const { name: node, hostId } = member
+      const isNameShared = getCommandLineName(record, member) !== node
+      return createFinding('node.down', { node, hostId, isNameShared }, steps)
+    })
+}
+
+/** Reports present nodes whose ring record is older than this node's. */
+function checkLaggingNodes({ record, digest }: EncodedRecord, ring: RingView): HostFinding[] {
+  return ring.peers
+    .filter((peer) => peer.present && peer.clusterId === ring.clusterId && peer.digest !== digest)
+    .filter(({ epoch }) => epoch < record.epoch)
+    .map(({ hostId, epoch }) => {
+      const evidence = { node: getNodeName(record, hostId), epoch, ringEpoch: record.epoch }
+      return { ...createFinding('node.behind', evidence), hostId }
+    })
+}
+
+/** Reports external stores that serve by an older ring record than their node has. */
+function checkLaggingStores(record: RingRecord, { clusterId, peers }: RingView): Finding[] {
+  return peers.flatMap((peer): Finding[] => {
+    const { hostId, served, epoch } = peer
+    if (!peer.present || peer.clusterId !== clusterId || served === null) return []
+    if (served >= epoch || findRingMember(record, hostId) === undefined) return []
+    const node = getNodeName(record, hostId)
+    return [createFinding('store.behind', { node, servingEpoch: served, epoch })]
+  })
+}
+
+/** Reports ring records that a node has sent but that too few of their voters confirm. */
+function checkUnconfirmedRecords(
+  view: GossipView,
+  record: RingRecord,
+  outage: Outage,
+  { doubts, peers, current }: RingView,
+): Finding[] {
+  return doubts.map(({ epoch, digest, by, confirmed, needed }) => {
+    const name = view.members.find(({ hostId }) => hostId === by)?.name ?? by
+    const start = manualStep(
+      `Start the other voters of epoch ${epoch}: they decide which record is valid`,
+    )
+    // Without a majority, this node cannot know whether its own disk is the stale one.
+    const hasQuorum = outage.lacking !== 'voters'
+    const replacementSteps = hasQuorum ? adviseDiskReplacement(record, outage, by) : []
+    // Ignore non-members: the last state of a node that left is remembered for days.
+    const others = peers.filter(({ hostId }) => hostId !== by && findRingMember(record, hostId))
+    const isAgreed = others.every((each) => each.digest === current?.digest)
+    const isRefuted = replacementSteps.length > 0 && outage.down.size === 0 && isAgreed
+    // If all voters are running but too few are voting, advising a start would not help.
+    const certain = isRefuted
+      ? replacementSteps
+      : hasQuorum || outage.down.size > 0
+        ? []
+        : adviseQuorumRecovery(record, outage)
+    const ifRefuted = replacementSteps.map((step, i): AdvisedStep =>
+      i === 0 ? { ...step, when: 'refuted' } : step,
+    )
+    const steps = certain.length > 0 ? certain : [start, ...ifRefuted]
+    return createFinding('record.doubted', { node: name, epoch, digest, confirmed, needed }, steps)
+  })
+}
+
+/**
+ * Reports members with the same name, which commands must then address by host ID. Gossiped names
+ * take precedence, because the ring record has the names from the time of joining.
+ */
+function checkDuplicateNames(
+  view: GossipView,
+  { members }: RingRecord,
+  { down }: Outage,
+): Finding[] {
+  const names = new Map(view.members.map(({ hostId, name }) => [hostId, name]))
+  return [...groupBy(members, ({ hostId, name }) => names.get(hostId) ?? name)]
+    .filter(([, namesakes]) => namesakes.filter(({ hostId }) => !down.has(hostId)).length > 1)
+    .map(([node, namesakes]) =>
+      createFinding('name.shared', { node, hostIds: namesakes.map(({ hostId }) => hostId) }),
+    )
+}
+
+/**
+ * Reports members whose configured datacenter, rack or token count differs from the ring record,
+ * which is authoritative.
+ */
+function checkSettingMismatches(
+  { members }: GossipView,
+  record: RingRecord,
+  outage: Outage,
+): Finding[] {
+  return members.flatMap((member) => {
+    const { hostId, name, dc, rack, tokenCount, liveness } = member
+    const recorded = findRingMember(record, hostId)
+    if (recorded === undefined || liveness === 'down') return []
+    const settings: SettingMismatch[] = [
+      { setting: 'dc', configured: dc, inRing: recorded.dc },
+      { setting: 'rack', configured: rack, inRing: recorded.rack },
+      { setting: 'tokens', configured: tokenCount, inRing: weightToTokenCount(recorded.weight) },
+    ]
+    const mismatches = settings.filter(({ configured, inRing }) => configured !== inRing)
+    if (mismatches.length === 0) return []
+    const flags = mismatches.flatMap(({ setting, inRing }) => [`--${setting}`, String(inRing)])
+    const other = members.find((each) => isSwapped(record, member, each))
+    const steps =
+      other === undefined || outage.lacking === 'voters'
+        ? adviseRestart(record, outage, hostId, flags)
+        : [adviseSwapBack([name, other.name].sort())]
+    const evidence = { node: name, mismatches, ...(other && { swappedWith: other.name }) }
+    return createFinding('settings.differ', evidence, steps)
+  })
+}
+
+/**
+ * Whether each of two agents runs at the address, datacenter and rack with which the other joined.
+ */
+function isSwapped(record: RingRecord, one: MemberView, other: MemberView): boolean {
+  const isIn = ({ address, dc, rack }: MemberView, { hostId }: MemberView): boolean => {
+    const recorded = findRingMember(record, hostId)
+    return recorded?.address === address && recorded.dc === dc && recorded.rack === rack
+  }
+  return one !== other && other.liveness !== 'down' && isIn(one, other) && isIn(other, one)
+}
+
+/**
+ * Advises swapping the data directories back. Changing the settings instead would put replicas
+ * meant for two racks in one.
+ */
+function adviseSwapBack([one = '', other = '']: readonly string[]): AdvisedStep {
+  return manualStep(
+    `Stop ${one} and ${other}, swap their data directories and start both again. Some requests may fail meanwhile`,
+  )
+}
+
+function checkBlockedChanges(
+  current: EncodedRecord,
+  view: GossipView,
+  ring: RingView,
+  { down, steps, lacking }: Outage,
+): Finding[] {
+  const { record } = current
+  // Members that are running again without their disks cannot be brought back by a start.
+  const startable = steps.flatMap((step) =>
+    step.do === 'start' && step.at === undefined ? step.nodes : [],
+  )
+  return ring.holds.map(({ id, why, missing, next, behind, steps: own = [] }) => {
+    const move = record.moves.find((other) => other.id === id)
+    const intent = ring.intents.find((other) => other.id === id)
+    const change = move
+      ? formatMoveLabel(record, move)
+      : intent
+        ? formatChangeLabel(intent.wish, record)
+        : ''
+    const names = record.members
+      .filter(({ hostId }) => missing.includes(hostId) && down.has(hostId))
+      .map((member) => getCommandLineName(record, member))
+    const resumeStep: AdvisedStep =
+      names.length > 0
+        ? { do: 'start', nodes: names }
+        : { do: 'wait', for: 'the change continues automatically' }
+    const wish = { kind: 'cancel', move: id } as const
+    // Do not suggest cancelling a movement that is already rolling back or that a recovery started,
+    // nor a request that is merely queued behind another.
+    const mayCancel =
+      move === undefined
+        ? behind === undefined && intent?.wish.kind !== 'cancel'
+        : previewChange(current, wish, view.self).kind === 'done'
+    const isRollingBack = move?.stage === 'back' && next !== undefined
+    const code = move ? 'movement.waits' : 'intent.waits'
+    const report = (advice: readonly (AdvisedStep | string)[]): Finding =>
+      createFinding(code, { id, change, reason: why, waitingFor: missing }, advice)
+    // The change waits not for a node but for space in the ring record, which only an operator can
+    // free.
+    if (missing.length === 0 && own.length > 0) return report(own)
+    if (isRollingBack) return report([next])
+    // Without a quorum, a cancel would wait too.
+    const needsRecovery = lacking === 'voters' || !names.every((name) => startable.includes(name))
+    if (steps.length > 0 && needsRecovery) return report(steps)
+    return report([resumeStep, ...(mayCancel ? [createCancelStep(id)] : [])])
+  })
+}
+
+function createCancelStep(id: string): AdvisedStep {
+  return { do: 'run', argv: ['murmur', 'cancel', id], when: 'unwanted' }
+}
+
+/** Reports streaming that is blocked, with the reason given by the waiting node. */
+function checkBlockedStreams(view: GossipView, { holds }: RingView): Finding[] {
+  return listStreamProgress(view).flatMap(({ name, move, waitsFor, causes = [] }) => {
+    const offersCancel = holds.every(({ id }) => id !== move)
+    return waitsFor.map((reason, i) =>
+      createFinding('copy.waits', {
+        node: name,
+        move,
+        reason,
+        cause: causes[i] ?? '',
+        offersCancel,
+      }),
+    )
+  })
+}
+
+/**
+ * Reports members that use different kinds of store. A member without a store serves no requests
+ * and blocks range movements.
+ */
+function checkMixedStores(view: GossipView, record: RingRecord, outage: Outage): Finding[] {
+  const storeByHost = getStoreKinds(view)
+  const members = record.members.filter(
+    ({ hostId }) => storeByHost.has(hostId) && !outage.down.has(hostId),
+  )
+  const kinds = groupBy(members, ({ hostId }) => storeByHost.get(hostId) ?? '')
+  if (kinds.size < 2) return []
+  const stores = members.map(({ name, hostId }) => ({ name, store: storeByHost.get(hostId) ?? '' }))
+  // The built-in store wins regardless of numbers, because an agent with rows does not start
+  // without --kv.
+  const usual = kinds.has('kv') ? 'kv' : 'own'
+  // Advise on one member at a time. The finding then names the next.
+  const [outlier] = kinds.get('') ?? kinds.get('own') ?? []
+  const off = kinds.has('') ? [] : ['--own-data', 'false']
+  const flags = [...off, FLAG_BY_STORE_KIND[usual] ?? '']
+  const steps = outlier === undefined ? [] : adviseRestart(record, outage, outlier.hostId, flags)
+  return [createFinding('data.mixed', { members: stores }, steps)]
+}
+
+// ---- Quorums of ring voters and lock voters ----
+
+function checkStaleVoters(record: RingRecord, outage: Outage): HostFinding[] {
+  return getRingVoters(record)
+    .filter(({ hostId }) => outage.staleDisks.has(hostId))
+    .map(({ name: node, hostId }) => ({
+      ...createFinding('voter.mute', { node }, adviseDiskReplacement(record, outage, hostId)),
+      hostId,
+    }))
+}
+
+/** Reports that the ring has no quorum of voters, or would lose it with one more failure. */
+function checkRingQuorum(record: RingRecord, outage: Outage, { members }: GossipView): Finding[] {
+  const { availableVoters } = outage
+  const voters = getRingVoters(record)
+  const needed = majority(voters.length)
+  const frozen = availableVoters < needed
+  if (availableVoters > needed || (!frozen && voters.length < 3)) return []
+  const count = { voters: voters.length, available: availableVoters, needed }
+  if (!frozen) return [createFinding('voters.few', count, adviseQuorumRecovery(record, outage))]
+  // Include the addresses: the voters may all be running, but have restarted at new addresses at
+  // the same time.
+  const down = voters
+    .filter(({ hostId }) => outage.down.has(hostId))
+    .map((voter) => {
+      const gossiped = members.find(({ hostId }) => hostId === voter.hostId)
+      return { node: getDisplayName(record, voter), address: (gossiped ?? voter).address }
+    })
+  const evidence = { ...count, epoch: record.epoch, down }
+  return [createFinding('ring.frozen', evidence, adviseQuorumRecovery(record, outage))]
+}
+
+/**
+ * Reports that no lock can be granted, because the lock voters, or the previous ones from which
+ * they need the state, have no quorum.
+ */
+function checkLockQuorum(record: RingRecord, outage: Outage, view: GossipView): Finding[] {
+  const { locks } = record
+  if (locks === null) return []
+  const staleLockVoters = findStaleLockVoters(view)
+  // A removed member remains a lock voter until the state transfer is complete.
+  const isLost = (id: string): boolean =>
+    findRingMember(record, id) === undefined ||
+    outage.down.has(id) ||
+    outage.nonVoting.has(id) ||
+    staleLockVoters.has(id)
+  const voters = findLostLockQuorum(locks, isLost)
+  if (voters === undefined) return []
+  const evidence = {
+    voters: voters.length,
+    unavailable: voters.filter(isLost).map((hostId) => getNodeName(record, hostId)),
+    arePrevious: voters !== locks.voters,
+  }
+  const steps = adviseQuorumRecovery(record, {
+    ...outage,
+    staleDisks: new Set([...outage.staleDisks, ...staleLockVoters]),
+  })
+  return [createFinding('locks.frozen', evidence, steps)]
+}
+
+// ---- Clocks ----
+
+function checkClocks({ clocks, members, self }: GossipView): Finding[] {
+  const liveMembers = members.filter(({ liveness, gone }) => liveness !== 'down' && gone === null)
+  return clocks.map(({ name: node, hostId, ahead: aheadMs, refused }) =>
+    refused
+      ? createFinding('clock.refused', { node, aheadMs })
+      : createFinding('clock.differs', {
+          node,
+          aheadMs,
+          isPair: liveMembers.length <= 2 && hostId !== self,
+        }),
+  )
+}
+
+// ---- One finding per root cause ----
+
+/**
+ * For each finding, the findings about the same node that follow from it. For example, a failing
+ * disk keeps a node from voting and from receiving records and rows. Reporting all four would
+ * suggest four fixes, of which only one helps.
+ */
+const SYMPTOMS_BY_CAUSE: Readonly<Record<string, readonly string[]>> = {
+  'disk.failing': [
+    'voter.mute',
+    'node.behind',
+    'replica.behind',
+    'rows.old-disk',
+    'locks.old-disk',
+  ],
+  'voter.mute': ['node.behind', 'rows.old-disk', 'locks.old-disk', 'replica.behind'],
+  'rows.old-disk': ['locks.old-disk', 'replica.behind'],
+  'locks.old-disk': ['replica.behind'],
+}
+/**
+ * Suppressed while nodes have mismatched keys: no port is actually blocked, and a key rotation must
+ * not proceed.
+ */
+const KEY_MISMATCH_SYMPTOMS: readonly string[] = [
+  'encryption.partial',
+  'key.rotation',
+  'udp.blocked',
+]
+
+/**
+ * Drops findings that another finding explains. Key mismatches come first, because they make nodes
+ * appear down to each other.
+ */
+function keepRootCauses(found: readonly HostFinding<string>[]): HostFinding<string>[] {
+  const isCause = ({ code }: Finding<string>): boolean => code === 'key.unknown'
+  const hasKeyMismatch = found.some(isCause)
+  const left = found.filter(({ code, hostId }) => {
+    if (hasKeyMismatch && KEY_MISMATCH_SYMPTOMS.includes(code)) return false
+    return !found.some(
+      (other) =>
+        hostId !== undefined &&
+        other.hostId === hostId &&
+        SYMPTOMS_BY_CAUSE[other.code]?.includes(code),
+    )
+  })
+  return [...left.filter(isCause), ...left.filter((each) => !isCause(each))]
+}

@@ -1,0 +1,307 @@
+/**
+ * Decides whether a node can stop safely, by finding what the cluster could not do until the node
+ * is back. Majorities are counted per datacenter, for LOCAL_QUORUM. A suspected member counts as
+ * absent, and so does one that was suspected recently; otherwise a flapping member could be counted
+ * at a lucky moment. A member that rejects writes, or whose database is not up, does not count as a
+ * replica. A lock voter that has just restarted does not count for locks.
+ */
+import { at } from '../../../base/assert.js'
+import { groupBy } from '../../../base/group-by.js'
+import { formatList } from '../../../base/format-list.js'
+import type { Millis } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { Evidence, GossipView } from '../../../gossip/view.js'
+import { getPlacement } from '../../../ring/placement.js'
+import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
+import { computeStartupGrace } from '../../../cluster/locks/timing.js'
+import { formatMoveLabel } from '../../../cluster/plan/stages.js'
+import { getAffectedReplicas } from '../../../cluster/plan/affected-ranges.js'
+import { getTokenRing } from '../../../cluster/plan/layout.js'
+import {
+  majority,
+  findRingMember,
+  getRingVoters,
+  type RecordKeyspace,
+  type RingRecord,
+} from '../../../cluster/record/record.js'
+import {
+  findStaleLockVoters,
+  findWriteRejectingNodes,
+} from '../../../cluster/reports/findings-metadata.js'
+import { findNonVotingMembers } from '../../../cluster/reports/quorum-loss.js'
+import type { RingView } from '../../../cluster/reports/ring-view.js'
+import {
+  listClusterServices,
+  type ServiceInstance,
+} from '../../../cluster/reports/service-metadata.js'
+
+export interface StopObjection {
+  readonly code:
+    | 'service.last'
+    | 'rows.unavailable'
+    | 'ring.frozen'
+    | 'locks.frozen'
+    | 'movement.waits'
+    | 'ring.founding'
+  readonly what: string
+}
+
+/** How many node failures a ring tolerates, and which nodes it cannot lose. */
+export interface FailureTolerance {
+  /** How many more nodes, whichever they are, may fail without the loss of a majority. */
+  readonly mayFail: number
+  /**
+   * The nodes that must not stop, each with the reasons; bounded by the nodes of the ring record.
+   */
+  readonly needed: ReadonlyMap<HostId, readonly StopObjection[]>
+}
+
+/** What the responding agent has observed about the members in the last few minutes. */
+export interface RecentObservations {
+  readonly now: number
+  readonly evidence: (hostId: HostId) => readonly Evidence[]
+  /** The responding agent's lock TTL, which the other agents are assumed to share. */
+  readonly lockTtl: Millis
+}
+
+/**
+ * A member counts as absent for this long after its last suspicion, which covers several rounds in
+ * which it could be suspected again.
+ */
+const SUSPICION_COOLDOWN_MS: Millis = 15_000
+
+/** Returns the reasons why this node should not stop now. Empty if it is safe to stop. */
+export function findStopObjections(
+  view: GossipView,
+  ring: RingView,
+  recent?: RecentObservations,
+): readonly StopObjection[] {
+  const record = ring.current?.record
+  if (record === undefined) return checkPendingBootstrap(ring)
+  return computeFailureTolerance(record, view, ring, recent).needed.get(view.self) ?? []
+}
+
+export function computeFailureTolerance(
+  record: RingRecord,
+  view: GossipView,
+  ring: RingView,
+  recent?: RecentObservations,
+): FailureTolerance {
+  const up = view.members.filter(
+    ({ liveness, gone, hostId, self }) =>
+      liveness === 'up' && gone === null && (self || hasNoRecentSuspicion(hostId, recent)),
+  )
+  const available = new Set(up.map(({ hostId }) => hostId))
+  const nonVoting = findNonVotingMembers(ring)
+  const unhealthy = findUnhealthyStoreServices(view)
+  const notServing = new Set([
+    ...findWriteRejectingNodes(view),
+    ...nonVoting,
+    ...unhealthy.map(({ hostId }) => hostId),
+  ])
+  const unhealthySummary = formatList(
+    unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
+  )
+  const serving = new Set([...available].filter((hostId) => !notServing.has(hostId)))
+  const voting = new Set([...available].filter((hostId) => !nonVoting.has(hostId)))
+  const pastStartupGrace = up.filter(
+    ({ since }) => !recent || recent.now - since >= computeStartupGrace(recent.lockTtl),
+  )
+  const granting = new Set(
+    pastStartupGrace.map(({ hostId }) => hostId).filter((id) => voting.has(id)),
+  )
+  for (const hostId of findStaleLockVoters(view)) granting.delete(hostId)
+  const assessments = [
+    ...record.keyspaces.map((keyspace) =>
+      assessKeyspace(record, keyspace, serving, unhealthySummary),
+    ),
+    assessRingVoters(record, voting),
+    assessLockVoters(record, record.locks?.voters, granting),
+    assessLockVoters(record, record.locks?.before, granting),
+    assessMovements(record, serving),
+    assessServices(record, view, available),
+  ]
+  const needed = new Map<HostId, StopObjection[]>()
+  for (const assessment of assessments)
+    for (const [hostId, reasons] of assessment.needed)
+      needed.set(hostId, [...(needed.get(hostId) ?? []), ...reasons])
+  const mayFail = assessments.reduce(
+    (least, assessment) => Math.min(least, assessment.mayFail),
+    Infinity,
+  )
+  return { mayFail: Math.max(0, mayFail), needed }
+}
+
+/**
+ * Returns the services that are not up on agents without the built-in store. On such agents, the
+ * ring's data is held by those services.
+ */
+function findUnhealthyStoreServices(view: GossipView): readonly ServiceInstance[] {
+  const kept = getStoreKinds(view)
+  return listClusterServices(view).filter(
+    ({ state, hostId }) => state !== 'up' && state !== 'down' && kept.get(hostId) !== 'kv',
+  )
+}
+
+function hasNoRecentSuspicion(hostId: HostId, recent: RecentObservations | undefined): boolean {
+  if (recent === undefined) return true
+  const { evidence, now } = recent
+  return evidence(hostId).every(
+    ({ kind, time }) => kind !== 'refuted' || now - time >= SUSPICION_COOLDOWN_MS,
+  )
+}
+
+function checkPendingBootstrap({ pledged }: RingView): StopObjection[] {
+  if (pledged === '') return []
+  return [{ code: 'ring.founding', what: 'the bootstrap of the ring would have to wait for it' }]
+}
+
+/**
+ * Finds the ranges that would lose their majority without one of their replicas, per datacenter.
+ * @param unhealthySummary explains why some nodes that are up do not count
+ */
+function assessKeyspace(
+  record: RingRecord,
+  { name, replication }: RecordKeyspace,
+  available: ReadonlySet<HostId>,
+  unhealthySummary: string,
+): FailureTolerance {
+  const placement = getPlacement(getTokenRing(record), replication)
+  const { size, members } = placement.ring
+  const isAvailable = Uint8Array.from(members, ({ id }) => (available.has(id) ? 1 : 0))
+  const needed = new Map<HostId, StopObjection[]>()
+  const group: number[] = []
+  let mayFail = Infinity
+  placement.quotas.forEach(({ dc }, quota) => {
+    /** For each member, the number of ranges that would have no majority without it. */
+    const criticalRanges = new Uint32Array(members.length)
+    for (let i = 0; i < size; i++) {
+      group.length = placement.groupInto(group, i, quota)
+      let spare = -majority(group.length)
+      for (const member of group) spare += at(isAvailable, member)
+      mayFail = Math.min(mayFail, spare)
+      for (const member of group)
+        if (spare < at(isAvailable, member)) criticalRanges[member] = at(criticalRanges, member) + 1
+    }
+    members.forEach(({ id }, member) => {
+      const count = at(criticalRanges, member)
+      if (count === 0) return
+      const ranges = `${count} of ${size} ranges of keyspace ${name} would have no quorum`
+      const what =
+        ranges +
+        (dc === '' ? '' : ` in ${dc}`) +
+        (unhealthySummary && `, while ${unhealthySummary}`)
+      needed.set(id, [...(needed.get(id) ?? []), { code: 'rows.unavailable', what }])
+    })
+  })
+  return { mayFail, needed }
+}
+
+/** @param available the members that are up and voting */
+function assessRingVoters(record: RingRecord, available: ReadonlySet<HostId>): FailureTolerance {
+  const voters = getRingVoters(record).map(({ hostId }) => hostId)
+  const needed = majority(voters.length)
+  const createObjection = (left: number): StopObjection => ({
+    code: 'ring.frozen',
+    what: `the ring would have no quorum: ${left} of ${voters.length} voters left, ${needed} needed`,
+  })
+  const tolerance = assessVoterSet(record, voters, available, createObjection)
+  if (tolerance.mayFail >= 0 || record.members.length < 2) return tolerance
+  // A restarted node serves no rows until a majority of the voters has confirmed that its disk is
+  // not stale.
+  const frozen: StopObjection = {
+    code: 'ring.frozen',
+    what: 'the ring has no quorum, and a restarted node serves no rows until the quorum is restored',
+  }
+  return { ...tolerance, needed: new Map(record.members.map(({ hostId }) => [hostId, [frozen]])) }
+}
+
+/**
+ * The lock voters also store Patroni's keys.
+ *
+ * @param voters the current lock voters, or the previous ones: new voters grant nothing until they
+ *   have the state from a majority of those
+ */
+function assessLockVoters(
+  record: RingRecord,
+  voters: readonly HostId[] = [],
+  available: ReadonlySet<HostId>,
+): FailureTolerance {
+  const createObjection = (left: number): StopObjection => ({
+    code: 'locks.frozen',
+    what: `no lock could be granted: ${left} of ${voters.length} lock voters left, ${majority(voters.length)} needed`,
+  })
+  // `mayFail` covers only ranges and the ring, which can install new lock voters by removing the
+  // failed ones.
+  return { ...assessVoterSet(record, voters, available, createObjection), mayFail: Infinity }
+}
+
+/**
+ * Finds the voters without which there would be no majority. A single-node ring is exempt, because
+ * no other node depends on its vote.
+ */
+function assessVoterSet(
+  { members }: RingRecord,
+  voters: readonly HostId[],
+  available: ReadonlySet<HostId>,
+  createObjection: (left: number) => StopObjection,
+): FailureTolerance {
+  const count = voters.filter((hostId) => available.has(hostId)).length
+  const without = (hostId: HostId): number => count - (available.has(hostId) ? 1 : 0)
+  const needed = majority(voters.length)
+  const essential = voters.filter((hostId) => members.length > 1 && without(hostId) < needed)
+  return {
+    mayFail: count - needed,
+    needed: new Map(essential.map((hostId) => [hostId, [createObjection(without(hostId))]])),
+  }
+}
+
+/**
+ * Finds nodes that run the only healthy instance of a service that has several. A service that runs
+ * nowhere else is expected to stop with its node.
+ */
+function assessServices(
+  record: RingRecord,
+  view: GossipView,
+  available: ReadonlySet<HostId>,
+): FailureTolerance {
+  const needed = new Map<HostId, StopObjection[]>()
+  // A member that was drained has left gossip, and comes back with its services.
+  const members = view.members.map((each) =>
+    findRingMember(record, each.hostId) === undefined ? each : { ...each, gone: null },
+  )
+  for (const [name, instances] of groupBy(
+    listClusterServices({ members }),
+    (service) => service.name,
+  )) {
+    const up = instances.filter(({ state, hostId }) => state === 'up' && available.has(hostId))
+    const [hostId, ...more] = new Set(up.map((service) => service.hostId))
+    const others = new Set(
+      instances.filter((each) => each.hostId !== hostId).map(({ node }) => node),
+    )
+    if (hostId === undefined || more.length > 0 || others.size === 0) continue
+    const what = `it runs the only healthy instance of ${name} (check ${formatList([...others])})`
+    needed.set(hostId, [...(needed.get(hostId) ?? []), { code: 'service.last', what }])
+  }
+  return { mayFail: Infinity, needed }
+}
+
+/**
+ * Finds the nodes that a range movement needs. While it runs, requests also need a majority of the
+ * new replicas.
+ */
+function assessMovements(record: RingRecord, available: ReadonlySet<HostId>): FailureTolerance {
+  const needed = new Map<HostId, StopObjection[]>()
+  let mayFail = Infinity
+  for (const move of record.moves) {
+    const { targets, oldGroups, newGroups } = getAffectedReplicas(record, move)
+    for (const group of newGroups) {
+      const left = group.filter((hostId) => available.has(hostId))
+      mayFail = Math.min(mayFail, left.length - majority(group.length))
+    }
+    const what = `a range movement (${formatMoveLabel(record, move)}) would have to wait for it`
+    for (const hostId of new Set([...targets, ...oldGroups.flat()]))
+      needed.set(hostId, [...(needed.get(hostId) ?? []), { code: 'movement.waits', what }])
+  }
+  return { mayFail, needed }
+}

@@ -1,0 +1,206 @@
+/**
+ * Wraps an engine, adding a checksum to each value on write and verifying it on read. A corrupt
+ * value is never returned: the read throws `DamagedRow`, and the caller repairs the row from other
+ * replicas.
+ */
+import { crc32 } from 'node:zlib'
+import { at } from '../../../base/assert.js'
+import { Digester } from '../core/digester.js'
+import {
+  DamagedRow,
+  type Change,
+  type Digest,
+  type Engine,
+  type Entry,
+  type Span,
+  type Storage,
+} from '../../../base/storage.js'
+import { BufferedHash } from './buffered-hash.js'
+import { RowCache } from './row-cache.js'
+import { extendCrc32 } from '../../../agent/rpc/rpc-frame.js'
+
+/**
+ * A larger batch is treated as a bulk write and not added to the cache. Imports exceed this size;
+ * batches of individual client writes rarely do.
+ */
+const BULK_BATCH_ROWS = 256
+
+export class ChecksummedStorage implements Storage {
+  private readonly engine: Engine & Pick<Storage, 'getEach'>
+  private readonly cache = new RowCache()
+  /**
+   * Whether a write has failed since the last successful one. Its changes may still become visible
+   * with the next successful write.
+   */
+  private hasUnresolvedWrite = false
+  /**
+   * Whether some values may predate checksums. Each read uses the flag's value from when the read
+   * started, because a long scan still sees the data of that time.
+   */
+  protected hasOlder: boolean
+
+  constructor(engine: ChecksummedStorage['engine'], hasOlder = false) {
+    this.engine = engine
+    this.hasOlder = hasOlder
+  }
+
+  recent(key: Uint8Array): Uint8Array | null | undefined {
+    return this.cache.get(key)
+  }
+
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return (await this.cache.cacheRead(key, this.read(key))) ?? undefined
+  }
+
+  async getEach(
+    keys: readonly Uint8Array[],
+  ): Promise<readonly (Uint8Array | undefined)[] | undefined> {
+    const { hasOlder } = this
+    const all = await this.engine.getEach?.(keys)
+    return all?.map((stored, i) => stored && stripChecksumOrThrow(at(keys, i), stored, hasOlder))
+  }
+
+  async write(changes: readonly Change[]): Promise<void> {
+    try {
+      await this.engine.write(changes.map(withChecksum))
+    } catch (error) {
+      // The changes may or may not have been stored, so invalidate their cache entries.
+      for (const { key } of changes) this.cache.update(key, undefined)
+      this.hasUnresolvedWrite = true
+      throw error
+    }
+    if (this.hasUnresolvedWrite) this.cache.clear()
+    this.hasUnresolvedWrite = false
+    const isBulk = changes.length > BULK_BATCH_ROWS
+    for (const { key, value } of changes) this.cache.update(key, value, isBulk)
+  }
+
+  async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+    const { hasOlder } = this
+    for await (const batch of this.engine.scan(span)) {
+      const entries: Entry[] = []
+      for (const { key, value: stored } of batch) {
+        const value = stripValueChecksum(key, stored, hasOlder)
+        if (value === undefined) {
+          if (entries.length > 0) yield entries
+          throw createCorruptRowError(key)
+        }
+        entries.push({ key, value })
+      }
+      yield entries
+    }
+  }
+
+  /** The digest covers the values without checksums, so it is the same in every engine. */
+  async digest(span: Span): Promise<Digest> {
+    const digester = new Digester(new BufferedHash())
+    for await (const batch of this.scan(span)) for (const entry of batch) digester.add(entry)
+    return digester.digest()
+  }
+
+  async drop(span: Span): Promise<void> {
+    try {
+      await this.engine.drop(span)
+    } finally {
+      this.cache.clear()
+    }
+  }
+
+  close(): Promise<void> {
+    return this.engine.close()
+  }
+
+  /** Clears the row cache, for use when the engine's contents may have changed. */
+  protected forget(): void {
+    this.cache.clear()
+  }
+
+  private async read(key: Uint8Array): Promise<Uint8Array | null> {
+    const { hasOlder } = this
+    const stored = await this.engine.get(key)
+    return stored ? stripChecksumOrThrow(key, stored, hasOlder) : null
+  }
+}
+
+/**
+ * Verifies and removes the checksum.
+ * @param allowLegacy whether values without a checksum are accepted
+ * @throws {DamagedRow}
+ */
+function stripChecksumOrThrow(
+  key: Uint8Array,
+  stored: Uint8Array,
+  allowLegacy: boolean,
+): Uint8Array {
+  const value = stripValueChecksum(key, stored, allowLegacy)
+  if (value === undefined) throw createCorruptRowError(key)
+  return value
+}
+
+/** Returns the change with a checksum prepended to its value. */
+export function withChecksum({ key, value }: Change): Change {
+  return { key, value: value && addValueChecksum(key, value) }
+}
+
+export function createCorruptRowError(key: Uint8Array, cause?: unknown): DamagedRow {
+  return new DamagedRow(key, 'A row is corrupt: checksum mismatch.', cause)
+}
+
+/**
+ * A stored value consists of this magic number, the CRC-32 of key and value, and the value. Legacy
+ * values have no header, and never start with the magic number. Once all values in a store have
+ * checksums, the magic number is ignored, because a corrupt compressed block can change any byte of
+ * it.
+ */
+const MAGIC = 0xc5f1e3d9
+const MAGIC_BYTES = 4
+const HEADER_BYTES = MAGIC_BYTES + 4
+/**
+ * A magic number with up to this many flipped bits still matches, so the value is not mistaken for
+ * a legacy value.
+ */
+const MAX_FLIPPED_MAGIC_BITS = 2
+
+/** Prepends the magic number and checksum to a value. */
+export function addValueChecksum(key: Uint8Array, value: Uint8Array): Uint8Array {
+  const bytes = Buffer.allocUnsafe(HEADER_BYTES + value.length)
+  bytes.writeUInt32BE(MAGIC, 0)
+  bytes.writeUInt32BE(extendCrc32(value, crc32(key)), MAGIC_BYTES)
+  bytes.set(value, HEADER_BYTES)
+  return bytes
+}
+
+/** Whether a value was stored with a checksum, even if it is now corrupt. */
+export function hasChecksum(stored: Uint8Array): boolean {
+  return (
+    stored.length >= HEADER_BYTES &&
+    countSetBits(readUint32(stored, 0) ^ MAGIC) <= MAX_FLIPPED_MAGIC_BITS
+  )
+}
+
+/**
+ * Verifies and removes the checksum. Returns undefined if the value is corrupt.
+ *
+ * @param allowLegacy whether the store may still have values without checksums
+ */
+export function stripValueChecksum(
+  key: Uint8Array,
+  stored: Uint8Array,
+  allowLegacy: boolean,
+): Uint8Array | undefined {
+  if (allowLegacy && !hasChecksum(stored)) return stored
+  if (stored.length < HEADER_BYTES) return undefined
+  const value = stored.subarray(HEADER_BYTES)
+  return extendCrc32(value, crc32(key)) === readUint32(stored, MAGIC_BYTES) ? value : undefined
+}
+
+function readUint32(bytes: Uint8Array, at: number): number {
+  const [a = 0, b = 0, c = 0, d = 0] = bytes.subarray(at, at + 4)
+  return ((a << 24) | (b << 16) | (c << 8) | d) >>> 0
+}
+
+function countSetBits(word: number): number {
+  let count = 0
+  for (let left = word; left !== 0; left &= left - 1) count++
+  return count
+}

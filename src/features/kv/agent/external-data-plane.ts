@@ -1,0 +1,89 @@
+/**
+ * The data plane for an external store (`--own-data`). In addition to range movements, the agent
+ * runs anti-entropy repair between that store and the other replicas, as it does for the embedded
+ * store. This module is loaded only with `--own-data`.
+ */
+import type { Address } from '../../../base/machine.js'
+import type { Node, NodeCommand } from '../../../cluster/node.js'
+import { ExternalStore, ExternalStoreView } from '../core/repair/external-store.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { AgentDataPlane } from './agent-data-plane.js'
+import { machineClock } from '../../../agent/system/clock.js'
+import type { Configuration } from '../../../agent/configuration/configuration.js'
+import { RepairNow } from '../core/repair/repair-now.js'
+import { RepairService, type RepairResponder } from '../core/repair/repair-service.js'
+import { startRepairReports } from './metadata-reports.js'
+import { Repairer } from '../core/repair/repairer.js'
+import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
+import { ServiceRouter } from '../../../base/service-router.js'
+import type { AgentTransport } from '../../../agent/net/transport.js'
+
+export function openExternalDataPlane(
+  { cluster, dc }: Configuration,
+  node: Node,
+  wires: AgentTransport,
+  address: Address,
+  hostId: HostId,
+): AgentDataPlane {
+  const rpc = createNodeRpc(node, wires, cluster, address)
+  wires.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
+  const clusterView = new ExternalStoreView(node, hostId, dc)
+  let command: (command: NodeCommand) => void = () => undefined
+  let stopReport = (): void => undefined
+  const store: ExternalStore = new ExternalStore({
+    sight: clusterView,
+    command: (nodeCommand) => command(nodeCommand),
+    segments: () => repairer.segments,
+    onReconnected: (of) => repairer.onReplicaReturned(of),
+    wall: Date.now,
+    after: (delayMs, callback) => {
+      const timer = setTimeout(callback, delayMs).unref()
+      return () => clearTimeout(timer)
+    },
+  })
+  const { replica } = store
+  const responder: RepairResponder = {
+    // The agent does not know how many tombstones the external store has.
+    tombstones: { getTotal: () => 0 },
+    handleRequest: (request) => new Promise((resolve) => replica.handleRequest(request, resolve)),
+  }
+  const versions = { boundsNow: () => Promise.resolve(replica.bounds) }
+  // The external store's size and load are unknown. Repair adapts by halving any segment that takes
+  // too long.
+  const unknownLoad = { size: () => 0, isBusy: () => false }
+  const repairer = new Repairer({
+    sight: clusterView,
+    rpc,
+    versions,
+    answers: responder,
+    ...unknownLoad,
+    time: machineClock,
+  })
+  const repairNow = new RepairNow({ rpc, sight: clusterView, proving: repairer })
+  const services = new ServiceRouter()
+  services.add('repair', new RepairService(responder))
+  services.add('hasten', repairNow)
+  rpc.serve(services)
+  return {
+    ownStore: replica,
+    repairNow,
+    get cleaned() {
+      return replica.cleaned
+    },
+    get counters() {
+      return [{ name: 'repair_rounds' as const, value: repairer.counts.rounds }]
+    },
+    serve: (prefix, service) => services.add(prefix, service),
+    connect: (nodeCommand) => {
+      command = nodeCommand
+      stopReport = startRepairReports(() => ({ proofs: repairer.proofs, hints: [] }), command)
+      repairer.start()
+    },
+    hear: (event) => store.handleEvent(event),
+    close: async () => {
+      stopReport()
+      repairer.stop()
+      await rpc.close()
+    },
+  }
+}

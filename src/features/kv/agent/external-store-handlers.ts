@@ -1,0 +1,190 @@
+/**
+ * The routes through which an external store takes part in range movements and repair.
+ *
+ * `GET /v1/moves/events` sends the store's tasks as server-sent events: `copy` for each movement to
+ * stream, `over` when it no longer needs streaming, and `drop` for ranges that may be deleted. The
+ * stream reflects current state, not history. A store receives all pending tasks when it connects,
+ * so it misses none but may see duplicates after a reconnect. A store that takes part in repair
+ * also receives `promise` and `raise`. Those are not repeated: an interrupted repair round starts
+ * again.
+ */
+import type { ServerResponse } from 'node:http'
+import type { Millis } from '../../../base/machine.js'
+import { msg, setting } from '../../../base/message.js'
+import { MoveNotifier } from '../../../cluster/changes/stream-tasks.js'
+import { monotonic } from '../../../agent/system/clock.js'
+import { deferred, within } from '../../../agent/system/deferred.js'
+import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.js'
+import type { Handlers } from '../../../agent/api/route-handler.js'
+import {
+  toStreamingResponse,
+  toCleanupResponse,
+  toRepairOrderResponse,
+} from '../../../agent/api/streaming-responses.js'
+import { StreamSet } from '../../../agent/api/stream-set.js'
+import { errorResponse } from '../../../agent/api/error-response.js'
+import type { ApiSources } from '../../../agent/api/sources.js'
+
+/** How long to wait for the epoch that a store reports to reach the agent's disk. */
+const EPOCH_PERSIST_TIMEOUT_MS: Millis = 5000
+export const MAX_STORE_SUBSCRIBERS = 16
+/** Send buffer limit per subscriber. It is large because the initial list of tasks can be long. */
+const MAX_UNSENT_BYTES = 4 * 1024 * 1024
+/** How often to check whether any task must be sent again. */
+const TASK_POLL_INTERVAL_MS: Millis = 5000
+
+export function createExternalStoreHandlers(sources: ApiSources) {
+  const stores = new StreamSet(MAX_UNSENT_BYTES, MAX_STORE_SUBSCRIBERS)
+  const handlers = {
+    'GET /v1/moves/events': ({ query, response }) => {
+      if (stores.isFull) {
+        const message = `The limit of ${MAX_STORE_SUBSCRIBERS} subscribers to range movement events has been reached.`
+        return errorResponse(503, 'events.full', message, 'Close one of the existing streams.')
+      }
+      streamStoreTasks(response, stores, sources, query.repair === 'true')
+      return ALREADY_SENT
+    },
+    'PUT /v1/store': ({ body }) => setServedEpoch(sources, body.epoch),
+    'DELETE /v1/store': () => setServedEpoch(sources, null),
+    'POST /v1/moves/:id/copied': ({ names }) => acknowledgeStreaming(sources, names.id),
+    'POST /v1/drops/:epoch/dropped': ({ names }) => acknowledgeCleanup(sources, names.epoch),
+    'POST /v1/repair/:round/compared': ({ names, body }) =>
+      acknowledgeRepairRound(sources, names.round, body.reached),
+  } satisfies Partial<Handlers>
+  return { handlers, close: () => stores.close() }
+}
+
+/**
+ * Sends tasks to a store until either side closes the stream.
+ * @param includeRepair whether the store takes part in repair
+ */
+function streamStoreTasks(
+  response: ServerResponse,
+  stores: StreamSet,
+  sources: ApiSources,
+  includeRepair: boolean,
+): void {
+  const moves = new MoveNotifier()
+  const send = (event: string, data: unknown): void =>
+    stores.write(response, `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`)
+  const sendUpdates = (): void => {
+    for (const update of moves.takeNotifications(
+      sources.ring(),
+      sources.cleanedEpoch() ?? 0,
+      monotonic(),
+    )) {
+      if (update.kind === 'copy') send('copy', toStreamingResponse(update.copy, sources))
+      if (update.kind === 'over') send('over', { move: update.move, why: update.why })
+      if (update.kind === 'drop') send('drop', toCleanupResponse(update.drop, sources))
+    }
+  }
+  const pollTimer = setInterval(sendUpdates, TASK_POLL_INTERVAL_MS).unref()
+  const unsubscribe = sources.journal.subscribe(({ event }) => {
+    if (event.startsWith('ring.')) sendUpdates()
+  })
+  let unfollow: (() => void) | undefined
+  stores.openStream(response, ': range movements of this node\n\n', () => {
+    clearInterval(pollTimer)
+    unsubscribe()
+    unfollow?.()
+  })
+  sendUpdates()
+  if (includeRepair)
+    unfollow = sources.ownStore?.subscribe((order) =>
+      send(order.kind, toRepairOrderResponse(order, sources)),
+    )
+}
+
+function acknowledgeStreaming(sources: ApiSources, move: string): HttpResponse {
+  if (!sources.ring().copies.some((copy) => copy.move === move)) {
+    const message = `This node has no ranges to stream for movement ${move}.`
+    const next = msg`The field \`mine\` of GET /v1/moves lists its streaming tasks. Only agents
+      with ${setting('externalData')} or ${setting('kv')} have any.`
+    return errorResponse(404, 'move.unknown', message, next)
+  }
+  // Accepting this would let the movement proceed before the built-in store has streamed its rows.
+  if (sources.ownStore === undefined) {
+    const message =
+      'This agent uses the built-in key-value store, which acknowledges streaming itself.'
+    const next = msg`Nothing was changed. This route is for agents started with
+      ${setting('externalData')}.`
+    return errorResponse(409, 'store.none', message, next)
+  }
+  const rejection = sources.command({ kind: 'copied', move })
+  if (rejection === undefined) return new HttpResponse(202, { acknowledged: move })
+  return errorResponse(
+    409,
+    'move.refused',
+    rejection.reason,
+    'Check the state of the movement with GET /v1/moves.',
+  )
+}
+
+/**
+ * Records the epoch at which the store serves requests. The response waits until the epoch is on
+ * disk, because the store must not use it earlier.
+ */
+async function setServedEpoch(sources: ApiSources, epoch: number | null): Promise<HttpResponse> {
+  if (sources.ownStore === undefined) {
+    const message = 'This agent has no external data store.'
+    return errorResponse(
+      409,
+      'store.none',
+      message,
+      msg`Start the agent with ${setting('externalData')}.`,
+    )
+  }
+  const stored = deferred<true>()
+  const unsubscribe = sources.journal.subscribe(({ event }) => {
+    const { served } = sources.ring()
+    const isKnown = epoch === null ? served === null : served !== null && served >= epoch
+    if (event === 'ring.served' && isKnown) stored.resolve(true)
+  })
+  try {
+    const rejection = sources.command({ kind: 'served', epoch })
+    if (rejection !== undefined) {
+      const next = 'Fetch GET /v1/ranges again, apply it, and report its epoch.'
+      return errorResponse(
+        409,
+        'epoch.other',
+        `The store cannot serve requests at this epoch: ${rejection.reason}.`,
+        next,
+      )
+    }
+    if (await within(stored.promise, EPOCH_PERSIST_TIMEOUT_MS)) return new HttpResponse(204)
+  } finally {
+    unsubscribe()
+  }
+  const message = 'The agent has not yet written the epoch to disk.'
+  return errorResponse(
+    503,
+    'store.failed',
+    message,
+    'Retry the request, and do not serve at this epoch until it succeeds.',
+  )
+}
+
+function acknowledgeCleanup(sources: ApiSources, epochParam: string): HttpResponse {
+  const { ownStore } = sources
+  const epoch = Number(epochParam)
+  if (ownStore === undefined || sources.ring().drop?.epoch !== epoch) {
+    const message = `This node has no ranges to clean up for epoch ${epochParam}.`
+    const next = msg`The field \`drop\` of GET /v1/moves shows the pending cleanup. It is set only
+      with ${setting('externalData')}.`
+    return errorResponse(404, 'drop.unknown', message, next)
+  }
+  ownStore.reportCleaned(epoch)
+  return new HttpResponse(202, { acknowledged: epoch })
+}
+
+function acknowledgeRepairRound(
+  { ownStore }: ApiSources,
+  round: string,
+  reached: readonly string[],
+): HttpResponse {
+  if (ownStore?.reportCompared(round, reached) === true)
+    return new HttpResponse(202, { acknowledged: round })
+  const message = `Repair round ${round} is not in progress.`
+  const next = 'It timed out or was cancelled. Wait for the next round.'
+  return errorResponse(404, 'repair.unknown', message, next)
+}

@@ -1,0 +1,161 @@
+/**
+ * Implements `Engine` on LevelDB. Writes are synced to disk, and each scan reads from one snapshot.
+ */
+import {
+  splitIntoScanBatches,
+  MAX_SCAN_BATCH_BYTES,
+  type Change,
+  type Engine,
+  type Entry,
+  type Span,
+} from '../../../base/storage.js'
+import { isSpaceFreeing } from '../core/space-freeing-writes.js'
+import { startTimer } from '../../../agent/system/clock.js'
+import { deferred } from '../../../agent/system/deferred.js'
+import {
+  countChangeBytes,
+  toStorageError,
+  writeBatch,
+  type LevelDatabase,
+  type LevelFile,
+} from '../../../agent/disk/level-file.js'
+import { createCorruptRowError } from './checksummed-storage.js'
+
+/** Half a scan batch, so that an iterator's results rarely need to be split. */
+const READ_AHEAD_BYTES = MAX_SCAN_BATCH_BYTES / 2
+/** Limits read-ahead when entries are small and their per-entry memory overhead dominates. */
+export const MAX_READ_AHEAD_ENTRIES = 4096
+
+/**
+ * One worker thread reads this many keys sequentially. The number is small so that several threads
+ * read from the disk in parallel.
+ */
+const KEYS_PER_MULTI_GET = 16
+
+type Value = Uint8Array | undefined
+
+/** A read deferred until the end of the current event-loop tick. */
+interface PendingRead {
+  readonly key: Uint8Array
+  readonly resolve: (value: Value | Promise<Value>) => void
+}
+
+export class LevelEngine implements Engine {
+  private readonly file: LevelFile
+  private pendingReads: PendingRead[] = [] // bounded by the waiting callers
+  /** One promise per open scan, resolved when the scan ends; bounded by the open scans. */
+  private readonly scans = new Set<Promise<undefined>>()
+  /** Compactions run one at a time, because each occupies one of the few threads in Node's pool. */
+  private lastCompaction: Promise<void> = Promise.resolve()
+
+  constructor(file: LevelFile) {
+    this.file = file
+  }
+
+  /**
+   * Batches the reads of one event-loop tick, because the round trip to a worker thread costs more
+   * than reading a cached row.
+   */
+  get(key: Uint8Array): Promise<Value> {
+    return new Promise((resolve) => {
+      if (this.pendingReads.push({ key, resolve }) === 1)
+        startTimer(0, () => this.flushPendingReads())
+    })
+  }
+
+  getEach(keys: readonly Uint8Array[]): Promise<Value[]> {
+    return this.file.read((level) => level.getMany([...keys]))
+  }
+
+  private flushPendingReads(): void {
+    const { pendingReads } = this
+    this.pendingReads = []
+    for (let from = 0; from < pendingReads.length; from += KEYS_PER_MULTI_GET)
+      void this.readBatch(pendingReads.slice(from, from + KEYS_PER_MULTI_GET))
+  }
+
+  private async readBatch(reads: readonly PendingRead[]): Promise<void> {
+    const keys = reads.map(({ key }) => key)
+    const values = await this.getEach(keys).catch(() => undefined)
+    // A single corrupt row fails the whole batch. Retry the keys individually so that only that
+    // read fails.
+    reads.forEach(({ key, resolve }, i) => resolve(values ? values[i] : this.readSingle(key)))
+  }
+
+  private readSingle(key: Uint8Array): Promise<Value> {
+    return this.file.read((level) =>
+      level.get(key).catch((error: unknown) => {
+        const storageFailure = toStorageError(this.file.directory, error)
+        // LevelDB cannot read the block that would contain the key.
+        throw storageFailure.trouble === 'damaged'
+          ? createCorruptRowError(key, storageFailure)
+          : storageFailure
+      }),
+    )
+  }
+
+  write(changes: readonly Change[]): Promise<void> {
+    return this.file.write(
+      countChangeBytes(changes),
+      (level) => writeBatch(level, changes),
+      isSpaceFreeing(changes),
+    )
+  }
+
+  async *scan({ from, to }: Span): AsyncIterable<readonly Entry[]> {
+    const iterator = await this.file.read((level) =>
+      Promise.resolve(createScanIterator(level, { from, to })),
+    )
+    const end = deferred<undefined>()
+    this.scans.add(end.promise)
+    try {
+      for (;;) {
+        const read = await this.file.read(() => iterator.nextv(MAX_READ_AHEAD_ENTRIES))
+        if (read.length === 0) return
+        yield* splitIntoScanBatches(read.map(([key, value]) => ({ key, value })))
+      }
+    } finally {
+      await iterator.close().finally(() => {
+        this.scans.delete(end.promise)
+        end.resolve(undefined)
+      })
+    }
+  }
+
+  /**
+   * Compacts a key range after the open scans have ended. Otherwise LevelDB would rewrite all data
+   * visible to their snapshots while also keeping the old files. If scans are open, this returns
+   * without waiting, because streaming can take hours.
+   */
+  async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+    this.lastCompaction = Promise.all([this.lastCompaction, ...this.scans])
+      .then(() => this.file.read((level) => level.compactRange(from, to)))
+      // The store has been closed or cannot be opened. Writes report that error.
+      .catch(() => undefined)
+    if (this.scans.size === 0) await this.lastCompaction
+  }
+
+  drop(span: Span): Promise<void> {
+    return this.file.write(0, (level) => level.clear(toLevelRange(span)), true)
+  }
+
+  close(): Promise<void> {
+    return this.file.close()
+  }
+}
+
+/**
+ * Creates an iterator that does not fill the block cache. A scan reads each row only once, and
+ * would evict rows that clients use.
+ */
+export function createScanIterator(level: LevelDatabase, span: Span) {
+  return level.iterator({
+    ...toLevelRange(span),
+    highWaterMarkBytes: READ_AHEAD_BYTES,
+    fillCache: false,
+  })
+}
+
+function toLevelRange({ from, to }: Span): { readonly gte: Uint8Array; readonly lt?: Uint8Array } {
+  return to === null ? { gte: from } : { gte: from, lt: to }
+}

@@ -1,0 +1,145 @@
+/** The embedded store: LevelDB in a folder, with a checksum for each value. */
+import { existsSync } from 'node:fs'
+import { readdir, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MAX_SCAN_BATCH_BYTES, successorKey } from '../../../base/storage.js'
+import { DOWNGRADE_BLOCKER_FILE } from '../../../agent/disk/log-check.js'
+import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
+import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
+import {
+  LevelFile,
+  toStorageError,
+  writeBatch,
+  type LevelDatabase,
+  type LevelOptions,
+} from '../../../agent/disk/level-file.js'
+import { MAX_READ_AHEAD_ENTRIES, createScanIterator, LevelEngine } from './level-engine.js'
+import { hasChecksum, ChecksummedStorage, withChecksum } from './checksummed-storage.js'
+
+/** A marker file that exists once every value has a checksum. */
+const CHECKSUMS_COMPLETE_FILE = 'all-summed'
+/** Pause between batches of the checksum migration, which leaves disk bandwidth for clients. */
+const MIGRATION_PAUSE_MS = 5
+
+/** A `Storage` backed by a LevelDB directory. */
+export class LevelStorage extends ChecksummedStorage {
+  readonly takesAnyRow = true
+  private readonly file: LevelFile
+  private readonly level: LevelEngine
+
+  private constructor(file: LevelFile, hasLegacyValues: boolean) {
+    const level = new LevelEngine(file)
+    super(level, hasLegacyValues)
+    this.file = file
+    this.level = level
+  }
+
+  /**
+   * Opens or creates the database.
+   * @throws {StorageError} locked, damaged, full or failed; existing data is left untouched
+   */
+  static async open(directory: string, options: LevelOptions = {}): Promise<LevelStorage> {
+    const file = await LevelFile.open(directory, options)
+    try {
+      // Builds without checksum support must be locked out before the first checksummed value is
+      // written.
+      if (!existsSync(join(directory, DOWNGRADE_BLOCKER_FILE))) {
+        const isNew = await file.read(isEmpty)
+        await writeDowngradeBlocker(directory)
+        if (isNew) await markChecksumsComplete(directory)
+      }
+      return new LevelStorage(file, !existsSync(join(directory, CHECKSUMS_COMPLETE_FILE)))
+    } catch (error) {
+      await file.close()
+      throw toStorageError(directory, error)
+    }
+  }
+
+  /**
+   * Adds checksums to legacy values that were stored without them, one batch at a time. After a
+   * stop or crash, the next start migrates the remainder.
+   * @returns the number of values migrated
+   */
+  async addChecksums(signal?: AbortSignal): Promise<number> {
+    if (!this.hasOlder) return 0
+    let count = 0
+    let from: Uint8Array | undefined = new Uint8Array()
+    while (from !== undefined) {
+      const start: Uint8Array = from
+      from = undefined
+      let migrated = 0
+      // Runs as an exclusive write, so the value read here cannot overwrite a newer one.
+      await this.file.write(MAX_SCAN_BATCH_BYTES, async (level) => {
+        const iterator = createScanIterator(level, { from: start, to: null })
+        try {
+          const read = await iterator.nextv(MAX_READ_AHEAD_ENTRIES)
+          const legacyEntries = read.filter(([, stored]) => !hasChecksum(stored))
+          const puts = legacyEntries.map(([key, value]) => withChecksum({ key, value }))
+          if (puts.length > 0) await writeBatch(level, puts)
+          migrated = puts.length
+          const last = read[read.length - 1]
+          if (last !== undefined) from = successorKey(last[0])
+        } finally {
+          await iterator.close()
+        }
+      })
+      count += migrated
+      if (signal?.aborted === true) return count
+      if (migrated > 0) await sleep(MIGRATION_PAUSE_MS)
+    }
+    await markChecksumsComplete(this.file.directory)
+    this.hasOlder = false
+    return count
+  }
+
+  /**
+   * Compacts a key range. LevelDB compacts automatically only as data is written, and deletions
+   * write almost nothing.
+   */
+  compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+    return this.level.compact(from, to)
+  }
+
+  probe(): Promise<void> {
+    return this.file.probe()
+  }
+
+  /**
+   * Returns the total size of the database files. Files that LevelDB deletes concurrently count as
+   * 0.
+   */
+  async size(): Promise<number | undefined> {
+    const { directory } = this.file
+    const names = await readdir(directory).catch(() => undefined)
+    if (names === undefined) return undefined
+    const sizes = names.map(async (name) => {
+      const found = await stat(join(directory, name)).catch(() => undefined)
+      return found?.size ?? 0
+    })
+    return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0)
+  }
+}
+
+/**
+ * Durably writes a file that stops builds without checksum support from opening the directory.
+ * Those builds read it as a LevelDB log, and fail because its first record has a bad checksum. A
+ * human-readable explanation follows the record.
+ */
+export async function writeDowngradeBlocker(directory: string): Promise<void> {
+  const record = Buffer.from([255, 255, 255, 255, 1, 0, 1, 0])
+  const explanation = Buffer.from(
+    '\nThe rows beside this file carry checksums: an older murmur cannot read them.\n',
+  )
+  await replaceFile(join(directory, DOWNGRADE_BLOCKER_FILE), Buffer.concat([record, explanation]))
+  await syncDirectory(directory)
+}
+
+async function markChecksumsComplete(directory: string): Promise<void> {
+  await writeFile(join(directory, CHECKSUMS_COMPLETE_FILE), '', { mode: PRIVATE_FILE_MODE })
+}
+
+async function isEmpty(level: LevelDatabase): Promise<boolean> {
+  const [first] = await level.keys({ limit: 1 }).all()
+  return first === undefined
+}

@@ -1,0 +1,220 @@
+/**
+ * The embedded write-ahead log. Records are stored in LevelDB, keyed by position, each with a
+ * CRC-32. The first and next positions are also stored, so that records lost at either end are
+ * detected as corruption.
+ */
+import { crc32 } from 'node:zlib'
+import type { Change } from '../../../base/storage.js'
+import type { Logged, Position, Wal } from '../core/wal.js'
+import {
+  createCorruptStoreError,
+  LevelFile,
+  writeBatch,
+  type LevelDatabase,
+  type LevelOptions,
+} from '../../../agent/disk/level-file.js'
+
+const CHECKSUM_BYTES = 4
+/** The key of the log's bounds. It sorts after every position. */
+const BOUNDS_KEY = Uint8Array.of(255)
+const READ_BATCH_RECORDS = 256
+
+interface LogBounds {
+  readonly first: Position
+  readonly next: Position
+}
+
+/** A `Wal` backed by a LevelDB directory. */
+export class LevelWal implements Wal {
+  private readonly file: LevelFile
+  private readonly directory: string
+  private bounds: LogBounds
+  /**
+   * Tail of the operation queue. Each append or trim starts after the previous one has finished.
+   */
+  private lastOperation: Promise<unknown> = Promise.resolve()
+
+  private constructor(file: LevelFile, directory: string, bounds: LogBounds) {
+    this.file = file
+    this.directory = directory
+    this.bounds = bounds
+  }
+
+  /**
+   * Opens or creates the log.
+   * @throws {StorageError} locked, damaged, full or failed; existing data is left untouched
+   */
+  static async open(directory: string, options: LevelOptions = {}): Promise<LevelWal> {
+    const file = await LevelFile.open(directory, options)
+    try {
+      const bounds = await file.read((level) => loadBounds(level, directory))
+      return new LevelWal(file, directory, bounds)
+    } catch (error) {
+      await file.close()
+      throw error
+    }
+  }
+
+  get first(): Position {
+    return this.bounds.first
+  }
+
+  get next(): Position {
+    return this.bounds.next
+  }
+
+  // ANCHOR: append
+  append(records: readonly Uint8Array[]): Promise<Position> {
+    return this.runExclusive(async () => {
+      const { first, next } = this.bounds
+      if (records.length === 0) return next
+      const bounds = { first, next: next + records.length }
+      const puts = records.map((record, i) => ({
+        key: encodePosition(next + i),
+        value: addChecksum(record),
+      }))
+      const bytes = records.reduce((sum, record) => sum + record.length, 0)
+      await this.file.write(bytes, async (level, doubtful) => {
+        const strays = doubtful ? await findStrayDeletions(level, next) : []
+        await writeBatch(level, [
+          ...strays,
+          ...puts,
+          { key: BOUNDS_KEY, value: encodeBounds(bounds) },
+        ])
+      })
+      this.bounds = bounds
+      return next
+    })
+  }
+  // ANCHOR_END: append
+
+  async *read(from: Position): AsyncIterable<Logged> {
+    const { first, next } = this.bounds
+    let position = Math.max(from, first)
+    do {
+      const batch = await this.file.read((level) => readRecordBatch(level, position, next))
+      for (const [key, value] of batch) {
+        // Records at the start of the log may have been trimmed during the read.
+        if (position < this.bounds.first)
+          position = Math.min(this.bounds.first, decodePosition(key))
+        const record = verifyRecord(value)
+        if (decodePosition(key) !== position || record === undefined)
+          throw createCorruptStoreError(this.directory, `record ${position} is missing or corrupt`)
+        yield { position, record }
+        position++
+      }
+      if (batch.length < READ_BATCH_RECORDS) break
+    } while (position < next)
+    // Records trimmed during the read do not count as missing.
+    if (Math.max(position, this.bounds.first) < next)
+      throw createCorruptStoreError(this.directory, `the records from ${position} on are missing`)
+  }
+
+  trim(before: Position): Promise<void> {
+    return this.runExclusive(async () => {
+      const { first, next } = this.bounds
+      const bounds = { first: Math.min(Math.max(before, first), next), next }
+      if (bounds.first === first) return
+      await this.file.write(0, async (level, doubtful) => {
+        const strays = doubtful ? await findStrayDeletions(level, next) : []
+        await writeBatch(level, [...strays, { key: BOUNDS_KEY, value: encodeBounds(bounds) }])
+      })
+      this.bounds = bounds
+      await this.file.write(0, (level) => level.clear({ lt: encodePosition(bounds.first) }))
+    })
+  }
+
+  async close(): Promise<void> {
+    await this.lastOperation.catch(() => undefined)
+    await this.file.close()
+  }
+
+  private runExclusive<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.lastOperation.then(work, work)
+    this.lastOperation = done.catch(() => undefined)
+    return done
+  }
+}
+
+/**
+ * Returns deletions for the records past the end of the log, left by a write that was reported as
+ * failed but reached the disk.
+ */
+async function findStrayDeletions(level: LevelDatabase, next: Position): Promise<Change[]> {
+  const keys = await level.keys({ gte: encodePosition(next), lt: BOUNDS_KEY }).all()
+  return keys.map((key) => ({ key, value: null }))
+}
+
+/**
+ * Reads and validates the stored bounds.
+ * @throws {StorageError} if the records do not match them
+ */
+async function loadBounds(level: LevelDatabase, directory: string): Promise<LogBounds> {
+  const encoded = await level.get(BOUNDS_KEY)
+  const [newest] = await level.iterator({ lt: BOUNDS_KEY, reverse: true, limit: 1 }).all()
+  const bounds = encoded === undefined ? { first: 0, next: 0 } : decodeBounds(encoded)
+  if (bounds === undefined)
+    throw createCorruptStoreError(directory, 'the stored end position is unreadable')
+  const next = newest === undefined ? bounds.first : decodePosition(newest[0]) + 1
+  if (Math.max(next, bounds.first) !== bounds.next)
+    throw createCorruptStoreError(
+      directory,
+      `the stored end position is ${bounds.next}, but the records end at ${next}`,
+    )
+  const [oldest] = await level
+    .iterator({ gte: encodePosition(bounds.first), lt: BOUNDS_KEY, limit: 1 })
+    .all()
+  if (
+    bounds.first < bounds.next &&
+    (oldest === undefined || decodePosition(oldest[0]) !== bounds.first)
+  )
+    throw createCorruptStoreError(directory, `record ${bounds.first} is missing`)
+  return bounds
+}
+
+function readRecordBatch(
+  level: LevelDatabase,
+  from: Position,
+  next: Position,
+): Promise<[Uint8Array, Uint8Array][]> {
+  return level
+    .iterator({ gte: encodePosition(from), lt: encodePosition(next), limit: READ_BATCH_RECORDS })
+    .all()
+}
+
+function encodePosition(position: Position): Uint8Array {
+  const key = Buffer.alloc(8)
+  key.writeUIntBE(position, 2, 6)
+  return key
+}
+
+function decodePosition(key: Uint8Array): Position {
+  return Buffer.from(key).readUIntBE(2, 6)
+}
+
+function addChecksum(record: Uint8Array): Uint8Array {
+  const bytes = Buffer.allocUnsafe(CHECKSUM_BYTES + record.length)
+  bytes.writeUInt32BE(crc32(record), 0)
+  bytes.set(record, CHECKSUM_BYTES)
+  return bytes
+}
+
+function verifyRecord(bytes: Uint8Array): Uint8Array | undefined {
+  if (bytes.length < CHECKSUM_BYTES) return undefined
+  const record = bytes.subarray(CHECKSUM_BYTES)
+  return crc32(record) === Buffer.from(bytes).readUInt32BE(0) ? record : undefined
+}
+
+function encodeBounds({ first, next }: LogBounds): Uint8Array {
+  const bytes = Buffer.alloc(12)
+  bytes.writeUIntBE(first, 0, 6)
+  bytes.writeUIntBE(next, 6, 6)
+  return addChecksum(bytes)
+}
+
+function decodeBounds(bytes: Uint8Array): LogBounds | undefined {
+  const bounds = verifyRecord(bytes)
+  if (bounds?.length !== 12) return undefined
+  const from = Buffer.from(bounds)
+  return { first: from.readUIntBE(0, 6), next: from.readUIntBE(6, 6) }
+}

@@ -1,0 +1,109 @@
+/**
+ * Publishes the data plane's streaming progress, repair progress and load as node metadata. The
+ * node gossips an entry only when its value changes.
+ */
+import {
+  STREAMING_METADATA_KEY,
+  encodeStreamProgress,
+  type StreamProgress,
+} from '../../../cluster/changes/streaming-metadata.js'
+import {
+  shouldPublishLoad,
+  encodeLoad,
+  LOAD_METADATA_KEY,
+} from '../../../cluster/changes/load-metadata.js'
+import type { NodeCommand } from '../../../cluster/node.js'
+import {
+  REPAIR_METADATA_KEY,
+  encodeRepairMetadata,
+  type RepairMetadata,
+} from '../../../cluster/reports/repair-metadata.js'
+import { monotonic } from '../../../agent/system/clock.js'
+
+type SendCommand = (command: NodeCommand) => void
+
+const STREAMING_REPORT_INTERVAL_MS = 2000
+const REPAIR_REPORT_INTERVAL_MS = 5000
+
+/**
+ * Periodically publishes this node's streaming progress.
+ *
+ * @param onWait called when a range movement becomes blocked, or is blocked for a new reason
+ * @returns a function that stops the reports
+ */
+export function startStreamingReports(
+  progress: () => readonly StreamProgress[],
+  command: SendCommand,
+  onWait: (move: string, reason: string) => void,
+): () => void {
+  /** The last reason reported for each range movement. Bounded by the movements in progress. */
+  const waitReasons = new Map<string, string>()
+  return reportEvery(STREAMING_REPORT_INTERVAL_MS, () => {
+    const all = progress()
+    for (const { move, waitsFor } of all) {
+      const reason = waitsFor.join('; ')
+      // The same reason is not reported again, even if streaming made progress in between.
+      if (reason === '' || reason === waitReasons.get(move)) continue
+      waitReasons.set(move, reason)
+      onWait(move, reason)
+    }
+    if (all.length === 0) waitReasons.clear()
+    command({ kind: 'publish', key: STREAMING_METADATA_KEY, value: encodeStreamProgress(all) })
+  })
+}
+
+/**
+ * Periodically publishes this node's repair progress.
+ * @returns a function that stops the reports
+ */
+export function startRepairReports(repair: () => RepairMetadata, command: SendCommand): () => void {
+  return reportEvery(REPAIR_REPORT_INTERVAL_MS, () =>
+    command({ kind: 'publish', key: REPAIR_METADATA_KEY, value: encodeRepairMetadata(repair()) }),
+  )
+}
+
+function reportEvery(period: number, report: () => void): () => void {
+  const timer = setInterval(report, period).unref()
+  return () => clearInterval(timer)
+}
+
+const MIN_SIZE_POLL_INTERVAL_MS = 10_000
+/**
+ * The largest fraction of time spent measuring the store's size, which for some engines means
+ * reading every row.
+ */
+const MAX_POLL_TIME_FRACTION = 0.01
+
+/** Periodically measures and publishes how many bytes of rows this node stores. */
+export class LoadReporter {
+  publishedBytes: number | undefined
+  private readonly size: () => Promise<number | undefined>
+  private readonly command: SendCommand
+  private timer: NodeJS.Timeout | undefined
+  private stopped = false
+
+  constructor(size: () => Promise<number | undefined>, command: SendCommand) {
+    this.size = size
+    this.command = command
+    void this.pollSize()
+  }
+
+  stop(): void {
+    this.stopped = true
+    clearTimeout(this.timer)
+  }
+
+  private async pollSize(): Promise<void> {
+    const startedAt = monotonic()
+    const bytes = await this.size()
+    if (this.stopped) return
+    const wait = Math.max(
+      MIN_SIZE_POLL_INTERVAL_MS,
+      (monotonic() - startedAt) / MAX_POLL_TIME_FRACTION,
+    )
+    this.timer = setTimeout(() => void this.pollSize(), wait).unref()
+    if (bytes === undefined || !shouldPublishLoad(this.publishedBytes, bytes)) return
+    this.publishedBytes = bytes
+    this.command({ kind: 'publish', key: LOAD_METADATA_KEY, value: encodeLoad(bytes) })
+  }
+}

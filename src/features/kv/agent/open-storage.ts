@@ -1,0 +1,146 @@
+/** Opens an agent's row store, on LevelDB or on a custom engine. */
+import { createAdvice, type AdvisedStep } from '../../../base/advice.js'
+import { command, msg, setting, type MessageText } from '../../../base/message.js'
+import { existsSync } from 'node:fs'
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Engine, StorageError } from '../../../base/storage.js'
+import { DiskReserve } from '../../../agent/disk/free-space.js'
+import { toStorageError } from '../../../agent/disk/level-file.js'
+import { PRIVATE_DIRECTORY_MODE } from '../../../agent/disk/private-files.js'
+import { errorMessage } from '../../../base/error-details.js'
+import { OperatorError } from '../../../agent/failure.js'
+import { verifyEngineId, readEngineIdFile, createEngineSentinel } from './engine-id.js'
+import { EngineStorage } from './supervised-engine.js'
+import { LevelStorage } from './level-storage.js'
+
+/**
+ * Opens an engine.
+ * @param directory a directory for the engine's files; it exists, and is empty on the first start
+ */
+export type OpenEngine = (directory: string) => Engine | Promise<Engine>
+
+export type AgentStorage = LevelStorage | EngineStorage
+
+export interface NamedEngine {
+  /** The value of `--storage`, used in messages. */
+  readonly name: string
+  readonly open: OpenEngine
+}
+
+export interface StorageOptions {
+  readonly directory: string
+  /** Bytes that must stay free on the disk. */
+  readonly reserve: number
+  /**
+   * Called with the error after a failed write or probe, and with undefined after a successful one.
+   */
+  readonly heard: (trouble: StorageError | undefined) => void
+  /** Called if the engine scans or drops only the beginning of a key range. */
+  readonly onCut?: () => void
+  /** Called when an engine that had lost this node's rows has them again. */
+  readonly onBack?: () => void
+  /** Called with the file name if a LevelDB log is corrupt and rows were lost. */
+  readonly onLoss?: (log: string) => Promise<void>
+  /** The steps by which an operator rebuilds the rows from other replicas. */
+  readonly rebuildSteps: readonly AdvisedStep[]
+}
+
+/**
+ * Opens the store, on LevelDB unless `engine` is given.
+ * @throws {StorageError | OperatorError} if the store cannot be opened; existing data is left
+ *   untouched
+ */
+export async function openStorage(
+  options: StorageOptions,
+  engine?: NamedEngine,
+): Promise<AgentStorage> {
+  const { directory, rebuildSteps } = options
+  const idFile = await readEngineIdFile(directory)
+  if (engine === undefined) {
+    if (idFile !== undefined)
+      throw createWrongEngineError(
+        options,
+        `the storage engine ${idFile.name}`,
+        msg`with ${setting('storage')} set to that engine`,
+      )
+    return LevelStorage.open(directory, options)
+  }
+  if (existsSync(join(directory, 'CURRENT')))
+    throw createWrongEngineError(options, 'LevelDB', msg`without ${setting('storage')}`)
+  const storage = await openEngineStorage(options, engine)
+  try {
+    const id = await verifyEngineId(directory, storage, engine.name, rebuildSteps)
+    storage.requireSentinel(createEngineSentinel(id, engine.name))
+    return storage
+  } catch (error) {
+    await storage.close()
+    throw error instanceof OperatorError ? error : toStorageError(directory, error)
+  }
+}
+
+async function openEngineStorage(
+  { directory, reserve, heard, onCut, onBack }: StorageOptions,
+  { name, open }: NamedEngine,
+): Promise<EngineStorage> {
+  const engineDirectory = join(directory, 'engine')
+  await mkdir(engineDirectory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE }).catch(
+    (error: unknown) => {
+      throw toStorageError(directory, error)
+    },
+  )
+  const engineOptions = {
+    name,
+    onWriteResult: heard,
+    diskReserve: new DiskReserve(directory, reserve),
+    onCut,
+    onBack,
+  }
+  return new EngineStorage(
+    await openValidatedEngine({ name, open }, engineDirectory),
+    engineOptions,
+  )
+}
+
+/**
+ * Opens an engine and checks that it has all required methods.
+ * @throws {OperatorError} rows.failed
+ */
+export async function openValidatedEngine(
+  { name, open }: NamedEngine,
+  directory: string,
+): Promise<Engine> {
+  try {
+    return validateEngine(await open(directory))
+  } catch (error) {
+    throw new OperatorError(
+      'rows.failed',
+      `Cannot open the storage engine ${name} (${errorMessage(error)}).`,
+      msg`Check that it is running, and read its log. ${command('contract')} tests an engine without an agent.`,
+      error,
+    )
+  }
+}
+
+const REQUIRED_METHODS = ['get', 'write', 'scan', 'drop', 'close'] as const
+
+/** Engine modules may be plain JavaScript, so their methods are checked at run time. */
+function validateEngine(engine: Engine): Engine {
+  const calls = new Map<string, unknown>(REQUIRED_METHODS.map((call) => [call, engine[call]]))
+  const missing = REQUIRED_METHODS.filter((call) => typeof calls.get(call) !== 'function')
+  if (missing.length > 0) throw new TypeError(`missing methods: ${missing.join(', ')}`)
+  return engine
+}
+
+function createWrongEngineError(
+  { directory, rebuildSteps: [first, ...others] }: StorageOptions,
+  name: string,
+  how: MessageText,
+): OperatorError {
+  const why = 'to move the rows to another engine'
+  return new OperatorError(
+    'rows.other-engine',
+    `The rows of ${directory} are stored in ${name}.`,
+    createAdvice(msg`Start the agent ${how}`, ...(first ? [{ ...first, why }, ...others] : [])),
+  )
+}

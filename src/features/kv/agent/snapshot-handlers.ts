@@ -1,0 +1,149 @@
+/**
+ * `GET /v1/snapshot`: the cluster's keyspaces, settings and rows as JSON lines, for
+ * `murmur snapshot`. A closing line has the row count. A snapshot without it is incomplete.
+ */
+import { command, msg, setting } from '../../../base/message.js'
+import { isWritten } from '../core/store/row-fence.js'
+import { decodeRowEntry } from '../core/row.js'
+import type { Entry } from '../../../base/storage.js'
+import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
+import {
+  findKeyspaceByLabel,
+  getNodeName,
+  type RingRecord,
+} from '../../../cluster/record/record.js'
+import { formatFactor, type Replication } from '../../../ring/replication.js'
+import { monotonic, wallTime } from '../../../agent/system/clock.js'
+import { RESPONSE_CHUNK_CHARS, withKeepaliveSpaces, encodeValueForJson } from './kv-handlers.js'
+import { errorResponse, noRingResponse } from '../../../agent/api/error-response.js'
+import type { ApiSources } from '../../../agent/api/sources.js'
+import { HttpResponse } from '../../../agent/api/http-response.js'
+
+/** Preserves a leading byte order mark. Stripping it would produce the key of a different row. */
+const KEY_DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
+
+/**
+ * Send something at least this often, even while reading only tombstones, because only a write
+ * detects a disconnected client.
+ */
+const MAX_SILENCE_MS = 10_000
+
+/**
+ * @param partial whether to accept missing rows, due to unavailable nodes or corruption
+ * @param allowsTrailer whether a line that lists incomplete keyspaces may follow the row count.
+ *   Older CLIs expect the count to be the last line.
+ */
+export function serveSnapshot(
+  sources: ApiSources,
+  partial: boolean,
+  allowsTrailer: boolean,
+): HttpResponse {
+  const { snapshots } = sources
+  const record = sources.record()?.record
+  if (record === undefined)
+    return noRingResponse(
+      'there is nothing to back up',
+      msg`Use an agent that is a ring member;
+      ${command('status')} lists them.`,
+    )
+  // An agent that cannot join because it lacks --kv still knows the ring record.
+  if (snapshots === undefined && usesKvStore(record, sources)) {
+    const message =
+      'This agent cannot take a snapshot of the data, because its key-value store is not enabled.'
+    return errorResponse(409, 'kv.off', message, msg`Use an agent started with ${setting('kv')}.`)
+  }
+  const noHolders = { there: [], away: [], short: [] }
+  const { there, away, short } = snapshots?.checkCoverage(record, partial) ?? noHolders
+  const unavailableNames = away.map((hostId) => getNodeName(record, hostId)).sort()
+  if (short.length > 0 && !partial) {
+    const message =
+      `The snapshot could miss rows of ${short.join(', ')} that exist ` +
+      `only on unavailable nodes: ${unavailableNames.join(', ')}.`
+    const next = 'Start those nodes, or pass --partial to accept an incomplete snapshot.'
+    return errorResponse(503, 'snapshot.partial', message, next)
+  }
+  /** Labels of keyspaces in which some row is readable on too few nodes. */
+  const damaged = new Set<string>()
+  const rows =
+    snapshots?.mergeRows(there, partial ? (label) => damaged.add(label) : undefined) ?? []
+  const header = {
+    snapshot: 1,
+    cluster: sources.view().cluster,
+    at: new Date(wallTime()).toISOString(),
+    epoch: record.epoch,
+    members: record.members.length,
+    away: unavailableNames,
+    // Evaluated in strict mode, which also reports keyspaces that this node covers only because the
+    // snapshot may be partial.
+    short: partial ? (snapshots?.checkCoverage(record, false).short ?? []) : [],
+    keyspaces: record.keyspaces.map(({ name, replication }) => {
+      return { name, replication: toReplicationOptions(replication) }
+    }),
+    config: Object.fromEntries(record.config.map(({ name, value }) => [name, value])),
+  }
+  const chunks = withKeepaliveSpaces(
+    streamSnapshot(header, rows, record, allowsTrailer ? damaged : []),
+  )
+  return new HttpResponse(200, chunks, { 'content-type': 'application/x-ndjson' })
+}
+
+function usesKvStore({ members }: RingRecord, sources: ApiSources): boolean {
+  const storageModes = getStoreKinds(sources.view())
+  return members.some(({ hostId }) => storageModes.get(hostId) === 'kv')
+}
+
+/** Converts a replication to the options that a keyspace creation accepts. */
+function toReplicationOptions(replication: Replication): Readonly<Record<string, string>> {
+  if (replication.kind === 'simple') return { replication_factor: formatFactor(replication.factor) }
+  return Object.fromEntries(
+    [...replication.factors].map(([dc, factor]) => [dc, formatFactor(factor)]),
+  )
+}
+
+async function* streamSnapshot(
+  header: object,
+  rows: AsyncIterable<Entry> | readonly Entry[],
+  record: RingRecord,
+  damaged: Iterable<string>,
+): AsyncGenerator<Uint8Array> {
+  const utf8 = new TextEncoder()
+  // Send the header immediately, so that no keepalive space precedes it.
+  yield utf8.encode(`${JSON.stringify(header)}\n`)
+  let text = ''
+  let count = 0
+  let sentAt = monotonic()
+  try {
+    for await (const entry of rows) {
+      const line = formatRowLine(entry, record)
+      if (line !== undefined) {
+        count++
+        text += line
+      }
+      if (text.length < RESPONSE_CHUNK_CHARS && monotonic() - sentAt < MAX_SILENCE_MS) continue
+      // Leading spaces in a JSON line are harmless.
+      yield utf8.encode(text || ' ')
+      text = ''
+      sentAt = monotonic()
+    }
+    const short = [...damaged].flatMap((label) => findKeyspaceByLabel(record, label)?.name ?? [])
+    text += `${JSON.stringify({ rows: count })}\n`
+    if (short.length > 0) text += `${JSON.stringify({ short })}\n`
+  } catch (error) {
+    text += `${JSON.stringify({ error: error instanceof Error ? error.message : String(error) })}\n`
+  }
+  yield utf8.encode(text)
+}
+
+/**
+ * Formats `[KEYSPACE, KEY, VALUE]`, with a fourth element `"base64"` for a binary value. Returns
+ * undefined for deleted rows.
+ */
+function formatRowLine(entry: Entry, record: RingRecord): string | undefined {
+  const row = decodeRowEntry(entry)
+  const keyspace = findKeyspaceByLabel(record, row?.keyspace ?? '')
+  if (row === undefined || keyspace === undefined || !isWritten(row)) return undefined
+  const { value, encoding } = encodeValueForJson(row.value)
+  if (value === null) return undefined
+  const cells = [keyspace.name, KEY_DECODER.decode(row.key), value]
+  return `${JSON.stringify(encoding === 'utf8' ? cells : [...cells, encoding])}\n`
+}

@@ -1,0 +1,82 @@
+/**
+ * Reports when the store starts to reject all writes (for example on a full disk, or without free
+ * file descriptors) and when it recovers. Periodic probes detect both even if no client is writing.
+ */
+import { createFinding, describeFinding } from '../../../cluster/reports/finding.js'
+import type { AdvisedStep } from '../../../base/advice.js'
+import type { StorageError } from '../../../base/storage.js'
+import { withRowsLostCondition } from '../../../agent/disk/rows-directory.js'
+import type { Log } from '../../../agent/events/log.js'
+import type { LocalFindings } from '../../../agent/health/local-findings.js'
+
+const PROBE_INTERVAL_MS = 10_000
+
+const TRUNCATED_RANGE_FINDING = createFinding('rows.engine', {})
+
+export class StorageHealth {
+  /** The number of failed writes and probes. */
+  writeFailures = 0
+  private readonly log: Log['say']
+  private readonly diskReplacementSteps: () => readonly AdvisedStep[]
+  private lastError: StorageError | undefined
+  private findings: Pick<LocalFindings, 'report' | 'clear'> | undefined
+  private timer: NodeJS.Timeout | undefined
+  private truncationReported = false
+
+  /**
+   * @param replacementSteps returns the steps for replacing this host's disk while its agent is
+   *   running
+   */
+  constructor(say: Log['say'], replacementSteps: () => readonly AdvisedStep[] = () => []) {
+    this.log = say
+    this.diskReplacementSteps = replacementSteps
+  }
+
+  /**
+   * Starts periodic probing.
+   * @param probe makes the store report to `onWriteResult` whether it would accept a write
+   */
+  start(findings: Pick<LocalFindings, 'report' | 'clear'>, probe: () => Promise<void>): void {
+    this.findings = findings
+    this.lastError = undefined
+    if (this.truncationReported) findings.report(TRUNCATED_RANGE_FINDING)
+    this.timer = setInterval(() => void probe(), PROBE_INTERVAL_MS).unref()
+    void probe()
+  }
+
+  stop(): void {
+    clearInterval(this.timer)
+  }
+
+  /** Reports, once, that the engine scans or drops only the beginning of a key range. */
+  readonly onTruncatedRange = (): void => {
+    if (this.truncationReported) return
+    this.truncationReported = true
+    this.findings?.report(TRUNCATED_RANGE_FINDING)
+    this.log('warn', describeFinding(TRUNCATED_RANGE_FINDING).text)
+  }
+
+  /**
+   * Handles the result of a write or probe. Repeated errors of the same kind are reported once,
+   * even if the figures in their messages differ.
+   */
+  readonly onWriteResult = (error: StorageError | undefined): void => {
+    if (error !== undefined) this.writeFailures++
+    const previous = this.lastError
+    this.lastError = error
+    if (error === undefined) {
+      if (previous === undefined) return
+      this.findings?.clear('rows.refused')
+      this.log('info', 'Accepting writes again.')
+      return
+    }
+    const { message } = error
+    if (previous?.trouble === error.trouble && previous.next === error.next) return
+    const replacementSteps =
+      error.trouble === 'damaged' ? withRowsLostCondition(this.diskReplacementSteps()) : []
+    const steps = replacementSteps.length > 0 ? replacementSteps : [error.next]
+    const finding = createFinding('rows.refused', { error: message }, steps)
+    this.findings?.report(finding)
+    this.log('error', describeFinding(finding).text)
+  }
+}

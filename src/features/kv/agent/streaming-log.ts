@@ -1,0 +1,53 @@
+/**
+ * Opens the write-ahead log that records streaming progress (see `streaming-journal.ts`). A corrupt
+ * log is deleted, which is safe: streaming then restarts from the beginning.
+ */
+import { rm } from 'node:fs/promises'
+import { StorageError } from '../../../base/storage.js'
+import { StreamingJournal } from '../core/streaming/streaming-journal.js'
+import { LevelWal } from './level-wal.js'
+
+export interface StreamingLog {
+  readonly wal: LevelWal
+  readonly journal: StreamingJournal
+}
+
+/**
+ * Size of each of LevelDB's two write buffers. Far below the default, because journal records are
+ * small and rare.
+ */
+const WRITE_BUFFER_BYTES = 65_536
+
+/**
+ * Opens the log and its journal, replacing the log if it is corrupt.
+ * @param reserve bytes that must stay free on the disk
+ * @param warn called if a corrupt log is deleted
+ * @throws {StorageError} locked, full or failed
+ */
+export async function openStreamingLog(
+  directory: string,
+  reserve: number,
+  warn: (text: string) => void,
+): Promise<StreamingLog> {
+  try {
+    return await openLogAndJournal(directory, reserve)
+  } catch (error) {
+    if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
+    warn(
+      `${error.message} It only records streaming progress, so it is deleted ` +
+        'and streaming restarts.',
+    )
+    await rm(directory, { recursive: true })
+    return openLogAndJournal(directory, reserve)
+  }
+}
+
+async function openLogAndJournal(directory: string, reserve: number): Promise<StreamingLog> {
+  const wal = await LevelWal.open(directory, { reserve, writeBuffer: WRITE_BUFFER_BYTES })
+  try {
+    return { wal, journal: await StreamingJournal.open(wal) }
+  } catch (error) {
+    await wal.close()
+    throw error
+  }
+}

@@ -1,0 +1,122 @@
+/** Defines the subcommands and flags of `murmur kv`. Their implementations are imported lazily. */
+import { Argument, Option, type Command } from 'commander'
+import { CONSISTENCY_LEVELS } from '../../../base/consistency-level.js'
+import { apiOption, jsonOption } from '../../../cli/query-command.js'
+import { addRenamedOption } from '../../../cli/deprecated-names.js'
+import type { FileOptions, KvOptions } from './rows/options.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+
+const NOTES = `
+Rows are stored by agents started with --kv. The keyspace sets the replication factor.
+
+Examples:
+  murmur keyspace create shop --replication dc1=3
+  murmur kv put shop apple 0.80
+  murmur kv get shop apple --consistency ALL
+  murmur kv replicas shop apple
+  murmur kv put shop report done --fencing-token nightly:7
+  murmur kv import shop /usr/share/dict/words
+  murmur kv verify shop /usr/share/dict/words --consistency ALL
+`
+
+const FILE_NOTES = `
+In a .csv or .tsv file, the first column is the key and the rest of the line is the value, without
+enclosing quotes. In any other file, each line is a key and its line number is the value. Empty lines
+are skipped. If a key occurs twice, the last line wins. If the format is ambiguous, the command prints
+its assumption, and the flag that overrides it, before it writes.
+
+Examples:
+  murmur kv import shop prices.csv --header --columns name,price
+  zcat prices.csv.gz | murmur kv import shop -
+`
+
+export function addKvCommand(program: Command, context: CommandContext): void {
+  const kv = program
+    .command('kv')
+    .description('use the built-in key-value store')
+    .addHelpText('after', NOTES)
+  const keyspace = new Argument('<keyspace>', 'the keyspace')
+  withFencingToken(addKvSubcommand(kv, 'put', 'write a row'))
+    .addArgument(keyspace)
+    .argument('<key>', "the row's key")
+    .argument('<value>', 'the value to write')
+    .addOption(createSeenOption())
+    .action(async (space: string, key: string, value: string, options: KvOptions) => {
+      const { putRow } = await import('./rows/rows.js')
+      await putRow(space, key, value, options, context)
+    })
+  withFencingToken(addKvSubcommand(kv, 'get', 'read a row'))
+    .addArgument(keyspace)
+    .argument('<key>', "the row's key")
+    .action(async (space: string, key: string, options: KvOptions) => {
+      const { getRow } = await import('./rows/rows.js')
+      await getRow(space, key, options, context)
+    })
+  withFencingToken(addKvSubcommand(kv, 'delete', 'delete a row'))
+    .addArgument(keyspace)
+    .argument('<key>', "the row's key")
+    .addOption(createSeenOption())
+    .action(async (space: string, key: string, options: KvOptions) => {
+      const { deleteRow } = await import('./rows/rows.js')
+      await deleteRow(space, key, options, context)
+    })
+  kv.command('replicas')
+    .description("show each replica's version of a row")
+    .addOption(apiOption())
+    .addOption(jsonOption())
+    .addArgument(keyspace)
+    .argument('<key>', "the row's key")
+    .action(async (space: string, key: string, options: KvOptions) => {
+      const { printReplicas } = await import('./rows/rows.js')
+      await printReplicas(space, key, options, context)
+    })
+  withFileFormatOptions(addKvSubcommand(kv, 'import', 'write all rows of a file'))
+    .addArgument(keyspace)
+    .argument('<file>', 'a CSV or TSV file or a list of keys; - for standard input')
+    .addHelpText('after', FILE_NOTES)
+    .action(async (space: string, file: string, options: KvOptions & FileOptions) => {
+      const { importFile } = await import('./rows/load.js')
+      const { closeSource } = await import('./rows/source.js')
+      await importFile(space, file, options, context).finally(() => closeSource(file, context))
+    })
+  withFileFormatOptions(addKvSubcommand(kv, 'verify', 'check that all rows of a file are stored'))
+    .addArgument(keyspace)
+    .argument('<file>', 'the imported file; pass the same format flags as for the import')
+    .addHelpText('after', FILE_NOTES)
+    .action(async (space: string, file: string, options: KvOptions & FileOptions) => {
+      const { verifyFile } = await import('./rows/load.js')
+      const { closeSource } = await import('./rows/source.js')
+      await verifyFile(space, file, options, context).finally(() => closeSource(file, context))
+    })
+}
+
+function createSeenOption(): Option {
+  return new Option(
+    '--seen <TIMESTAMP>',
+    'order the write after this timestamp: the `seen` field of an earlier --json response',
+  )
+}
+
+function withFencingToken(command: Command): Command {
+  const description = 'act as the holder of this lock; the row then rejects lower fencing tokens'
+  return addRenamedOption(command, new Option('--fencing-token <LOCK:TOKEN>', description))
+}
+
+function withFileFormatOptions(command: Command): Command {
+  return command
+    .option('--header', 'the first line holds column names')
+    .option('--no-header', 'the first line holds data')
+    .option('--columns <KEY,VALUE>', 'key and value columns, by name or by number from 1')
+    .option('--delimiter <CHARACTER>', 'column separator; none for a list of keys')
+    .option('--escapes', 'decode \\t, \\n and \\\\, as exported by Cassandra, PostgreSQL and MySQL')
+    .option('--no-escapes', 'treat backslashes as ordinary characters')
+    .option('--encoding <NAME>', 'file encoding other than UTF-8 or UTF-16, such as windows-1252')
+}
+
+function addKvSubcommand(kv: Command, name: string, description: string): Command {
+  const level = new Option('--consistency <LEVEL>', 'consistency level')
+  const command = kv.command(name).description(description)
+  return addRenamedOption(command, level.choices(CONSISTENCY_LEVELS).default('QUORUM'))
+    .addOption(apiOption())
+    .addOption(jsonOption())
+}

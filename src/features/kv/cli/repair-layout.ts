@@ -1,0 +1,27 @@
+/** The text output of `murmur repair status`. */
+import type { RepairStatusResponse } from '../../../client/response-schemas.js'
+import { formatNameList } from '../../../cli/layout/names.js'
+import { formatTable } from '../../../cli/layout/table.js'
+import { formatAge } from '../../../cli/layout/time.js'
+
+export function formatRepairStatus(
+  { keyspaces, behind }: RepairStatusResponse,
+  now: number,
+): string[] {
+  const keyspaceRows = keyspaces.map(({ keyspace, provedTo, marks, waitsFor }) => {
+    const when = provedTo === null ? 'never' : formatAge(Date.parse(provedTo), now)
+    return [keyspace, when, String(marks), formatNameList(waitsFor)]
+  })
+  const missing = behind.map(({ name, liveness, rows, more }) => {
+    return [name, liveness, `${rows}${more ? '+' : ''}`]
+  })
+  return [
+    ...(keyspaceRows.length === 0
+      ? []
+      : formatTable([['Keyspace', 'Last repaired', 'Tombstones', 'Waiting for'], ...keyspaceRows])),
+    ...(keyspaceRows.length === 0 ? [] : ['']),
+    ...(missing.length === 0
+      ? ['No node has missed writes.']
+      : formatTable([['Node', 'State', 'Missed rows'], ...missing])),
+  ]
+}

@@ -1,0 +1,24 @@
+/** Implements `murmur repair now`, which starts anti-entropy repair ahead of schedule. */
+import { command, msg } from '../../../base/message.js'
+import { escapeDeep } from '../../../base/escape-text.js'
+import { callAgentWithBody } from '../../../cli/client/api.js'
+import { printLine, type CommandContext } from '../../../cli/command-context.js'
+import { formatNameList } from '../../../cli/layout/names.js'
+import { resolveTargetUrl } from '../../../cli/client/target.js'
+import type { QueryOptions } from '../../../cli/query-command.js'
+
+/** @param keyspace the keyspace to repair; all keyspaces if undefined */
+export async function repairNow(
+  keyspace: string | undefined,
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const url = resolveTargetUrl(options.api, context)
+  const request = keyspace === undefined ? {} : { keyspace }
+  const { body, answer } = await callAgentWithBody(url, 'POST /v1/repair', { body: request })
+  const { told, silent } = escapeDeep(answer)
+  const noResponseNote = silent.length === 0 ? '' : ` No response from ${formatNameList(silent)}.`
+  const text = msg`Repair requested on ${formatNameList(told)}.${noResponseNote} ${command('repair status')} shows
+    the progress.`
+  printLine(context.out, options.json ? JSON.stringify(body, null, 2) : text)
+}

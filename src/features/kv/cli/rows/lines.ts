@@ -1,0 +1,51 @@
+/**
+ * Splits a text stream into lines. Only the current chunk and the unfinished line are held in
+ * memory.
+ */
+import { CommandFailure } from '../../../../cli/failure.js'
+
+export interface Line {
+  readonly text: string
+  /** Counted from 1; for a record of several lines, the number of the first. */
+  readonly number: number
+}
+
+/** In characters. Exceeds the largest possible row: its key, its value and any quoting. */
+export const MAX_LINE_LENGTH = 4 * 1024 * 1024
+
+/**
+ * Yields the lines that each chunk completes.
+ * @throws {CommandFailure} if a line exceeds `MAX_LINE_LENGTH`
+ */
+export async function* splitLines(
+  name: string,
+  text: AsyncIterable<string>,
+): AsyncGenerator<readonly Line[]> {
+  let rest = ''
+  let number = 0
+  let end: string | undefined
+  const toLine = (line: string): Line => {
+    return { text: line.endsWith('\r') ? line.slice(0, -1) : line, number: ++number }
+  }
+  for await (const chunk of text) {
+    rest += chunk
+    end ??= detectLineEnding(rest)
+    if (end !== undefined) {
+      const lines = rest.split(end)
+      rest = lines.pop() ?? ''
+      yield lines.map(toLine)
+    }
+    if (rest.length > MAX_LINE_LENGTH)
+      throw new CommandFailure(`${name} has a line that exceeds the maximum row size.`)
+  }
+  yield [toLine(rest)]
+}
+
+/**
+ * Returns the text's line terminator, or undefined until a line has ended. Old Mac programs write a
+ * lone CR.
+ */
+function detectLineEnding(text: string): string | undefined {
+  if (text.includes('\n')) return '\n'
+  return /\r./.test(text) ? '\r' : undefined
+}

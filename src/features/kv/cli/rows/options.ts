@@ -1,0 +1,24 @@
+/** The options of `murmur kv`. */
+import type { QueryOptions } from '../../../../cli/query-command.js'
+
+export interface KvOptions extends QueryOptions {
+  readonly level: string
+  /** A timestamp from an earlier response. The write is ordered after it. */
+  readonly seen?: string
+  /** The fencing token, as LOCK:TOKEN. */
+  readonly fence?: string
+}
+
+/** The format of an import file. Omitted options are guessed from the file. */
+export interface FileOptions {
+  /** Whether the first row names the columns. */
+  readonly header?: boolean
+  /** KEY,VALUE: by number from 1, or by name. */
+  readonly columns?: string
+  /** The cell separator, or `none` if each line is a key. */
+  readonly delimiter?: string
+  /** Whether a backslash escapes what follows it, as in the exports of databases. */
+  readonly escapes?: boolean
+  /** A name of the WHATWG Encoding Standard, such as windows-1252. */
+  readonly encoding?: string
+}

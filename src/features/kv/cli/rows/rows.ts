@@ -1,0 +1,109 @@
+/** Implements the single-row commands `murmur kv put`, `get`, `delete` and `replicas`. */
+import { escapeText } from '../../../../base/escape-text.js'
+import type { CommandContext } from '../../../../cli/command-context.js'
+import { callAgent, type AgentCallOptions } from '../../../../cli/client/api.js'
+import { CommandFailure } from '../../../../cli/failure.js'
+import { formatReplicas } from '../replicas-layout.js'
+import { resolveTargetUrl } from '../../../../cli/client/target.js'
+import type { KvOptions } from './options.js'
+
+/**
+ * The timeout exceeds the agent's own timeout for replicas, whose error is more informative than a
+ * client timeout.
+ */
+const KV_CALL_OPTIONS: AgentCallOptions = { patience: 10_000 }
+
+export async function putRow(
+  keyspace: string,
+  key: string,
+  value: string,
+  options: KvOptions,
+  context: CommandContext,
+): Promise<void> {
+  const input = { keyspace, key, ...buildRowOptions(options, context), body: value }
+  const response = await callAgent(
+    resolveTargetUrl(options.api, context),
+    'PUT /v1/kv/:keyspace/:key',
+    input,
+    KV_CALL_OPTIONS,
+  )
+  print(
+    response,
+    `Written at ${response.level}${formatMissedReplicas(response.missed)}.`,
+    options,
+    context,
+  )
+}
+
+/** @throws {CommandFailure} when there is no such row */
+export async function getRow(
+  keyspace: string,
+  key: string,
+  options: KvOptions,
+  context: CommandContext,
+): Promise<void> {
+  const input = { keyspace, key, ...buildRowOptions(options, context) }
+  const response = await callAgent(
+    resolveTargetUrl(options.api, context),
+    'GET /v1/kv/:keyspace/:key',
+    input,
+    KV_CALL_OPTIONS,
+  )
+  if (!response.found && !options.json)
+    throw new CommandFailure(`Row ${JSON.stringify(key)} not found in keyspace ${keyspace}.`)
+  if (response.encoding === 'base64' && !options.json)
+    context.err.write('The value is not valid UTF-8, so it is printed as base64.\n')
+  print(response, response.value ?? '', options, context)
+}
+
+export async function deleteRow(
+  keyspace: string,
+  key: string,
+  options: KvOptions,
+  context: CommandContext,
+): Promise<void> {
+  const input = { keyspace, key, ...buildRowOptions(options, context) }
+  const url = resolveTargetUrl(options.api, context)
+  const response = await callAgent(url, 'DELETE /v1/kv/:keyspace/:key', input, KV_CALL_OPTIONS)
+  print(
+    response,
+    `Deleted at ${response.level}${formatMissedReplicas(response.missed)}.`,
+    options,
+    context,
+  )
+}
+
+/** Prints which version of a row each replica has. */
+export async function printReplicas(
+  keyspace: string,
+  key: string,
+  options: KvOptions,
+  context: CommandContext,
+): Promise<void> {
+  const url = resolveTargetUrl(options.api, context)
+  const response = await callAgent(
+    url,
+    'GET /v1/kv/:keyspace/:key/replicas',
+    { keyspace, key },
+    KV_CALL_OPTIONS,
+  )
+  print(response, formatReplicas(response).join('\n'), options, context)
+}
+
+function buildRowOptions({ level, seen, fence }: KvOptions, { err }: CommandContext) {
+  if (fence === '') err.write('--fencing-token is empty, so the request is sent without one.\n')
+  return { level, ...(seen && { seen }), ...(fence && { fence }) }
+}
+
+function print(
+  response: unknown,
+  text: string,
+  { json }: KvOptions,
+  { out }: CommandContext,
+): void {
+  out.write(`${json ? JSON.stringify(response, null, 2) : text}\n`)
+}
+
+function formatMissedReplicas(missed: readonly string[]): string {
+  return missed.length === 0 ? '' : ` (missed by ${escapeText(missed.join(', '))})`
+}

@@ -1,0 +1,93 @@
+/**
+ * Reads the bytes of a file or a pipe; `-` is standard input. A file can be read twice, a pipe
+ * cannot.
+ */
+import { createReadStream } from 'node:fs'
+import { stat } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { Readable } from 'node:stream'
+import { errorCodes } from '../../../../base/error-details.js'
+import type { CommandContext } from '../../../../cli/command-context.js'
+import { CommandFailure, usageError } from '../../../../cli/failure.js'
+
+/**
+ * The size of the prefix from which encoding and format are guessed. It holds hundreds of typical
+ * rows.
+ */
+const HEAD_BYTES = 64 * 1024
+const CHUNK_BYTES = 256 * 1024
+
+export interface ByteSource {
+  /** The name to use in messages. */
+  readonly name: string
+  /** The first bytes. */
+  readonly head: Uint8Array
+  /** Whether more bytes follow the head. */
+  readonly hasMore: boolean
+  /** Whether `bytes` can be called more than once. */
+  readonly isRereadable: boolean
+  /** All bytes, the head included. */
+  readonly bytes: () => AsyncIterable<Uint8Array>
+}
+
+/** @throws {CommandFailure} when the file cannot be read */
+export async function openSource(file: string, context: CommandContext): Promise<ByteSource> {
+  if (file === '-') return openPipe('standard input', context.input ?? Readable.from([]))
+  const path = resolve(context.cwd, file)
+  const isFile = await stat(path).then(
+    (found) => found.isFile(),
+    (thrown: unknown) => Promise.reject(toReadFailure(path, thrown)),
+  )
+  const bytes = (): AsyncGenerator<Uint8Array, void> =>
+    withReadErrors(path, createReadStream(path, { highWaterMark: CHUNK_BYTES }))
+  if (!isFile) return openPipe(path, bytes())
+  const source = { name: path, isRereadable: true, bytes }
+  for await (const first of bytes())
+    return { ...source, head: first.subarray(0, HEAD_BYTES), hasMore: first.length > HEAD_BYTES }
+  return { ...source, head: new Uint8Array(), hasMore: false }
+}
+
+/**
+ * Closes standard input. Unread input would keep the process alive for as long as the writer stays
+ * idle.
+ */
+export function closeSource(file: string, context: CommandContext): void {
+  if (file === '-' && context.input instanceof Readable) context.input.destroy()
+}
+
+async function openPipe(name: string, input: AsyncIterable<Uint8Array>): Promise<ByteSource> {
+  const chunks = withReadErrors(name, input)
+  const first: Uint8Array[] = []
+  let goesOn = true
+  for (let size = 0; goesOn && size < HEAD_BYTES; size += first.at(-1)?.length ?? 0) {
+    const next = await chunks.next()
+    if (next.done === true) goesOn = false
+    else first.push(next.value)
+  }
+  async function* bytes(): AsyncGenerator<Uint8Array> {
+    yield* first
+    yield* chunks
+  }
+  return { name, head: Buffer.concat(first), hasMore: goesOn, isRereadable: false, bytes }
+}
+
+async function* withReadErrors(
+  name: string,
+  bytes: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* bytes
+  } catch (thrown) {
+    throw toReadFailure(name, thrown)
+  }
+}
+
+function toReadFailure(path: string, thrown: unknown): CommandFailure {
+  if (thrown instanceof CommandFailure) return thrown
+  const [code] = errorCodes(thrown)
+  if (code === 'ENOENT') return usageError(`File not found: ${path}.`)
+  if (code === 'EISDIR') return usageError(`${path} is a directory, not a file.`)
+  return new CommandFailure(
+    `Cannot read ${path} (${code ?? 'unknown error'}). Check its permissions.`,
+  )
+}

@@ -1,0 +1,174 @@
+/**
+ * Scans an import file before anything is written. Counts its rows and detects ambiguities in its
+ * format, so that the user can be shown each assumption and the flag that overrides it.
+ */
+import { truncateText, escapeText } from '../../../../base/escape-text.js'
+import { parseCells, detectEscapes } from './csv.js'
+import { isBlank, findAlternativeDelimiters, type FileFormat } from './format.js'
+import type { Line } from './lines.js'
+import type { FileOptions } from './options.js'
+
+/** A line of YAML, of an .env or .ini file, or a comment there. */
+const CONFIG_LINE = /^\s*(?:[#;[]|---|- |(?:export )?[\w."'-]+\s*(?::(?:\s|$)|=))/
+/** The rule below the header of a table printed by psql, mysql or cqlsh. */
+const TABLE_RULE_LINE = /^\s*[+|-]?-{2,}[+|-][-+|]*\s*$/
+
+/** A line of pretty-printed JSON or of JSON Lines. */
+const JSON_LINE = /^\s*(?:[[\]{}"]|-?\d|true\b|false\b|null\b)/
+
+/** How many characters of a cell are quoted in a notice. */
+const MAX_QUOTED_CHARS = 40
+
+export class FileSurvey {
+  /** The number of non-blank rows. */
+  rows = 0
+  private minCells = Infinity
+  private maxCells = 0
+  /** How many columns there are up to the last one that any row fills. */
+  private filledColumns = 0
+  /** Whether some row has values but no key, and so cannot be written. */
+  private hasEmptyKey = false
+  /** The first row with a single cell. In a multi-column table it may be a title. */
+  private firstSingleCellRow: Line | undefined
+  /** The cells of the first row; bounded by MAX_LINE_LENGTH. */
+  private firstRow: readonly string[] = []
+  /** The cells of the second row; bounded by MAX_LINE_LENGTH. */
+  private secondRow: readonly string[] = []
+  /** The distinct results of `detectEscapes` so far; at most three. */
+  private readonly escapeHints = new Set<'yes' | 'no' | 'maybe'>()
+  /**
+   * For a list of keys: how many lines look like configuration, like JSON, and like table rules.
+   */
+  private configLines = 0
+  private jsonLines = 0
+  private ruleLines = 0
+  private readonly format: FileFormat
+
+  constructor(format: FileFormat) {
+    this.format = format
+  }
+
+  add(record: Line): void {
+    const { delimiter, hasEscapes } = this.format
+    if (record.number <= this.format.skippedLines || isBlank(record, this.format)) return
+    this.rows++
+    if (delimiter === undefined) {
+      if (CONFIG_LINE.test(record.text)) this.configLines++
+      // JSON begins with a bracket; quoted words and numbers alone are a list.
+      if (JSON_LINE.test(record.text) && (this.jsonLines > 0 || /^\s*[[{]/.test(record.text)))
+        this.jsonLines++
+      if (TABLE_RULE_LINE.test(record.text)) this.ruleLines++
+      return
+    }
+    const cells = parseCells(record.text, { delimiter, hasEscapes })
+    const escapes = detectEscapes(record.text, delimiter)
+    if (escapes !== undefined) this.escapeHints.add(escapes)
+    if (this.rows === 1) this.firstRow = cells.map(({ text }) => text)
+    if (this.rows === 2) this.secondRow = cells.map(({ text }) => text)
+    if ((cells[this.format.columns?.[0] ?? 0]?.text ?? '') === '') this.hasEmptyKey = true
+    this.minCells = Math.min(this.minCells, cells.length)
+    this.maxCells = Math.max(this.maxCells, cells.length)
+    if (cells.length === 1) this.firstSingleCellRow ??= record
+    const last = cells.findLastIndex(({ text }) => text !== '')
+    this.filledColumns = Math.max(this.filledColumns, last + 1)
+  }
+
+  /**
+   * Whether only the first two columns are filled, and the others are the padding of a spreadsheet.
+   */
+  get isPadded(): boolean {
+    return this.filledColumns <= 2 && this.maxCells > 2 && this.minCells === this.maxCells
+  }
+
+  /** Whether the file clearly uses backslash escapes. */
+  get hasEscapes(): boolean {
+    return this.escapeHints.has('yes') && !this.escapeHints.has('no')
+  }
+
+  /** Describes each assumption about the format, with the flag that overrides it. */
+  notices(sample: readonly Line[], format: FileFormat, options: FileOptions): readonly string[] {
+    const { delimiter, columns, isHeaderKnown, skippedLines, titleRows } = format
+    const lines = sample.filter(({ number }) => number > skippedLines)
+    const [alternative] =
+      options.delimiter === undefined ? findAlternativeDelimiters(delimiter, lines) : []
+    const notices: string[] = []
+    const isFormatGuessed =
+      delimiter === undefined && options.delimiter === undefined && this.rows > 1
+    if (isFormatGuessed && this.ruleLines > 0) notices.push(QUERY_RESULT_NOTICE)
+    else if (alternative !== undefined && this.rows > 1)
+      notices.push(formatDelimiterNotice(delimiter, alternative))
+    else if (isFormatGuessed && [this.configLines, this.jsonLines].includes(this.rows))
+      notices.push(CONFIG_FILE_NOTICE)
+    if (options.escapes === undefined && this.escapeHints.size > 0)
+      if (this.format.hasEscapes) notices.push(ESCAPES_NOTICE)
+      else if (!this.escapeHints.has('no') || this.escapeHints.has('yes'))
+        notices.push(LITERAL_BACKSLASHES_NOTICE)
+    if (this.maxCells > 2 && columns === undefined)
+      notices.push(
+        `found up to ${this.maxCells} columns; using the first as the key and the rest of the line ` +
+          'as the value. Use --columns KEY,VALUE to choose two, for example --columns 1,3.',
+      )
+    if (!isHeaderKnown && this.rows > 1 && looksLikeHeader(this.firstRow, this.secondRow))
+      notices.push(
+        `treating the first row (${quoteCells(this.firstRow)}) as data. Use --header to skip ` +
+          'it, or --no-header to silence this notice.',
+      )
+    if (this.firstSingleCellRow !== undefined && this.maxCells > 1 && columns === undefined)
+      notices.push(
+        `line ${this.firstSingleCellRow.number} (${quoteCells([this.firstSingleCellRow.text])}) has only one column; treating it as a key ` +
+          'without a value. Use --columns with two column names to start below their header.',
+      )
+    const passed = titleRows === 1 ? 'the row above it' : `the ${titleRows} rows above it`
+    if (titleRows > 0)
+      notices.push(
+        `treating line ${skippedLines} as the header and skipping ${passed}. ` +
+          'Use --columns with a column name to choose the header, for example --columns NAME,2.',
+      )
+    if (this.hasEmptyKey) notices.push('skipping rows with an empty key.')
+    return notices
+  }
+}
+
+const QUERY_RESULT_NOTICE =
+  'this looks like a formatted query result; treating each line as a key. Export it as CSV, for example with ' +
+  '`psql --csv` or COPY, or use --delimiter none to silence this notice.'
+const CONFIG_FILE_NOTICE =
+  'this looks like a configuration or JSON file; treating each line as a key. Convert it to a .csv file with KEY,VALUE lines, ' +
+  'or use --delimiter none to silence this notice.'
+const ESCAPES_NOTICE =
+  'treating backslashes as escapes, as in a database export: \\\\ is a backslash, \\n a newline and \\N an empty ' +
+  'value. Use --no-escapes to read them literally.'
+const LITERAL_BACKSLASHES_NOTICE =
+  'reading backslashes literally. Use --escapes for exports of Cassandra, PostgreSQL and MySQL, in which ' +
+  '\\\\ is a backslash and \\n a newline.'
+
+function formatDelimiterNotice(delimiter: string | undefined, alternative: string): string {
+  const flag = `--delimiter ${alternative === '\t' ? 'tab' : `'${alternative}'`}`
+  return delimiter === undefined
+    ? `treating each line as a key, although every line contains a ${formatDelimiter(alternative)}. Use ${flag} to split them into columns.`
+    : `splitting columns at ${formatDelimiter(delimiter)}, although every line also contains a ` +
+        `${formatDelimiter(alternative)}. Use ${flag} to split at that instead.`
+}
+
+function formatDelimiter(delimiter: string): string {
+  return delimiter === '\t' ? 'tab' : `"${delimiter}"`
+}
+
+/**
+ * Whether the first row looks like column names. Numbers and empty cells are not names, and neither
+ * is `key1` above `key2`.
+ */
+function looksLikeHeader(
+  [key = '', value = '']: readonly string[],
+  [next = '']: readonly string[],
+): boolean {
+  const isCounted = key.replace(/\d+/g, '0') === next.replace(/\d+/g, '0')
+  return [key, value].every((cell) => /\p{L}/u.test(cell)) && !isCounted
+}
+
+function quoteCells(cells: readonly string[]): string {
+  const some = cells
+    .slice(0, 2)
+    .map((cell) => escapeText(JSON.stringify(truncateText(cell, MAX_QUOTED_CHARS))))
+  return cells.length > 2 ? `${some.join(', ')}, ...` : some.join(', ')
+}

@@ -1,0 +1,69 @@
+/** Defines `murmur snapshot`, which backs up a cluster to a single file and restores it. */
+import { Option, type Command } from 'commander'
+import { CONSISTENCY_LEVELS } from '../../../base/consistency-level.js'
+import { apiOption, jsonOption } from '../../../cli/query-command.js'
+import { addRenamedOption } from '../../../cli/deprecated-names.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+import type { RestoreOptions, SaveOptions } from './snapshot/options.js'
+
+const NOTES = `
+A snapshot contains the keyspaces, the cluster-wide settings and one version of every row. It is not
+encrypted: anyone who can read the file can read all rows.
+
+Examples:
+  murmur snapshot save                        writes a file such as blue-20260301-083212.snapshot
+  murmur snapshot list *.snapshot             show each file's contents and whether it is complete
+  murmur snapshot restore blue.snapshot       the target cluster can have any size
+  zcat blue.snapshot | head -3                the format is gzipped JSON lines
+`
+
+const RESTORE_NOTES = `
+Missing keyspaces are created with their original replication. To use another replication factor,
+create the keyspace first. Rows in the snapshot overwrite those in the cluster; other rows are kept.
+If the restore is interrupted, run it again.
+
+Examples:
+  murmur snapshot restore blue.snapshot
+  murmur snapshot restore blue.snapshot --keyspace shop
+`
+
+export function addSnapshotCommand(program: Command, context: CommandContext): void {
+  const snapshot = program
+    .command('snapshot')
+    .description('back up and restore keyspaces, settings and rows')
+    .addHelpText('after', NOTES)
+  snapshot
+    .command('save')
+    .description('write a backup of the cluster to a new file')
+    .addOption(apiOption())
+    .addOption(jsonOption())
+    .argument('[file]', 'the file to write (default: CLUSTER-TIME.snapshot)')
+    .option('--partial', 'save the available rows even if some ranges are unavailable')
+    .action(async (file: string | undefined, options: SaveOptions) => {
+      const { saveSnapshot } = await import('./snapshot/save.js')
+      await saveSnapshot(file, options, context)
+    })
+  snapshot
+    .command('list')
+    .description('verify snapshots and summarize their contents')
+    .argument('<files...>', 'snapshots')
+    .addOption(jsonOption())
+    .action(async (files: readonly string[], options: { readonly json?: true }) => {
+      const { listSnapshots } = await import('./snapshot/list.js')
+      await listSnapshots(files, options, context)
+    })
+  const restore = snapshot
+    .command('restore')
+    .description('restore a snapshot into a cluster')
+    .addOption(apiOption())
+    .addOption(jsonOption())
+    .argument('<file>', 'a snapshot')
+    .option('--keyspace <NAME>', 'restore only this keyspace, and no settings')
+    .addHelpText('after', RESTORE_NOTES)
+    .action(async (file: string, options: RestoreOptions) => {
+      const { restoreSnapshot } = await import('./snapshot/restore.js')
+      await restoreSnapshot(file, options, context)
+    })
+  const level = new Option('--consistency <LEVEL>', 'consistency level of the writes')
+  addRenamedOption(restore, level.choices(CONSISTENCY_LEVELS).default('QUORUM'))
+}

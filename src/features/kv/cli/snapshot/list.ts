@@ -1,0 +1,75 @@
+/**
+ * Implements `murmur snapshot list`. Each snapshot is read to its end, which also detects
+ * corruption.
+ */
+import { escapeText } from '../../../../base/escape-text.js'
+import type { CommandContext } from '../../../../cli/command-context.js'
+import { joinMessages } from '../../../../base/message.js'
+import { CommandFailure } from '../../../../cli/failure.js'
+import { formatDateTime } from '../../../../cli/layout/time.js'
+import { formatTable } from '../../../../cli/layout/table.js'
+import { openSnapshot } from './file.js'
+
+interface ListedSnapshot {
+  readonly file: string
+  readonly cluster: string
+  readonly at: string
+  readonly members: number
+  readonly away: readonly string[]
+  readonly short: readonly string[]
+  readonly keyspaces: readonly { readonly name: string; readonly rows: number }[]
+}
+
+/** @throws {CommandFailure} if any snapshot is invalid, after listing the others */
+export async function listSnapshots(
+  files: readonly string[],
+  { json }: { readonly json?: true },
+  context: CommandContext,
+): Promise<void> {
+  const listed: ListedSnapshot[] = []
+  const failures: CommandFailure[] = []
+  for (const file of files) {
+    try {
+      listed.push(await summarizeSnapshot(file, context))
+    } catch (thrown) {
+      if (!(thrown instanceof CommandFailure)) throw thrown
+      failures.push(thrown)
+    }
+  }
+  const text = json
+    ? JSON.stringify(listed, null, 2)
+    : formatTable(buildTableRows(listed)).join('\n')
+  if (listed.length > 0 || json) context.out.write(`${text}\n`)
+  const [first] = failures
+  if (first === undefined) return
+  throw new CommandFailure(
+    joinMessages(
+      failures.map(({ unrendered }) => unrendered),
+      '\n',
+    ),
+    first.exitCode,
+  )
+}
+
+async function summarizeSnapshot(file: string, context: CommandContext): Promise<ListedSnapshot> {
+  const { head, rows, short } = await openSnapshot(file, context)
+  const counts = new Map(head.keyspaces.map(({ name }) => [name, 0]))
+  for await (const { keyspace } of rows) counts.set(keyspace, (counts.get(keyspace) ?? 0) + 1)
+  const { cluster, at, members, away } = head
+  const keyspaces = [...counts].map(([name, count]) => ({ name, rows: count }))
+  return { file, cluster, at, members, away, short: [...short], keyspaces }
+}
+
+function buildTableRows(listed: readonly ListedSnapshot[]): string[][] {
+  const rows = listed.map(({ file, cluster, at, members, away, short, keyspaces }) => [
+    ...[file, cluster, formatDateTime(Date.parse(at)).slice(0, -4)],
+    away.length === 0 ? String(members) : `${members}, without ${away.join(', ')}`,
+    keyspaces
+      .map(
+        ({ name, rows }) =>
+          `${name} ${rows}${short.includes(name) ? ' (some may be missing)' : ''}`,
+      )
+      .join(', ') || 'none',
+  ])
+  return [['File', 'Cluster', 'Saved', 'Nodes', 'Rows'], ...rows].map((row) => row.map(escapeText))
+}

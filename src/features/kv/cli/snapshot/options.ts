@@ -1,0 +1,13 @@
+/** The options of `murmur snapshot`. */
+import type { QueryOptions } from '../../../../cli/query-command.js'
+
+export interface SaveOptions extends QueryOptions {
+  /** Save even if rows may be missing. */
+  readonly partial?: true
+}
+
+export interface RestoreOptions extends QueryOptions {
+  readonly level: string
+  /** Restore only this keyspace. */
+  readonly keyspace?: string
+}

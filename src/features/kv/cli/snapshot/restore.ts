@@ -1,0 +1,193 @@
+/**
+ * Implements `murmur snapshot restore`: creates missing keyspaces, applies settings that differ,
+ * and writes every row as a client would. An interrupted restore can simply be run again.
+ */
+import { escapeText } from '../../../../base/escape-text.js'
+import { command, msg } from '../../../../base/message.js'
+import { waitForRing } from '../../../../cli/changes/ring-wait.js'
+import { callAgent, callAgentWithBody, validateResponse } from '../../../../cli/client/api.js'
+import { acceptedSchema } from '../../../../client/change-schemas.js'
+import { ChangeTracker } from '../../../../client/change-tracker.js'
+import type { ChangeBody } from '../../../../client/request-schemas.js'
+import type { CommandContext } from '../../../../cli/command-context.js'
+import { CommandFailure, usageError } from '../../../../cli/failure.js'
+import {
+  formatFailures,
+  encodeForBatch,
+  BulkLoader,
+  failuresToJson,
+  type FailedRow,
+} from '../rows/load.js'
+import type { FileRow, RowsFile } from '../rows/rows-file.js'
+import { resolveTargetUrl } from '../../../../cli/client/target.js'
+import {
+  TruncatedSnapshot,
+  openSnapshot,
+  verifyChecksum,
+  type SnapshotHead,
+  type SavedRow,
+} from './file.js'
+import type { RestoreOptions } from './options.js'
+
+export async function restoreSnapshot(
+  file: string,
+  options: RestoreOptions,
+  context: CommandContext,
+): Promise<void> {
+  await verifyChecksum(file, context)
+  const { head, rows, short: partial } = await openSnapshot(file, context)
+  const names = head.keyspaces.map(({ name }) => name)
+  const { keyspace } = options
+  if (keyspace !== undefined && !names.includes(keyspace))
+    throw usageError(
+      `${file} has no keyspace ${escapeText(keyspace)}. It contains: ${escapeText(names.join(', '))}.`,
+    )
+  const url = resolveTargetUrl(options.api, context)
+  const changes = await planRingChanges(url, head, keyspace)
+  for (const remaining = [...changes]; remaining.length > 0;)
+    await applyNextChanges(url, remaining, context)
+  let written = 0
+  const failed: FailedRow[] = []
+  let truncation: TruncatedSnapshot | undefined
+  const wanted = filterRows(rows, keyspace, (found) => (truncation = found))
+  for await (const group of groupByKeyspace(wanted)) {
+    const loader = new BulkLoader(group.keyspace, options, context)
+    const source = { name: file, size: undefined, notices: [], rows: group.rows }
+    const summary = await loader.processFile(source, 'put')
+    written += summary.rows - summary.failed.length
+    for (const each of summary.failed) failed.push(each)
+  }
+  const messages = changes.map(({ says }) => says)
+  const short = [...partial].filter((name) => (keyspace ?? name) === name)
+  const missing =
+    short.length === 0
+      ? []
+      : [`The snapshot is partial: rows of ${escapeText(short.join(', '))} may be missing.`]
+  const text = [...messages, `${written} rows written.`, ...missing].join('\n')
+  const result = { changes: messages, written, short, failed: failuresToJson(failed) }
+  context.out.write(`${options.json ? JSON.stringify(result, null, 2) : text}\n`)
+  if (failed.length > 0) throw new CommandFailure(formatFailures(failed, 'Run the restore again.'))
+  if (truncation !== undefined) throw truncation
+}
+
+interface NeededChange {
+  /** The message to print once the change is complete. */
+  readonly says: string
+  readonly change: ChangeBody
+}
+
+/**
+ * Returns the ring changes that create the snapshot's keyspaces and apply its settings.
+ *
+ * @param only a single keyspace to restore, without settings
+ */
+async function planRingChanges(
+  url: string,
+  head: SnapshotHead,
+  only: string | undefined,
+): Promise<NeededChange[]> {
+  const { keyspaces } = await callAgent(url, 'GET /v1/cluster', {})
+  const existing = new Set(keyspaces.map(({ name }) => name))
+  const missing = head.keyspaces.filter(
+    ({ name }) => !existing.has(name) && (only ?? name) === name,
+  )
+  const created = missing.map(({ name, replication }): NeededChange => ({
+    says: `Created keyspace ${escapeText(name)}.`,
+    change: { kind: 'create', keyspace: name, replication },
+  }))
+  if (only !== undefined) return created
+  const { settings } = await callAgent(url, 'GET /v1/config', {})
+  const current = new Map(settings.map(({ name, value }) => [name, String(value)]))
+  const differing = Object.entries(head.config).filter(
+    ([name, value]) => current.get(name) !== value,
+  )
+  const set = differing.map(([name, value]): NeededChange => ({
+    says: escapeText(`Set ${name} to ${value}.`),
+    change: { kind: 'configure', name, value },
+  }))
+  return [...created, ...set]
+}
+
+/**
+ * Half of an agent's limit of 64 pending changes and 16 KiB, leaving capacity for other clients.
+ */
+const CHANGE_BATCH_LIMITS = { changes: 32, bytes: 8192 }
+
+/**
+ * Removes a batch of changes from the front of `remaining`, requests them and waits for them.
+ * @throws {CommandFailure} if one is rejected
+ */
+async function applyNextChanges(
+  url: string,
+  remaining: NeededChange[],
+  context: CommandContext,
+): Promise<void> {
+  const requested = new ChangeTracker(await callAgent(url, 'GET /v1/moves', {}))
+  let bytes = 0
+  for (const { change } of remaining.slice(0, CHANGE_BATCH_LIMITS.changes)) {
+    if (bytes > CHANGE_BATCH_LIMITS.bytes) break
+    bytes += Buffer.byteLength(JSON.stringify(remaining.shift()?.change))
+    const { body } = await callAgentWithBody(url, 'POST /v1/changes', { body: change }).catch(
+      (thrown: unknown) => {
+        throw change.kind === 'create' ? addReplicationAdvice(thrown, change.keyspace) : thrown
+      },
+    )
+    requested.add(change, validateResponse(body, acceptedSchema, url, '/v1/changes').ids)
+  }
+  // Do not wait for unrelated changes, which may be blocked by a dead node or stream for hours.
+  // Rows can be written meanwhile.
+  await waitForRing(url, requested, context, { until: 'done' })
+}
+
+/**
+ * Adds advice to a rejected keyspace creation. The snapshot's replication may not suit this
+ * cluster, for example if it names a missing datacenter.
+ */
+function addReplicationAdvice(thrown: unknown, keyspace: string): unknown {
+  if (!(thrown instanceof CommandFailure) || thrown.code !== 'change.refused') return thrown
+  const create = command('keyspace create', keyspace, '--replication', 'DC=N')
+  const sentence = msg`${thrown.unrendered} To use another replication factor, create the keyspace with ${create}, then run the restore again.`
+  return new CommandFailure(sentence, thrown.exitCode, thrown.code)
+}
+
+/**
+ * @param only the keyspace to keep; undefined for all
+ * @param onTruncated called if the snapshot is truncated. Throwing instead would drop the rows that
+ *   are waiting to be sent.
+ */
+async function* filterRows(
+  rows: AsyncIterable<SavedRow>,
+  only: string | undefined,
+  onTruncated: (truncation: TruncatedSnapshot) => void,
+): AsyncGenerator<SavedRow, void> {
+  try {
+    for await (const row of rows) if (only === undefined || row.keyspace === only) yield row
+  } catch (thrown) {
+    if (!(thrown instanceof TruncatedSnapshot)) throw thrown
+    onTruncated(thrown)
+  }
+}
+
+interface KeyspaceRows {
+  readonly keyspace: string
+  /** Must be read to the end before the next group. */
+  readonly rows: RowsFile['rows']
+}
+
+/** Groups the rows by keyspace. The rows of a keyspace are consecutive in a snapshot. */
+async function* groupByKeyspace(
+  rows: AsyncGenerator<SavedRow, void>,
+): AsyncGenerator<KeyspaceRows, void> {
+  let next = await rows.next()
+  while (next.done !== true) {
+    const { keyspace } = next.value
+    async function* rowsOfKeyspace(): AsyncGenerator<readonly FileRow[], void> {
+      while (next.done !== true && next.value.keyspace === keyspace) {
+        const { key, value, encoding } = encodeForBatch(next.value)
+        yield [{ key, value, ...(encoding && { encoding }), parseAsLegacy: () => [key, value] }]
+        next = await rows.next()
+      }
+    }
+    yield { keyspace, rows: rowsOfKeyspace() }
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * The data plane's read-only view of its node: the ring records, member liveness, and whether this
+ * node may stream rows out or accept rows that are handed over.
+ */
+import type { Address, Millis } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { Node } from '../../../cluster/node.js'
+import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
+import {
+  findKeyspaceByLabel,
+  findRingMember,
+  getNodeName,
+  type RingRecord,
+} from '../../../cluster/record/record.js'
+import { hasFeature } from '../../../cluster/record/features.js'
+import type { RingReader } from './requests/coordinator.js'
+import { checkEpochFence } from './requests/epoch-fence.js'
+import type { RingAccess } from './requests/replica.js'
+import type { HandoverRequest } from './streaming/streaming-codec.js'
+import type { Entry } from '../../../base/storage.js'
+
+/** The subset of the view that streaming, handover and cleanup need. */
+export type StreamingView = Pick<
+  NodeSight,
+  | 'self'
+  | 'epoch'
+  | 'trusted'
+  | 'isUnderWay'
+  | 'isDown'
+  | 'givesRows'
+  | 'isKept'
+  | 'addressOf'
+  | 'nameOf'
+  | 'objectionToRows'
+>
+
+/**
+ * The reason given by a node that neither serves nor accepts rows because its disk may be stale.
+ */
+export const DISK_UNCONFIRMED_MESSAGE =
+  'a majority of the ring voters has not yet confirmed that the disk of this node is current'
+
+/** The sender of handed-over rows, and the epoch of its ring record. */
+export type HandoverOrigin = Pick<HandoverRequest, 'epoch' | 'by'>
+
+/** A data plane's read-only view of the cluster, backed by a node. */
+export class NodeSight implements RingAccess, RingReader {
+  readonly self: HostId
+  /** The datacenter from the node's settings, used until the node appears in a ring record. */
+  private readonly configuredDc: string
+  private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &
+    Partial<Pick<Node, 'isCurrent' | 'isMute' | 'keeps' | 'said' | 'namedRecord'>>
+  /** The node's record list from which the cached history was built; bounded like that list. */
+  private cachedSource: readonly EncodedRecord[] = []
+  /**
+   * That list's last record at the time. It is compared too, because the node may append in place.
+   */
+  private cachedNewest: EncodedRecord | undefined
+  /**
+   * The decoded records, cached because `history` is read on every request; bounded like the node's
+   * list.
+   */
+  private cachedHistory: readonly RingRecord[] = []
+
+  constructor(node: NodeSight['node'], self: HostId, dc: string) {
+    this.node = node
+    this.self = self
+    this.configuredDc = dc
+  }
+
+  get dc(): string {
+    const { record } = this
+    return (record && findRingMember(record, this.self)?.dc) ?? this.configuredDc
+  }
+
+  get history(): readonly RingRecord[] {
+    const { records } = this.node
+    const newest = records.at(-1)
+    if (records !== this.cachedSource || newest !== this.cachedNewest) {
+      this.cachedSource = records
+      this.cachedNewest = newest
+      this.cachedHistory = records.map(({ record }) => record)
+    }
+    return this.cachedHistory
+  }
+
+  get record(): RingRecord | undefined {
+    return this.node.records.at(-1)?.record
+  }
+
+  /** The epoch of the node's current ring record; 0 if it has none. */
+  get epoch(): number {
+    return this.record?.epoch ?? 0
+  }
+
+  /**
+   * Whether the node's disk is confirmed to be current, rather than a stale one that lacks
+   * acknowledged rows.
+   */
+  get trusted(): boolean {
+    return this.node.trusted
+  }
+
+  /**
+   * Returns the cluster time in epoch milliseconds, which follows the clocks of most members. Row
+   * timestamps are based on it.
+   */
+  time(now: Millis): number {
+    return this.node.time(now)
+  }
+
+  isPresent(hostId: HostId): boolean {
+    return this.node.isPresent(hostId)
+  }
+
+  /**
+   * Whether a member may be missing writes, because it has not caught up since it started or was
+   * down.
+   */
+  isBehind(hostId: HostId): boolean {
+    const isFreshnessPublished = hasFeature(this.record?.features ?? 0, 'replicaFreshness')
+    return isFreshnessPublished && this.node.isCurrent?.(hostId) === false
+  }
+
+  /**
+   * Whether a member runs the same kind of data plane as this node, so that the two can exchange
+   * rows.
+   */
+  keepsRows(hostId: HostId): boolean {
+    const localKind = this.node.keeps?.(this.self) ?? ''
+    return localKind !== '' && this.node.keeps?.(hostId) === localKind
+  }
+
+  /** Whether a member is up and, as far as this node knows, able to serve its rows. */
+  givesRows(hostId: HostId): boolean {
+    return this.node.isPresent(hostId) && this.node.isMute?.(hostId) !== true
+  }
+
+  /** Whether gossip considers the member down. */
+  isDown(hostId: HostId): boolean {
+    return !this.node.isPresent(hostId)
+  }
+
+  isUnderWay(move: string): boolean {
+    return this.record?.moves.some(({ id }) => id === move) ?? false
+  }
+
+  /** Whether a keyspace with this label still exists. */
+  isKept(keyspace: string): boolean {
+    return findKeyspaceByLabel(this.record, keyspace) !== undefined
+  }
+
+  /**
+   * Returns the values of one metadata key for all live members that publish it, including this
+   * node.
+   */
+  said(key: string): ReadonlyMap<HostId, Uint8Array> {
+    return this.node.said?.(key) ?? new Map<HostId, Uint8Array>()
+  }
+
+  addressOf(hostId: HostId): Address | undefined {
+    return this.node.addressOf(hostId)
+  }
+
+  /** The ring record with the current node names, for display. */
+  get namedRecord(): RingRecord | undefined {
+    return this.node.namedRecord?.record ?? this.record
+  }
+
+  nameOf(hostId: HostId): string {
+    const { namedRecord: record } = this
+    return record === undefined ? hostId : getNodeName(record, hostId)
+  }
+
+  /**
+   * Applies the epoch fence for writes to rows that are handed over. The sender deletes its rows
+   * afterwards, so it relies on its ring record naming the right replicas.
+   *
+   * @param handing the sender and its epoch; defaults to this node's
+   * @returns the reason for rejecting the rows, which may be temporary, or undefined if they are
+   *   accepted
+   */
+  objectionToRows(
+    entries: readonly Entry[],
+    { epoch, by }: HandoverOrigin = { epoch: this.epoch, by: this.self },
+  ): string | undefined {
+    if (!this.trusted) return DISK_UNCONFIRMED_MESSAGE
+    const { self: to, history } = this
+    for (const entry of entries) {
+      const decision = checkEpochFence(
+        { epoch, by, to, ask: { kind: 'write', entry } },
+        to,
+        history,
+      )
+      if (decision.kind === 'refuse') return decision.why
+      if (decision.kind === 'behind') return `this node is still at epoch ${this.epoch}`
+      if (decision.kind === 'stale')
+        return `STALE_RING: the range has changed since epoch ${epoch}, this node is at ${this.epoch}`
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,347 @@
+/**
+ * Contract tests for RPC transports, run on a client and a server: request and response, pull-based
+ * streams with backpressure, resumption after a lost connection, and descriptive errors.
+ */
+import { compareBytes } from '../../../../base/byte-order.js'
+import type { Address } from '../../../../base/machine.js'
+import { STREAM_WINDOW_BYTES, MAX_RPC_PAYLOAD_BYTES, RpcError } from '../../../../base/rpc.js'
+import type { StreamChunk, Rpc, RpcErrorKind, Service } from '../../../../base/rpc.js'
+import {
+  defineCase,
+  expectSame,
+  expectThat,
+  expectRejection,
+  type ContractCase,
+  type ContractFixtureFactory,
+} from './case.js'
+
+/** A client (`asker`) and a server (`answerer`) that can reach each other. */
+export interface RpcPair {
+  readonly asker: Rpc
+  readonly answerer: Rpc
+  /** The server's address. */
+  readonly there: Address
+  /** An address at which nothing listens. */
+  readonly nowhere: Address
+  /** Breaks all current connections between the two. New connections succeed. */
+  readonly cut: () => void
+}
+
+/** Longer than any response in these tests takes on a slow machine. */
+const LONG_TIMEOUT = { timeout: 20_000 }
+const SHORT_TIMEOUT = { timeout: 150 }
+const EMPTY = new Uint8Array()
+
+/** Returns the contract tests that every `Rpc` must pass. */
+export function rpcContract(make: ContractFixtureFactory<RpcPair>): readonly ContractCase[] {
+  return [
+    defineCase(
+      make,
+      'matches each of many concurrent requests with its response',
+      testConcurrentRequests,
+    ),
+    defineCase(
+      make,
+      'carries the largest and the smallest request and response intact',
+      testMessageSizes,
+    ),
+    defineCase(make, 'rejects with the error message of the server', testServerError),
+    defineCase(make, 'reports an unreachable server and a timeout', testUnreachableAndTimeout),
+    defineCase(make, 'streams chunks in order, concurrently with requests', testConcurrentStreams),
+    defineCase(make, 'applies backpressure to the producer of a stream', testBackpressure),
+    defineCase(
+      make,
+      'notifies the producer when the client abandons a stream',
+      testAbandonedStream,
+    ),
+    defineCase(make, 'fails a stream with the error message of its producer', testProducerError),
+    defineCase(
+      make,
+      'resumes a stream after its last chunk when the connection is lost',
+      testStreamResumption,
+    ),
+    defineCase(make, 'reconnects after a lost connection', testReconnect),
+    defineCase(make, 'fails pending calls when it is closed', testClose),
+  ]
+}
+
+async function testConcurrentRequests({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve(createFakeService({ answer: (method, body) => [...body, method.length] }))
+  const numbers = Array.from({ length: 50 }, (_, i) => i)
+  const answers = await Promise.all(
+    numbers.map((i) => client.ask(serverAddress, 'four', Uint8Array.of(i), LONG_TIMEOUT)),
+  )
+  const [found, expected] = [answers.map((answer) => [...answer]), numbers.map((i) => [i, 4])]
+  expectSame(found, expected, 'the responses')
+}
+
+async function testMessageSizes({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve(createFakeService({ answer: (_, body) => body }))
+  for (const size of [0, 1, 65_535, 65_536, MAX_RPC_PAYLOAD_BYTES]) {
+    const body = Uint8Array.from({ length: size }, (_, i) => (i * 31) % 251)
+    const answer = await client.ask(serverAddress, 'echo', body.slice(), LONG_TIMEOUT)
+    expectThat(answer.length === size, `a response of ${size} bytes`)
+    expectThat(compareBytes(answer, body) === 0, 'the same bytes')
+  }
+}
+
+async function testServerError({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  const early = await expectRpcError(
+    client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT),
+    'refused',
+  )
+  expectThat(early.message !== '', 'an error message before a service is registered')
+  server.serve(
+    createFakeService({
+      answer: () => {
+        throw new Error('there is no such thing')
+      },
+    }),
+  )
+  const late = await expectRpcError(
+    client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT),
+    'refused',
+  )
+  expectThat(late.message.includes('there is no such thing'), 'the error message of the server')
+}
+
+async function testUnreachableAndTimeout({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+  nowhere,
+}: RpcPair): Promise<void> {
+  await expectRpcError(client.ask(nowhere, 'any', EMPTY, LONG_TIMEOUT), 'unreachable')
+  server.serve({ ...createFakeService({}), answer: () => new Promise(() => undefined) })
+  await expectRpcError(client.ask(serverAddress, 'any', EMPTY, SHORT_TIMEOUT), 'timeout')
+  await expectRpcError(
+    collectChunkNumbers(client.open(nowhere, 'any', EMPTY, SHORT_TIMEOUT)),
+    'unreachable',
+    'timeout',
+  )
+}
+
+async function testConcurrentStreams({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve(
+    createFakeService({ answer: (_, body) => body, pieces: createNumberedChunks(200, 1000) }),
+  )
+  const [pieces, other, answer] = await Promise.all([
+    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
+    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
+    client.ask(serverAddress, 'echo', Uint8Array.of(7), LONG_TIMEOUT),
+  ])
+  const expected = Array.from({ length: 200 }, (_, i) => i)
+  expectSame(pieces, expected, 'the chunks')
+  expectSame(other, expected, 'the chunks of a second stream')
+  expectSame([...answer], [7], 'a response during the stream')
+}
+
+async function testBackpressure({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  const size = STREAM_WINDOW_BYTES / 16
+  let produced = 0
+  server.serve(createFakeService({ pieces: createNumberedChunks(200, size, () => produced++) }))
+  let consumed = 0
+  for await (const { bytes } of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
+    expectThat(bytes.length === size, 'an intact chunk')
+    consumed++
+    // A round trip gives the producer time to run as far ahead as it is allowed to.
+    await client.ask(serverAddress, 'echo', EMPTY, LONG_TIMEOUT)
+    const ahead = produced - consumed
+    expectThat(ahead <= 18, `at most 18 chunks ahead of the client, but found ${ahead}`)
+  }
+  expectSame([consumed, produced], [200, 200], 'the numbers of chunks consumed and produced')
+}
+
+async function testAbandonedStream({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  let left: () => void = () => undefined
+  const notified = new Promise<boolean>((resolve) => (left = () => resolve(true)))
+  const pieces = createNumberedChunks(1e9, 1000, undefined, () => left())
+  server.serve({ ...createFakeService({ pieces }), answer: () => new Promise(() => undefined) })
+  for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
+    if (readChunkNumber(chunk) === 3) break
+  }
+  // The contract has no timer of its own, so a request that never gets a response serves as the
+  // timeout.
+  const late = client.ask(serverAddress, 'hang', EMPTY, LONG_TIMEOUT).catch(() => undefined)
+  expectThat((await Promise.race([notified, late])) === true, 'the producer to be notified')
+}
+
+async function testProducerError({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve(
+    createFakeService({
+      pieces: async function* (from) {
+        yield* createNumberedChunks(3, 10)(from)
+        throw new Error('the rest is lost')
+      },
+    }),
+  )
+  const seen: number[] = []
+  const attempt = async (): Promise<void> => {
+    for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT))
+      seen.push(readChunkNumber(chunk))
+  }
+  const error = await expectRpcError(attempt(), 'refused')
+  expectThat(error.message.includes('the rest is lost'), 'the error message of the producer')
+  expectSame(seen, [0, 1, 2], 'the chunks before the error')
+}
+
+async function testStreamResumption({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+  cut,
+}: RpcPair): Promise<void> {
+  const startPositions: number[] = []
+  // The stream must exceed what the server and the socket buffers (10 MB on Linux) can hold, so
+  // that each break loses data.
+  const count = 300
+  const pieces = createNumberedChunks(count, 50_000)
+  server.serve(
+    createFakeService({
+      pieces: (from) => {
+        startPositions.push(from)
+        return pieces(from)
+      },
+    }),
+  )
+  const seen: number[] = []
+  for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
+    seen.push(readChunkNumber(chunk))
+    if (seen.length === 1 || seen.length === 20 || seen.length === 100) cut()
+  }
+  const expected = Array.from({ length: count }, (_, i) => i)
+  expectSame(seen, expected, 'the chunks across three lost connections')
+  expectThat(startPositions.length >= 3, 'the stream to be reopened')
+}
+
+async function testReconnect({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+  cut,
+}: RpcPair): Promise<void> {
+  server.serve({
+    ...createFakeService({}),
+    answer: (method, body) =>
+      method === 'hang' ? new Promise(() => undefined) : Promise.resolve(body),
+  })
+  const hanging = expectRpcError(client.ask(serverAddress, 'hang', EMPTY, LONG_TIMEOUT), 'broken')
+  await client.ask(serverAddress, 'echo', EMPTY, LONG_TIMEOUT)
+  cut()
+  await hanging
+  const answer = await client.ask(serverAddress, 'echo', Uint8Array.of(1), LONG_TIMEOUT)
+  expectSame([...answer], [1], 'the response after a lost connection')
+}
+
+async function testClose({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve({
+    ...createFakeService({ pieces: createNumberedChunks(5, 10) }),
+    answer: () => new Promise(() => 0),
+  })
+  const hanging = expectRpcError(client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT), 'closed')
+  await client.close()
+  await hanging
+  await expectRpcError(client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT), 'closed')
+  await expectRpcError(
+    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
+    'closed',
+  )
+}
+
+async function expectRpcError(
+  promise: Promise<unknown>,
+  ...expected: readonly RpcErrorKind[]
+): Promise<RpcError> {
+  const error = await expectRejection(promise, 'a call')
+  expectThat(error instanceof RpcError, `an RpcError, but found ${String(error)}`)
+  const actual = `${error.trouble} (${error.message})`
+  expectThat(expected.includes(error.trouble), `${expected.join(' or ')}, but found ${actual}`)
+  return error
+}
+
+interface FakeHandlers {
+  readonly answer?: (method: string, body: Uint8Array) => ArrayLike<number>
+  readonly pieces?: (from: number) => AsyncIterable<StreamChunk>
+}
+
+function createFakeService({ answer, pieces }: FakeHandlers): Service {
+  return {
+    answer: async (method, body) =>
+      Uint8Array.from(await Promise.resolve(answer?.(method, body) ?? [])),
+    stream: (_method, _body, from) => {
+      const start = from.length === 0 ? 0 : decodeUint32(from)
+      return pieces?.(start) ?? createNumberedChunks(0, 0)(0)
+    },
+  }
+}
+
+/** Returns a producer of chunks that contain their own number, starting at a given number. */
+function createNumberedChunks(
+  end: number,
+  size: number,
+  onProduced?: () => void,
+  onEnd?: () => void,
+): (from: number) => AsyncGenerator<StreamChunk> {
+  return async function* (from) {
+    try {
+      for (let number = from; number < end; number++) {
+        onProduced?.()
+        const bytes = new Uint8Array(size)
+        bytes.set(encodeUint32(number))
+        yield await Promise.resolve({ position: encodeUint32(number + 1), bytes })
+      }
+    } finally {
+      onEnd?.()
+    }
+  }
+}
+
+async function collectChunkNumbers(pieces: AsyncIterable<StreamChunk>): Promise<number[]> {
+  const numbers: number[] = []
+  for await (const chunk of pieces) numbers.push(readChunkNumber(chunk))
+  return numbers
+}
+
+function readChunkNumber({ bytes }: StreamChunk): number {
+  return decodeUint32(bytes.subarray(0, 4))
+}
+
+function encodeUint32(number: number): Uint8Array {
+  return Uint8Array.of(number >>> 24, number >>> 16, number >>> 8, number)
+}
+
+function decodeUint32(bytes: Uint8Array): number {
+  return bytes.reduce((sum, byte) => sum * 256 + byte, 0)
+}

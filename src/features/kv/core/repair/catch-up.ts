@@ -1,0 +1,303 @@
+/**
+ * Publishes whether this replica is up to date. Coordinators contact replicas that are behind last.
+ *
+ * After a start, the node is behind until every live member confirms that it has no hints for it. A
+ * member that comes up is polled too, because it may have considered this node down. A member is
+ * also polled if it reports that this node missed writes for which it kept no hints. This node is
+ * then behind until repair has covered those writes. If its disk turns out to be stale (restored
+ * from a backup, say) or has lost rows, it is behind until all rows have been repaired.
+ *
+ * A node that is behind still serves requests. Other replicas have the writes that it lacks, and
+ * without it no quorum read could succeed while one more replica is down.
+ */
+import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../../../base/codec.js'
+import type { Millis } from '../../../../base/machine.js'
+import type { NodeSight } from '../cluster-view.js'
+import {
+  RpcError,
+  UNKNOWN_SERVICE_CODE,
+  unknownMethodError,
+  type Rpc,
+  type Service,
+} from '../../../../base/rpc.js'
+import { hostId as hostIdOf } from '../../../../cluster/record/fields.js'
+import {
+  encodeCaughtUpGeneration,
+  CAUGHT_UP_METADATA_KEY,
+} from '../../../../cluster/reports/caught-up-metadata.js'
+import {
+  decodeRepairMetadata,
+  REPAIR_METADATA_KEY,
+} from '../../../../cluster/reports/repair-metadata.js'
+import { computeRepairSegments } from './segment.js'
+import type { Hints } from './hints.js'
+import type { RepairControl } from '../../../../cluster/reports/repair-progress.js'
+import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
+
+const PENDING_HINTS_METHOD = 'hints/left'
+const POLL_INTERVAL_MS = 1000
+const CALL_OPTIONS = { timeout: 5000 }
+/**
+ * A repair round covers rows up to one minute before it, and clocks are assumed to differ by less
+ * than another minute.
+ */
+const REPAIR_LAG_MS: Millis = 120_000
+const MAX_CONCURRENT_POLLS = 16
+
+export interface CatchUpDeps {
+  readonly rpc: Pick<Rpc, 'ask'>
+  readonly hints: Hints
+  readonly proving: Pick<RepairControl, 'proofs'>
+  readonly sight: Pick<
+    NodeSight,
+    'self' | 'record' | 'trusted' | 'isPresent' | 'addressOf' | 'keepsRows' | 'time' | 'said'
+  >
+  readonly time: WorkerClock
+  /**
+   * Set if a previous run found the disk stale: the time that repair must reach, in epoch
+   * milliseconds.
+   */
+  readonly staleRepairTarget?: Millis | undefined
+  readonly command: (command: NodeCommand) => void
+  /** Starts replaying this node's hints to other nodes. */
+  readonly startHintReplay: () => void
+  /** Called when this node knows of no more writes that a replica has missed. */
+  readonly onCaughtUp: (hostId: HostId) => void
+}
+
+export class CatchUp implements Pick<Service, 'answer'> {
+  private readonly deps: CatchUpDeps
+  private readonly shutdown = new StopSignal()
+  /**
+   * The polled members, and whether each has confirmed that it has no hints. An event that may
+   * create hints removes the member, so that a response from before the event is ignored. Bounded
+   * by the ring's members.
+   */
+  private readonly confirmedNoHints = new Map<HostId, boolean>()
+  private generation = 0
+  private health = 0
+  private isCurrent = false
+  private isPolling = false
+  private readonly time: WorkerClock
+  private readonly startedAt: Millis
+  /**
+   * Set if the disk was found to be stale: the time that repair must reach, in epoch milliseconds.
+   */
+  private staleRepairTarget: Millis | undefined
+  /** Whether the disk has lost rows that have not been restored yet. */
+  hasLostRows = false
+
+  constructor(parts: CatchUpDeps) {
+    this.deps = parts
+    this.time = parts.time
+    this.startedAt = this.time.now()
+    this.staleRepairTarget = parts.staleRepairTarget
+  }
+
+  handleEvent(event: NodeEvent): void {
+    switch (event.kind) {
+      case 'gossip.started':
+      case 'self.reborn':
+        this.generation = event.self.generation
+        this.isCurrent = false
+        this.confirmedNoHints.clear()
+        break
+      case 'health.changed': {
+        // While this node was unhealthy, other nodes may have considered it down and stored hints
+        // for it.
+        const isWorse = event.score > this.health
+        this.health = event.score
+        if (!isWorse) return
+        this.confirmedNoHints.clear()
+        break
+      }
+      case 'member.up':
+        this.confirmedNoHints.delete(event.member.hostId)
+        break
+      case 'member.facts':
+        if (
+          !event.keys.includes(REPAIR_METADATA_KEY) ||
+          !this.reportsUnhintedMisses(event.member.hostId)
+        )
+          return
+        this.confirmedNoHints.delete(event.member.hostId)
+        break
+      case 'ring.changed':
+        break
+      default:
+        return
+    }
+    if (!this.isPolling && this.generation > 0) void this.pollUntilCurrent()
+  }
+
+  /**
+   * Records that the disk is stale.
+   * @returns the time that repair must reach, for the caller to persist; undefined if the disk was
+   *   already marked
+   */
+  markStale(): Millis | undefined {
+    if (this.staleRepairTarget !== undefined) return undefined
+    this.staleRepairTarget = this.deps.sight.time(this.startedAt) - REPAIR_LAG_MS
+    this.publishFreshness(false)
+    if (!this.isPolling) void this.pollUntilCurrent()
+    return this.staleRepairTarget
+  }
+
+  /** Records that the disk has lost rows, or that they have been restored. */
+  setRowsLost(hasLost: boolean): void {
+    this.hasLostRows = hasLost
+    if (hasLost) this.publishFreshness(false)
+    if (!this.isPolling && this.generation > 0) void this.pollUntilCurrent()
+  }
+
+  /** Responds with whether this node has hints for the requester. */
+  async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
+    if (method !== PENDING_HINTS_METHOD) throw unknownMethodError(method)
+    const request = decodeCatchUpRequest(body)
+    if (request === undefined) throw new Error('malformed catch-up request')
+    return Uint8Array.of((await this.checkPendingHints(request)) ? 1 : 0)
+  }
+
+  /** Starts polling if this node has hints for itself. */
+  pollIfMissingOwnWrites(): void {
+    if (!this.isPolling && this.generation > 0 && this.isMissingOwnWrites)
+      void this.pollUntilCurrent()
+  }
+
+  private async checkPendingHints({
+    hostId,
+    provedTo,
+  }: Infer<typeof CatchUpRequest>): Promise<boolean> {
+    const { hints, startHintReplay, onCaughtUp } = this.deps
+    await hints.markRepaired(hostId, provedTo)
+    startHintReplay()
+    const { count, more } = hints.getPending(hostId)
+    const hasPending = count > 0 || more > 0
+    if (!hasPending) onCaughtUp(hostId)
+    return hasPending
+  }
+
+  close(): void {
+    this.shutdown.stop()
+  }
+
+  private async pollUntilCurrent(): Promise<void> {
+    this.isPolling = true
+    for (
+      let unconfirmed = this.unconfirmedMembers;
+      !this.shutdown.isStopped;
+      unconfirmed = this.unconfirmedMembers
+    ) {
+      const { sight } = this.deps
+      // This node becomes `trusted` only after it has heard from a quorum of voters. Before that,
+      // it does not know which members are up.
+      const isKnown = sight.record !== undefined && sight.trusted
+      if (isKnown && unconfirmed.length === 0 && !this.needsFullRepair) break
+      const hasHints: (boolean | undefined)[] = []
+      for (let from = 0; from < unconfirmed.length; from += MAX_CONCURRENT_POLLS)
+        hasHints.push(
+          ...(await Promise.all(
+            unconfirmed.slice(from, from + MAX_CONCURRENT_POLLS).map((to) => this.pollMember(to)),
+          )),
+        )
+      unconfirmed.forEach((hostId, i) => {
+        if (hasHints[i] === false && this.confirmedNoHints.has(hostId))
+          this.confirmedNoHints.set(hostId, true)
+      })
+      if (hasHints.includes(true)) this.publishFreshness(false)
+      if (!isKnown || this.unconfirmedMembers.length > 0 || this.needsFullRepair)
+        await this.time.sleep(POLL_INTERVAL_MS, this.shutdown)
+    }
+    this.isPolling = false
+    if (!this.shutdown.isStopped) this.publishFreshness(true)
+  }
+
+  /** Live members that store rows and have not confirmed that they have no hints for this node. */
+  private get unconfirmedMembers(): readonly HostId[] {
+    const { sight } = this.deps
+    const others = (sight.record?.members ?? [])
+      .map(({ hostId }) => hostId)
+      .filter((hostId) => hostId !== sight.self && this.confirmedNoHints.get(hostId) !== true)
+      .filter((hostId) => sight.isPresent(hostId) && sight.keepsRows(hostId))
+    return this.isMissingOwnWrites ? [...others, sight.self] : others
+  }
+
+  /**
+   * Whether a member's metadata reports writes that this node missed and for which there are no
+   * hints. Only polling that member clears the report.
+   */
+  private reportsUnhintedMisses(member: HostId): boolean {
+    const { sight } = this.deps
+    const { hints } = decodeRepairMetadata(
+      sight.said(REPAIR_METADATA_KEY).get(member) ?? new Uint8Array(),
+    )
+    return hints.some(({ hostId, more }) => hostId === sight.self && more > 0)
+  }
+
+  /**
+   * Whether this node coordinated writes that its own disk rejected, for example because it was
+   * full.
+   */
+  private get isMissingOwnWrites(): boolean {
+    const { hints, sight } = this.deps
+    const { count, more } = hints.getPending(sight.self)
+    return count > 0 || more > 0
+  }
+
+  /** Returns whether a member has hints for this node, or undefined if it does not respond. */
+  private async pollMember(hostId: HostId): Promise<boolean | undefined> {
+    const { rpc, sight } = this.deps
+    if (hostId === sight.self)
+      return this.checkPendingHints({ hostId, provedTo: this.repairedUpTo })
+    const address = sight.addressOf(hostId)
+    if (address === undefined) return undefined
+    this.confirmedNoHints.set(hostId, false)
+    const request = { hostId: sight.self, provedTo: this.repairedUpTo }
+    return rpc
+      .ask(address, PENDING_HINTS_METHOD, encodeToBytes(CatchUpRequest, request, 32), CALL_OPTIONS)
+      .then(
+        ([hasHints]) => hasHints !== 0,
+        // Agents without the hints service have no hints.
+        (error: unknown) =>
+          error instanceof RpcError && error.code === UNKNOWN_SERVICE_CODE ? false : undefined,
+      )
+  }
+
+  /** Whether the disk is stale or has lost rows, and has not been fully repaired yet. */
+  private get needsFullRepair(): boolean {
+    return (
+      this.hasLostRows ||
+      (this.staleRepairTarget !== undefined && this.repairedUpTo < this.staleRepairTarget)
+    )
+  }
+
+  /** This node has all rows written before this time. */
+  get repairedUpTo(): Millis {
+    const { proving, sight, time } = this.deps
+    const { proofs } = proving
+    if (proofs.length > 0) return Math.min(...proofs.map(({ upTo }) => upTo ?? 0))
+    // A node that owns no range, and is not about to get one, lacks nothing. No repair round would
+    // ever confirm that.
+    const { record, self } = sight
+    const ownsNothing =
+      record?.moves.length === 0 && computeRepairSegments(record, self, 1).length === 0
+    return ownsNothing ? Math.floor(sight.time(time.now())) : 0
+  }
+
+  private publishFreshness(isCurrent: boolean): void {
+    if (isCurrent === this.isCurrent) return
+    this.isCurrent = isCurrent
+    const value = isCurrent ? encodeCaughtUpGeneration(this.generation) : null
+    this.deps.command({ kind: 'publish', key: CAUGHT_UP_METADATA_KEY, value })
+  }
+}
+
+/** Identifies the node that polls for its hints, and the time up to which it has been repaired. */
+const CatchUpRequest = struct({ hostId: hostIdOf, provedTo: varint })
+
+/** Returns undefined if the request is malformed. */
+export function decodeCatchUpRequest(body: Uint8Array): Infer<typeof CatchUpRequest> | undefined {
+  return decodePrefix(CatchUpRequest, body)
+}

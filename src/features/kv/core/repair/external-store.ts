@@ -1,0 +1,124 @@
+/**
+ * Node metadata about external stores, which run as a separate process next to their agent.
+ * Publishes whether the local store is connected, whether it is up to date, and for which epoch it
+ * has handed over the rows that it no longer owns. Also reads the entries of other nodes.
+ */
+import type { HostId } from '../../../../gossip/identity.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  encodeCaughtUpGeneration,
+} from '../../../../cluster/reports/caught-up-metadata.js'
+import { NodeSight } from '../cluster-view.js'
+import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
+import {
+  CLEANED_METADATA_KEY,
+  encodeNumberMetadata,
+  decodeNumberMetadata,
+} from './cleanup-metadata.js'
+import type { RepairSegment } from './segment.js'
+import { StoreReplica, type StoreReplicaDeps } from './store-replica.js'
+
+/** A cluster view in which a node counts as down while its external store is not connected. */
+export class ExternalStoreView extends NodeSight {
+  /**
+   * The session ID of each connected store, by node (see `EXTERNAL_STORE_METADATA_KEY`); bounded by
+   * the members.
+   */
+  sessionIds: ReadonlyMap<HostId, number> = new Map<HostId, number>()
+
+  override get trusted(): boolean {
+    return super.trusted && this.sessionIds.has(this.self)
+  }
+
+  override isPresent(hostId: HostId): boolean {
+    return super.isPresent(hostId) && this.sessionIds.has(hostId)
+  }
+}
+
+interface ExternalStoreDeps extends Pick<StoreReplicaDeps, 'wall' | 'after'> {
+  readonly sight: ExternalStoreView
+  readonly command: (command: NodeCommand) => void
+  /** Returns all ranges that this node owns, divided into repair segments. */
+  readonly segments: () => readonly RepairSegment[]
+  /** Called when a node's store has reconnected and may be missing writes. */
+  readonly onReconnected: (hostId: HostId) => void
+}
+
+export class ExternalStore {
+  readonly replica: StoreReplica
+  private readonly deps: ExternalStoreDeps
+  private generation = 0
+  private isCurrent = false
+
+  constructor(parts: ExternalStoreDeps) {
+    this.deps = parts
+    this.replica = new StoreReplica({
+      ...parts,
+      onSessionChange: (sessionId) => this.handleSessionChange(sessionId),
+      onCompared: () => this.publishIfCurrent(),
+      onCleaned: (epoch) => this.publish(CLEANED_METADATA_KEY, encodeNumberMetadata(epoch)),
+    })
+  }
+
+  handleEvent(event: NodeEvent): void {
+    switch (event.kind) {
+      case 'gossip.started':
+      case 'self.reborn':
+        this.generation = event.self.generation
+        this.isCurrent = false
+        break
+      case 'member.up':
+      case 'member.down':
+        this.refreshSessions()
+        break
+      case 'member.facts':
+        if (event.keys.includes(EXTERNAL_STORE_METADATA_KEY)) this.refreshSessions()
+        break
+      default:
+    }
+  }
+
+  /**
+   * The store has reconnected or disconnected, so withdraw the metadata of its previous session.
+   */
+  private handleSessionChange(sessionId: number): void {
+    this.isCurrent = false
+    for (const key of [CLEANED_METADATA_KEY, CAUGHT_UP_METADATA_KEY]) this.publish(key, null)
+    this.publish(
+      EXTERNAL_STORE_METADATA_KEY,
+      sessionId === 0 ? null : encodeNumberMetadata(sessionId),
+    )
+    this.refreshSessions()
+  }
+
+  private refreshSessions(): void {
+    const { sight, onReconnected } = this.deps
+    const before = sight.sessionIds
+    sight.sessionIds = new Map(
+      [...sight.said(EXTERNAL_STORE_METADATA_KEY)].map(([hostId, value]) => [
+        hostId,
+        decodeNumberMetadata(value),
+      ]),
+    )
+    for (const [hostId, sessionId] of sight.sessionIds)
+      if (sessionId !== before.get(hostId)) onReconnected(hostId)
+  }
+
+  private publishIfCurrent(): void {
+    const segments = this.deps.segments()
+    if (this.isCurrent || segments.length === 0 || !this.replica.isCurrent(segments)) return
+    this.isCurrent = true
+    this.publish(CAUGHT_UP_METADATA_KEY, encodeCaughtUpGeneration(this.generation))
+  }
+
+  private publish(key: string, value: Uint8Array | null): void {
+    this.deps.command({ kind: 'publish', key, value })
+  }
+}
+
+/**
+ * Published while a node's external store is connected and takes part in repair. The value is the
+ * store's session ID, which changes with every reconnection, because the store may have missed
+ * writes in between.
+ */
+export const EXTERNAL_STORE_METADATA_KEY = 'ownStore'

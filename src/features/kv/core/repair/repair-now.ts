@@ -1,0 +1,63 @@
+/** Implements `murmur repair now`, which makes all nodes repair a keyspace ahead of schedule. */
+import { encodeUtf8, readUtf8 } from '../../../../base/utf8.js'
+import type { NodeSight } from '../cluster-view.js'
+import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.js'
+import type { RepairControl } from '../../../../cluster/reports/repair-progress.js'
+import type { HostId } from '../../../../gossip/identity.js'
+
+const REPAIR_NOW_METHOD = 'hasten/now'
+const CALL_OPTIONS = { timeout: 2000 }
+
+export interface RepairNowDeps {
+  readonly rpc: Pick<Rpc, 'ask'>
+  readonly proving: Pick<RepairControl, 'hasten'>
+  readonly sight: Pick<NodeSight, 'self' | 'record' | 'isPresent' | 'addressOf' | 'keepsRows'>
+}
+
+export class RepairNow implements Pick<Service, 'answer'> {
+  private readonly deps: RepairNowDeps
+
+  constructor(parts: RepairNowDeps) {
+    this.deps = parts
+  }
+
+  /**
+   * Triggers repair on all nodes that store rows.
+   *
+   * @param keyspace the keyspace's label; undefined for all keyspaces
+   * @returns the nodes that were notified, and those that could not be reached
+   */
+  async triggerRepair(
+    keyspace?: string,
+  ): Promise<{ readonly told: readonly HostId[]; readonly silent: readonly HostId[] }> {
+    const { sight, proving } = this.deps
+    proving.hasten(keyspace)
+    const others = (sight.record?.members ?? [])
+      .map(({ hostId }) => hostId)
+      .filter((hostId) => hostId !== sight.self && sight.keepsRows(hostId))
+    const acknowledged = await Promise.all(others.map((hostId) => this.notify(hostId, keyspace)))
+    return {
+      told: [sight.self, ...others.filter((_, i) => acknowledged[i])],
+      silent: others.filter((_, i) => acknowledged[i] === false),
+    }
+  }
+
+  answer(method: string, body: Uint8Array): Promise<Uint8Array> {
+    if (method !== REPAIR_NOW_METHOD) return Promise.reject(unknownMethodError(method))
+    const keyspace = readUtf8(body)
+    if (keyspace === undefined)
+      return Promise.reject(new Error('malformed keyspace name in a repair request'))
+    this.deps.proving.hasten(keyspace === '' ? undefined : keyspace)
+    return Promise.resolve(new Uint8Array())
+  }
+
+  private async notify(hostId: HostId, keyspace = ''): Promise<boolean> {
+    const { rpc, sight } = this.deps
+    const address = sight.isPresent(hostId) ? sight.addressOf(hostId) : undefined
+    if (address === undefined) return false
+    return rpc.ask(address, REPAIR_NOW_METHOD, encodeUtf8(keyspace), CALL_OPTIONS).then(
+      () => true,
+      () => false,
+    )
+  }
+}

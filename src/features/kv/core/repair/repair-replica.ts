@@ -1,0 +1,245 @@
+/**
+ * The replica's side of a repair round, whether this node or another one leads it. The write
+ * barrier is durable before any row is read for comparison.
+ */
+import type { Millis } from '../../../../base/machine.js'
+import { rangeContains, type Range } from '../../../../ring/range.js'
+import type { VersionedStore } from '../store/versioned-store.js'
+import type { NodeSight } from '../cluster-view.js'
+import { decodeRowLocation, getRangeSpans } from '../row.js'
+import { countEntryBytes, type Entry, type Storage } from '../../../../base/storage.js'
+import {
+  indicatesStaleDisk,
+  raiseWatermarksTo,
+  type RepairWatermarks,
+} from '../store/repair-watermarks.js'
+import { purgeIfBelowWatermark } from '../store/write-rules.js'
+import { isUnguardedTombstone } from '../version.js'
+import { InvertibleBloomFilter } from './invertible-bloom-filter.js'
+import { TombstoneCounts } from './tombstone-counts.js'
+import { findRoundRejection } from './round-admission.js'
+import type { RepairRoundRequest, RepairResponse } from './repair-messages.js'
+import {
+  addRowToFilter,
+  summarizeRow,
+  Sketcher,
+  type RowSummary,
+  type BucketSketch,
+} from './sketch.js'
+import { createFinding, type Finding } from '../../../../cluster/reports/finding.js'
+import type { AdaptiveRateLimiter } from '../rate-limiter.js'
+import type { RepairResponder } from './repair-service.js'
+import type { WorkerClock } from '../../../../base/timers.js'
+
+/** A fetch response ends with the row that exceeds this size. */
+const MAX_FETCH_BYTES = 256 * 1024
+
+/** Kept small because client writes wait for each batch. */
+const PURGE_BATCH_TOMBSTONES = 256
+/** A purge watermark above all timestamps, used to find the tombstones that will ever be purged. */
+const MAX_WATERMARK: Millis = Number.MAX_SAFE_INTEGER
+
+/**
+ * How far a write barrier may be ahead of this node's clock. The replica rejects client writes up
+ * to the barrier, so a leader with a fast clock could otherwise block writes for a long time.
+ */
+const MAX_BARRIER_AHEAD_MS: Millis = 60_000
+
+export interface RepairReplicaDeps {
+  /** Must repair corrupt rows as it reads them. */
+  readonly storage: Storage
+  readonly versions: VersionedStore
+  readonly sight: Pick<NodeSight, 'self' | 'record' | 'trusted' | 'time'>
+  /** Limits the rate of all reads on behalf of other nodes. */
+  readonly pace: AdaptiveRateLimiter
+  readonly time: WorkerClock
+  /** Differs after each start, so that rounds begun before a restart are rejected. */
+  readonly sessionId: number
+  readonly reportFinding: (finding: Finding) => void
+  /**
+   * Called if the local disk is stale, for example restored from a backup. May be called for every
+   * segment.
+   */
+  readonly onStaleDisk: () => void
+}
+
+const ROWS_LOST_FINDING = createFinding('rows.lost', { detectedBy: 'repair' })
+
+export class RepairReplica implements RepairResponder {
+  readonly tombstones = new TombstoneCounts()
+  /** The number of tombstones purged since the start. */
+  purgedTombstones = 0
+  private readonly deps: RepairReplicaDeps
+  private sessionId: number
+
+  constructor(parts: RepairReplicaDeps) {
+    this.deps = parts
+    this.sessionId = parts.sessionId
+  }
+
+  /**
+   * Drops out of all rounds in progress, as a restart would, because the rows that they compared
+   * may be gone.
+   */
+  leaveRounds(): void {
+    this.sessionId++
+  }
+
+  async handleRequest(round: RepairRoundRequest): Promise<RepairResponse | undefined> {
+    const { sight, time, reportFinding } = this.deps
+    const isAhead = round.promise > sight.time(time.now()) + MAX_BARRIER_AHEAD_MS
+    if (isAhead || !this.isParticipating(round)) return undefined
+    const response = await this.execute(round)
+    // The ring record may have changed meanwhile, and the round proves nothing about replicas that
+    // it did not include.
+    if (!this.isParticipating(round)) return undefined
+    if (response.kind === 'doubted') reportFinding(ROWS_LOST_FINDING)
+    return response
+  }
+
+  private isParticipating(round: RepairRoundRequest): boolean {
+    return findRoundRejection(round, this.deps.sight, this.sessionId) === undefined
+  }
+
+  private async execute(round: RepairRoundRequest): Promise<RepairResponse> {
+    const { request, promise } = round
+    switch (request.kind) {
+      case 'promise':
+        await this.raiseWriteBarrier(round)
+        return {
+          kind: 'sketches',
+          life: this.sessionId,
+          sketches: await this.sketchAndPurge(round, request.parts),
+        }
+      case 'filter': {
+        const filter = new InvertibleBloomFilter(request.cells)
+        await this.scan(round, request.ranges, (entry) => addRowToFilter(filter, entry, round))
+        return { kind: 'filter', filter: filter.bytes }
+      }
+      case 'outline': {
+        const summaries: RowSummary[] = []
+        await this.scan(round, request.ranges, (entry) => {
+          const summary = summarizeRow(entry, round)
+          if (summary !== undefined) summaries.push(summary)
+        })
+        return { kind: 'outlines', outlines: summaries }
+      }
+      case 'fetch':
+        return { kind: 'rows', entries: await this.fetchRows(round, request.keys) }
+      case 'give':
+        return { kind: 'taken', gone: await this.mergeRows(round, request.entries) }
+      case 'raise':
+        await this.updateWatermarks(round, raiseWatermarksTo({ promise, floor: promise }))
+        return { kind: 'raised' }
+      case 'doubt':
+        await this.updateWatermarks(round, ({ promise: current }) => ({
+          promise: current,
+          floor: 0,
+        }))
+        return { kind: 'doubted' }
+    }
+  }
+
+  /**
+   * Updates the segment's watermarks, unless this replica has left the round (for example, the
+   * range began to move) by the time the store applies the change.
+   */
+  private updateWatermarks(
+    round: RepairRoundRequest,
+    change: (current: RepairWatermarks) => RepairWatermarks,
+  ): Promise<void> {
+    const spans = getRangeSpans(round.keyspace, round.range)
+    return this.deps.versions.bind(spans, (current) =>
+      this.isParticipating(round) ? change(current) : current,
+    )
+  }
+
+  /** Raises the write barrier, and reports a stale disk if the previous barrier reveals one. */
+  private async raiseWriteBarrier(round: RepairRoundRequest): Promise<void> {
+    const { promise, floor } = round
+    /** Bounded by the watermark spans in the segment. */
+    const before: RepairWatermarks[] = []
+    await this.updateWatermarks(round, (current) => {
+      before.push(current)
+      return raiseWatermarksTo({ promise })(current)
+    })
+    if (before.some((current) => indicatesStaleDisk(current, floor))) this.deps.onStaleDisk()
+  }
+
+  /** Sketches the segment's rows, and purges the tombstones that all replicas have received. */
+  private async sketchAndPurge(
+    round: RepairRoundRequest,
+    parts: number,
+  ): Promise<readonly BucketSketch[]> {
+    const { keyspace, range, floor } = round
+    /** Tombstones at or below the purge watermark; bounded by the segment. */
+    const purgeable: Entry[] = []
+    let marks = 0
+    const sketcher = new Sketcher(range, parts, round)
+    await this.scan(round, [range], (entry) => {
+      sketcher.add(entry)
+      if (!isUnguardedTombstone(entry.value)) return
+      if (purgeIfBelowWatermark(entry.value, floor) !== entry.value) purgeable.push(entry)
+      else if (purgeIfBelowWatermark(entry.value, MAX_WATERMARK) !== entry.value) marks++
+    })
+    for (let from = 0; from < purgeable.length; from += PURGE_BATCH_TOMBSTONES)
+      this.purgedTombstones += await this.deps.versions.settle(
+        purgeable.slice(from, from + PURGE_BATCH_TOMBSTONES),
+      )
+    this.tombstones.add({ keyspace, range, tombstones: marks }, this.deps.sight)
+    return sketcher.finish()
+  }
+
+  /**
+   * Passes the rows of the ranges to a callback in order, under the rate limit. Each span is read
+   * by one scan.
+   */
+  private async scan(
+    { keyspace }: RepairRoundRequest,
+    ranges: readonly Range[],
+    each: (entry: Entry) => void,
+  ): Promise<void> {
+    const { storage, pace } = this.deps
+    for (const span of ranges.flatMap((range) => getRangeSpans(keyspace, range)))
+      for await (const batch of storage.scan(span)) {
+        await pace.acquire(countEntryBytes(batch))
+        await pace.forEachInSlices(batch, each)
+      }
+  }
+
+  /** Reads the rows with these keys, as many as fit in one response. */
+  private async fetchRows(
+    round: RepairRoundRequest,
+    keys: readonly Uint8Array[],
+  ): Promise<Entry[]> {
+    const entries: Entry[] = []
+    let bytes = 0
+    for (const key of keys.filter((each) => isInSegment(round, each))) {
+      if (bytes > MAX_FETCH_BYTES) break
+      const value = await this.deps.storage.get(key)
+      if (value === undefined) continue
+      entries.push({ key, value })
+      bytes += key.length + value.length
+    }
+    return entries
+  }
+
+  /**
+   * Merges rows from other replicas concurrently, so that they share a write batch.
+   *
+   * @returns the keys of the rows that were rejected as deleted
+   */
+  private async mergeRows(
+    round: RepairRoundRequest,
+    rows: readonly Entry[],
+  ): Promise<Uint8Array[]> {
+    const inSegment = rows.filter(({ key }) => isInSegment(round, key))
+    const results = await Promise.all(inSegment.map((entry) => this.deps.versions.put(entry)))
+    return inSegment.flatMap(({ key }, i) => (results[i]?.kind === 'gone' ? [key] : []))
+  }
+}
+
+function isInSegment({ keyspace, range }: RepairRoundRequest, key: Uint8Array): boolean {
+  const place = decodeRowLocation(key)
+  return place?.keyspace === keyspace && rangeContains(range, place.token)
+}

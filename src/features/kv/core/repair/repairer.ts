@@ -1,0 +1,344 @@
+/**
+ * Anti-entropy repair: compares this node's rows with the other replicas, segment by segment, and
+ * sends each replica the rows that it lacks. `RepairSchedule` picks the next segment, and
+ * `RepairLeader` runs the round.
+ */
+import type { Address, Millis } from '../../../../base/machine.js'
+import type { VersionedStore } from '../store/versioned-store.js'
+import { decodeRowLocation, getRangeSpans } from '../row.js'
+import type { NodeSight } from '../cluster-view.js'
+import type { Rpc } from '../../../../base/rpc.js'
+import { WatermarkMap } from '../store/repair-watermarks.js'
+import { CLEANED_METADATA_KEY, findMembersPendingCleanup } from './cleanup-metadata.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
+import type { RepairSegment } from './segment.js'
+import type { RepairProgress, RepairControl } from '../../../../cluster/reports/repair-progress.js'
+import type { RepairRoundRequest, RepairResponse } from './repair-messages.js'
+import { encodeRepairRequest, decodeRepairResponse } from './repair-messages.js'
+import { RepairSchedule } from './schedule.js'
+import { RepairLeader } from './round.js'
+import type { Range } from '../../../../ring/range.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { REPAIR_METHOD, type RepairResponder } from './repair-service.js'
+import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
+
+const TARGET_SEGMENT_BYTES = 32 * 1024 * 1024
+/** How long to stay idle after finding no segment due, unless an event intervenes. */
+const IDLE_PAUSE_MS: Millis = 30_000
+/** How long a replica may take to read a segment, which is slow while it serves clients. */
+const REPLICA_TIMEOUT_MS: Millis = 120_000
+/**
+ * The rounds run when a replica returns do not cover its last minute of downtime. If it is still
+ * behind after this delay it is repaired again, and the delay doubles each time.
+ */
+const LAGGING_RETRY_DELAY_MS: Millis = 120_000
+
+/** Repair timings, which simulations shorten. */
+export interface RepairTimes {
+  /** The interval between checks for a due segment. */
+  readonly pollInterval: Millis
+  /**
+   * The wait after a node comes up, during which nodes may disagree on who leads a segment's round.
+   */
+  readonly startupGrace: Millis
+  /**
+   * The pause between rounds while clients are being served, because each round costs two disk
+   * syncs on every replica. A node can still compare 32 MiB per second.
+   */
+  readonly pause: Millis
+  /**
+   * How far a round's write barrier lags behind the current time. New writes are above the barrier
+   * unless a clock is wrong, in which case the write gets a new timestamp.
+   */
+  readonly barrierLag: Millis
+}
+
+const DEFAULT_TIMES: RepairTimes = {
+  pollInterval: 1000,
+  startupGrace: 1500,
+  pause: 1000,
+  barrierLag: 60_000,
+}
+
+export interface RepairerDeps {
+  readonly sight: NodeSight
+  readonly versions: Pick<VersionedStore, 'boundsNow'>
+  readonly rpc: Rpc
+  readonly answers: RepairResponder
+  readonly size: () => number
+  readonly isBusy: () => boolean
+  readonly time: WorkerClock
+  readonly times?: RepairTimes
+}
+
+export class Repairer implements RepairControl {
+  /** Totals since the start: rounds led, and rows sent to replicas that lacked them. */
+  readonly counts = { rounds: 0, given: 0 }
+  private readonly deps: RepairerDeps
+  private readonly schedule: RepairSchedule
+  private watermarks = WatermarkMap.fromEntries([])
+  /**
+   * Since when each keyspace has had a segment that was never fully repaired; bounded by the
+   * keyspaces.
+   */
+  private unrepairedSince = new Map<string, Millis>()
+  /**
+   * Live members that are behind, with the time since when and the delay before their next repair.
+   * Bounded by the members.
+   */
+  private lagging = new Map<HostId, { readonly since: Millis; wait: Millis }>()
+  private readonly time: WorkerClock
+  private readonly times: RepairTimes
+  private readonly shutdown = new StopSignal()
+  private working = false
+  /**
+   * The pause after all due segments are done. It is shortened after a failed round, whose segment
+   * is soon due again.
+   */
+  private idlePauseMs: Millis = IDLE_PAUSE_MS
+  /** As far as this node knows, no segment is due before this time. */
+  private idleUntil: Millis = 0
+  private graceUntil: Millis = 0
+  private epoch = 0
+
+  constructor(parts: RepairerDeps) {
+    this.deps = parts
+    this.time = parts.time
+    this.times = parts.times ?? DEFAULT_TIMES
+    const { sight } = parts
+    this.schedule = new RepairSchedule({
+      self: sight.self,
+      isPresent: (hostId) => sight.isPresent(hostId),
+      getPurgeWatermark: (segment) => this.getPurgeWatermark(segment),
+    })
+  }
+
+  start(): void {
+    this.graceUntil = this.time.now() + this.times.startupGrace
+    void this.runPollLoop()
+  }
+
+  /** The repair segments of this node's ranges. */
+  get segments(): readonly RepairSegment[] {
+    return this.schedule.segments
+  }
+
+  /**
+   * Whether the segments, and so the reported repair progress, stem from an older ring record and
+   * may omit ranges.
+   */
+  get isOutdated(): boolean {
+    return this.schedule.isOutdatedAt(this.deps.sight.epoch)
+  }
+
+  get proofs(): readonly RepairProgress[] {
+    const { sight } = this.deps
+    const labels = [...new Set(this.schedule.segments.map(({ keyspace }) => keyspace))].sort()
+    const isDown = (hostId: HostId): boolean => hostId !== sight.self && !sight.isPresent(hostId)
+    const { membersPendingCleanup } = this
+    const blockers = membersPendingCleanup.some(isDown)
+      ? membersPendingCleanup.filter(isDown)
+      : membersPendingCleanup
+    return labels.map((keyspace) => {
+      const floors = this.schedule.segments
+        .filter((segment) => segment.keyspace === keyspace)
+        .map((segment) => ({
+          floor: this.getPurgeWatermark(segment),
+          away: segment.replicas.filter(isDown),
+        }))
+      const least = Math.min(...floors.map(({ floor }) => floor))
+      const away = floors.flatMap((each) => (each.floor === least ? each.away : []))
+      const waitsFor = [...new Set([...away, ...blockers])].sort()
+      const since = this.unrepairedSince.get(keyspace) ?? sight.time(this.time.now())
+      const marks = this.deps.answers.tombstones.getTotal(keyspace)
+      return { keyspace, upTo: least === 0 ? null : least, since, marks, waitsFor }
+    })
+  }
+
+  hasten(keyspace?: string, range?: Range): void {
+    this.schedule.expedite(keyspace, range)
+    this.idleUntil = 0
+  }
+
+  /**
+   * Schedules prompt repair of a row's segment, because another replica still has that row although
+   * it was deleted.
+   */
+  dispute(key: Uint8Array): void {
+    const place = decodeRowLocation(key)
+    if (place === undefined) return
+    this.schedule.dispute(place.keyspace, place.token)
+    this.idleUntil = 0
+  }
+
+  /**
+   * Schedules prompt repair of the segments shared with a replica that was down and may lack recent
+   * writes.
+   */
+  onReplicaReturned(hostId: HostId): void {
+    this.schedule.onReplicaReturned(hostId)
+    this.idleUntil = 0
+    this.graceUntil = this.time.now() + this.times.startupGrace
+  }
+
+  stop(): void {
+    this.shutdown.stop()
+  }
+
+  private get closed(): boolean {
+    return this.shutdown.isStopped
+  }
+
+  private async runPollLoop(): Promise<void> {
+    for (;;) {
+      await this.time.sleep(this.times.pollInterval, this.shutdown)
+      if (this.closed) return
+      this.checkLaggingReplicas()
+      void this.refreshWatermarks()
+      void this.repairDueSegments()
+    }
+  }
+
+  private checkLaggingReplicas(): void {
+    const { sight } = this.deps
+    const now = this.time.now()
+    const behind = (sight.record?.members ?? [])
+      .map(({ hostId }) => hostId)
+      .filter((hostId) => sight.isPresent(hostId) && sight.isBehind(hostId))
+    const fresh = { since: now, wait: LAGGING_RETRY_DELAY_MS }
+    this.lagging = new Map(behind.map((id) => [id, this.lagging.get(id) ?? { ...fresh }]))
+    for (const [hostId, lag] of this.lagging) {
+      if (now - lag.since < lag.wait) continue
+      lag.wait *= 2
+      this.onReplicaReturned(hostId)
+    }
+  }
+
+  /** Members that may still have rows of ranges that they no longer own. */
+  private get membersPendingCleanup(): readonly HostId[] {
+    const { sight } = this.deps
+    return sight.record === undefined
+      ? []
+      : findMembersPendingCleanup(sight.record, sight.said(CLEANED_METADATA_KEY))
+  }
+
+  private getPurgeWatermark({ keyspace, range }: RepairSegment): Millis {
+    return Math.min(
+      ...getRangeSpans(keyspace, range).map((span) => this.watermarks.least(span).floor),
+    )
+  }
+
+  /** Reloads the watermarks from the store, since rounds led by other nodes raise them too. */
+  async refreshWatermarks(): Promise<void> {
+    // Store failures are reported by `StorageHealth`.
+    this.watermarks = await this.deps.versions.boundsNow().catch(() => this.watermarks)
+  }
+
+  private async repairDueSegments(): Promise<void> {
+    const { epoch } = this.deps.sight
+    if (this.schedule.awaitsCleanup && this.membersPendingCleanup.length === 0) {
+      this.schedule.onCleanupDone()
+      this.idleUntil = 0
+    }
+    const isIdle = this.time.now() < this.idleUntil && epoch === this.epoch
+    if (this.working || isIdle || this.time.now() < this.graceUntil) return
+    this.working = true
+    this.epoch = epoch
+    this.idleUntil = this.time.now() + IDLE_PAUSE_MS
+    this.idlePauseMs = IDLE_PAUSE_MS
+    try {
+      for (
+        let segment = await this.selectNextSegment();
+        segment !== undefined;
+        segment = await this.selectNextSegment()
+      ) {
+        await this.leadRound(segment)
+        if (this.deps.isBusy()) await this.time.sleep(this.times.pause, this.shutdown)
+      }
+      this.trackUnrepairedKeyspaces()
+    } catch {
+      // The store failed, which `StorageHealth` reports. A later poll retries.
+    } finally {
+      this.working = false
+      this.idleUntil = Math.min(this.idleUntil, this.time.now() + this.idlePauseMs)
+    }
+  }
+
+  private trackUnrepairedKeyspaces(): void {
+    const now = this.deps.sight.time(this.time.now())
+    const unrepaired = this.schedule.segments.filter(
+      (segment) => this.getPurgeWatermark(segment) === 0,
+    )
+    this.unrepairedSince = new Map(
+      unrepaired.map(({ keyspace }) => [keyspace, this.unrepairedSince.get(keyspace) ?? now]),
+    )
+  }
+
+  private async selectNextSegment(): Promise<RepairSegment | undefined> {
+    const { sight, versions, size } = this.deps
+    const { record } = sight
+    if (this.time.now() < this.graceUntil) this.idleUntil = 0
+    if (this.closed || this.idleUntil === 0 || !sight.trusted) return undefined
+    if (record === undefined || !hasFeature(record.features, 'repair')) return undefined
+    const now = sight.time(this.time.now())
+    this.schedule.updateRing(record, size() / TARGET_SEGMENT_BYTES, now)
+    this.watermarks = await versions.boundsNow()
+    return this.schedule.takeNext(now)
+  }
+
+  private async leadRound(segment: RepairSegment): Promise<void> {
+    const { sight } = this.deps
+    const now = Math.floor(sight.time(this.time.now()))
+    const { keyspace, range } = segment
+    const round = { epoch: sight.epoch, by: sight.self, keyspace, range }
+    const times = {
+      promise: now - this.times.barrierLag,
+      upTo: now,
+      floor: this.getPurgeWatermark(segment),
+    }
+    const steps = new RepairLeader({ ...round, ...times }, segment).run(
+      () => this.membersPendingCleanup.length === 0,
+    )
+    const startedAt = this.time.now()
+    let step = steps.next()
+    while (step.done !== true)
+      step = steps.next(await Promise.all(step.value.map((request) => this.sendRequest(request))))
+    const result = step.value
+    this.counts.rounds++
+    this.counts.given += result.given
+    const isUp = (hostId: HostId): boolean => hostId === sight.self || sight.isPresent(hostId)
+    const allParticipated = result.compared.length === segment.replicas.length
+    if (allParticipated) this.schedule.recordParticipation(segment.replicas, now)
+    const rejected = result.refused.filter(isUp)
+    // An external store sends no response at all while any replica is down. In that case the round
+    // counts as failed only if a replica responded at first and then stopped.
+    const hasStopped = (hostId: HostId): boolean =>
+      isUp(hostId) && !result.compared.includes(hostId) && !rejected.includes(hostId)
+    if (!allParticipated && (segment.replicas.every(isUp) || segment.replicas.some(hasStopped))) {
+      this.idlePauseMs = this.times.pollInterval
+      const isSlow = this.time.now() - startedAt >= REPLICA_TIMEOUT_MS / 2
+      this.schedule.onRoundFailed(segment, now, isSlow ? [] : rejected)
+    } else {
+      const isHeld = allParticipated && this.membersPendingCleanup.length > 0
+      this.schedule.onRoundEnded(
+        segment,
+        { allParticipated, isEqual: result.equal, awaitsCleanup: isHeld },
+        now,
+      )
+    }
+  }
+
+  private async sendRequest(request: RepairRoundRequest): Promise<RepairResponse | undefined> {
+    const { sight, answers, rpc } = this.deps
+    if (this.closed) return undefined
+    if (request.to === sight.self) return answers.handleRequest(request).catch(() => undefined)
+    const address: Address | undefined = sight.addressOf(request.to)
+    const body = encodeRepairRequest(request)
+    if (address === undefined || body === undefined || !sight.isPresent(request.to))
+      return undefined
+    const bytes = await rpc
+      .ask(address, REPAIR_METHOD, body, { timeout: REPLICA_TIMEOUT_MS })
+      .catch(() => undefined)
+    return bytes && decodeRepairResponse(bytes)
+  }
+}

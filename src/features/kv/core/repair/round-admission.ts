@@ -1,0 +1,34 @@
+/**
+ * Decides whether a replica takes part in a repair round. It must have the same ring record as the
+ * leader, and the range must not be moving. It must also not have restarted since its first
+ * response, because its disk might then be stale and have lost the write barrier.
+ */
+import { includesReplica, getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
+import { DISK_UNCONFIRMED_MESSAGE, type NodeSight } from '../cluster-view.js'
+import { isRangeMoving } from './segment.js'
+import type { RepairRoundRequest } from './repair-messages.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
+
+export type RepairRoundView = Pick<NodeSight, 'self' | 'record' | 'trusted'>
+
+/**
+ * Checks whether this replica may serve a repair request.
+ * @param localSessionId the replica's session ID: positive, and different after each start
+ * @returns the reason for rejecting the request, or undefined if the replica takes part
+ */
+export function findRoundRejection(
+  { epoch, by, to, keyspace, range, life }: RepairRoundRequest,
+  { self, record, trusted }: RepairRoundView,
+  localSessionId: number,
+): string | undefined {
+  if (to !== self) return `the request is addressed to another node (${to})`
+  if (!trusted) return DISK_UNCONFIRMED_MESSAGE
+  if (record?.epoch !== epoch) return `this node is at epoch ${record?.epoch ?? 0}`
+  if (!hasFeature(record.features, 'repair')) return 'repair needs feature level 2'
+  if (life !== 0 && life !== localSessionId) return 'this node restarted during the repair round'
+  if (isRangeMoving(record, keyspace, range)) return 'the range is moving'
+  const places = getReplicaPlan(record, { keyspace, token: range.right })
+  const areReplicas =
+    places && includesReplica(places.reads, self) && includesReplica(places.reads, by)
+  return areReplicas === true ? undefined : 'the two nodes are not both replicas of the range'
+}

@@ -1,0 +1,468 @@
+/**
+ * The leader's side of a repair round over one segment:
+ *
+ * 1. All replicas raise their write barrier, so that they accept no new write up to that time, and
+ *   return sketches of their rows.
+ * 2. If sketches differ, invertible Bloom filters identify the differing rows, and per-row
+ *   summaries show which replica has the newest version.
+ * 3. Each replica is sent the rows that it lacks.
+ * 4. If all replicas took part, they raise their purge watermark to the write barrier.
+ *
+ * The round is a generator. It yields requests, which the caller sends concurrently, and resumes
+ * with the responses.
+ */
+import { at } from '../../../../base/assert.js'
+import { compareBytes } from '../../../../base/byte-order.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import type { Range } from '../../../../ring/range.js'
+import { distinctTokens, previousToken, sameToken, type Token } from '../../../../ring/token.js'
+import { toTombstone, decodeVersionMillis } from '../version.js'
+import { majority } from '../../../../cluster/record/record.js'
+import type { Entry } from '../../../../base/storage.js'
+import { estimateFilterCells, InvertibleBloomFilter } from './invertible-bloom-filter.js'
+import { mergeAdjacentRanges, getSubrange, type RepairSegment } from './segment.js'
+import type {
+  RepairRoundRequest,
+  RepairRoundParams,
+  RepairResponse,
+  RepairOperation,
+} from './repair-messages.js'
+import type { RowSummary, BucketSketch } from './sketch.js'
+
+/** A complete round. A response is undefined if the replica is down or not taking part. */
+export type RepairRoundSteps = Generator<
+  readonly RepairRoundRequest[],
+  RepairRoundResult,
+  readonly (RepairResponse | undefined)[]
+>
+
+export interface RepairRoundResult {
+  /** The replicas that took part to the end. */
+  readonly compared: readonly HostId[]
+  /**
+   * The replicas that did not respond to the first request, or failed to store rows. Neither
+   * failure depends on the segment's size.
+   */
+  readonly refused: readonly HostId[]
+  /** Whether those replicas hold the same rows up to the time of the round. */
+  readonly equal: boolean
+  /** The number of rows sent to replicas that lacked them. */
+  readonly given: number
+}
+
+/** Each replica returns one sketch per bucket. */
+const BUCKETS_PER_SEGMENT = 256
+/** A cell takes 20 bytes, and the filter must fit in one response. */
+const MAX_FILTER_CELLS = 40_000
+/**
+ * The size of a row summary, measured in filter cells. Beyond this many cells per row, summaries
+ * are cheaper than a filter.
+ */
+const CELLS_PER_ROW_SUMMARY = 2
+const MAX_SUMMARIES_PER_REQUEST = 4096
+const MAX_KEYS_PER_FETCH = 256
+
+/** A row whose newest version some replicas lack. */
+interface MissingRow {
+  readonly key: Uint8Array
+  readonly from: HostId
+  readonly to: readonly HostId[]
+  /**
+   * Whether no replica has a different version with the same time, such as one with a fencing
+   * token.
+   */
+  readonly isOnlyVariant: boolean
+}
+
+/** A fetched row, with the replicas that lack it. */
+interface FetchedRow {
+  readonly entry: Entry
+  readonly lack: MissingRow
+}
+
+/** A row that a replica knows to be deleted. */
+interface DeletionReport {
+  readonly by: HostId
+  readonly key: Uint8Array
+}
+
+/** A row that the `holders` have, but that the replicas in `by` know to be deleted. */
+interface DisputedRow {
+  readonly entry: Entry
+  readonly by: readonly HostId[]
+  readonly holders: readonly HostId[]
+}
+
+/** A subrange of the segment in which the replicas differ. */
+interface DifferingRange {
+  readonly range: Range
+  /** The largest number of rows that any replica has in the subrange. */
+  readonly entries: number
+}
+
+/** Leads a single repair round. Use a new instance for each round. */
+export class RepairLeader {
+  private readonly round: RepairRoundParams
+  /** Bounded by the keyspace's replication factor. */
+  private readonly replicas: readonly HostId[]
+  /** Replicas that have responded to every request so far; bounded by the replicas. */
+  private participants: readonly HostId[]
+  /** The session ID in each replica's first response; bounded by the replicas. */
+  private readonly sessionIds = new Map<HostId, number>()
+  /** Replicas that failed when sent rows, for example with a full disk; bounded by the replicas. */
+  private readonly failedToStore = new Set<HostId>()
+  /** The number of rows that replicas have accepted. */
+  private rowsSent = 0
+  /** The number of rows that replicas have rejected as deleted. */
+  private disputedRows = 0
+
+  constructor(round: RepairRoundParams, { replicas }: Pick<RepairSegment, 'replicas'>) {
+    this.round = round
+    this.replicas = replicas
+    this.participants = replicas
+  }
+
+  /**
+   * Runs the round.
+   * @param mayRaise whether the purge watermark may advance; false while a former owner may still
+   *   hold rows of the segment (see `cleanup-metadata.ts`)
+   */
+  *run(mayRaise: () => boolean): RepairRoundSteps {
+    const { range } = this.round
+    const responses = yield* this.requestSketches()
+    const different = findDifferingBuckets(range, responses)
+    for (const differences of groupIntoBatches(yield* this.narrowDifferences(different)))
+      yield* this.syncRanges(differences)
+    const equal = this.disputedRows === 0
+    const refused = this.replicas.filter(
+      (hostId) => !this.sessionIds.has(hostId) || this.failedToStore.has(hostId),
+    )
+    const result = { compared: this.participants, refused, equal, given: this.rowsSent }
+    if (!equal || !this.allParticipating || !mayRaise()) return result
+    yield* this.requestFromReplicas(() => ({ kind: 'raise' }))
+    return result
+  }
+
+  private get allParticipating(): boolean {
+    return this.participants.length === this.replicas.length
+  }
+
+  private *requestSketches(): RoundStep<readonly FromReplica<readonly BucketSketch[]>[]> {
+    const responses = yield* this.requestFromReplicas(() => ({
+      kind: 'promise',
+      parts: BUCKETS_PER_SEGMENT,
+    }))
+    return responses.map(([by, response]) => {
+      if (response.kind !== 'sketches') return [by, []]
+      this.sessionIds.set(by, response.life)
+      return [by, response.sketches]
+    })
+  }
+
+  /**
+   * Narrows differing buckets down to single-token ranges for the rows that differ. Returns the
+   * buckets unchanged if filters would be larger than summaries of all their rows.
+   */
+  private *narrowDifferences(
+    differences: readonly DifferingRange[],
+  ): RoundStep<readonly DifferingRange[]> {
+    const rows = differences.reduce((sum, { entries }) => sum + entries, 0)
+    const maxCells = Math.min(MAX_FILTER_CELLS, rows * CELLS_PER_ROW_SUMMARY)
+    for (
+      let cells = estimateFilterCells(differences.length, BUCKETS_PER_SEGMENT);
+      cells < maxCells;
+      cells *= 2
+    ) {
+      const tokens = yield* this.compareFilters(differences, cells)
+      if (tokens !== undefined)
+        return tokens.map((right) => ({ range: { left: previousToken(right), right }, entries: 1 }))
+    }
+    return differences
+  }
+
+  /**
+   * Compares the filters of all replicas, even those with equal sketches. One of these may since
+   * have overwritten a row, which then drops out of its filter. A replica that lacks the row would
+   * look equal to it, and would raise its purge watermark without having the row.
+   *
+   * @returns the tokens of the differing rows, or undefined if more cells are needed
+   */
+  private *compareFilters(
+    differences: readonly DifferingRange[],
+    cells: number,
+  ): RoundStep<readonly Token[] | undefined> {
+    const ranges = mergeAdjacentRanges(differences.map(({ range }) => range))
+    const responses = yield* this.requestFromReplicas(() => ({ kind: 'filter', ranges, cells }))
+    const [first, ...others] = responses.map(([, response]) => {
+      return InvertibleBloomFilter.decode(response.kind === 'filter' ? response.filter : EMPTY)
+    })
+    const found = others.map((other) => first?.findDifferingTokens(other))
+    return found.includes(undefined)
+      ? undefined
+      : distinctTokens(found.flatMap((tokens) => tokens ?? []))
+  }
+
+  /** Sends each replica the rows that it lacks in these ranges. */
+  private *syncRanges(differences: readonly DifferingRange[]): RoundStep<void> {
+    if (this.participants.length < 2) return
+    const ranges = mergeAdjacentRanges(differences.map(({ range }) => range))
+    const responses = yield* this.requestFromReplicas(() => ({ kind: 'outline', ranges }))
+    const missingRows = findMissingRows(
+      responses.map(([by, response]) => [
+        by,
+        response.kind === 'outlines' ? response.outlines : [],
+      ]),
+      this.round.by,
+    )
+    for (const [by] of responses) {
+      const held = missingRows.filter(({ from }) => from === by)
+      for (let from = 0; from < held.length; from += MAX_KEYS_PER_FETCH) {
+        let left: readonly MissingRow[] = held.slice(from, from + MAX_KEYS_PER_FETCH)
+        // A response may contain fewer rows than requested, so fetch the rest with further
+        // requests.
+        while (left.length > 0) left = yield* this.transferRows(by, left)
+      }
+    }
+  }
+
+  /**
+   * Fetches rows from one replica and sends them to the replicas that lack them.
+   *
+   * @returns the rows that did not fit in the response
+   */
+  private *transferRows(
+    by: HostId,
+    missingRows: readonly MissingRow[],
+  ): RoundStep<readonly MissingRow[]> {
+    const keys = missingRows.map(({ key }) => key)
+    const entries = yield* this.fetchRows(by, keys)
+    const last = entries.at(-1)
+    if (last === undefined) return []
+    // Rows missing from the response are tombstones that were purged since, which all replicas had
+    // received.
+    const rows = entries.flatMap((entry) => {
+      const missing = missingRows.find(({ key }) => compareBytes(key, entry.key) === 0)
+      return missing === undefined ? [] : [{ entry, lack: missing }]
+    })
+    yield* this.sendRows(rows)
+    return missingRows.filter(({ key }) => compareBytes(key, last.key) > 0)
+  }
+
+  private *sendRows(rows: readonly FetchedRow[]): RoundStep<void> {
+    const entriesFor = (to: HostId): readonly Entry[] =>
+      rows.flatMap(({ entry, lack: missing }) => (missing.to.includes(to) ? [entry] : []))
+    const before = this.participants
+    const responses = yield* this.requestFromReplicas((to) => {
+      const entries = entriesFor(to)
+      return entries.length === 0 ? undefined : { kind: 'give', entries }
+    })
+    for (const hostId of before)
+      if (!this.participants.includes(hostId)) this.failedToStore.add(hostId)
+    const gone = responses.flatMap(([by, response]) =>
+      response.kind === 'taken' ? response.gone.map((key) => ({ by, key })) : [],
+    )
+    this.rowsSent += responses.reduce((sum, [to]) => sum + entriesFor(to).length, -gone.length)
+    this.disputedRows += gone.length
+    // Disputes are decided by counting holders, so all replicas must be present.
+    if (gone.length > 0 && this.allParticipating) yield* this.resolveDeletionDisputes(rows, gone)
+  }
+
+  /**
+   * Resolves rows that some replicas hold and others know to be deleted. If a majority holds a row,
+   * the other replicas' disks have lost it. Otherwise a stale disk has resurrected it. If the
+   * holders' versions differ, this round makes them equal and the next one decides.
+   */
+  private *resolveDeletionDisputes(
+    rows: readonly FetchedRow[],
+    gone: readonly DeletionReport[],
+  ): RoundStep<void> {
+    const disputed = rows.flatMap(({ entry, lack: missing }) => {
+      const by = gone.filter(({ key }) => compareBytes(key, entry.key) === 0).map((each) => each.by)
+      const holders = this.participants.filter((hostId) => !missing.to.includes(hostId))
+      const isOnMajority = holders.length >= majority(this.replicas.length)
+      return by.length === 0 || !missing.isOnlyVariant
+        ? []
+        : [{ entry, by, holders, isHeld: isOnMajority }]
+    })
+    // Replicas that lost rows reset their purge watermark, so that they accept the missing rows in
+    // the next round.
+    const replicasWithLoss = disputed.flatMap(({ by, isHeld: isOnMajority }) =>
+      isOnMajority ? by : [],
+    )
+    yield* this.requestFromReplicas((to) =>
+      replicasWithLoss.includes(to) ? { kind: 'doubt' } : undefined,
+    )
+    const minorityRows = disputed.filter(({ isHeld: isOnMajority }) => !isOnMajority)
+    const overwritten = yield* this.findOverwrittenKeys(minorityRows)
+    // A replica that did not respond may have overwritten any of these rows.
+    if (!this.allParticipating) return
+    // Delete resurrected rows again, using a tombstone with the row's own timestamp.
+    yield* this.requestFromReplicas((to) => {
+      const entries = minorityRows.flatMap(({ entry: { key, value }, holders }) =>
+        overwritten.has(key.join()) || !holders.includes(to)
+          ? []
+          : [{ key, value: toTombstone(value) }],
+      )
+      return entries.length === 0 ? undefined : { kind: 'give', entries }
+    })
+  }
+
+  /**
+   * Returns the keys of rows for which some replica has a version too new for this round. That
+   * replica reported nothing about the row, and may have been one of its holders. A later round
+   * spreads the new version.
+   */
+  private *findOverwrittenKeys(rows: readonly DisputedRow[]): RoundStep<ReadonlySet<string>> {
+    const newer = new Set<string>()
+    for (const hostId of this.participants) {
+      const unsure = rows.filter(({ by, holders }) => ![...by, ...holders].includes(hostId))
+      for (let keys = unsure.map(({ entry }) => entry.key); keys.length > 0;) {
+        const entries = yield* this.fetchRows(hostId, keys)
+        for (const { key, value } of entries)
+          if (decodeVersionMillis(value) > this.round.upTo) newer.add(key.join())
+        const last = entries.at(-1)
+        keys = last === undefined ? [] : keys.filter((key) => compareBytes(key, last.key) > 0)
+      }
+    }
+    return newer
+  }
+
+  /**
+   * Fetches as many of these rows as fit in one response. Returns none if the replica does not
+   * respond.
+   */
+  private *fetchRows(from: HostId, keys: readonly Uint8Array[]): RoundStep<readonly Entry[]> {
+    const responses = yield* this.requestFromReplicas((to) =>
+      to === from ? { kind: 'fetch', keys } : undefined,
+    )
+    const [, response] = responses[0] ?? []
+    return response?.kind === 'rows' ? response.entries : []
+  }
+
+  /**
+   * Sends a request to each replica still in the round. A replica that does not respond drops out.
+   *
+   * @param requestFor returns undefined to skip a replica
+   */
+  private *requestFromReplicas(
+    requestFor: (to: HostId) => RepairOperation | undefined,
+  ): RoundStep<readonly FromReplica<RepairResponse>[]> {
+    const requests = this.participants.flatMap((to): RepairRoundRequest[] => {
+      const request = requestFor(to)
+      const life = this.sessionIds.get(to) ?? 0
+      return request === undefined ? [] : [{ ...this.round, to, life, request }]
+    })
+    if (requests.length === 0) return []
+    const replies = yield requests
+    return requests.flatMap(({ to }, i): FromReplica<RepairResponse>[] => {
+      const response = replies[i]
+      if (response !== undefined) return [[to, response]]
+      this.participants = this.participants.filter((other) => other !== to)
+      return []
+    })
+  }
+}
+
+type FromReplica<T> = readonly [HostId, T]
+/** A step of a round, which yields requests and returns a result. */
+type RoundStep<T> = Generator<
+  readonly RepairRoundRequest[],
+  T,
+  readonly (RepairResponse | undefined)[]
+>
+
+const EMPTY = new Uint8Array()
+
+/**
+ * Returns the buckets in which the replicas differ.
+ *
+ * @param responses each replica's sketches, one per bucket
+ */
+function findDifferingBuckets(
+  range: Range,
+  responses: readonly FromReplica<readonly BucketSketch[]>[],
+): DifferingRange[] {
+  const different: DifferingRange[] = []
+  for (let i = 0; i < BUCKETS_PER_SEGMENT; i++) {
+    if (isBucketEqual(responses, i)) continue
+    const entries = Math.max(...responses.map(([, sketches]) => sketches[i]?.entries ?? 0))
+    different.push({ range: getSubrange(range, BUCKETS_PER_SEGMENT, i), entries })
+  }
+  return different
+}
+
+/**
+ * Whether all replicas that sent sketches agree on a bucket. Written as a plain loop because it
+ * runs for every bucket of every round.
+ */
+function isBucketEqual(
+  responses: readonly FromReplica<readonly BucketSketch[]>[],
+  part: number,
+): boolean {
+  let first: BucketSketch | undefined
+  for (const [, sketches] of responses) {
+    const sketch = sketches[part]
+    first ??= sketch
+    if (sketch === undefined || first === undefined || sketch === first) continue
+    if (sketch.entries !== first.entries || !sameToken(sketch.hash, first.hash)) return false
+  }
+  return true
+}
+
+/**
+ * Groups consecutive ranges into batches of at most `MAX_SUMMARIES_PER_REQUEST` rows. A larger
+ * range forms its own batch.
+ */
+function groupIntoBatches(
+  differences: readonly DifferingRange[],
+): readonly (readonly DifferingRange[])[] {
+  const batches: DifferingRange[][] = []
+  let rows = Infinity
+  for (const part of differences) {
+    rows += part.entries
+    if (rows > MAX_SUMMARIES_PER_REQUEST) batches.push([])
+    if (rows > MAX_SUMMARIES_PER_REQUEST) rows = part.entries
+    at(batches, batches.length - 1).push(part)
+  }
+  return batches
+}
+
+/**
+ * Determines which replicas lack the newest version of each row, sorted by key.
+ *
+ * @param leader the leader, which is the preferred source for rows that it has
+ */
+function findMissingRows(
+  responses: readonly FromReplica<readonly RowSummary[]>[],
+  leader: HostId,
+): readonly MissingRow[] {
+  const rows = new Map<string, Map<HostId, RowSummary>>()
+  for (const [by, summaries] of responses)
+    for (const summary of summaries) {
+      const name = summary.key.join()
+      rows.set(name, (rows.get(name) ?? new Map<HostId, RowSummary>()).set(by, summary))
+    }
+  const all = responses.map(([by]) => by)
+  const missingRows = [...rows.values()].flatMap((byReplica) => {
+    const newest = [...byReplica.values()].reduce((a, b) =>
+      compareBytes(b.rank, a.rank) > 0 ? b : a,
+    )
+    const newestVersions = [...byReplica].filter(
+      ([, { rank }]) => compareBytes(rank, newest.rank) === 0,
+    )
+    // Versions with the same timestamp may still differ, for example in a fencing token. Every
+    // replica receives all of them and merges them.
+    const different = new Map(
+      newestVersions.map(([by, summary]) => [summary.hash.join(), { by, outline: summary }]),
+    )
+    return [...different].flatMap(([hash, { by, outline: summary }]): MissingRow[] => {
+      const has = (other: HostId): boolean => byReplica.get(other)?.hash.join() === hash
+      const to = all.filter((other) => !has(other))
+      const from = has(leader) ? leader : by
+      return to.length === 0
+        ? []
+        : [{ key: summary.key, from, to, isOnlyVariant: different.size === 1 }]
+    })
+  })
+  return missingRows.sort((a, b) => compareBytes(a.key, b.key))
+}

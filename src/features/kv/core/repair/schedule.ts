@@ -1,0 +1,291 @@
+/**
+ * Decides which segment a node repairs next. Any replica of a segment can lead its round. Normally
+ * the first live replica does; the others step in only if the segment is overdue by a quarter of
+ * the interval. Overlapping rounds are harmless, so the replicas need not agree on a leader.
+ */
+import type { Millis } from '../../../../base/machine.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { rangeContains, rangesOverlap, type Range } from '../../../../ring/range.js'
+import type { Token } from '../../../../ring/token.js'
+import type { RingRecord } from '../../../../cluster/record/record.js'
+import { isTooFarAhead } from '../hybrid-clock.js'
+import { splitRangeEvenly, computeRepairSegments, type RepairSegment } from './segment.js'
+
+/** The interval at which every segment is repaired. */
+export const REPAIR_INTERVAL_MS: Millis = 12 * 3_600_000
+/**
+ * Replicas other than the first wait this multiple of `REPAIR_INTERVAL_MS` before leading a round.
+ */
+const BACKUP_LEADER_DELAY_FACTOR = 1.25
+/** The minimum time between two rounds of a segment, unless a replica returns. */
+const MIN_ROUND_GAP_MS: Millis = 60_000
+/**
+ * The minimum time after a round in which a replica was missing. The replica's return ends the
+ * wait.
+ */
+const REPLICA_DOWN_GAP_MS: Millis = 3_600_000
+/** The delay after a failed round grows by this much with each consecutive failure. */
+const FAILURE_BACKOFF_STEP_MS: Millis = 1000
+/**
+ * A segment whose rounds keep failing may be too large, so it is halved up to this many times, plus
+ * once for each doubling of the store since the segments were computed. The first failure does not
+ * halve it, since a new ring record may be the cause.
+ */
+const MAX_HALVINGS = 8
+
+/** The scheduling state of a segment. Times are epoch milliseconds. */
+interface SegmentState {
+  readonly segment: RepairSegment
+  /** A replica may lack rows of the segment, or an operator has requested its repair. */
+  urgent: boolean
+  /**
+   * Another replica holds a row that this node knows to be deleted. A round decides which is right.
+   */
+  disputed: boolean
+  /** When this node last led a round of the segment, or else when it began to own the segment. */
+  since: Millis
+  notBefore: Millis
+  readonly halvings: number
+  /** The number of consecutive failed rounds. */
+  failures: number
+  /** The time of the last failed round. */
+  failedAt: Millis
+  /**
+   * The last round could not raise the purge watermark, because former owners have not cleaned up.
+   */
+  awaitsCleanup: boolean
+  /** The segment became urgent again after its last round began, so that round does not count. */
+  needsRerun: boolean
+}
+
+export interface RoundOutcome {
+  /** All replicas took part to the end. */
+  readonly allParticipated: boolean
+  /**
+   * Whether the replicas are identical. False if a deletion was disputed, which another round must
+   * resolve.
+   */
+  readonly isEqual: boolean
+  /**
+   * All replicas took part, but the purge watermark could not advance because a former owner may
+   * still hold rows of the segment.
+   */
+  readonly awaitsCleanup: boolean
+}
+
+/** The node state that scheduling depends on. */
+export interface ScheduleInput {
+  readonly self: HostId
+  isPresent(hostId: HostId): boolean
+  /** Returns a segment's purge watermark, in epoch milliseconds. */
+  getPurgeWatermark(segment: RepairSegment): Millis
+}
+
+export class RepairSchedule {
+  private readonly input: ScheduleInput
+  private epoch = 0
+  /** The last time passed to `updateRing`. */
+  private now: Millis = 0
+  /**
+   * The target number of segments when they were last computed (`cut`) and now (`latest`); at least
+   * 1.
+   */
+  private readonly sizes = { cut: 1, latest: 1 }
+  /** Bounded by the node's repair segments. */
+  private states: readonly SegmentState[] = []
+  /**
+   * When each replica last took part in a complete round; bounded by all past and present ring
+   * members.
+   */
+  private readonly lastCompletedAt = new Map<HostId, Millis>()
+
+  constructor(input: ScheduleInput) {
+    this.input = input
+  }
+
+  get segments(): readonly RepairSegment[] {
+    return this.states.map(({ segment }) => segment)
+  }
+
+  /** Whether the current segments were computed for a different epoch. */
+  isOutdatedAt(epoch: number): boolean {
+    return this.states.length > 0 && this.epoch !== epoch
+  }
+
+  /**
+   * Updates the clock, and recomputes the segments if the epoch has changed.
+   * @param size the approximate number of segments
+   */
+  updateRing(record: RingRecord, size: number, now: Millis): void {
+    if (now < this.now) this.shiftDeadlinesBack(this.now - now)
+    this.now = now
+    this.sizes.latest = Math.max(1, size)
+    if (record.epoch === this.epoch) return
+    this.sizes.cut = this.sizes.latest
+    const before = new Map(this.states.map((state) => [toSegmentKey(state.segment), state]))
+    this.epoch = record.epoch
+    this.states = computeRepairSegments(record, this.input.self, size).map((segment) => {
+      // New segments start as urgent, because replicas may lack writes after a restart or a range
+      // movement.
+      return { ...INITIAL_STATE, since: now, ...before.get(toSegmentKey(segment)), segment }
+    })
+  }
+
+  /** Marks the segments of a replica that is up again as urgent. */
+  onReplicaReturned(hostId: HostId): void {
+    for (const state of this.states) if (state.segment.replicas.includes(hostId)) markUrgent(state)
+  }
+
+  /**
+   * Records that another replica holds a row that this node knows to be deleted. This node leads
+   * the segment's next round even if it is not the first replica, because only it knows of the
+   * dispute.
+   */
+  dispute(keyspace: string, token: Token): void {
+    for (const state of this.states) {
+      const { segment } = state
+      if (segment.keyspace === keyspace && rangeContains(segment.range, token))
+        state.urgent = state.disputed = true
+    }
+  }
+
+  /**
+   * Marks segments as urgent: all of them, those of one keyspace (by label), or those in one range
+   * of it.
+   */
+  expedite(keyspace?: string, range?: Range): void {
+    for (const state of this.states) {
+      const { segment } = state
+      const matchesKeyspace = keyspace === undefined || segment.keyspace === keyspace
+      if (matchesKeyspace && (range === undefined || rangesOverlap(segment.range, range)))
+        markUrgent(state)
+    }
+  }
+
+  /** Whether some purge watermark is waiting for former owners to clean up. */
+  get awaitsCleanup(): boolean {
+    return this.states.some(({ awaitsCleanup }) => awaitsCleanup)
+  }
+
+  /** Reschedules the segments whose purge watermark was waiting for former owners to clean up. */
+  onCleanupDone(): void {
+    for (const state of this.states) if (state.awaitsCleanup) markUrgent(state)
+  }
+
+  // ANCHOR: next
+  /**
+   * Returns the segment to repair next and clears its rerun flag, or undefined if none is due.
+   * @param now epoch milliseconds
+   */
+  takeNext(now: Millis): RepairSegment | undefined {
+    let best: { readonly turn: SegmentState; readonly floor: Millis } | undefined
+    for (const state of this.states) {
+      if (state.notBefore > now || !this.shouldLead(state, now)) continue
+      const watermark = this.input.getPurgeWatermark(state.segment)
+      if (best !== undefined && !hasHigherPriority(state, watermark, best)) continue
+      best = { turn: state, floor: watermark }
+    }
+    if (best !== undefined) best.turn.needsRerun = false
+    return best?.turn.segment
+  }
+  // ANCHOR_END: next
+
+  onRoundEnded(
+    segment: RepairSegment,
+    { allParticipated, isEqual, awaitsCleanup }: RoundOutcome,
+    now: Millis,
+  ): void {
+    const state = this.states.find((each) => each.segment === segment)
+    if (state === undefined) return
+    state.awaitsCleanup = awaitsCleanup
+    state.failures = 0
+    state.since = now
+    // The segment became urgent again during the round, for example because a replica returned.
+    if (state.needsRerun) return
+    state.urgent = state.disputed = !isEqual
+    state.notBefore = now + (allParticipated ? MIN_ROUND_GAP_MS : REPLICA_DOWN_GAP_MS)
+  }
+
+  /** Records that these replicas completed a round. */
+  recordParticipation(replicas: readonly HostId[], now: Millis): void {
+    for (const hostId of replicas) this.lastCompletedAt.set(hostId, now)
+  }
+
+  /**
+   * Records a round that failed although its replicas are up. After two failures the segment is
+   * halved.
+   *
+   * @param rejected the replicas that rejected the round outright. If one of them is rejecting all
+   *   segments, for example with a full disk, halving would not help and would only add work for
+   *   the others
+   */
+  onRoundFailed(segment: RepairSegment, now: Millis, rejected: readonly HostId[] = []): void {
+    const state = this.states.find((each) => each.segment === segment)
+    if (state === undefined) return
+    const { failedAt } = state
+    state.failedAt = now
+    state.notBefore = now + FAILURE_BACKOFF_STEP_MS * (1 + state.failures++)
+    const growth = Math.max(1, this.sizes.latest / this.sizes.cut)
+    if (state.failures < 2 || 1 << state.halvings >= (1 << MAX_HALVINGS) * growth) return
+    if (rejected.some((hostId) => (this.lastCompletedAt.get(hostId) ?? 0) < failedAt)) return
+    const halves = splitRangeEvenly(segment.range, 2).map((range) => {
+      return { ...state, segment: { ...segment, range }, halvings: state.halvings + 1 }
+    })
+    this.states = this.states.flatMap((each) => (each === state ? halves : [each]))
+  }
+
+  /** Compensates for a clock that was set back, which would otherwise lengthen every wait. */
+  private shiftDeadlinesBack(by: Millis): void {
+    for (const state of this.states) {
+      state.since -= by
+      state.notBefore -= by
+      state.failedAt -= by
+    }
+  }
+
+  /** Whether a segment is due and this node should lead its round. */
+  private shouldLead({ segment, urgent, disputed, since }: SegmentState, now: Millis): boolean {
+    if (disputed) return true
+    const { input } = this
+    const isUp = (hostId: HostId): boolean => hostId === input.self || input.isPresent(hostId)
+    const first = segment.replicas.find(isUp)
+    const watermark = input.getPurgeWatermark(segment)
+    // A watermark far in the future came from a wrong clock, and does not show when the segment was
+    // repaired. One slightly ahead is valid, because this node's clock may lag behind the leader's.
+    const isWrong = isTooFarAhead({ millis: watermark, counter: 0 }, now)
+    const age = now - (isWrong ? since : Math.max(since, watermark))
+    return first === input.self
+      ? urgent || age >= REPAIR_INTERVAL_MS
+      : age >= REPAIR_INTERVAL_MS * BACKUP_LEADER_DELAY_FACTOR
+  }
+}
+
+const INITIAL_STATE = {
+  urgent: true,
+  disputed: false,
+  awaitsCleanup: false,
+  needsRerun: false,
+  notBefore: 0,
+  halvings: 0,
+  failures: 0,
+  failedAt: 0,
+}
+
+function markUrgent(state: SegmentState): void {
+  state.urgent = state.needsRerun = true
+  state.notBefore = 0
+  state.awaitsCleanup = false
+}
+
+function hasHigherPriority(
+  state: SegmentState,
+  watermark: Millis,
+  best: { readonly turn: SegmentState; readonly floor: Millis },
+): boolean {
+  if (state.urgent !== best.turn.urgent) return state.urgent
+  return watermark < best.floor
+}
+
+function toSegmentKey({ keyspace, range: { left, right }, replicas }: RepairSegment): string {
+  return [keyspace, left.hi, left.lo, right.hi, right.lo, ...replicas].join(' ')
+}

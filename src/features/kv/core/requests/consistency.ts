@@ -1,0 +1,225 @@
+/**
+ * Cassandra's consistency levels: how many replicas must respond to an operation, which ones count,
+ * and a tally of the responses. Levels are based on a row's actual replicas, which in a small
+ * cluster are fewer than the replication factor. Two majorities of a set always intersect, so a
+ * QUORUM read sees every QUORUM write. The barriers of range movements wait for majorities for the
+ * same reason.
+ */
+import type { HostId } from '../../../../gossip/identity.js'
+import type { Member } from '../../../../ring/member.js'
+import { getEffectiveLocation } from '../../../../ring/placement.js'
+import type { ReplicaSet } from '../../../../cluster/plan/replica-plan.js'
+import { majority } from '../../../../cluster/record/record.js'
+import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
+
+/**
+ * Requires `count` acknowledgements from the replicas in `from`. It cannot be met if `count`
+ * exceeds their number.
+ */
+export interface AckRequirement {
+  readonly count: number
+  readonly from: readonly HostId[]
+}
+
+/**
+ * Returns how many acknowledgements a consistency level needs, and from which replicas.
+ * @param dc the coordinator's datacenter
+ */
+export function getAckRequirements(
+  level: ConsistencyLevel,
+  replicaSet: ReplicaSet,
+  dc: string,
+): AckRequirement[] {
+  const all = toHostIds(replicaSet.members)
+  switch (level) {
+    case 'ONE':
+      return [{ count: 1, from: all }]
+    case 'TWO':
+      return [{ count: 2, from: all }]
+    case 'ALL':
+      return [{ count: Math.max(1, all.length), from: all }]
+    case 'QUORUM':
+      return [requireMajority(all)]
+    case 'LOCAL_QUORUM':
+      // SimpleStrategy ignores datacenters, so all replicas count as local, as in Cassandra.
+      return [
+        requireMajority(
+          replicaSet.replication.kind === 'simple' ? all : getReplicasInDc(replicaSet, dc),
+        ),
+      ]
+    case 'EACH_QUORUM':
+      return listDatacenters(replicaSet).map((datacenter) =>
+        requireMajority(getReplicasInDc(replicaSet, datacenter)),
+      )
+  }
+}
+
+/**
+ * Also requires a majority of all replicas, unless a requirement in `needs` already ranges over all
+ * of them.
+ */
+export function addGlobalQuorum(
+  needs: AckRequirement[],
+  { members }: ReplicaSet,
+): AckRequirement[] {
+  const isGlobal = needs.some(({ from }) => from.length === members.length)
+  return isGlobal ? needs : [...needs, requireMajority(toHostIds(members))]
+}
+
+/**
+ * Whether a write accepted by all of a row's replicas meets the level. It does not if the row has
+ * too few replicas.
+ */
+export function isLevelAchievable(
+  level: ConsistencyLevel,
+  replicaSet: ReplicaSet,
+  dc: string,
+): boolean {
+  return getAckRequirements(level, replicaSet, dc).every(
+    ({ count, from }) => count > 0 && from.length >= count,
+  )
+}
+
+/**
+ * For a read during a range movement: how many replicas of the set that is not being read must hold
+ * the returned version, since a later read may use only that set. ONE guarantees nothing to later
+ * reads. For ALL a majority suffices, so that a node that has only just begun streaming does not
+ * block reads. Requirements are capped at the size of their set: if it is too small for the level,
+ * no later read at that level can succeed there either.
+ */
+export function getPendingSetRequirements(
+  level: ConsistencyLevel,
+  replicaSet: ReplicaSet,
+  dc: string,
+): AckRequirement[] {
+  if (level === 'ONE') return []
+  return getAckRequirements(level === 'ALL' ? 'QUORUM' : level, replicaSet, dc)
+    .map(({ count, from }) => ({ count: Math.min(count, from.length), from }))
+    .filter(({ count }) => count > 0)
+}
+
+/**
+ * How many other replicas must return a row so that a replica that lost it regains every write
+ * acknowledged by a majority. The lost replica may have been part of that majority, so n - majority
+ * + 1 of the others are needed. This applies among all replicas, for QUORUM, and among those in the
+ * replica's datacenter, for LOCAL_QUORUM.
+ *
+ * @param self the replica that lost the row
+ * @param dc that replica's datacenter; undefined to disregard writes at LOCAL_QUORUM
+ */
+export function getRowRecoveryRequirements(
+  replicaSet: ReplicaSet,
+  self: HostId,
+  dc: string | undefined,
+): AckRequirement[] {
+  const sets =
+    replicaSet.replication.kind === 'simple' || dc === undefined
+      ? []
+      : [getReplicasInDc(replicaSet, dc)]
+  return [toHostIds(replicaSet.members), ...sets]
+    .filter((set) => set.length > 0)
+    .map((set) => ({
+      count: set.length - majority(set.length) + 1,
+      from: set.filter((hostId) => hostId !== self),
+    }))
+}
+
+function requireMajority(from: readonly HostId[]): AckRequirement {
+  return { count: majority(from.length), from }
+}
+
+function listDatacenters({ members, replication }: ReplicaSet): string[] {
+  const datacenters = new Set(members.map((member) => getEffectiveLocation(member, replication).dc))
+  // Without replicas, produce an unsatisfiable requirement, because an empty list would count as
+  // met.
+  return datacenters.size === 0 ? [''] : [...datacenters].sort()
+}
+
+function getReplicasInDc({ members, replication }: ReplicaSet, dc: string): HostId[] {
+  return toHostIds(members.filter((member) => getEffectiveLocation(member, replication).dc === dc))
+}
+
+function toHostIds(members: readonly Member[]): HostId[] {
+  return members.map(({ id }) => id)
+}
+
+/** A requirement that was not met when the operation failed. */
+export interface AckShortfall {
+  readonly needed: number
+  readonly got: number
+  /** Replicas of the set that did not accept. */
+  readonly missing: readonly HostId[]
+  /** The subset of `missing` that rejected the request or is down. The rest have not responded. */
+  readonly refused: readonly HostId[]
+}
+
+/** Counts replica responses against the requirements of a consistency level. */
+export class AckTally {
+  /** Bounded by the old and new replicas of one key. */
+  private readonly needs: readonly AckRequirement[]
+  /** Bounded by the replicas of one key. */
+  private readonly accepted = new Set<HostId>()
+  /** Replicas that rejected the request or are down; bounded by the replicas of one key. */
+  private readonly failed = new Set<HostId>()
+
+  constructor(needs: readonly AckRequirement[]) {
+    this.needs = needs
+  }
+
+  accept(hostId: HostId): void {
+    this.accepted.add(hostId)
+    this.failed.delete(hostId)
+  }
+
+  /**
+   * Records that a replica rejected the request or cannot respond. An earlier or later acceptance
+   * takes precedence.
+   */
+  refuse(hostId: HostId): void {
+    if (!this.accepted.has(hostId)) this.failed.add(hostId)
+  }
+
+  /** Stops waiting, and counts all replicas that have not responded as failed. */
+  refuseRest(): void {
+    for (const { from } of this.needs) for (const hostId of from) this.refuse(hostId)
+  }
+
+  /** Replicas that rejected the request or are down, sorted by host ID. */
+  get refused(): readonly HostId[] {
+    return [...this.failed].sort()
+  }
+
+  /**
+   * Whether every requirement is met. During a range movement, that includes both the old and the
+   * new replica set.
+   */
+  get met(): boolean {
+    return this.needs.every((need) => this.meets(need))
+  }
+
+  meets({ count, from }: AckRequirement): boolean {
+    return this.countAmong(from, this.accepted) >= count
+  }
+
+  /** Whether some requirement can no longer be met. */
+  get hopeless(): boolean {
+    return this.needs.some(
+      ({ count, from }) => from.length - this.countAmong(from, this.failed) < count,
+    )
+  }
+
+  get short(): AckShortfall[] {
+    return this.needs
+      .map(({ count, from }) => ({
+        needed: count,
+        got: this.countAmong(from, this.accepted),
+        missing: from.filter((hostId) => !this.accepted.has(hostId)),
+        refused: from.filter((hostId) => this.failed.has(hostId)),
+      }))
+      .filter(({ needed, got }) => got < needed)
+  }
+
+  private countAmong(from: readonly HostId[], subset: ReadonlySet<HostId>): number {
+    return from.reduce((sum, hostId) => sum + (subset.has(hostId) ? 1 : 0), 0)
+  }
+}

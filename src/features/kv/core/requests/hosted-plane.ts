@@ -1,0 +1,156 @@
+/**
+ * The data plane as exported by the library. Its host needs to implement only writes, reads and
+ * token presentations. Timestamp queries are answered here with "unknown", which makes coordinators
+ * read the row itself.
+ */
+import type { Millis } from '../../../../base/machine.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { compareHlcTimes, MAX_HLC_TIME, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
+import { decodeVersionTimestamp } from '../row.js'
+import { getWriterToken } from '../store/row-fence.js'
+import type { RowTimestamp } from '../version.js'
+import type { Entry } from '../../../../base/storage.js'
+import type { RowOperationOutcome } from './coordinator.js'
+import {
+  Plane,
+  toClientOutcome,
+  type PlaneEffect,
+  type PutRequest,
+  type StartedRequest,
+  type TooFarAhead,
+} from './data-plane.js'
+
+/** The result of a read or write. */
+export type HostedOutcome = Exclude<RowOperationOutcome, { readonly kind: 'moment' | 'open' }>
+
+type Write = Extract<PlaneEffect<never>, { readonly kind: 'write' }>
+type Done = Extract<PlaneEffect<never>, { readonly kind: 'done' }>
+
+/** An action that the data plane's host must perform. */
+export type HostedEffect<Caller> =
+  | Exclude<PlaneEffect<Caller>, { readonly kind: 'write' | 'done' | 'moment' }>
+  /**
+   * Merge the entry into the store like `VersionedStore.put`, with origin `copy` if `repairs` is
+   * set and `client` otherwise. Then call `stored`.
+   */
+  | (Write & { readonly repairs?: true })
+  | (Done & { readonly outcome: HostedOutcome })
+
+/** The result of starting a write. */
+export type HostedStartResult<Caller> =
+  /**
+   * `stamp` is the write's timestamp. If replicas already have a later one, the write is
+   * timestamped again, and the outcome contains the final version.
+   */
+  | (StartedRequest<HostedEffect<Caller>> & {
+      readonly kind: 'begun'
+      readonly stamp: RowTimestamp
+    })
+  | TooFarAhead
+
+/** An encoded write with its timestamp. */
+export interface StampedEntry {
+  readonly entry: Entry
+  readonly stamp: RowTimestamp
+}
+
+/** Coordinates reads and writes of rows, and serves other coordinators as a replica. */
+export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
+  /**
+   * The entry whose timestamp was returned to the caller when each write started; at most one per
+   * in-flight write.
+   */
+  private readonly initialEntries = new WeakMap<PutRequest, Entry>()
+
+  /**
+   * Starts a write.
+   * @param previous the already timestamped write, if replicas may have stored it: the entry
+   *   itself, or the result of `stamped`
+   */
+  override put(
+    request: PutRequest,
+    deadline: Millis,
+    now: Millis,
+    previous?: Entry | StampedEntry,
+  ): HostedStartResult<Caller> {
+    const put = { ...request }
+    if (!this.saw(request.seen, now)) return { kind: 'too far ahead' }
+    const tried = previous && 'entry' in previous ? previous.entry : previous
+    const entry = tried ?? super.stamped(put, this.keyOf(put), now)
+    const stamp = request.again ?? (entry && decodeVersionTimestamp(entry.value))
+    if (entry === undefined || stamp === undefined) return { kind: 'too far ahead' }
+    this.initialEntries.set(put, entry)
+    const started = super.put(put, deadline, now, tried)
+    return 'kind' in started ? started : { ...started, kind: 'begun', stamp }
+  }
+
+  /**
+   * Timestamps and encodes a write. Returns undefined if the client's timestamp is too far ahead.
+   */
+  override stamped(request: PutRequest, now: Millis): StampedEntry | undefined
+  override stamped(
+    request: PutRequest,
+    key: Uint8Array,
+    now: Millis,
+    after?: HlcTime,
+  ): Entry | undefined
+  override stamped(
+    request: PutRequest,
+    key: Uint8Array | Millis,
+    now: Millis = 0,
+    after = MIN_HLC_TIME,
+  ): Entry | StampedEntry | undefined {
+    if (typeof key === 'number') {
+      const made = this.saw(request.seen, key)
+        ? super.stamped(request, this.keyOf(request), key)
+        : undefined
+      const stamp = made && decodeVersionTimestamp(made.value)
+      return made && stamp && { entry: made, stamp }
+    }
+    const entry = this.initialEntries.get(request)
+    const stamp = entry && decodeVersionTimestamp(entry.value)
+    const isLater = stamp !== undefined && compareHlcTimes(stamp, after) > 0
+    return isLater ? entry : super.stamped(request, key, now, after)
+  }
+
+  /** Starts reading a row that is corrupt in the local store from the other replicas. */
+  mend(key: Uint8Array, deadline: Millis, now: Millis): StartedRequest<HostedEffect<Caller>> {
+    return this.ask({ level: 'QUORUM', ask: { kind: 'read', key }, mends: true }, deadline, now)
+  }
+
+  /**
+   * Starts delivering the newest version on any live replica to a replica that missed a write of
+   * the row.
+   */
+  fill(
+    hostId: HostId,
+    key: Uint8Array,
+    deadline: Millis,
+    now: Millis,
+  ): StartedRequest<HostedEffect<Caller>> {
+    return this.ask({ level: 'QUORUM', ask: { kind: 'read', key }, fills: hostId }, deadline, now)
+  }
+
+  /** Passes on the effects that the host supports, and handles the others here. */
+  protected given(effects: readonly PlaneEffect<Caller>[]): readonly HostedEffect<Caller>[] {
+    return effects.flatMap((effect): readonly HostedEffect<Caller>[] => {
+      if (effect.kind === 'moment') return this.timed(effect.ticket, MAX_HLC_TIME, this.now)
+      if (effect.kind === 'write') return [toHostEffect(effect)]
+      if (effect.kind !== 'done') return [effect]
+      const outcome = toClientOutcome(effect)
+      const isInternal = outcome.kind === 'moment' || outcome.kind === 'open'
+      return isInternal ? [] : [{ ...effect, outcome }]
+    })
+  }
+}
+
+/**
+ * For a lock holder's first write, the host only records the token, whether or not the lock already
+ * guards the row. The coordinator then resends the write.
+ */
+function toHostEffect<Caller>(effect: Write): HostedEffect<Caller> {
+  const { ticket, entry, origin } = effect
+  const bid = origin === 'holder' ? getWriterToken(entry.value) : undefined
+  if (bid !== undefined) return { kind: 'bid', ticket, key: entry.key, bid }
+  return origin === 'copy' ? { ...effect, repairs: true } : effect
+}

@@ -1,0 +1,725 @@
+/**
+ * An agent's key-value service. The `DataPlane` state machine decides which replicas to contact and
+ * when enough have responded. This service performs its effects on the network and in the store,
+ * and feeds back the results.
+ */
+import type { Address, Millis, Ticket } from '../../../../base/machine.js'
+import type { ReplicaOperation, RowOperationOutcome } from './coordinator.js'
+import { DataPlane, toClientOutcome } from './data-plane.js'
+import type { PlaneEffect, PutRequest, Serial, StartedRequest } from './data-plane.js'
+import { isTooFarAhead, MAX_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
+import type { VersionedStore } from '../store/versioned-store.js'
+import { isWriteAccepted } from './missed-write-tracker.js'
+import type { NodeSight } from '../cluster-view.js'
+import {
+  decodeReplicaReply,
+  decodeReplicaRequest,
+  encodeReplicaReply,
+  encodeReplicaRequest,
+} from './request-codec.js'
+import type { ReplicaResponse, ReplicaCommand, ReplicaReply, ReplicaRowRequest } from './request.js'
+import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
+import {
+  decodeRowLocation,
+  decodeRowKeyspace,
+  encodeRowKey,
+  decodeVersionTimestamp,
+} from '../row.js'
+import { decodeVersionMillis, type RowTimestamp } from '../version.js'
+import type { Rpc, Service } from '../../../../base/rpc.js'
+import type { StoreReadResult } from './replica.js'
+import { DamagedRow, StorageError, type Entry, type Storage } from '../../../../base/storage.js'
+import type { NodeCommand } from '../../../../cluster/node.js'
+import type { WriteResult } from '../store/write-rules.js'
+import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
+import { BatchWrites, BATCH_WRITE_METHOD } from './batch-writes.js'
+import { RequestCoalescer } from './request-coalescer.js'
+import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
+import { assertDefined } from '../../../../base/assert.js'
+import { forEachDeferringErrors } from '../../../../base/for-all.js'
+import { isRestorableRemotely } from './datacenter-fencing.js'
+import { CorruptRowRepairer } from './corrupt-row-repair.js'
+import type { MissedLog } from './missed-log.js'
+import { withTimeout, type ScheduleTimer, type ServiceClock } from '../../../../base/timers.js'
+
+export const REPLICA_REQUEST_METHOD = 'kv/ask'
+
+/** Further operations are rejected as busy. */
+const MAX_IN_FLIGHT_OPERATIONS = 4096
+/** As long as the longest client operation. */
+const REPLICA_TIMEOUT_MS: Millis = 30_000
+/**
+ * For this long after a request the node counts as busy with clients, and background work backs
+ * off.
+ */
+const BUSY_WINDOW_MS: Millis = 500
+/**
+ * The timeout for fetching a corrupt row from other replicas. It is shorter than the timeout of a
+ * client waiting for that row.
+ */
+const RESTORE_TIMEOUT_MS: Millis = 1500
+const HINT_DELIVERY_TIMEOUT_MS: Millis = 5000
+/**
+ * After this time, the rows of a batch are written individually, which needs only as many replicas
+ * as each row's level requires.
+ */
+const BATCH_TIMEOUT_MS: Millis = 2000
+/** Further writes to the replica wait, and so do their clients. */
+export const MAX_IN_FLIGHT_BYTES_PER_REPLICA = 4 * 1024 * 1024
+/** Approximate memory per in-flight write, in addition to its row. */
+const WRITE_OVERHEAD_BYTES = 1024
+/**
+ * How often to recheck requests that are waiting for a newer ring record or for replicas to appear.
+ */
+const POLL_INTERVAL_MS: Millis = 50
+/**
+ * For this long after the start, operations that find too few live replicas are retried, because
+ * gossip may not have discovered them yet.
+ */
+const STARTUP_GRACE_MS: Millis = 3000
+
+export interface KeyValueDeps {
+  readonly sight: NodeSight
+  readonly storage: Pick<Storage, 'get' | 'recent'>
+  readonly versions: Pick<
+    VersionedStore,
+    'mend' | 'overwritten' | 'put' | 'putAll' | 'replace' | 'bid' | 'knowsGuards' | 'moment'
+  >
+  readonly rpc: Pick<Rpc, 'ask'>
+  readonly time: ServiceClock
+  /** Overrides the default data plane, which is built on `sight`. */
+  readonly plane?: DataPlane<ReplyCallback>
+  readonly command: (command: NodeCommand) => void
+  /** Records which replicas accepted or missed writes. */
+  readonly misses: Pick<MissedLog, 'missedWhileDown' | 'missedWhileUp' | 'onWriteAccepted'>
+  /**
+   * Called for a row that another replica still has, although this replica knows that it was
+   * deleted.
+   */
+  readonly dispute?: (key: Uint8Array) => void
+  /** Stores a hint for each row that a replica missed. */
+  readonly hints?: { add(hostId: HostId, key: Uint8Array): void }
+  readonly warn?: (text: string) => void
+  /** Defaults to `STARTUP_GRACE_MS`. */
+  readonly startupGraceMs?: Millis
+}
+
+export type PutResult =
+  | {
+      readonly kind: 'ended'
+      readonly outcome: RowOperationOutcome
+      /** The write's timestamp, if any replica has or may have stored it. */
+      readonly stamp?: RowTimestamp
+    }
+  | { readonly kind: 'too far ahead' }
+  | { readonly kind: 'busy' }
+
+export type GetResult =
+  | { readonly kind: 'ended'; readonly outcome: RowOperationOutcome }
+  | { readonly kind: 'busy' }
+
+/** One replica's response to a direct read of a row. */
+export interface ReplicaReadResult {
+  readonly hostId: HostId
+  /** undefined if the replica did not respond in time. */
+  readonly answer: ReplicaResponse | undefined
+}
+
+/** Receives the encoded reply to another node's request. */
+export type ReplyCallback = (reply: Uint8Array) => void
+
+type Effects = readonly PlaneEffect<ReplyCallback>[]
+type DoneEffect = EffectOf<'done'>
+
+type CallEffect = EffectOf<'call'>
+type WriteEffect = EffectOf<'write'>
+type EffectOf<Kind> = Extract<PlaneEffect<ReplyCallback>, { readonly kind: Kind }>
+
+export class KeyValue implements Pick<Service, 'answer'> {
+  readonly mender: CorruptRowRepairer
+  private readonly deps: KeyValueDeps
+  private readonly plane: DataPlane<ReplyCallback>
+  private readonly batches: BatchWrites
+  private readonly time: ServiceClock
+  /** The completion callback of each in-flight operation; at most `MAX_IN_FLIGHT_OPERATIONS`. */
+  private readonly doneCallbacks = new Map<Serial, (ended: DoneEffect) => void>()
+  /**
+   * The backpressure state of each client write, by operation; bounded by the in-flight operations.
+   */
+  private readonly backpressure = new Map<Serial, WriteBackpressure>()
+  private readonly timestampQueries: RequestCoalescer
+  /** Limits the in-flight write bytes per replica; bounded by the members that were written to. */
+  private readonly writeSemaphores = new Map<HostId, ByteSemaphore>()
+  /** The number of acknowledged writes that replicas have missed, counted once per replica. */
+  missed = 0
+  private lastRequestAt: Millis = -BUSY_WINDOW_MS
+  private readonly startedAt: Millis
+  private cancelTimer: () => void = () => undefined
+  /** When the timer fires; Infinity if it is not set. */
+  private timerAt: Millis = Infinity
+  private isTimerUpdateScheduled = false
+  private closed = false
+
+  constructor(parts: KeyValueDeps) {
+    this.deps = parts
+    const { versions, sight, warn = () => undefined, time } = parts
+    this.time = time
+    this.startedAt = time.now()
+    this.plane = parts.plane ?? new DataPlane(sight, { at: (now) => sight.time(now) })
+    this.timestampQueries = new RequestCoalescer(
+      (request) => this.sendRequest(request, REPLICA_TIMEOUT_MS),
+      time.after,
+    )
+    this.batches = new BatchWrites({
+      ...parts,
+      plane: this.plane,
+      readLatestTimestamp: (...request) => this.readLatestTimestamp(...request),
+      onReplicaAccepted: (hostId) => parts.misses.onWriteAccepted(hostId),
+    })
+    this.mender = new CorruptRowRepairer({
+      versions,
+      warn,
+      fetchFromReplicas: (key) => this.fetchCorruptRow(key),
+      time: () => Math.max(this.plane.moment.millis, sight.time(time.now())),
+    })
+    versions.mend = (key) => this.mender.restore(key)
+    versions.overwritten = (key) => this.mender.onOverwritten(key)
+  }
+
+  /** The ring record with the current node names, for display. */
+  get record(): RingRecord | undefined {
+    return this.deps.sight.namedRecord
+  }
+
+  /** Whether this node has recently served clients, as a coordinator or as a replica. */
+  get isBusy(): boolean {
+    return this.time.now() - this.lastRequestAt < BUSY_WINDOW_MS
+  }
+
+  /**
+   * Returns the timestamp that a session's writes must follow after it has read `stamp`: `stamp`
+   * itself, or the clock's time if `stamp` is too far ahead.
+   */
+  getSessionTimestamp(stamp: HlcTime): HlcTime {
+    const isAhead = isTooFarAhead(stamp, this.deps.sight.time(this.time.now()))
+    return isAhead ? this.present : stamp
+  }
+
+  /** The current time of the clock that timestamps writes. */
+  get present(): HlcTime {
+    return this.plane.present(this.time.now())
+  }
+
+  /**
+   * Writes or deletes a row.
+   * @param tried the already timestamped write, if replicas may have stored it
+   */
+  async put(request: PutRequest, timeoutMs: Millis, tried?: Entry): Promise<PutResult> {
+    if (this.isFull)
+      return tried === undefined ? { kind: 'busy' } : this.createOverloadResult(tried)
+    const now = (this.lastRequestAt = this.time.now())
+    const started = this.plane.put(request, now + timeoutMs, now, tried)
+    if ('kind' in started) return started
+    const backpressure = new WriteBackpressure()
+    this.backpressure.set(started.operation, backpressure)
+    const ended = await this.runOperation(started)
+    const { outcome } = ended
+    if (outcome.kind === 'written' && !backpressure.isDrained)
+      await backpressure.waitUntilDrained(now + timeoutMs - this.time.now(), this.time.after)
+    this.backpressure.delete(started.operation)
+    if (this.shouldRetryDuringStartup(outcome, timeoutMs)) {
+      await this.time.sleep(POLL_INTERVAL_MS)
+      return this.put(request, now + timeoutMs - this.time.now(), ended.tried)
+    }
+    const stamp = ended.tried && decodeVersionTimestamp(ended.tried.value)
+    return { kind: 'ended', outcome: toClientOutcome(ended), ...(stamp && { stamp }) }
+  }
+
+  /** Writes many rows, in batches if possible and individually otherwise. */
+  async putAll(puts: readonly PutRequest[], timeoutMs: Millis): Promise<readonly PutResult[]> {
+    const startedAt = (this.lastRequestAt = this.time.now())
+    const batchResults = await this.batches.write(puts, Math.min(BATCH_TIMEOUT_MS, timeoutMs / 2))
+    const left = timeoutMs - (this.time.now() - startedAt)
+    return Promise.all(
+      puts.map(async (put, i): Promise<PutResult> => {
+        const tried = batchResults[i]
+        if (tried?.isStored !== true) return this.put(put, left, tried?.entry)
+        const { entry, epoch } = tried
+        const version = entry.value
+        const outcome: RowOperationOutcome = {
+          kind: 'written',
+          missed: [],
+          attempts: 1,
+          version,
+          epoch,
+        }
+        return {
+          kind: 'ended',
+          outcome,
+          stamp: assertDefined(decodeVersionTimestamp(version), 'the timestamp of a write'),
+        }
+      }),
+    )
+  }
+
+  /**
+   * Returns the failure for a write that some replicas may have stored, but that this node is too
+   * busy to continue.
+   */
+  private createOverloadResult({ value }: Entry): PutResult {
+    const said = [`${this.deps.sight.self}: too many operations in flight`]
+    const epoch = this.record?.epoch ?? 0
+    const outcome = { kind: 'failed', trouble: 'refused', epoch, short: [], said } as const
+    return {
+      kind: 'ended',
+      outcome,
+      stamp: assertDefined(decodeVersionTimestamp(value), 'the timestamp of a write'),
+    }
+  }
+
+  /**
+   * Reads the latest timestamp from a row's replicas.
+   * @returns undefined if too few respond
+   */
+  private async readLatestTimestamp(
+    key: Uint8Array,
+    level: ConsistencyLevel,
+    timeoutMs: Millis,
+  ): Promise<HlcTime | undefined> {
+    const now = this.time.now()
+    const query = { level, ask: { kind: 'moment', key } } as const
+    const { outcome } = await this.runOperation(this.plane.ask(query, now + timeoutMs, now))
+    return outcome.kind === 'moment' ? outcome.latest : undefined
+  }
+
+  async get(
+    request: Pick<PutRequest, 'keyspace' | 'key' | 'level' | 'fence'>,
+    timeoutMs: Millis,
+  ): Promise<GetResult> {
+    if (this.isFull) return { kind: 'busy' }
+    const now = (this.lastRequestAt = this.time.now())
+    const { outcome } = await this.runOperation(this.plane.get(request, now + timeoutMs, now))
+    if (this.shouldRetryDuringStartup(outcome, timeoutMs)) {
+      await this.time.sleep(POLL_INTERVAL_MS)
+      return this.get(request, now + timeoutMs - this.time.now())
+    }
+    return { kind: 'ended', outcome }
+  }
+
+  /**
+   * Reads a row from each replica separately. There is no read repair, which would hide their
+   * differences.
+   *
+   * @returns undefined if the keyspace does not exist
+   */
+  async readFromEachReplica(
+    { keyspace, key }: Pick<PutRequest, 'keyspace' | 'key'>,
+    timeoutMs: Millis,
+  ): Promise<readonly ReplicaReadResult[] | undefined> {
+    const { record, self } = this.deps.sight
+    const known = record?.keyspaces.find(({ name }) => name === keyspace)
+    if (record === undefined || known === undefined) return undefined
+    const stored = encodeRowKey(getKeyspaceLabel(known), key)
+    const place = decodeRowLocation(stored)
+    const replicaSets = (place && getReplicaPlan(record, place)?.writes) ?? []
+    const replicaIds = new Set(replicaSets.flatMap(({ members }) => members.map(({ id }) => id)))
+    const head = { epoch: record.epoch, by: self, ask: { kind: 'read', key: stored } } as const
+    return Promise.all(
+      [...replicaIds].map(async (to) => {
+        const isUp = this.deps.sight.isPresent(to)
+        const reply = isUp ? await this.sendRequest({ ...head, to }, timeoutMs) : undefined
+        return { hostId: to, answer: reply?.answer }
+      }),
+    )
+  }
+
+  /**
+   * Delivers a row to a replica that missed a write of it.
+   * @returns whether the hint can be deleted
+   */
+  async deliverHintedRow(hostId: HostId, key: Uint8Array): Promise<boolean> {
+    if (this.isFull) return false
+    const now = this.time.now()
+    const read = { level: 'QUORUM', ask: { kind: 'read', key }, fills: hostId } as const
+    return isHintResolved(
+      (await this.runOperation(this.plane.ask(read, now + HINT_DELIVERY_TIMEOUT_MS, now))).outcome,
+    )
+  }
+
+  /** Handles a replica request from a coordinator on this or another node. */
+  answer(method: string, body: Uint8Array): Promise<Uint8Array> {
+    if (method === BATCH_WRITE_METHOD) {
+      this.lastRequestAt = this.time.now()
+      return this.batches.handleRequest(body)
+    }
+    const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
+    if (request === undefined) return Promise.reject(new Error(`malformed ${method} request`))
+    const now = (this.lastRequestAt = this.time.now())
+    return new Promise((resolve) => this.performEffects(this.plane.called(resolve, request, now)))
+  }
+
+  /** Advances waiting requests. Call it when the ring record may have changed. */
+  tick(): void {
+    if (!this.closed) this.performEffects(this.plane.work(this.time.now()))
+  }
+
+  close(): void {
+    this.closed = true
+    this.cancelTimer()
+  }
+
+  /**
+   * Whether to retry an operation that found too few live replicas, because this agent has just
+   * started and may not have discovered them yet.
+   */
+  private shouldRetryDuringStartup(outcome: RowOperationOutcome, timeoutMs: Millis): boolean {
+    const isUnavailable = outcome.kind === 'failed' && outcome.trouble === 'unavailable'
+    return (
+      isUnavailable &&
+      timeoutMs > POLL_INTERVAL_MS &&
+      this.time.now() - this.startedAt < (this.deps.startupGraceMs ?? STARTUP_GRACE_MS)
+    )
+  }
+
+  private get isFull(): boolean {
+    return this.closed || this.plane.busy >= MAX_IN_FLIGHT_OPERATIONS
+  }
+
+  private runOperation({
+    operation,
+    effects,
+  }: StartedRequest<PlaneEffect<ReplyCallback>>): Promise<DoneEffect> {
+    return new Promise((resolve) => {
+      this.doneCallbacks.set(operation, resolve)
+      this.performEffects(effects)
+    })
+  }
+
+  /** Performs the data plane's effects. Feeding back their results may cause further effects. */
+  private performEffects(effects: Effects): void {
+    try {
+      forEachDeferringErrors(effects, (effect) => this.perform(effect))
+    } finally {
+      this.scheduleTimerUpdate()
+    }
+  }
+
+  private perform(effect: PlaneEffect<ReplyCallback>): void {
+    switch (effect.kind) {
+      case 'call':
+        this.performCall(effect)
+        break
+      case 'reply':
+        effect.to(encodeReplicaReply(effect.reply))
+        break
+      case 'write':
+        this.write(effect)
+        break
+      case 'read': {
+        const value = this.deps.storage.recent?.(effect.key)
+        if (value === undefined) void this.read(effect.ticket, effect.key)
+        else this.performEffects(this.plane.found(effect.ticket, value, this.time.now()))
+        break
+      }
+      case 'bid':
+        void this.presentToken(effect)
+        break
+      case 'moment':
+        this.reportLatestTimestamp(effect.ticket)
+        break
+      case 'behind':
+        this.deps.command(effect)
+        break
+      case 'missed':
+        this.missed++
+        this.recordMissedWrite(effect.by, effect.key)
+        break
+      case 'done':
+        this.doneCallbacks.get(effect.operation)?.(effect)
+        this.doneCallbacks.delete(effect.operation)
+    }
+  }
+
+  /** Records that a replica missed an acknowledged write, and stores a hint. */
+  private recordMissedWrite(hostId: HostId, key: Uint8Array): void {
+    const { sight, misses, hints } = this.deps
+    const keyspace = decodeRowKeyspace(key) ?? ''
+    if (sight.isPresent(hostId)) misses.missedWhileUp(hostId, keyspace)
+    else misses.missedWhileDown(hostId, keyspace)
+    hints?.add(hostId, key)
+  }
+
+  /** Records whether a replica accepted a write, and stores a hint if it did not. */
+  private recordWriteResult(
+    hostId: HostId,
+    key: Uint8Array,
+    answer: ReplicaResponse | undefined,
+  ): void {
+    const accepted = isWriteAccepted(answer)
+    // During shutdown the store and connections are closed, so failures say nothing about the
+    // replica.
+    if (accepted === undefined || this.closed) return
+    const { misses, hints } = this.deps
+    if (accepted) return misses.onWriteAccepted(hostId)
+    misses.missedWhileDown(hostId, decodeRowKeyspace(key) ?? '')
+    hints?.add(hostId, key)
+  }
+
+  private getWriteSemaphore(to: HostId): ByteSemaphore {
+    const existing = this.writeSemaphores.get(to)
+    if (existing !== undefined) return existing
+    const semaphore = new ByteSemaphore(MAX_IN_FLIGHT_BYTES_PER_REPLICA, this.time.after)
+    this.writeSemaphores.set(to, semaphore)
+    return semaphore
+  }
+
+  /**
+   * Reports the store's latest timestamp to the data plane. This is synchronous except on first
+   * use.
+   */
+  private reportLatestTimestamp(ticket: Ticket): void {
+    const report = (latest: HlcTime): void =>
+      this.performEffects(this.plane.timed(ticket, latest, this.time.now()))
+    const moment = this.deps.versions.moment()
+    if (moment instanceof Promise) void moment.then(report, () => report(MAX_HLC_TIME))
+    else report(moment)
+  }
+
+  private performCall(effect: CallEffect): void {
+    const { to, request, operation } = effect
+    if (request.ask.kind === 'moment') {
+      void this.timestampQueries.request(request).then((reply) => this.handleReply(effect, reply))
+      return
+    }
+    const backpressure = this.backpressure.get(operation)
+    const bytes = estimateWriteMemory(request.ask)
+    const semaphore = bytes === 0 ? undefined : this.getWriteSemaphore(to)
+    const ask = (): void => {
+      void this.sendRequest(request, REPLICA_TIMEOUT_MS).then((reply) => {
+        semaphore?.release(bytes)
+        this.handleReply(effect, reply)
+      })
+    }
+    if (semaphore === undefined || semaphore.tryAcquire(bytes)) return ask()
+    backpressure?.begin()
+    void semaphore.acquire(bytes).then((acquired) => {
+      backpressure?.end()
+      if (acquired) ask()
+      // Waiting for capacity timed out, so the replica misses the write.
+      else this.handleReply(effect, undefined)
+    })
+  }
+
+  /** @param reply undefined if no reply arrived */
+  private handleReply(
+    { call, to, request: { ask } }: CallEffect,
+    reply: ReplicaReply | undefined,
+  ): void {
+    const { plane } = this
+    const now = this.time.now()
+    this.performEffects(
+      reply === undefined ? plane.lost(call, now) : plane.replied(call, reply, now),
+    )
+    if (ask.kind === 'write') this.recordWriteResult(to, ask.entry.key, reply?.answer)
+  }
+
+  /**
+   * Sends a request to a replica, which may be this node. Resolves to undefined if no reply
+   * arrives.
+   */
+  private sendRequest(
+    request: ReplicaRowRequest,
+    timeout: Millis,
+  ): Promise<ReplicaReply | undefined> {
+    const { rpc, sight } = this.deps
+    const body = encodeReplicaRequest(request)
+    if (request.to === sight.self)
+      return withTimeout(
+        this.answer(REPLICA_REQUEST_METHOD, body).then(decodeReplicaReply),
+        timeout,
+        this.time.after,
+      )
+    const address: Address | undefined = sight.addressOf(request.to)
+    if (address === undefined) return Promise.resolve(undefined)
+    return rpc
+      .ask(address, REPLICA_REQUEST_METHOD, body, { timeout, lane: 'rows' })
+      .then(decodeReplicaReply, () => undefined)
+  }
+
+  private write(effect: WriteEffect): void {
+    const { ticket, entry, origin, operation = 0 } = effect
+    const backpressure = this.backpressure.get(operation)
+    backpressure?.begin()
+    /** @param result undefined if the store failed */
+    const complete = (result: WriteResult | undefined, reason?: string): void => {
+      this.performEffects(
+        this.plane.stored(ticket, result !== undefined, this.time.now(), reason, result),
+      )
+      backpressure?.end()
+      this.recordWriteResult(this.deps.sight.self, entry.key, result)
+      if (result?.kind === 'gone') this.deps.dispute?.(entry.key)
+    }
+    const failed = (error: unknown): void =>
+      complete(undefined, isDiskFull(error) ? 'disk is full' : undefined)
+    void this.deps.versions
+      .put(entry, origin)
+      .then(complete, (error: unknown) =>
+        this.replaceCorruptRow(effect, error).then(complete, failed),
+      )
+  }
+
+  /**
+   * Overwrites a corrupt row with a write that is known to be newer.
+   * @throws the original error otherwise
+   */
+  private async replaceCorruptRow(effect: WriteEffect, error: unknown): Promise<WriteResult> {
+    const { entry } = effect
+    const { versions } = this.deps
+    if (!(error instanceof DamagedRow) || !this.mender.isNewerThanCorruption(entry)) throw error
+    // The corrupt row may have had a fencing token, in which case a newer timestamp does not
+    // decide.
+    if (await versions.knowsGuards()) throw error
+    // The corrupt row may also have had a timestamp from a fast clock, which would hide this write
+    // on replicas that are now down. The store's latest timestamp is queried only once all replicas
+    // support it. Any earlier, the store would persist a bound that an older version would not
+    // maintain.
+    const { millis } = this.plane.knowsMoments ? await versions.moment() : MAX_HLC_TIME
+    if (
+      millis < MAX_HLC_TIME.millis &&
+      millis > decodeVersionMillis(entry.value) + REPLICA_TIMEOUT_MS
+    )
+      throw error
+    const result = await versions.replace(entry.key, entry.value, effect.origin)
+    if (result.kind === 'written') this.mender.onOverwritten(entry.key)
+    return result
+  }
+
+  private async presentToken({ ticket, key, bid }: EffectOf<'bid'>): Promise<void> {
+    const failed = (error: unknown): StoreReadResult =>
+      error instanceof DamagedRow && this.mender.isLost(key) ? 'damaged' : toReadFailure(error)
+    const existing = await this.deps.versions.bid(key, bid).catch(failed)
+    this.performEffects(this.plane.found(ticket, existing, this.time.now()))
+  }
+
+  private async read(ticket: Ticket, key: Uint8Array): Promise<void> {
+    let value = await this.readLocal(key)
+    // Do not wait for a restore that is already running: replicas on which the same row is corrupt
+    // would deadlock.
+    if (value === 'damaged' && !this.mender.isRestoring(key)) {
+      const restoreResult = await this.mender.restore(key).catch(() => 'lost')
+      if (restoreResult === 'mended') value = await this.readLocal(key)
+    }
+    this.performEffects(this.plane.found(ticket, value, this.time.now()))
+  }
+
+  private readLocal(key: Uint8Array): Promise<StoreReadResult> {
+    return this.deps.storage.get(key).then(
+      (found) => found ?? null,
+      (error: unknown) => (error instanceof DamagedRow ? 'damaged' : toReadFailure(error)),
+    )
+  }
+
+  /**
+   * Reads a row that is corrupt here from the other replicas. If this datacenter has lost a fenced
+   * row, the other datacenters restore it: a former lock holder could otherwise overwrite it.
+   */
+  private async fetchCorruptRow(key: Uint8Array): Promise<RowOperationOutcome> {
+    const until = this.time.now() + RESTORE_TIMEOUT_MS
+    const read = { level: 'QUORUM', ask: { kind: 'read', key }, mends: true } as const
+    const run = async (operation: ReplicaOperation): Promise<RowOperationOutcome> =>
+      (await this.runOperation(this.plane.ask(operation, until, this.time.now()))).outcome
+    const first = await run(read)
+    const isLost = first.kind === 'failed' && first.trouble === 'lost'
+    if (!isLost || !(await this.deps.versions.knowsGuards())) return first
+    const second = await run({ ...read, ofMajority: true })
+    if (second.kind !== 'row') return second
+    return isRestorableRemotely(second.value, this.record?.features ?? 0) ? second : first
+  }
+
+  /** Updates the timer at most once per event-loop tick, because that scans all operations. */
+  private scheduleTimerUpdate(): void {
+    if (this.isTimerUpdateScheduled) return
+    this.isTimerUpdateScheduled = true
+    this.time.after(0, () => this.updateTimer())
+  }
+
+  private updateTimer(): void {
+    this.isTimerUpdateScheduled = false
+    const { plane, time } = this
+    const now = time.now()
+    const at = Math.min(plane.wakeAt, plane.waits ? now + POLL_INTERVAL_MS : Infinity)
+    // Keep an earlier timer. Firing early is harmless, and most operations finish long before their
+    // deadline.
+    const isSoonEnough = at < Infinity && this.timerAt <= at
+    if (this.closed || isSoonEnough) return
+    this.cancelTimer()
+    this.timerAt = at
+    if (at === Infinity) return
+    this.cancelTimer = time.after(Math.max(1, at - now), () => {
+      this.timerAt = Infinity
+      this.tick()
+    })
+  }
+}
+
+/**
+ * Delays a write's response until the row is on the local disk and has been sent to all other
+ * replicas. Otherwise clients would write at the speed of the fastest replicas, and the queues of
+ * the others would grow.
+ */
+class WriteBackpressure {
+  private pending = 0
+  private wake = (): void => undefined
+
+  get isDrained(): boolean {
+    return this.pending === 0
+  }
+
+  begin(): void {
+    this.pending++
+  }
+
+  end(): void {
+    if (--this.pending === 0) this.wake()
+  }
+
+  /**
+   * Resolves when nothing is pending, or after the timeout. Call it at most once, and only while
+   * work is pending.
+   */
+  waitUntilDrained(millis: Millis, after: ScheduleTimer): Promise<void> {
+    return new Promise((resolve) => {
+      const cancelTimer = after(millis, resolve)
+      this.wake = () => {
+        cancelTimer()
+        resolve()
+      }
+    })
+  }
+}
+
+/** Returns the approximate memory of an in-flight write; 0 for other commands. */
+function estimateWriteMemory(ask: ReplicaCommand): number {
+  return ask.kind === 'write'
+    ? ask.entry.value.length + ask.entry.key.length + WRITE_OVERHEAD_BYTES
+    : 0
+}
+
+/**
+ * Whether a hinted replica no longer needs the row: it was delivered, or the keyspace was dropped.
+ */
+function isHintResolved(outcome: RowOperationOutcome): boolean {
+  if (outcome.kind !== 'failed') return true
+  return outcome.trouble === 'no keyspace' && outcome.epoch > 0
+}
+
+function isDiskFull(error: unknown): boolean {
+  return error instanceof StorageError && error.trouble === 'full'
+}
+
+/** Maps a store error to the failure value that the replica state machine expects. */
+function toReadFailure(error: unknown): 'full' | undefined {
+  return isDiskFull(error) ? 'full' : undefined
+}

@@ -1,0 +1,198 @@
+/**
+ * Tracks which replicas may have missed writes that this node coordinated. A replica that was down
+ * while nothing was written to it has missed nothing. An entry is removed once the replica has
+ * caught up, through hints or a movement that streamed all its ranges again, or when the replica or
+ * keyspace is gone.
+ */
+import type { HostId } from '../../../../gossip/identity.js'
+import type { MissedWrites } from '../../../../cluster/reports/missed-writes-metadata.js'
+import { getOwnership } from '../../../../ring/ownership.js'
+import type { NodeEvent } from '../../../../cluster/node.js'
+import {
+  getMovePlacements,
+  computeMoveRefills,
+  computeMoveTransfers,
+} from '../../../../cluster/plan/affected-ranges.js'
+import {
+  findKeyspaceByLabel,
+  findRingMember,
+  type Move,
+  type RingRecord,
+} from '../../../../cluster/record/record.js'
+import type { ReplicaResponse } from './request.js'
+
+/** Tolerance for rounding errors when ring ownership fractions are summed. */
+const OWNERSHIP_EPSILON = 1e-9
+
+export class MissedWriteTracker {
+  /** By replica and keyspace; bounded by the members and keyspaces in the ring record. */
+  private readonly entries = new Map<string, MissedWrites>()
+  /** When each member that is down went down; bounded by the members. */
+  private readonly downSince = new Map<HostId, number>()
+  private record: RingRecord | undefined
+  /**
+   * The epoch at which each movement began, if this node saw it begin; bounded by the movements.
+   */
+  private moveStartEpochs = new Map<string, number>()
+
+  constructor(restored: readonly MissedWrites[]) {
+    for (const each of restored) this.entries.set(toEntryKey(each), each)
+  }
+
+  get all(): readonly MissedWrites[] {
+    return [...this.entries.values()]
+  }
+
+  /**
+   * Records that a replica missed a write while it was down.
+   * @returns whether an entry changed
+   */
+  missedWhileDown(hostId: HostId, keyspace: string, now: number): boolean {
+    const found = this.entries.get(toEntryKey({ hostId, keyspace }))
+    const isAway = found !== undefined && found.since > 0
+    const since = isAway ? found.since : Math.min(now, this.downSince.get(hostId) ?? now)
+    return this.recordMiss(hostId, keyspace, since, since)
+  }
+
+  /**
+   * Records that a live replica missed an acknowledged write, for example because its ring record
+   * differed from the coordinator's.
+   *
+   * @returns whether an entry changed
+   */
+  missedWhileUp(hostId: HostId, keyspace: string, now: number): boolean {
+    const since = this.entries.get(toEntryKey({ hostId, keyspace }))?.since ?? 0
+    return this.recordMiss(hostId, keyspace, since, now)
+  }
+
+  /** @param start the entry's `from` time, if the entry is new */
+  private recordMiss(hostId: HostId, keyspace: string, since: number, start: number): boolean {
+    const key = toEntryKey({ hostId, keyspace })
+    const epoch = this.record?.epoch ?? 0
+    const found = this.entries.get(key)
+    if (found?.epoch === epoch && found.since === since) return false
+    const { from = start, away = 0, hinted = found === undefined } = found ?? {}
+    this.entries.set(key, { hostId, keyspace, epoch, from, away, since, hinted })
+    return true
+  }
+
+  onReplicaDown(hostId: HostId, now: number): void {
+    this.downSince.set(hostId, now)
+  }
+
+  /**
+   * Records that a replica is up again or has accepted a write.
+   * @returns whether an entry changed
+   */
+  onReplicaUp(hostId: HostId, now: number): boolean {
+    this.downSince.delete(hostId)
+    if (this.entries.size === 0) return false
+    const away = this.all.filter((each) => each.hostId === hostId && each.since > 0)
+    for (const each of away) {
+      const length = Math.max(0, now - each.since)
+      this.entries.set(toEntryKey(each), { ...each, away: each.away + length, since: 0 })
+    }
+    return away.length > 0
+  }
+
+  /**
+   * Records that all hints for a replica were delivered.
+   * @returns whether an entry was removed
+   */
+  onCaughtUp(hostId: HostId): boolean {
+    const resolved = this.all.filter((each) => each.hostId === hostId && each.hinted === true)
+    for (const each of resolved) this.entries.delete(toEntryKey(each))
+    return resolved.length > 0
+  }
+
+  /**
+   * Handles a node event, given the current ring record.
+   *
+   * @returns whether an entry changed
+   */
+  handleEvent(event: NodeEvent, record: RingRecord | undefined, now: number): boolean {
+    const isBack = event.kind === 'member.up' && this.onReplicaUp(event.member.hostId, now)
+    if (event.kind === 'member.down') this.onReplicaDown(event.member.hostId, now)
+    const hasResolved = record !== undefined && this.updateRing(record)
+    return isBack || hasResolved
+  }
+
+  /**
+   * Applies a new ring record, removing the entries that it resolves.
+   * @returns whether an entry was removed
+   */
+  updateRing(record: RingRecord): boolean {
+    const { record: previous } = this
+    if (previous?.epoch === record.epoch) return false
+    this.record = record
+    const resolved = this.all.filter(
+      (each) =>
+        findRingMember(record, each.hostId) === undefined ||
+        findKeyspaceByLabel(record, each.keyspace) === undefined ||
+        (previous !== undefined && this.isRestreamed(each, previous, record)),
+    )
+    for (const each of resolved) this.entries.delete(toEntryKey(each))
+    const isNew = ({ id }: Move): boolean =>
+      previous?.moves.every((move) => move.id !== id) ?? false
+    this.moveStartEpochs = new Map(
+      record.moves.flatMap((move) => {
+        const epoch = isNew(move) ? record.epoch : this.moveStartEpochs.get(move.id)
+        return epoch === undefined ? [] : [[move.id, epoch] as const]
+      }),
+    )
+    for (const hostId of this.downSince.keys())
+      if (findRingMember(record, hostId) === undefined) this.downSince.delete(hostId)
+    return resolved.length > 0
+  }
+
+  /**
+   * Whether a movement that began after the last missed write has streamed all of the replica's
+   * ranges again.
+   */
+  private isRestreamed(missed: MissedWrites, previous: RingRecord, record: RingRecord): boolean {
+    const keyspace = findKeyspaceByLabel(previous, missed.keyspace)
+    if (keyspace === undefined) return false
+    return previous.moves.some((move) => {
+      const isDone = move.stage === 'read-new' && record.moves.every(({ id }) => id !== move.id)
+      if (!isDone || (this.moveStartEpochs.get(move.id) ?? 0) <= missed.epoch) return false
+      const transfers = [
+        ...computeMoveTransfers(previous, move, keyspace),
+        ...computeMoveRefills(previous, move, keyspace),
+      ].filter(({ target }) => target.id === missed.hostId)
+      const [, after] = getMovePlacements(previous, move, keyspace)
+      const index = after.ring.members.findIndex(({ id }) => id === missed.hostId)
+      const ownedFraction = getOwnership(after).effective[index] ?? 0
+      return (
+        transfers.reduce((sum, { share }) => sum + share, 0) >= ownedFraction - OWNERSHIP_EPSILON
+      )
+    })
+  }
+}
+
+/**
+ * Responses that do not show a missed write: the coordinator retries, or the write was rightly
+ * rejected.
+ */
+const INCONCLUSIVE_RESPONSES: readonly ReplicaResponse['kind'][] = [
+  'stale',
+  'guarded',
+  'late',
+  'gone',
+  'open',
+]
+
+/**
+ * Whether a replica accepted a write; undefined if its response is inconclusive.
+ *
+ * @param response undefined if no response arrived
+ */
+export function isWriteAccepted(response: ReplicaResponse | undefined): boolean | undefined {
+  if (response?.kind === 'written') return true
+  return response === undefined || !INCONCLUSIVE_RESPONSES.includes(response.kind)
+    ? false
+    : undefined
+}
+
+function toEntryKey({ hostId, keyspace }: Pick<MissedWrites, 'hostId' | 'keyspace'>): string {
+  return `${hostId} ${keyspace}`
+}

@@ -1,0 +1,338 @@
+/**
+ * The replica side of reads and writes: passes requests to the local store and sends the responses.
+ *
+ * The epoch fence is checked twice for each request: before the store handles it, and before the
+ * response. A write that reached the disk after its range changed is not acknowledged, because the
+ * new replica may have streamed the range without it. A request with a newer epoch waits until this
+ * node has fetched that ring record.
+ *
+ * After a start, the disk may be a stale one that lacks acknowledged writes. Requests wait until it
+ * is confirmed to be current. Writes are stored immediately, but acknowledged only after that
+ * confirmation.
+ */
+import { NEVER, type Millis, type Ticket } from '../../../../base/machine.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
+import type { RingRecord } from '../../../../cluster/record/record.js'
+import type { WriteOrigin, WriteResult } from '../store/write-rules.js'
+import { checkEpochFence, type EpochFenceDecision } from './epoch-fence.js'
+import { findRejectingFence, getWriteFence } from '../store/row-fence.js'
+import type { HlcTime } from '../hybrid-clock.js'
+import {
+  ROW_CORRUPT_REASON,
+  type ReplicaResponse,
+  type ReplicaCommand,
+  type FetchRecordEffect,
+  type ReplicaRowRequest,
+} from './request.js'
+import type { Entry } from '../../../../base/storage.js'
+import { hasGuardOrToken, decodeVersionMillis, type FenceToken, type RowGuard } from '../version.js'
+
+/** The replica's view of the ring. */
+export interface RingAccess {
+  /** The node's ring records, newest last. */
+  readonly history: readonly RingRecord[]
+  /**
+   * Whether the disk is confirmed to be current, rather than a stale one that lacks acknowledged
+   * writes.
+   */
+  readonly trusted: boolean
+  /** Overrides the epoch fence. */
+  rule?(request: ReplicaRowRequest): EpochFenceDecision
+}
+
+/**
+ * The result of a store read: the encoded version, null if the row does not exist, `damaged` if it
+ * is corrupt, `full` if the disk is full, or undefined for any other failure.
+ */
+export type StoreReadResult = Uint8Array | null | 'damaged' | 'full' | undefined
+
+/** The host must merge the entry into the store like `VersionedStore.put`, then call `stored`. */
+export interface StoreWrite {
+  readonly kind: 'write'
+  readonly ticket: Ticket
+  readonly entry: Entry
+  readonly origin: WriteOrigin
+}
+
+/** A store operation other than a write. */
+export type StoreQuery =
+  /** The host must read the row, then call `onReadDone`. */
+  | { readonly kind: 'read'; readonly ticket: Ticket; readonly key: Uint8Array }
+  /**
+   * The host must record the fencing token like `VersionedStore.bid`, then call `onReadDone` with
+   * the resulting row.
+   */
+  | {
+      readonly kind: 'bid'
+      readonly ticket: Ticket
+      readonly key: Uint8Array
+      readonly bid: FenceToken
+    }
+  /** The host must read the store's latest timestamp, then call `onTimestampRead`. */
+  | { readonly kind: 'moment'; readonly ticket: Ticket }
+
+export type ReplicaEffect<Caller> =
+  | (StoreWrite & { readonly by: Caller })
+  | StoreQuery
+  | { readonly kind: 'reply'; readonly to: Caller; readonly answer: ReplicaResponse }
+  | FetchRecordEffect
+
+/**
+ * Limits the requests waiting for a ring record or disk confirmation. Further ones are rejected, to
+ * bound memory.
+ */
+const MAX_HELD_REQUESTS = 4096
+/** Limits the requests in flight in the store. Further ones are rejected, to bound memory. */
+const MAX_STORE_REQUESTS = 16_384
+/** How long a request may be held. Fetching a ring record from its coordinator takes far less. */
+const HOLD_TIMEOUT_MS: Millis = 2000
+
+/**
+ * No write stays in flight this long. A stored version that is later than the write by more than
+ * this was not written concurrently: it came from a fast clock that the coordinator has not
+ * observed.
+ */
+const MAX_WRITE_DURATION_MS: Millis = 60_000
+
+interface PendingRequest<Caller> {
+  readonly caller: Caller
+  readonly request: ReplicaRowRequest
+  readonly deadline: Millis
+  /** The write was stored while the disk was still unconfirmed. */
+  readonly isStored?: true
+}
+
+/** A request that has passed the epoch fence and is in the store. */
+interface AdmittedRequest<Caller> extends PendingRequest<Caller> {
+  /** The newest ring record when the request was admitted. */
+  readonly admittedRecord: RingRecord | undefined
+}
+
+export class Replica<Caller> {
+  private readonly self: HostId
+  private readonly ring: RingAccess
+  /**
+   * Requests waiting for a ring record or for disk confirmation; bounded by `MAX_HELD_REQUESTS`.
+   */
+  private held: PendingRequest<Caller>[] = []
+  /** Bounded by `MAX_STORE_REQUESTS`. */
+  private readonly inStore = new Map<Ticket, AdmittedRequest<Caller>>()
+  private lastTicket: Ticket = 0
+  /** Bounded by the effects of one step. */
+  private effects: ReplicaEffect<Caller>[] = []
+
+  constructor(self: HostId, ring: RingAccess) {
+    this.self = self
+    this.ring = ring
+  }
+
+  get wakeAt(): Millis {
+    return this.held.reduce((earliest, { deadline }) => Math.min(earliest, deadline), NEVER)
+  }
+
+  /** If true, the caller must call `tick` for each new ring record. */
+  get hasHeldRequests(): boolean {
+    return this.held.length > 0
+  }
+
+  /** Whether the disk is confirmed and the request passes the epoch fence. */
+  canServe(request: ReplicaRowRequest): boolean {
+    return this.ring.trusted && this.checkFence(request).kind === 'serve'
+  }
+
+  handleRequest(
+    caller: Caller,
+    request: ReplicaRowRequest,
+    now: Millis,
+  ): readonly ReplicaEffect<Caller>[] {
+    this.admit({ caller, request, deadline: now + HOLD_TIMEOUT_MS })
+    return this.drain()
+  }
+
+  /**
+   * Handles the result of a store write.
+   *
+   * @param ahead the timestamp of the newer version that the store kept instead, if it is too far
+   *   ahead for clocks to follow
+   */
+  onWriteDone(
+    ticket: Ticket,
+    result: WriteResult,
+    ahead?: HlcTime,
+  ): readonly ReplicaEffect<Caller>[] {
+    if (result.kind !== 'written') return this.complete(ticket, result)
+    const { instead } = result
+    const rejection =
+      instead &&
+      (this.checkRowFence(ticket, instead) ??
+        (ahead ? undefined : this.checkHiddenByFastClock(ticket, instead)))
+    return this.complete(ticket, rejection ?? { kind: 'written', ...(ahead && { ahead }) })
+  }
+
+  /**
+   * Handles a failed store write.
+   * @param why the reason shown to the client
+   */
+  onWriteFailed(ticket: Ticket, why = STORE_FAILED): readonly ReplicaEffect<Caller>[] {
+    return this.complete(ticket, createRejection(why))
+  }
+
+  onReadDone(ticket: Ticket, value: StoreReadResult): readonly ReplicaEffect<Caller>[] {
+    if (value === undefined) return this.complete(ticket, createRejection(STORE_FAILED))
+    if (value === 'full') return this.complete(ticket, createRejection('disk is full'))
+    if (value === 'damaged') return this.complete(ticket, createRejection(ROW_CORRUPT_REASON))
+    const guarded = value === null ? undefined : this.checkRowFence(ticket, value)
+    // A library host handles a lock holder's write as a token presentation, so its result arrives
+    // here.
+    const isWrite = this.inStore.get(ticket)?.request.ask.kind === 'write'
+    return this.complete(ticket, guarded ?? (isWrite ? { kind: 'open' } : { kind: 'row', value }))
+  }
+
+  onTimestampRead(ticket: Ticket, latest: HlcTime): readonly ReplicaEffect<Caller>[] {
+    return this.complete(ticket, { kind: 'moment', latest })
+  }
+
+  tick(now: Millis): readonly ReplicaEffect<Caller>[] {
+    const { held } = this
+    this.held = []
+    for (const pending of held) {
+      if (pending.deadline > now) this.admit(pending)
+      else
+        this.reply(
+          pending,
+          createRejection(
+            this.ring.trusted
+              ? 'timed out waiting for a newer ring epoch'
+              : DISK_UNCONFIRMED_REASON,
+          ),
+        )
+    }
+    return this.drain()
+  }
+
+  private admit(pending: PendingRequest<Caller>): void {
+    const { caller, request, deadline, isStored = request.ask.kind !== 'write' } = pending
+    const { trusted } = this.ring
+    const decision = this.checkFence(request)
+    if (decision.kind === 'behind') this.requestNewerRecord(request)
+    if (decision.kind === 'behind' || (!trusted && isStored)) return this.hold(pending)
+    if (decision.kind !== 'serve') return this.reply(pending, toFenceResponse(decision))
+    if (this.inStore.size >= MAX_STORE_REQUESTS)
+      return this.reply(pending, createRejection('too many requests in flight'))
+    const ticket = ++this.lastTicket
+    this.inStore.set(ticket, { caller, request, deadline, admittedRecord: this.newest })
+    this.effects.push(createStoreEffect(request.ask, ticket, caller))
+  }
+
+  private get newest(): RingRecord | undefined {
+    return this.ring.history.at(-1)
+  }
+
+  private checkFence(request: ReplicaRowRequest): EpochFenceDecision {
+    const { ring } = this
+    return ring.rule ? ring.rule(request) : checkEpochFence(request, this.self, ring.history)
+  }
+
+  /** Returns the rejection if the row's fence blocks the request, and undefined otherwise. */
+  private checkRowFence(ticket: Ticket, held: Uint8Array): ReplicaResponse | undefined {
+    const ask = this.inStore.get(ticket)?.request.ask
+    const guard = ask && findFenceRejection(ask, held)
+    return guard && { kind: 'guarded', guard }
+  }
+
+  /**
+   * Rejects a new write as late if it is hidden by a version from a fast clock, so that it gets a
+   * later timestamp. Returns undefined if the stored version is merely newer. From feature level 4
+   * that is always so, because coordinators read the latest timestamp first.
+   */
+  private checkHiddenByFastClock(ticket: Ticket, held: Uint8Array): ReplicaResponse | undefined {
+    const { request, admittedRecord } = this.inStore.get(ticket) ?? {}
+    const ask = request?.ask
+    if (ask?.kind !== 'write' || ask.repairs === true || hasGuardOrToken(held)) return undefined
+    const upTo = decodeVersionMillis(held)
+    const isNewer = upTo <= decodeVersionMillis(ask.entry.value) + MAX_WRITE_DURATION_MS
+    const level = admittedRecord?.features ?? 0
+    const isCheckNeeded = hasFeature(level, 'repair') && !hasFeature(level, 'timestampReads')
+    return isNewer || !isCheckNeeded ? undefined : { kind: 'late', upTo }
+  }
+
+  private complete(ticket: Ticket, answer: ReplicaResponse): readonly ReplicaEffect<Caller>[] {
+    const pending = this.inStore.get(ticket)
+    if (pending === undefined) return []
+    this.inStore.delete(ticket)
+    // Recheck the epoch fence: a newer ring record may have moved the range or banned the
+    // coordinator.
+    const isSameRecord = this.ring.rule === undefined && pending.admittedRecord === this.newest
+    const decision = isSameRecord ? SERVE : this.checkFence(pending.request)
+    const isServed = decision.kind === 'serve' || decision.kind === 'behind'
+    if (isServed && !this.ring.trusted) this.hold({ ...pending, isStored: true })
+    else this.reply(pending, isServed ? answer : toFenceResponse(decision))
+    return this.drain()
+  }
+
+  private hold(pending: PendingRequest<Caller>): void {
+    if (this.held.length < MAX_HELD_REQUESTS) this.held.push(pending)
+    else this.reply(pending, createRejection('too many requests are waiting for it to catch up'))
+  }
+
+  private requestNewerRecord({ epoch, by }: ReplicaRowRequest): void {
+    this.effects.push({ kind: 'behind', epoch, by })
+  }
+
+  private reply({ caller }: PendingRequest<Caller>, answer: ReplicaResponse): void {
+    this.effects.push({ kind: 'reply', to: caller, answer })
+  }
+
+  private drain(): readonly ReplicaEffect<Caller>[] {
+    const { effects } = this
+    this.effects = []
+    return effects
+  }
+}
+
+const SERVE: EpochFenceDecision = { kind: 'serve' }
+
+/** Creates the store effect for a command. Avoids object spread, which would dominate the cost. */
+function createStoreEffect<Caller>(
+  ask: ReplicaCommand,
+  ticket: Ticket,
+  by: Caller,
+): Extract<ReplicaEffect<Caller>, { readonly ticket: Ticket }> {
+  if (ask.kind === 'read') return { kind: 'read', ticket, key: ask.key }
+  if (ask.kind === 'bid') return { kind: 'bid', ticket, key: ask.key, bid: ask.bid }
+  if (ask.kind === 'moment') return { kind: 'moment', ticket }
+  return { kind: 'write', ticket, entry: ask.entry, origin: getWriteOrigin(ask), by }
+}
+
+function getWriteOrigin({
+  repairs,
+  follows,
+}: Extract<ReplicaCommand, { kind: 'write' }>): WriteOrigin {
+  if (repairs === true) return 'copy'
+  return follows === true ? 'holder' : 'client'
+}
+
+/**
+ * Does not blame the disk, because an engine can also be unreachable or out of file descriptors.
+ */
+const STORE_FAILED = 'storage error'
+const DISK_UNCONFIRMED_REASON =
+  'a majority of the ring voters has not yet confirmed that its disk is current'
+
+/** Returns the row fence that rejects a command, if any. Reads and repairs always pass. */
+function findFenceRejection(ask: ReplicaCommand, held: Uint8Array): RowGuard | undefined {
+  if (ask.kind === 'bid') return findRejectingFence(held, ask.bid)
+  const bypassesFence = ask.kind !== 'write' || ask.repairs === true
+  return bypassesFence ? undefined : findRejectingFence(held, getWriteFence(ask.entry.value))
+}
+
+function createRejection(why: string): ReplicaResponse {
+  return { kind: 'refused', why }
+}
+
+function toFenceResponse(
+  decision: Exclude<EpochFenceDecision, { kind: 'serve' | 'behind' }>,
+): ReplicaResponse {
+  return decision.kind === 'stale' ? decision : createRejection(decision.why)
+}

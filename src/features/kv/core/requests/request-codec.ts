@@ -1,0 +1,187 @@
+/**
+ * Wire formats of the requests from coordinators to replicas, and of their replies. Decoders return
+ * undefined for malformed input.
+ */
+import {
+  mapCodec,
+  blob,
+  textTruncatedToBytes,
+  encodeToBytes,
+  withHeader,
+  list,
+  decodeBytes,
+  remainingBytes,
+  struct,
+  u16,
+  u48,
+  union,
+  varint,
+} from '../../../../base/codec.js'
+import { hostId } from '../../../../cluster/record/fields.js'
+import type {
+  ReplicaResponse,
+  ReplicaCommand,
+  WriteBatchRequest,
+  BatchReply,
+  ReplicaReply,
+  ReplicaRowRequest,
+} from './request.js'
+import {
+  MAX_STORAGE_KEY_BYTES,
+  countEntryBytes,
+  MAX_STORAGE_VALUE_BYTES,
+} from '../../../../base/storage.js'
+import { FenceToken, RowGuard } from '../version.js'
+
+/** The first byte of every request and reply. */
+const VERSION = 2
+/**
+ * Initial buffer space for the epoch, timestamps and two host IDs, in addition to the key and
+ * value.
+ */
+const ESTIMATED_HEADER_BYTES = 64
+/** A longer rejection reason is truncated. */
+const MAX_REASON_BYTES = 1024
+/** Initial buffer space for a fencing token, whose lock name has up to 255 bytes. */
+const ESTIMATED_FENCE_TOKEN_BYTES = 512
+
+const key = blob(MAX_STORAGE_KEY_BYTES)
+const NO_KEY = new Uint8Array()
+export const entryCodec = struct({ key, value: blob(MAX_STORAGE_VALUE_BYTES) })
+
+/**
+ * Agents at feature level 1 know only `write` and `read`. Agents below level 4 do not know `follow`
+ * and `moment`.
+ */
+const wireCommand = union(
+  {
+    write: { entry: entryCodec },
+    read: { key },
+    repair: { entry: entryCodec },
+    bid: { key, bid: FenceToken },
+    follow: { entry: entryCodec },
+    moment: {},
+  },
+  1,
+)
+const ask = mapCodec(
+  wireCommand,
+  (value: ReplicaCommand) => {
+    if (value.kind !== 'write') return value
+    const { entry: row, repairs, follows } = value
+    if (repairs === true) return { kind: 'repair', entry: row } as const
+    return follows === true ? ({ kind: 'follow', entry: row } as const) : value
+  },
+  (decoded): ReplicaCommand => {
+    if (decoded.kind === 'repair') return { kind: 'write', entry: decoded.entry, repairs: true }
+    if (decoded.kind === 'follow') return { kind: 'write', entry: decoded.entry, follows: true }
+    return decoded.kind === 'moment' ? { kind: 'moment', key: NO_KEY } : decoded
+  },
+)
+const RequestCodec = withHeader([VERSION], struct({ epoch: varint, by: hostId, to: hostId, ask }))
+
+/**
+ * Agents at feature level 1 know only the variants before `guarded`, and agents below level 4 only
+ * those before `open`.
+ */
+const wireResponse = union(
+  {
+    written: {},
+    row: { value: remainingBytes },
+    none: {},
+    stale: { epoch: varint },
+    refused: { why: textTruncatedToBytes(MAX_REASON_BYTES) },
+    guarded: { guard: RowGuard },
+    late: { upTo: u48 },
+    gone: {},
+    open: {},
+    moment: { latest: struct({ millis: u48, counter: u16 }) },
+  },
+  1,
+)
+const answer = mapCodec(
+  wireResponse,
+  (response: ReplicaResponse) => {
+    if (response.kind !== 'row') return response
+    return response.value === null
+      ? ({ kind: 'none' } as const)
+      : { kind: response.kind, value: response.value }
+  },
+  (decoded): ReplicaResponse => (decoded.kind === 'none' ? { kind: 'row', value: null } : decoded),
+)
+const ReplyCodec = withHeader(
+  [VERSION],
+  struct({ moment: struct({ millis: u48, counter: u16 }), answer }),
+)
+
+export const MAX_ROWS_PER_BATCH = 4096
+/** The two length prefixes of a key and a value together. */
+const MAX_LENGTH_PREFIX_BYTES = 8
+
+const BatchCodec = withHeader(
+  [VERSION],
+  struct({ epoch: varint, by: hostId, to: hostId, entries: list(entryCodec, MAX_ROWS_PER_BATCH) }),
+)
+const BatchReplyCodec = withHeader(
+  [VERSION],
+  struct({
+    moment: struct({ millis: u48, counter: u16 }),
+    refused: mapCodec(
+      list(varint, MAX_ROWS_PER_BATCH),
+      (indexes: ReadonlySet<number>) => [...indexes],
+      (decoded) => new Set(decoded),
+    ),
+  }),
+)
+
+/** Encodes a coordinator's request to a replica. */
+export function encodeReplicaRequest(request: ReplicaRowRequest): Uint8Array {
+  return encodeToBytes(
+    RequestCodec,
+    request,
+    ESTIMATED_HEADER_BYTES + estimateCommandBytes(request.ask),
+  )
+}
+
+/** Decodes a request. Returns undefined if it is malformed. */
+export function decodeReplicaRequest(bytes: Uint8Array): ReplicaRowRequest | undefined {
+  return decodeBytes(RequestCodec, bytes)
+}
+
+/** Encodes a replica's reply. */
+export function encodeReplicaReply(reply: ReplicaReply): Uint8Array {
+  const { answer: response } = reply
+  const value = response.kind === 'row' ? (response.value?.length ?? 0) : MAX_REASON_BYTES
+  return encodeToBytes(ReplyCodec, reply, ESTIMATED_HEADER_BYTES + value)
+}
+
+/** Decodes a reply. Returns undefined if it is malformed. */
+export function decodeReplicaReply(bytes: Uint8Array): ReplicaReply | undefined {
+  return decodeBytes(ReplyCodec, bytes)
+}
+
+export function encodeWriteBatch(batch: WriteBatchRequest): Uint8Array {
+  const rows = countEntryBytes(batch.entries) + batch.entries.length * MAX_LENGTH_PREFIX_BYTES
+  return encodeToBytes(BatchCodec, batch, ESTIMATED_HEADER_BYTES + rows)
+}
+
+export function decodeWriteBatch(bytes: Uint8Array): WriteBatchRequest | undefined {
+  return decodeBytes(BatchCodec, bytes)
+}
+
+export function encodeBatchReply(reply: BatchReply): Uint8Array {
+  return encodeToBytes(
+    BatchReplyCodec,
+    reply,
+    ESTIMATED_HEADER_BYTES + reply.refused.size * MAX_LENGTH_PREFIX_BYTES,
+  )
+}
+
+export function decodeBatchReply(bytes: Uint8Array): BatchReply | undefined {
+  return decodeBytes(BatchReplyCodec, bytes)
+}
+
+function estimateCommandBytes(command: ReplicaCommand): number {
+  if (command.kind === 'write') return command.entry.key.length + command.entry.value.length
+  return command.key.length + (command.kind === 'bid' ? ESTIMATED_FENCE_TOKEN_BYTES : 0)
+}

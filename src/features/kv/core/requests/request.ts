@@ -1,0 +1,125 @@
+/** The requests that coordinators send to replicas, and their responses. */
+import type { Millis } from '../../../../base/machine.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import type { HlcTime } from '../hybrid-clock.js'
+import type { Entry } from '../../../../base/storage.js'
+import type { FenceToken, RowGuard } from '../version.js'
+
+/** The operation that a coordinator requests from a replica. */
+export type ReplicaCommand =
+  /**
+   * Store this version unless the replica has a newer one.
+   *
+   * `repairs` marks a version copied from another replica, which bypasses row fences. With
+   * `follows`, the replica stores the write only if the write's lock already guards the row;
+   * otherwise it records only the fencing token, as for a `bid`.
+   */
+  | {
+      readonly kind: 'write'
+      readonly entry: Entry
+      readonly repairs?: true
+      readonly follows?: true
+    }
+  /** Return the stored version. `key` is the storage key, as built by `encodeRowKey`. */
+  | { readonly kind: 'read'; readonly key: Uint8Array }
+  /**
+   * Present a fencing token: reject lower tokens of the lock from now on, and return the stored
+   * version.
+   */
+  | { readonly kind: 'bid'; readonly key: Uint8Array; readonly bid: FenceToken }
+  /**
+   * Return the latest timestamp of any row in the store. `key` only selects the replicas, and is
+   * not sent to them.
+   */
+  | { readonly kind: 'moment'; readonly key: Uint8Array }
+
+/** A command, together with the fields that the replica's epoch fence checks. */
+export interface ReplicaRowRequest {
+  /** The epoch of the ring record from which the coordinator chose the replicas. */
+  readonly epoch: number
+  /** The coordinator. */
+  readonly by: HostId
+  /** The intended replica. Another node may have taken over its address. */
+  readonly to: HostId
+  readonly ask: ReplicaCommand
+}
+
+/** Instructs the local node to fetch the ring record of this epoch from the node `by`. */
+export interface FetchRecordEffect {
+  readonly kind: 'behind'
+  readonly epoch: number
+  readonly by: HostId
+}
+
+/** Many rows for one replica to write. The other fields are as in `ReplicaRowRequest`. */
+export interface WriteBatchRequest extends Omit<ReplicaRowRequest, 'ask'> {
+  readonly entries: readonly Entry[]
+}
+
+export interface BatchReply {
+  /** The replica's clock time, for the coordinator's clock to follow. */
+  readonly moment: HlcTime
+  /** The indexes of the rows that the replica rejected. */
+  readonly refused: ReadonlySet<number>
+}
+
+/** A replica's response to a command. */
+export type ReplicaResponse =
+  /**
+   * The write, or a newer version of the row, is durable. `ahead` is that newer version's
+   * timestamp, if it is too far ahead for clocks to follow; it is sent in the reply's `moment`
+   * field.
+   */
+  | { readonly kind: 'written'; readonly ahead?: HlcTime }
+  /** The stored version of the row; null if there is none, not even a tombstone. */
+  | { readonly kind: 'row'; readonly value: Uint8Array | null }
+  /** STALE_RING: the range has changed since the request's epoch. `epoch` is this replica's. */
+  | { readonly kind: 'stale'; readonly epoch: number }
+  | { readonly kind: 'refused'; readonly why: string }
+  /**
+   * A lock guards the row, and the client presented no fencing token, a lower one, or another
+   * lock's.
+   */
+  | { readonly kind: 'guarded'; readonly guard: RowGuard }
+  /**
+   * The write's lock does not guard the row yet. The replica recorded only the token, and rejects
+   * lower ones from now on.
+   */
+  | { readonly kind: 'open' }
+  /**
+   * At least as late as every timestamp that the replica has stored; `MAX_HLC_TIME` if that is
+   * unknown.
+   */
+  | { readonly kind: 'moment'; readonly latest: HlcTime }
+  /**
+   * The write is at or below the replica's write barrier, `upTo`. It can be retried with a later
+   * timestamp.
+   */
+  | { readonly kind: 'late'; readonly upTo: Millis }
+  /**
+   * A repair is rejected because all replicas had deleted the row and have since purged its
+   * tombstone.
+   */
+  | { readonly kind: 'gone' }
+
+/**
+ * The reason with which a replica rejects a corrupt row. Coordinators of all versions compare this
+ * exact text, so it is part of the wire format. `describeRejection` rewords it for users.
+ */
+export const ROW_CORRUPT_REASON = 'its copy of this row is damaged'
+
+/** The reason for a replica's rejection, as users read it. */
+export function describeRejection(reason: string): string {
+  return reason === ROW_CORRUPT_REASON ? 'the row is corrupt on its disk' : reason
+}
+
+/** A response together with the replica's clock time, for the coordinator's clock to follow. */
+export interface ReplicaReply {
+  readonly answer: ReplicaResponse
+  readonly moment: HlcTime
+}
+
+/** Returns the storage key of the row that a command refers to. */
+export function getCommandKey(command: ReplicaCommand): Uint8Array {
+  return command.kind === 'write' ? command.entry.key : command.key
+}

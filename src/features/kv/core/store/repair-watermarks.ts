@@ -1,0 +1,237 @@
+/**
+ * Repair watermarks: two times that a replica keeps for each key range, and that repair rounds
+ * raise. They are the write barrier (`promise`) and the purge watermark (`floor`). All replicas
+ * were once identical up to the purge watermark, so a row that a replica lacks below it was
+ * deleted. Tombstones can therefore be purged without a grace period like Cassandra's
+ * gc_grace_seconds.
+ *
+ * For example, k is written at time 10 and deleted at 20, and repair raises the purge watermark to
+ * 30. The tombstone is purged. If k@10 arrives again later, the replica rejects it, because it
+ * lacks k and 10 is below 30.
+ *
+ * Watermarks are indexed by storage key. Splitting a range gives both halves its watermarks, and
+ * adjacent ranges with equal watermarks merge. They are stored before all row keys, and written in
+ * their own batch.
+ */
+import { assertDefined } from '../../../../base/assert.js'
+import { compareBytes } from '../../../../base/byte-order.js'
+import {
+  decodePrefix,
+  encodeToBytes,
+  withHeader,
+  struct,
+  u48,
+  type Infer,
+} from '../../../../base/codec.js'
+import type { Millis } from '../../../../base/machine.js'
+import { partitionPoint } from '../../../../base/binary-search.js'
+import type { Change, Entry, Span } from '../../../../base/storage.js'
+
+/** Both times are epoch milliseconds, and 0 until repair raises them. */
+export const RepairWatermarks = struct({
+  /**
+   * The write barrier: the replica accepts no new client write with a timestamp at or below this
+   * time.
+   */
+  promise: u48,
+  /**
+   * The purge watermark: all replicas held the same rows up to this time, so a row that a replica
+   * lacks was deleted.
+   */
+  floor: u48,
+})
+export type RepairWatermarks = Infer<typeof RepairWatermarks>
+
+export const NO_WATERMARKS: RepairWatermarks = { promise: 0, floor: 0 }
+
+/** The watermarks that apply from one key up to the key of the next step. */
+interface Step {
+  readonly from: Uint8Array
+  readonly bounds: RepairWatermarks
+}
+
+/** A key range with its watermarks. */
+export interface WatermarkSpan extends Span {
+  readonly bounds: RepairWatermarks
+}
+
+/** `!r`. Each step is stored under this prefix followed by its first key. */
+const PREFIX = Uint8Array.of(0x21, 0x72)
+/** The span that contains all stored steps: from `!r` to `!s`. */
+export const WATERMARK_KEYS_SPAN: Span = { from: PREFIX, to: Uint8Array.of(0x21, 0x73) }
+const FORMAT = 1
+const StoredWatermarks = withHeader([FORMAT], RepairWatermarks)
+/** The format byte and two 48-bit times. */
+const STORED_BYTES = 1 + 2 * 6
+
+/** The watermarks of a whole store, as an immutable step function over keys. */
+export class WatermarkMap {
+  /**
+   * Sorted by key; `NO_WATERMARKS` applies before the first step. Bounded by the repair segments.
+   */
+  private readonly steps: readonly Step[]
+
+  private constructor(steps: readonly Step[]) {
+    this.steps = steps
+  }
+
+  /** @param entries all entries in `WATERMARK_KEYS_SPAN`, in key order */
+  static fromEntries(entries: readonly Entry[]): WatermarkMap {
+    return new WatermarkMap(entries.flatMap((entry) => decodeWatermarkStep(entry) ?? []))
+  }
+
+  /**
+   * Returns the watermarks that apply to a row.
+   * @param key the row's storage key
+   */
+  at(key: Uint8Array): RepairWatermarks {
+    return this.getBeforeStep(this.countStepsBefore(key, true))
+  }
+
+  /** Returns the watermarks in effect just before the step with this index. */
+  private getBeforeStep(next: number): RepairWatermarks {
+    return next === 0 ? NO_WATERMARKS : (this.steps[next - 1]?.bounds ?? NO_WATERMARKS)
+  }
+
+  /** Divides a span into contiguous ranges of constant watermarks, in key order. */
+  within({ from, to }: Span): readonly WatermarkSpan[] {
+    const first = this.countStepsBefore(from, true)
+    const last = to === null ? this.steps.length : this.countStepsBefore(to, false)
+    const parts: WatermarkSpan[] = []
+    let part: Step = { from, bounds: this.getBeforeStep(first) }
+    for (let i = first; i < last; i++) {
+      const next = assertDefined(this.steps[i], 'a step')
+      parts.push({ from: part.from, bounds: part.bounds, to: next.from })
+      part = next
+    }
+    parts.push({ from: part.from, bounds: part.bounds, to })
+    return parts
+  }
+
+  get latest(): Millis {
+    return this.steps.reduce((latest, { bounds }) => Math.max(latest, bounds.promise), 0)
+  }
+
+  /**
+   * Returns the lowest write barrier and purge watermark in a span, both of which hold for all of
+   * it.
+   */
+  least(span: Span): RepairWatermarks {
+    let [promise, floor] = [Infinity, Infinity]
+    for (const { bounds } of this.within(span)) {
+      promise = Math.min(promise, bounds.promise)
+      floor = Math.min(floor, bounds.floor)
+    }
+    return { promise, floor }
+  }
+
+  /**
+   * Returns a map that has, for each key, the lower write barrier and the lower purge watermark of
+   * the two maps.
+   */
+  lowered(other: WatermarkMap): WatermarkMap {
+    const isEqual = ({ from, bounds }: Step, i: number): boolean => {
+      const step = other.steps[i]
+      return (
+        step !== undefined && isSame(step.bounds, bounds) && compareBytes(step.from, from) === 0
+      )
+    }
+    if (other.steps.length === this.steps.length && this.steps.every(isEqual)) return this
+    const all = [...this.steps, ...other.steps].sort((a, b) => compareBytes(a.from, b.from))
+    const steps = all.map(({ from }): Step => {
+      const [a, b] = [this.at(from), other.at(from)]
+      const promise = Math.min(a.promise, b.promise)
+      return { from, bounds: { promise, floor: Math.min(a.floor, b.floor) } }
+    })
+    return new WatermarkMap(
+      steps.filter(({ bounds }, i) => !isSame(steps[i - 1]?.bounds ?? NO_WATERMARKS, bounds)),
+    )
+  }
+
+  with(span: Span, change: (current: RepairWatermarks) => RepairWatermarks): WatermarkMap {
+    const { from, to } = span
+    const inner = this.within(span).map((part) => {
+      return { from: part.from, bounds: change(part.bounds) }
+    })
+    const following = to === null ? [] : this.steps.slice(this.countStepsBefore(to, true))
+    const rest = to === null ? [] : [{ from: to, bounds: this.at(to) }, ...following]
+    const steps: Step[] = this.steps.slice(0, this.countStepsBefore(from, false))
+    for (const step of [...inner, ...rest])
+      if (!isSame(steps.at(-1)?.bounds ?? NO_WATERMARKS, step.bounds)) steps.push(step)
+    return new WatermarkMap(steps)
+  }
+
+  /**
+   * Returns the storage changes that turn `current` into this map. Steps are compared by identity,
+   * so this map must be derived from `current`.
+   */
+  changesFrom(current: WatermarkMap): readonly Change[] {
+    const [oldSteps, newSteps] = [new Set(current.steps), new Set(this.steps)]
+    const added = this.steps.filter((step) => !oldSteps.has(step))
+    const removed = current.steps
+      .filter((step) => !newSteps.has(step))
+      .filter(({ from }) => !added.some((step) => compareBytes(step.from, from) === 0))
+    return [
+      ...removed.map(({ from }) => ({ key: encodeStepKey(from), value: null })),
+      ...added.map(({ from, bounds }) => ({
+        key: encodeStepKey(from),
+        value: encodeWatermarks(bounds),
+      })),
+    ]
+  }
+
+  /**
+   * Counts the steps that start before a key.
+   * @param isIncluded whether to also count a step that starts at the key
+   */
+  private countStepsBefore(key: Uint8Array, isIncluded: boolean): number {
+    return partitionPoint(this.steps, ({ from }) => compareBytes(from, key) < (isIncluded ? 1 : 0))
+  }
+}
+
+/**
+ * Returns an update that raises watermarks to at least these values. Repair never lowers a write
+ * barrier.
+ */
+export function raiseWatermarksTo(
+  by: Partial<RepairWatermarks>,
+): (current: RepairWatermarks) => RepairWatermarks {
+  const { promise = 0, floor = 0 } = by
+  return (current) => ({
+    promise: Math.max(current.promise, promise),
+    floor: Math.max(current.floor, floor),
+  })
+}
+
+/**
+ * Whether these watermarks show that the disk is stale, for example restored from a backup. Another
+ * replica's purge watermark rose only after every replica had raised its write barrier that far, so
+ * a lower barrier here means lost state. A barrier of 0 proves nothing: the range may be new on
+ * this node, or its watermarks may have been corrupt.
+ *
+ * @param floor the purge watermark of another replica of the range
+ */
+export function indicatesStaleDisk({ promise }: RepairWatermarks, floor: Millis): boolean {
+  return promise > 0 && promise < floor
+}
+
+function isSame(a: RepairWatermarks, b: RepairWatermarks): boolean {
+  return a.promise === b.promise && a.floor === b.floor
+}
+
+function encodeStepKey(from: Uint8Array): Uint8Array {
+  const key = new Uint8Array(PREFIX.length + from.length)
+  key.set(PREFIX)
+  key.set(from, PREFIX.length)
+  return key
+}
+
+function encodeWatermarks(bounds: RepairWatermarks): Uint8Array {
+  return encodeToBytes(StoredWatermarks, bounds, STORED_BYTES)
+}
+
+/** Returns undefined if the entry is malformed. */
+export function decodeWatermarkStep({ key, value }: Entry): Step | undefined {
+  const bounds = decodePrefix(StoredWatermarks, value)
+  return bounds && { from: key.slice(PREFIX.length), bounds }
+}

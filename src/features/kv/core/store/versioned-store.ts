@@ -1,0 +1,849 @@
+/**
+ * The only write path for rows. It keeps the newer of two versions of a row, so client writes, read
+ * repairs and streamed rows may arrive in any order.
+ *
+ * Queued writes are stored together in the next batch (group commit), so a store that takes a
+ * millisecond per sync can accept thousands of rows per second from clients that each wait for
+ * their own write. Batches of client rows alternate with batches from streaming and repair, so
+ * neither kind waits for more than one batch of the other.
+ */
+import { at, assertDefined } from '../../../../base/assert.js'
+import { compareBytes } from '../../../../base/byte-order.js'
+import { countItemsThatFit } from '../../../../base/batch-size.js'
+import { partitionPoint } from '../../../../base/binary-search.js'
+import { WATERMARK_KEYS_SPAN, WatermarkMap, type RepairWatermarks } from './repair-watermarks.js'
+import {
+  decideWrite,
+  HOLDER_OF_LOST_ROW,
+  purgeIfBelowWatermark,
+  type WriteOrigin,
+  type WriteResult,
+  type WriteDecision,
+} from './write-rules.js'
+import { mergeVersions, findRejectingFence, withPresentedToken } from './row-fence.js'
+import {
+  DamagedRow,
+  mayBeSingleRowFailure,
+  NO_OP_CHANGE,
+  StorageError,
+  spanAfter,
+  countEntryBytes,
+  successorKey,
+  type Change,
+  type Entry,
+  type Span,
+  type Storage,
+} from '../../../../base/storage.js'
+import { MAX_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
+import { ALL_ROWS } from '../row.js'
+import {
+  hasGuardOrToken,
+  decodeVersionTime,
+  decodeRowVersion,
+  type FenceToken,
+} from '../version.js'
+import { TIMESTAMP_BOUND_KEY, LatestTimestampTracker } from './latest-timestamp.js'
+
+const EMPTY = new Uint8Array()
+/** `!g`, which sorts before all row keys. It is written with the store's first fenced row. */
+const HAS_FENCED_ROWS_MARKER: Entry = { key: Uint8Array.of(0x21, 0x67), value: Uint8Array.of(1) }
+
+/**
+ * Limits the keys and values in one batch, unless a single call has more. The store copies the
+ * whole batch, so this bounds its memory.
+ */
+export const MAX_GROUP_COMMIT_BYTES = 4 * 1024 * 1024
+/**
+ * Bounds memory: each stored value may be as large as `MAX_STORAGE_VALUE_BYTES`, even if the
+ * incoming versions are small.
+ */
+const MAX_CONCURRENT_LOOKUPS = 16
+/**
+ * The higher limit that applies while the stored rows turn out to be small or absent, as in an
+ * import.
+ */
+const MAX_SMALL_ROW_LOOKUPS = 256
+/** A group of lookups counts as small if its values total at most this much. */
+const SMALL_LOOKUP_BYTES = 256 * 1024
+/**
+ * A scan falls back to lookups after skipping this many unrelated rows per wanted entry, but no
+ * fewer than `MIN_SKIP_BUDGET` in total.
+ */
+const MAX_SKIPPED_PER_ENTRY = 4
+const MIN_SKIP_BUDGET = 1000
+/**
+ * After this many tasks in a row have failed, the store is assumed to be at fault, and batches are
+ * no longer bisected.
+ */
+const MAX_CONSECUTIVE_FAILURES = 8
+
+/** An entry to delete, with the value that the store is expected to hold. */
+export interface Removal extends Entry {
+  /**
+   * A value to leave in its place, such as a fencing token. If absent or null, the key is deleted.
+   */
+  readonly left?: Uint8Array | null
+}
+
+/** One queued write operation. */
+interface Task {
+  /** `rows` for single-row traffic, `ranges` for streaming and repair. */
+  readonly lane: 'rows' | 'ranges'
+  /** An upper bound on the bytes that the task writes. */
+  readonly bytes: number
+  /** Reads the store and returns the changes to make, synchronously if the rows are cached. */
+  readonly changes: () => readonly Change[] | Promise<readonly Change[]>
+  /** The task needs its own batch, because its changes depend on those of all earlier tasks. */
+  readonly isExclusive?: true
+  /** Updates one row after all other tasks in the batch, based on their combined result. */
+  readonly finalUpdate?: FinalUpdate
+  /** Called once the batch is durable, before the next batch reads the store. */
+  readonly onStored?: () => void
+}
+
+interface FinalUpdate {
+  readonly key: Uint8Array
+  /**
+   * @param pending the batch's change to the row, if any
+   * @returns the new value, or undefined for no further change
+   */
+  readonly value: (pending: Change | undefined) => Uint8Array | undefined
+}
+
+interface QueuedTask {
+  readonly task: Task
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+}
+
+interface BatchFailure {
+  readonly tasks: readonly QueuedTask[]
+  readonly error: unknown
+}
+
+/**
+ * Restores a corrupt row from other replicas, and rejects on a temporary failure. Resolves to
+ * `lost` if too many replicas are corrupt to recover the row, in which case the next write replaces
+ * it.
+ */
+export type RestoreRow = (key: Uint8Array) => Promise<'mended' | 'lost'>
+
+/**
+ * Beyond this limit the oldest key is forgotten. Its next write then queries the replicas again,
+ * and rediscovers that the row is lost.
+ */
+const MAX_TRACKED_LOST_ROWS = 1000
+
+/** Writes rows to a store so that the newer version wins and deleted rows are not resurrected. */
+export class VersionedStore {
+  /**
+   * Restores a corrupt row that a write needs; only that write waits. If absent, the write fails.
+   */
+  mend: RestoreRow | undefined
+  /** Called for each unrecoverable row that has been overwritten. */
+  overwritten: ((key: Uint8Array) => void) | undefined
+  private readonly storage: Storage
+  private readonly gather: (() => Promise<unknown>) | undefined
+  /** Tasks not yet assigned to a batch; bounded by the waiting callers. */
+  private readonly lanes: Record<Task['lane'], QueuedTask[]> = { rows: [], ranges: [] }
+  private writing = false
+  /** Whether `HAS_FENCED_ROWS_MARKER` is known to be in the store. */
+  private hasFencedRows = false
+  /** Undefined until loaded from the store. */
+  private watermarks: WatermarkMap | undefined
+  /**
+   * A watermark write failed, but may still become visible with the next successful write. Until
+   * then the watermarks are reloaded on every use.
+   */
+  private areWatermarksInDoubt = false
+  private readonly latest = new LatestTimestampTracker()
+  private isScanningTimestamps = false
+  /** The in-flight load of the watermarks. */
+  private loading: Promise<WatermarkMap> | undefined
+  /** Keys of corrupt rows that no replica could restore; bounded by `MAX_TRACKED_LOST_ROWS`. */
+  private readonly lostKeys = new Set<string>()
+
+  /** @param gather waits briefly for more rows, so that they share a batch */
+  constructor(storage: Storage, gather?: () => Promise<unknown>) {
+    this.storage = storage
+    this.gather = gather
+  }
+
+  /**
+   * Merges rows from other replicas. Resolves when each row, or a newer version, is durable. Rows
+   * known to have been deleted are skipped.
+   */
+  merge(entries: readonly Entry[]): Promise<void> {
+    const changes: Task['changes'] = () =>
+      this.computeMergeChanges((each) => this.visitByLookup(entries, each))
+    return this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(entries), changes })
+  }
+
+  /**
+   * Merges one row.
+   *
+   * @param origin a client's write is subject to the write barrier and the row's fence; a row from
+   *   another replica is not
+   */
+  put(entry: Entry, origin: WriteOrigin = 'copy'): Promise<WriteResult> {
+    if (this.lostKeys.size === 0) return this.putRow(entry, origin)
+    return this.retryRestore([entry]).then(() => this.putRow(entry, origin))
+  }
+
+  private putRow({ key, value }: Entry, origin: WriteOrigin): Promise<WriteResult> {
+    let result: WriteResult = { kind: 'written' }
+    const decide = (current: Uint8Array | undefined): readonly Change[] => {
+      const isLost = origin === 'holder' && this.lostKeys.has(key.join())
+      const decision = isLost
+        ? HOLDER_OF_LOST_ROW
+        : decideWrite(value, current, this.getWatermarks(key), origin)
+      result = decision.result
+      return toChanges(key, decision)
+    }
+    const changes: Task['changes'] = () => {
+      const recent = this.storage.recent?.(key)
+      return recent === undefined ? this.readStored(key).then(decide) : decide(recent ?? undefined)
+    }
+    const task: Task = { lane: 'rows', bytes: key.length + value.length, changes }
+    return new Promise((resolve, fail) => {
+      const done = (): void => resolve(result)
+      const reject = (error: unknown): void => {
+        // Returns no promise, so that the batch does not wait for the retry.
+        void this.restoreAndRetry(task, error).then(done, fail)
+      }
+      this.add({ task, resolve: done, reject })
+    })
+  }
+
+  /**
+   * Merges client writes, each like `put`. Rejects if one of the rows is corrupt and cannot be
+   * restored.
+   */
+  async putAll(entries: readonly Entry[]): Promise<readonly WriteResult[]> {
+    if (this.lostKeys.size > 0) await this.retryRestore(entries)
+    const result: WriteResult[] = []
+    const changes = async (): Promise<readonly Change[]> => {
+      const planned: Change[] = []
+      await this.visitByLookup(entries, ({ key, value }, current, index) => {
+        const decision = decideWrite(value, current, this.getWatermarks(key), 'client')
+        result[index] = decision.result
+        planned.push(...toChanges(key, decision))
+      })
+      return planned
+    }
+    await this.enqueueWithRestore({ lane: 'rows', bytes: countEntryBytes(entries), changes })
+    return result
+  }
+
+  boundsNow(): Promise<WatermarkMap> {
+    return this.ensureWatermarksLoaded()
+  }
+
+  /**
+   * Returns a time at least as late as every stored timestamp and write barrier. Returns
+   * `MAX_HLC_TIME` while that is unknown, as with a store from an older version, which is then
+   * scanned once in the background.
+   */
+  moment(): HlcTime | Promise<HlcTime> {
+    const { latest } = this.latest
+    if (latest !== undefined) return latest
+    return this.ensureWatermarksLoaded().then(() => {
+      if (this.latest.latest === undefined && !this.isScanningTimestamps)
+        void this.scanAllTimestamps()
+      return this.latest.latest ?? MAX_HLC_TIME
+    })
+  }
+
+  /**
+   * Updates the repair watermarks of some spans. When this resolves, every row checked against the
+   * old watermarks is durable, and all queued and later rows are checked against the new ones.
+   */
+  bind(
+    spans: readonly Span[],
+    change: (current: RepairWatermarks) => RepairWatermarks,
+  ): Promise<void> {
+    let next: WatermarkMap | undefined
+    const changes = async (): Promise<readonly Change[]> => {
+      const current = await this.ensureWatermarksLoaded()
+      next = spans.reduce((map, span) => map.with(span, change), current)
+      return next.changesFrom(current)
+    }
+    const stored = (): void => {
+      if (next !== undefined) this.setWatermarks(next)
+    }
+    return this.enqueue({ lane: 'ranges', bytes: 0, changes, isExclusive: true, onStored: stored })
+  }
+
+  /** Resolves when all currently queued row writes are durable or have failed. */
+  flush(): Promise<void> {
+    const last: Task = { lane: 'rows', bytes: 0, changes: () => [] }
+    return this.enqueue(last).catch(() => undefined)
+  }
+
+  /**
+   * Whether any row in this store has ever been fenced, in which case a corrupt row may have had a
+   * fencing token.
+   */
+  async knowsGuards(): Promise<boolean> {
+    try {
+      this.hasFencedRows ||= (await this.storage.get(HAS_FENCED_ROWS_MARKER.key)) !== undefined
+      return this.hasFencedRows
+    } catch (error) {
+      // A corrupt marker still proves that it was written. The next fenced row rewrites it.
+      if (error instanceof DamagedRow) return true
+      throw error
+    }
+  }
+
+  /**
+   * Records a fencing token presented for a row, unless the row's fence rejects it. Fails if the
+   * row is unrecoverable, because storing only the token would imply that the row was never
+   * written.
+   *
+   * @returns the stored version afterwards
+   */
+  async bid(key: Uint8Array, bid: FenceToken): Promise<Uint8Array> {
+    let value: Uint8Array = EMPTY
+    let stored: Uint8Array | undefined
+    const changes = async (): Promise<readonly Change[]> => {
+      stored = await this.storage.get(key)
+      return []
+    }
+    // Presenting a token also reads the row, and the result must include any write acknowledged in
+    // the same batch.
+    const applyToken: FinalUpdate['value'] = (pending) => {
+      const current = pending === undefined ? stored : (pending.value ?? undefined)
+      const isRejected = current !== undefined && findRejectingFence(current, bid) !== undefined
+      value = isRejected ? current : withPresentedToken(current ?? null, bid)
+      return value === current ? undefined : value
+    }
+    const last = { key, value: applyToken }
+    const task: Task = { lane: 'rows', bytes: key.length, changes, finalUpdate: last }
+    await this.enqueue(task).catch(async (error: unknown) => {
+      // The token cannot be stored with a corrupt row. The marker makes this replica consult a
+      // global quorum, which has the token, before it lets any write replace the row.
+      if (error instanceof DamagedRow) await this.writeFencedRowsMarker()
+      return this.restoreAndRetry(task, error)
+    })
+    return value
+  }
+
+  /**
+   * Like `merge`, for entries in key order. Uses one scan instead of individual lookups if few
+   * other rows lie between them.
+   *
+   * @param fromFormerOwner whether the entries come from a former owner. They then do not replace
+   *   unrecoverable rows, which may have been written or deleted since
+   */
+  mergeRun(entries: readonly Entry[], fromFormerOwner = false): Promise<void> {
+    if (entries.length === 0) return Promise.resolve()
+    const changes = async (): Promise<readonly Change[]> => {
+      const all = await this.computeMergeChanges((each) => this.visitSorted(entries, each))
+      const skipLost = fromFormerOwner && this.lostKeys.size > 0
+      return skipLost ? all.filter(({ key }) => !this.lostKeys.has(key.join())) : all
+    }
+    return this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(entries), changes })
+  }
+
+  /**
+   * Replaces a corrupt row. If the row has become readable in the meantime, the version is merged
+   * as usual.
+   *
+   * @param value null if no replica has the row
+   * @param origin a client's write is subject to the write barrier
+   */
+  async replace(
+    key: Uint8Array,
+    value: Uint8Array | null,
+    origin: WriteOrigin = 'copy',
+  ): Promise<WriteResult> {
+    let result: WriteResult = { kind: 'written' }
+    const changes = async (): Promise<readonly Change[]> => {
+      const bounds = this.getWatermarks(key)
+      let current: Uint8Array | undefined
+      let isCorrupt = false
+      try {
+        current = await this.storage.get(key)
+        if (value === null) return []
+      } catch (error) {
+        if (!(error instanceof DamagedRow)) throw error
+        // Watermarks do not apply: the local version is unreadable, so only the other replicas know
+        // the row.
+        if (value === null || origin === 'copy') return [{ key, value }]
+        isCorrupt = true
+      }
+      const isLost = isCorrupt && origin === 'holder'
+      const decision = isLost ? HOLDER_OF_LOST_ROW : decideWrite(value, current, bounds, origin)
+      result = decision.result
+      return toChanges(key, decision)
+    }
+    await this.enqueue({ lane: 'rows', bytes: countEntryBytes([{ key, value }]), changes })
+    return result
+  }
+
+  /**
+   * Deletes the entries whose stored value is unchanged. Rows written since are kept.
+   *
+   * @param entries in key order
+   * @param isAllowed checked when the task runs, while no other write is in progress
+   * @returns the result of `isAllowed`; if false, nothing was deleted
+   */
+  async remove(entries: readonly Removal[], isAllowed: () => boolean): Promise<boolean> {
+    let allowed = false
+    const removed = entries.map(({ key, left = null }) => ({ key, value: left }))
+    const changes = async (): Promise<readonly Change[]> => {
+      allowed = isAllowed()
+      if (!allowed || entries.length === 0) return []
+      const isCurrent: boolean[] = []
+      await this.visitSorted(
+        entries,
+        (entry, current, index) => (isCurrent[index] = isUnchanged(entry, current)),
+      )
+      return removed.filter((_, i) => isCurrent[i])
+    }
+    await this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(removed), changes })
+    return allowed
+  }
+
+  /**
+   * Purges tombstones at or below the purge watermark, unless their rows have changed.
+   *
+   * @returns the number purged
+   */
+  async settle(tombstones: readonly Entry[]): Promise<number> {
+    let purges: Change[] = []
+    const changes = async (): Promise<readonly Change[]> => {
+      // Use lookups, because a scan would read all the rows between the tombstones.
+      purges = []
+      await this.visitByLookup(tombstones, (tombstone, current) => {
+        const { key, value } = tombstone
+        const left = purgeIfBelowWatermark(value, this.getWatermarks(key).floor)
+        if (isUnchanged(tombstone, current) && left !== value) purges.push({ key, value: left })
+      })
+      return purges
+    }
+    await this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(tombstones), changes })
+    return purges.length
+  }
+
+  /**
+   * Whether merging these entries would change nothing: the store has each version or a newer one,
+   * or knows that the row was deleted.
+   *
+   * @param entries at least one, in key order
+   */
+  async holds(entries: readonly Entry[]): Promise<boolean> {
+    await this.ensureWatermarksLoaded()
+    const lacking = await this.computeMergeChanges((each) => this.visitSorted(entries, each))
+    return lacking.length === 0
+  }
+
+  /**
+   * Queues a task, and retries it after restoring each corrupt row that it hits. If it fails on the
+   * same row twice, the caller gets the error.
+   */
+  private enqueueWithRestore(task: Task): Promise<void> {
+    return this.enqueue(task).catch((error: unknown) => this.restoreAndRetry(task, error))
+  }
+
+  /** @param last the error with which the task failed */
+  private async restoreAndRetry(task: Task, last: unknown, before?: Uint8Array): Promise<void> {
+    const isNew = last instanceof DamagedRow && (!before || compareBytes(before, last.key) !== 0)
+    if (this.mend === undefined || !isNew) throw last
+    if ((await this.mend(last.key)) === 'lost') this.markLost(last.key)
+    await this.enqueue(task).catch((error: unknown) => this.restoreAndRetry(task, error, last.key))
+  }
+
+  private async writeFencedRowsMarker(): Promise<void> {
+    if (this.hasFencedRows) return
+    await this.enqueue({
+      lane: 'rows',
+      bytes: countEntryBytes([HAS_FENCED_ROWS_MARKER]),
+      changes: () => [HAS_FENCED_ROWS_MARKER],
+    })
+    this.hasFencedRows = true
+  }
+
+  /**
+   * Tries again to restore those of the rows that were found unrecoverable. A lock may have fenced
+   * one since, and a write must not replace it without being checked against that token.
+   */
+  private async retryRestore(entries: readonly Entry[]): Promise<void> {
+    for (const { key } of entries) if (this.lostKeys.has(key.join())) await this.mend?.(key)
+  }
+
+  private markLost(key: Uint8Array): void {
+    const [oldest] = this.lostKeys
+    if (oldest !== undefined && this.lostKeys.size >= MAX_TRACKED_LOST_ROWS)
+      this.lostKeys.delete(oldest)
+    this.lostKeys.add(key.join())
+  }
+
+  /** Returns the stored version of a row, or undefined if it is absent or unrecoverable. */
+  private async readStored(key: Uint8Array): Promise<Uint8Array | undefined> {
+    const recent = this.storage.recent?.(key)
+    if (recent !== undefined) return recent ?? undefined
+    try {
+      return await this.storage.get(key)
+    } catch (error) {
+      if (error instanceof DamagedRow && this.lostKeys.has(key.join())) return undefined
+      throw error
+    }
+  }
+
+  private enqueue(task: Task): Promise<void> {
+    return new Promise((resolve, reject) => this.add({ task, resolve, reject }))
+  }
+
+  private add(queued: QueuedTask): void {
+    this.lanes[queued.task.lane].push(queued)
+    if (!this.writing) void this.runCommitLoop()
+  }
+
+  private async runCommitLoop(): Promise<void> {
+    const { rows, ranges } = this.lanes
+    this.writing = true
+    while (rows.length + ranges.length > 0) {
+      if (ranges.length > 0) await this.commitWithBisection(takeBatch(ranges))
+      if (rows.length === 0) continue
+      if (this.gather !== undefined) await this.gather()
+      await this.commitWithBisection(takeBatch(rows))
+    }
+    this.writing = false
+  }
+
+  /**
+   * Commits a group of tasks, in one batch if possible. An engine may reject a batch because of one
+   * row, such as an oversized key. The batch is then bisected until only the offending tasks fail.
+   */
+  private async commitWithBisection(group: readonly QueuedTask[]): Promise<void> {
+    const parts = [group]
+    let failures = 0
+    for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
+      const failed = await this.commitBatch(part)
+      if (failed === undefined) {
+        failures = 0
+        continue
+      }
+      const { tasks, error } = failed
+      const half = tasks.length >> 1
+      if (
+        half > 0 &&
+        failures < MAX_CONSECUTIVE_FAILURES &&
+        mayBeSingleRowFailure(this.storage, error)
+      )
+        parts.push(tasks.slice(half), tasks.slice(0, half))
+      else {
+        failures++
+        for (const { reject } of tasks) reject(error)
+      }
+    }
+  }
+
+  /**
+   * Commits some tasks in one batch.
+   * @returns the tasks and the error, if the store's write failed
+   */
+  private async commitBatch(group: readonly QueuedTask[]): Promise<BatchFailure | undefined> {
+    try {
+      await this.resolveWatermarkDoubt()
+      await this.ensureWatermarksLoaded()
+    } catch (error) {
+      for (const { reject } of group) reject(error)
+      return undefined
+    }
+    const [tasks, planned] = await this.collectChanges(group)
+    try {
+      const changes = coalesceChanges(planned)
+      for (const { task } of tasks)
+        if (task.finalUpdate !== undefined) applyFinalUpdate(changes, task.finalUpdate)
+      const isFirst = !this.hasFencedRows && changes.some(isGuarded)
+      const latest = this.latest.prepareWrite(changes)
+      if (isFirst && !changes.includes(HAS_FENCED_ROWS_MARKER))
+        changes.unshift(HAS_FENCED_ROWS_MARKER)
+      if (latest !== undefined) changes.unshift(latest)
+      if (changes.length > 0) await this.storage.write(changes)
+      this.hasFencedRows ||= isFirst
+      if (latest !== undefined) this.latest.commitBound(latest)
+      // Overwritten rows are no longer lost, so any new corruption is restored normally.
+      if (this.lostKeys.size > 0)
+        for (const { key } of changes) if (this.lostKeys.delete(key.join())) this.overwritten?.(key)
+    } catch (error) {
+      this.areWatermarksInDoubt ||= tasks.some(({ task }) => task.onStored !== undefined)
+      return { tasks, error }
+    }
+    for (const { task, resolve, reject } of tasks) {
+      try {
+        task.onStored?.()
+        resolve()
+      } catch (error) {
+        reject(error)
+      }
+    }
+    return undefined
+  }
+
+  /**
+   * Writes a no-op, so that a failed watermark write becomes visible now if it ever will. Later
+   * rows are then checked against the watermarks on disk.
+   */
+  private async resolveWatermarkDoubt(): Promise<void> {
+    if (!this.areWatermarksInDoubt) return
+    await this.storage.write([NO_OP_CHANGE])
+    this.watermarks = undefined
+    this.areWatermarksInDoubt = false
+  }
+
+  /**
+   * Computes the changes of a batch's tasks, and returns them with the tasks that succeeded. A
+   * corrupt row fails only its own task.
+   */
+  private async collectChanges(
+    group: readonly QueuedTask[],
+  ): Promise<readonly [readonly QueuedTask[], readonly Change[]]> {
+    const tasks: QueuedTask[] = []
+    const planned: Change[] = []
+    let lookups: Promise<void>[] = [] // at most MAX_CONCURRENT_LOOKUPS
+    const collect = (queued: QueuedTask, changes: readonly Change[]): void => {
+      tasks.push(queued)
+      for (const change of changes) planned.push(change)
+    }
+    for (const queued of group) {
+      try {
+        const changes = queued.task.changes()
+        if (!(changes instanceof Promise)) collect(queued, changes)
+        else lookups.push(changes.then((found) => collect(queued, found), queued.reject))
+      } catch (error) {
+        queued.reject(error)
+      }
+      if (lookups.length < MAX_CONCURRENT_LOOKUPS) continue
+      await Promise.all(lookups)
+      lookups = []
+    }
+    await Promise.all(lookups)
+    return [tasks, planned]
+  }
+
+  private getWatermarks(key: Uint8Array): RepairWatermarks {
+    return assertDefined(
+      this.watermarks,
+      'the repair watermarks, which are loaded before any write',
+    ).at(key)
+  }
+
+  /** Returns the watermarks, loading them from the store if necessary. */
+  private async ensureWatermarksLoaded(): Promise<WatermarkMap> {
+    if (this.watermarks !== undefined && !this.areWatermarksInDoubt) return this.watermarks
+    // Callers share one load, because a second one could discard or miss watermarks written after
+    // the first.
+    this.loading ??= this.loadWatermarks().finally(() => (this.loading = undefined))
+    return this.loading
+  }
+
+  /**
+   * Loads the watermarks and the timestamp bound. Corrupt watermarks are discarded; until the next
+   * repair round, the store then accepts rows that other replicas reject as late or deleted.
+   */
+  private async loadWatermarks(): Promise<WatermarkMap> {
+    const entries: Entry[] = []
+    try {
+      for await (const batch of this.storage.scan(WATERMARK_KEYS_SPAN)) entries.push(...batch)
+    } catch (error) {
+      if (!(error instanceof DamagedRow)) throw error
+      await this.storage.drop(WATERMARK_KEYS_SPAN)
+      entries.length = 0
+    }
+    const latest = await this.storage.get(TIMESTAMP_BOUND_KEY).catch((error: unknown) => {
+      if (!(error instanceof DamagedRow)) throw error
+      return undefined
+    })
+    // On a reload after a failed write, the bound in memory is at least as late as the stored one.
+    if (this.watermarks === undefined) this.latest.loadBound(latest)
+    return this.setWatermarks(WatermarkMap.fromEntries(entries))
+  }
+
+  private setWatermarks(bounds: WatermarkMap): WatermarkMap {
+    this.latest.observe({ millis: bounds.latest, counter: MAX_HLC_TIME.counter })
+    this.watermarks = bounds
+    return bounds
+  }
+
+  /**
+   * Scans the timestamps of all rows. If the store fails or a corrupt row cannot be restored, the
+   * next timestamp query starts over.
+   */
+  private async scanAllTimestamps(): Promise<void> {
+    this.isScanningTimestamps = true
+    try {
+      let rest: Span | undefined = ALL_ROWS
+      while (rest !== undefined) rest = await this.scanTimestamps(rest)
+      this.latest.markAllObserved()
+      // This empty batch persists the timestamp bound.
+      await this.flush()
+    } catch {
+      // Until a scan succeeds, coordinators keep reading individual rows instead.
+    } finally {
+      this.isScanningTimestamps = false
+    }
+  }
+
+  /** @returns the rest of the span, if a corrupt row interrupted the scan */
+  private async scanTimestamps(span: Span): Promise<Span | undefined> {
+    try {
+      for await (const batch of this.storage.scan(span))
+        for (const { value } of batch) this.latest.observe(decodeVersionTime(value))
+      return undefined
+    } catch (error) {
+      if (!(error instanceof DamagedRow) || this.mend === undefined) throw error
+      await this.mend(error.key)
+      return spanAfter(span, error.key)
+    }
+  }
+
+  /**
+   * Computes the changes that merging rows from other replicas would make.
+   *
+   * @param visitAll calls its visitor with each entry and its stored version
+   */
+  private async computeMergeChanges(
+    visitAll: (each: EntryVisitor) => Promise<void>,
+  ): Promise<readonly Change[]> {
+    const changes: (readonly Change[])[] = []
+    await visitAll(({ key, value }, current, index) => {
+      changes[index] = toChanges(key, decideWrite(value, current, this.getWatermarks(key), 'copy'))
+    })
+    return changes.flat()
+  }
+
+  /**
+   * Visits each entry with its stored version. Uses one scan, unless the entries are few or sparse.
+   *
+   * @param entries at least one, in key order
+   */
+  private async visitSorted(entries: readonly Entry[], each: EntryVisitor): Promise<void> {
+    try {
+      if (entries.length > MAX_CONCURRENT_LOOKUPS && (await this.tryVisitByScan(entries, each)))
+        return
+    } catch (error) {
+      if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
+    }
+    // Lookups also work around a corrupt row that merely lies between these entries.
+    await this.visitByLookup(entries, each)
+  }
+
+  /** Visits each entry with its stored version, using point lookups. */
+  private async visitByLookup(entries: readonly Entry[], each: EntryVisitor): Promise<void> {
+    let size = MAX_CONCURRENT_LOOKUPS
+    for (let from = 0; from < entries.length;) {
+      const chunk = entries.slice(from, from + size)
+      const current = await this.readManyStored(chunk.map(({ key }) => key))
+      let bytes = 0
+      chunk.forEach((entry, i) => {
+        bytes += current[i]?.length ?? 0
+        each(entry, current[i], from + i)
+      })
+      from += chunk.length
+      size =
+        bytes > SMALL_LOOKUP_BYTES
+          ? MAX_CONCURRENT_LOOKUPS
+          : Math.min(2 * size, MAX_SMALL_ROW_LOOKUPS)
+    }
+  }
+
+  /**
+   * Returns the stored version of each row, or undefined for one that is absent or unrecoverable.
+   */
+  private async readManyStored(
+    keys: readonly Uint8Array[],
+  ): Promise<readonly (Uint8Array | undefined)[]> {
+    if (keys.length >= MAX_CONCURRENT_LOOKUPS) {
+      // If a corrupt row fails the batched read, the individual lookups below identify it.
+      const current = await this.storage.getEach?.(keys).catch(() => undefined)
+      if (current !== undefined) return current
+    }
+    const found: (Uint8Array | undefined)[] = []
+    for (let from = 0; from < keys.length; from += MAX_CONCURRENT_LOOKUPS) {
+      const chunk = keys
+        .slice(from, from + MAX_CONCURRENT_LOOKUPS)
+        .map((key) => this.readStored(key))
+      found.push(...(await Promise.all(chunk)))
+    }
+    return found
+  }
+
+  /**
+   * Visits each entry with its stored version, using one scan. Rejects if any row between the first
+   * and last entry is corrupt.
+   *
+   * @returns false if it gave up because of too many unrelated rows
+   */
+  private async tryVisitByScan(entries: readonly Entry[], each: EntryVisitor): Promise<boolean> {
+    let left = Math.max(MAX_SKIPPED_PER_ENTRY * entries.length, MIN_SKIP_BUDGET)
+    const from = at(entries, 0).key
+    const to = successorKey(at(entries, entries.length - 1).key)
+    let index = 0
+    for await (const batch of this.storage.scan({ from, to })) {
+      for (const { key, value } of batch) {
+        for (; compareBytes(at(entries, index).key, key) < 0; index++)
+          each(at(entries, index), undefined, index)
+        if (compareBytes(at(entries, index).key, key) !== 0) left--
+        else each(at(entries, index), value, index++)
+      }
+      if (left < 0) return false
+    }
+    entries.slice(index).forEach((entry, i) => each(entry, undefined, index + i))
+    return true
+  }
+}
+
+/** Removes the tasks of the next batch from a lane. */
+function takeBatch(lane: QueuedTask[]): readonly QueuedTask[] {
+  const size = countItemsThatFit(lane, MAX_GROUP_COMMIT_BYTES, ({ task }) => task.bytes)
+  const alone = lane.findIndex(({ task }, i) => task.isExclusive === true || i >= size)
+  return lane.splice(0, alone < 0 ? size : Math.max(1, alone))
+}
+
+/**
+ * Receives an entry, its stored version (undefined if absent) and its index. It may be called twice
+ * for the same entry.
+ */
+type EntryVisitor = (entry: Entry, current: Uint8Array | undefined, index: number) => void
+
+function isUnchanged({ value }: Entry, current: Uint8Array | undefined): boolean {
+  return current !== undefined && compareBytes(value, current) === 0
+}
+
+function toChanges(key: Uint8Array, { value }: WriteDecision): readonly Change[] {
+  return value === undefined ? [] : [{ key, value }]
+}
+
+function isGuarded({ value }: Change): boolean {
+  return value !== null && hasGuardOrToken(value) && decodeRowVersion(value) !== undefined
+}
+
+/** @param changes sorted by key, and updated in place so that they stay sorted */
+function applyFinalUpdate(changes: Change[], { key, value }: FinalUpdate): void {
+  const index = partitionPoint(changes, (change) => compareBytes(change.key, key) < 0)
+  const found = changes[index]
+  const pending = found && compareBytes(found.key, key) === 0 ? found : undefined
+  const next = value(pending)
+  if (next !== undefined) changes.splice(index, pending ? 1 : 0, { key, value: next })
+}
+
+/**
+ * Sorts the changes of several tasks, and keeps the newest version of each key. A write beats a
+ * deletion, which targeted an older version.
+ */
+function coalesceChanges(changes: readonly Change[]): Change[] {
+  const sorted = [...changes].sort(
+    (a, b) => compareBytes(a.key, b.key) || compareBytes(b.value ?? EMPTY, a.value ?? EMPTY),
+  )
+  const kept: Change[] = []
+  for (const change of sorted) {
+    const last = kept.at(-1)
+    if (last === undefined || compareBytes(last.key, change.key) !== 0) kept.push(change)
+    else if (last.value !== null && change.value !== null && hasGuardOrToken(change.value))
+      kept[kept.length - 1] = { key: last.key, value: mergeVersions(last.value, change.value) }
+  }
+  return kept
+}

@@ -1,0 +1,261 @@
+/**
+ * Deletes the rows of ranges that this node no longer owns, like `nodetool cleanup`, once the node
+ * signals that it is safe. Each batch is first compared with the current owners and handed over to
+ * those that differ: a replica that was partitioned while its range moved may hold the only copy of
+ * a write acknowledged at ONE. Cleanup stops as soon as the epoch changes, because the range may be
+ * moving back.
+ */
+import { digestEntries, isSameDigest } from '../digester.js'
+import { NO_WATERMARKS } from '../store/repair-watermarks.js'
+import type { VersionedStore } from '../store/versioned-store.js'
+import { ALL_ROWS, decodeRowKeyspace, getKeyspaceSpan, getRangeSpans } from '../row.js'
+import type { Rpc } from '../../../../base/rpc.js'
+import {
+  spanAfter,
+  DamagedRow,
+  countEntryBytes,
+  type Entry,
+  type Span,
+} from '../../../../base/storage.js'
+import type { RingEvent, ObsoleteRange } from '../../../../cluster/ring-event.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import {
+  SPAN_DIGEST_METHOD,
+  HANDOVER_METHOD,
+  isUnknownMethodError,
+  LEGACY_HANDOVER_METHOD,
+  type StreamingSourceDeps,
+} from './streaming-source.js'
+import {
+  encodeAddressedRequest,
+  encodeDigestRequest,
+  encodeHandover,
+  encodeRowBatch,
+  decodeSpanDigest,
+} from './streaming-codec.js'
+import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
+
+/** Delay before a retry after an owner was unreachable or the store failed. */
+const RETRY_DELAY_MS = 5000
+const CALL_OPTIONS = { timeout: 15_000 }
+/**
+ * A batch up to this size is handed over without comparing digests. A cancelled movement leaves
+ * only a few scattered rows here, and to compare them the owner would have to read all of its rows
+ * in between.
+ */
+const MAX_UNCOMPARED_BYTES = 16 * 1024
+/**
+ * The store is compacted each time this much has been deleted. The disk may be almost full, and
+ * shutdown has to wait for a running compaction.
+ */
+const COMPACTION_CHUNK_BYTES = 32 * 1024 * 1024
+/**
+ * Smaller deletions are left to background compaction, because compacting also rewrites the
+ * surrounding files.
+ */
+const MIN_COMPACTION_BYTES = 4 * 1024 * 1024
+
+export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'versions'> {
+  readonly versions: Pick<VersionedStore, 'bind' | 'boundsNow' | 'flush' | 'remove'>
+  readonly rpc: Rpc
+  readonly time: WorkerClock
+  /**
+   * Whether a snapshot is reading this node. Cleanup must then wait: the scan may not be
+   * point-in-time, and may already have passed these rows on their new owners.
+   */
+  readonly isSnapshotActive?: () => boolean
+  /** Called when all obsolete rows have been handed over and deleted. */
+  readonly onCleaned?: (epoch: number) => void
+}
+
+type DropEvent = Extract<RingEvent, { kind: 'ring.drop' }>
+
+export class RangeCleaner {
+  /** Rows deleted and rows handed over since the start. */
+  readonly counts = { dropped: 0, handed: 0 }
+  /** The last epoch for which cleanup completed; 0 if none has. */
+  cleanedEpoch = 0
+  private readonly deps: RangeCleanerDeps
+  private readonly shutdown = new StopSignal()
+  /** Tail of the queue of cleanups, which run one at a time. */
+  private work: Promise<void> = Promise.resolve()
+
+  constructor(parts: RangeCleanerDeps) {
+    this.deps = parts
+  }
+
+  enqueue(drop: DropEvent): void {
+    this.work = this.work.then(() => this.clean(drop))
+  }
+
+  async close(): Promise<void> {
+    this.shutdown.stop()
+    await this.work
+  }
+
+  private async clean({ epoch, spares, keyspaces }: DropEvent): Promise<void> {
+    const { sight, time } = this.deps
+    const mayContinue = (): boolean => sight.epoch === epoch && !this.shutdown.isStopped
+    // A write that this node accepted as a replica may not have reached the disk yet. Without a
+    // flush it would escape the cleanup.
+    if (spares.length > 0) await this.deps.versions.flush()
+    let remaining: readonly ObsoleteRange[] = spares
+    for (let isClean = false; !isClean && mayContinue();) {
+      const failed: ObsoleteRange[] = []
+      for (const obsoleteRange of remaining)
+        if (!(await this.clearRange(obsoleteRange, mayContinue))) failed.push(obsoleteRange)
+      remaining = failed
+      isClean =
+        remaining.length === 0 && (await this.dropUnknownKeyspaces(new Set(keyspaces), mayContinue))
+      if (!isClean) await time.sleep(RETRY_DELAY_MS, this.shutdown)
+    }
+    if (!mayContinue()) return
+    this.cleanedEpoch = epoch
+    this.deps.onCleaned?.(epoch)
+  }
+
+  /**
+   * Hands over and deletes the rows of one range.
+   * @returns false if this failed and must be retried
+   */
+  private async clearRange(
+    { keyspace, range, owners }: ObsoleteRange,
+    mayContinue: () => boolean,
+  ): Promise<boolean> {
+    try {
+      for (const span of getRangeSpans(keyspace, range))
+        await this.clearSpan(span, owners, mayContinue)
+      return true
+    } catch {
+      // An owner is down, a disk is full, or a snapshot is in progress. The caller retries the
+      // range.
+      return false
+    }
+  }
+
+  private async clearSpan(
+    span: Span,
+    owners: readonly HostId[],
+    mayContinue: () => boolean,
+  ): Promise<void> {
+    if (!mayContinue()) return
+    // Clear the repair watermarks first. A purge watermark left without its rows would imply that
+    // they had all been deleted.
+    await this.deps.versions.bind([span], (current) => (mayContinue() ? NO_WATERMARKS : current))
+    for (let rest: Span | undefined = span; rest !== undefined;)
+      rest = await this.clearChunk(rest, owners, mayContinue)
+  }
+
+  /**
+   * Hands over and deletes the first chunk of a span. Each chunk uses a new scan, because the store
+   * cannot reclaim data that an open scan sees.
+   * @returns the rest of the span, if any
+   */
+  private async clearChunk(
+    span: Span,
+    owners: readonly HostId[],
+    mayContinue: () => boolean,
+  ): Promise<Span | undefined> {
+    let { from } = span
+    let bytes = 0
+    try {
+      for await (const batch of this.deps.storage.scan(span)) {
+        const last = batch[batch.length - 1]
+        if (last === undefined || !mayContinue()) return undefined
+        if (this.deps.isSnapshotActive?.() === true)
+          throw new Error('a snapshot is still reading these rows')
+        await this.deps.pace.acquire(countEntryBytes(batch))
+        const next = spanAfter(span, last.key).from
+        for (const owner of owners)
+          await this.handOver({ from, to: next }, batch, owner, mayContinue)
+        if (await this.deps.versions.remove(batch, mayContinue)) this.counts.dropped += batch.length
+        from = next
+        bytes += countEntryBytes(batch)
+        if (bytes >= COMPACTION_CHUNK_BYTES) break
+      }
+    } catch (error) {
+      // Deletions use space until they are compacted, so they may be what filled the disk.
+      if (bytes > 0) await this.deps.storage.compact?.(span.from, from)
+      throw error
+    }
+    if (bytes >= MIN_COMPACTION_BYTES) await this.deps.storage.compact?.(span.from, from)
+    return bytes >= COMPACTION_CHUNK_BYTES ? { from, to: span.to } : undefined
+  }
+
+  /** Sends a batch to an owner. A large batch is skipped if the owner's digest matches. */
+  private async handOver(
+    span: Span,
+    batch: readonly Entry[],
+    owner: HostId,
+    mayContinue: () => boolean,
+  ): Promise<void> {
+    const address = this.deps.sight.addressOf(owner)
+    if (address === undefined) throw new Error('the address of a new replica is unknown')
+    const { rpc } = this.deps
+    const call = (method: string, body: Uint8Array): Promise<Uint8Array> =>
+      rpc.ask(address, method, encodeAddressedRequest({ of: owner, body }), CALL_OPTIONS)
+    const most = countEntryBytes(batch)
+    if (most > MAX_UNCOMPARED_BYTES) {
+      const ownerDigest = decodeSpanDigest(
+        await call(SPAN_DIGEST_METHOD, encodeDigestRequest({ ...span, most })),
+      )
+      if (
+        ownerDigest !== undefined &&
+        isSameDigest(ownerDigest, digestEntries(batch, this.deps.hash))
+      )
+        return
+    }
+    const rows = encodeRowBatch(batch)
+    const { epoch, self } = this.deps.sight
+    // The ring record, and so the owners, may have changed while the digests were compared.
+    if (!mayContinue()) return
+    await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows })).catch(
+      (error: unknown) => {
+        // Older agents support only the handover method without an epoch.
+        if (!isUnknownMethodError(error)) throw error
+        return call(LEGACY_HANDOVER_METHOD, rows)
+      },
+    )
+    this.counts.handed += batch.length
+  }
+
+  /**
+   * Deletes the rows and repair watermarks of keyspaces that are no longer in the ring record.
+   *
+   * @returns false if the store failed or a snapshot is in progress, so that the caller must retry
+   */
+  private async dropUnknownKeyspaces(
+    knownKeyspaces: ReadonlySet<string>,
+    mayContinue: () => boolean,
+  ): Promise<boolean> {
+    try {
+      // A keyspace may have watermarks but no rows.
+      const parts = (await this.deps.versions.boundsNow()).within(ALL_ROWS)
+      for (const keyspace of new Set(parts.flatMap(({ from }) => decodeRowKeyspace(from) ?? [])))
+        if (!knownKeyspaces.has(keyspace))
+          await this.clearSpan(getKeyspaceSpan(keyspace), [], mayContinue)
+      for (let rest: Span | undefined = ALL_ROWS; rest !== undefined && mayContinue();) {
+        const key = await this.findFirstKey(rest)
+        const keyspace = key && decodeRowKeyspace(key)
+        if (keyspace === undefined) return true
+        const span = getKeyspaceSpan(keyspace)
+        if (!knownKeyspaces.has(keyspace)) await this.clearSpan(span, [], mayContinue)
+        rest = span.to === null ? undefined : { from: span.to, to: null }
+      }
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  private async findFirstKey(span: Span): Promise<Uint8Array | undefined> {
+    try {
+      for await (const [first] of this.deps.storage.scan(span)) return first?.key
+      return undefined
+    } catch (error) {
+      // The key of a corrupt row still identifies its keyspace.
+      if (error instanceof DamagedRow) return error.key
+      throw error
+    }
+  }
+}

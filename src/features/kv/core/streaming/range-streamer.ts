@@ -1,0 +1,804 @@
+/**
+ * The receiving side of range streaming. The node specifies which ranges to fetch from which
+ * replicas, and is notified when all ranges of a movement have arrived. Ownership is not decided
+ * here. `streaming-source.ts` is the source side.
+ *
+ * - A movement streams a few of its ranges at a time.
+ * - A range is streamed from one source after another, until the data amounts to a complete
+ *   replica. After an error, it reports what it is waiting for and is retried later.
+ * - A span is streamed from a source in two passes. The first fetches all rows, with periodic
+ *   checkpoints. The second compares digests batch by batch, and refetches batches that differ
+ *   because of new writes or a faulty disk.
+ */
+import { compareBytes } from '../../../../base/byte-order.js'
+import type { Address, Millis } from '../../../../base/machine.js'
+import { RpcError, type StreamChunk, type Rpc } from '../../../../base/rpc.js'
+import { errorMessage } from '../../../../base/error-details.js'
+import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
+import type {
+  StreamStallCause,
+  StreamProgress,
+} from '../../../../cluster/changes/streaming-metadata.js'
+import type { RangeStreamTask, PendingStream } from '../../../../cluster/ring-event.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { formatRange, rangeFraction } from '../../../../ring/range.js'
+import { MIN_TOKEN, fractionBetween } from '../../../../ring/token.js'
+import { isSameDigest } from '../digester.js'
+import type { StreamingView } from '../cluster-view.js'
+import { AdaptiveRateLimiter } from '../rate-limiter.js'
+import { getRangeSpans, decodeRowToken } from '../row.js'
+import {
+  spanAfter,
+  DamagedRow,
+  StorageError,
+  type Entry,
+  type Span,
+  type Storage,
+} from '../../../../base/storage.js'
+import {
+  raiseWatermarksTo,
+  type WatermarkSpan,
+  type RepairWatermarks,
+} from '../store/repair-watermarks.js'
+import type { Removal, VersionedStore } from '../store/versioned-store.js'
+import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.js'
+import {
+  WATERMARKS_METHOD,
+  STREAM_DIGESTS_METHOD,
+  isUnknownMethodError,
+  STREAM_ROWS_METHOD,
+} from './streaming-source.js'
+import {
+  encodeAddressedRequest,
+  decodeWatermarkSpans,
+  decodeSpanDigest,
+  encodeStreamingRequest,
+  decodeRowBatch,
+  type StreamingRequest,
+} from './streaming-codec.js'
+import type { StreamingJournal, SpanTransfer } from './streaming-journal.js'
+
+interface TransferDeps {
+  readonly storage: Storage
+  readonly versions: VersionedStore
+  readonly rpc: Rpc
+  readonly journal: StreamingJournal
+}
+
+// ---- A movement ----
+
+export interface RangeStreamerSettings {
+  /** The total inbound limit in bytes per second; 0 for no limit. */
+  readonly rate: number
+  /** The limit per source in bytes per second; 0 for no limit. */
+  readonly linkRate: number
+  /** How many ranges are streamed concurrently. */
+  readonly parallel: number
+}
+
+export interface RangeStreamerDeps extends TransferDeps {
+  readonly sight: StreamingView
+  readonly settings: RangeStreamerSettings
+  /** Whether client requests are being served, in which case streaming backs off. */
+  readonly isBusy?: () => boolean
+  /**
+   * Whether the disk has lost rows, possibly ones that the journal counts as streamed. Adopting a
+   * purge watermark would make those rows look deleted.
+   */
+  readonly hasLostRows?: () => boolean
+  readonly time: WorkerClock
+  /** Called when all rows of a movement are durable on this node. */
+  readonly onMoveStreamed: (move: string) => void
+}
+
+interface MoveJob {
+  readonly move: string
+  readonly transfers: readonly RangeTransfer[]
+  readonly startedAt: number
+  /** The fraction that had already been streamed when this process started the job. */
+  readonly initialFraction: number
+}
+
+export class RangeStreamer {
+  private readonly deps: RangeStreamerDeps
+  private readonly time: WorkerClock
+  private readonly rateLimiter: AdaptiveRateLimiter
+  /** The rate limiter of each source; bounded by the members. */
+  private readonly linkLimiters = new Map<HostId, AdaptiveRateLimiter>()
+  /** Active movements by ID; bounded by the movements in the ring record. */
+  private readonly jobs = new Map<string, MoveJob>()
+  /** Callbacks of the ranges waiting for a free slot; bounded by the ranges of the jobs. */
+  private readonly waiting: (() => void)[] = []
+  private running = 0
+  private readonly shutdown = new StopSignal()
+
+  constructor(deps: RangeStreamerDeps) {
+    this.deps = deps
+    this.time = deps.time
+    this.rateLimiter = this.createLimiter(deps.settings.rate)
+  }
+
+  startMove({ move, epoch, tasks }: PendingStream): void {
+    if (this.jobs.has(move) || this.shutdown.isStopped) return
+    const transfers = tasks.map((task) => this.createTransfer(move, epoch, task))
+    const fraction = computeDoneFraction(transfers)
+    this.jobs.set(move, { move, transfers, startedAt: this.time.now(), initialFraction: fraction })
+    void this.runMove(move, transfers)
+  }
+
+  setRate(rate: number): void {
+    this.rateLimiter.setRate(rate)
+  }
+
+  progress(): readonly StreamProgress[] {
+    const now = this.time.now()
+    return [...this.jobs.values()].map((job) => computeProgress(job, now))
+  }
+
+  close(): void {
+    this.shutdown.stop()
+    for (const resume of this.waiting.splice(0)) resume()
+  }
+
+  private async runMove(move: string, transfers: readonly RangeTransfer[]): Promise<void> {
+    const done = await Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))
+    this.jobs.delete(move)
+    if (this.shutdown.isStopped) return
+    if (done.every(Boolean)) this.deps.onMoveStreamed(move)
+    await this.deps.journal
+      .forgetFinishedMoves((each) => this.deps.sight.isUnderWay(each))
+      // If the journal cannot be pruned now, that happens after the next movement.
+      .catch(() => undefined)
+  }
+
+  /**
+   * Streams a range, retrying after failures.
+   * @returns true once the range is complete, false if the movement ended first
+   */
+  private async streamWithRetries(transfer: RangeTransfer): Promise<boolean> {
+    for (;;) {
+      const next = await this.withConcurrencyLimit(() => transfer.run())
+      if (typeof next === 'boolean') return next
+      // Wait outside the slot, so that other ranges proceed: this range's source may be down for
+      // days.
+      await this.time.sleep(next, this.shutdown)
+    }
+  }
+
+  private createTransfer(move: string, epoch: number, task: RangeStreamTask): RangeTransfer {
+    const paces = (source: HostId): readonly AdaptiveRateLimiter[] => [
+      this.rateLimiter,
+      this.getLinkLimiter(source),
+    ]
+    return new RangeTransfer(move, epoch, task, { ...this.deps, paces, stop: this.shutdown })
+  }
+
+  private getLinkLimiter(source: HostId): AdaptiveRateLimiter {
+    const current = this.linkLimiters.get(source)
+    if (current !== undefined) return current
+    const pace = this.createLimiter(this.deps.settings.linkRate)
+    this.linkLimiters.set(source, pace)
+    return pace
+  }
+
+  private createLimiter(rate: number): AdaptiveRateLimiter {
+    return new AdaptiveRateLimiter(rate, this.time, this.deps.isBusy)
+  }
+
+  /** Runs at most `parallel` transfers at a time. The rest wait in FIFO order. */
+  private async withConcurrencyLimit<T>(run: () => Promise<T>): Promise<T> {
+    if (this.running < this.deps.settings.parallel) this.running++
+    else await new Promise<void>((resolve) => this.waiting.push(resolve))
+    try {
+      return await run()
+    } finally {
+      // Pass the slot directly to the next waiter, so that a new arrival cannot also take it.
+      const next = this.waiting.shift()
+      if (next === undefined) this.running--
+      else next()
+    }
+  }
+}
+
+function computeProgress(
+  { move, transfers, startedAt, initialFraction: before }: MoveJob,
+  now: Millis,
+): StreamProgress {
+  const fraction = computeDoneFraction(transfers)
+  const bytes = transfers.reduce((sum, transfer) => sum + transfer.bytes, 0)
+  const gained = fraction - before
+  const bytesLeft = gained > 0 ? Math.round((bytes * (1 - fraction)) / gained) : null
+  const seconds = (now - startedAt) / 1000
+  // Deduplicate, because several ranges often wait for the same reason.
+  const causes = new Map(
+    transfers.flatMap(({ waitReason }) =>
+      waitReason ? [[waitReason.why, waitReason.cause] as const] : [],
+    ),
+  )
+  return {
+    move,
+    ranges: transfers.length,
+    rangesDone: transfers.filter((transfer) => transfer.fraction === 1).length,
+    fraction,
+    bytes,
+    bytesLeft,
+    secondsLeft: gained > 0 ? Math.round((seconds * (1 - fraction)) / gained) : null,
+    waitsFor: [...causes.keys()],
+    causes: [...causes.values()],
+  }
+}
+
+function computeDoneFraction(transfers: readonly RangeTransfer[]): number {
+  const share = transfers.reduce((sum, { task }) => sum + task.share, 0)
+  return transfers.reduce((sum, { task, fraction }) => sum + task.share * fraction, 0) / share
+}
+
+// ---- A range ----
+
+/** The source timeout doubles after each expiry, up to this limit. */
+const MAX_SOURCE_TIMEOUT_MS = 240_000
+
+interface RangeTransferDeps extends RangeStreamerDeps {
+  readonly paces: (source: HostId) => readonly AdaptiveRateLimiter[]
+  readonly stop: StopSignal
+}
+
+interface WaitReason {
+  readonly why: string
+  readonly cause: StreamStallCause
+}
+
+class RangeTransfer {
+  readonly task: RangeStreamTask
+  /** Bytes of rows received since this process started. */
+  bytes = 0
+  /** Why the transfer is blocked; undefined while it is making progress. */
+  waitReason: WaitReason | undefined
+  private readonly move: string
+  private readonly epoch: number
+  private readonly deps: RangeTransferDeps
+  /** The range as key spans: two if it wraps around the ring, otherwise one. */
+  private readonly spans: readonly Span[]
+  private readonly sources: SourceSelector
+  /** The fraction received from the current source, 0..1. */
+  private sourceFraction = 0
+  private isComplete = false
+  private timeoutMs = SOURCE_TIMEOUT_MS
+
+  constructor(move: string, epoch: number, task: RangeStreamTask, deps: RangeTransferDeps) {
+    this.move = move
+    this.epoch = epoch
+    this.task = task
+    this.deps = deps
+    this.sources = new SourceSelector(task)
+    this.spans = getRangeSpans(task.keyspace, task.range)
+    // A source that was fully streamed before a restart still counts, even if it is down now.
+    const isStreamed = (source: HostId): boolean =>
+      this.spans.every(
+        (_, i) => deps.journal.getProgress(this.identifyTransfer(i, source))?.kind === 'end',
+      )
+    const { source, others } = task
+    for (const each of source === null ? others : [source, ...others])
+      if (isStreamed(each)) this.sources.markCompleted(each)
+  }
+
+  /**
+   * The completed fraction, 0..1. It is estimated from the last token received, since keys are
+   * spread evenly over tokens.
+   */
+  get fraction(): number {
+    if (this.isComplete) return 1
+    const { completedCount } = this.sources
+    const needed = this.task.quorums.reduce((sum, quorum) => sum + quorum.needed, 0)
+    const expected = this.task.source === null || completedCount > 0 ? needed : 1
+    return Math.min(
+      (completedCount + this.sourceFraction) / Math.max(completedCount + 1, expected),
+      1,
+    )
+  }
+
+  /**
+   * Streams as much as is currently possible.
+   *
+   * @returns true if the range is complete, false if the movement has ended, or else the delay
+   *   before the next attempt
+   */
+  async run(): Promise<boolean | Millis> {
+    const { sight, stop } = this.deps
+    while (this.isMoveActive() && !stop.isStopped) {
+      const next = this.sources.next(sight)
+      if (next.kind === 'copied') {
+        this.isComplete = true
+        return true
+      }
+      if (next.kind === 'from' && (await this.streamFrom(next.hostId))) continue
+      if (next.kind === 'waits')
+        this.waitReason = { why: `${this.formatNames(next.for)} to come back`, cause: '' }
+      return this.sources.recordFailure()
+    }
+    return false
+  }
+
+  private async streamFrom(source: HostId): Promise<boolean> {
+    const address = this.deps.sight.addressOf(source)
+    if (address === undefined) {
+      this.waitReason = { why: `the address of ${this.formatNames([source])}`, cause: '' }
+      return false
+    }
+    try {
+      this.sourceFraction = 0
+      for (const [i, span] of this.spans.entries()) {
+        const request = this.createRequest(span, source)
+        const bounds = await fetchWatermarks(address, request, this.deps.rpc)
+        await this.adoptWatermarks(bounds, false)
+        // A refill streams a range that this node already owns. It must not delete local rows,
+        // because the source may have lost some.
+        const gone = this.task.refills === true ? [] : bounds
+        const onComplete = (): Promise<void> => this.adoptWatermarks(bounds, true)
+        const deps = { ...this.createSpanDeps(source), bounds: gone, onComplete }
+        await streamSpan(address, request, this.identifyTransfer(i, source), deps)
+      }
+      this.sources.markCompleted(source)
+      this.sourceFraction = 0
+      this.waitReason = undefined
+      return true
+    } catch (error) {
+      this.waitReason = this.toWaitReason(error, source)
+      // Older sources send no keepalives while rate-limited, so allow more time on the next
+      // attempt.
+      if (error instanceof RpcError && error.trouble === 'timeout')
+        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
+      return false
+    }
+  }
+
+  /**
+   * Adopts the source's repair watermarks, unless the movement has ended by the time the store
+   * applies the change. This node may have deleted the rows by then, and a leftover purge watermark
+   * would make the next transfer of the range discard them.
+   */
+  private async adoptWatermarks(
+    bounds: readonly WatermarkSpan[],
+    isComplete: boolean,
+  ): Promise<void> {
+    for (const each of bounds) {
+      const change = (current: RepairWatermarks): RepairWatermarks =>
+        createWatermarkAdoption(
+          each.bounds,
+          isComplete && this.deps.hasLostRows?.() !== true,
+        )(current)
+      await this.deps.versions.bind([each], (current) =>
+        this.isMoveActive() ? change(current) : current,
+      )
+    }
+  }
+
+  private readonly isMoveActive = (): boolean => this.deps.sight.isUnderWay(this.move)
+
+  private createRequest(span: Span, of: HostId) {
+    return { of, move: this.move, epoch: this.epoch, ...span }
+  }
+
+  private identifyTransfer(span: number, source: HostId): SpanTransfer {
+    const part = `${this.task.keyspace} ${formatRange(this.task.range)} ${span}`
+    return { move: this.move, part, source }
+  }
+
+  private createSpanDeps(source: HostId): SpanTransferDeps {
+    const onRows = (bytes: number, key: Uint8Array): void => {
+      this.bytes += bytes
+      this.waitReason = undefined
+      this.sourceFraction = Math.max(this.sourceFraction, this.fractionAt(key))
+    }
+    const { deps, isMoveActive, timeoutMs } = this
+    return { ...deps, timeoutMs, paces: deps.paces(source), isMoveActive, onRows }
+  }
+
+  private fractionAt(key: Uint8Array): number {
+    const { range } = this.task
+    const share = rangeFraction(range)
+    // A range that wraps around the ring is streamed starting from the minimum token.
+    const first = decodeRowToken(this.spans[0]?.from ?? key) ?? MIN_TOKEN
+    const since =
+      fractionBetween(range.left, decodeRowToken(key) ?? first) - fractionBetween(range.left, first)
+    return (since < 0 ? since + share : since) / share
+  }
+
+  private toWaitReason(error: unknown, source: HostId): WaitReason {
+    if (error instanceof StorageError)
+      return { why: `${error.message} ${error.next}`, cause: classifyStorageError(error) }
+    const name = this.formatNames([source])
+    if (!(error instanceof RpcError)) return { why: `${name}: ${errorMessage(error)}`, cause: '' }
+    const cause = CAUSE_BY_ERROR_CODE[error.code] ?? ''
+    return { why: `${name}: ${error.trouble}, ${error.message}`, cause }
+  }
+
+  private formatNames(hostIds: readonly HostId[]): string {
+    return hostIds.map((hostId) => this.deps.sight.nameOf(hostId)).join(', ')
+  }
+}
+
+/** Maps the error codes of a source's rejection to causes. */
+const CAUSE_BY_ERROR_CODE: Readonly<Record<string, StreamStallCause>> = {
+  'row.damaged': 'row',
+  'storage.damaged': 'damaged',
+  'storage.full': 'full',
+}
+
+function classifyStorageError(error: StorageError): StreamStallCause {
+  if (error instanceof DamagedRow) return 'row'
+  return error.trouble === 'full' || error.trouble === 'damaged' ? error.trouble : ''
+}
+
+// ---- Source selection ----
+
+/**
+ * The retry delay doubles after each failure. The maximum is low, so that a recovered source is
+ * soon noticed.
+ */
+const INITIAL_RETRY_DELAY_MS: Millis = 200
+const MAX_RETRY_DELAY_MS: Millis = 5000
+
+/**
+ * Decides which replica to stream a range from next, when to retry, and when the range is complete.
+ */
+export class SourceSelector {
+  private readonly task: RangeStreamTask
+  /** The sources from which the whole range has been streamed; bounded by the replicas. */
+  private readonly done = new Set<HostId>()
+  private retryDelayMs = INITIAL_RETRY_DELAY_MS
+
+  constructor(task: RangeStreamTask) {
+    this.task = task
+  }
+
+  get completedCount(): number {
+    return this.done.size
+  }
+
+  /** Returns the next step. If the keyspace has been dropped, the range counts as complete. */
+  next(sight: Pick<StreamingView, 'isDown' | 'givesRows' | 'isKept'>): NextSource {
+    const { task, done } = this
+    if (!sight.isKept(task.keyspace)) return { kind: 'copied' }
+    const next = selectNextSource(task, done, (hostId) => !sight.givesRows(hostId))
+    // As a last resort, try replicas whose disk is stale or failing. Their rejection explains what
+    // the transfer is waiting for.
+    return next.kind === 'waits'
+      ? selectNextSource(task, done, (hostId) => sight.isDown(hostId))
+      : next
+  }
+
+  markCompleted(from: HostId): void {
+    this.done.add(from)
+    this.retryDelayMs = INITIAL_RETRY_DELAY_MS
+  }
+
+  /**
+   * Records a failed attempt.
+   * @returns the delay before the next attempt
+   */
+  recordFailure(): Millis {
+    const { retryDelayMs } = this
+    this.retryDelayMs = Math.min(retryDelayMs * 2, MAX_RETRY_DELAY_MS)
+    return retryDelayMs
+  }
+}
+
+/**
+ * The next step in streaming a range. The replica that gives up the range is preferred, because
+ * every acknowledged write then keeps its number of replicas. If that replica is down, enough of
+ * the others are merged to include every write acknowledged at QUORUM, since any single one may
+ * have missed a write.
+ */
+type NextSource =
+  | { readonly kind: 'copied' }
+  | { readonly kind: 'from'; readonly hostId: HostId }
+  | { readonly kind: 'waits'; readonly for: readonly HostId[] }
+
+/**
+ * Chooses the next source for a range.
+ * @param done the sources that have been fully streamed
+ * @param isDown whether a member is unusable as a source
+ */
+export function selectNextSource(
+  task: Pick<RangeStreamTask, 'source' | 'others' | 'quorums'>,
+  done: ReadonlySet<HostId>,
+  isDown: (hostId: HostId) => boolean,
+): NextSource {
+  const { source, others, quorums } = task
+  if (source !== null && done.has(source)) return { kind: 'copied' }
+  if (source !== null && !isDown(source)) return { kind: 'from', hostId: source }
+  const lacking = quorums.filter(
+    ({ of, needed }) => of.filter((hostId) => done.has(hostId)).length < needed,
+  )
+  if (lacking.length === 0) return { kind: 'copied' }
+  const wanted = new Set(lacking.flatMap(({ of }) => of))
+  const left = others.filter((hostId) => wanted.has(hostId) && !done.has(hostId))
+  const next = left.find((hostId) => !isDown(hostId))
+  if (next !== undefined) return { kind: 'from', hostId: next }
+  return { kind: 'waits', for: source === null ? left : [source, ...left] }
+}
+
+// ---- A span from one source ----
+
+/**
+ * Batches written concurrently, so that the stream need not wait for the disk. A batch normally has
+ * up to 256 KiB (`MAX_SCAN_BATCH_BYTES`), for a total of 1 MiB.
+ */
+const MAX_PENDING_WRITES = 4
+/** Bounds how much is streamed again after a crash. */
+const CHECKPOINT_INTERVAL_BYTES = 8 * 1024 * 1024
+/**
+ * The range is retried if the source sends nothing for this long. A rate-limited source sends
+ * keepalives more often. A restarting agent is usually back within this time, and the stream then
+ * resumes where it broke.
+ */
+const SOURCE_TIMEOUT_MS = 15_000
+
+export interface SpanTransferDeps extends TransferDeps {
+  /**
+   * The source's repair watermarks. Rows below its purge watermark that the source lacks were
+   * deleted.
+   */
+  readonly bounds?: readonly WatermarkSpan[]
+  /** The node's and the link's rate limiters. Both apply. */
+  readonly paces: readonly AdaptiveRateLimiter[]
+  /** How long the source may be silent. Defaults to `SOURCE_TIMEOUT_MS`. */
+  readonly timeoutMs?: Millis
+  /**
+   * Whether the movement is still in progress. Once it has ended, this node may delete its rows of
+   * the span.
+   */
+  readonly isMoveActive: () => boolean
+  /** Called for each batch of the first pass, with its size and last key. */
+  readonly onRows: (bytes: number, key: Uint8Array) => void
+  /**
+   * Awaited after all rows have arrived but before the journal records that, because a span
+   * recorded as complete is skipped after a crash.
+   */
+  readonly onComplete?: () => Promise<void>
+}
+
+/**
+ * Streams a span from one source. Resolves when all of the source's rows, or newer versions of
+ * them, are durable here.
+ */
+export async function streamSpan(
+  from: Address,
+  request: StreamingRequest,
+  transferId: SpanTransfer,
+  deps: SpanTransferDeps,
+): Promise<void> {
+  const reached = deps.journal.getProgress(transferId)
+  if (reached?.kind === 'end') return
+  const rest = reached === undefined ? request : { ...request, ...spanAfter(request, reached.key) }
+  await fetchAll(from, rest, deps, (key) =>
+    deps.journal.recordProgress(transferId, { kind: 'key', key }),
+  )
+  await verifyDigests(from, request, deps)
+  await deps.onComplete?.()
+  await deps.journal.recordProgress(transferId, { kind: 'end' })
+}
+
+/**
+ * Fetches the source's repair watermarks for the span: the write barrier, up to which it accepts no
+ * new writes, and the purge watermark, up to which a missing row was deleted. Agents at feature
+ * level 1 have no watermarks and do not know the method.
+ */
+async function fetchWatermarks(
+  from: Address,
+  request: StreamingRequest,
+  rpc: Rpc,
+): Promise<readonly WatermarkSpan[]> {
+  const body = encodeAddressedRequest({ of: request.of, body: encodeStreamingRequest(request) })
+  const bytes = await rpc
+    .ask(from, WATERMARKS_METHOD, body, { timeout: SOURCE_TIMEOUT_MS })
+    .catch((error: unknown) => {
+      if (isUnknownMethodError(error)) return new Uint8Array()
+      throw error
+    })
+  const bounds = decodeWatermarkSpans(bytes)
+  if (bounds === undefined) throw new Error('the source sent malformed repair watermarks')
+  return bounds
+}
+
+interface PendingWrite {
+  readonly done: Promise<void>
+  readonly bytes: number
+  readonly key: Uint8Array
+}
+
+/**
+ * The first pass: streams and stores all rows.
+ * @param checkpoint called with a key up to which all rows are stored
+ */
+async function fetchAll(
+  from: Address,
+  request: StreamingRequest,
+  deps: SpanTransferDeps,
+  checkpoint: (key: Uint8Array) => Promise<void>,
+): Promise<void> {
+  const { versions, onRows } = deps
+  /** In key order. A failed write stays at the head, so that no checkpoint passes it. */
+  const writing: PendingWrite[] = []
+  let bytesSinceCheckpoint = 0
+  let last: Uint8Array | undefined
+  const writeCheckpoint = async (): Promise<void> => {
+    if (last !== undefined && bytesSinceCheckpoint > 0) await checkpoint(last)
+    bytesSinceCheckpoint = 0
+  }
+  const awaitWrites = async (maxPending: number): Promise<void> => {
+    for (
+      let [oldest] = writing;
+      oldest !== undefined && writing.length > maxPending;
+      [oldest] = writing
+    ) {
+      await oldest.done
+      writing.shift()
+      bytesSinceCheckpoint += oldest.bytes
+      last = oldest.key
+      if (bytesSinceCheckpoint >= CHECKPOINT_INTERVAL_BYTES) await writeCheckpoint()
+    }
+  }
+  try {
+    for await (const { bytes, position } of readChunks(from, STREAM_ROWS_METHOD, request, deps)) {
+      await throttle(bytes, deps)
+      const done = versions.mergeRun(decodeRowsOrThrow(bytes))
+      // The error is thrown when the write is awaited later. Until then it must not count as
+      // unhandled.
+      done.catch(() => undefined)
+      writing.push({ done, bytes: bytes.length, key: position })
+      onRows(bytes.length, position)
+      await awaitWrites(MAX_PENDING_WRITES)
+    }
+    await awaitWrites(0)
+  } catch (error) {
+    // Checkpoint for the next attempt. Otherwise a transfer from a slow source might never finish.
+    await awaitWrites(0).catch(() => undefined)
+    await writeCheckpoint().catch(() => undefined)
+    throw error
+  } finally {
+    // After an error, await the other writes too, so that none outlives this function.
+    await Promise.allSettled(writing.map(({ done }) => done))
+  }
+}
+
+/** Yields the chunks that a source sends for a span, skipping keepalives. */
+async function* readChunks(
+  from: Address,
+  method: string,
+  request: StreamingRequest,
+  { rpc, timeoutMs: timeout = SOURCE_TIMEOUT_MS }: SpanTransferDeps,
+): AsyncGenerator<StreamChunk, void> {
+  const body = encodeStreamingRequest({ ...request, isPatient: true })
+  for await (const chunk of rpc.open(from, method, body, { timeout }))
+    if (chunk.bytes.length > 0) yield chunk
+}
+
+/**
+ * Waits for the rate limiters before rows are stored.
+ * @throws {Error} if the movement has ended meanwhile, since the rows would then never be cleaned
+ *   up
+ */
+async function throttle(
+  bytes: Uint8Array,
+  { paces, isMoveActive }: SpanTransferDeps,
+): Promise<void> {
+  for (const pace of paces) await pace.acquire(bytes.length)
+  if (!isMoveActive()) throw new Error('the range movement has ended')
+}
+
+async function verifyDigests(
+  from: Address,
+  request: StreamingRequest,
+  deps: SpanTransferDeps,
+): Promise<void> {
+  const { storage } = deps
+  let rest: Span = request
+  for await (const { bytes, position } of readChunks(from, STREAM_DIGESTS_METHOD, request, deps)) {
+    const { from: next } = spanAfter(request, position)
+    const batch = { from: rest.from, to: next }
+    const fromSource = decodeSpanDigest(bytes)
+    if (fromSource === undefined || !isSameDigest(fromSource, await storage.digest(batch)))
+      await refetchBatch(from, { ...request, ...batch }, deps)
+    rest = { from: next, to: request.to }
+  }
+  await removePurgedRows(rest, new Set(), deps)
+}
+
+/**
+ * Refetches a batch whose digest differed, and checks that the store then has its rows or newer
+ * versions.
+ */
+async function refetchBatch(
+  from: Address,
+  request: StreamingRequest,
+  deps: SpanTransferDeps,
+): Promise<void> {
+  const { versions } = deps
+  /**
+   * The keys of the source's rows, excluding entries that hold only a fencing token; bounded by one
+   * batch.
+   */
+  const fromSource = new Set<string>()
+  for await (const { bytes } of readChunks(from, STREAM_ROWS_METHOD, request, deps)) {
+    await throttle(bytes, deps)
+    const rows = decodeRowsOrThrow(bytes)
+    for (const { key, value } of rows) if (getWatermarkTime(value) > 0) fromSource.add(key.join())
+    await versions.mergeRun(rows)
+    if (await versions.holds(rows)) continue
+    const message = 'The store is missing rows that it reported as written.'
+    throw new StorageError(
+      'damaged',
+      message,
+      'Check its disk. The range movement is waiting for this node.',
+    )
+  }
+  await removePurgedRows(request, fromSource, deps)
+}
+
+/**
+ * Deletes local rows that were deleted elsewhere while this node did not own the range.
+ * @param fromSource the keys that the source has
+ */
+async function removePurgedRows(
+  span: Span,
+  fromSource: ReadonlySet<string>,
+  { storage, versions, bounds = [] }: SpanTransferDeps,
+): Promise<void> {
+  if (bounds.every((each) => each.bounds.floor === 0)) return
+  for await (const batch of storage.scan(span)) {
+    const extra = batch.filter(({ key }) => !fromSource.has(key.join()))
+    const gone = findPurgedRows(extra, bounds)
+    if (gone.length > 0) await versions.remove(gone, () => true)
+  }
+}
+
+function decodeRowsOrThrow(bytes: Uint8Array): Entry[] {
+  const entries = decodeRowBatch(bytes)
+  if (entries === undefined) throw new Error('the source sent malformed rows')
+  return entries
+}
+
+// ---- Repair watermarks on a new replica ----
+
+/**
+ * Returns the watermark update for a new replica. It adopts the write barrier before the first row,
+ * but the purge watermark only after the last: below that watermark a missing row counts as
+ * deleted, and during streaming many rows are still missing.
+ *
+ * @param isComplete whether all rows of the source have been streamed
+ */
+export function createWatermarkAdoption(
+  bounds: RepairWatermarks,
+  isComplete: boolean,
+): (current: RepairWatermarks) => RepairWatermarks {
+  return raiseWatermarksTo(isComplete ? bounds : { promise: bounds.promise })
+}
+
+/**
+ * Returns the rows that a new replica must delete: those that the source lacks and that are at or
+ * below the source's purge watermark. The replica may have owned the range before, and all other
+ * replicas may since have purged the tombstones. A row's fencing token is kept, so that lower
+ * tokens are still rejected.
+ *
+ * @param extra the rows that the new replica has and the source lacks
+ * @param source the source's watermarks for the range
+ */
+export function findPurgedRows(
+  extra: readonly Entry[],
+  source: readonly WatermarkSpan[],
+): readonly Removal[] {
+  return extra.flatMap(({ key, value }) => {
+    const timestampMs = getWatermarkTime(value)
+    if (timestampMs === 0 || timestampMs > findPurgeWatermark(key, source)) return []
+    return [{ key, value, left: getPurgeRemainder(value) }]
+  })
+}
+
+function findPurgeWatermark(key: Uint8Array, source: readonly WatermarkSpan[]): number {
+  const part = source.find(({ from, to }) => {
+    return compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0)
+  })
+  return part?.bounds.floor ?? 0
+}

@@ -1,0 +1,274 @@
+/**
+ * Reads all rows of a cluster for a backup. Each node streams a snapshot of its store, and the
+ * coordinating agent merges the streams. If a node is down or a row is corrupt, enough other
+ * replicas must have the affected rows. Rows that a QUORUM read would treat as deleted are omitted.
+ */
+import { majority, type RingRecord } from '../../../../cluster/record/record.js'
+import { mergeScans } from '../store/merge-scans.js'
+import { DISK_UNCONFIRMED_MESSAGE, type NodeSight } from '../cluster-view.js'
+import { ALL_ROWS, decodeRowKeyspace, decodeRowLocation } from '../row.js'
+import type { VersionedStore } from '../store/versioned-store.js'
+import { getWatermarkTime } from '../store/write-rules.js'
+import {
+  unknownStreamError,
+  type StreamChunk,
+  type Rpc,
+  type Service,
+} from '../../../../base/rpc.js'
+import {
+  DamagedRow,
+  spanAfter,
+  countEntryBytes,
+  successorKey,
+  type Entry,
+  type Span,
+  type Storage,
+} from '../../../../base/storage.js'
+import { getTokenRing } from '../../../../cluster/plan/layout.js'
+import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
+import type { HostId } from '../../../../gossip/identity.js'
+import { forEachUnderReplicatedRange, getPlacement } from '../../../../ring/placement.js'
+import { errorMessage } from '../../../../base/error-details.js'
+import {
+  encodeAddressedRequest,
+  encodeRowBatch,
+  encodeSnapshotChunk,
+  decodeAddressedRequest,
+  decodeSnapshotChunk,
+  type PurgedSpan,
+  type SnapshotChunk,
+} from './streaming-codec.js'
+import { SnapshotSource } from './snapshot-source.js'
+import type { AdaptiveRateLimiter } from '../rate-limiter.js'
+
+const METHOD = 'snapshot/rows'
+/** How long a node may be silent, since it may be waiting for its disk or its rate limiter. */
+const STREAM_OPTIONS = { timeout: 30_000 }
+/**
+ * Requests chunks that include purge watermarks and continue past corrupt rows. Older agents ignore
+ * the flag.
+ */
+const CHUNKED_FORMAT_FLAG = Uint8Array.of(1)
+
+export interface SnapshotsDeps {
+  readonly storage: Storage
+  readonly versions: Pick<VersionedStore, 'boundsNow'>
+  readonly rpc: Rpc
+  readonly sight: NodeSight
+  /** Limits the rate of all rows that this node streams out. */
+  readonly pace: AdaptiveRateLimiter
+}
+
+/** Which members can supply rows for a snapshot (`there`), and which cannot (`away`). */
+export interface SnapshotCoverage {
+  readonly there: readonly HostId[]
+  readonly away: readonly HostId[]
+  /** Keyspaces that may be missing rows, because too many of their replicas are unavailable. */
+  readonly short: readonly string[]
+}
+
+/** Sent while waiting for the rate limiter, so that the reader does not time out. */
+const KEEPALIVE: SnapshotChunk = { floors: [], damaged: [], rows: [] }
+
+/** Called with the label of a keyspace from which a row may be missing. */
+type OnPartialKeyspace = (keyspace: string) => void
+
+type Sources = ReadonlyMap<HostId, SnapshotSource>
+
+export class Snapshots implements Pick<Service, 'stream'> {
+  private readonly deps: SnapshotsDeps
+  /** The number of snapshots currently reading this node's rows. */
+  private readers = 0
+
+  constructor(parts: SnapshotsDeps) {
+    this.deps = parts
+  }
+
+  /** Whether the rows of this node are being read for a snapshot. */
+  get isBeingRead(): boolean {
+    return this.readers > 0
+  }
+
+  /**
+   * Streams this node's rows. A broken stream is not resumed, because it would continue from a
+   * newer snapshot.
+   */
+  async *stream(
+    method: string,
+    body: Uint8Array,
+    from: Uint8Array,
+  ): AsyncGenerator<StreamChunk, void> {
+    const { sight } = this.deps
+    if (method !== METHOD) throw unknownStreamError(method)
+    if (decodeAddressedRequest(body)?.of !== sight.self)
+      throw new Error('the request is addressed to another node')
+    if (from.length > 0)
+      throw new Error('the connection was lost, and a snapshot cannot be resumed')
+    if (!sight.trusted) throw new Error(DISK_UNCONFIRMED_MESSAGE)
+    const isChunkedFormat = decodeAddressedRequest(body)?.body[0] === CHUNKED_FORMAT_FLAG[0]
+    let position: Uint8Array = ALL_ROWS.from
+    for await (const chunk of this.readLocal()) {
+      position = chunk.damaged[0] ?? chunk.rows.at(-1)?.key ?? successorKey(position)
+      if (isChunkedFormat) yield { position, bytes: encodeSnapshotChunk(chunk) }
+      else if (chunk.damaged.length > 0) throw new Error('a row on this node is corrupt')
+      else if (chunk.rows.length > 0) yield { position, bytes: encodeRowBatch(chunk.rows) }
+    }
+  }
+
+  /**
+   * Yields the newest version of each row on the given members, including tombstones.
+   *
+   * @param partial called with the keyspace of each row that too few members can read. If absent,
+   *   such a row is an error
+   * @throws {Error} if a member's stream fails, or a row is unreadable and `partial` is absent
+   */
+  async *mergeRows(
+    hostIds: readonly HostId[],
+    partial?: OnPartialKeyspace,
+  ): AsyncGenerator<Entry, void> {
+    const { self } = this.deps.sight
+    const sources = new Map(
+      hostIds.map((hostId) => {
+        const parts = hostId === self ? this.readLocal() : this.readRemote(hostId)
+        return [hostId, new SnapshotSource(parts)] as const
+      }),
+    )
+    const all = [...sources.values()]
+    for await (const entry of mergeScans(all.map((source) => source.batches()))) {
+      this.checkCorruptRows(sources, partial, entry.key)
+      if (!this.isPurged(entry, sources)) yield entry
+      for (const source of all) source.advancePast(entry.key)
+    }
+    this.checkCorruptRows(sources, partial)
+  }
+
+  /**
+   * Determines which members can supply rows, and whether they cover every keyspace.
+   *
+   * @param partial whether to include this node even if its disk may be stale, as after a start
+   *   without a quorum
+   */
+  checkCoverage(record: RingRecord, partial: boolean): SnapshotCoverage {
+    const { sight } = this.deps
+    const ids = record.members.map(({ hostId }) => hostId)
+    const there = ids.filter((hostId) =>
+      hostId === sight.self ? sight.trusted || partial : sight.givesRows(hostId),
+    )
+    const away = new Set(ids.filter((hostId) => !there.includes(hostId)))
+    const short = record.keyspaces.filter(({ replication }) => {
+      const placement = getPlacement(getTokenRing(record), replication)
+      let least = placement.width
+      forEachUnderReplicatedRange(placement, away, (_, left) => (least = Math.min(least, left)))
+      // Each write is on a majority of the replicas, so the remaining replicas must intersect every
+      // majority.
+      return least + majority(placement.width) <= placement.width
+    })
+    return { there, away: [...away], short: short.map(({ name }) => name) }
+  }
+
+  /**
+   * Checks the corrupt rows up to a key.
+   * @throws {Error} if too few replicas of a row are intact to rule out a missing write, unless
+   *   `partial` is given
+   */
+  private checkCorruptRows(sources: Sources, partial?: OnPartialKeyspace, upTo?: Uint8Array): void {
+    for (const [hostId, source] of sources)
+      for (const key of source.getCorruptKeysUpTo(upTo)) {
+        const replicas = this.findReplicas(key)
+        const intact = replicas.filter((id) => sources.get(id)?.isCorrupt(key) === false)
+        if (intact.length + majority(replicas.length) > replicas.length) continue
+        const keyspace = decodeRowKeyspace(key) ?? ''
+        if (partial === undefined)
+          throw new Error(
+            `a row in keyspace ${keyspace} is corrupt on ${this.deps.sight.nameOf(hostId)}, and too few other replicas have it; use --partial to save the remaining rows`,
+          )
+        partial(keyspace)
+      }
+  }
+
+  /**
+   * Whether a row was deleted and its tombstone purged, so that the members that still have the row
+   * merely missed the deletion. See `Bounds`.
+   */
+  private isPurged({ key, value }: Entry, sources: Sources): boolean {
+    const place = getWatermarkTime(value)
+    const replicas = this.findReplicas(key)
+    const replicaSources = replicas.flatMap((hostId) => sources.get(hostId) ?? [])
+    const isKnownDeleted = replicaSources.some(
+      (source) => !source.has(key) && source.getPurgeWatermark(key) >= place,
+    )
+    // If a majority has the row, the replica without it has lost it.
+    return (
+      isKnownDeleted &&
+      replicaSources.filter((source) => source.has(key)).length < majority(replicas.length)
+    )
+  }
+
+  private findReplicas(key: Uint8Array): readonly HostId[] {
+    const { record } = this.deps.sight
+    const place = decodeRowLocation(key)
+    const places = record && place && getReplicaPlan(record, place)
+    return places?.reads.members.map(({ id }) => id) ?? []
+  }
+
+  private async *readLocal(): AsyncGenerator<SnapshotChunk, void> {
+    this.readers++
+    try {
+      yield* this.scanChunks()
+    } finally {
+      this.readers--
+    }
+  }
+
+  /**
+   * Scans this node's rows, together with the purge watermarks that held from the start of the scan
+   * until each row was read.
+   */
+  private async *scanChunks(): AsyncGenerator<SnapshotChunk, void> {
+    const { storage, versions, pace } = this.deps
+    let floors = await versions.boundsNow()
+    let { from } = ALL_ROWS
+    const upTo = async (to: Uint8Array | null): Promise<readonly PurgedSpan[]> => {
+      // Take the minimum, because a range given away during the scan has lost both its rows and its
+      // watermark.
+      floors = floors.lowered(await versions.boundsNow())
+      const parts = floors.within({ from, to }).filter(({ bounds }) => bounds.floor > 0)
+      from = to ?? from
+      return parts.map((chunk) => ({ from: chunk.from, to: chunk.to, floor: chunk.bounds.floor }))
+    }
+    for (let rest: Span | undefined = ALL_ROWS; rest !== undefined;) {
+      const span: Span = rest
+      rest = undefined
+      try {
+        for await (const batch of storage.scan(span)) {
+          const last = batch.at(-1)
+          if (last === undefined) continue
+          yield* pace.acquireWithKeepalives(countEntryBytes(batch), KEEPALIVE)
+          yield { floors: await upTo(successorKey(last.key)), damaged: [], rows: batch }
+        }
+      } catch (error) {
+        if (!(error instanceof DamagedRow)) throw error
+        rest = spanAfter(ALL_ROWS, error.key)
+        yield { floors: await upTo(rest.from), damaged: [error.key], rows: [] }
+      }
+    }
+    yield { floors: await upTo(null), damaged: [], rows: [] }
+  }
+
+  private async *readRemote(hostId: HostId): AsyncGenerator<SnapshotChunk, void> {
+    const { rpc, sight } = this.deps
+    const address = sight.addressOf(hostId)
+    const name = sight.nameOf(hostId)
+    if (address === undefined) throw new Error(`the address of ${name} is unknown`)
+    const body = encodeAddressedRequest({ of: hostId, body: CHUNKED_FORMAT_FLAG })
+    try {
+      for await (const { bytes } of rpc.open(address, METHOD, body, STREAM_OPTIONS)) {
+        const chunk = decodeSnapshotChunk(bytes)
+        if (chunk === undefined) throw new Error('it sent malformed rows')
+        yield chunk
+      }
+    } catch (error) {
+      throw new Error(`${name}: ${errorMessage(error)}`, { cause: error })
+    }
+  }
+}

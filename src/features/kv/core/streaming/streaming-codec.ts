@@ -1,0 +1,218 @@
+/** Wire formats for range streaming, row handover and snapshots. */
+import { compareBytes } from '../../../../base/byte-order.js'
+import { Reader, Writer } from '../../../../base/bytes.js'
+import {
+  decodePrefix,
+  blob,
+  encodeToBytes,
+  flag,
+  withHeader,
+  list,
+  nullable,
+  remainingBytes,
+  struct,
+  text,
+  u48,
+  varint,
+  type Infer,
+} from '../../../../base/codec.js'
+import { RepairWatermarks, type WatermarkSpan } from '../store/repair-watermarks.js'
+import { isRowSized } from '../row.js'
+import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.js'
+import type { Digest, Entry, Span } from '../../../../base/storage.js'
+
+const MAX_HOST_ID_BYTES = 64
+/** An upper bound on the size of all fields other than keys and rows. */
+const MAX_HEADER_BYTES = 256
+
+const host = text(MAX_HOST_ID_BYTES)
+const key = blob(MAX_STORAGE_KEY_BYTES)
+const span = { from: key, to: nullable(key) }
+
+const request = { of: host, move: text(128), epoch: varint, ...span }
+const Request = struct(request)
+/** Older sources ignore the trailing flag. */
+const RequestWithKeepalive = struct({ ...request, isPatient: flag })
+
+/** Requests a span from a source, on behalf of a range movement. */
+export interface StreamingRequest extends Infer<typeof Request> {
+  /** Whether the requester accepts empty chunks as keepalives. Defaults to false. */
+  readonly isPatient?: boolean
+}
+
+export function encodeStreamingRequest({ isPatient, ...fields }: StreamingRequest): Uint8Array {
+  const size = MAX_HEADER_BYTES + countSpanBytes(fields)
+  if (isPatient === undefined) return encodeToBytes(Request, fields, size)
+  return encodeToBytes(RequestWithKeepalive, { ...fields, isPatient }, size)
+}
+
+export function decodeStreamingRequest(bytes: Uint8Array): StreamingRequest | undefined {
+  return decodePrefix(RequestWithKeepalive, bytes) ?? decodePrefix(Request, bytes)
+}
+
+/**
+ * Wraps a request with the host ID of the intended node, because another node may have taken over
+ * its address.
+ */
+const AddressedRequest = struct({ of: host, body: remainingBytes })
+export type AddressedRequest = Infer<typeof AddressedRequest>
+
+export function encodeAddressedRequest(addressed: AddressedRequest): Uint8Array {
+  return encodeToBytes(AddressedRequest, addressed, MAX_HEADER_BYTES + addressed.body.length)
+}
+
+export function decodeAddressedRequest(bytes: Uint8Array): AddressedRequest | undefined {
+  return decodePrefix(AddressedRequest, bytes)
+}
+
+/** Rows handed over before cleanup, with the sender's epoch. */
+const HandoverRequest = struct({ epoch: varint, by: host, rows: remainingBytes })
+export type HandoverRequest = Infer<typeof HandoverRequest>
+
+export function encodeHandover(handed: HandoverRequest): Uint8Array {
+  return encodeToBytes(HandoverRequest, handed, MAX_HEADER_BYTES + handed.rows.length)
+}
+
+export function decodeHandover(bytes: Uint8Array): HandoverRequest | undefined {
+  return decodePrefix(HandoverRequest, bytes)
+}
+
+const SpanCodec = struct(span)
+/** Older agents ignore the trailing limit. */
+const LimitedSpanCodec = struct({ ...span, most: varint })
+
+export interface DigestRequest extends Span {
+  /**
+   * The responder may stop after this many bytes of keys and values, since its digest must then
+   * differ. If absent, it reads the whole span.
+   */
+  readonly most?: number
+}
+
+export function encodeDigestRequest({ most, ...of }: DigestRequest): Uint8Array {
+  const size = MAX_HEADER_BYTES + countSpanBytes(of)
+  return most === undefined
+    ? encodeToBytes(SpanCodec, of, size)
+    : encodeToBytes(LimitedSpanCodec, { ...of, most }, size)
+}
+
+export function decodeDigestRequest(bytes: Uint8Array): DigestRequest | undefined {
+  return decodePrefix(LimitedSpanCodec, bytes) ?? decodePrefix(SpanCodec, bytes)
+}
+
+const DigestCodec = struct({ entries: varint, bytes: varint, hash: text(64) })
+
+export function encodeSpanDigest(digest: Digest): Uint8Array {
+  return encodeToBytes(DigestCodec, digest, MAX_HEADER_BYTES)
+}
+
+export function decodeSpanDigest(bytes: Uint8Array): Digest | undefined {
+  return decodePrefix(DigestCodec, bytes)
+}
+
+const WatermarkSpanCodec = struct({ ...span, bounds: RepairWatermarks })
+
+/** Encodes the repair watermarks of consecutive spans. */
+export function encodeWatermarkSpans(all: readonly WatermarkSpan[]): Uint8Array {
+  const out = new Writer(all.reduce((sum, each) => sum + countSpanBytes(each) + 24, 0))
+  for (const each of all) WatermarkSpanCodec.write(out, each)
+  return out.take()
+}
+
+export function decodeWatermarkSpans(bytes: Uint8Array): readonly WatermarkSpan[] | undefined {
+  const from = new Reader(bytes)
+  const all: WatermarkSpan[] = []
+  while (from.left > 0 && !from.failed) all.push(WatermarkSpanCodec.read(from))
+  return from.failed ? undefined : all
+}
+
+/**
+ * One chunk of a snapshot stream. Its encoding starts with 0. Older agents send only rows, so their
+ * chunks start with a key length, which is never 0.
+ */
+export interface SnapshotChunk {
+  /**
+   * The sender's purge watermarks for the keys since the previous chunk. A row that the sender
+   * lacks, with a timestamp up to the watermark, was deleted.
+   */
+  readonly floors: readonly PurgedSpan[]
+  /** The storage keys of corrupt rows on the sender. */
+  readonly damaged: readonly Uint8Array[]
+  readonly rows: readonly Entry[]
+}
+
+export interface PurgedSpan extends Span {
+  /** The purge watermark, in epoch milliseconds. */
+  readonly floor: number
+}
+
+/**
+ * Limits the watermarks in one chunk. Omitting some is safe, because a watermark can only cause a
+ * row to be treated as deleted.
+ */
+const MAX_PURGED_SPANS_BYTES = 128 * 1024
+const MAX_PURGED_SPANS = 10_000
+const SnapshotChunkCodec = withHeader(
+  [0],
+  struct({
+    floors: list(struct({ ...span, floor: u48 }), MAX_PURGED_SPANS),
+    damaged: list(key, 1),
+    rows: remainingBytes,
+  }),
+)
+
+export function encodeSnapshotChunk({ floors, damaged, rows }: SnapshotChunk): Uint8Array {
+  const sizes = floors.map((each) => countSpanBytes(each) + 16)
+  let bytesLeft = MAX_PURGED_SPANS_BYTES
+  const some = floors.slice(0, MAX_PURGED_SPANS).filter((_, i) => (bytesLeft -= sizes[i] ?? 0) >= 0)
+  const bytes = encodeRowBatch(rows)
+  const keys = damaged.reduce((sum, { length }) => sum + length, 0)
+  const most = MAX_HEADER_BYTES + MAX_PURGED_SPANS_BYTES + keys + bytes.length
+  return encodeToBytes(SnapshotChunkCodec, { floors: some, damaged, rows: bytes }, most)
+}
+
+export function decodeSnapshotChunk(bytes: Uint8Array): SnapshotChunk | undefined {
+  const chunk =
+    bytes[0] === 0
+      ? decodePrefix(SnapshotChunkCodec, bytes)
+      : { floors: [], damaged: [], rows: bytes }
+  const rows = chunk && decodeRowBatch(chunk.rows)
+  return chunk && rows && { ...chunk, rows }
+}
+
+function countSpanBytes({ from, to }: Span): number {
+  return from.length + (to?.length ?? 0)
+}
+
+/** Encodes rows as consecutive length-prefixed keys and values. */
+export function encodeRowBatch(entries: readonly Entry[]): Uint8Array {
+  const out = new Writer(
+    entries.reduce((sum, { key, value }) => sum + key.length + value.length + 10, 0),
+  )
+  for (const { key, value } of entries) {
+    out.blob(key)
+    out.blob(value)
+  }
+  return out.take()
+}
+
+/**
+ * Decodes rows as views into `bytes`. Returns undefined unless they are well-formed and in key
+ * order. Entries too small to be rows are rejected, because a malformed message could otherwise
+ * allocate millions of objects.
+ */
+export function decodeRowBatch(bytes: Uint8Array): Entry[] | undefined {
+  const from = new Reader(bytes)
+  const entries: Entry[] = []
+  let last: Uint8Array = new Uint8Array()
+  while (from.left > 0) {
+    const entry = {
+      key: from.view(MAX_STORAGE_KEY_BYTES),
+      value: from.view(MAX_STORAGE_VALUE_BYTES),
+    }
+    if (from.failed || !isRowSized(entry) || compareBytes(last, entry.key) >= 0) return undefined
+    entries.push(entry)
+    last = entry.key
+  }
+  return entries
+}

@@ -1,0 +1,212 @@
+/**
+ * The source side of range streaming. Streams the rows of a span, or their digests, under this
+ * node's rate limit. Also accepts rows that other nodes hand over before deleting them. A source
+ * serves a movement only once it has reached the movement's epoch, because from then on every write
+ * that it acknowledges also goes to the new replica.
+ */
+import { Digester, digestEntries, type Hash } from '../digester.js'
+import type { VersionedStore } from '../store/versioned-store.js'
+import {
+  RpcError,
+  UNKNOWN_METHOD_CODE,
+  unknownMethodError,
+  unknownStreamError,
+  type StreamChunk,
+  type Service,
+} from '../../../../base/rpc.js'
+import {
+  spanAfter,
+  DamagedRow,
+  countEntryBytes,
+  type Entry,
+  type Storage,
+} from '../../../../base/storage.js'
+import {
+  DISK_UNCONFIRMED_MESSAGE,
+  type StreamingView,
+  type HandoverOrigin,
+} from '../cluster-view.js'
+import {
+  encodeWatermarkSpans,
+  encodeSpanDigest,
+  encodeRowBatch,
+  decodeAddressedRequest,
+  decodeDigestRequest,
+  decodeHandover,
+  decodeStreamingRequest,
+  decodeRowBatch,
+  type StreamingRequest,
+} from './streaming-codec.js'
+import { drainIterator, type AdaptiveRateLimiter } from '../rate-limiter.js'
+
+/**
+ * RPC method names. `STREAM_ROWS_METHOD` streams a span's rows, `STREAM_DIGESTS_METHOD` streams one
+ * digest per batch, and `SPAN_DIGEST_METHOD` returns one digest for the whole span.
+ */
+export const STREAM_ROWS_METHOD = 'copy/rows'
+export const STREAM_DIGESTS_METHOD = 'copy/digests'
+export const SPAN_DIGEST_METHOD = 'copy/digest'
+export const HANDOVER_METHOD = 'copy/hand'
+/** Returns the repair watermarks of a span that is being streamed. */
+export const WATERMARKS_METHOD = 'copy/bounds'
+/**
+ * Handover from older agents, which send no epoch. The receiver's own ring record is used instead.
+ */
+export const LEGACY_HANDOVER_METHOD = 'copy/take'
+
+/** An empty chunk, which shows that the source is alive while it waits for its rate limiter. */
+const KEEPALIVE = new Uint8Array()
+
+export interface StreamingSourceDeps {
+  readonly storage: Storage
+  readonly versions: VersionedStore
+  readonly sight: StreamingView
+  /** Limits the rate of all rows that this node streams out. */
+  readonly pace: AdaptiveRateLimiter
+  readonly hash?: () => Hash
+}
+
+export class StreamingSource implements Service {
+  private readonly deps: StreamingSourceDeps
+
+  constructor(parts: StreamingSourceDeps) {
+    this.deps = parts
+  }
+
+  stream(method: string, body: Uint8Array, from: Uint8Array): AsyncIterable<StreamChunk> {
+    if (method === STREAM_ROWS_METHOD) return this.streamBatches(body, from, encodeRowBatch)
+    const { hash } = this.deps
+    if (method === STREAM_DIGESTS_METHOD)
+      return this.streamBatches(body, from, (batch) => encodeSpanDigest(digestEntries(batch, hash)))
+    throw unknownStreamError(method)
+  }
+
+  answer(method: string, bytes: Uint8Array): Promise<Uint8Array> {
+    const request = decodeAddressedRequest(bytes)
+    if (request === undefined) return Promise.reject(new Error('malformed request'))
+    const { of, body } = request
+    if (of !== this.deps.sight.self)
+      return Promise.reject(new Error(`the request is addressed to another node (${of})`))
+    if (method === SPAN_DIGEST_METHOD) return this.handleDigest(body).catch(toMismatchDigest)
+    if (method === HANDOVER_METHOD) return this.handleHandover(body)
+    if (method === WATERMARKS_METHOD) return this.handleWatermarks(body)
+    if (method === LEGACY_HANDOVER_METHOD) return this.mergeHandedRows(body)
+    return Promise.reject(unknownMethodError(method))
+  }
+
+  /** Scans the requested span, and yields one chunk per batch, encoded by `encodeBatch`. */
+  private async *streamBatches(
+    body: Uint8Array,
+    from: Uint8Array,
+    encodeBatch: (batch: readonly Entry[]) => Uint8Array,
+  ): AsyncGenerator<StreamChunk, void, undefined> {
+    const span = this.validateRequest(body)
+    const rest = from.length === 0 ? span : spanAfter(span, from)
+    const { storage, pace } = this.deps
+    let position = from
+    for await (const batch of storage.scan(rest)) {
+      const last = batch[batch.length - 1]
+      if (last === undefined) continue
+      const bytes = encodeBatch(batch)
+      // Charge the size of the rows even when sending digests, because the disk has to read them.
+      const waiting = pace.acquireWithKeepalives(countEntryBytes(batch), {
+        position,
+        bytes: KEEPALIVE,
+      })
+      if (span.isPatient === true) yield* waiting
+      else await drainIterator(waiting)
+      this.validateRequest(body)
+      position = last.key
+      yield { position, bytes }
+    }
+  }
+
+  /**
+   * Decodes a streaming request.
+   * @throws {Error} if this node may not serve it at present
+   */
+  private validateRequest(body: Uint8Array): StreamingRequest {
+    const request = decodeStreamingRequest(body)
+    if (request === undefined) throw new Error('malformed streaming request')
+    const rejection = findStreamingRejection(request, this.deps.sight)
+    if (rejection !== undefined) throw new Error(rejection)
+    return request
+  }
+
+  private async handleDigest(body: Uint8Array): Promise<Uint8Array> {
+    const request = decodeDigestRequest(body)
+    if (request === undefined) throw new Error('malformed key range')
+    const { storage, hash } = this.deps
+    if (request.most === undefined) return encodeSpanDigest(await storage.digest(request))
+    const digester = new Digester(hash?.())
+    let bytes = 0
+    for await (const batch of storage.scan(request)) {
+      bytes += countEntryBytes(batch)
+      if (bytes > request.most) return encodeSpanDigest({ entries: 0, bytes, hash: '' })
+      for (const entry of batch) digester.add(entry)
+    }
+    return encodeSpanDigest(digester.digest())
+  }
+
+  private async handleWatermarks(body: Uint8Array): Promise<Uint8Array> {
+    const span = this.validateRequest(body)
+    return encodeWatermarkSpans((await this.deps.versions.boundsNow()).within(span))
+  }
+
+  private async handleHandover(body: Uint8Array): Promise<Uint8Array> {
+    const handover = decodeHandover(body)
+    if (handover === undefined) throw new Error('malformed rows')
+    return this.mergeHandedRows(handover.rows, handover)
+  }
+
+  private async mergeHandedRows(body: Uint8Array, origin?: HandoverOrigin): Promise<Uint8Array> {
+    const entries = decodeRowBatch(body)
+    if (entries === undefined) throw new Error('malformed rows')
+    this.checkHandoverFence(entries, origin)
+    await this.deps.versions.mergeRun(entries, true)
+    // If the range moved during the write, its new replica may lack these rows. Failing makes the
+    // sender resend them.
+    this.checkHandoverFence(entries, origin)
+    return new Uint8Array()
+  }
+
+  private checkHandoverFence(entries: readonly Entry[], origin?: HandoverOrigin): void {
+    const rejection = this.deps.sight.objectionToRows(entries, origin)
+    if (rejection !== undefined) throw new Error(rejection)
+  }
+}
+
+/**
+ * Turns a corrupt-row error into a digest that matches no other, so that the requester hands over
+ * its rows and continues.
+ */
+function toMismatchDigest(error: unknown): Uint8Array {
+  if (!(error instanceof DamagedRow)) throw error
+  return encodeSpanDigest({ entries: 0, bytes: 0, hash: '' })
+}
+
+/**
+ * Checks whether a node may act as a streaming source. It must have reached the epoch at which the
+ * movement began. From then on every write that it acknowledges also goes to the new replica, so
+ * the stream and the writes together miss nothing.
+ *
+ * @returns the reason for rejecting the request, which may be temporary, or undefined if it is
+ *   allowed
+ */
+export function findStreamingRejection(
+  { of, move, epoch }: Pick<StreamingRequest, 'of' | 'move' | 'epoch'>,
+  node: Pick<StreamingView, 'self' | 'epoch' | 'trusted' | 'isUnderWay'>,
+): string | undefined {
+  // Another node, without the rows, may have taken over the source's address.
+  if (of !== node.self) return `this node is not the streaming source (${of})`
+  if (!node.trusted) return DISK_UNCONFIRMED_MESSAGE
+  if (node.epoch < epoch) return `this node is still at epoch ${node.epoch}`
+  return node.isUnderWay(move)
+    ? undefined
+    : `range movement ${move} is not in progress on this node`
+}
+
+/** Whether the peer rejected a request because its version does not have that method. */
+export function isUnknownMethodError(error: unknown): boolean {
+  return error instanceof RpcError && error.code === UNKNOWN_METHOD_CODE
+}

@@ -1,0 +1,142 @@
+/** Implements the `murmur local` commands. */
+import { relative, resolve } from 'node:path'
+import { withFileLock } from '../../security/cli/file-lock.js'
+import { formatTable } from '../../../cli/layout/table.js'
+import { runAbortable, type CommandContext } from '../../../cli/command-context.js'
+import {
+  addAgent,
+  requireLocalAgent,
+  formatApiFlag,
+  discardFailedAgent,
+  killAgent,
+  listLocalAgents,
+} from './cluster.js'
+import { listRunningAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
+import { getInvocationName } from './invocation.js'
+import type { UpOptions } from './options.js'
+import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
+import { fetchLocalEpoch, waitForOwnership } from './join-wait.js'
+import { stopAll } from './stop-all.js'
+import { waitForConvergence } from './convergence.js'
+
+export class LocalCommands {
+  private readonly dir: string
+  /** The directory as it is printed: relative to the working directory. */
+  private readonly shownDir: string
+  private readonly context: CommandContext
+
+  constructor(dir: string, context: CommandContext) {
+    this.context = context
+    this.dir = resolve(context.cwd, dir)
+    this.shownDir = relative(context.cwd, this.dir) || '.'
+  }
+
+  async up(options: UpOptions, flags: readonly string[]): Promise<void> {
+    const { LocalUp } = await import('./up.js')
+    await new LocalUp(this.dir, this.context).run(options, flags)
+  }
+
+  async down(): Promise<void> {
+    requireLocalState(this.dir)
+    this.print(await runAbortable(this.context, (force) => stopAll(this.dir, this.shownDir, force)))
+  }
+
+  async kill(names: readonly string[]): Promise<void> {
+    const killed: LocalAgent[] = []
+    try {
+      for (const { name } of this.resolveAgents(names))
+        await withFileLock(this.dir, async () => {
+          const agent = requireLocalAgent(this.dir, name)
+          await killAgent(this.dir, agent)
+          killed.push(agent)
+        })
+    } finally {
+      // Print at the end, because the advice depends on which agents are still running.
+      for (const agent of killed) this.print(this.formatKilled(agent))
+    }
+  }
+
+  private formatKilled({ name, pid }: LocalAgent): string {
+    const killed = `Killed ${name} (process ${String(pid)})`
+    if (listRunningAgents(this.dir).length === 0) return `${killed}; no agent is left.`
+    const explain = `${getInvocationName()} explain ${name}${formatApiFlag(this.dir, this.context.cwd)}`
+    return `${killed}. The other nodes detect this within seconds; see \`${explain}\`.`
+  }
+
+  async restart(names: readonly string[]): Promise<void> {
+    const agents = this.resolveAgents(names)
+    // Hold the lock: two processes of one agent would compete for its ports, and only one PID would
+    // be recorded.
+    const started = await withFileLock(this.dir, async () => {
+      const present = agents.map(({ name }) => requireLocalAgent(this.dir, name))
+      await stopAgents(this.dir, present, new AbortController().signal)
+      const state = requireLocalState(this.dir)
+      return present.map((agent) => startAndRecordAgent(state, agent, this.dir))
+    })
+    await this.waitUntilSeenByAll(started, 'is up again')
+  }
+
+  /**
+   * Looks up agents by name. Duplicates are dropped, since two processes of one agent would compete
+   * for its ports.
+   */
+  private resolveAgents(names: readonly string[]): LocalAgent[] {
+    return [...new Set(names)].map((name) => requireLocalAgent(this.dir, name))
+  }
+
+  async add(flags: readonly string[]): Promise<void> {
+    const since = await fetchLocalEpoch(this.dir)
+    const agent = await withFileLock(this.dir, () => addAgent(this.dir, flags))
+    await this.waitUntilSeenByAll([agent], 'is up').catch(async (thrown: unknown) => {
+      await withFileLock(this.dir, () => {
+        discardFailedAgent(this.dir, agent)
+        return Promise.resolve()
+      })
+      throw thrown
+    })
+    const say = (text: string): void => this.print(text)
+    await runAbortable(this.context, (stop) =>
+      waitForOwnership(this.dir, agent, since, { stop, say }),
+    )
+  }
+
+  list(json: boolean): void {
+    const agents = listLocalAgents(this.dir)
+    if (json) {
+      this.print(JSON.stringify(agents, null, 2))
+      return
+    }
+    if (agents.length === 0) {
+      this.print(`There is no local cluster in ${this.shownDir}.`)
+      return
+    }
+    const rows = agents.map((agent) => [
+      agent.name,
+      agent.pid === null ? '-' : String(agent.pid),
+      agent.running ? 'running' : 'stopped',
+      agent.bind,
+      agent.api,
+      relative(this.context.cwd, agent.dataDir),
+    ])
+    const lines = formatTable([['Name', 'PID', 'State', 'Gossip', 'API', 'Data'], ...rows])
+    this.print(lines.join('\n'))
+  }
+
+  /** Waits until all running agents see the newly started ones, then prints their addresses. */
+  private async waitUntilSeenByAll(started: readonly LocalAgent[], phrase: string): Promise<void> {
+    const running = listRunningAgents(this.dir)
+    const others = started.filter(({ name }) => !running.some((other) => other.name === name))
+    const status = await runAbortable(this.context, (stop) =>
+      waitForConvergence(this.dir, [...running, ...others], stop),
+    )
+    const all = running.length === 1 ? '' : `, and all ${running.length} agents see it`
+    for (const { name, bind, api, pid } of started) {
+      const seen = status === undefined ? 'was started' : `${phrase}${all}`
+      this.print(`${name} ${seen} (process ${String(pid)}, gossip ${bind}, API ${api}).`)
+    }
+  }
+
+  private print(text: string): void {
+    this.context.out.write(`${text}\n`)
+  }
+}

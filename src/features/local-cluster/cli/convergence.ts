@@ -1,0 +1,179 @@
+/** Waits for a local cluster to converge (every agent sees all others up) and to become stable. */
+import { resolve } from 'node:path'
+import { command, msg } from '../../../base/message.js'
+import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
+import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.js'
+import { abortableSleep } from '../../../client/when-aborted.js'
+import { getApiArguments } from './cluster.js'
+import { isRunning, readStderrTail } from './process.js'
+import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
+
+const POLL_MS = 100
+/** Limited because each response lists every agent of the cluster. */
+const MAX_CONCURRENT_QUERIES = 5
+/** The time allowed for convergence, on top of a startup allowance for each agent. */
+const CONVERGENCE_TIMEOUT_MS = 60_000
+const STARTUP_MS_PER_AGENT = 2000
+/** The time allowed for a converged cluster to become stable, or to bootstrap a ring. */
+const STABILIZE_TIMEOUT_MS = 3000
+const BOOTSTRAP_TIMEOUT_MS = 10_000
+/** How long a status may still count critical findings from before the agents had met. */
+const STALE_FINDINGS_MS = 2000
+
+/** Returns an agent's status, or undefined if the request fails. */
+export async function tryFetchStatus(agent: LocalAgent): Promise<ClusterStatus | undefined> {
+  return pollStatus(agent).catch(() => undefined)
+}
+
+/**
+ * Like `tryFetchStatus`, but reports errors that waiting cannot fix.
+ * @throws {CommandFailure} if the agent rejects the API token or uses a reserved port
+ */
+async function pollStatus(agent: LocalAgent): Promise<ClusterStatus | undefined> {
+  return callAgent(parseApiUrl(agent.api), 'GET /v1/status', {}).catch((thrown: unknown) => {
+    if (thrown instanceof ReservedPortFailure)
+      throw new CommandFailure(
+        `Cannot connect to ${agent.name} at ${agent.api}: the port is reserved for another ` +
+          'protocol. Stop the cluster and start it with another --base-port.',
+      )
+    if (!(thrown instanceof CommandFailure) || !thrown.code.startsWith('token.')) return undefined
+    throw new CommandFailure(
+      msg`The agents are running. ${thrown.unrendered}`,
+      undefined,
+      thrown.code,
+    )
+  })
+}
+
+/**
+ * Waits until each of the agents sees all of them up.
+ *
+ * @returns the status from one of the agents, or undefined if `stop` aborts
+ * @throws {CommandFailure} if an agent exits, or on timeout
+ */
+export async function waitForConvergence(
+  dir: string,
+  agents: readonly LocalAgent[],
+  stop: AbortSignal,
+  timeoutMs = CONVERGENCE_TIMEOUT_MS + STARTUP_MS_PER_AGENT * agents.length,
+): Promise<ClusterStatus | undefined> {
+  const names = agents.map((agent) => agent.name)
+  const end = performance.now() + timeoutMs
+  // The agents that do not see all others yet.
+  let pending = agents
+  while (!stop.aborted) {
+    const queried = pending.slice(0, MAX_CONCURRENT_QUERIES)
+    const statuses = await Promise.all(queried.map(pollStatus))
+    const hasConverged = (status?: ClusterStatus): boolean =>
+      status !== undefined && seesAllUp(status, names)
+    pending = pending.filter((_, i) => i >= MAX_CONCURRENT_QUERIES || !hasConverged(statuses[i]))
+    if (pending.length === 0) return statuses[0]
+    for (const agent of agents) checkStillRunning(dir, agent)
+    if (performance.now() > end) throw notConvergedError(dir, queried, statuses)
+    await abortableSleep(POLL_MS, stop)
+  }
+  return undefined
+}
+
+/** An agent exited because its node has been removed or replaced. */
+class AgentBanned extends CommandFailure {
+  readonly agent: LocalAgent
+
+  constructor(sentence: string, agent: LocalAgent) {
+    super(sentence)
+    this.agent = agent
+  }
+}
+
+/**
+ * Like `waitForConvergence`, but continues without nodes that were removed or replaced. These
+ * cannot be identified in advance from their data directories, because they learn of their removal
+ * from peers.
+ *
+ * @param print prints a line for each such node
+ */
+export async function waitForClusterStart(
+  dir: string,
+  agents: readonly LocalAgent[],
+  stop: AbortSignal,
+  print: (line: string) => void,
+): Promise<ClusterStatus | undefined> {
+  try {
+    return await waitForConvergence(dir, agents, stop)
+  } catch (thrown) {
+    if (!(thrown instanceof AgentBanned) || agents.length === 1) throw thrown
+    const { agent } = thrown
+    print(`${agent.name} was removed or replaced and has exited. Continuing without it.`)
+    return waitForClusterStart(
+      dir,
+      agents.filter((other) => other !== agent),
+      stop,
+      print,
+    )
+  }
+}
+
+export function seesAllUp(status: ClusterStatus, names: readonly string[]): boolean {
+  const up = new Set(status.nodes.filter((n) => n.liveness === 'up').map((n) => n.name))
+  return names.every((name) => up.has(name))
+}
+
+/**
+ * Waits until a cluster has converged and is stable. Failing to become stable in time is not an
+ * error; the returned status shows it.
+ *
+ * @param expectBootstrap whether to also wait for the ring to be bootstrapped
+ * @returns the last status, or undefined if `stop` aborts
+ */
+export async function waitForStableCluster(
+  dir: string,
+  agents: readonly LocalAgent[],
+  stop: AbortSignal,
+  expectBootstrap: boolean,
+  print: (line: string) => void,
+): Promise<ClusterStatus | undefined> {
+  let status = await waitForClusterStart(dir, agents, stop, print)
+  const formed = performance.now()
+  const end = formed + (expectBootstrap ? BOOTSTRAP_TIMEOUT_MS : STABILIZE_TIMEOUT_MS)
+  const isPending = ({ settled, epoch, grave = 0 }: ClusterStatus): boolean =>
+    !settled ||
+    (expectBootstrap && epoch === null) ||
+    (grave > 0 && performance.now() < formed + STALE_FINDINGS_MS)
+  const first = agents.find((agent) => isRunning(agent, dir))
+  while (first !== undefined && status && isPending(status) && performance.now() < end) {
+    await abortableSleep(POLL_MS, stop)
+    status = stop.aborted ? undefined : ((await tryFetchStatus(first)) ?? status)
+  }
+  return status
+}
+
+function notConvergedError(
+  dir: string,
+  agents: readonly LocalAgent[],
+  statuses: readonly (ClusterStatus | undefined)[],
+): CommandFailure {
+  const silent = agents.filter((_, i) => statuses[i] === undefined).map((agent) => agent.name)
+  const why =
+    silent.length > 0
+      ? `there is no response from ${silent.join(', ')}`
+      : 'they do not all see each other yet'
+  return new CommandFailure(
+    msg`The agents are running, but ${why}. Check
+      ${command('status', ...getApiArguments(dir))} or their logs in ${dir}.`,
+  )
+}
+
+function checkStillRunning(dir: string, agent: LocalAgent): void {
+  if (isRunning(agent, dir)) return
+  // `murmur local kill` or `down` may have stopped the agent on purpose, in which case its PID has
+  // been cleared.
+  if (readLocalState(dir)?.agents.find((other) => other.name === agent.name)?.pid !== agent.pid)
+    return
+  const stderrTail = readStderrTail(dir, agent.name)
+  const why = stderrTail === '' ? '' : `: ${stderrTail}`
+  const sentence = `${agent.name} exited unexpectedly${why} (logs: ${resolve(dir, agent.name, 'log')}).`
+  throw stderrTail.includes('self.banned')
+    ? new AgentBanned(sentence, agent)
+    : new CommandFailure(sentence)
+}

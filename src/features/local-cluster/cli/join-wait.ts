@@ -1,0 +1,127 @@
+/**
+ * For `murmur local add`: waits until the new agent owns part of the ring, printing each new epoch.
+ */
+import { command, msg } from '../../../base/message.js'
+import { escapeText } from '../../../base/escape-text.js'
+import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
+import { CommandFailure } from '../../../cli/failure.js'
+import { buildHttpRequest } from '../../../client/route-types.js'
+import { followAgent } from '../../../cli/client/follow.js'
+import { renderReceivedAdvice, createCommandStyle } from '../../../cli/client/command-style.js'
+import { abortableSleep } from '../../../client/when-aborted.js'
+import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
+import { formatWaitReasons } from '../../../cli/layout/names.js'
+import { getApiArguments, findRequiredApi, listRunningAgents } from './cluster.js'
+import { getDirArguments } from './invocation.js'
+import { isRunning, readStderrTail } from './process.js'
+import { statePath, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
+import { tryFetchStatus } from './convergence.js'
+
+const POLL_MS = 100
+/** The reason for waiting is printed only after this many polls, since most waits end sooner. */
+const POLLS_BEFORE_NOTICE = 20
+
+/**
+ * Waits until an agent owns tokens. Returns at once if there is no ring.
+ *
+ * @param since the epoch before the agent was started; only later epochs are printed
+ * @throws {CommandFailure} if the join was rejected or the agent exited
+ */
+export async function waitForOwnership(
+  dir: string,
+  agent: LocalAgent,
+  since: number,
+  { stop, say }: { readonly stop: AbortSignal; readonly say: (line: string) => void },
+): Promise<void> {
+  let last = since
+  let wait = { what: '', looks: 0 }
+  let rejection: string | undefined
+  const finished = new AbortController()
+  waitForRejection(agent, finished.signal).then(
+    (why) => (rejection = why),
+    () => undefined,
+  )
+  try {
+    while (!stop.aborted) {
+      if (rejection !== undefined) throw joinRejectedError(dir, agent, rejection)
+      const queried = listRunningAgents(dir).find(({ name }) => name !== agent.name) ?? agent
+      const status = await tryFetchStatus(queried)
+      if (status?.epoch === null) return
+      if (!isRunning(agent, dir)) throw agentExitedError(dir, agent)
+      const owned = status && formatOwnership(status, agent.name)
+      const cluster = await callAgent(parseApiUrl(queried.api), 'GET /v1/cluster', {}).catch(
+        () => undefined,
+      )
+      const epoch = cluster?.epoch ?? last
+      if (cluster !== undefined && epoch > last)
+        say(`Epoch ${epoch}: ${escapeText(cluster.why.join('; '))}.`)
+      last = epoch
+      if (owned !== undefined) {
+        say(owned)
+        return
+      }
+      const what = escapeText(formatWaitReasons(status?.waitingFor ?? []).join(', '))
+      wait = { what, looks: what === wait.what ? wait.looks + 1 : 0 }
+      if (what !== '' && wait.looks === POLLS_BEFORE_NOTICE) say(`Waiting for ${what}.`)
+      await abortableSleep(POLL_MS, stop)
+    }
+  } finally {
+    finished.abort()
+  }
+  say(
+    msg`Stopped waiting; ${agent.name} is still joining. See
+    ${command('moves', ...getApiArguments(dir))}.`.text,
+  )
+}
+
+/** Returns the ring epoch of a local cluster, or 0 if it has no ring or no running agent. */
+export async function fetchLocalEpoch(dir: string): Promise<number> {
+  const [first] = listRunningAgents(dir)
+  return (first && (await tryFetchStatus(first))?.epoch) ?? 0
+}
+
+/**
+ * Resolves to the reason if the agent's join is rejected. Reads all events since the agent started,
+ * because the rejection may precede this call.
+ */
+async function waitForRejection(agent: LocalAgent, stop: AbortSignal): Promise<string | undefined> {
+  const { path } = buildHttpRequest('GET /v1/events', { types: 'ring.refused' })
+  const lost = (): void => undefined
+  const events = followAgent({
+    url: parseApiUrl(agent.api),
+    path,
+    stop,
+    last: '0-0',
+    onDisconnect: lost,
+  })
+  for await (const { data } of events) {
+    const event = parseDisplayEvent(data)
+    if (event !== undefined) return String(event['reason'])
+  }
+  return undefined
+}
+
+/** Describes what the agent owns. Returns undefined until it is a member with tokens. */
+function formatOwnership({ epoch, nodes }: ClusterStatus, name: string): string | undefined {
+  const node = nodes.find((each) => each.name === name && each.state === 'normal')
+  if (epoch === null || node === undefined || node.tokens === 0) return undefined
+  const share = `${((node.owns ?? 0) * 100).toFixed(1)}%`
+  return `${name} owns ${share} of the ring with ${node.tokens} tokens, at epoch ${epoch}.`
+}
+
+/**
+ * The reason may suggest other flags. No `murmur local` command changes the flags of an existing
+ * agent, so the message points to the state file.
+ */
+function joinRejectedError(dir: string, { name }: LocalAgent, why: string): CommandFailure {
+  return new CommandFailure(
+    msg`${name} was not allowed to join: ${renderReceivedAdvice(why, createCommandStyle(findRequiredApi(dir)))} To change its
+      flags, edit ${statePath(dir)} and run
+      ${command('local restart', name, ...getDirArguments(dir))}.`,
+  )
+}
+
+function agentExitedError(dir: string, { name }: LocalAgent): CommandFailure {
+  return new CommandFailure(`${name} exited unexpectedly: ${readStderrTail(dir, name)}`)
+}

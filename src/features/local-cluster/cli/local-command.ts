@@ -1,0 +1,143 @@
+/**
+ * Names, flags and help of `murmur local`, which runs a cluster of real agent processes on this
+ * machine. The implementations are imported lazily.
+ */
+import type { Command } from 'commander'
+import type { LocalOptions, UpOptions } from './options.js'
+import type { LocalCommands } from './commands.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+import { LOCAL_DIR } from '../../../cli/client/local-cluster-directory.js'
+import { secondsParser, integerParser } from '../../../cli/numbers.js'
+
+/** The limit is far above what one machine runs well. It exists to reject typos such as 5000. */
+const parseAgentCount = integerParser(1, 200)
+const parseBasePort = integerParser(1024, 65535)
+const parseRunSeconds = secondsParser(0.1, 86400)
+
+const NOTES = `
+Agents are named n1, n2, ... and run as separate processes, with data and logs in DIR/NAME. n1 uses
+ports 7946 (gossip) and 7980 (API), n2 uses 7947 and 7981, and so on; --base-port shifts them all.
+
+Examples:
+  murmur local up --watch          five agents with a live view; Ctrl-C stops them
+  murmur local up -n 3 --detach    three agents in the background
+  murmur local kill n3             crash n3, then try: murmur explain n3
+  murmur local restart n3
+  murmur local down
+`
+
+export function addLocalCommand(program: Command, context: CommandContext): void {
+  const local = program
+    .command('local')
+    .description('run a development cluster on this machine')
+    .addHelpText('after', NOTES)
+  defineUpCommand(local, context)
+  withDir(local.command('down'))
+    .description('stop all agents and keep their data')
+    .action(async ({ dir }: LocalOptions) => (await loadLocalCommands(dir, context)).down())
+  defineAgentListCommand(
+    local,
+    context,
+    'kill',
+    'kill agents with SIGKILL to simulate a crash',
+    (commands, names) => commands.kill(names),
+  )
+  defineAgentListCommand(
+    local,
+    context,
+    'restart',
+    'start agents again, stopping them first if necessary',
+    (commands, names) => commands.restart(names),
+  )
+  defineAddCommand(local, context)
+  defineListCommand(local, context)
+}
+
+function defineUpCommand(local: Command, context: CommandContext): void {
+  withDir(local.command('up'))
+    .description('start a cluster and run it until Ctrl-C')
+    .option('-n, --nodes <N>', 'number of agents (default: as last time, or 5)', parseAgentCount)
+    .option('--base-port <P>', 'gossip port of n1 (default: as last time, or 7946)', parseBasePort)
+    .option('-d, --detach', 'return once the cluster has formed, and leave it running')
+    .option('-w, --watch', 'show a live view of the cluster')
+    .option(
+      '--expect <N>',
+      'bootstrap the ring with the first N agents; later ones join it',
+      parseAgentCount,
+    )
+    .option('--secure', 'encrypt traffic between agents, using DIR/keyring')
+    .option('--for <SECONDS>', 'stop after this time and print the final status', parseRunSeconds)
+    .argument('[flags...]', 'after --: flags for every agent, such as --profile calm')
+    .usage('[options] [-- AGENT-FLAGS]')
+    .addHelpText('after', UP_EXAMPLES)
+    .action(async (flags: string[], options: UpOptions) => {
+      const commands = await loadLocalCommands(options.dir, context)
+      await commands.up(options, flags)
+    })
+}
+
+const UP_EXAMPLES = `
+Examples:
+  murmur local up --watch
+  murmur local up -n 3 --base-port 9000 --detach
+  murmur local up --expect 5 --detach
+  murmur local up --secure --detach
+  murmur local up --for 20
+  murmur local up -- --profile calm --log-format json
+`
+
+function defineAddCommand(local: Command, context: CommandContext): void {
+  withDir(local.command('add'))
+    .description('start another agent and wait until it has joined the ring')
+    .argument('[flags...]', 'after --: flags for this agent, such as --rack rack2')
+    .usage('[options] [-- AGENT-FLAGS]')
+    .addHelpText('after', ADD_EXAMPLES)
+    .action(async (flags: string[], options: LocalOptions) => {
+      const commands = await loadLocalCommands(options.dir, context)
+      await commands.add(flags)
+    })
+}
+
+const ADD_EXAMPLES = `
+The agent joins automatically and inherits the agent flags of murmur local up. If there is a ring,
+the command prints each new epoch while it waits. Ctrl-C stops waiting and leaves the agent running.
+
+Examples:
+  murmur local add
+  murmur local add -- --rack rack2 --tokens 32
+  murmur local add -- --replace n3        replace the dead node n3
+`
+
+function defineListCommand(local: Command, context: CommandContext): void {
+  withDir(local.command('list'))
+    .description('list the agents with their state and addresses')
+    .option('--json', 'print JSON: [ { name, pid, running, bind, api, dataDir } ]')
+    .action(async (options: LocalOptions & { json?: true }) => {
+      const commands = await loadLocalCommands(options.dir, context)
+      commands.list(options.json === true)
+    })
+}
+
+function defineAgentListCommand(
+  local: Command,
+  context: CommandContext,
+  name: string,
+  description: string,
+  act: (commands: LocalCommands, names: readonly string[]) => Promise<void>,
+): void {
+  withDir(local.command(name))
+    .description(description)
+    .argument('<name...>', 'n1, n2, ...')
+    .action(async (names: string[], options: LocalOptions) =>
+      act(await loadLocalCommands(options.dir, context), names),
+    )
+}
+
+function withDir(command: Command): Command {
+  return command.option('--dir <DIR>', 'directory of the local cluster', LOCAL_DIR)
+}
+
+async function loadLocalCommands(dir: string, context: CommandContext): Promise<LocalCommands> {
+  const { LocalCommands } = await import('./commands.js')
+  return new LocalCommands(dir, context)
+}

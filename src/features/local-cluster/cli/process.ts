@@ -1,0 +1,212 @@
+/**
+ * Starts, identifies and signals the agent processes of a local cluster. PIDs are reused, so a
+ * process counts as an agent only while its command line names that agent's data directory.
+ */
+import { execFileSync, spawn } from 'node:child_process'
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs'
+import { realpathSync, renameSync, statSync, writeSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { agentSettings } from '../../../agent/configuration/settings.js'
+import { getEnvironmentVariable, type Setting } from '../../../base/settings.js'
+import { errorCodes, errorMessage } from '../../../base/error-details.js'
+import { CommandFailure } from '../../../cli/failure.js'
+import type { LocalAgent, LocalState } from '../../../cli/client/local-cluster-state.js'
+
+export const LOCAL_CLUSTER_NAME = 'local'
+/** Two seeds, in case one is stopped. */
+const SEEDS_PER_AGENT = 2
+/** A log is rotated once it exceeds this size. */
+const MAX_LOG_BYTES = 4 * 1024 * 1024
+
+export interface AgentFiles {
+  readonly data: string
+  /** The log of its standard output: events. */
+  readonly out: string
+  /** The log of its standard error. */
+  readonly err: string
+}
+
+/** Returns the absolute paths of an agent's data directory and logs. */
+export function getAgentPaths(dir: string, name: string): AgentFiles {
+  const agentDir = resolve(dir, name)
+  return {
+    data: join(agentDir, 'data'),
+    out: join(agentDir, 'log', 'out'),
+    err: join(agentDir, 'log', 'err'),
+  }
+}
+
+/** The executable and arguments that start another instance of this CLI. */
+export interface Invocation {
+  readonly program: string
+  readonly args: readonly string[]
+}
+
+export const getSelfInvocation = (): Invocation => ({
+  program: process.execPath,
+  args: [...process.execArgv, ...process.argv.slice(1, 2)],
+})
+
+/**
+ * Builds the `murmur` arguments for one agent. Its seeds are two other agents, preferably running
+ * ones.
+ */
+export function buildAgentArguments(
+  state: LocalState,
+  agent: LocalAgent,
+  dir: string,
+  readArgs: CommandLineReader = readCommandLine,
+): string[] {
+  const others = state.agents.filter((other) => other.name !== agent.name)
+  const running = others.filter((other) => isRunning(other, dir, readArgs))
+  const seeds = [...running, ...others.filter((other) => !running.includes(other))]
+    .slice(0, SEEDS_PER_AGENT)
+    .map((other) => other.bind)
+  return [
+    'agent',
+    ...['--name', agent.name],
+    ...['--bind', agent.bind],
+    ...['--api', agent.api],
+    ...['--data-dir', getAgentPaths(dir, agent.name).data],
+    ...['--cluster', LOCAL_CLUSTER_NAME],
+    ...(seeds.length > 0 ? ['--seeds', seeds.join(',')] : []),
+    ...state.flags,
+    ...(agent.flags ?? []),
+  ]
+}
+
+/**
+ * Starts an agent that outlives this process, with its output redirected to files.
+ *
+ * @returns the PID, or null if the process could not be spawned
+ */
+export function spawnAgent(
+  state: LocalState,
+  agent: LocalAgent,
+  dir: string,
+  call: Invocation,
+): number | null {
+  const paths = getAgentPaths(dir, agent.name)
+  const [out, err] = openLogs(paths)
+  const args = [...call.args, ...buildAgentArguments(state, agent, dir)]
+  const child = spawn(call.program, args, {
+    detached: true,
+    stdio: ['ignore', out, err],
+    env: sharedEnvironment(),
+  })
+  child.on('error', () => undefined)
+  child.unref()
+  closeSync(out)
+  closeSync(err)
+  return child.pid ?? null
+}
+
+/** Returns the environment without the variables that apply to a single agent only. */
+export function sharedEnvironment(env = process.env): NodeJS.ProcessEnv {
+  const perAgentVariables = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
+    setting.single === true ? [getEnvironmentVariable(key, setting)] : [],
+  )
+  return Object.fromEntries(
+    Object.entries(env).filter(([name]) => !perAgentVariables.includes(name)),
+  )
+}
+
+/**
+ * @throws {CommandFailure} if the logs are not writable, for example because another user started
+ *   the agent before
+ */
+function openLogs({ out, err }: AgentFiles): readonly [out: number, err: number] {
+  try {
+    mkdirSync(join(out, '..'), { recursive: true })
+    const logs = [openLog(out), openLog(err)] as const
+    // A blank line separates this run from the previous one; see `readStderrTail`.
+    if (statSync(err).size > 0) writeSync(logs[1], '\n')
+    return logs
+  } catch (thrown) {
+    const why = errorMessage(thrown)
+    throw new CommandFailure(`Cannot write to ${join(out, '..')} (${why}). Check its permissions.`)
+  }
+}
+
+/**
+ * Opens a log to append to. A long one is renamed to FILE.old first, so the two take 8 MiB at most.
+ */
+function openLog(path: string): number {
+  if (existsSync(path) && statSync(path).size > MAX_LOG_BYTES) renameSync(path, `${path}.old`)
+  return openSync(path, 'a')
+}
+
+/** Returns the command line of a process, or an empty array if the process has exited. */
+export type CommandLineReader = (pid: number) => readonly string[]
+
+/** Whether the PID recorded for an agent still belongs to that agent. */
+export function isRunning(
+  agent: LocalAgent,
+  dir: string,
+  readArgs: CommandLineReader = readCommandLine,
+): boolean {
+  if (agent.pid === null) return false
+  const line = ` ${readArgs(agent.pid).join(' ')} `
+  const [, processDir] =
+    new RegExp(` agent .*?--data-dir (.*?).${agent.name}.data `, 's').exec(line) ?? []
+  // A directory may have several paths, as /tmp does on macOS.
+  const real = (path: string): string => (existsSync(path) ? realpathSync(path) : resolve(path))
+  return processDir !== undefined && real(processDir) === real(dir)
+}
+
+/** Reads the command line from /proc, or from `ps` on systems without it. */
+export function readCommandLine(pid: number): readonly string[] {
+  try {
+    if (existsSync('/proc/self/cmdline')) return readProcCmdline(pid).split('\0').slice(0, -1)
+    const args = ['-ww', '-o', 'command=', '-p', String(pid)]
+    return [
+      execFileSync('ps', args, { stdio: ['ignore', 'pipe', 'ignore'] })
+        .toString()
+        .trim(),
+    ]
+  } catch {
+    return []
+  }
+}
+
+/**
+ * Linux reports an empty command line while it loads a program, which continues after `spawn`
+ * returns, so this retries for up to two seconds. An exited process also has an empty command line,
+ * but has no `exe` link.
+ */
+function readProcCmdline(pid: number): string {
+  for (let tries = 0; ; tries++) {
+    const cmdline = readFileSync(`/proc/${pid}/cmdline`, 'utf8')
+    if (cmdline !== '' || tries === 2000 || !existsSync(`/proc/${pid}/exe`)) return cmdline
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
+  }
+}
+
+/**
+ * Signals an agent if it is still running.
+ * @returns whether the signal was sent
+ * @throws {CommandFailure} if another user started the agent
+ */
+export function signalAgent(agent: LocalAgent, dir: string, signal: NodeJS.Signals): boolean {
+  if (agent.pid === null || !isRunning(agent, dir)) return false
+  try {
+    return process.kill(agent.pid, signal)
+  } catch (thrown) {
+    if (errorCodes(thrown).includes('ESRCH')) return false
+    throw new CommandFailure(
+      `Cannot send a signal to ${agent.name} (${errorMessage(thrown)}). Run this as the user ` +
+        'who started it.',
+    )
+  }
+}
+
+/** The last lines of an agent's standard error since its last start. */
+export function readStderrTail(dir: string, name: string, lines = 3): string {
+  try {
+    const text = readFileSync(getAgentPaths(dir, name).err, 'utf8').slice(-4096)
+    const latest = text.split('\n\n').at(-1) ?? ''
+    return latest.trimEnd().split('\n').slice(-lines).join(' ')
+  } catch {
+    return ''
+  }
+}

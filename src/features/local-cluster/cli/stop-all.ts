@@ -1,0 +1,20 @@
+import { withFileLock } from '../../security/cli/file-lock.js'
+import { formatNameList } from '../../../cli/layout/names.js'
+import { listRunningAgents, stopAgents } from './cluster.js'
+
+/**
+ * Stops all running agents, after waiting for concurrent commands to finish starting theirs.
+ * @returns a summary for the user
+ */
+export async function stopAll(dir: string, shownDir: string, force: AbortSignal): Promise<string> {
+  const { drained, killed } = await withFileLock(dir, () =>
+    stopAgents(dir, listRunningAgents(dir), force),
+  )
+  const all = drained.length + killed.length
+  if (all === 0) return `No agent is running in ${shownDir}.`
+  const forced = killed.length === 0 ? '' : `; ${formatNameList(killed)} had to be killed`
+  return (
+    `Stopped ${all} ${all === 1 ? 'agent' : 'agents'}${forced}. Data and logs remain in ` +
+    `${shownDir}.`
+  )
+}

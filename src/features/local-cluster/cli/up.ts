@@ -1,0 +1,291 @@
+/**
+ * Implements `murmur local up`: starts agents and shows them, as a live view or as lines of text,
+ * until Ctrl-C or the time limit. It then prints the final status and stops the agents.
+ */
+import { relative } from 'node:path'
+import { splitAddress } from '../../../base/address.js'
+import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import { withFileLock } from '../../security/cli/file-lock.js'
+import { parseApiUrl } from '../../../cli/client/api.js'
+import { renderEventAdvice } from '../../../cli/client/command-style.js'
+import { ensureKeyring } from '../../security/cli/keyring-commands.js'
+import { formatEventLine } from '../../../cli/layout/event.js'
+import { renderLiveView } from '../../../cli/layout/live-view.js'
+import { formatStatusForOutput } from '../../../cli/layout/fitted-status.js'
+import { formatTable } from '../../../cli/layout/table.js'
+import { createColours, type Colours, type CommandContext } from '../../../cli/command-context.js'
+import { Screen } from '../../../cli/terminal/screen.js'
+import {
+  watchCluster,
+  type WatchedCluster,
+  type WatchOptions,
+} from '../../../cli/layout/cluster-watcher.js'
+import { formatApiFlag, findRequiredApi, listRunningAgents, startCluster } from './cluster.js'
+import { formatDirFlag, getInvocationName } from './invocation.js'
+import { signalAgent } from './process.js'
+import type { UpOptions } from './options.js'
+import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
+import { tryFetchStatus, waitForClusterStart, waitForStableCluster } from './convergence.js'
+import { stopAll } from './stop-all.js'
+import { abortableSleep } from '../../../client/when-aborted.js'
+
+const EMPTY_VIEW: WatchedCluster = { status: undefined, from: '', events: [], error: undefined }
+
+export class LocalUp {
+  private readonly dir: string
+  private readonly context: CommandContext
+  private readonly colours: Colours
+  /** Aborts at the first Ctrl-C or when the time is over. */
+  private readonly stop = new AbortController()
+  /** Aborts at the second Ctrl-C. */
+  private readonly force = new AbortController()
+
+  /**
+   * Stops the agents if this process exits early, which happens at the next write once its terminal
+   * or output pipe (`| head`) is closed.
+   */
+  private readonly stopAgentsOnExit = (): void => {
+    for (const agent of listRunningAgents(this.dir)) signalAgent(agent, this.dir, 'SIGTERM')
+  }
+
+  constructor(dir: string, context: CommandContext) {
+    this.dir = dir
+    this.context = context
+    this.colours = createColours(context)
+  }
+
+  /** @param flags `murmur agent` flags for every agent */
+  async run(options: UpOptions, flags: readonly string[]): Promise<void> {
+    const { nodes: count, basePort, expect } = options
+    if (options.detach && options.for !== undefined)
+      this.context.err.write(
+        `--for has no effect with --detach. Stop the agents with \`${getInvocationName()} local ` +
+          `down${this.dirFlag()}\`.\n`,
+      )
+    const expectBootstrap = expect === undefined ? [] : ['--expect', String(expect)]
+    const keys = options.secure === true ? ['--keyring', await ensureKeyring(this.dir)] : []
+    const all = [...expectBootstrap, ...keys, ...flags]
+    const removeStopHandler = this.context.onStop(() => this.handleStopSignal())
+    try {
+      const clusterOptions = { dir: this.dir, count, basePort, flags: all }
+      const previousFlags = readLocalState(this.dir)?.flags ?? []
+      const agents = await withFileLock(this.dir, () => startCluster(clusterOptions))
+      this.context.err.write(formatDroppedFlags(previousFlags, all))
+      if (options.detach) await this.runDetached(agents, expect !== undefined)
+      else await this.runAttached(agents, options)
+    } finally {
+      removeStopHandler()
+    }
+  }
+
+  private handleStopSignal(): void {
+    if (this.stop.signal.aborted) this.force.abort()
+    this.stop.abort()
+  }
+
+  /** With --detach: waits for the cluster to converge, then prints suggestions. */
+  private async runDetached(
+    agents: readonly LocalAgent[],
+    expectBootstrap: boolean,
+  ): Promise<void> {
+    this.print(formatStartingMessage(agents))
+    const status = await waitForStableCluster(
+      this.dir,
+      agents,
+      this.stop.signal,
+      expectBootstrap,
+      (line) => this.print(line),
+    )
+    if (status === undefined) this.print('Stopped waiting; the agents keep running.')
+    else this.print(this.renderStatus(status))
+    this.print(
+      [
+        '',
+        ...this.formatSuggestions(),
+        `Stop it with:  ${getInvocationName()} local down${this.dirFlag()}`,
+      ].join('\n'),
+    )
+  }
+
+  /** Without --detach: shows the cluster until it is time to stop, then stops it. */
+  private async runAttached(agents: readonly LocalAgent[], options: UpOptions): Promise<void> {
+    const { signal } = this.stop
+    if (options.for !== undefined)
+      void abortableSleep(options.for * 1000, signal).then(() => this.stop.abort())
+    process.once('exit', this.stopAgentsOnExit)
+    let last: WatchedCluster = EMPTY_VIEW
+    try {
+      last =
+        options.watch && this.context.out.terminal
+          ? await this.showLiveView(agents)
+          : await this.printLines(agents)
+    } finally {
+      // After a failure the timer of --for would keep this process alive.
+      this.stop.abort()
+      await this.shutDown(last)
+    }
+  }
+
+  /**
+   * With --watch: redraws the live view as the cluster changes.
+   * @returns the last observed state
+   */
+  private async showLiveView(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
+    const screen = new Screen(this.context)
+    let last = EMPTY_VIEW
+    const show = (seen: WatchedCluster): void => {
+      last = seen
+      screen.show((columns, rows) =>
+        renderLiveView(this.buildLiveView(seen, agents), columns, rows, this.colours),
+      )
+    }
+    show(EMPTY_VIEW)
+    try {
+      await Promise.all([
+        this.abortIfStartupFails(agents),
+        watchCluster({ ...this.createWatchOptions(show), includeRecent: true }),
+      ])
+    } finally {
+      screen.close()
+    }
+    return last
+  }
+
+  private buildLiveView(
+    seen: WatchedCluster,
+    agents: readonly LocalAgent[],
+  ): Parameters<typeof renderLiveView>[0] {
+    return {
+      title: `Murmuration: ${agents.length} agent processes on this machine`,
+      waiting: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
+      seen,
+      names: true,
+      api: findRequiredApi(this.dir, this.context.cwd),
+      footer: [...this.formatSuggestions(), 'Press Ctrl-C to stop all agents.'],
+    }
+  }
+
+  /**
+   * Prints the status once the cluster has formed, then a line for each event.
+   * @returns the last observed state
+   */
+  private async printLines(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
+    this.print(formatStartingMessage(agents))
+    const status = await waitForClusterStart(this.dir, agents, this.stop.signal, (line) =>
+      this.print(line),
+    )
+    if (status !== undefined) this.print(this.renderStatus(status))
+    let last = EMPTY_VIEW
+    await watchCluster({
+      ...this.createWatchOptions((seen) => void (last = seen)),
+      onEvent: (event) =>
+        this.print(
+          formatEventLine(
+            renderEventAdvice(event, findRequiredApi(this.dir, this.context.cwd)),
+            this.colours,
+          ),
+        ),
+    })
+    return last
+  }
+
+  /**
+   * Stops the live view if an agent exits while the cluster is forming.
+   * @throws {CommandFailure} in that case
+   */
+  private async abortIfStartupFails(agents: readonly LocalAgent[]): Promise<void> {
+    try {
+      await waitForClusterStart(this.dir, agents, this.stop.signal, () => undefined)
+    } catch (thrown) {
+      this.stop.abort()
+      throw thrown
+    }
+  }
+
+  private createWatchOptions(changed: (seen: WatchedCluster) => void): WatchOptions {
+    const choose = (): string | undefined => {
+      const [first] = listRunningAgents(this.dir)
+      return first === undefined ? undefined : parseApiUrl(first.api)
+    }
+    return { chooseAgent: choose, stop: this.stop.signal, onChange: changed }
+  }
+
+  /** Prints the final status and stops all agents. */
+  private async shutDown(last: WatchedCluster): Promise<void> {
+    const [first] = listRunningAgents(this.dir)
+    const status = (first === undefined ? undefined : await tryFetchStatus(first)) ?? last.status
+    if (status !== undefined) this.print(this.renderStatus(status))
+    process.off('exit', this.stopAgentsOnExit)
+    this.print(
+      await stopAll(this.dir, relative(this.context.cwd, this.dir) || '.', this.force.signal),
+    )
+  }
+
+  private renderStatus(status: ClusterStatus): string {
+    const statusOptions = {
+      names: true,
+      api: findRequiredApi(this.dir, this.context.cwd),
+      colours: this.colours,
+    }
+    return formatStatusForOutput(this.context.out, status, statusOptions).join('\n')
+  }
+
+  private formatSuggestions(): string[] {
+    const name = getInvocationName()
+    const dir = this.dirFlag()
+    const running = listRunningAgents(this.dir)
+    const exampleNode = running.slice(0, 3).at(-1)?.name ?? 'n3'
+    const crash = [
+      [`${name} local kill ${exampleNode}${dir}`, 'crash a node; the others detect it in seconds'],
+      [
+        `${name} explain ${exampleNode}${this.apiFlag()}`,
+        `show why ${exampleNode} is considered up or down`,
+      ],
+      [`${name} local restart ${exampleNode}${dir}`, 'restart it with the same identity'],
+    ]
+    const rows = [
+      ...(running.length === 1 ? [[`${name} local add${dir}`, 'add a second agent']] : crash),
+      [`${name} status --watch${this.apiFlag()}`, 'show this live view for any cluster'],
+    ]
+    const lines = formatTable(rows).map((line) => `  ${line}`)
+    const api = running[0]?.api ?? ''
+    const page = splitAddress(api) === undefined ? [] : [`Dashboard: http://${api}/`]
+    return ['Try in another terminal:', ...lines, ...page]
+  }
+
+  private dirFlag(): string {
+    return formatDirFlag(this.dir, this.context.cwd)
+  }
+
+  private apiFlag(): string {
+    return formatApiFlag(this.dir, this.context.cwd)
+  }
+
+  private print(text: string): void {
+    this.context.out.write(`${text}\n`)
+  }
+}
+
+/**
+ * Warns about flags of the previous start that are missing now. --expect is exempt, as it is not
+ * needed after bootstrap.
+ */
+export function formatDroppedFlags(
+  previousFlags: readonly string[],
+  currentFlags: readonly string[],
+): string {
+  const names = (flags: readonly string[]): string[] =>
+    flags.flatMap((word) => /^--[^=]+/.exec(word) ?? [])
+  const kept = ['--expect', ...names(currentFlags)]
+  const dropped = names(previousFlags)
+    .filter((name) => !kept.includes(name))
+    .map((name) => (name === '--keyring' ? '--secure or --keyring' : name))
+  return dropped.length === 0
+    ? ''
+    : `Agent flags from the previous start (${dropped.join(', ')}) are not reused. Pass ` +
+        'agent flags after two dashes: `local up -- FLAGS`.\n'
+}
+
+function formatStartingMessage({ length }: readonly LocalAgent[]): string {
+  return `Starting ${length} ${length === 1 ? 'agent' : 'agents'} ...`
+}

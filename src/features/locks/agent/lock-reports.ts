@@ -1,0 +1,248 @@
+/**
+ * Read-only lock routes: list the held locks, watch for changes, and show each lock voter's state
+ * of one lock.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ServerResponse } from 'node:http'
+import type { Millis } from '../../../base/machine.js'
+import type { DeepReadonly, KnownFields } from '../../../client/response-types.js'
+import type { HeldLockEntry, LockPage } from '../../../client/lock-schemas.js'
+import type { ListedLock, VoterLockReport } from '../../../cluster/locks/lock-event.js'
+import type { LockValue } from '../../../cluster/locks/lock.js'
+import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
+import { describeHolder, LockError, createNoResponseError } from './lock-error.js'
+import type { AgentLocks } from './locks.js'
+import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.js'
+import type { Handlers } from '../../../agent/api/route-handler.js'
+import { HEARTBEAT_INTERVAL_MS, StreamSet } from '../../../agent/api/stream-set.js'
+import {
+  toHolderJson,
+  formatJsonLine,
+  NDJSON_FORMAT,
+  rejectInvalidLockName,
+  toLockErrorResponse,
+} from './lock-clients.js'
+import { errorResponse } from '../../../agent/api/error-response.js'
+import type { ApiSources } from '../../../agent/api/sources.js'
+
+// ---- Routes ----
+
+export function createLockReportHandlers({ locks }: ApiSources) {
+  const watch = new LockWatch(locks)
+  const handlers = {
+    'GET /v1/locks': async ({ query, request, response }) => {
+      const { prefix = '', holder = '', after = '' } = query
+      if (query.watch !== 'true')
+        return listLockPage(locks, { prefix, holder }, after).then(respondOk, toLockErrorResponse)
+      // Send only the headers for HEAD, without opening a stream.
+      if (request.method === 'HEAD')
+        return new HttpResponse(200, null, { 'content-type': NDJSON_FORMAT.type })
+      if (watch.isFull) {
+        const message = `The limit of ${MAX_LOCK_WATCHERS} lock watchers has been reached.`
+        return errorResponse(503, 'events.full', message, 'Close a watch, or use another agent.')
+      }
+      watch.serve(response, { prefix, holder })
+      return ALREADY_SENT
+    },
+    'GET /v1/locks/:name': async ({ names: { name } }) =>
+      rejectInvalidLockName(name) ?? inspectLock(locks, name).then(respondOk, toLockErrorResponse),
+  } satisfies Partial<Handlers>
+  return { handlers, close: () => watch.close() }
+}
+
+function respondOk(body: object): HttpResponse {
+  return new HttpResponse(200, body)
+}
+
+// ---- Listing ----
+
+type HeldLock = DeepReadonly<KnownFields<HeldLockEntry>>
+
+interface LockFilter {
+  readonly prefix: string
+  /** A node's name or host ID, or '' for all holders. */
+  readonly holder: string
+}
+
+const LOCK_PAGE_SIZE = 1000
+
+/**
+ * Lists held locks in order of name.
+ *
+ * @throws {LockError} if too few lock voters respond
+ */
+async function listLockPage(
+  locks: AgentLocks,
+  { prefix, holder }: LockFilter,
+  from: string,
+): Promise<DeepReadonly<KnownFields<LockPage>>> {
+  const rows: HeldLock[] = []
+  let after = from
+  for (;;) {
+    // Always fetch a full page, because the holder filter may match only a few of its locks.
+    const answer = await locks.list(after, prefix, LOCK_PAGE_SIZE)
+    const record = locks.host.record()
+    if (answer.kind === 'lock.unanswered') throw createNoResponseError(answer.why, locks.host)
+    const all = answer.locks.map((lock) => toHeldLock(lock, record))
+    const found = all.filter((row) => holder === '' || isHeldBy(row, holder))
+    const fitting = found.slice(0, LOCK_PAGE_SIZE - rows.length)
+    rows.push(...fitting)
+    if (fitting.length < found.length) return { locks: rows, next: rows.at(-1)?.name ?? null }
+    if (answer.next === null || rows.length >= LOCK_PAGE_SIZE)
+      return { locks: rows, next: answer.next }
+    after = answer.next
+  }
+}
+
+function toHeldLock(lock: ListedLock, record: ReturnType<AgentLocks['host']['record']>): HeldLock {
+  const { hostId, name, since, note } = describeHolder(lock.holder, record)
+  const { token, waiting } = lock
+  const holder = { hostId, name }
+  return { name: lock.name, token, holder, since: new Date(since).toISOString(), note, waiting }
+}
+
+function isHeldBy({ holder }: HeldLock, nameOrHostId: string): boolean {
+  return holder.name === nameOrHostId || holder.hostId === nameOrHostId.toLowerCase()
+}
+
+// ---- Watching ----
+
+export const MAX_LOCK_WATCHERS = 16
+/** A watcher sees only this many locks, the first in order of name. */
+export const MAX_WATCHED_LOCKS = 10_000
+/**
+ * How often each watcher polls the lock voters. A lock that is held for a shorter time may be
+ * missed.
+ */
+const POLL_INTERVAL_MS: Millis = 1000
+/** Send buffer limit per watcher. The first message can list `MAX_WATCHED_LOCKS` locks. */
+const MAX_UNSENT_BYTES = 4 * 1024 * 1024
+
+/** The result of one poll. */
+interface LockListing {
+  readonly rows: ReadonlyMap<string, HeldLock>
+  /** The last name covered by a truncated listing, or null if the listing is complete. */
+  readonly end: string | null
+}
+
+/** `?watch=true`: streams the held locks and then their changes as JSON lines. */
+class LockWatch extends StreamSet {
+  private readonly locks: AgentLocks
+
+  constructor(locks: AgentLocks) {
+    super(MAX_UNSENT_BYTES, MAX_LOCK_WATCHERS, { ...NDJSON_FORMAT, every: HEARTBEAT_INTERVAL_MS })
+    this.locks = locks
+  }
+
+  serve(response: ServerResponse, filter: LockFilter): void {
+    const disconnected = new AbortController()
+    this.openStream(response, NDJSON_FORMAT.beat, () => disconnected.abort())
+    void this.pollAndSend(filter, disconnected.signal, (message) =>
+      this.write(response, formatJsonLine(message)),
+    )
+  }
+
+  private async pollAndSend(
+    filter: LockFilter,
+    disconnected: AbortSignal,
+    send: (message: object) => void,
+  ): Promise<void> {
+    let lastSent: ReadonlyMap<string, HeldLock> | undefined // bounded: twice `MAX_WATCHED_LOCKS`
+    let lastErrorCode = ''
+    while (!disconnected.aborted) {
+      const current = await this.listHeldLocks(filter)
+      if (current instanceof LockError) {
+        if (current.code !== lastErrorCode) send({ event: 'unanswered', why: current.message })
+        lastErrorCode = current.code
+      } else {
+        const before = lastSent ?? new Map<string, HeldLock>()
+        const isListed = (name: string): boolean => current.end === null || name <= current.end
+        const change = diffLocks(before, current.rows, isListed)
+        if (
+          lastSent === undefined ||
+          lastErrorCode !== '' ||
+          change.held.length + change.free.length > 0
+        )
+          send({ event: 'locks', ...change })
+        lastErrorCode = ''
+        // A lock beyond the end of a truncated listing may still be held, so keep its last known
+        // state.
+        const unlisted = [...before].filter(([name]) => !isListed(name)).slice(0, MAX_WATCHED_LOCKS)
+        lastSent = new Map([...current.rows, ...unlisted])
+      }
+      await sleep(POLL_INTERVAL_MS, undefined, { signal: disconnected }).catch(() => undefined)
+    }
+  }
+
+  private async listHeldLocks(filter: LockFilter): Promise<LockListing | LockError> {
+    const rows = new Map<string, HeldLock>()
+    try {
+      let end: string | null = ''
+      while (end !== null && rows.size < MAX_WATCHED_LOCKS) {
+        const page: Awaited<ReturnType<typeof listLockPage>> = await listLockPage(
+          this.locks,
+          filter,
+          end,
+        )
+        for (const row of page.locks) rows.set(row.name, row)
+        end = page.next
+      }
+      return { rows, end }
+    } catch (error) {
+      if (error instanceof LockError) return error
+      throw error
+    }
+  }
+}
+
+/** Returns the new or changed locks, and the names of released locks within the listed range. */
+function diffLocks(
+  before: ReadonlyMap<string, HeldLock>,
+  current: ReadonlyMap<string, HeldLock>,
+  isListed: (name: string) => boolean,
+): { readonly held: readonly HeldLock[]; readonly free: readonly string[] } {
+  const held = [...current.values()].filter((row) => {
+    const old = before.get(row.name)
+    return old?.token !== row.token || old.waiting !== row.waiting
+  })
+  return { held, free: [...before.keys()].filter((name) => !current.has(name) && isListed(name)) }
+}
+
+// ---- Single lock ----
+
+/**
+ * Reports a lock's state overall and on each voter.
+ *
+ * @throws {LockError} if there are no lock voters
+ */
+async function inspectLock(locks: AgentLocks, name: string) {
+  const answer = await locks.inspect(name)
+  const record = locks.host.record()
+  if (answer.kind === 'lock.unanswered') throw createNoResponseError(answer.why, locks.host)
+  const { value, sights, voters } = answer
+  const isKnown = sights.length > voters.length / 2
+  return {
+    name,
+    state: isKnown ? (value.holder === null ? 'free' : 'held') : 'unknown',
+    ...toLockValueJson(value, record),
+    voters: voters.map((voter) => ({
+      hostId: voter,
+      name: getNodeName(record, voter),
+      ...toVoterJson(
+        sights.find((report) => report.voter === voter),
+        record,
+      ),
+    })),
+  }
+}
+
+function toVoterJson(report: VoterLockReport | undefined, record: RingRecord | undefined) {
+  if (report === undefined) return { answers: false }
+  const waiting = report.waiting.map((hostId) => getNodeName(record, hostId))
+  const silence = report.silence === null ? null : Math.round(report.silence)
+  return { answers: true, ...toLockValueJson(report.value, record), silence, waiting }
+}
+
+function toLockValueJson({ token, holder }: LockValue, record: RingRecord | undefined) {
+  return { token, holder: holder === null ? null : toHolderJson(describeHolder(holder, record)) }
+}

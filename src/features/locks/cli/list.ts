@@ -1,0 +1,97 @@
+/** Implements `murmur locks` and `murmur explain lock`, which show holders and waiters. */
+import * as v from 'valibot'
+import { tryParseJson } from '../../../base/json.js'
+import { escapeDeep } from '../../../base/escape-text.js'
+import { ClientError } from '../../../client/client-error.js'
+import { streamLines } from '../../../client/response-stream.js'
+import { buildHttpRequest } from '../../../client/route-types.js'
+import {
+  callAgent,
+  callAgentWithBody,
+  toCommandFailure,
+  sendAgentRequest,
+  shortUrl,
+} from '../../../cli/client/api.js'
+import { lockSchemas, type HeldLockEntry, type LockPage } from '../../../client/lock-schemas.js'
+import { createColours, type CommandContext } from '../../../cli/command-context.js'
+import { CommandFailure } from '../../../cli/failure.js'
+import { formatLockChange, formatLockTable, formatLockReport } from './locks-layout.js'
+import { resolveTargetUrl } from '../../../cli/client/target.js'
+import { validateLockName } from './lock.js'
+
+export interface LockListOptions {
+  readonly api?: string
+  readonly holder?: string
+  readonly prefix?: string
+  readonly watch?: true
+  readonly json?: true
+}
+
+/** Prints the locks that are held, or with --watch also follows them. */
+export async function listLocks(options: LockListOptions, context: CommandContext): Promise<void> {
+  if (options.watch === true) return watchLocks(options, context)
+  const url = resolveTargetUrl(options.api, context)
+  const { holder, prefix } = options
+  const found: HeldLockEntry[] = []
+  let after: string | undefined
+  do {
+    const page: LockPage = await callAgent(url, 'GET /v1/locks', { holder, prefix, after })
+    found.push(...page.locks)
+    after = page.next ?? undefined
+  } while (after !== undefined)
+  const text = options.json
+    ? JSON.stringify({ locks: found, next: null }, null, 2)
+    : formatLockTable(escapeDeep(found), context.wall()).join('\n')
+  context.out.write(`${text}\n`)
+}
+
+/** Prints a lock's holder and waiters, and its state at each lock voter. */
+export async function explainLock(
+  name: string,
+  options: LockListOptions,
+  context: CommandContext,
+): Promise<void> {
+  const url = resolveTargetUrl(options.api, context)
+  const { body, answer } = await callAgentWithBody(url, 'GET /v1/locks/:name', {
+    name: validateLockName(name),
+  })
+  const report = escapeDeep(answer)
+  const text = options.json
+    ? JSON.stringify(body, null, 2)
+    : formatLockReport(report, context.wall(), createColours(context)).join('\n')
+  context.out.write(`${text}\n`)
+}
+
+/**
+ * The agent is considered gone after this long without a line. It sends one every 15 s, so two may
+ * be late.
+ */
+const IDLE_TIMEOUT_MS = 40_000
+
+/** Prints the locks that are held, then each change, until Ctrl-C. */
+async function watchLocks(options: LockListOptions, context: CommandContext): Promise<void> {
+  const { holder, prefix } = options
+  const url = resolveTargetUrl(options.api, context)
+  const { path } = buildHttpRequest('GET /v1/locks', { watch: true, holder, prefix })
+  const stop = new AbortController()
+  const removeStopHandler = context.onStop(() => stop.abort())
+  try {
+    const response = await sendAgentRequest(url, path, { signal: stop.signal })
+    for await (const line of streamLines(response, IDLE_TIMEOUT_MS))
+      printLockChange(line, options, context)
+  } catch (thrown) {
+    if (!stop.signal.aborted)
+      throw thrown instanceof ClientError ? toCommandFailure(url, thrown) : thrown
+  } finally {
+    removeStopHandler()
+  }
+  if (!stop.signal.aborted)
+    throw new CommandFailure(`${shortUrl(url)} closed the stream of lock changes.`)
+}
+
+function printLockChange(line: string, { json }: LockListOptions, context: CommandContext): void {
+  const { success, output } = v.safeParse(lockSchemas.change, tryParseJson(line))
+  if (!success) return
+  const lines = formatLockChange(escapeDeep(output), context.wall(), createColours(context))
+  for (const each of json ? [line] : lines) context.out.write(`${each}\n`)
+}

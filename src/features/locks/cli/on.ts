@@ -1,0 +1,330 @@
+/**
+ * Implements `murmur on`, which runs a command for each matching event of an agent.
+ *
+ * With `--once` only one host runs it. Every `murmur on` that receives the event requests the same
+ * lock. The winner runs the command, then holds the lock for longer than the others wait.
+ */
+import { createHash } from 'node:crypto'
+import { renderMessage } from '../../../base/message.js'
+import { errorMessage } from '../../../base/error-details.js'
+import { escapeText } from '../../../base/escape-text.js'
+import type { StreamedEvent } from '../../../client/event-parser.js'
+import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.js'
+import { abortableSleep } from '../../../client/when-aborted.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+import { CommandFailure } from '../../../cli/failure.js'
+import {
+  formatEventSummary,
+  parseDisplayEvent,
+  type DisplayEvent,
+} from '../../../cli/layout/event-text.js'
+import { formatElapsed } from '../../../cli/layout/time.js'
+import { resolveTargetUrl } from '../../../cli/client/target.js'
+import { checkExecutable, JobProcess, type Job } from './child.js'
+import { matchesKnownEvent, suggestEventName } from '../../../agent/events/event-names.js'
+import { acquireAgentLock, createDefaultNote, runWhileHeld, type AgentLock } from './lock.js'
+
+export interface OnOptions {
+  readonly api?: string
+  readonly once?: true
+}
+
+/**
+ * How long the other hosts wait for the lock. If the holder dies within this time, one of them runs
+ * the command.
+ */
+const LOCK_WAIT_MS = 30_000
+/**
+ * How long the winner holds the lock. It exceeds `LOCK_WAIT_MS`, because some hosts receive an
+ * event late.
+ */
+const LOCK_HOLD_MS = 60_000
+/** For most events in flight the command has already finished, and only the lock is still held. */
+const MAX_EVENTS_IN_FLIGHT = 256
+
+/** An event and the command to run for it. */
+interface EventTask {
+  readonly event: DisplayEvent
+  readonly job: Job
+}
+
+/**
+ * Runs until Ctrl-C.
+ * @throws {CommandFailure} if the first connection to the agent fails
+ */
+export async function runOnEvents(
+  events: string,
+  command: readonly string[],
+  options: OnOptions,
+  context: CommandContext,
+): Promise<void> {
+  checkExecutable(command, context)
+  for (const name of events.split(',')) {
+    if (matchesKnownEvent(name)) continue
+    const suggestion = suggestEventName(name)
+    const hint =
+      suggestion === undefined ? 'docs/api.md lists the events.' : `did you mean ${suggestion}?`
+    // Only a warning, because a newer agent may have such an event.
+    context.err.write(`murmur: Unknown event ${escapeText(name)}: ${hint}\n`)
+  }
+  const url = resolveTargetUrl(options.api, context)
+  const runner =
+    options.once === true ? new OncePerClusterRunner(url, context) : new EveryEventRunner(context)
+  const path = `/v1/events?types=${encodeURIComponent(events)}`
+  try {
+    // Events that arrive while the command runs are buffered by the agent, which holds thousands.
+    for await (const arrival of followUntilStopped(context, { url, path })) {
+      const task = createEventTask(arrival, command)
+      if (task !== undefined) await runner.handle(task)
+      else context.err.write(MISSED_EVENTS_WARNING)
+    }
+  } finally {
+    await runner.close()
+  }
+}
+
+/** Runs the command for every event, one at a time. */
+class EveryEventRunner {
+  private readonly context: CommandContext
+  private readonly removeStopHandler: () => void
+  private child: JobProcess | undefined
+
+  constructor(context: CommandContext) {
+    this.context = context
+    this.removeStopHandler = context.onStop((signal) => this.child?.signal(signal))
+  }
+
+  async handle(task: EventTask): Promise<void> {
+    const run = (): Promise<number> => {
+      this.child = new JobProcess(task.job, this.context)
+      return this.child.exitStatus
+    }
+    await runAndReport(task, run, this.context)
+    this.child = undefined
+  }
+
+  close(): void {
+    this.removeStopHandler()
+  }
+}
+
+/** The lock operations, injectable for tests. */
+interface LockDeps {
+  readonly acquire: typeof acquireAgentLock
+  readonly runGuarded: typeof runWhileHeld
+}
+
+/** Runs the command only for the events whose lock this process acquires. */
+export class OncePerClusterRunner {
+  private readonly locking: LockDeps
+  private readonly url: string
+  private readonly context: CommandContext
+  private readonly removeStopHandler: () => void
+  /** Aborted by the first signal: no further command is started. */
+  private readonly stopping = new AbortController()
+  /** Aborted by the second signal: locks are released immediately. */
+  private readonly forceRelease = new AbortController()
+  /** The events being processed; at most `MAX_EVENTS_IN_FLIGHT`. */
+  private readonly inFlight = new Set<Promise<void>>()
+  /**
+   * Resolves when the command of the previous event has finished, so that commands run one at a
+   * time.
+   */
+  private previousRun: Promise<unknown> = Promise.resolve()
+  private child: JobProcess | undefined
+
+  constructor(
+    url: string,
+    context: CommandContext,
+    locking: LockDeps = { acquire: acquireAgentLock, runGuarded: runWhileHeld },
+  ) {
+    this.locking = locking
+    this.url = url
+    this.context = context
+    this.removeStopHandler = context.onStop((signal) => {
+      this.child?.signal(signal)
+      if (this.stopping.signal.aborted) this.forceRelease.abort()
+      this.stopping.abort()
+    })
+  }
+
+  async handle(task: EventTask): Promise<void> {
+    const processing = this.processEvent(task).finally(() => this.inFlight.delete(processing))
+    this.inFlight.add(processing)
+    if (this.inFlight.size >= MAX_EVENTS_IN_FLIGHT) await Promise.race(this.inFlight)
+  }
+
+  /** Waits until no other host would repeat the command for an event that was handled here. */
+  async close(): Promise<void> {
+    this.stopping.abort()
+    if (this.inFlight.size > 0)
+      this.printNotice(
+        'Waiting up to 30 s so that no other agent repeats the command. Press Ctrl-C to skip.',
+      )
+    await Promise.all(this.inFlight)
+    this.removeStopHandler()
+  }
+
+  /**
+   * Acquires the event's lock, runs the command, and holds the lock until the other hosts have
+   * stopped waiting for it.
+   */
+  private async processEvent(task: EventTask): Promise<void> {
+    const requestedAt = performance.now()
+    const lock = await this.acquireEventLock(task)
+    if (lock === undefined) return
+    // Occupy an in-flight slot for as long as the winning host does. Otherwise this host would run
+    // ahead after `MAX_EVENTS_IN_FLIGHT` events, and release the locks of later events while the
+    // other host still waits for them.
+    if (lock === 'held')
+      return abortableSleep(LOCK_HOLD_MS - (performance.now() - requestedAt), this.stopping.signal)
+    const start = performance.now()
+    try {
+      const run = this.previousRun.then(() => this.run(task, lock))
+      this.previousRun = run
+      if (!(await run)) return
+      await abortableSleep(LOCK_HOLD_MS - (performance.now() - start), this.stopping.signal)
+      await abortableSleep(LOCK_WAIT_MS - (performance.now() - start), this.forceRelease.signal)
+    } finally {
+      await lock.held.release()
+    }
+  }
+
+  /**
+   * Returns the event's lock, 'held' if another host has it, or undefined if the request failed.
+   */
+  private async acquireEventLock(task: EventTask): Promise<AgentLock | 'held' | undefined> {
+    const summary = formatEventSummary(task.event)
+    try {
+      return await this.locking.acquire({
+        url: this.url,
+        name: buildLockName(task),
+        note: createDefaultNote(task.job.command),
+        wait: LOCK_WAIT_MS,
+        stop: this.stopping.signal,
+        onWaiting: () => undefined,
+      })
+    } catch (thrown) {
+      if (!(thrown instanceof CommandFailure)) throw thrown
+      if (thrown.code === 'lock.held') {
+        this.printNotice(`${summary}: handled by another agent.`)
+        return 'held'
+      }
+      if (!this.stopping.signal.aborted)
+        this.printNotice(
+          `${summary}: not run here. ${renderMessage(thrown.unrendered, this.context.err.style)}`,
+        )
+      return undefined
+    }
+  }
+
+  /** @returns whether the event counts as handled; if not, another host should run the command */
+  private async run(task: EventTask, lock: AgentLock): Promise<boolean> {
+    const { context, stopping } = this
+    if (stopping.signal.aborted) return false
+    const run = (): Promise<number> =>
+      this.locking.runGuarded(lock, task.job, context, (child) => (this.child = child))
+    const status = await runAndReport(task, run, context)
+    this.child = undefined
+    // A command that failed on its own would fail elsewhere too, whereas an interrupted one might
+    // succeed.
+    return status === 0 || (status !== null && !stopping.signal.aborted)
+  }
+
+  private printNotice(text: string): void {
+    this.context.err.write(`${text}\n`)
+  }
+}
+
+/** Returns undefined if the stream item only reports missed events. */
+function createEventTask(
+  { data }: StreamedEvent,
+  command: readonly string[],
+): EventTask | undefined {
+  const event = parseDisplayEvent(data)
+  if (event === undefined) return undefined
+  const env = {
+    MURMUR_EVENT: event.event,
+    MURMUR_NODE: event.node ?? '',
+    MURMUR_HOST_ID: event.hostId ?? '',
+  }
+  return { event, job: { command, env, input: `${data}\n` } }
+}
+
+/**
+ * Builds a lock name that is the same on all hosts that receive the same event and run the same
+ * command. If a node goes down, recovers without a restart and goes down again, both count as one
+ * event.
+ */
+function buildLockName({ event, job }: EventTask): string {
+  return ['on', event.event, ...getEventIdentity(event), shortHash(job.command)].join('/')
+}
+
+/**
+ * Events that several agents emit, each with its own ID and wording, mapped to the fields that are
+ * identical on all agents.
+ */
+const SHARED_EVENT_FIELDS: Readonly<Record<string, readonly string[]>> = {
+  'view.changed': ['joined', 'gone'],
+  'name.conflict': ['name', 'hostIds'],
+  'address.conflict': ['address', 'hostIds'],
+  'cluster.foreign': ['address', 'clusterId'],
+  'ring.founded': ['clusterId'],
+  'ring.foreign': ['clusterId'],
+  'clock.differs': ['hostId'],
+  'clock.agrees': ['hostId'],
+  'service.up': ['hostId', 'serviceId'],
+  'service.down': ['hostId', 'serviceId'],
+  // Includes `since`, because failing over and back can repeat the same change within a minute.
+  'database.primary': ['namespace', 'database', 'primary', 'before', 'since'],
+}
+
+/**
+ * Events that have an epoch but concern only the emitting agent. Other agents emit their own at the
+ * same epoch.
+ */
+const PER_AGENT_EVENTS = ['ring.copy', 'ring.drop', 'ring.served', 'ring.decommissioned']
+
+/**
+ * Returns values that distinguish an event from others of its kind and are the same on all agents.
+ */
+function getEventIdentity(event: DisplayEvent): readonly string[] {
+  const { hostId, generation, epoch, cut, id } = event
+  if (event.event.startsWith('member.')) return [String(hostId).slice(0, 8), String(generation)]
+  const shared = SHARED_EVENT_FIELDS[event.event]?.map((field) => event[field])
+  if (shared !== undefined) return [shortHash(shared.map(sortIfArray))]
+  if (PER_AGENT_EVENTS.includes(event.event)) return [String(id)]
+  // The remaining events concern either the ring, or a single agent that alone emits them.
+  return [String(cut ?? epoch ?? id)]
+}
+
+/** Agents may list the same nodes in different orders. */
+function sortIfArray(value: unknown): unknown {
+  return Array.isArray(value) ? value.map((each) => JSON.stringify(each)).sort() : value
+}
+
+function shortHash(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 12)
+}
+
+/**
+ * Runs the command and prints its outcome.
+ * @returns its exit status, or null if it did not run to completion
+ */
+async function runAndReport(
+  { event, job }: EventTask,
+  run: () => Promise<number>,
+  { err }: CommandContext,
+): Promise<number | null> {
+  const start = performance.now()
+  const [program = ''] = job.command
+  try {
+    const status = await run()
+    const took = formatElapsed(performance.now() - start)
+    err.write(`${formatEventSummary(event)}: ${program} exited with ${status} after ${took}.\n`)
+    return status
+  } catch (thrown) {
+    err.write(`${formatEventSummary(event)}: ${errorMessage(thrown)}\n`)
+    return null
+  }
+}

@@ -1,0 +1,232 @@
+/**
+ * `GET /metrics` for Prometheus. Each scrape copies the agent's existing counters into a fresh
+ * registry, so metrics cost nothing unless they are scraped.
+ */
+import { groupBy } from '../../../base/group-by.js'
+import { escapeText } from '../../../base/escape-text.js'
+import { Counter, Gauge, Registry } from 'prom-client'
+import { listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
+import { FINDINGS } from '../../../cluster/reports/finding.js'
+import { collectMissedWrites } from '../../../cluster/reports/missed-writes-metadata.js'
+import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
+import type { GossipView } from '../../../gossip/view.js'
+import { wallTime } from '../../../agent/system/clock.js'
+import {
+  findGossipMetric,
+  formatMetricName,
+  METRICS,
+  type MetricName,
+} from '../../../agent/system/metric-definitions.js'
+import { collectFindings } from '../../../agent/api/ring-reports.js'
+import type { ApiSources } from '../../../agent/api/sources.js'
+import { LATENCY_BUCKETS_MS, type Throughput } from '../../../agent/api/throughput.js'
+
+export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE
+
+/** Renders all metrics in the Prometheus text format. */
+export async function renderMetrics(sources: ApiSources, throughput?: Throughput): Promise<string> {
+  const text = await collectMetrics(sources).metrics()
+  return text + (throughput === undefined ? '' : renderLatencyHistogram(throughput))
+}
+
+/**
+ * The required subset of a prom-client registry, which may come from another installation of that
+ * package.
+ */
+export type MetricRegistry = Pick<Registry, 'getSingleMetric' | 'registerMetric'>
+
+/** Adds the agent's metrics to the application's registry. Their values are read at each scrape. */
+export function registerMetrics(sources: ApiSources, registry: MetricRegistry): void {
+  if (registry.getSingleMetric('murmur_info') !== undefined)
+    throw new Error(
+      'This registry already has the metrics of an agent. Use one registry per agent.',
+    )
+  let latest: Registry | undefined
+  const scrape = (): Registry => {
+    if (latest !== undefined) return latest
+    latest = collectMetrics(sources)
+    // Cache for one tick, because a registry reads all of its metrics together.
+    setImmediate(() => (latest = undefined))
+    for (const { name, help, type } of latest.getMetricsAsArray()) {
+      if (registry.getSingleMetric(name) !== undefined) continue
+      const Kind = String(type) === 'counter' ? Counter : Gauge
+      const metric = Object.assign(new Kind({ name, help, registers: [] }), { name })
+      const get = async (): Promise<object> => {
+        const now = await scrape().getSingleMetric(name)?.get()
+        // Use the metric's current name, which an OpenMetrics registry changes.
+        return { help, type, values: [], ...now, name: metric.name }
+      }
+      registry.registerMetric(Object.assign(metric, { get }))
+    }
+    return latest
+  }
+  scrape()
+}
+
+/** Returns a new registry with the current values. */
+function collectMetrics(sources: ApiSources): Registry {
+  const registry = new Registry()
+  const report = createReporter(registry)
+  const view = sources.view()
+  reportAgentMetrics(report, sources, view)
+  reportFindings(report, sources, view)
+  for (const { name, value } of sources.traffic()) report(name, value)
+  for (const [name, value] of Object.entries(view.counters)) {
+    const metric = findGossipMetric(name)
+    if (metric !== undefined) report(metric, value)
+  }
+  report(
+    'replica_behind_seconds',
+    collectMissedWrites(view, wallTime(), sources.record()?.record).map(({ hostId, away }) => {
+      const node = view.members.find((member) => member.hostId === hostId)?.name ?? hostId
+      return [{ node, host_id: hostId }, away / 1000]
+    }),
+  )
+  reportRepairMetrics(report, sources, view)
+  report(
+    'copy_left_bytes',
+    listStreamProgress(view).flatMap(({ name, hostId, bytesLeft }) =>
+      bytesLeft === null ? [] : [[{ node: name, host_id: hostId }, bytesLeft]],
+    ),
+  )
+  reportLockMetrics(report, sources)
+  report(
+    'services',
+    [...groupBy(sources.services.known.all, ({ name, state }) => `${name} ${state}`)].map(
+      ([key, all]) => {
+        const [service = '', state = ''] = key.split(' ')
+        return [{ service: escapeText(service), state }, all.length]
+      },
+    ),
+  )
+  report(
+    'events',
+    [...sources.journal.counts].map(([event, value]) => [{ event: escapeText(event) }, value]),
+  )
+  return registry
+}
+
+/** Reports the locks and shards held by this agent's application and API clients. */
+function reportLockMetrics(report: MetricReporter, sources: ApiSources): void {
+  const { locks } = sources
+  report('locks_held', locks.size)
+  report('locks_granted', locks.counts.granted)
+  report('locks_lost', locks.counts.lost)
+  const shared = sources.groups()
+  report(
+    'parts_owned',
+    shared.map(({ group, own }) => [{ group }, own.length]),
+  )
+  report(
+    'parts_taken',
+    shared.map(({ group, acquiredCount }) => [{ group }, acquiredCount]),
+  )
+}
+
+const LATENCY_METRIC_NAME = formatMetricName(
+  'request_duration_seconds',
+  METRICS.request_duration_seconds,
+)
+
+/** Rendered manually, because a prom-client histogram cannot be given precomputed bucket counts. */
+function renderLatencyHistogram(throughput: Throughput): string {
+  const lines = throughput
+    .getTotals()
+    .flatMap(({ kind, atMost, count, seconds }) => [
+      ...atMost.map(
+        (value, i) =>
+          `${LATENCY_METRIC_NAME}_bucket{kind="${kind}",le="${(LATENCY_BUCKETS_MS[i] ?? 0) / 1000}"} ${value}`,
+      ),
+      `${LATENCY_METRIC_NAME}_bucket{kind="${kind}",le="+Inf"} ${count}`,
+      `${LATENCY_METRIC_NAME}_sum{kind="${kind}"} ${seconds}`,
+      `${LATENCY_METRIC_NAME}_count{kind="${kind}"} ${count}`,
+    ])
+  const { help } = METRICS.request_duration_seconds
+  return [
+    `\n# HELP ${LATENCY_METRIC_NAME} ${help}`,
+    `# TYPE ${LATENCY_METRIC_NAME} histogram`,
+    ...lines,
+    '',
+  ].join('\n')
+}
+
+/** Limits cardinality: a partitioned agent would otherwise create a series for every other node. */
+const MAX_NODE_LABELS_PER_CODE = 20
+
+/** Exposes the doctor's findings for alerting. Unknown codes are labelled `other`. */
+function reportFindings(report: MetricReporter, sources: ApiSources, view: GossipView): void {
+  const counts = new Map<string, number>()
+  const found = collectFindings(sources, view).map(
+    ({ code: findingCode, grave, node = '', database }): Sample => {
+      const code = Object.hasOwn(FINDINGS, findingCode) ? findingCode : 'other'
+      const before = counts.get(code) ?? 0
+      counts.set(code, before + 1)
+      const labels = {
+        code,
+        grave: String(grave),
+        node: before < MAX_NODE_LABELS_PER_CODE ? escapeText(node) : '',
+      }
+      return [database === undefined ? labels : { ...labels, database: escapeText(database) }, 1]
+    },
+  )
+  report('findings', found)
+}
+
+function reportRepairMetrics(report: MetricReporter, sources: ApiSources, view: GossipView): void {
+  const record = sources.record()?.record
+  if (record === undefined) return
+  const { keyspaces, behind } = createRepairStatus(view, record)
+  report(
+    'copies_proved_seconds',
+    keyspaces.flatMap(({ keyspace, provedTo }) =>
+      provedTo === null ? [] : [[{ keyspace }, (wallTime() - provedTo) / 1000]],
+    ),
+  )
+  report(
+    'marks_waiting',
+    keyspaces.map(({ keyspace, marks }) => [{ keyspace }, marks]),
+  )
+  report(
+    'rows_missing',
+    behind.map(({ name, hostId, rows }) => [{ node: name, host_id: hostId }, rows]),
+  )
+}
+
+function reportAgentMetrics(report: MetricReporter, sources: ApiSources, view: GossipView): void {
+  const countByLiveness = { up: 0, suspect: 0, down: 0, gone: 0 }
+  for (const member of view.members)
+    countByLiveness[member.gone === null ? member.liveness : 'gone']++
+  report(
+    'members',
+    Object.entries(countByLiveness).map(([liveness, value]) => [{ liveness }, value]),
+  )
+  report('health_score', view.health)
+  report('ready', sources.readiness().ready ? 1 : 0)
+  report('differing_views', view.differing.length)
+  report('uptime_seconds', sources.uptime())
+  report('resident_memory_bytes', process.memoryUsage.rss())
+  const { user, system } = process.cpuUsage()
+  report('cpu_seconds', (user + system) / 1e6)
+  const end = sources.certificateExpiry?.()
+  if (end !== undefined) report('api_certificate_end_timestamp_seconds', end / 1000)
+  const labels = { cluster: escapeText(view.cluster), host_id: view.self, release: sources.release }
+  report('info', [[labels, 1]])
+}
+
+/** One series of a metric. Samples with the same labels are added up. */
+type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]
+type MetricReporter = (name: MetricName, samples: number | readonly Sample[]) => void
+
+function createReporter(registry: Registry): MetricReporter {
+  return (name, samples) => {
+    const definition = METRICS[name]
+    const metric = new (definition.type === 'counter' ? Counter : Gauge)({
+      name: formatMetricName(name, definition),
+      help: definition.help,
+      labelNames: definition.labels,
+      registers: [registry],
+    })
+    if (typeof samples === 'number') metric.inc(samples)
+    else for (const [labels, value] of samples) metric.inc(labels, value)
+  }
+}

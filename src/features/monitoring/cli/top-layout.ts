@@ -1,0 +1,232 @@
+/**
+ * Renders `murmur top`: a headline with the next step, then the nodes, ring changes and locks,
+ * fitted to the terminal. The node table is the last to be cut.
+ */
+import {
+  command,
+  joinMessages,
+  msg,
+  renderMessage,
+  type MessageStyle,
+} from '../../../base/message.js'
+import { formatBytes, formatSeconds } from '../../../base/quantity.js'
+import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.js'
+import type { HeldLockEntry } from '../../../client/lock-schemas.js'
+import { createCommandStyle } from '../../../cli/client/command-style.js'
+import type { Colours } from '../../../cli/command-context.js'
+import { clip, wrap } from '../../../cli/terminal/clip.js'
+import {
+  createHeadline,
+  formatRestartSafety,
+  formatToleranceWithHint,
+} from '../../../cli/layout/headline.js'
+import {
+  formatTopNodes,
+  SORT_ORDERS,
+  listPresentNodes,
+  type NodeTableOptions,
+} from './top-nodes.js'
+import { formatTable } from '../../../cli/layout/table.js'
+import { formatClockTime } from '../../../cli/layout/time.js'
+import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.js'
+
+/** The data that is fetched in addition to the status. */
+export interface TopDetails {
+  readonly doctor: DoctorResponse
+  readonly moves: Pick<MovesResponse, 'moves' | 'intents'>
+  /** The first 1,000 locks in name order. */
+  readonly locks: readonly HeldLockEntry[]
+  /**
+   * When each node stopped being up, in epoch milliseconds, or null if unknown. Fetched for at most
+   * `MAX_EXPLAINED_NODES` nodes.
+   */
+  readonly since: readonly (readonly [hostId: string, since: number | null])[]
+}
+
+export interface TopView extends Pick<NodeTableOptions, 'order' | 'isReversed' | 'scrollOffset'> {
+  readonly seen: WatchedCluster
+  readonly answers: TopDetails | undefined
+  /** The value of --api, to include in suggested commands. */
+  readonly api?: string | undefined
+  /** Epoch milliseconds. */
+  readonly now: number
+}
+
+/** Maximum lines in each of the sections on ring changes and locks. */
+const MAX_SECTION_LINES = 5
+/** Maximum number of locks in one response. */
+const LOCKS_PAGE_SIZE = 1000
+
+/**
+ * @param rows Infinity if the output cannot be redrawn. Everything is then shown, without the key
+ *   help.
+ */
+export function renderTop(
+  view: TopView,
+  columns: number,
+  rows: number,
+  colours: Colours,
+): string[] {
+  const { seen, answers } = view
+  if (seen.status === undefined || answers === undefined) return [seen.error ?? 'Connecting ...']
+  const up = seen.status.nodes.filter(({ liveness }) => liveness === 'up').length
+  const size = listPresentNodes(seen.status).length
+  const headlineLines =
+    renderStaleNotice(seen, colours) ??
+    renderHeadline(answers, { up, size }, colours, createCommandStyle(view.api))
+  const state = headlineLines.flatMap((line) => wrap(line, columns))
+  const head = [...state.slice(0, Math.ceil(rows / 3)), renderSummary(view, colours), '']
+  const isLive = rows !== Infinity
+  const foot = isLive ? ['', renderKeyHelp(view, colours)] : []
+  const maxLines = isLive ? MAX_SECTION_LINES : Infinity
+  const sections = [
+    ...renderMoves(answers.moves, maxLines, colours),
+    ...renderLocks(answers, view.now, maxLines, colours),
+  ]
+  const availableRows = Math.max(rows - head.length - foot.length, 3)
+  // Three rows hold the heading, one node and the node count.
+  const minNodeRows = Math.max(3, Math.ceil(availableRows / 2))
+  const forNodes = Math.min(listPresentNodes(seen.status).length + 1, minNodeRows)
+  const rest = sections.slice(0, availableRows - forNodes)
+  const notes = buildNodeNotes(view)
+  const nodes = formatTopNodes(
+    seen.status,
+    { ...view, notes },
+    availableRows - rest.length,
+    colours,
+  )
+  const middle = [...nodes, ...rest]
+  const blank = isLive
+    ? Array.from({ length: Math.max(0, availableRows - middle.length) }, () => '')
+    : []
+  return [...head, ...middle, ...blank, ...foot].map((line) => clip(line, columns))
+}
+
+/**
+ * Replaces the headline while no agent responds, since a stale headline might claim that all is
+ * well.
+ */
+function renderStaleNotice(
+  { error, from }: WatchedCluster,
+  colours: Colours,
+): string[] | undefined {
+  if (error === undefined) return undefined
+  return [
+    colours.red(`Out of date: ${error.replace(/\.$/, '')}.`),
+    msg`This is the last state from ${from}. To ask another agent, run ${command('top --api HOST')}.`
+      .text,
+  ]
+}
+
+/** The main problem with its impact and first step, and the fault tolerance of the cluster. */
+function renderHeadline(
+  { doctor, moves }: TopDetails,
+  { up, size }: Readonly<Record<'up' | 'size', number>>,
+  colours: Colours,
+  style: MessageStyle,
+): string[] {
+  const { says, impact, steps, code, grave, findings } = createHeadline(doctor, moves, style)
+  const paint = grave ? colours.red : code === '' ? colours.green : colours.yellow
+  const hasMore = steps.length > 1 || doctor.findings.length > findings.length
+  const more = hasMore ? msg`Run ${command('doctor')} for details.` : ''
+  const action = renderMessage(joinMessages([steps[0] ?? '', more]), style)
+  const tolerance = `${formatToleranceWithHint(doctor, size, style)} ${formatRestartSafety(doctor, up, style)}`
+  return [paint(`${says} ${impact}`.trim()), action, tolerance.trim()].filter((line) => line !== '')
+}
+
+function renderSummary({ seen }: TopView, colours: Colours): string {
+  const { status, from, error } = seen
+  if (status === undefined) return ''
+  const nodes = listPresentNodes(status)
+  const counts = (['up', 'suspect', 'down'] as const)
+    .map(
+      (liveness) => [nodes.filter((node) => node.liveness === liveness).length, liveness] as const,
+    )
+    .filter(([count, liveness]) => count > 0 || liveness === 'up')
+    .map(([count, liveness]) => `${count} ${liveness}`)
+  const ring = status.epoch === null ? 'no ring' : `epoch ${status.epoch}`
+  const seenBy = error === undefined ? 'as seen by' : 'as last seen by'
+  return colours.dim(`${status.cluster}, ${ring}, ${seenBy} ${from}: ${counts.join(', ')}`)
+}
+
+/** Lists range movements and pending change requests, each followed by what it is waiting for. */
+function renderMoves(moves: TopDetails['moves'], maxLines: number, colours: Colours): string[] {
+  const rows = moves.moves.map(({ id, what, copies }) => {
+    if (copies.length === 0) return [id, what]
+    const fraction = copies.reduce((sum, stream) => sum + stream.fraction, 0) / copies.length
+    const bytes = copies.reduce((sum, { bytesLeft }) => sum + (bytesLeft ?? 0), 0)
+    const seconds = Math.max(...copies.map(({ secondsLeft }) => secondsLeft ?? 0))
+    const left = `${formatBytes(bytes)}, about ${formatSeconds(seconds)} left`
+    return [id, what, `${(fraction * 100).toFixed(0)}%`, bytes === 0 ? '' : left]
+  })
+  const waits = moves.moves.map(({ copies, waitsFor }) => {
+    const stuck = copies.flatMap((stream) => stream.waitsFor)
+    if (stuck.length > 0) return `waiting for ${stuck.join('; ')}`
+    // Waiting for a stream that is making progress is normal, so it is not shown.
+    return copies.length > 0 ? null : waitsFor
+  })
+  const intents = moves.intents.map(({ id, what }) => [id, what])
+  const reasons = [...waits, ...moves.intents.map(({ why }) => why)]
+  const lines = formatTable([...rows, ...intents]).flatMap((line, i) => {
+    const why = reasons[i] ?? null
+    return why === null ? [line] : [line, `  ${why}`]
+  })
+  return renderSection(`Ring changes: ${reasons.length}`, lines, maxLines, colours)
+}
+
+function renderLocks(
+  { locks }: TopDetails,
+  now: number,
+  maxLines: number,
+  colours: Colours,
+): string[] {
+  const rows = locks.map(({ name, holder, since, waiting, note }) => {
+    const waits = waiting === 0 ? '' : `${waiting} waiting`
+    return [
+      name,
+      holder.name,
+      `for ${formatSeconds((now - Date.parse(since)) / 1000)}`,
+      waits,
+      note,
+    ]
+  })
+  const count = `${rows.length}${rows.length === LOCKS_PAGE_SIZE ? ' or more' : ''}`
+  return renderSection(`Locks: ${count}`, formatTable(rows), maxLines, colours)
+}
+
+/**
+ * Returns a note per host ID: how long the node has not been up, its streaming progress, or what is
+ * pending on it.
+ */
+function buildNodeNotes({ seen, answers, now }: TopView): ReadonlyMap<string, string> {
+  const notes = new Map<string, string[]>()
+  const add = (hostId: string, note: string): void => {
+    notes.set(hostId, [...(notes.get(hostId) ?? []), note])
+  }
+  for (const [hostId, since] of answers?.since ?? [])
+    if (since !== null) add(hostId, `for ${formatSeconds((now - since) / 1000)}`)
+  for (const { copies } of answers?.moves.moves ?? [])
+    for (const { hostId = '', fraction } of copies)
+      add(hostId, `streaming, ${(fraction * 100).toFixed(0)}%`)
+  for (const { hostId, for: reason } of seen.status?.waitingFor ?? [])
+    if (!notes.has(hostId)) add(hostId, `pending: ${reason}`)
+  return new Map([...notes].map(([hostId, all]) => [hostId, all.join(', ')]))
+}
+
+/** Lists the key bindings, with the current sort order highlighted. */
+function renderKeyHelp({ order, isReversed, now }: TopView, colours: Colours): string {
+  const orders = Object.entries(SORT_ORDERS).map(([key, { name }]) => {
+    const text = `${key} ${name}`
+    return key === order ? colours.inverse(` ${text}${isReversed ? ' \u2191' : ''} `) : text
+  })
+  return `Sort: ${orders.join('  ')}   \u2191\u2193 scroll   q quit   ${formatClockTime(now).slice(0, 8)}`
+}
+
+function renderSection(
+  title: string,
+  lines: readonly string[],
+  maxLines: number,
+  colours: Colours,
+): string[] {
+  return lines.length === 0 ? [] : ['', colours.dim(title), ...lines.slice(0, maxLines)]
+}

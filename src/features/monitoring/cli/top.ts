@@ -1,0 +1,172 @@
+/**
+ * Implements `murmur top`: a live terminal view of the cluster as one agent sees it, with keys to
+ * sort and scroll.
+ */
+import { escapeDeep } from '../../../base/escape-text.js'
+import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import { callAgent, callAgentWithBody, shortUrl } from '../../../cli/client/api.js'
+import { createColours, type CommandContext } from '../../../cli/command-context.js'
+import { SORT_ORDERS, listPresentNodes, type SortKey } from './top-nodes.js'
+import { renderTop, type TopDetails, type TopView } from './top-layout.js'
+import { watchCluster } from '../../../cli/layout/cluster-watcher.js'
+import { Screen } from '../../../cli/terminal/screen.js'
+import type { QueryOptions } from '../../../cli/query-command.js'
+
+/**
+ * For at most this many nodes that are not up, the view fetches since when. Each costs one request
+ * per refresh.
+ */
+const MAX_EXPLAINED_NODES = 8
+const CLOCK_TICK_MS = 1000
+/** q and Ctrl-C, which arrives as an ordinary key in raw mode. */
+const QUIT_KEYS: ReadonlySet<string> = new Set(['q', '\u0003'])
+/** How many nodes the arrow and page keys scroll by. */
+const SCROLL_STEPS: Readonly<Record<string, number>> = {
+  '\u001b[A': -1,
+  '\u001b[B': 1,
+  '\u001b[5~': -10,
+  '\u001b[6~': 10,
+}
+
+/**
+ * Shows the cluster until q or Ctrl-C, or prints it once if the output is not a terminal.
+ * @param choose returns the URL of the agent to query
+ */
+export async function showTop(
+  choose: () => string,
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const url = choose()
+  const { api } = options
+  if (options.json) {
+    context.out.write(`${JSON.stringify(await fetchRawResponses(url), null, 2)}\n`)
+    return
+  }
+  const status = escapeDeep(await callAgent(url, 'GET /v1/status', {}))
+  if (context.out.terminal) return new TopScreen(choose, api, context).run()
+  const seen = { status, from: shortUrl(url), events: [], error: undefined }
+  const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
+  const view = {
+    ...order,
+    api,
+    seen,
+    answers: await fetchTopDetails(url, status),
+    now: context.wall(),
+  }
+  const lines = renderTop(view, Infinity, Infinity, createColours(context))
+  context.out.write(`${lines.join('\n')}\n`)
+}
+
+/**
+ * Fetches the raw responses for --json. Locks are omitted, since `murmur locks --json` lists them
+ * all.
+ */
+async function fetchRawResponses(url: string): Promise<Readonly<Record<string, unknown>>> {
+  const [status, doctor, moves] = await Promise.all(
+    (['GET /v1/status', 'GET /v1/doctor', 'GET /v1/moves'] as const).map(
+      async (route) => (await callAgentWithBody(url, route, {})).body,
+    ),
+  )
+  return { status, doctor, moves }
+}
+
+/**
+ * Fetches the data shown besides the status.
+ * @throws {CommandFailure} if the agent does not respond
+ */
+async function fetchTopDetails(
+  url: string,
+  status: ClusterStatus,
+  stop?: AbortSignal,
+): Promise<TopDetails> {
+  const notUp = listPresentNodes(status).filter(({ liveness }) => liveness !== 'up')
+  const callOptions = { signal: stop }
+  const [doctor, moves, locks, since] = await Promise.all([
+    callAgent(url, 'GET /v1/doctor', {}, callOptions),
+    callAgent(url, 'GET /v1/moves', {}, callOptions),
+    // This request fails without a ring, in which case there are no locks, or without a quorum of
+    // voters, which the doctor reports.
+    callAgent(url, 'GET /v1/locks', {}, callOptions).then(
+      (page) => page.locks,
+      () => [],
+    ),
+    Promise.all(
+      notUp.slice(0, MAX_EXPLAINED_NODES).map(async ({ hostId }) => {
+        // The view matters most while nodes are down, so a failed request only omits that node's
+        // time.
+        const since = await callAgent(
+          url,
+          'GET /v1/explain/:node',
+          { node: hostId },
+          callOptions,
+        ).then(
+          (explanation) => explanation.since,
+          () => null,
+        )
+        return [hostId, since] as const
+      }),
+    ),
+  ])
+  return escapeDeep({ doctor, moves, locks, since })
+}
+
+class TopScreen {
+  private readonly chooseAgent: () => string
+  private readonly context: CommandContext
+  private readonly stop = new AbortController()
+  private view: TopView
+
+  constructor(choose: () => string, api: string | undefined, context: CommandContext) {
+    this.chooseAgent = choose
+    this.context = context
+    const seen = { status: undefined, from: '', events: [], error: undefined }
+    const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
+    this.view = { ...order, api, seen, answers: undefined, now: context.wall() }
+  }
+
+  async run(): Promise<void> {
+    const { chooseAgent, context, stop } = this
+    const screen = new Screen(context)
+    const colours = createColours(context)
+    const paint = (changes: Partial<TopView>): void => {
+      this.view = { ...this.view, ...changes, now: context.wall() }
+      screen.show((columns, rows) => renderTop(this.view, columns, rows, colours))
+    }
+    const unsubscribers = [
+      context.onStop(() => stop.abort()),
+      context.onKey((key) => paint(this.handleKey(key))),
+    ]
+    const clock = setInterval(() => paint({}), CLOCK_TICK_MS)
+    try {
+      await watchCluster({
+        chooseAgent,
+        stop: stop.signal,
+        onChange: (seen) => paint({ seen }),
+        fetchDetails: async (url, status) =>
+          paint({ answers: await fetchTopDetails(url, status, stop.signal) }),
+      })
+    } finally {
+      clearInterval(clock)
+      for (const each of unsubscribers) each()
+      screen.close()
+    }
+  }
+
+  /** Handles a key press, and returns the resulting changes to the view. */
+  private handleKey(key: string): Partial<TopView> {
+    const { order, isReversed, scrollOffset, seen } = this.view
+    const last = (seen.status === undefined ? 1 : listPresentNodes(seen.status).length) - 1
+    const step = SCROLL_STEPS[key]
+    if (step !== undefined)
+      return { scrollOffset: Math.min(Math.max(scrollOffset + step, 0), last) }
+    if (isSortKey(key))
+      return { order: key, isReversed: key === order && !isReversed, scrollOffset: 0 }
+    if (QUIT_KEYS.has(key)) this.stop.abort()
+    return {}
+  }
+}
+
+function isSortKey(key: string): key is SortKey {
+  return Object.hasOwn(SORT_ORDERS, key)
+}

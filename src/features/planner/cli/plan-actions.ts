@@ -1,0 +1,182 @@
+/**
+ * Implements the `murmur plan` commands. Each reads a topology file, computes its result, and
+ * prints or draws it.
+ */
+import { toSentence } from '../../../base/sentence.js'
+import { isTooDeep, TOO_DEEP_MESSAGE } from '../../../base/json.js'
+import { escapeDeep, escapeText } from '../../../base/escape-text.js'
+import { basename, resolve } from 'node:path'
+import { errorMessage } from '../../../base/error-details.js'
+import { getRackOwnership, getImbalance } from '../../../ring/ownership.js'
+import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
+import { drawPlan } from '../core/plan-diagram.js'
+import {
+  comparePlacements,
+  createPlacement,
+  planChange,
+  type Plan,
+  type WhatIf,
+} from '../../../ring/plan.js'
+import { parseTopology as readTopology, type Topology } from '../../../ring/topology.js'
+import { findPlacementWarnings } from '../../../ring/warnings.js'
+import { CommandFailure, usageError } from '../../../cli/failure.js'
+import { describeInvisibleSpace } from '../../../client/text-file.js'
+import {
+  errorAsOneLine,
+  readTextFile,
+  errorAsSentence,
+  writeFileAtomically,
+} from '../../../cli/text-files.js'
+import { formatPlan, formatOwnership, formatRangeReplicas } from './plan-layout.js'
+import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
+import { planToJson, ownershipToJson, listRangeRows, formatTopologyFile } from './plan-json.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+
+/** Problems beyond this number are only counted. */
+const MAX_PRINTED_PROBLEMS = 100
+/** Four times the size of a topology with the maximum number of tokens. */
+export const MAX_TOPOLOGY_BYTES = 64 * 1024 * 1024
+
+export async function planReplicas(options: PlanOptions, context: CommandContext): Promise<void> {
+  const topology = parseTopology(await readTopologyJson(options.topology, context), options)
+  const ranges = listRangeRows(createPlacement(topology))
+  print(options.json ? JSON.stringify({ ranges }) : formatRangeReplicas(ranges), context)
+}
+
+export async function planOwnership(options: PlanOptions, context: CommandContext): Promise<void> {
+  const placement = createPlacement(
+    parseTopology(await readTopologyJson(options.topology, context), options),
+  )
+  await writeDrawings(
+    comparePlacements(placement, placement),
+    'Ring ownership',
+    undefined,
+    options,
+    context,
+  )
+  const warnings = findPlacementWarnings(placement)
+  if (!options.json) {
+    print(formatOwnership(placement, context.out.columns), context)
+    return
+  }
+  const groups = getRackOwnership(placement).map(({ fullest, ...group }) => ({
+    ...group,
+    fullest: fullest.id,
+  }))
+  const imbalance = getImbalance(placement)
+  const result = { imbalance, nodes: ownershipToJson(placement), groups, warnings }
+  print(JSON.stringify(result), context)
+}
+
+/** @param changes in the order in which they are applied */
+export async function planChanges(
+  changes: readonly WhatIf[],
+  options: PlanChangeOptions,
+  context: CommandContext,
+): Promise<void> {
+  if (changes.length === 0)
+    throw usageError(
+      'no change given: use --add, --remove, --replace, --rf, --rack or --rebalance.',
+    )
+  const file = await readTopologyJson(options.topology, context)
+  const { tokens, data, rate } = options
+  const sized = tokens === undefined ? changes : changes.map((one) => ({ ...one, tokens }))
+  // Escape the names as `parseTopology` does, so that they match.
+  const named = options.json ? sized : escapeDeep(sized)
+  const plan = computePlan(parseTopology(file, options), named, options)
+  const sizes = data === undefined ? undefined : { data, rate }
+  const title = named.map(describeChange).join(', ')
+  await writeDrawings(plan, title, sizes, options, context)
+  if (options.write !== undefined) {
+    // The file gets the exact names, even if the text output escapes invisible characters in them.
+    const exact = computePlan(parseTopology(file, { ...options, json: true }), sized, options)
+    await writeOutputFile(options.write, formatTopologyFile(exact.after), context)
+  }
+  const text = options.json
+    ? JSON.stringify(planToJson(plan, sizes))
+    : formatPlan(plan, title, context.out.columns, sizes)
+  print(text, context)
+}
+
+/** @throws {CommandFailure} if a change is impossible */
+function computePlan(from: Topology, changes: readonly WhatIf[], { topology }: PlanOptions): Plan {
+  const found = planChange(from, changes, basename(topology))
+  if (found.kind === 'refused') throw usageError(toSentence(found.says))
+  return found.plan
+}
+
+async function readTopologyJson(file: string, { cwd }: CommandContext): Promise<unknown> {
+  const text = await readTextFile(resolve(cwd, file), MAX_TOPOLOGY_BYTES).catch(
+    (thrown: unknown) => {
+      throw usageError(`cannot read the topology: ${errorAsSentence(thrown)}`)
+    },
+  )
+  let found: unknown
+  try {
+    found = JSON.parse(text)
+  } catch (thrown) {
+    throw usageError(
+      `${file} is not JSON: ${errorAsOneLine(thrown)}${describeInvisibleSpace(text)}.`,
+    )
+  }
+  if (isTooDeep(found)) throw usageError(`${file} is not a valid topology: ${TOO_DEEP_MESSAGE}.`)
+  return found
+}
+
+/** Writes the SVG drawing and the HTML report, if requested. */
+async function writeDrawings(
+  plan: Plan,
+  title: string,
+  sizes: DataSizes | undefined,
+  { svg, html }: PlanOptions,
+  context: CommandContext,
+): Promise<void> {
+  if (svg !== undefined) await writeOutputFile(svg, drawPlan(plan), context)
+  if (html !== undefined) await writeOutputFile(html, renderPlanPage(plan, title, sizes), context)
+}
+
+async function writeOutputFile(file: string, text: string, { cwd }: CommandContext): Promise<void> {
+  await writeFileAtomically(resolve(cwd, file), text).catch((thrown: unknown) => {
+    throw new CommandFailure(`cannot write ${file}: ${errorMessage(thrown)}.`)
+  })
+}
+
+function print(text: string, { out }: CommandContext): void {
+  out.write(text.endsWith('\n') ? text : `${text}\n`)
+}
+
+/**
+ * Validates a parsed topology file. With --json the names stay exact; for text output their
+ * invisible characters are escaped.
+ *
+ * @throws {CommandFailure} listing the problems of the file
+ */
+function parseTopology(file: unknown, { topology: name, json }: PlanOptions): Topology {
+  const read = readTopology(json ? file : escapeDeep(file))
+  if (read.kind === 'topology') return read.topology
+  const { problems } = read
+  const lines = problems
+    .slice(0, MAX_PRINTED_PROBLEMS)
+    .map(({ place, says }) => `  ${escapeText(place === '' ? says : `${place}: ${says}`)}`)
+  const more = problems.length - lines.length
+  if (more > 0) lines.push(`  and ${more} more`)
+  const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
+  throw usageError(`${name} has ${count}:\n${lines.join('\n')}`)
+}
+
+function describeChange(change: WhatIf): string {
+  switch (change.kind) {
+    case 'add':
+      return `${change.member.id} joins ${change.member.dc}/${change.member.rack}`
+    case 'remove':
+      return `${change.name} leaves`
+    case 'replace':
+      return `${change.by} replaces ${change.name}`
+    case 'copies':
+      return `replication factor ${change.factor.all}${change.dc === '' ? '' : ` in ${change.dc}`}`
+    case 'rack':
+      return `${change.name} moves to rack ${change.rack}`
+    case 'rebalance':
+      return 'rebalance'
+  }
+}

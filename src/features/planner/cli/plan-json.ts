@@ -1,0 +1,116 @@
+/** The JSON output of `murmur plan`, a stable interface for scripts. */
+import { estimateDurationSeconds, type DataSizes } from '../core/plan-report.js'
+import type { Placement } from '../../../ring/placement.js'
+import { getOwnershipById, type Plan } from '../../../ring/plan.js'
+import { formatFactor } from '../../../ring/replication.js'
+import { formatToken } from '../../../ring/token.js'
+import type { Transfer } from '../../../ring/transfer.js'
+
+export interface RangeRow {
+  readonly token: string
+  readonly replicas: readonly string[]
+}
+
+/** One entry for every token, in token order: the replicas of the range that ends at it. */
+export function listRangeRows(placement: Placement): RangeRow[] {
+  const { ring } = placement
+  return Array.from({ length: ring.size }, (_, i) => ({
+    token: formatToken(ring.tokenAt(i)),
+    replicas: placement.replicasAt(i).map(({ id }) => id),
+  }))
+}
+
+/**
+ * Returns `[ { name, dc, rack, tokens, primary, effective } ]`. Ownership is a fraction from 0 to
+ * 1.
+ */
+export function ownershipToJson(placement: Placement): object[] {
+  const holdings = getOwnershipById(placement)
+  return placement.ring.members.map(({ id, dc, rack }) => ({
+    name: id,
+    dc,
+    rack,
+    ...holdings.get(id),
+  }))
+}
+
+/**
+ * Amounts are fractions of the ring: a `moved` of 1 is one replica of all data. `movedPart` is the
+ * fraction of all replicas.
+ */
+export function planToJson(plan: Plan, sizes?: DataSizes): object {
+  const { imbalance, moved, after, warnings } = plan
+  const bytes = (share: number): object =>
+    sizes === undefined ? {} : { bytes: Math.round(share * sizes.data) }
+  return {
+    imbalance,
+    moved,
+    movedPart: moved / Math.max(after.width, 1),
+    ...bytes(moved),
+    ...(sizes === undefined ? {} : { seconds: Math.ceil(estimateDurationSeconds(plan, sizes)) }),
+    nodes: plan.nodes.map(({ member, before, after: holds, receives, sends }) => ({
+      name: member.id,
+      dc: member.dc,
+      rack: member.rack,
+      before: before ?? null,
+      after: holds ?? null,
+      receives,
+      sends,
+    })),
+    flows: plan.flows.map(({ from, to, share, ranges }) => ({
+      from: from?.id ?? null,
+      to: to.id,
+      share,
+      ranges,
+      ...bytes(share),
+    })),
+    transfers: plan.transfers.map(transferToJson),
+    refills: plan.refills.map(({ range, olds, targets, share }) => ({
+      left: formatToken(range.left),
+      right: formatToken(range.right),
+      from: olds.map(({ id }) => id),
+      to: targets.map(({ id }) => id),
+      share,
+    })),
+    warnings,
+  }
+}
+
+function transferToJson({ range, source, others, target, dc, share }: Transfer): object {
+  return {
+    left: formatToken(range.left),
+    right: formatToken(range.right),
+    from: source?.id ?? null,
+    others: others.map(({ id }) => id),
+    to: target.id,
+    dc,
+    share,
+  }
+}
+
+/**
+ * Serializes a placement as a topology file, with nodes sorted by name. Datacenters without nodes
+ * are omitted, because a file that assigns replicas to one is invalid.
+ */
+export function formatTopologyFile({ ring, replication }: Placement): string {
+  const simple = replication.kind === 'simple'
+  const dcs = new Set(ring.members.map(({ dc }) => dc))
+  const factors = simple
+    ? factorToJson(formatFactor(replication.factor))
+    : Object.fromEntries(
+        [...replication.factors]
+          .filter(([dc]) => dcs.has(dc))
+          .map(([dc, factor]) => [dc, factorToJson(formatFactor(factor))]),
+      )
+  const nodes = ring.claims().map(({ id, tokens, ...location }) => ({
+    name: id,
+    ...location,
+    tokens: tokens.map(formatToken),
+  }))
+  const strategy = simple ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
+  return `${JSON.stringify({ strategy, replication: factors, nodes }, null, 2)}\n`
+}
+
+function factorToJson(text: string): number | string {
+  return text.includes('/') ? text : Number(text)
+}

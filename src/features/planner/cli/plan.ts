@@ -1,0 +1,167 @@
+/**
+ * Defines `murmur plan`, which runs what-if analyses on a topology file. The implementations are
+ * imported lazily.
+ */
+import { InvalidArgumentError, Option, type Command } from 'commander'
+import { DEFAULT_RACK } from '../../../ring/member.js'
+import type { WhatIf } from '../../../ring/plan.js'
+import { parseFactor } from '../../../ring/replication.js'
+import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
+import { jsonOption } from '../../../cli/query-command.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+
+const NOTES = `
+A topology file looks like this (for SimpleStrategy, write "replication": 3):
+  { "strategy": "NetworkTopologyStrategy", "replication": { "dc1": 3 },
+    "nodes": [ { "name": "n1", "dc": "dc1", "rack": "r1", "tokens": ["-42"] } ] }
+
+Examples:
+  murmur plan ownership --topology ring.json
+  murmur plan replicas --topology ring.json --json
+  murmur plan change --topology ring.json --add n7:dc1:r2 --html out.html
+  murmur plan change --topology ring.json --remove n3 --rebalance --data 2TiB --rate 50MiB
+`
+
+export function addPlanCommands(program: Command, context: CommandContext): void {
+  const plan = program
+    .command('plan')
+    .description('analyze a ring offline, from a topology file')
+    .addHelpText('after', NOTES)
+  addPlanSubcommand(plan, 'replicas', 'list the replicas of every range').action(
+    async (options: PlanOptions) => {
+      const { planReplicas } = await import('./plan-actions.js')
+      await planReplicas(options, context)
+    },
+  )
+  addPlanSubcommand(plan, 'ownership', 'show how much of the ring each node owns').action(
+    async (options: PlanOptions) => {
+      const { planOwnership } = await import('./plan-actions.js')
+      await planOwnership(options, context)
+    },
+  )
+  defineChangeCommand(plan, context)
+}
+
+function addPlanSubcommand(plan: Command, name: string, description: string): Command {
+  const command = plan
+    .command(name)
+    .description(description)
+    .requiredOption('--topology <FILE>', 'topology file (JSON)')
+    .addOption(jsonOption())
+  if (name === 'replicas') return command
+  return command
+    .option('--svg <FILE>', 'write a drawing of the ring')
+    .option('--html <FILE>', 'write a report with the drawing and all figures')
+}
+
+function defineChangeCommand(plan: Command, context: CommandContext): void {
+  /** The changes in the order of their flags, which is the order in which they are applied. */
+  const changes: WhatIf[] = []
+  const change = (flags: string, description: string, read: (text: string) => WhatIf): Option =>
+    new Option(flags, description).argParser((text: string) => changes.push(read(text)))
+  addPlanSubcommand(
+    plan,
+    'change',
+    'estimate how much data a change would move, and how long that takes',
+  )
+    .addOption(change('--add <NAME:DC:RACK[:WEIGHT]>', 'add a node', parseAdd))
+    .addOption(change('--remove <NAME>', 'remove a node', (name) => ({ kind: 'remove', name })))
+    .addOption(change('--replace <OLD=NEW>', "give a node's tokens to a new node", parseReplace))
+    .addOption(change('--rf <[DC=]FACTOR>', 'change the replication factor', parseReplication))
+    .addOption(change('--rack <NAME=RACK>', 'move a node to another rack', parseRack))
+    .option('--rebalance', 'rebalance the ring after the other changes')
+    .option(
+      '--tokens <COUNT>',
+      'tokens per added node (default: 16 times its weight)',
+      parseTokenCount,
+    )
+    .option('--data <SIZE>', 'size of the data before replication, such as 2TiB', parseSize)
+    .option(
+      '--rate <SIZE>',
+      'streaming throughput of each node, in bytes per second',
+      parseRate,
+      50 * 1024 * 1024,
+    )
+    .option('--write <FILE>', 'write the resulting topology')
+    .action(async (options: PlanChangeOptions & { rebalance?: true }) => {
+      const { planChanges } = await import('./plan-actions.js')
+      const all: WhatIf[] = options.rebalance ? [...changes, { kind: 'rebalance' }] : changes
+      await planChanges(all, options, context)
+    })
+}
+
+function parseAdd(text: string): WhatIf {
+  const [id = '', dc = '', rack = '', weight, ...rest] = text.split(':')
+  const parsedWeight = weight === undefined ? undefined : Number(weight)
+  if (
+    id === '' ||
+    dc === '' ||
+    rest.length > 0 ||
+    (parsedWeight !== undefined && !(parsedWeight > 0 && parsedWeight <= 100))
+  )
+    throw new InvalidArgumentError(
+      'Expected NAME:DC:RACK, such as n7:dc1:r2, or with a weight, n7:dc1:r2:2.',
+    )
+  return {
+    kind: 'add',
+    member: {
+      id,
+      dc,
+      rack: rack || DEFAULT_RACK,
+      ...(parsedWeight === undefined ? {} : { weight: parsedWeight }),
+    },
+  }
+}
+
+function parseReplace(text: string): WhatIf {
+  const [name, by] = splitPair(text, 'OLD=NEW, such as n3=n9')
+  return { kind: 'replace', name, by }
+}
+
+function parseRack(text: string): WhatIf {
+  const [name, rack] = splitPair(text, 'NAME=RACK, such as n3=r2')
+  return { kind: 'rack', name, rack }
+}
+
+function parseReplication(text: string): WhatIf {
+  const [dc, factorText] = text.includes('=')
+    ? splitPair(text, 'DC=FACTOR, such as dc1=5')
+    : ['', text]
+  const factor = parseFactor(factorText)
+  if (factor === undefined)
+    throw new InvalidArgumentError('Expected a replication factor, such as 3 or dc1=3.')
+  return { kind: 'copies', dc, factor }
+}
+
+function splitPair(text: string, shape: string): readonly [string, string] {
+  const [, before, after] = /^([^=]+)=([^=]+)$/.exec(text) ?? []
+  if (before === undefined || after === undefined)
+    throw new InvalidArgumentError(`Expected ${shape}.`)
+  return [before, after]
+}
+
+function parseTokenCount(text: string): number {
+  const count = Number(text)
+  if (!Number.isInteger(count) || count < 1 || count > 1536)
+    throw new InvalidArgumentError('Expected an integer from 1 to 1536.')
+  return count
+}
+
+const SIZE_PREFIXES = ['', 'k', 'm', 'g', 't', 'p']
+
+/** Parses `2TiB`, `500 GB` or `1048576` into bytes. */
+function parseSize(text: string): number {
+  const [, digits, unit = '', binary] = /^(\d+(?:\.\d+)?) ?([kmgtp]?)(i?)b?$/i.exec(text) ?? []
+  if (digits === undefined) throw new InvalidArgumentError('Expected a size such as 2TiB or 500GB.')
+  const step = binary === '' ? 1000 : 1024
+  let size = Number(digits)
+  for (let i = SIZE_PREFIXES.indexOf(unit.toLowerCase()); i > 0; i--) size *= step
+  return size
+}
+
+/** Parses a size that must be positive, since streaming at rate 0 would never finish. */
+function parseRate(text: string): number {
+  const rate = parseSize(text)
+  if (rate > 0) return rate
+  throw new InvalidArgumentError('Expected a size above 0, such as 50MiB.')
+}

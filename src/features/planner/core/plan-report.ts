@@ -1,0 +1,117 @@
+/**
+ * Renders a topology plan as a short summary, or as an HTML page with the ring diagram, the
+ * transfers and the warnings.
+ */
+import { formatBytes, formatSeconds } from '../../../base/quantity.js'
+import { renderHtmlPage, renderCard } from './html.js'
+import type { Flow, NodePlan, Plan } from '../../../ring/plan.js'
+import { drawRingAndLegend, formatMemberLocation } from './plan-diagram.js'
+import { escapeXml, formatPercent } from '../../../ring/svg.js'
+
+/** The data size and streaming rate, used to convert ring fractions to bytes and durations. */
+export interface DataSizes {
+  /** The total data size in bytes, before replication. */
+  readonly data: number
+  /** The bytes per second that one node can receive. */
+  readonly rate: number
+}
+
+/** Summarizes the data moved and the resulting balance in two sentences. */
+export function summarizePlan(plan: Plan, sizes?: DataSizes): string {
+  const { imbalance, moved, after } = plan
+  const fullest = `The fullest node owns ${imbalance.after.toFixed(3)} times its rack's mean`
+  const balance = `${fullest} (${imbalance.before.toFixed(3)} before).`
+  const ranges = plan.transfers.length + plan.refills.length
+  if (ranges === 0) return `Nothing moves. ${balance}`
+  const percentage = formatPercent(moved / Math.max(after.width, 1))
+  const bytes =
+    sizes === undefined
+      ? ''
+      : `, ${formatBytes(moved * sizes.data)}, about ${formatSeconds(estimateDurationSeconds(plan, sizes))}`
+  const reason =
+    plan.refills.length === 0
+      ? ''
+      : ': the remaining replicas stream the writes that they may have missed'
+  return `${percentage} of all data moves${bytes}, in ${ranges} ranges${reason}. ${balance}`
+}
+
+/** Nodes stream in parallel, so the node that receives the most data determines the duration. */
+export function estimateDurationSeconds(plan: Plan, { data, rate }: DataSizes): number {
+  return plan.nodes.reduce((max, { receives }) => Math.max(max, (receives * data) / rate), 0)
+}
+
+/** Further flows are only counted. */
+const MAX_LISTED_FLOWS = 100
+
+export function renderPlanPage(plan: Plan, title: string, sizes?: DataSizes): string {
+  const style = `
+  .picture { display: flex; flex-wrap: wrap; align-items: flex-start }
+  .picture svg { flex: 1 1 320px; min-width: 0; height: auto }
+`
+  const body = `<header class="card headline">
+<h1>${escapeXml(title)}</h1>
+<p>${escapeXml(summarizePlan(plan, sizes))}</p>
+</header>
+${renderWarnings(plan)}
+<div class="card picture">
+${drawRingAndLegend(plan).join('')}</div>
+${renderFlowTable(plan, sizes)}
+${renderNodeTable(plan.nodes)}`
+  return renderHtmlPage(title, style, body)
+}
+
+function renderWarnings({ warnings }: Plan): string {
+  if (warnings.length === 0) return ''
+  const items = warnings.map(({ says }) => `<li>${escapeXml(says)}</li>`).join('\n')
+  return `<section class="card headline warn">\n<h2>Before you do this</h2>\n<ul>\n${items}\n</ul>\n</section>`
+}
+
+function renderFlowTable({ flows, after }: Plan, sizes?: DataSizes): string {
+  if (flows.length === 0) return ''
+  const rows = flows
+    .slice(0, MAX_LISTED_FLOWS)
+    .map((flow) => renderFlowRow(flow, after.width, sizes))
+  const hidden = flows.length - rows.length
+  const rest = hidden > 0 ? `<p>and ${hidden} smaller transfers</p>` : ''
+  const bytes = sizes === undefined ? [] : ['bytes']
+  const header = renderTableRow('th', ['from', 'to'], ['of all data', 'ranges', ...bytes])
+  return renderCard('What moves', renderTable([header, ...rows]) + rest)
+}
+
+function renderFlowRow(
+  { from, to, share, ranges }: Flow,
+  replicas: number,
+  sizes?: DataSizes,
+): string {
+  const bytes = sizes === undefined ? [] : [formatBytes(share * sizes.data)]
+  const percentage = formatPercent(share / Math.max(replicas, 1))
+  return renderTableRow('td', [from?.id ?? 'none', to.id], [percentage, String(ranges), ...bytes])
+}
+
+function renderNodeTable(nodes: readonly NodePlan[]): string {
+  const numbers = ['tokens', 'owns before', 'owns after', 'receives', 'sends']
+  const rows = nodes.map(({ member, before, after, receives, sends }) => {
+    const moving = [receives, sends].map((share) => (share > 0 ? share : undefined))
+    const shares = [before?.effective, after?.effective, ...moving]
+    const cells = shares.map((share) => (share === undefined ? '' : formatPercent(share)))
+    const tokens = String((after ?? before)?.tokens ?? 0)
+    return renderTableRow('td', [member.id, formatMemberLocation(member)], [tokens, ...cells])
+  })
+  const all = [renderTableRow('th', ['node', 'where'], numbers), ...rows]
+  return renderCard('Nodes', renderTable(all))
+}
+
+/** Wraps the rows in a table that scrolls horizontally on narrow screens. */
+function renderTable(rows: readonly string[]): string {
+  return `<div class="wide">\n<table>\n${rows.join('\n')}\n</table>\n</div>`
+}
+
+function renderTableRow(
+  cell: 'td' | 'th',
+  texts: readonly string[],
+  numbers: readonly string[],
+): string {
+  const left = texts.map((one) => `<${cell}>${escapeXml(one)}</${cell}>`)
+  const right = numbers.map((one) => `<${cell} class="number">${escapeXml(one)}</${cell}>`)
+  return `<tr>${[...left, ...right].join('')}</tr>`
+}

@@ -1,0 +1,103 @@
+/** Validates node commands read from a recording, which is untrusted input. */
+import * as v from 'valibot'
+import type { NodeCommand } from '../../../cluster/node.js'
+import type { RingChange } from '../../../cluster/change-request.js'
+
+const joiningNodeSchema = v.object({
+  hostId: v.string(),
+  name: v.string(),
+  address: v.string(),
+  dc: v.string(),
+  rack: v.string(),
+  tokens: v.number(),
+  features: v.number(),
+})
+
+const factorSchema = v.object({ all: v.number(), transient: v.number() })
+
+const replicationSchema = v.variant('kind', [
+  v.object({ kind: v.literal('simple'), factor: factorSchema }),
+  v.object({ kind: v.literal('network'), factors: v.map(v.string(), factorSchema) }),
+])
+
+const ringChangeSchema = v.variant('kind', [
+  v.object({ kind: v.literal('join'), who: joiningNodeSchema }),
+  v.object({ kind: v.literal('leave'), hostId: v.string(), force: v.boolean() }),
+  v.object({
+    kind: v.literal('remove'),
+    hostIds: v.array(v.string()),
+    loseData: v.boolean(),
+  }),
+  v.object({
+    kind: v.literal('replace'),
+    hostId: v.string(),
+    by: joiningNodeSchema,
+    loseData: v.boolean(),
+  }),
+  v.object({ kind: v.literal('rebalance'), bar: v.number() }),
+  v.object({ kind: v.literal('cancel'), move: v.string() }),
+  v.object({ kind: v.literal('create'), name: v.string(), replication: replicationSchema }),
+  v.object({ kind: v.literal('drop'), name: v.string() }),
+  v.object({ kind: v.literal('replaceVoters'), hostIds: v.array(v.string()) }),
+  v.object({ kind: v.literal('alter'), name: v.string(), replication: replicationSchema }),
+  v.object({ kind: v.literal('configure'), name: v.string(), value: v.string() }),
+  v.object({ kind: v.literal('upgrade'), features: v.number() }),
+  v.object({ kind: v.literal('understand'), hostId: v.string(), features: v.number() }),
+]) satisfies v.GenericSchema<unknown, RingChange>
+
+const nodeCommandSchema = v.variant('kind', [
+  v.object({ kind: v.picklist(['start', 'leave', 'drain', 'rejoin', 'found']) }),
+  v.object({
+    kind: v.literal('seeds'),
+    addresses: v.array(v.string()),
+    unresolved: v.optional(v.boolean()),
+  }),
+  v.object({
+    kind: v.literal('publish'),
+    key: v.string(),
+    value: v.nullable(v.instance(Uint8Array)),
+  }),
+  v.object({ kind: v.literal('clock'), wall: v.number() }),
+  v.object({
+    kind: v.literal('ban'),
+    hostId: v.string(),
+    as: v.picklist(['removed', 'replaced', 'left']),
+  }),
+  v.object({ kind: v.literal('intend'), wish: ringChangeSchema }),
+  v.object({ kind: v.literal('withdraw'), id: v.string() }),
+  v.object({ kind: v.literal('copied'), move: v.string() }),
+  v.object({ kind: v.literal('served'), epoch: v.nullable(v.number()) }),
+  v.object({
+    kind: v.literal('lock.acquire'),
+    claims: v.array(v.object({ claim: v.number(), name: v.string(), note: v.string() })),
+  }),
+  v.object({ kind: v.literal('lock.release'), claims: v.array(v.number()) }),
+  v.object({
+    kind: v.literal('lock.list'),
+    query: v.number(),
+    after: v.string(),
+    prefix: v.string(),
+    most: v.number(),
+  }),
+  v.object({ kind: v.literal('lock.look'), query: v.number(), name: v.string() }),
+  v.object({
+    kind: v.literal('lock.read'),
+    query: v.number(),
+    name: v.string(),
+    seen: v.number(),
+    waits: v.boolean(),
+  }),
+  v.object({
+    kind: v.literal('lock.write'),
+    query: v.number(),
+    name: v.string(),
+    after: v.number(),
+    text: v.string(),
+  }),
+  v.object({ kind: v.literal('lock.end') }),
+  v.object({ kind: v.literal('behind'), epoch: v.number(), by: v.string() }),
+]) satisfies v.GenericSchema<unknown, NodeCommand>
+
+export function isNodeCommand(value: unknown): value is NodeCommand {
+  return v.is(nodeCommandSchema, value)
+}

@@ -1,0 +1,183 @@
+/**
+ * Serializes and restores a node's complete state. The restored node produces the same effects for
+ * the same inputs. A recording of a node's inputs, kept for replay, starts with such a snapshot.
+ */
+import { LinkedQueue } from '../../../base/linked-queue.js'
+import { Random } from '../../../base/random.js'
+import { readSnapshot } from '../../../base/snapshot-reader.js'
+import { writeSnapshot, type SnapshotClasses } from '../../../base/snapshot.js'
+import { Counters } from '../../../gossip/counters.js'
+import { CrashDetector } from '../../../gossip/detector/crash-detector.js'
+import { FailureDetector } from '../../../gossip/detector/failure-detector.js'
+import { Suspicions } from '../../../gossip/detector/suspicions.js'
+import { NodeMetadata } from '../../../gossip/dissemination/node-metadata.js'
+import { MessageSender, RumorWriter } from '../../../gossip/dissemination/message-sender.js'
+import { TokenBucket, GossipRounds, RumorQueue } from '../../../gossip/dissemination/rumors.js'
+import { AntiEntropy } from '../../../gossip/dissemination/anti-entropy.js'
+import { Gossip } from '../../../gossip/gossip.js'
+import { LocalMember } from '../../../gossip/membership/local-member.js'
+import { Reconnector } from '../../../gossip/membership/reconnect.js'
+import { MemberTransitions } from '../../../gossip/membership/member-transitions.js'
+import { SeedList } from '../../../gossip/membership/seeds.js'
+import { Outbox } from '../../../gossip/outbox.js'
+import { PendingPings } from '../../../gossip/probes/pending-pings.js'
+import { MonitoredPeers } from '../../../gossip/probes/monitored-peers.js'
+import { LocalHealth, IsolationGuard } from '../../../gossip/probes/local-health.js'
+import { LivenessConnections } from '../../../gossip/probes/liveness-connections.js'
+import { PhiAccrual, IntervalWindow } from '../../../gossip/probes/phi.js'
+import { Prober } from '../../../gossip/probes/prober.js'
+import { ProbeOrder } from '../../../gossip/probes/probe-order.js'
+import { RttEstimator } from '../../../gossip/probes/round-trip.js'
+import { ViewDebouncer } from '../../../gossip/probes/view-debouncer.js'
+import { ClusterClock } from '../../../gossip/table/cluster-clock.js'
+import { IntegerColumn } from '../../../gossip/table/integer-column.js'
+import { EvidenceLog } from '../../../gossip/table/evidence.js'
+import { MemberStore } from '../../../gossip/table/member-store.js'
+import { MemberTable } from '../../../gossip/table/members.js'
+import { MissingMembers } from '../../../gossip/table/missing-members.js'
+import { CopyOnWritePages } from '../../../gossip/table/pages.js'
+import { RejectedMembers } from '../../../gossip/table/rejected-members.js'
+import { MemberPage, MemberColumns } from '../../../gossip/table/member-columns.js'
+import { UnverifiedMembers } from '../../../gossip/table/unverified-members.js'
+import { Slots, TagIndex } from '../../../gossip/table/tag-index.js'
+import { TombstoneCollector } from '../../../gossip/table/tombstones.js'
+import { WallTime } from '../../../gossip/table/wall-time.js'
+import { ClusterIdentity } from '../../../gossip/wire/cluster-identity.js'
+import { RetryTimer } from '../../../base/timers.js'
+import { RingConsensus } from '../../../cluster/changes/ring-consensus.js'
+import { JoinRule } from '../../../cluster/changes/join-rule.js'
+import { ObservedDecisions } from '../../../cluster/changes/observed-decisions.js'
+import { PresumedDownStore } from '../../../cluster/changes/presumed-down.js'
+import { RingEvidence } from '../../../cluster/changes/ring-evidence.js'
+import { DowntimeTracker } from '../../../cluster/downtime.js'
+import { RingBootstrap } from '../../../cluster/changes/bootstrap.js'
+import { Learner } from '../../../cluster/changes/learner.js'
+import { RecordLog } from '../../../cluster/changes/log.js'
+import { Proposals, RingProposer } from '../../../cluster/changes/proposals.js'
+import { RingAcceptor, VoterHighWaterMarks } from '../../../cluster/changes/ring-acceptor.js'
+import { LocalRequests } from '../../../cluster/changes/local-requests.js'
+import { PendingRequests } from '../../../cluster/changes/pending-requests.js'
+import { RemovalTargets } from '../../../cluster/changes/removal-requests.js'
+import { RequestHistory } from '../../../cluster/changes/request-history.js'
+import { ChangeRequests } from '../../../cluster/changes/requests.js'
+import { AutomaticRules } from '../../../cluster/changes/rules.js'
+import { LockProposer, LeaseWatcher, Lease } from '../../../cluster/locks/proposer.js'
+import { ConfigurationProbe } from '../../../cluster/locks/configuration-probe.js'
+import { FragmentTransport } from '../../../cluster/locks/fragments.js'
+import { LockOutbox } from '../../../cluster/locks/lock-outbox.js'
+import { Locks, LockQueries } from '../../../cluster/locks/locks.js'
+import { ValueRegisters } from '../../../cluster/locks/value-registers.js'
+import {
+  WaitQueues,
+  DeferredReads,
+  LockRegisters,
+  SessionTable,
+  WriterQueues,
+  LockAcceptor,
+} from '../../../cluster/locks/acceptor.js'
+import { RangeStreaming } from '../../../cluster/changes/stream-tasks.js'
+import { Node } from '../../../cluster/node.js'
+import { Peers } from '../../../cluster/peers.js'
+import { RingOutbox, DurableMetadata } from '../../../cluster/ring-outbox.js'
+
+/**
+ * All classes that occur in a node's state. `writeSnapshot` reports any class that is missing here.
+ */
+export const nodeClasses: SnapshotClasses = {
+  AntiEntropy,
+  AutomaticRules,
+  ChangeRequests,
+  ClusterClock,
+  ClusterIdentity,
+  ConfigurationProbe,
+  CopyOnWritePages,
+  Counters,
+  CrashDetector,
+  DeferredReads,
+  DowntimeTracker,
+  DurableMetadata,
+  EvidenceLog,
+  FailureDetector,
+  FragmentTransport,
+  Gossip,
+  GossipRounds,
+  IntegerColumn,
+  IntervalWindow,
+  IsolationGuard,
+  JoinRule,
+  Learner,
+  Lease,
+  LeaseWatcher,
+  LinkedQueue,
+  LivenessConnections,
+  LocalHealth,
+  LocalMember,
+  LocalRequests,
+  LockAcceptor,
+  LockOutbox,
+  LockProposer,
+  LockQueries,
+  LockRegisters,
+  Locks,
+  MemberColumns,
+  MemberPage,
+  MemberStore,
+  MemberTable,
+  MemberTransitions,
+  MessageSender,
+  MissingMembers,
+  MonitoredPeers,
+  Node,
+  NodeMetadata,
+  ObservedDecisions,
+  Outbox,
+  Peers,
+  PendingPings,
+  PendingRequests,
+  PhiAccrual,
+  PresumedDownStore,
+  ProbeOrder,
+  Prober,
+  Proposals,
+  Random,
+  RangeStreaming,
+  Reconnector,
+  RecordLog,
+  RejectedMembers,
+  RemovalTargets,
+  RequestHistory,
+  RetryTimer,
+  RingAcceptor,
+  RingBootstrap,
+  RingConsensus,
+  RingEvidence,
+  RingOutbox,
+  RingProposer,
+  RttEstimator,
+  RumorQueue,
+  RumorWriter,
+  SeedList,
+  SessionTable,
+  Slots,
+  Suspicions,
+  TagIndex,
+  TokenBucket,
+  TombstoneCollector,
+  UnverifiedMembers,
+  ValueRegisters,
+  ViewDebouncer,
+  VoterHighWaterMarks,
+  WaitQueues,
+  WallTime,
+  WriterQueues,
+}
+
+export function serializeNode(node: Node): Uint8Array {
+  return writeSnapshot(node, nodeClasses)
+}
+
+/** Returns undefined if the bytes are not a node snapshot from this release. */
+export function deserializeNode(bytes: Uint8Array): Node | undefined {
+  const revived = readSnapshot(bytes, nodeClasses)
+  return revived.kind === 'revived' && revived.root instanceof Node ? revived.root : undefined
+}

@@ -1,0 +1,176 @@
+/**
+ * API authentication and authorization against the tokens file. The file is reloaded when it
+ * changes, and open streams of revoked tokens are closed.
+ */
+import { createFinding } from '../../../cluster/reports/finding.js'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { timingSafeEqual } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import type { Millis } from '../../../base/machine.js'
+import { command, msg } from '../../../base/message.js'
+import type { LogLevel } from '../../../agent/events/event-types.js'
+import { errorCodes, errorMessage } from '../../../base/error-details.js'
+import { OperatorError } from '../../../agent/failure.js'
+import { FileWatch } from '../../../agent/system/file-watch.js'
+import type { FindingReporter } from '../../../agent/health/local-findings.js'
+import { decodeTextFile } from '../../../client/text-file.js'
+import type { Role } from '../../../client/route.js'
+import { hasRole, hashToken, parseGrants, type TokenGrant, type Grants } from './grants.js'
+import { createErrorBody, errorResponse } from '../../../agent/api/error-response.js'
+import { HttpResponse } from '../../../agent/api/http-response.js'
+
+/** Advice for a request with a missing or unknown token. */
+const TOKEN_ADVICE = msg`Send the header \`Authorization: Bearer TOKEN\`. To create an API token, run
+  ${command('access new')}.`
+
+/**
+ * If tokens have disappeared from the file, it may be partly written, so it is read again after
+ * this delay. A deleted token still stops working within a second.
+ */
+const REREAD_DELAY_MS: Millis = 500
+
+/** How a request was authorized: its token, and the role that its route requires. */
+interface Authorization {
+  readonly grant: TokenGrant
+  readonly role: Role
+}
+
+export type AccessControl = Awaited<ReturnType<typeof openAccessControl>>
+
+/**
+ * Loads the tokens file and watches it for changes.
+ *
+ * @throws {OperatorError} tokens.unreadable, tokens.damaged
+ */
+export async function openAccessControl(
+  path: string,
+  log: (level: LogLevel, text: string) => void,
+) {
+  const first = await readTokensFile(path)
+  if (first.problems.length > 0)
+    throw new OperatorError(
+      'tokens.damaged',
+      `Invalid tokens file ${path}: ${first.problems.join('; ')}.`,
+      msg`Each line must have the form NAME ROLES SHA-256. To add one, run
+        ${command('access new')}.`,
+    )
+  let { grants } = first
+  let findings: FindingReporter | undefined
+  /** The last problem logged, so that repeated reloads do not log it again. */
+  let lastProblem = ''
+  /** Responses in flight, bounded by the API's connection limit. */
+  const openResponses = new Map<ServerResponse, Authorization>()
+
+  /** Compares against every token, even after a match, to avoid a timing side channel. */
+  const findGrant = (digest: Uint8Array): TokenGrant | undefined => {
+    const [found] = grants.filter((grant) => timingSafeEqual(grant.digest, digest))
+    return found
+  }
+
+  const readStableGrants = async (): Promise<Grants> => {
+    const found = await readTokensFile(path)
+    const isStillListed = ({ digest }: TokenGrant): boolean =>
+      found.grants.some((grant) => timingSafeEqual(grant.digest, digest))
+    if (grants.every(isStillListed)) return found
+    await new Promise((resolve) => setTimeout(resolve, REREAD_DELAY_MS).unref())
+    return readTokensFile(path)
+  }
+
+  const reportProblem = (what: string): void => {
+    if (what !== '' && what !== lastProblem) log('error', `Tokens file ${path}: ${what}`)
+    lastProblem = what
+    if (what === '') findings?.clear('tokens.refused')
+    else findings?.report(createFinding('tokens.refused', { file: path, error: what }))
+  }
+
+  const reload = async (): Promise<void> => {
+    try {
+      const found = await readStableGrants()
+      grants = found.grants
+      reportProblem(found.problems.map((problem) => `${problem}; this line is ignored`).join('. '))
+    } catch (error) {
+      if (!(error instanceof OperatorError)) throw error
+      reportProblem(
+        `cannot read the file: ${errorMessage(error)}. The previously loaded tokens remain valid.`,
+      )
+    }
+    for (const [response, { grant, role }] of openResponses) {
+      const current = findGrant(grant.digest)
+      if (current === undefined || !hasRole(current, role)) response.destroy()
+    }
+  }
+  const watch = new FileWatch([path], () => void reload())
+
+  return {
+    /** Starts reporting problems with the file as doctor findings too. */
+    begin: (to: FindingReporter): void => void (findings = to),
+
+    /**
+     * Authorizes a request.
+     * @returns the token's name, or an error response
+     */
+    admit: (
+      request: IncomingMessage,
+      response: ServerResponse,
+      role: Role,
+    ): string | HttpResponse => {
+      const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
+      const token = getBearerToken(request)
+      if (token === undefined)
+        return unauthorized('token.missing', `${what} requires an API token with the role ${role}.`)
+      const grant = findGrant(hashToken(token))
+      if (grant === undefined)
+        return unauthorized(
+          'token.unknown',
+          `Unknown API token. ${what} requires a token with the role ${role}.`,
+        )
+      if (!hasRole(grant, role)) {
+        const message =
+          `${what} requires the role ${role}, but the API token of ` +
+          `${grant.name} has only: ${grant.roles.join(', ')}.`
+        return errorResponse(403, 'token.role', message, `Use an API token with the role ${role}.`)
+      }
+      openResponses.set(response, { grant, role })
+      response.once('close', () => openResponses.delete(response))
+      return grant.name
+    },
+
+    /** Returns the grant for the request's bearer token, if the token is known. */
+    grantShownBy: (request: IncomingMessage): TokenGrant | undefined => {
+      const token = getBearerToken(request)
+      return token === undefined ? undefined : findGrant(hashToken(token))
+    },
+    close: () => watch.close(),
+  }
+}
+
+function getBearerToken({ headers }: IncomingMessage): string | undefined {
+  return /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1]
+}
+
+function adviseOnReadError(path: string, error: unknown): string {
+  return errorCodes(error).includes('ENOENT')
+    ? `Copy the tokens file from another host to ${path}.`
+    : "Make the file readable by the agent's user, or copy it from another host."
+}
+
+async function readTokensFile(path: string): Promise<Grants> {
+  try {
+    return parseGrants(decodeTextFile(await readFile(path)))
+  } catch (error) {
+    throw new OperatorError(
+      'tokens.unreadable',
+      `Cannot read the tokens file ${path}: ${errorMessage(error)}.`,
+      msg`${adviseOnReadError(path, error)} On the first host of a cluster, create it with
+        ${command('access new')}. A new file does not accept existing tokens.`,
+      error,
+    )
+  }
+}
+
+function unauthorized(code: string, message: string): HttpResponse {
+  // RFC 6750, section 3.
+  return new HttpResponse(401, createErrorBody(code, message, TOKEN_ADVICE), {
+    'www-authenticate': 'Bearer',
+  })
+}

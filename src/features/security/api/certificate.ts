@@ -1,0 +1,193 @@
+/**
+ * The API's TLS certificate. Its files are reloaded when they change, so a renewal tool does not
+ * have to notify the agent.
+ */
+import { createFinding, describeFinding } from '../../../cluster/reports/finding.js'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { createServer, type Server } from 'node:https'
+import { createSecureContext } from 'node:tls'
+import type { Millis } from '../../../base/machine.js'
+import { msg, setting } from '../../../base/message.js'
+import { wallTime } from '../../../agent/system/clock.js'
+import type { LogLevel } from '../../../agent/events/event-types.js'
+import type { FindingReporter } from '../../../agent/health/local-findings.js'
+import { errorMessage } from '../../../base/error-details.js'
+import { OperatorError } from '../../../agent/failure.js'
+import { FileWatch } from '../../../agent/system/file-watch.js'
+import { decodeTextFile } from '../../../client/text-file.js'
+
+/** The paths of the certificate and of its private key, both as PEM. */
+export interface CertificateFiles {
+  readonly apiCert: string
+  readonly apiKey: string
+}
+
+interface PemPair {
+  readonly cert: Buffer
+  readonly key: Buffer
+}
+
+const DAY_MS: Millis = 86_400_000
+/**
+ * Expiry warnings are logged daily for the last 14 days. A short-lived certificate is warned about
+ * only in the last quarter of its lifetime, since it is normally renewed before then.
+ */
+const EXPIRY_WARNING_MS: Millis = 14 * DAY_MS
+const EXPIRY_WARNING_LIFETIME_FRACTION = 1 / 4
+const KEY_TYPE_MISMATCH = 'the private key and the certificate have different key types'
+const HANDSHAKE_TIMEOUT_MS: Millis = 5000
+
+/** A loaded certificate that creates HTTPS servers and updates them on renewal. */
+export type Certificate = Awaited<ReturnType<typeof openCertificate>>
+
+/**
+ * Loads the certificate and its key, and watches both files.
+ *
+ * @throws {OperatorError} certificate.refused
+ */
+export async function openCertificate(
+  files: CertificateFiles,
+  log: (level: LogLevel, text: string) => void,
+  now = wallTime,
+) {
+  let pair = await readPemPair(files)
+  /** The API's servers: at most two, because `localhost` has two addresses. */
+  const servers = new Set<Server>()
+  let findings: FindingReporter | undefined
+  /** The last problem and expiry warning logged, so that repeated reloads do not log them again. */
+  let [lastProblem, lastExpiryWarning] = ['', '']
+
+  const getExpiryTime = (): number => Date.parse(new X509Certificate(pair.cert).validTo)
+
+  const checkExpiry = (): void => {
+    if (findings === undefined) return
+    const end = getExpiryTime()
+    const lifetime = end - Date.parse(new X509Certificate(pair.cert).validFrom)
+    const remaining = end - now()
+    if (remaining > Math.min(EXPIRY_WARNING_MS, lifetime * EXPIRY_WARNING_LIFETIME_FRACTION)) {
+      findings.clear('certificate.ends')
+      return
+    }
+    const finding = createFinding('certificate.ends', {
+      file: files.apiCert,
+      expiresOn: new Date(end).toISOString().slice(0, 10),
+      daysLeft: Math.floor(remaining / DAY_MS),
+    })
+    findings.report(finding)
+    if (finding.what !== lastExpiryWarning)
+      log(finding.grave ? 'error' : 'warn', describeFinding(finding).text)
+    lastExpiryWarning = finding.what
+  }
+
+  const reportProblem = ({ message, next }: OperatorError): void => {
+    const evidence = { error: message, hasPrevious: keyMatchesCertificate(pair) }
+    const finding = createFinding('certificate.refused', evidence, [next])
+    if (finding.what !== lastProblem) log('error', `${finding.what}.`)
+    lastProblem = finding.what
+    findings?.report(finding)
+  }
+
+  const reload = async (): Promise<void> => {
+    try {
+      const next = await readPemPair(files)
+      if (!keyMatchesCertificate(next)) throw createCertificateError(files, KEY_TYPE_MISMATCH)
+      const isSame = next.cert.equals(pair.cert) && next.key.equals(pair.key)
+      pair = next
+      if (!isSame) {
+        for (const server of servers) server.setSecureContext(pair)
+        log('info', `Reloaded the API's TLS certificate from ${files.apiCert}.`)
+      }
+      lastProblem = ''
+      findings?.clear('certificate.refused')
+    } catch (error) {
+      if (!(error instanceof OperatorError)) throw error
+      reportProblem(error)
+    }
+    checkExpiry()
+  }
+  const watch = new FileWatch([files.apiCert, files.apiKey], () => void reload())
+
+  return {
+    /** Starts reporting expiry and other problems to the log and the doctor. */
+    begin: (to: FindingReporter): void => {
+      findings = to
+      // A mismatch is only reported, not fatal at startup, because released versions start with
+      // such a pair.
+      if (!keyMatchesCertificate(pair))
+        reportProblem(createCertificateError(files, KEY_TYPE_MISMATCH))
+      checkExpiry()
+    },
+    /** The expiry time, in epoch milliseconds. */
+    get end() {
+      return getExpiryTime()
+    },
+    /** Creates an HTTPS server that uses this certificate. */
+    serve: (): Server => {
+      const options = {
+        ...pair,
+        minVersion: 'TLSv1.2',
+        handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+      } as const
+      const server = createServer(options)
+      servers.add(server)
+      return server
+    },
+    close: () => watch.close(),
+  }
+}
+
+/**
+ * Reads a PEM file. If it cannot be decoded as text, the raw bytes are returned, because OpenSSL
+ * may still find the PEM block.
+ */
+async function readPemFile(path: string): Promise<Buffer> {
+  const bytes = await readFile(path)
+  try {
+    return Buffer.from(decodeTextFile(bytes))
+  } catch {
+    return bytes
+  }
+}
+
+async function readPemPair({ apiCert, apiKey }: CertificateFiles): Promise<PemPair> {
+  if (apiCert === '' || apiKey === '')
+    throw new OperatorError(
+      'certificate.refused',
+      apiCert === ''
+        ? 'A TLS private key is set, but no certificate.'
+        : 'A TLS certificate is set, but no private key.',
+      msg`Set both ${setting('apiCert')} and ${setting('apiKey')}.`,
+    )
+  try {
+    const pair = { cert: await readPemFile(apiCert), key: await readPemFile(apiKey) }
+    // Throws in the middle of a renewal, when the key is already replaced but the certificate is
+    // not.
+    createSecureContext(pair)
+    return pair
+  } catch (error) {
+    throw createCertificateError({ apiCert, apiKey }, errorMessage(error), error)
+  }
+}
+
+/**
+ * OpenSSL compares a key only with a certificate of the same type, so it would accept an RSA key
+ * with an ECDSA certificate.
+ */
+function keyMatchesCertificate({ cert, key }: PemPair): boolean {
+  return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
+}
+
+function createCertificateError(
+  { apiCert, apiKey }: CertificateFiles,
+  why: string,
+  cause?: unknown,
+): OperatorError {
+  return new OperatorError(
+    'certificate.refused',
+    `Cannot load the TLS certificate ${apiCert} with the private key ${apiKey}: ${why}.`,
+    'Check that both are PEM files, that the key matches the ' +
+      "certificate, and that the agent's user can read them.",
+    cause,
+  )
+}

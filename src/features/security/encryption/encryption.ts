@@ -1,0 +1,373 @@
+/**
+ * Manages a running agent's keys: watches the keyring file, updates the cipher, and gossips the
+ * encryption mode and key labels. Imported only if a keyring is configured.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { splitAddress } from '../../../base/address.js'
+import type { Address, Millis } from '../../../base/machine.js'
+import {
+  createFinding,
+  describeFinding,
+  type Finding,
+  type FindingCode,
+} from '../../../cluster/reports/finding.js'
+import type { KeyMismatch } from '../../../cluster/reports/findings/security-findings.js'
+import {
+  areKeyringsIncompatible,
+  ENCRYPTION_METADATA_KEY,
+  formatEncryptionState,
+  findEncryptionState,
+  type EncryptionState,
+} from '../../../cluster/reports/encryption-metadata.js'
+import type { Counter } from '../../../agent/system/counter.js'
+import { monotonic } from '../../../agent/system/clock.js'
+import type { Configuration } from '../../../agent/configuration/configuration.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { GossipView, MemberView } from '../../../gossip/view.js'
+import type { Announcement } from '../../../agent/events/event-types.js'
+import { errorMessage } from '../../../base/error-details.js'
+import type { OperatorError } from '../../../agent/failure.js'
+import type { Log } from '../../../agent/events/log.js'
+import { isLivePeer } from '../../../agent/health/readiness.js'
+import { KeyringCipher } from './keyring-cipher.js'
+import { KeyRotation } from './key-rotation.js'
+import { KeyringWatch, openKeyring, writeKeyring } from './keyring-file.js'
+import { formatKeyLabel, type Keyring, type Mode } from '../keys/keyring.js'
+import {
+  TRAFFIC_REJECTION_REASONS,
+  REJECTION_METRICS,
+  REJECTION_DESCRIPTIONS,
+  TrafficRejections,
+  type TrafficRejectionReason,
+  type PeerRejections,
+} from './traffic-rejections.js'
+
+type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
+  /** Whether the agent manages the keyring itself, and so may rewrite it. */
+  readonly isOwn?: boolean
+}
+
+/** What encryption needs from the running agent. */
+export interface EncryptionDeps {
+  readonly findings: {
+    report(finding: Finding): void
+    clear(code: FindingCode): void
+  }
+  /** Publishes a metadata entry of this node. */
+  publish(key: string, value: Uint8Array | null): void
+  view(): GossipView
+  /** The ring's members, or undefined if this node knows no ring. */
+  ring(): readonly HostId[] | undefined
+  /** Subscribes to all events for the lifetime of the agent. */
+  subscribe(then: (status: Announcement) => void): void
+  /**
+   * Whether the address belongs to a member or seed. Bad traffic from other addresses produces no
+   * finding.
+   */
+  isPeer(address: Address): boolean
+  reportUnknownKey(address: Address, key: number): void
+}
+
+/** The kinds of rejected traffic which show that a peer has other keys. */
+const MISMATCH_BY_REJECTION: Partial<Record<TrafficRejectionReason, KeyMismatch['problem']>> = {
+  unknownKey: 'unknown-key',
+  foreign: 'different-key',
+  'tunnel.denied': 'lacks-key',
+  plain: 'unencrypted',
+}
+const HANDSHAKE_TIMEOUT_MS: Millis = 5000
+/** Delay before retrying seeds that reject this node's key. */
+const SEED_RETRY_DELAY_MS: Millis = 2000
+/**
+ * Older rejections produce no finding: reports come once a minute, and the keys may have been fixed
+ * since.
+ */
+const MAX_REJECTION_AGE_MS: Millis = 30_000
+/** Limit on the addresses in one finding. */
+const MAX_REPORTED_PEERS = 3
+/**
+ * Published while a new keyring is pending because it shares no key with the current one. The value
+ * is the label of its first key.
+ */
+const NEXT_KEY_METADATA_KEY = 'encryption.next'
+
+/**
+ * The ciphers of all agents in this process. They share one signal listener, because Node warns
+ * about more than ten.
+ */
+const activeCiphers = new Set<KeyringCipher>()
+
+/**
+ * A process that is restored from a memory snapshot receives SIGCONT. New sessions then prevent
+ * nonce reuse.
+ */
+function renewAllSessions(): void {
+  for (const shield of activeCiphers) shield.renewSession()
+}
+
+export class Encryption {
+  readonly shield: KeyringCipher
+  private readonly settings: EncryptionSettings
+  private readonly log: Log['say']
+  private readonly rejections = new TrafficRejections((rejections) =>
+    this.reportRejections(rejections),
+  )
+  private readonly watch: KeyringWatch
+  private keyring: Keyring
+  /**
+   * A keyring from the file that is not applied yet, because it would cut this agent off from its
+   * peers.
+   */
+  private pendingKeyring: Keyring | undefined
+  private deps: EncryptionDeps | undefined
+  /**
+   * Rejections during startup, kept because peers may take long to retry. Bounded by one report.
+   */
+  private startupRejections: readonly PeerRejections[] = []
+  /** Key mismatches by peer address, from the last report. Bounded by its size. */
+  private readonly mismatches = new Map<Address, KeyMismatch>()
+  private exchange: KeyRotation | undefined
+  private isProbingSeed = false
+  private closed = false
+
+  private constructor(settings: EncryptionSettings, keyring: Keyring, log: Log['say']) {
+    this.settings = settings
+    this.keyring = keyring
+    this.log = log
+    this.shield = new KeyringCipher(
+      settings.cluster,
+      keyring,
+      this.getEffectiveMode(keyring),
+      this.rejections,
+    )
+    this.watch = new KeyringWatch(settings.keyring, {
+      onRead: (read) => this.handleKeyringRead(read),
+      onError: (error) => this.handleKeyringError(error),
+    })
+    if (activeCiphers.size === 0) process.on('SIGCONT', renewAllSessions)
+    activeCiphers.add(this.shield)
+  }
+
+  /** @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable or keyring.damaged */
+  static async open(settings: EncryptionSettings, log: Log['say']): Promise<Encryption> {
+    return new Encryption(settings, await openKeyring(settings.keyring), log)
+  }
+
+  start(deps: EncryptionDeps): void {
+    this.deps = deps
+    this.publishStatus()
+    if (this.startupRejections.length > 0) this.updateMismatches(this.startupRejections, deps)
+    deps.subscribe(({ event, hostId }) => {
+      if (event === 'member.up') this.clearMismatch(hostId, deps)
+      if (this.pendingKeyring !== undefined && event.startsWith('member.'))
+        this.deferKeyring(this.pendingKeyring)
+    })
+    if (this.settings.isOwn !== true) return
+    const exchange = (this.exchange = new KeyRotation({
+      ...deps,
+      keyring: () => this.keyring,
+      write: (keys) => this.storeKeys(keys),
+    }))
+    deps.subscribe(({ event }) => {
+      if (event.startsWith('member.') || event === 'ring.changed') exchange.scheduleStep()
+    })
+  }
+
+  /** Reads the keyring file now, without waiting for the file watcher. */
+  reloadKeyring(): Promise<void> {
+    return this.watch.reload()
+  }
+
+  /**
+   * Resolves when a seed accepts this node's key, or none rejects it. Otherwise a joining node with
+   * an outdated keyring would conclude that no cluster exists and bootstrap a second one.
+   *
+   * @returns whether the key was rejected at first
+   */
+  async waitUntilKeyAccepted(seeds: readonly Address[]): Promise<boolean> {
+    for (let wasRejected = false; ; wasRejected = true) {
+      const known = await this.probeSeeds(seeds)
+      if (this.closed || known.includes(true) || !known.includes(false)) return wasRejected
+      await sleep(SEED_RETRY_DELAY_MS, undefined, { ref: false })
+    }
+  }
+
+  /** Returns for each seed whether it has this node's key, or undefined if it does not respond. */
+  probeSeeds(seeds: readonly Address[]): Promise<(boolean | undefined)[]> {
+    const places = seeds.flatMap((seed) => splitAddress(seed) ?? [])
+    return Promise.all(places.map((to) => this.shield.probeKey(to, HANDSHAKE_TIMEOUT_MS)))
+  }
+
+  /**
+   * Returns whether an unresponsive seed rejects this node's key. If it does, keeps retrying until
+   * that ends, which keeps the finding active. Concurrent calls for other seeds assume the same
+   * cause.
+   */
+  async waitIfRejectedBy(seed: Address): Promise<boolean> {
+    if (this.isProbingSeed) return true
+    this.isProbingSeed = true
+    const wasRejected = await this.waitUntilKeyAccepted([seed])
+    this.isProbingSeed = false
+    return wasRejected
+  }
+
+  get counters(): readonly Counter[] {
+    return TRAFFIC_REJECTION_REASONS.map((why) => ({
+      name: REJECTION_METRICS[why],
+      value: this.rejections.count(why),
+    }))
+  }
+
+  close(): void {
+    this.closed = true
+    activeCiphers.delete(this.shield)
+    if (activeCiphers.size === 0) process.off('SIGCONT', renewAllSessions)
+    this.watch.close()
+    this.exchange?.close()
+    this.rejections.close()
+  }
+
+  private getEffectiveMode({ mode }: Keyring): Mode {
+    const { encryption } = this.settings
+    return encryption === 'auto' ? (mode ?? 'require') : encryption
+  }
+
+  private describeKeyring(keyring: Keyring): EncryptionState {
+    return { mode: this.getEffectiveMode(keyring), keys: keyring.keys.map(formatKeyLabel) }
+  }
+
+  /**
+   * Successive keyrings of a rotation share a key. One that shares none may belong to another
+   * cluster or be a mistake.
+   */
+  private handleKeyringRead(keyring: Keyring): void {
+    const isShared = keyring.keys.some(({ bytes }) =>
+      this.keyring.keys.some((key) => key.bytes.equals(bytes)),
+    )
+    if (isShared) this.applyKeyring(keyring)
+    else this.deferKeyring(keyring)
+  }
+
+  /**
+   * Keeps the current keys while the new ones would cut off some peer. If the file was replaced on
+   * every host, all switch together: the first agent to see that every peer has the new key pending
+   * switches, and the others follow when they receive its traffic.
+   */
+  private deferKeyring(keyring: Keyring): void {
+    const next = formatKeyLabel(keyring.keys[0])
+    const status = this.describeKeyring(keyring)
+    const isReady = ({ facts }: MemberView): boolean =>
+      !areKeyringsIncompatible(status, findEncryptionState(facts)) ||
+      facts.some(
+        ({ key, value }) => key === NEXT_KEY_METADATA_KEY && Buffer.from(value).toString() === next,
+      )
+    const { members = [] } = this.deps?.view() ?? {}
+    if (members.filter(isLivePeer).every(isReady)) return this.applyKeyring(keyring)
+    if (this.pendingKeyring === undefined || formatKeyLabel(this.pendingKeyring.keys[0]) !== next)
+      this.deps?.publish(NEXT_KEY_METADATA_KEY, Buffer.from(next))
+    this.pendingKeyring = keyring
+    this.shield.onFirstUseOfKey(keyring.keys[0], () => this.applyKeyring(keyring))
+    const error = `${this.settings.keyring} contains no key that the other nodes have`
+    this.deps?.findings.report(createFinding('keyring.refused', { error }))
+  }
+
+  private applyKeyring(keyring: Keyring): void {
+    this.deps?.findings.clear('keyring.refused')
+    const wasPending = this.pendingKeyring !== undefined
+    this.pendingKeyring = undefined
+    if (wasPending) this.deps?.publish(NEXT_KEY_METADATA_KEY, null)
+    const before = this.statusText
+    this.keyring = keyring
+    this.shield.setKeyring(keyring, this.getEffectiveMode(keyring))
+    this.exchange?.scheduleStep()
+    if (this.statusText === before) return
+    this.log('info', `Reloaded the keyring: encryption ${this.statusText}.`)
+    // Mismatches with the previous keys no longer apply.
+    this.mismatches.clear()
+    this.updateMismatchFinding()
+    this.publishStatus()
+  }
+
+  /** Reports a keyring that cannot be read; the former keys stay in use. */
+  private handleKeyringError({ code, message, next: advice }: OperatorError): void {
+    const steps = code === 'keyring.missing' ? undefined : [advice]
+    const finding = createFinding('keyring.refused', { error: message }, steps)
+    this.log('error', describeFinding(finding).text)
+    this.deps?.findings.report(finding)
+  }
+
+  private get statusText(): string {
+    return formatEncryptionState(this.describeKeyring(this.keyring))
+  }
+
+  private publishStatus(): void {
+    this.deps?.publish(ENCRYPTION_METADATA_KEY, Buffer.from(this.statusText))
+  }
+
+  /** Persists a step of the key exchange. A failed step is retried at the next membership event. */
+  private async storeKeys(keys: Keyring['keys']): Promise<void> {
+    try {
+      await writeKeyring(this.settings.keyring, { keys, mode: this.keyring.mode })
+      await this.reloadKeyring()
+    } catch (error) {
+      this.log('error', errorMessage(error))
+    }
+  }
+
+  /**
+   * Logs rejected traffic and updates the key mismatch finding, which clears at most 90 s after the
+   * last rejection.
+   */
+  private reportRejections(rejections: readonly PeerRejections[]): void {
+    for (const { from, why, count } of rejections) {
+      // Harmless: an agent that took over a dead member's address probes that address and receives
+      // its own messages.
+      const level = why === 'reflected' ? 'debug' : 'warn'
+      this.log(
+        level,
+        `Rejected ${count} ${count === 1 ? 'message' : 'messages'} ` +
+          `from ${from}. Latest reason: ${REJECTION_DESCRIPTIONS[why]}.`,
+      )
+    }
+    if (this.deps === undefined) this.startupRejections = rejections
+    else this.updateMismatches(rejections, this.deps)
+  }
+
+  private updateMismatches(rejections: readonly PeerRejections[], deps: EncryptionDeps): void {
+    const since = monotonic() - MAX_REJECTION_AGE_MS
+    this.mismatches.clear()
+    for (const { from, why, key, at } of rejections) {
+      const problem = MISMATCH_BY_REJECTION[why]
+      if (problem === undefined || at < since || !deps.isPeer(from)) continue
+      // A rolling change of the encryption mode among members has its own finding.
+      if (why === 'plain' && deps.ring()?.length !== 1) continue
+      if (key !== undefined) deps.reportUnknownKey(from, key)
+      this.mismatches.set(from, {
+        address: from,
+        problem,
+        ...(key !== undefined && { keyId: key }),
+      })
+    }
+    this.updateMismatchFinding()
+  }
+
+  /** A member that is up again must have compatible keys. */
+  private clearMismatch(hostId: HostId, deps: EncryptionDeps): void {
+    if (this.mismatches.size === 0) return
+    const member = deps.view().members.find((each) => each.hostId === hostId)
+    if (member !== undefined && this.mismatches.delete(member.address)) this.updateMismatchFinding()
+  }
+
+  private updateMismatchFinding(): void {
+    const findings = this.deps?.findings
+    if (this.mismatches.size > 0) {
+      const peers = [...this.mismatches.values()].slice(0, MAX_REPORTED_PEERS)
+      findings?.report(createFinding('key.unknown', { peers }))
+      return
+    }
+    findings?.clear('key.unknown')
+    // Reset the report timer, so that a remaining mismatch is reported within a second instead of a
+    // minute.
+    this.rejections.resetReport()
+  }
+}

@@ -1,0 +1,161 @@
+/**
+ * Reads, writes and watches the keyring file, which must be private to its owner. If a reload
+ * fails, the previous keys stay in use.
+ */
+import { randomUUID } from 'node:crypto'
+import { open, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { command, msg, setting } from '../../../base/message.js'
+import { shellQuote } from '../../../base/shell-quote.js'
+import { errorCodes, errorMessage } from '../../../base/error-details.js'
+import { OperatorError } from '../../../agent/failure.js'
+import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
+import { FileWatch } from '../../../agent/system/file-watch.js'
+import { decodeTextFile } from '../../../client/text-file.js'
+import { formatKeyLine, parseKeyring, type Keyring } from '../keys/keyring.js'
+
+/** Far more than a keyring with the maximum number of keys needs. */
+const MAX_KEYRING_BYTES = 65_536
+/** Permission bits that a keyring must not have. */
+const GROUP_AND_OTHER_BITS = 0o077
+/**
+ * A file owned by root may be group-readable, because Kubernetes mounts secrets that way for
+ * non-root containers.
+ */
+const FORBIDDEN_BITS_IF_ROOT_OWNED = 0o037
+
+/**
+ * @throws {OperatorError} keyring.missing, keyring.open (other users can access the file),
+ *   keyring.unreadable or keyring.damaged
+ */
+export async function openKeyring(path: string): Promise<Keyring> {
+  const bytes = await readPrivateFile(path)
+  try {
+    return parseKeyring(decodeTextFile(bytes))
+  } catch (error) {
+    throw new OperatorError(
+      'keyring.damaged',
+      `Invalid keyring ${path}: ${errorMessage(error)}.`,
+      msg`Fix the file, and verify it with ${command('key check FILE')}.`,
+    )
+  }
+}
+
+const FILE_HEADER =
+  '# The first key encrypts; all keys decrypt. Anyone who ' +
+  'can read this file can join the cluster.\n'
+
+/**
+ * Replaces the file atomically.
+ *
+ * @throws {OperatorError} keyring.unwritable
+ */
+export async function writeKeyring(path: string, { keys, mode }: Keyring): Promise<void> {
+  const lines = [...(mode === undefined ? [] : [`encryption ${mode}`]), ...keys.map(formatKeyLine)]
+  // A unique name, because ephemeral agents lock no directory and may write the same keyring
+  // concurrently.
+  const tempPath = `${path}.${randomUUID()}.new`
+  try {
+    await replaceFile(path, `${FILE_HEADER}${lines.join('\n')}\n`, tempPath)
+    // Must be durable: peers delete the old key once this agent advertises the new one. Not every
+    // directory supports fsync.
+    await syncDirectory(dirname(path)).catch(() => undefined)
+  } catch (error) {
+    await rm(tempPath, { force: true }).catch(() => undefined)
+    throw new OperatorError(
+      'keyring.unwritable',
+      `Cannot write the keyring ${path}: ${errorMessage(error)}.`,
+      msg`Let the agent's user write to the file and its directory, or remove
+        ${setting('keyring')}.`,
+      error,
+    )
+  }
+}
+
+async function readPrivateFile(path: string): Promise<Buffer> {
+  const file = await open(path, 'r').catch((error: unknown) => {
+    throw createReadError(path, error)
+  })
+  try {
+    const found = await file.stat()
+    if (found.isDirectory())
+      throw new OperatorError(
+        'keyring.unreadable',
+        `The keyring ${path} is a directory.`,
+        'Specify the path of a keyring file.',
+      )
+    const { mode, uid } = found
+    const forbiddenBits =
+      uid === 0 && process.getuid?.() !== 0 ? FORBIDDEN_BITS_IF_ROOT_OWNED : GROUP_AND_OTHER_BITS
+    // Windows has no such permission bits, so the directory must protect the file.
+    if (process.platform !== 'win32' && (mode & forbiddenBits) !== 0)
+      throw new OperatorError(
+        'keyring.open',
+        `The keyring ${path} is accessible to other users (mode ${(mode & 0o777).toString(8)}).`,
+        `Run \`chmod 600 ${shellQuote(path)}\`. Rotate the keys if someone else may have read them.`,
+      )
+    const { buffer, bytesRead } = await file.read(
+      Buffer.alloc(MAX_KEYRING_BYTES),
+      0,
+      MAX_KEYRING_BYTES,
+      0,
+    )
+    return buffer.subarray(0, bytesRead)
+  } catch (error) {
+    throw error instanceof OperatorError ? error : createReadError(path, error)
+  } finally {
+    await file.close()
+  }
+}
+
+function createReadError(path: string, error: unknown): OperatorError {
+  const createCommand = command('key new', path)
+  return errorCodes(error).includes('ENOENT')
+    ? new OperatorError(
+        'keyring.missing',
+        `The keyring ${path} does not exist.`,
+        msg`For an existing cluster, copy the keyring from another host. For a new cluster,
+          create it with ${createCommand} and copy it to every host.`,
+      )
+    : new OperatorError(
+        'keyring.unreadable',
+        `Cannot read the keyring ${path}: ${errorMessage(error)}.`,
+        "Check that the agent's user owns the file and that its mode is 0600.",
+        error,
+      )
+}
+
+export interface KeyringListener {
+  /** Called after every successful read, even if nothing changed. */
+  onRead(keyring: Keyring): void
+  onError(error: OperatorError): void
+}
+
+/** Reads the file again whenever it may have changed. */
+export class KeyringWatch {
+  private readonly path: string
+  private readonly listener: KeyringListener
+  private readonly watch: FileWatch
+  private closed = false
+
+  constructor(path: string, listener: KeyringListener) {
+    this.path = path
+    this.listener = listener
+    this.watch = new FileWatch([path], () => void this.reload())
+  }
+
+  async reload(): Promise<void> {
+    try {
+      const keyring = await openKeyring(this.path)
+      if (!this.closed) this.listener.onRead(keyring)
+    } catch (error) {
+      const failure = error instanceof OperatorError ? error : createReadError(this.path, error)
+      if (!this.closed) this.listener.onError(failure)
+    }
+  }
+
+  close(): void {
+    this.closed = true
+    this.watch.close()
+  }
+}

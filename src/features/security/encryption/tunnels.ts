@@ -1,0 +1,145 @@
+/**
+ * TLS 1.3 for TCP connections, with a keyring key as the pre-shared key (RFC 8446, 2.2) and no
+ * certificates. The first byte distinguishes TLS from plaintext frames, so both share a port.
+ *
+ * The version and cipher suite are pinned, because OpenSSL has other PSK suites without forward
+ * secrecy. X25519 alone suffices: the pre-shared key protects recorded traffic even if the curve is
+ * broken later.
+ */
+import { constants } from 'node:crypto'
+import type { Socket } from 'node:net'
+import { connect, createSecureContext, TLSSocket } from 'node:tls'
+import type { TLSSocketOptions, TlsOptions } from 'node:tls'
+import type { HostAndPort } from '../../../agent/net/endpoints.js'
+import type { ClusterKey } from './session.js'
+
+/** The first byte of a TLS connection. A gossip frame begins with 0, and data RPC with `M`. */
+const TLS_HANDSHAKE_BYTE = 0x16
+
+/**
+ * Session resumption would let a peer in after its key was removed. In TLS 1.3, SSL_OP_NO_TICKET
+ * turns tickets into references to server-side sessions, and this side stores none. The CA list is
+ * empty, so no certificate can substitute for the key.
+ */
+const secureContext = createSecureContext({
+  ciphers: 'TLS_AES_128_GCM_SHA256:PSK',
+  minVersion: 'TLSv1.3',
+  maxVersion: 'TLSv1.3',
+  ecdhCurve: 'X25519',
+  secureOptions: constants.SSL_OP_NO_TICKET,
+  ca: [],
+})
+
+export type KeyProvider = () => readonly ClusterKey[]
+
+export function isTlsHandshake(first: Uint8Array): boolean {
+  return first[0] === TLS_HANDSHAKE_BYTE
+}
+
+/** Starts connecting. Writes are buffered until both sides have proved that they have the key. */
+export function connectTunnel(to: HostAndPort, { id, tlsPsk }: ClusterKey): TLSSocket {
+  const socket = connect({
+    ...to,
+    secureContext,
+    pskCallback: () => ({ psk: tlsPsk, identity: String(id) }),
+    // Called only if the peer presented a certificate, which is never accepted.
+    checkServerIdentity: () =>
+      new Error('the peer presented a certificate instead of a pre-shared key'),
+  })
+  return socket.setNoDelay(true)
+}
+
+/**
+ * Why a handshake failed. `unknownKey`: the peer's key ID is not in this keyring. `foreign`: the ID
+ * is known, but the peer has a different key or cluster name.
+ */
+export type TunnelFault = 'unknownKey' | 'foreign'
+
+export interface HandshakeCallbacks {
+  /** The peer is not authenticated yet. The socket yields no data until it is. */
+  onStarted(inner: TLSSocket): void
+  /** The peer has proved that it has the key. */
+  onAuthenticated(inner: TLSSocket, key: ClusterKey): void
+  /** @param key the key ID that the peer sent, if any */
+  onFailed(why: TunnelFault, key: number | undefined): void
+}
+
+/**
+ * The server side of TLS connections. Handshakes are throttled, because each takes over a
+ * millisecond.
+ */
+export class TunnelAcceptor {
+  private readonly keys: KeyProvider
+  private readonly throttle = new HandshakeThrottle()
+
+  constructor(keys: KeyProvider) {
+    this.keys = keys
+  }
+
+  /** @param first the bytes already read from the socket */
+  accept(socket: Socket, first: Buffer, callbacks: HandshakeCallbacks): void {
+    socket.pause()
+    socket.unshift(first)
+    this.throttle.enqueue(() => {
+      if (!socket.destroyed) this.startHandshake(socket, callbacks)
+    })
+  }
+
+  private startHandshake(socket: Socket, callbacks: HandshakeCallbacks): void {
+    let requestedKey: ClusterKey | undefined
+    let id: number | undefined
+    // Node supports `pskCallback` on a server-side socket, but its types declare it only for
+    // servers.
+    const options: TLSSocketOptions & Pick<TlsOptions, 'pskCallback'> = {
+      isServer: true,
+      secureContext,
+      pskCallback: (_, identity) => {
+        id = parseKeyId(identity)
+        requestedKey = this.keys().find((key) => key.id === id)
+        return requestedKey?.tlsPsk ?? null
+      },
+    }
+    const inner = new TLSSocket(socket, options)
+    let isSecure = false
+    inner.once('secure', () => {
+      isSecure = true
+      if (requestedKey !== undefined) callbacks.onAuthenticated(inner, requestedKey)
+    })
+    inner.on('error', () => {
+      if (!isSecure) callbacks.onFailed(requestedKey === undefined ? 'unknownKey' : 'foreign', id)
+    })
+    callbacks.onStarted(inner)
+  }
+}
+
+function parseKeyId(identity: string): number | undefined {
+  return /^\d{1,3}$/.test(identity) ? Number(identity) : undefined
+}
+
+/** Limits the delay of datagram processing to a few milliseconds. */
+const HANDSHAKES_PER_TICK = 4
+
+/**
+ * Runs a few handshakes per event loop tick, so that datagrams and timers are not starved when a
+ * thousand peers reconnect at once.
+ */
+export class HandshakeThrottle {
+  /** Bounded by the agent's connection limit. */
+  private readonly waiting: (() => void)[] = []
+  private isScheduled = false
+
+  enqueue(work: () => void): void {
+    this.waiting.push(work)
+    this.scheduleBatch()
+  }
+
+  private scheduleBatch(): void {
+    if (this.isScheduled || this.waiting.length === 0) return
+    this.isScheduled = true
+    setImmediate(() => {
+      for (const work of this.waiting.splice(0, HANDSHAKES_PER_TICK)) work()
+      this.isScheduled = false
+      this.scheduleBatch()
+    })
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * Reads this host's listening TCP ports from Linux's /proc. Unlike a probe connection, this is
+ * invisible to the server. MySQL and PostgreSQL would log such a connection or count it as an
+ * error.
+ */
+import { closeSync, openSync, readSync } from 'node:fs'
+import { isIPv4 } from 'node:net'
+import { formatIpv6 } from '../../../base/address.js'
+import type { Millis } from '../../../base/machine.js'
+
+/** This process's network namespace, which in a container is the container's. */
+const PROC_NET_DIR = '/proc/self/net'
+const STATE_LISTEN = '0A'
+/** Half-open connections are listed among the listening sockets. */
+const STATE_SYN_RECV = '03'
+const SOCKET_LINE_PATTERN =
+  /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) [0-9A-F:]+ ([0-9A-F]{2}) \S+ \S+ \S+ +\d+ +\d+ (\d+) /gm
+const MAX_LINE_BYTES = 200
+const READ_BUFFER = Buffer.alloc(16_384)
+/** Matches the number of TCP sockets in a sockstat file. */
+const IN_USE_PATTERN = /^TCP6?: inuse (\d+)/m
+/**
+ * The table is also reread periodically, because one server replacing another leaves the socket
+ * count unchanged.
+ */
+const MAX_CACHE_AGE_MS: Millis = 5000
+
+/** Maps each port to its listening sockets, and each socket's inode to its address. */
+export type PortTable = ReadonlyMap<number, ReadonlyMap<string, string>>
+
+export class ListeningPorts {
+  private readonly ipv4 = new SocketTable(`${PROC_NET_DIR}/tcp`, `${PROC_NET_DIR}/sockstat`)
+  private readonly ipv6 = new SocketTable(`${PROC_NET_DIR}/tcp6`, `${PROC_NET_DIR}/sockstat6`)
+  private text = ''
+  private table: PortTable | undefined
+
+  /** @returns undefined if the system has no such tables */
+  poll(now: Millis): PortTable | undefined {
+    const text = this.ipv4.readListening(now) + this.ipv6.readListening(now)
+    if (text === this.text) return this.table
+    this.text = text
+    return (this.table = text === '' ? undefined : parseListeningSockets(text))
+  }
+
+  /** Rereads the tables even if the socket count is unchanged. */
+  pollUncached(now: Millis): PortTable | undefined {
+    this.ipv4.invalidate()
+    this.ipv6.invalidate()
+    return this.poll(now)
+  }
+
+  close(): void {
+    this.ipv4.close()
+    this.ipv6.close()
+  }
+}
+
+/**
+ * Reads the listening sockets from one /proc table. They come first, before possibly thousands of
+ * connections. To reach the first connection, the kernel scans its whole hash table, which takes up
+ * to a millisecond. So the table is reread only if the socket count has changed or the cache has
+ * expired.
+ */
+class SocketTable {
+  private readonly path: string
+  private readonly sockstatPath: string
+  /** Kept open, because opening the file takes longer than reading it. */
+  private sockstatFd: number | undefined
+  private lastSocketCount: string | undefined
+  private readAt: Millis = -Infinity
+  /** A heading, then the lines of the listening sockets. */
+  private text = ''
+  /** Enough bytes for the listening sockets and one connection. */
+  private readSize = READ_BUFFER.length
+
+  constructor(path: string, sockstatPath: string) {
+    this.path = path
+    this.sockstatPath = sockstatPath
+  }
+
+  /** @returns '' if the table does not exist */
+  readListening(now: Millis): string {
+    try {
+      const socketCount = this.readSocketCount()
+      if (
+        socketCount !== undefined &&
+        socketCount === this.lastSocketCount &&
+        now < this.readAt + MAX_CACHE_AGE_MS
+      )
+        return this.text
+      this.lastSocketCount = socketCount
+      this.readAt = now
+      const text = this.readTablePrefix()
+      const found = [...text.matchAll(SOCKET_LINE_PATTERN)].filter(
+        ([, , , state]) => state === STATE_LISTEN,
+      )
+      // Reading more than one connection would make the kernel scan for further ones.
+      this.readSize = (found.at(-1)?.index ?? 0) + 2 * MAX_LINE_BYTES
+      return (this.text = ['sockets', ...found.map(([line]) => line), ''].join('\n'))
+    } catch {
+      // For example, out of file descriptors. Keep the previous result and retry on the next poll.
+      this.invalidate()
+      return this.text
+    }
+  }
+
+  /** Forces the next poll to read the table. */
+  invalidate(): void {
+    this.lastSocketCount = undefined
+  }
+
+  close(): void {
+    if (this.sockstatFd !== undefined) closeSync(this.sockstatFd)
+    this.sockstatFd = undefined
+  }
+
+  private readSocketCount(): string | undefined {
+    this.sockstatFd ??= openSync(this.sockstatPath, 'r')
+    return IN_USE_PATTERN.exec(
+      READ_BUFFER.toString(
+        'latin1',
+        0,
+        readSync(this.sockstatFd, READ_BUFFER, 0, READ_BUFFER.length, 0),
+      ),
+    )?.[1]
+  }
+
+  private readTablePrefix(): string {
+    const file = openSync(this.path, 'r')
+    try {
+      let text = ''
+      for (let next = Math.min(this.readSize, READ_BUFFER.length); ; next = READ_BUFFER.length) {
+        const read = readSync(file, READ_BUFFER, 0, next, null)
+        text += READ_BUFFER.toString('latin1', 0, read)
+        const last = [...text.slice(-read - MAX_LINE_BYTES).matchAll(SOCKET_LINE_PATTERN)].at(
+          -1,
+        )?.[3]
+        if (read === 0 || (last !== undefined && last !== STATE_LISTEN && last !== STATE_SYN_RECV))
+          return text
+      }
+    } finally {
+      closeSync(file)
+    }
+  }
+}
+
+/** Parses the contents of /proc/net/tcp and tcp6. */
+export function parseListeningSockets(tables: string): PortTable {
+  const found = new Map<number, Map<string, string>>()
+  for (const [, host = '', port = '', state, socket = ''] of tables.matchAll(SOCKET_LINE_PATTERN)) {
+    if (state !== STATE_LISTEN) continue
+    const at = Number.parseInt(port, 16)
+    found.set(at, (found.get(at) ?? new Map<string, string>()).set(socket, parseProcAddress(host)))
+  }
+  return found
+}
+
+export function getListenAddresses(listeners: PortTable, port: number): readonly string[] {
+  return [...new Set(listeners.get(port)?.values())]
+}
+
+/** Returns the inodes of the sockets that would accept a connection to this host and port. */
+export function findListeningSockets(
+  listeners: PortTable,
+  host: string,
+  port: number,
+): readonly string[] {
+  // A socket bound to :: also accepts IPv4, unless it is IPv6-only, which /proc does not show.
+  return [...(listeners.get(port) ?? [])]
+    .filter(([, at]) => at === host || at === '::' || (isIPv4(host) && at === '0.0.0.0'))
+    .map(([socket]) => socket)
+}
+
+/**
+ * The kernel prints an address as 32-bit words in host byte order, which is assumed to be
+ * little-endian.
+ */
+function parseProcAddress(words: string): string {
+  const bytes = (words.match(/.{8}/g) ?? []).flatMap((word) =>
+    (word.match(/../g) ?? []).map((byte) => Number.parseInt(byte, 16)).reverse(),
+  )
+  if (bytes.length === 4) return bytes.join('.')
+  if (bytes.every((byte) => byte === 0)) return '::'
+  if (bytes.slice(0, 10).every((byte) => byte === 0) && bytes[10] === 255)
+    return bytes.slice(12).join('.')
+  const groups = Array.from(
+    { length: 8 },
+    (_, i) => ((bytes[2 * i] ?? 0) << 8) | (bytes[2 * i + 1] ?? 0),
+  )
+  return formatIpv6(groups)
+}

@@ -1,0 +1,66 @@
+/** The `/v1/services` routes: list, register and deregister services, and report their health. */
+import { joinAddress } from '../../../base/address.js'
+import { formatList } from '../../../base/format-list.js'
+import { command, msg } from '../../../base/message.js'
+import { OperatorError } from '../../../agent/failure.js'
+import { HttpResponse } from '../../../agent/api/http-response.js'
+import type { Handlers } from '../../../agent/api/route-handler.js'
+import { errorResponse } from '../../../agent/api/error-response.js'
+import type { ApiSources } from '../../../agent/api/sources.js'
+
+type ServiceRoute = Extract<keyof Handlers, `${string} /v1/services${string}`>
+
+export function createServiceHandlers({ services }: ApiSources): Pick<Handlers, ServiceRoute> {
+  const respondIfFound = (isFound: boolean, id: string): HttpResponse => {
+    if (isFound) return new HttpResponse(204)
+    const { known } = services
+    const candidates = known.getInstances(id).filter(({ node }) => node === known.self.node)
+    const next =
+      candidates.length === 0
+        ? msg`Find the service's ID and node with ${command('services --json')}, then send the
+          request to that node's agent.`
+        : `Did you mean ${formatList(
+            candidates.map((each) => each.id),
+            'or',
+          )}?`
+    return errorResponse(
+      404,
+      'service.unknown',
+      `Service ${id} is not registered with this agent.`,
+      next,
+    )
+  }
+  return {
+    'GET /v1/services': ({ query: { name, tag } }) => {
+      const found = services.known.all.filter(
+        (each) =>
+          (name === undefined || each.name.toLowerCase() === name.toLowerCase()) &&
+          (tag === undefined || each.tags.includes(tag)),
+      )
+      return {
+        services: found.map(({ host, port, texts, ...service }) => ({
+          ...service,
+          address: joinAddress(host, port),
+          texts: Object.fromEntries(texts),
+        })),
+      }
+    },
+    'PUT /v1/services/:id': ({ names: { id }, body }) => {
+      try {
+        services.own.add(id, body)
+        return new HttpResponse(204)
+      } catch (error) {
+        if (!(error instanceof OperatorError)) throw error
+        return errorResponse(
+          error.code === 'services.full' ? 413 : 400,
+          error.code,
+          error.message,
+          error.next,
+        )
+      }
+    },
+    'DELETE /v1/services/:id': ({ names: { id } }) => respondIfFound(services.own.remove(id), id),
+    'PUT /v1/services/:id/health': ({ names: { id }, body: { state, words } }) =>
+      respondIfFound(services.own.reportStatus(id, state, words), id),
+  }
+}

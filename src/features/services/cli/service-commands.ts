@@ -1,0 +1,61 @@
+/** `murmur services` and `murmur service`: their names, flags and examples. */
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../cli/command-context.js'
+import { defineQueryCommand } from '../../../cli/queries/query.js'
+
+const INSTANCE_ID_HELP = 'the instance ID: NAME:PORT, unless another was set at registration'
+
+export function addServiceCommands(program: Command, context: CommandContext): void {
+  defineQueryCommand<{ tag?: string; watch?: true }>(
+    program,
+    'services',
+    'list service instances and their health',
+    async (_, options, [name]) => {
+      const { listServices } = await import('./services.js')
+      await listServices(name, options, context)
+    },
+  )
+    .argument('[name]', 'show only instances of this service')
+    .option('--tag <TAG>', 'show only instances with this tag')
+    .option('-w, --watch', 'stream changes, one per line, until Ctrl-C')
+    .addHelpText('after', SERVICES_NOTES)
+  const service = program
+    .command('service')
+    .description('register, drain or deregister a service instance')
+    .addHelpText('after', SERVICE_NOTES)
+  defineQueryCommand<object>(
+    service,
+    'add',
+    'register a service instance with the agent',
+    async (_, options, args) => {
+      const { addService } = await import('./services.js')
+      await addService(args, options, context)
+    },
+  ).argument('<service...>', "NAME:PORT, followed by checks and tags as for the agent's --service")
+  const actions = {
+    drain: 'stop sending new requests to an instance, and wait for load balancers to notice',
+    resume: 'return a drained instance to service',
+    remove: 'deregister a service instance',
+  } as const
+  for (const action of ['drain', 'resume', 'remove'] as const)
+    defineQueryCommand<object>(service, action, actions[action], async (_, options, [id = '']) => {
+      const { applyServiceAction } = await import('./services.js')
+      await applyServiceAction(action, id, options, context)
+    }).argument('<id>', INSTANCE_ID_HELP)
+}
+
+const SERVICES_NOTES = `
+An instance is starting until its first check passes, and then up. DNS and the discovery API
+return only instances that are up.
+
+Examples:
+  murmur services
+  murmur services web --watch
+  murmur services --json | jq -r '.services[] | select(.state == "up") | .address'
+`
+
+const SERVICE_NOTES = `
+Examples:
+  murmur service add web:8080 http=/health tag=blue
+  murmur service drain web:8080 && systemctl restart web
+`

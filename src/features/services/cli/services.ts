@@ -1,0 +1,134 @@
+/**
+ * Implements `murmur services` and `murmur service`, which list and manage the service instances
+ * registered with agents.
+ */
+import { command, msg, renderMessage } from '../../../base/message.js'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { compareNatural } from '../../../base/natural-order.js'
+import { escapeDeep, escapeText } from '../../../base/escape-text.js'
+import type { ServiceEntry } from '../../../client/response-schemas.js'
+import { SERVICE_DRAIN_DELAY_MS } from '../../../cluster/reports/service-metadata.js'
+import type { QueryOptions } from '../../../cli/query-command.js'
+import { callAgent, shortUrl } from '../../../cli/client/api.js'
+import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.js'
+import { createColours, type Colours, type CommandContext } from '../../../cli/command-context.js'
+import { usageError } from '../../../cli/failure.js'
+import { formatEventLine } from '../../../cli/layout/event.js'
+import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
+import { formatTable } from '../../../cli/layout/table.js'
+import { resolveTargetUrl } from '../../../cli/client/target.js'
+import {
+  getDefaultServiceId,
+  parseServiceSetting,
+} from '../../../agent/configuration/service-setting.js'
+
+/**
+ * Lists the service instances of all agents, optionally filtered by name. With `watch`, then prints
+ * changes until Ctrl-C.
+ */
+export async function listServices(
+  name: string | undefined,
+  options: QueryOptions & { readonly tag?: string; readonly watch?: true },
+  context: CommandContext,
+): Promise<void> {
+  if (options.watch && options.tag !== undefined)
+    throw usageError('--watch cannot be combined with --tag.')
+  const url = resolveTargetUrl(options.api, context)
+  const isFiltered = name !== undefined || options.tag !== undefined
+  const hint = isFiltered
+    ? msg`No service matches. ${command('services')} lists all.`
+    : msg`No services are registered. Add one with ${command('service add web:8080')}.`
+  const emptyMessage = renderMessage(hint, context.out.style)
+  const print = (text: string): void => {
+    context.out.write(`${text}\n`)
+  }
+  const list = async (): Promise<void> => {
+    const { services } = await callAgent(url, 'GET /v1/services', { name, tag: options.tag })
+    if (options.json !== true)
+      print(formatServiceTable(services, emptyMessage, createColours(context)).join('\n'))
+    else if (options.watch !== true) print(JSON.stringify({ services }, null, 2))
+  }
+  if (options.watch !== true) return list()
+  const path = '/v1/events?types=service.*'
+  let isListed = false
+  for await (const { data } of followUntilStopped(context, { url, path, all: true })) {
+    // List only once the stream is open, so that no change falls between the listing and the
+    // stream.
+    if (!isListed) await list()
+    isListed = true
+    if (data === '') continue
+    const event = parseDisplayEvent(data)
+    if (event === undefined) context.err.write(MISSED_EVENTS_WARNING)
+    else if (name === undefined || String(event['service']).toLowerCase() === name.toLowerCase())
+      print(options.json ? data : formatEventLine(event, createColours(context)))
+  }
+}
+
+/** @param emptyMessage the message to print instead of an empty table */
+function formatServiceTable(
+  services: readonly ServiceEntry[],
+  emptyMessage: string,
+  colours: Colours,
+): string[] {
+  if (services.length === 0) return [emptyMessage]
+  const sorted = [...escapeDeep(services)].sort(
+    (a, b) =>
+      compareNatural(a.name, b.name) ||
+      compareNatural(a.node, b.node) ||
+      compareNatural(a.id, b.id),
+  )
+  const rows = sorted.map(({ name, state, address, node, tags, words }) => {
+    return [name, state, address, node, tags.join(' '), words]
+  })
+  const [head = '', ...lines] = formatTable([
+    ['Service', 'State', 'Address', 'Node', 'Tags', 'Check output'],
+    ...rows,
+  ])
+  return [
+    colours.dim(head),
+    ...lines.map((line, i) => (sorted[i]?.state === 'up' ? line : colours.bold(line))),
+  ]
+}
+
+/** Registers a service instance with the contacted agent. */
+export async function addService(
+  args: readonly string[],
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const read = parseServiceSetting(args.join(' '))
+  if (typeof read === 'string') throw usageError(`${read}.`)
+  const { command: script, ...body } = read
+  if (script !== undefined)
+    throw usageError(
+      'Script checks can be set only when the agent starts, with --service or in its configuration file.',
+    )
+  const url = resolveTargetUrl(options.api, context)
+  const id = getDefaultServiceId(read)
+  await callAgent(url, 'PUT /v1/services/:id', { id, body })
+  const text = `Registered ${id} with the agent at ${shortUrl(url)}.`
+  context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)
+}
+
+/** Drains, resumes or deregisters a service instance of the contacted agent. */
+export async function applyServiceAction(
+  action: 'drain' | 'resume' | 'remove',
+  id: string,
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const url = resolveTargetUrl(options.api, context)
+  if (action === 'remove') await callAgent(url, 'DELETE /v1/services/:id', { id })
+  else {
+    const body = { state: action === 'drain' ? 'draining' : 'resumed' } as const
+    await callAgent(url, 'PUT /v1/services/:id/health', { id, body })
+  }
+  if (action === 'drain') await sleep(SERVICE_DRAIN_DELAY_MS)
+  const outcomes = {
+    drain: 'is drained. It gets no new requests until it is resumed or restarted',
+    resume: 'is back in service',
+    remove: 'is deregistered',
+  }
+  const text = `${escapeText(id)} ${outcomes[action]}.`
+  context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)
+}

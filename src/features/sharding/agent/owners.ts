@@ -1,0 +1,143 @@
+/** Finds the nodes that own a key, for applications that partition their work by the ring. */
+import { findClosestName } from '../../../base/closest-name.js'
+import { encodeUtf8 } from '../../../base/utf8.js'
+import { findKeyspace, parseKeyspace, type Keyspace } from '../../../cluster/keyspace.js'
+import type { Node } from '../../../cluster/node.js'
+import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
+import { toEndpoint } from '../../../cluster/reports/endpoints.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { getPlacement, type Placement } from '../../../ring/placement.js'
+import type { Ring } from '../../../ring/ring.js'
+import { describeValue } from '../../../base/describe-value.js'
+import { warnOnce } from '../../../client/warn-once.js'
+import { tokenOf } from '../../../ring/token.js'
+import { monotonic } from '../../../agent/system/clock.js'
+import {
+  APPLICATION_METADATA_KEY,
+  decodeApplicationMetadata,
+} from '../../channels/agent/channel-codec.js'
+import type { ProgramNode } from '../../channels/agent/channels.js'
+
+/**
+ * The order in which an application should try nodes. Within each liveness state, nodes whose
+ * services are all up come first.
+ */
+const LIVENESS_RANK = { up: 0, suspect: 1, down: 2 }
+/**
+ * Placeholder keyspace name for computing the default replication, used if the application names no
+ * keyspace.
+ */
+const DEFAULT_KEYSPACE_PLACEHOLDER = 'any'
+const EMPTY_BYTES = new Uint8Array()
+
+/**
+ * Data derived from one membership view and one ring record. Cached until either changes, because
+ * computing it takes a millisecond.
+ */
+interface OwnershipCache {
+  /** The digest of the membership view. */
+  readonly digest: number
+  readonly record: EncodedRecord | undefined
+  readonly ring: Ring
+  readonly nodes: ReadonlyMap<HostId, ProgramNode>
+  /** Nodes with a service that is not up. */
+  readonly unhealthy: ReadonlySet<HostId>
+  /** The replicas of each range under the default replication. */
+  readonly defaultPlacement: Placement
+}
+
+export class KeyOwners {
+  private readonly node: Node
+  private cache: OwnershipCache | undefined
+
+  constructor(node: Node) {
+    this.node = node
+  }
+
+  /** The current ring. Returns the same object until the membership or the ring record changes. */
+  get ring(): Ring {
+    return this.refreshCache().ring
+  }
+
+  /** Returns the node with this host ID, or undefined if it is unknown. */
+  findNode(hostId: HostId): ProgramNode | undefined {
+    return this.refreshCache().nodes.get(hostId)
+  }
+
+  /**
+   * Returns the replicas of a key: live nodes first, otherwise in ring order.
+   * @throws {RangeError} for an unknown keyspace
+   */
+  findOwners(key: string | Uint8Array, name?: string): readonly ProgramNode[] {
+    if (typeof key.length !== 'number')
+      warnOnce(
+        'key',
+        `A key must be a string or a Uint8Array, not ${describeValue(key)}. All such keys map to the same owner.`,
+      )
+    const { ring, nodes, defaultPlacement, unhealthy } = this.refreshCache()
+    const rank = ({ hostId, liveness }: ProgramNode): number =>
+      LIVENESS_RANK[liveness] + (unhealthy.has(hostId) ? 0.5 : 0)
+    const placement =
+      name === undefined
+        ? defaultPlacement
+        : getPlacement(ring, this.resolveKeyspace(ring, name).replication)
+    return placement
+      .replicasOf(tokenOf(typeof key === 'string' ? encodeUtf8(key) : key))
+      .flatMap(({ id }) => nodes.get(id) ?? [])
+      .sort((a, b) => rank(a) - rank(b))
+  }
+
+  private refreshCache(): OwnershipCache {
+    const { record, table } = this.node
+    const { digest } = table
+    if (this.cache?.digest === digest && this.cache.record === record) return this.cache
+    const now = monotonic()
+    const programs = this.node.said(APPLICATION_METADATA_KEY)
+    const all = this.node.status(now).nodes
+    const nodes = all.map((node) => {
+      const { url = '' } = decodeApplicationMetadata(programs.get(node.hostId) ?? EMPTY_BYTES) ?? {}
+      return [node.hostId, url === '' ? toEndpoint(node) : { ...toEndpoint(node), url }] as const
+    })
+    const ring = this.node.ring(now)
+    const usual = getPlacement(
+      ring,
+      createDefaultKeyspace(ring, DEFAULT_KEYSPACE_PLACEHOLDER).replication,
+    )
+    const unhealthyNodes = all.filter(({ services = [] }) =>
+      services.some(({ state }) => state !== 'up'),
+    )
+    const troubled = new Set(unhealthyNodes.map(({ hostId }) => hostId))
+    return (this.cache = {
+      digest,
+      record,
+      ring,
+      nodes: new Map(nodes),
+      unhealthy: troubled,
+      defaultPlacement: usual,
+    })
+  }
+
+  private resolveKeyspace(ring: Ring, name: string): Keyspace {
+    const { record } = this.node.record ?? {}
+    const found = record && findKeyspace(record, name)
+    if (found !== undefined) return found
+    const names = record?.keyspaces.map((each) => each.name) ?? []
+    if (names.length > 0) {
+      const near = findClosestName(name, names)
+      const hint =
+        near === undefined ? `the keyspaces are ${names.join(', ')}` : `did you mean ${near}?`
+      throw new RangeError(`unknown keyspace ${JSON.stringify(name)}: ${hint}`)
+    }
+    return createDefaultKeyspace(ring, name)
+  }
+}
+
+/**
+ * Creates a keyspace with the default replication.
+ * @throws {RangeError} if the name is not a valid keyspace name
+ */
+function createDefaultKeyspace(ring: Ring, name: string): Keyspace {
+  const usual = parseKeyspace(ring, name, undefined)
+  if (usual.kind === 'refused') throw new RangeError(usual.says)
+  return usual.keyspace
+}

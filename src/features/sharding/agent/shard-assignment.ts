@@ -1,0 +1,181 @@
+/**
+ * Assigns the keys of a shared group to its participants. Keys map to shards by their token, and
+ * each shard is an equal arc of the ring. Nodes with the same ring and participants compute the
+ * same assignment without exchanging messages. The assignment names the node that should own a
+ * shard; the actual owner is the holder of the shard's lock.
+ *
+ * Shards are assigned by rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads
+ * (Mirrokni, Thorup and Zadimoghaddam, 2018) and no slack, so no participant exceeds its quota.
+ * Without the bound, one of three participants could get half of 16 shards. The price is that a
+ * join or leave also moves a few shards between other participants.
+ */
+import { decodePrefix, checked, list, struct, type Infer } from '../../../base/codec.js'
+import { scramble } from '../../../base/random.js'
+import type { Member } from '../../../ring/member.js'
+import type { Ring } from '../../../ring/ring.js'
+import { tokenInto } from '../../../ring/token.js'
+import { hasFeature } from '../../../cluster/record/features.js'
+import { isStrictlyAscending, count, name, tryEncode } from '../../../cluster/record/fields.js'
+
+/** Maximum number of shards in a group. Each shard needs one lock. */
+export const MAX_SHARDS = 4096
+
+/** The owner of every shard of a group without participants. No member has this index. */
+export const NO_OWNER = 65535
+
+const UINT32_RANGE = 2 ** 32
+const scratch = new Int32Array(2)
+
+/**
+ * Whether the count is a power of two within the limit, so that the leading bits of a token select
+ * the shard.
+ */
+export function isValidShardCount(shardCount: number): boolean {
+  return (
+    Number.isInteger(shardCount) &&
+    shardCount >= 1 &&
+    shardCount <= MAX_SHARDS &&
+    (shardCount & (shardCount - 1)) === 0
+  )
+}
+
+/**
+ * Returns the shard that contains a key.
+ * @param shardCount a power of two
+ */
+export function computeShard(key: Uint8Array | string, shardCount: number): number {
+  tokenInto(scratch, key)
+  return Math.floor(((scratch[0] ?? 0) + UINT32_RANGE / 2) / (UINT32_RANGE / shardCount))
+}
+
+/**
+ * Returns, for each shard, the index of the member of `ring` that should own it, or `NO_OWNER`.
+ *
+ * @param features the ring's feature level
+ */
+export function assignShards(
+  ring: Ring,
+  shardCount: number,
+  features: number,
+  isParticipant: (member: Member) => boolean,
+): Uint16Array {
+  return (hasFeature(features, 'evenShards') ? assignByRendezvous : assignClockwise)(
+    ring,
+    shardCount,
+    isParticipant,
+  )
+}
+
+interface Quota {
+  readonly index: number
+  readonly seed: number
+  remaining: number
+  /** Whether the exact quota has a fractional part, which allows one more shard. */
+  hasFraction: boolean
+}
+
+/** Gives each participant a number of shards proportional to its tokens, rounded up or down. */
+function assignByRendezvous(
+  ring: Ring,
+  shardCount: number,
+  isParticipant: (member: Member) => boolean,
+): Uint16Array {
+  const quotas = computeQuotas(ring, shardCount, isParticipant)
+  let fractions = shardCount - quotas.reduce((sum, { remaining }) => sum + remaining, 0)
+  return new Uint16Array(shardCount).fill(NO_OWNER).map((noOwner, shard) => {
+    let best: Quota | undefined
+    let bestWeight = -1
+    for (const quota of quotas) {
+      if (quota.remaining === 0 && !(quota.hasFraction && fractions > 0)) continue
+      const weight = scramble(quota.seed, shard)
+      if (weight > bestWeight) [best, bestWeight] = [quota, weight]
+    }
+    if (best === undefined) return noOwner
+    if (best.remaining > 0) best.remaining--
+    else {
+      best.hasFraction = false
+      fractions--
+    }
+    return best.index
+  })
+}
+
+function computeQuotas(
+  ring: Ring,
+  shardCount: number,
+  isParticipant: (member: Member) => boolean,
+): Quota[] {
+  const tokens = new Uint32Array(ring.members.length)
+  for (const owner of ring.tokens.owners) tokens[owner] = (tokens[owner] ?? 0) + 1
+  const chosen = ring.members.flatMap((member, index) => (isParticipant(member) ? [index] : []))
+  const all = chosen.reduce((sum, index) => sum + (tokens[index] ?? 0), 0)
+  return chosen.map((index) => {
+    const product = shardCount * (tokens[index] ?? 0)
+    tokenInto(scratch, ring.members[index]?.id ?? '')
+    const remaining = all === 0 ? 0 : Math.floor(product / all)
+    return { index, seed: scratch[0] ?? 0, remaining, hasFraction: remaining * all < product }
+  })
+}
+
+/**
+ * The assignment below feature level 4: the first participant clockwise from the start of each
+ * shard. If the ring's tokens are evenly spaced, they may line up with the shards so that one
+ * participant gets them all.
+ */
+function assignClockwise(
+  ring: Ring,
+  shardCount: number,
+  isParticipant: (member: Member) => boolean,
+): Uint16Array {
+  const { hi, owners } = ring.tokens
+  const chosen = Uint8Array.from(ring.members, (member) => (isParticipant(member) ? 1 : 0))
+  const found = new Uint16Array(shardCount).fill(NO_OWNER)
+  // The loop runs counterclockwise, so `next` is the first participant clockwise from the current
+  // position. After the last token the ring wraps around.
+  let next = owners.find((owner) => chosen[owner] === 1) ?? NO_OWNER
+  let shard = shardCount - 1
+  for (let position = ring.size - 1; position >= 0; position--) {
+    for (; shard >= 0 && computeShardStart(shard, shardCount) > (hi[position] ?? 0); shard--)
+      found[shard] = next
+    const owner = owners[position] ?? NO_OWNER
+    if (chosen[owner] === 1) next = owner
+  }
+  return found.fill(next, 0, shard + 1)
+}
+
+/** Returns the upper 32 bits of a shard's first token. The lower 32 bits are 0. */
+function computeShardStart(shard: number, shardCount: number): number {
+  return shard * (UINT32_RANGE / shardCount) - UINT32_RANGE / 2
+}
+
+/** The metadata key under which an agent lists the groups that its application has joined. */
+export const SHARES_METADATA_KEY = 'shares'
+
+export const MAX_SHARED_GROUPS = 64
+
+/** A participant's published membership in one group. */
+const GroupMembership = struct({
+  group: name,
+  parts: checked(count, isValidShardCount),
+  /**
+   * When the node joined the group, in epoch ms. If participants disagree on the shard count, the
+   * earliest one wins.
+   */
+  since: count,
+})
+export type GroupMembership = Infer<typeof GroupMembership>
+const GroupMemberships = checked(list(GroupMembership, MAX_SHARED_GROUPS), (all) =>
+  isStrictlyAscending(all, ({ group }) => group),
+)
+
+/** @returns null, which deletes the metadata entry, for an agent without groups */
+export function encodeGroupMemberships(all: readonly GroupMembership[]): Uint8Array | null {
+  if (all.length === 0) return null
+  const ordered = [...all].sort((a, b) => (a.group < b.group ? -1 : 1))
+  return tryEncode((out) => GroupMemberships.write(out, ordered)) ?? null
+}
+
+/** Returns an empty list if the bytes are malformed. */
+export function decodeGroupMemberships(bytes: Uint8Array): readonly GroupMembership[] {
+  return decodePrefix(GroupMemberships, bytes) ?? []
+}

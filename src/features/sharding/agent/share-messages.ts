@@ -1,0 +1,84 @@
+/** Wire format of the requests and replies between the instances of a shared group. */
+import {
+  mapCodec,
+  decodePrefix,
+  encodeToBytes,
+  remainingBytes,
+  struct,
+  text,
+  union,
+  varint,
+  type Infer,
+} from '../../../base/codec.js'
+import { utf8Length } from '../../../base/utf8.js'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.js'
+import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
+
+/** Maximum key length, in bytes of UTF-8. */
+export const MAX_SHARE_KEY_BYTES = 4096
+/** Maximum payload of a request or a reply: the space that a frame has left after the key. */
+export const MAX_SHARE_PAYLOAD_BYTES: number = MAX_RPC_PAYLOAD_BYTES - 2 * MAX_SHARE_KEY_BYTES
+
+/** A request to the owner of the shard that contains a key. */
+const ShareRequest = struct({
+  group: text(MAX_NAME_BYTES),
+  key: text(MAX_SHARE_KEY_BYTES),
+  /**
+   * Milliseconds that the request may wait at a node that is assigned the shard but does not own it
+   * yet.
+   */
+  patience: varint,
+  bytes: remainingBytes,
+})
+export type ShareRequest = Infer<typeof ShareRequest>
+
+const trailingText = mapCodec(
+  remainingBytes,
+  (value: string) => new TextEncoder().encode(value),
+  (bytes) => new TextDecoder().decode(bytes),
+)
+
+const WireReply = union({
+  answered: { bytes: remainingBytes },
+  /**
+   * The request was not executed. `owner` is the host ID of the node that is assigned the shard, or
+   * '' if unknown.
+   */
+  elsewhere: { owner: trailingText },
+  /** The application's handler threw an error with this message. */
+  failed: { why: trailingText },
+})
+export type ShareReply =
+  | Infer<typeof WireReply>
+  /** The owner lost the shard while handling the request, and may have executed it. */
+  | { readonly kind: 'unsure' }
+
+/** The wire form of `unsure`. Peers compare this text, so it must never be reworded. */
+const SHARD_LOST_MESSAGE = 'it lost the part meanwhile, and may have done what was asked.'
+
+export function encodeShareRequest(request: ShareRequest): Uint8Array {
+  return encodeToBytes(
+    ShareRequest,
+    request,
+    32 + MAX_NAME_BYTES + MAX_SHARE_KEY_BYTES + request.bytes.length,
+  )
+}
+
+export function decodeShareRequest(body: Uint8Array): ShareRequest | undefined {
+  return decodePrefix(ShareRequest, body)
+}
+
+export function encodeShareReply(result: ShareReply): Uint8Array {
+  const reply =
+    result.kind === 'unsure' ? ({ kind: 'failed', why: SHARD_LOST_MESSAGE } as const) : result
+  const size =
+    reply.kind === 'answered'
+      ? reply.bytes.length
+      : utf8Length(reply.kind === 'failed' ? reply.why : reply.owner)
+  return encodeToBytes(WireReply, reply, 1 + size)
+}
+
+export function decodeShareReply(body: Uint8Array): ShareReply | undefined {
+  const reply = decodePrefix(WireReply, body)
+  return reply?.kind === 'failed' && reply.why === SHARD_LOST_MESSAGE ? { kind: 'unsure' } : reply
+}

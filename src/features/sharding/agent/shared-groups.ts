@@ -1,0 +1,218 @@
+/**
+ * Manages the shared groups that the local application has joined: publishes them in gossip
+ * metadata, tracks the other participants, and routes requests between participants.
+ */
+import type { Address } from '../../../base/machine.js'
+import type { Service } from '../../../base/rpc.js'
+import {
+  MAX_SHARED_GROUPS,
+  isValidShardCount,
+  MAX_SHARDS,
+  decodeGroupMemberships,
+  encodeGroupMemberships,
+  SHARES_METADATA_KEY,
+  type GroupMembership,
+} from './shard-assignment.js'
+import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
+import type { Ring } from '../../../ring/ring.js'
+import type { ApplicationRpc } from '../../channels/agent/application-rpc.js'
+import type { Announcement } from '../../../agent/events/event-types.js'
+import { validateLockName } from '../../locks/agent/locks.js'
+import {
+  decodeShareRequest,
+  decodeShareReply,
+  encodeShareRequest,
+  encodeShareReply,
+} from './share-messages.js'
+import type { ShareRequest, ShareReply } from './share-messages.js'
+import { ShareError } from './share-error.js'
+import { SharedGroup, type GroupHost, type Share, type ShareOptions } from './shared-group.js'
+
+/** The RPC prefix of this service, and its only method. */
+const RPC_SERVICE_NAME = 'share'
+const RPC_METHOD = `${RPC_SERVICE_NAME}/ask`
+
+/** What the shared groups need from the agent. */
+export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
+  ring(): Ring
+  /** The ring's feature level, or the level at which the ring will be bootstrapped. */
+  features(): number
+  /** Returns the value of a metadata key for every present member, including this agent. */
+  getMetadata(key: string): ReadonlyMap<HostId, Uint8Array>
+  /**
+   * Sets or deletes a metadata entry of this agent.
+   * @returns the reason if the entry was rejected
+   */
+  publish(key: string, value: Uint8Array | null): string | undefined
+  /** Epoch milliseconds by the clocks of most members. */
+  time(): number
+  /**
+   * Subscribes to all events of the agent.
+   * @returns a function that unsubscribes
+   */
+  subscribe(listener: (event: Announcement) => void): () => void
+  readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
+}
+
+/** A joined group, and the entry that advertises it to the other agents. */
+interface JoinedGroup {
+  readonly sharing: GroupMembership
+  readonly shared: SharedGroup
+}
+
+export class SharedGroups implements Pick<Service, 'answer'> {
+  private readonly host: ShareHost
+  /** Keyed by name; at most `MAX_SHARED_GROUPS`. */
+  private readonly groups = new Map<string, JoinedGroup>()
+  /**
+   * Groups that the application has left but whose shards are still stopping; bounded by the groups
+   * left at the same time.
+   */
+  private readonly leaving = new Set<Promise<void>>()
+  private refreshTimer: NodeJS.Immediate | undefined
+  private readonly unsubscribe: () => void
+
+  constructor(host: ShareHost) {
+    this.host = host
+    this.unsubscribe = host.subscribe((event) => {
+      if (affectsAssignment(event)) this.scheduleRefresh()
+    })
+    host.rpc.serve(RPC_SERVICE_NAME, this)
+  }
+
+  /**
+   * Joins a group.
+   * @throws {ShareError}
+   * @throws {RangeError} if the shard count is invalid
+   */
+  share(group: string, options: ShareOptions): Share {
+    const { parts } = options
+    validateGroup(group, parts)
+    if (this.groups.has(group))
+      throw new ShareError('share.twice', `This instance has already joined the group ${group}.`)
+    const other = this.listParticipants(group).find((each) => each.parts !== parts)
+    if (other !== undefined) throw createShardCountError(group, parts, other.parts)
+    const { host } = this
+    const groupHost: GroupHost = {
+      ...host,
+      // A getter, because an ephemeral agent may rejoin under a new host ID.
+      get hostId() {
+        return host.hostId
+      },
+      send: (to, request, timeout) => this.send(to, request, timeout),
+      refreshOwners: () => this.refreshOwners(),
+    }
+    const shared = new SharedGroup(group, options, groupHost, () => {
+      this.groups.delete(group)
+      this.publish()
+      const closing = shared.close()
+      this.leaving.add(closing)
+      void closing.finally(() => this.leaving.delete(closing))
+    })
+    this.groups.set(group, { sharing: { group, parts, since: this.host.time() }, shared })
+    const rejection =
+      this.groups.size > MAX_SHARED_GROUPS
+        ? `the limit is ${MAX_SHARED_GROUPS} groups`
+        : this.publish()
+    if (rejection !== undefined) {
+      this.groups.delete(group)
+      throw new ShareError('share.full', `Cannot join the group ${group}: ${rejection}.`)
+    }
+    this.scheduleRefresh()
+    return shared
+  }
+
+  get joinedGroups(): readonly SharedGroup[] {
+    return [...this.groups.values()].map(({ shared }) => shared)
+  }
+
+  /** Leaves all groups. Resolves once other instances can take over the shards. */
+  async close(): Promise<void> {
+    this.unsubscribe()
+    clearImmediate(this.refreshTimer)
+    for (const { shared } of this.groups.values()) void shared.close()
+    await Promise.all(this.leaving)
+  }
+
+  async answer(method: string, body: Uint8Array, by: Address): Promise<Uint8Array> {
+    const request = method === RPC_METHOD ? decodeShareRequest(body) : undefined
+    if (request === undefined) throw new Error(`malformed ${method} request`)
+    const joined = this.groups.get(request.group)
+    // The requester's view is outdated or ahead: this instance is not a participant. Make it retry.
+    if (joined === undefined) return encodeShareReply({ kind: 'elsewhere', owner: '' })
+    return encodeShareReply(await joined.shared.handleRequest(request, by))
+  }
+
+  private async send(to: HostId, request: ShareRequest, timeout: number): Promise<ShareReply> {
+    const reply = decodeShareReply(
+      await this.host.rpc.ask(to, RPC_METHOD, encodeShareRequest(request), { timeout }),
+    )
+    if (reply === undefined) throw new Error(`malformed response from ${to}`)
+    return reply
+  }
+
+  /** Coalesces a burst of events into one recomputation. */
+  private scheduleRefresh(): void {
+    this.refreshTimer ??= setImmediate(() => {
+      this.refreshTimer = undefined
+      this.refreshOwners()
+    })
+  }
+
+  private refreshOwners(): void {
+    const ring = this.host.ring()
+    const features = this.host.features()
+    for (const [group, { sharing, shared }] of this.groups) {
+      const all = this.listParticipants(group)
+      const [first = sharing] = all
+      if (first.parts !== sharing.parts) {
+        const why = createShardCountError(group, sharing.parts, first.parts)
+        this.host.warn(`${why.message} ${why.next}`)
+        void shared.closeWithError(why)
+      } else {
+        const agreed = all.filter(({ parts }) => parts === sharing.parts)
+        shared.reassignShards(ring, features, new Set(agreed.map(({ hostId }) => hostId)))
+      }
+    }
+  }
+
+  /** Returns the present participants, in the order in which they joined the group. */
+  private listParticipants(group: string): (GroupMembership & { readonly hostId: HostId })[] {
+    return [...this.host.getMetadata(SHARES_METADATA_KEY)]
+      .flatMap(([hostId, bytes]) =>
+        decodeGroupMemberships(bytes)
+          .filter((sharing) => sharing.group === group)
+          .map((sharing) => ({ ...sharing, hostId })),
+      )
+      .sort((a, b) => a.since - b.since || (a.hostId < b.hostId ? -1 : 1))
+  }
+
+  private publish(): string | undefined {
+    const all = [...this.groups.values()].map(({ sharing }) => sharing)
+    return this.host.publish(SHARES_METADATA_KEY, encodeGroupMemberships(all))
+  }
+}
+
+/** Whether an event may have changed the ring or the participants. */
+function affectsAssignment({ event, details }: Announcement): boolean {
+  if (event !== 'member.facts') return event.startsWith('member.') || event === 'ring.changed'
+  const { keys } = details
+  return Array.isArray(keys) && keys.includes(SHARES_METADATA_KEY)
+}
+
+function validateGroup(group: string, parts: number): void {
+  try {
+    validateLockName(group)
+  } catch (error) {
+    throw new ShareError('share.name', 'The group name is invalid.', error)
+  }
+  if (Buffer.byteLength(group) > MAX_NAME_BYTES)
+    throw new ShareError('share.name', `The group name is longer than ${MAX_NAME_BYTES} bytes.`)
+  if (!isValidShardCount(parts))
+    throw new RangeError(`parts must be a power of two up to ${MAX_SHARDS}, not ${parts}`)
+}
+
+function createShardCountError(group: string, own: number, others: number): ShareError {
+  const message = `The group ${group} has ${others} shards on other instances, but ${own} on this one.`
+  return new ShareError('share.parts', message)
+}
