@@ -13,9 +13,21 @@ import type { CallOptions, StreamChunk, Rpc, Service } from '../../src/base/rpc.
 
 /** The maximum number of chunks that are sent but not yet consumed. */
 const STREAM_WINDOW_CHUNKS = 2
+/** A sender that has waited this long for credit probes its reader, as TCP keepalive does. */
+export const STREAM_KEEPALIVE_MS: Millis = 30_000
 const MAX_FIELD_BYTES = 1_000_000
 
-const MESSAGE_KINDS = ['ask', 'open', 'more', 'leave', 'answer', 'piece', 'end', 'refuse'] as const
+const MESSAGE_KINDS = [
+  'ask',
+  'open',
+  'more',
+  'leave',
+  'answer',
+  'piece',
+  'end',
+  'refuse',
+  'probe',
+] as const
 
 interface RpcMessage {
   readonly kind: (typeof MESSAGE_KINDS)[number]
@@ -163,6 +175,9 @@ export class VirtualRpc implements Rpc {
         return stream.wake()
       case 'leave':
         return stream && cancelStream(stream)
+      case 'probe':
+        if (!this.pending.has(message.id)) this.sendMessage(from, { kind: 'leave', id: message.id })
+        return
       default: {
         const call = this.pending.get(message.id)
         if (call?.connection !== undefined) call.connection.received++
@@ -225,10 +240,7 @@ export class VirtualRpc implements Rpc {
           body: piece.bytes,
         })
         stream.credit--
-        while (stream.credit <= 0 && !stream.isCancelled)
-          await new Promise<void>((resolve) => {
-            stream.wake = resolve
-          })
+        while (stream.credit <= 0 && !stream.isCancelled) await this.waitOrProbe(stream, id)
         if (stream.isCancelled) return
       }
       this.sendMessage(to, { kind: 'end', id, turn })
@@ -237,6 +249,24 @@ export class VirtualRpc implements Rpc {
     } finally {
       this.outgoingStreams.delete(name)
     }
+  }
+
+  /**
+   * Waits for a message from a stream's reader, and probes the reader if none arrives in time. The
+   * simulated network can replay the request of a finished stream, or drop its cancellation. Such a
+   * stream has no reader, and its sender must learn that, as it would from TCP.
+   */
+  private waitOrProbe(stream: OutgoingStream, id: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancelProbe = this.time.after(STREAM_KEEPALIVE_MS, () => {
+        this.sendMessage(stream.to, { kind: 'probe', id })
+        resolve()
+      })
+      stream.wake = () => {
+        cancelProbe()
+        resolve()
+      }
+    })
   }
 
   private async *readChunks(
