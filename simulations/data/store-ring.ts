@@ -88,7 +88,10 @@ export class StoreRing implements RingReader, RingAccess {
 
   /** Adopts the view of a store that outlived its agent. */
   restoreFrom({ keyspace, segments, record, trusted }: StoreRing): void {
-    Object.assign(this, { keyspace, pieces: segments, record, trusted })
+    this.keyspace = keyspace
+    this.segments = segments
+    this.record = record
+    this.trusted = trusted
   }
 
   /**

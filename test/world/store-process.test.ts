@@ -5,6 +5,7 @@ import { StoreRing } from '../../simulations/data/store-ring.js'
 import { RowStore } from '../../simulations/data/row-store.js'
 import { TimerQueue } from '../../simulations/data/schedule.js'
 import { Random } from '../../src/base/random.js'
+import type { KeyspaceRanges } from '../../src/cluster/reports/ranges.js'
 import type { RangeStreamTask } from '../../src/cluster/ring-event.js'
 import { hostIdFor } from '../cluster/fixture.js'
 import { token } from '../ring/arbitrary.js'
@@ -58,4 +59,22 @@ test('a slow external store finishes streaming despite repeated interruptions', 
   }
   expect(breaks).toBeGreaterThan(2)
   expect(acknowledged).toHaveLength(1)
+})
+
+test('an external store that outlives its agent still knows the replicas of its ranges', () => {
+  const self = hostIdFor('n1')
+  const liveness = { dc: 'dc1', isPresent: () => true }
+  const served = [{ range: ['0', '0'], writes: [[self]], reads: [self], since: 1 }]
+  const writers = [{ hostId: self, dc: 'dc1', rack: 'rack1' }]
+  const ranges = { epoch: 2, keyspace: 'shop', label: 'shop@2', replication: 'Simple' }
+  const before = new StoreRing(self, liveness)
+  before.update({
+    ranges: { ...ranges, served, writers } as unknown as KeyspaceRanges,
+    features: 1,
+  })
+
+  const after = new StoreRing(self, liveness)
+  after.restoreFrom(before)
+  const plan = after.placesOf({ keyspace: 'shop@2', token: token(7) })
+  expect(plan?.reads.members.map(({ id }) => id)).toEqual([self])
 })
