@@ -132,17 +132,27 @@ export function createReplaceStep(record: RingRecord, old: RecordMember): Advise
   }
 }
 
-/** A node that was still joining has no rows that other nodes lack. */
 function listStepsForJoiningNode(record: RingRecord, member: RecordMember): AdvisedStep[] {
+  const start: AdvisedStep = { do: 'start', nodes: [getCommandLineName(record, member)] }
+  return [start, ...listStepsToAbandonJoin(record, member, 'gone')]
+}
+
+/**
+ * Returns the steps that take a lost joining node out of the ring. Such a node has no rows that
+ * other nodes lack.
+ */
+export function listStepsToAbandonJoin(
+  record: RingRecord,
+  member: RecordMember,
+  when: 'gone' | 'disk gone',
+): AdvisedStep[] {
   const { hostId } = member
   const move = record.moves.find(({ nodes, by }) => by === hostId || nodes.includes(hostId))
-  const start: AdvisedStep = { do: 'start', nodes: [getCommandLineName(record, member)] }
   if (move?.stage === 'back' && hasFeature(record.features, 'removalDuringMovement')) {
     const argv = ['murmur', 'remove', getCommandLineName(record, member), '--accept-data-loss']
-    return [start, { do: 'run', argv, when: 'gone' }]
+    return [{ do: 'run', argv, when }]
   }
-  if (move === undefined) return [start]
-  return [start, { do: 'run', argv: ['murmur', 'cancel', move.id], when: 'gone' }]
+  return move === undefined ? [] : [{ do: 'run', argv: ['murmur', 'cancel', move.id], when }]
 }
 
 function listStepsForFullMembers(

@@ -19,6 +19,7 @@ import {
   findReplacementName,
   buildRemoveCommand,
   listRecoverySteps,
+  listStepsToAbandonJoin,
   type QuorumLoss,
 } from '../recovery-advice.js'
 import { areKeyringsIncompatible, findEncryptionState } from './encryption-metadata.js'
@@ -384,6 +385,8 @@ function adviseOnLostDisk(
   const { name } = old
   const restart: AdvisedStep = { do: 'start', nodes: [name], at: now.address }
   if (lacking === 'voters') return [restart]
+  // Only a full member can be replaced. An unfinished join is cancelled instead.
+  if (old.state === 'joining') return [restart, ...listStepsToAbandonJoin(record, old, 'disk gone')]
   if (findRingMember(record, now.hostId) === undefined) {
     const losing = lacking === 'nothing' ? [] : ['--accept-data-loss']
     const argv = [
