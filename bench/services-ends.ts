@@ -14,7 +14,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runAgent } from '../src/agent/agent.js'
+import { runAgent } from '../src/compose/agent.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 
 const AGENTS = 30

@@ -12,7 +12,7 @@ import { Agent as Connections, get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runAgent } from '../src/agent/agent.js'
+import { runAgent } from '../src/compose/agent.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 
 /** Per load balancer. */

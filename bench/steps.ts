@@ -29,7 +29,7 @@ import {
   decodeRecord,
   type EncodedRecord,
 } from '../src/cluster/record/record-codec.js'
-import { computeFailureTolerance } from '../src/features/doctor/core/stop-safety.js'
+import { computeFailureTolerance } from '../src/cluster/reports/stop-safety.js'
 import type { RingView } from '../src/cluster/reports/ring-view.js'
 import { createRingStatus } from '../src/cluster/reports/ring-status.js'
 import { createClusterStatus } from '../src/cluster/reports/status.js'

@@ -10,8 +10,8 @@ export type {
   Sources,
 } from './agent/configuration/configuration.js'
 export type { AgentSettings } from './agent/configuration/agent-settings.js'
-export { runAgent } from './agent/agent.js'
-export type { AgentOptions } from './agent/agent.js'
+export { runAgent } from './compose/agent.js'
+export type { AgentOptions } from './compose/agent.js'
 export type { OpenEngine } from './features/kv/agent/open-storage.js'
 export type { Agent, NodeReader } from './agent/running-agent.js'
 export type { StopHow as StopMode } from './agent/api/sources.js'

@@ -7,7 +7,7 @@ import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { findStopObjections } from '../../src/features/doctor/core/stop-safety.js'
+import { findStopObjections } from '../../src/cluster/reports/stop-safety.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 

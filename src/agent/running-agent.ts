@@ -39,7 +39,7 @@ import type { Api } from './api/server.js'
 import type { ConsulListener } from '../features/consul/agent/listener.js'
 import { readPrimaryTerms } from '../features/consul/agent/consul-store.js'
 import type { ApiSources, StopHow } from './api/sources.js'
-import type { DnsServer } from '../features/services/dns/server.js'
+import type { DnsServer } from '../features/dns/agent/server.js'
 import type { AgentDataPlane } from '../features/kv/agent/agent-data-plane.js'
 import {
   Channels,
@@ -69,8 +69,8 @@ import { describeDiskError, describeDiskRemedy } from './disk/disk-fault.js'
 import { STATE_LOG_ZEROED, STATE_LOST } from './disk/lost-state.js'
 import { deferred, within } from './system/deferred.js'
 import type { Encryption } from '../features/security/encryption/encryption.js'
-import { encodeJoinToken } from '../features/security/keys/join-token.js'
-import { openKeyring } from '../features/security/encryption/keyring-file.js'
+import { encodeJoinToken } from './keys/join-token.js'
+import { openKeyring } from './disk/keyring-file.js'
 import { Driver } from './driver.js'
 import { warnOnce } from '../client/warn-once.js'
 import { describeValue } from '../base/describe-value.js'
@@ -140,7 +140,7 @@ import { ChannelError } from '../features/channels/agent/channel-error.js'
 import { ShareError } from '../features/sharding/agent/share-error.js'
 import type { Share, ShareOptions } from '../features/sharding/agent/shared-group.js'
 import { SharedGroups, type ShareHost } from '../features/sharding/agent/shared-groups.js'
-import { KeyOwners } from '../features/sharding/agent/owners.js'
+import { KeyOwners } from './key-owners.js'
 
 /** Advice for disk failures while the agent is running. */
 const DISK_ADVICE =

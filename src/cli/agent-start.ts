@@ -2,7 +2,7 @@
  * Implements `murmur agent`: validates the flags, environment and configuration file, then runs the
  * agent.
  */
-import { runAgentProcess } from '../agent/process/agent-process.js'
+import { runAgentProcess } from '../compose/agent-process.js'
 import { loadConfiguration } from '../agent/configuration/configuration.js'
 import { readBoundedFile } from '../agent/configuration/configuration-file.js'
 import { renderErrorForOrigins } from '../agent/configuration/origins.js'

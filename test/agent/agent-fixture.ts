@@ -6,9 +6,8 @@ import { afterAll, afterEach, beforeEach } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { runAgent, type AgentOptions } from '../../src/agent/agent.js'
+import { runAgent, type Agent, type AgentOptions } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../src/agent/running-agent.js'
 
 type Settings = Readonly<Record<string, unknown>>
 

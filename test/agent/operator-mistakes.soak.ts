@@ -25,7 +25,7 @@ import {
   createEmptyDirectoryFinding,
   findMemberOfPreviousRing,
 } from '../../src/agent/joining/bootstrap-guard.js'
-import type { Agent } from '../../src/agent/running-agent.js'
+import type { Agent } from '../../src/compose/agent.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DEFAULT_CLUSTER_NAME } from '../../src/gossip/identity.js'

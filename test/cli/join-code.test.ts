@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openKeyring } from '../../src/features/security/encryption/keyring-file.js'
-import { formatKeyLabel } from '../../src/features/security/keys/keyring.js'
+import { openKeyring } from '../../src/agent/disk/keyring-file.js'
+import { formatKeyLabel } from '../../src/agent/keys/keyring.js'
 import { runCli } from '../../src/cli/run.js'
 import {
   agentInfo,

@@ -15,7 +15,7 @@ import {
   readBoundedFile,
 } from '../../src/agent/configuration/configuration-file.js'
 import { loadConfiguration, type Loaded } from '../../src/agent/configuration/configuration.js'
-import { openKeyring } from '../../src/features/security/encryption/keyring-file.js'
+import { openKeyring } from '../../src/agent/disk/keyring-file.js'
 import { decodeTextFile } from '../../src/client/text-file.js'
 import { runCli } from '../../src/cli/run.js'
 import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.js'

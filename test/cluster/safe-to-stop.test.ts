@@ -10,7 +10,7 @@ import {
   findStopObjections,
   computeFailureTolerance,
   type RecentObservations,
-} from '../../src/features/doctor/core/stop-safety.js'
+} from '../../src/cluster/reports/stop-safety.js'
 import {
   FINDINGS_METADATA_KEY,
   encodeFindings,

@@ -10,7 +10,7 @@ import { ringSettings } from '../../cluster/ring-settings.js'
 import { MAX_NAME_BYTES, DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
 import { gossipSettings } from '../../gossip/settings.js'
 import { parseServiceSetting } from './service-setting.js'
-import { isJoinToken, decodeJoinToken } from '../../features/security/keys/join-token.js'
+import { isJoinToken, decodeJoinToken } from '../keys/join-token.js'
 
 /** The agent's settings, excluding gossip and ring protocol parameters. */
 export const coreAgentSettings = {

@@ -16,9 +16,9 @@ import {
   isJoinToken,
   decodeJoinToken,
   type JoinToken,
-} from '../../features/security/keys/join-token.js'
-import { openKeyring, writeKeyring } from '../../features/security/encryption/keyring-file.js'
-import { MAX_KEYS, generateKey, type Keyring } from '../../features/security/keys/keyring.js'
+} from '../keys/join-token.js'
+import { openKeyring, writeKeyring } from '../disk/keyring-file.js'
+import { MAX_KEYS, generateKey, type Keyring } from '../keys/keyring.js'
 import { errorCodes } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import { isBeyondLoopback } from '../health/unauthenticated-api.js'

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent } from '../../../src/agent/agent.js'
+import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import {
   validateGrant,
   createGrant,
@@ -17,7 +17,6 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { silentLog } from '../../../src/agent/events/log.js'
 import type { Announcement } from '../../../src/agent/events/event-types.js'
 import { apiHeaders } from '../../../src/agent/api/user-token.js'
-import type { Agent } from '../../../src/agent/running-agent.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'

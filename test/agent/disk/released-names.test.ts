@@ -6,13 +6,12 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent } from '../../../src/agent/agent.js'
+import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import {
   configurationOf,
   loadConfiguration,
 } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
-import type { Agent } from '../../../src/agent/running-agent.js'
 import { until } from '../../until.js'
 
 let dataDir = ''

@@ -6,7 +6,7 @@ import {
   MAX_TCP_MESSAGE_BYTES,
   MAX_EDNS_UDP_BYTES,
   type DnsZoneData,
-} from '../../../src/features/services/dns/responder.js'
+} from '../../../src/features/dns/agent/responder.js'
 import { Random } from '../../../src/base/random.js'
 import type { ServiceInstance } from '../../../src/cluster/reports/service-metadata.js'
 

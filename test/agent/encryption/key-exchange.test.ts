@@ -9,7 +9,7 @@ import {
   encodeKeyOffer,
   computeRotationStep,
 } from '../../../src/features/security/encryption/key-rotation.js'
-import { generateKey, type Key, type Keyring } from '../../../src/features/security/keys/keyring.js'
+import { generateKey, type Key, type Keyring } from '../../../src/agent/keys/keyring.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import {
   ENCRYPTION_METADATA_KEY,

@@ -1,7 +1,7 @@
 /** Tests with fake timers that one agent runs its key rotation steps sequentially. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { KeyRotation } from '../../../src/features/security/encryption/key-rotation.js'
-import { generateKey, type Keyring } from '../../../src/features/security/keys/keyring.js'
+import { generateKey, type Keyring } from '../../../src/agent/keys/keyring.js'
 
 beforeEach(() => {
   jest.useFakeTimers()

@@ -16,8 +16,8 @@ import { join } from 'node:path'
 import {
   KeyringWatch,
   openKeyring,
-} from '../../../src/features/security/encryption/keyring-file.js'
-import { parseKeyring } from '../../../src/features/security/keys/keyring.js'
+} from '../../../src/agent/disk/keyring-file.js'
+import { parseKeyring } from '../../../src/agent/keys/keyring.js'
 import { ensureKeyring } from '../../../src/features/security/cli/keyring-commands.js'
 import { runCli as run } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'

@@ -13,7 +13,7 @@ import {
   parseKeyring as readKeyring,
   type Keyring,
   type Mode,
-} from '../../../src/features/security/keys/keyring.js'
+} from '../../../src/agent/keys/keyring.js'
 import { MAX_NEW_SESSIONS_PER_SECOND } from '../../../src/features/security/encryption/datagram-opener.js'
 import {
   TRAFFIC_REJECTION_REASONS,

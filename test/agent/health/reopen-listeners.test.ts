@@ -9,10 +9,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import * as v from 'valibot'
-import { runAgent } from '../../../src/agent/agent.js'
+import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { startListenerWatchdog } from '../../../src/agent/health/listener-watchdog.js'
-import type { Agent } from '../../../src/agent/running-agent.js'
 import { until } from '../../until.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-upkeep-'))

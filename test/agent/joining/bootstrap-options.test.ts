@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'n
 import { realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent } from '../../../src/agent/agent.js'
+import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import {
   configurationOf,
   loadConfiguration,
@@ -18,14 +18,13 @@ import {
   formatJoinInstructions,
   encodeJoinToken,
   decodeJoinToken,
-} from '../../../src/features/security/keys/join-token.js'
+} from '../../../src/agent/keys/join-token.js'
 import {
   formatKeyLine,
   generateKey,
   parseKeyring,
-} from '../../../src/features/security/keys/keyring.js'
+} from '../../../src/agent/keys/keyring.js'
 import { resolveBootstrapOptions } from '../../../src/agent/joining/bootstrap-options.js'
-import type { Agent } from '../../../src/agent/running-agent.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { createNoRingAdvisor } from '../../../src/agent/health/no-ring-advice.js'
 import { until } from '../../until.js'

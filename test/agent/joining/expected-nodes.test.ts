@@ -1,6 +1,6 @@
 /** What an agent reports while fewer nodes are running than `expect` asks for. */
 import { expect, test } from '@jest/globals'
-import { runAgent } from '../../../src/agent/agent.js'
+import { runAgent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { until } from '../../until.js'
 

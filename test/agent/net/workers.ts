@@ -12,7 +12,7 @@ if (cluster.isPrimary) {
   console.log(JSON.stringify(results))
   for (const worker of Object.values(cluster.workers ?? {})) worker?.process.kill('SIGKILL')
 } else {
-  const { runAgent } = await import('../../../src/agent/agent.js')
+  const { runAgent } = await import('../../../src/compose/agent.js')
   const { configurationOf } = await import('../../../src/agent/configuration/configuration.js')
   const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0' }
   const settings = configurationOf({ name: process.env['NAME'], ephemeral: true, ...addresses })

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { createGrant } from '../../../src/features/security/api/grants.js'
-import { runAgentProcess } from '../../../src/agent/process/agent-process.js'
+import { runAgentProcess } from '../../../src/compose/agent-process.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { PROCESS_PAUSE_EVENTS, until } from '../../until.js'
 

@@ -3,9 +3,9 @@
  * never send their keys, so the key is read from the keyring file on this host, which the user must
  * be able to read.
  */
-import { openKeyring } from '../encryption/keyring-file.js'
-import { formatJoinInstructions, encodeJoinToken, type JoinToken } from '../keys/join-token.js'
-import { formatKeyLabel, generateKey, type Key } from '../keys/keyring.js'
+import { openKeyring } from '../../../agent/disk/keyring-file.js'
+import { formatJoinInstructions, encodeJoinToken, type JoinToken } from '../../../agent/keys/join-token.js'
+import { formatKeyLabel, generateKey, type Key } from '../../../agent/keys/keyring.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { coreAgentSettings } from '../../../agent/configuration/settings.js'
 import {

@@ -4,8 +4,8 @@
  */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { openKeyring } from '../encryption/keyring-file.js'
-import { formatKeyLine, generateKey } from '../keys/keyring.js'
+import { openKeyring } from '../../../agent/disk/keyring-file.js'
+import { formatKeyLine, generateKey } from '../../../agent/keys/keyring.js'
 import { errorCodes, errorMessage } from '../../../base/error-details.js'
 import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
 import { withFileLock } from './file-lock.js'

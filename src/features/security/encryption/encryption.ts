@@ -31,8 +31,8 @@ import type { Log } from '../../../agent/events/log.js'
 import { isLivePeer } from '../../../agent/health/readiness.js'
 import { KeyringCipher } from './keyring-cipher.js'
 import { KeyRotation } from './key-rotation.js'
-import { KeyringWatch, openKeyring, writeKeyring } from './keyring-file.js'
-import { formatKeyLabel, type Keyring, type Mode } from '../keys/keyring.js'
+import { KeyringWatch, openKeyring, writeKeyring } from '../../../agent/disk/keyring-file.js'
+import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
 import {
   TRAFFIC_REJECTION_REASONS,
   REJECTION_METRICS,

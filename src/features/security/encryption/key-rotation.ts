@@ -19,7 +19,7 @@ import {
   createKey,
   type Key,
   type Keyring,
-} from '../keys/keyring.js'
+} from '../../../agent/keys/keyring.js'
 
 /**
  * The metadata entry that offers a key. Layout: ID of the wrapping key, ID of the offered key,

@@ -13,7 +13,7 @@ import {
   type TransportCipher,
 } from '../../../agent/net/transport-cipher.js'
 import { errorCodes } from '../../../base/error-details.js'
-import { generateKey, type Key, type Keyring, type Mode } from '../keys/keyring.js'
+import { generateKey, type Key, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
 import { DatagramOpener } from './datagram-opener.js'
 import { TrafficRejections } from './traffic-rejections.js'
 import {

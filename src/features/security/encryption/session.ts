@@ -9,7 +9,7 @@
  */
 import { createHmac, createSecretKey, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
-import { deriveKey, type Key } from '../keys/keyring.js'
+import { deriveKey, type Key } from '../../../agent/keys/keyring.js'
 
 /** Plaintext datagrams begin with their version instead, which is 0 or 1. */
 export const ENCRYPTED_MAGIC = 0xe1

@@ -2,10 +2,10 @@
  * A join token encodes a few addresses, the cluster's name and its key in one string. It grants
  * full membership, so messages must never echo any part of it.
  */
-import { isLoopback, splitAddress } from '../../../base/address.js'
-import { Reader, Writer } from '../../../base/bytes.js'
-import { msg, setting } from '../../../base/message.js'
-import { sha256 } from '../../../agent/system/entropy.js'
+import { isLoopback, splitAddress } from '../../base/address.js'
+import { Reader, Writer } from '../../base/bytes.js'
+import { msg, setting } from '../../base/message.js'
+import { sha256 } from '../system/entropy.js'
 import { KEY_BYTES, createKey, type Key } from './keyring.js'
 
 export interface JoinToken {

@@ -5,35 +5,35 @@
  * at a lucky moment. A member that rejects writes, or whose database is not up, does not count as a
  * replica. A lock voter that has just restarted does not count for locks.
  */
-import { at } from '../../../base/assert.js'
-import { groupBy } from '../../../base/group-by.js'
-import { formatList } from '../../../base/format-list.js'
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { Evidence, GossipView } from '../../../gossip/view.js'
-import { getPlacement } from '../../../ring/placement.js'
-import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
-import { computeStartupGrace } from '../../../cluster/locks/timing.js'
-import { formatMoveLabel } from '../../../cluster/plan/stages.js'
-import { getAffectedReplicas } from '../../../cluster/plan/affected-ranges.js'
-import { getTokenRing } from '../../../cluster/plan/layout.js'
+import { at } from '../../base/assert.js'
+import { groupBy } from '../../base/group-by.js'
+import { formatList } from '../../base/format-list.js'
+import type { Millis } from '../../base/machine.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { Evidence, GossipView } from '../../gossip/view.js'
+import { getPlacement } from '../../ring/placement.js'
+import { getStoreKinds } from '../changes/streaming-metadata.js'
+import { computeStartupGrace } from '../locks/timing.js'
+import { formatMoveLabel } from '../plan/stages.js'
+import { getAffectedReplicas } from '../plan/affected-ranges.js'
+import { getTokenRing } from '../plan/layout.js'
 import {
   majority,
   findRingMember,
   getRingVoters,
   type RecordKeyspace,
   type RingRecord,
-} from '../../../cluster/record/record.js'
+} from '../record/record.js'
 import {
   findStaleLockVoters,
   findWriteRejectingNodes,
-} from '../../../cluster/reports/findings-metadata.js'
-import { findNonVotingMembers } from '../../../cluster/reports/quorum-loss.js'
-import type { RingView } from '../../../cluster/reports/ring-view.js'
+} from './findings-metadata.js'
+import { findNonVotingMembers } from './quorum-loss.js'
+import type { RingView } from './ring-view.js'
 import {
   listClusterServices,
   type ServiceInstance,
-} from '../../../cluster/reports/service-metadata.js'
+} from './service-metadata.js'
 
 export interface StopObjection {
   readonly code:

@@ -4,20 +4,20 @@
  * writes to a terminal, in which case it stops.
  */
 import winston from 'winston'
-import { command, msg } from '../../base/message.js'
-import { runAgent } from '../agent.js'
-import type { StopHow } from '../api/sources.js'
-import type { Configuration, Loaded } from '../configuration/configuration.js'
-import { getExitCode } from './exit-codes.js'
-import { OperatorError } from '../failure.js'
-import { reloadWatchedFiles } from '../system/file-watch.js'
+import { command, msg } from '../base/message.js'
+import { runAgent } from './agent.js'
+import type { StopHow } from '../agent/api/sources.js'
+import type { Configuration, Loaded } from '../agent/configuration/configuration.js'
+import { getExitCode } from '../agent/process/exit-codes.js'
+import { OperatorError } from '../agent/failure.js'
+import { reloadWatchedFiles } from '../agent/system/file-watch.js'
 import { loadApplication, runApplication } from './application.js'
-import { logMessage, type Log } from '../events/log.js'
-import { openLog } from '../events/agent-log.js'
-import { readLogIdentity } from '../disk/node-manifest.js'
-import type { Agent } from '../running-agent.js'
-import { formatJoinInstructions } from '../../features/security/keys/join-token.js'
-import { notifySystemd } from './systemd.js'
+import { logMessage, type Log } from '../agent/events/log.js'
+import { openLog } from '../agent/events/agent-log.js'
+import { readLogIdentity } from '../agent/disk/node-manifest.js'
+import type { Agent } from '../agent/running-agent.js'
+import { formatJoinInstructions } from '../agent/keys/join-token.js'
+import { notifySystemd } from '../agent/process/systemd.js'
 
 /** SIGHUP applies only if standard output is a terminal. */
 const STOP_MODE_BY_SIGNAL = {

@@ -1,22 +1,22 @@
 /** Finds the nodes that own a key, for applications that partition their work by the ring. */
-import { findClosestName } from '../../../base/closest-name.js'
-import { encodeUtf8 } from '../../../base/utf8.js'
-import { findKeyspace, parseKeyspace, type Keyspace } from '../../../cluster/keyspace.js'
-import type { Node } from '../../../cluster/node.js'
-import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
-import { toEndpoint } from '../../../cluster/reports/endpoints.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { getPlacement, type Placement } from '../../../ring/placement.js'
-import type { Ring } from '../../../ring/ring.js'
-import { describeValue } from '../../../base/describe-value.js'
-import { warnOnce } from '../../../client/warn-once.js'
-import { tokenOf } from '../../../ring/token.js'
-import { monotonic } from '../../../agent/system/clock.js'
+import { findClosestName } from '../base/closest-name.js'
+import { encodeUtf8 } from '../base/utf8.js'
+import { findKeyspace, parseKeyspace, type Keyspace } from '../cluster/keyspace.js'
+import type { Node } from '../cluster/node.js'
+import type { EncodedRecord } from '../cluster/record/record-codec.js'
+import { toEndpoint } from '../cluster/reports/endpoints.js'
+import type { HostId } from '../gossip/identity.js'
+import { getPlacement, type Placement } from '../ring/placement.js'
+import type { Ring } from '../ring/ring.js'
+import { describeValue } from '../base/describe-value.js'
+import { warnOnce } from '../client/warn-once.js'
+import { tokenOf } from '../ring/token.js'
+import { monotonic } from './system/clock.js'
 import {
   APPLICATION_METADATA_KEY,
   decodeApplicationMetadata,
-} from '../../channels/agent/channel-codec.js'
-import type { ProgramNode } from '../../channels/agent/channels.js'
+} from '../features/channels/agent/channel-codec.js'
+import type { ProgramNode } from '../features/channels/agent/channels.js'
 
 /**
  * The order in which an application should try nodes. Within each liveness state, nodes whose

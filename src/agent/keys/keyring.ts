@@ -4,7 +4,7 @@
  * never include a key, because they may be logged.
  */
 import { hkdfSync, randomBytes } from 'node:crypto'
-import { MAX_KEY_ID } from '../../../cluster/reports/encryption-metadata.js'
+import { MAX_KEY_ID } from '../../cluster/reports/encryption-metadata.js'
 
 /** In the order in which a running cluster moves through them to enable encryption. */
 export const ENCRYPTION_MODES = ['off', 'accept', 'prefer', 'require'] as const

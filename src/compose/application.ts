@@ -1,11 +1,11 @@
 /** Runs a user's module inside `murmur agent` (the setting `program`). */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { msg, setting } from '../../base/message.js'
-import { errorMessage } from '../../base/error-details.js'
-import { AdvisedError } from '../advised-error.js'
-import { OperatorError } from '../failure.js'
-import type { Agent } from '../running-agent.js'
+import { msg, setting } from '../base/message.js'
+import { errorMessage } from '../base/error-details.js'
+import { AdvisedError } from '../agent/advised-error.js'
+import { OperatorError } from '../agent/failure.js'
+import type { Agent } from '../agent/running-agent.js'
 
 /** The default export of the application module. */
 export type AgentProgram = (agent: Agent) => unknown

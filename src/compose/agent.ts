@@ -13,75 +13,77 @@ import type { Finding } from '../cluster/reports/finding.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
 import { openAccessControl, type AccessControl } from '../features/security/api/access.js'
 import type { Certificate, CertificateFiles } from '../features/security/api/certificate.js'
-import { openApi, type Api } from './api/server.js'
-import type { ApiSources } from './api/sources.js'
+import { openApi, type Api } from '../agent/api/server.js'
+import type { ApiSources } from '../agent/api/sources.js'
 import type { AgentDataPlane } from '../features/kv/agent/agent-data-plane.js'
-import { readBothClocks } from './system/clock.js'
-import { getManagedKeyringPath } from './configuration/managed-keyring.js'
-import { getPreviousMembership, adviseFreshStart } from './configuration/rejoin-advice.js'
-import { checkReplaceSetting } from './configuration/replace-setting.js'
-import type { Configuration } from './configuration/configuration.js'
+import { readBothClocks } from '../agent/system/clock.js'
+import { getManagedKeyringPath } from '../agent/configuration/managed-keyring.js'
+import { getPreviousMembership, adviseFreshStart } from '../agent/configuration/rejoin-advice.js'
+import { checkReplaceSetting } from '../agent/configuration/replace-setting.js'
+import type { Configuration } from '../agent/configuration/configuration.js'
 import type { ConsulListener } from '../features/consul/agent/listener.js'
-import type { DnsServer } from '../features/services/dns/server.js'
+import type { DnsServer } from '../features/dns/agent/server.js'
 import type { OpenEngine } from '../features/kv/agent/open-storage.js'
-import type { OpenedDataDirectory } from './disk/data-directory.js'
-import { deferred } from './system/deferred.js'
+import type { OpenedDataDirectory } from '../agent/disk/data-directory.js'
+import { deferred } from '../agent/system/deferred.js'
 import type { Encryption } from '../features/security/encryption/encryption.js'
-import { createSystemRandom, sha256 } from './system/entropy.js'
-import { OperatorError } from './failure.js'
-import { createIdentityInUseError } from './process/fatal.js'
-import { readLogIdentity } from './disk/node-manifest.js'
-import { openWithLegacyNames, type LegacyNameValues } from './disk/legacy-names.js'
+import { createSystemRandom, sha256 } from '../agent/system/entropy.js'
+import { OperatorError } from '../agent/failure.js'
+import { createIdentityInUseError } from '../agent/process/fatal.js'
+import { readLogIdentity } from '../agent/disk/node-manifest.js'
+import { openWithLegacyNames, type LegacyNameValues } from '../agent/disk/legacy-names.js'
 import {
   createEmptyDirectoryFinding,
   checkBootstrapIsSafe,
   findMemberOfPreviousRing,
-} from './joining/bootstrap-guard.js'
+} from '../agent/joining/bootstrap-guard.js'
 import {
   withFreePort,
   withFreeDataDirectory,
   usesDefaultBind,
   discoverLocalPeers,
-} from './joining/local-discovery.js'
-import type { LocalPeers } from './joining/local-discovery.js'
+} from '../agent/joining/local-discovery.js'
+import type { LocalPeers } from '../agent/joining/local-discovery.js'
 import { command, msg, setting, type MessageText } from '../base/message.js'
-import { logMessage, adaptLogger, withStyle, silentLog } from './events/log.js'
-import type { Log, PinoLogger, WinstonLogger } from './events/log.js'
-import { maintainHealthFile } from './process/health-file.js'
+import { logMessage, adaptLogger, withStyle, silentLog } from '../agent/events/log.js'
+import type { Log, PinoLogger, WinstonLogger } from '../agent/events/log.js'
+import { maintainHealthFile } from '../agent/process/health-file.js'
 import {
   checkApiExposure,
   isBeyondLoopback,
   isUnauthenticatedApi,
-} from './health/unauthenticated-api.js'
+} from '../agent/health/unauthenticated-api.js'
 import {
   renderErrorForOrigins,
   isExplicitlySet,
   createMessageStyle,
-} from './configuration/origins.js'
-import { checkPlacementUnchanged, getNodeName } from './configuration/ring-placement.js'
+} from '../agent/configuration/origins.js'
+import { checkPlacementUnchanged, getNodeName } from '../agent/configuration/ring-placement.js'
 import type { Recorder } from '../features/recording/agent/recorder.js'
-import { checkRowsDirectory, hasEngineIdFile } from './disk/rows-directory.js'
-import { RunningAgent, type Agent } from './running-agent.js'
-import { systemResolver, type Resolver } from './net/seeds.js'
-import { checkServer, prepareGracefulShutdown, type HttpServer } from './process/server-shutdown.js'
-import { publishServerUrl } from './process/server-url.js'
-import { stopOnSignals } from './process/signals.js'
+import { checkRowsDirectory, hasEngineIdFile } from '../agent/disk/rows-directory.js'
+import { RunningAgent, type Agent } from '../agent/running-agent.js'
+import { systemResolver, type Resolver } from '../agent/net/seeds.js'
+import { checkServer, prepareGracefulShutdown, type HttpServer } from '../agent/process/server-shutdown.js'
+import { publishServerUrl } from '../agent/process/server-url.js'
+import { stopOnSignals } from '../agent/process/signals.js'
 import {
   parseApiAddress,
   coreAgentSettings,
   type ApiListenAddress,
-} from './configuration/settings.js'
+} from '../agent/configuration/settings.js'
 import {
   checkKeyringNotLost,
   hasBootstrapOptions,
   ensureKeyring,
   resolveBootstrapOptions,
-} from './joining/bootstrap-options.js'
-import { queryPeersForIdentity, identifyNodeAt } from './net/identity-check.js'
-import { resolveAdvertisedAddress, splitValidAddress } from './net/advertised-address.js'
-import { bindSockets, type BoundSockets } from './net/sockets.js'
-import { undoStartupSteps } from './process/close-opened.js'
-import { AgentTransport } from './net/transport.js'
+} from '../agent/joining/bootstrap-options.js'
+import { queryPeersForIdentity, identifyNodeAt } from '../agent/net/identity-check.js'
+import { resolveAdvertisedAddress, splitValidAddress } from '../agent/net/advertised-address.js'
+import { bindSockets, type BoundSockets } from '../agent/net/sockets.js'
+import { undoStartupSteps } from '../agent/process/close-opened.js'
+import { AgentTransport } from '../agent/net/transport.js'
+
+export type { Agent }
 
 /** End of the warning logged if other hosts can reach an API that uses tokens without HTTPS. */
 const PLAIN_HTTP_API_WARNING = msg`accepts API tokens over plain HTTP, so they can be read on the network. Set
@@ -602,7 +604,7 @@ async function openDnsIfEnabled(
       getNodeHost: (node: string) => known.getNodeHost(node),
     }
   })
-  const { openDns } = await import('../features/services/dns/server.js')
+  const { openDns } = await import('../features/dns/agent/server.js')
   return openDns(place, names)
 }
 
