@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { Command } from 'commander'
 import * as v from 'valibot'
 import { CommandFailure } from '../../src/cli/failure.js'
-import { addPlanCommands } from '../../src/features/planner/cli/plan.js'
+import { addPlanCommands } from '../../src/features/planner/cli/plan-command.js'
 import { addTokenCommand } from '../../src/cli/token.js'
 import { FakeContext } from './fake-context.js'
 

@@ -275,7 +275,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
     'leave',
     'stop an agent and remove it from gossip (it keeps its ranges)',
     async (_, options, [node]) => {
-      const { stopNode } = await import('../../features/doctor/cli/stopping.js')
+      const { stopNode } = await import('./stopping.js')
       await stopNode('leave', node, options, context)
     },
   )
@@ -288,7 +288,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
     'drain',
     'stop an agent gracefully for a restart',
     async (_, options, [node]) => {
-      const { printStopSafety, stopNode } = await import('../../features/doctor/cli/stopping.js')
+      const { printStopSafety, stopNode } = await import('./stopping.js')
       if (options.check === true) await printStopSafety(node, options, context)
       else await stopNode('drain', node, options, context)
     },

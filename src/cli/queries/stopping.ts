@@ -2,22 +2,22 @@
  * Implements `murmur leave` and `murmur drain`, which stop a node immediately or only once that is
  * safe.
  */
-import { command, msg } from '../../../base/message.js'
-import { escapeDeep } from '../../../base/escape-text.js'
-import type { StopSafetyResponse } from '../../../client/response-schemas.js'
+import { command, msg } from '../../base/message.js'
+import { escapeDeep } from '../../base/escape-text.js'
+import type { StopSafetyResponse } from '../../client/response-schemas.js'
 import {
   callAgent,
   callAgentWithBody,
   isAgentUnavailable,
   shortUrl,
   MAX_FAILED_POLLS,
-} from '../../../cli/client/api.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { CommandFailure, usageError } from '../../../cli/failure.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
-import { resolveNodeUrl } from '../../../cli/queries/url-of-node.js'
-import type { QueryOptions } from '../../../cli/query-command.js'
+} from '../client/api.js'
+import { abortableSleep } from '../../client/when-aborted.js'
+import type { CommandContext } from '../command-context.js'
+import { CommandFailure, usageError } from '../failure.js'
+import { resolveTargetUrl } from '../client/target.js'
+import { resolveNodeUrl } from './url-of-node.js'
+import type { QueryOptions } from '../query-command.js'
 
 const POLL_INTERVAL_MS = 500
 
