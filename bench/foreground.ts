@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
-import { listLocalAgents } from '../src/features/local-cluster/cli/cluster.js'
+import { listLocalAgents } from '../src/cli/client/local-agents.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
 import {
   runCommandOrThrow,

@@ -51,11 +51,17 @@ export function addDeprecatedCommands(
   parent: Command,
   formerNames: Readonly<Record<string, string>>,
 ): void {
-  const lines = parent.commands.flatMap((command) => {
+  const listAliased = () => parent.commands.filter((command) => command.aliases().length > 0)
+  // A feature may add aliases later. The help lists them all under one heading.
+  if (listAliased().length === 0)
+    parent.addHelpText('after', () => {
+      const lines = listAliased().map(
+        (each) => `  ${each.alias().padEnd(8)}  same as ${each.name()}`,
+      )
+      return `\n${DEPRECATED_HEADING}\n${lines.join('\n')}`
+    })
+  for (const command of parent.commands) {
     const former = formerNames[command.name()]
-    if (former === undefined) return []
-    command.alias(former)
-    return [`  ${former.padEnd(8)}  same as ${command.name()}\n`]
-  })
-  parent.addHelpText('after', `\n${DEPRECATED_HEADING}\n${lines.join('').trimEnd()}`)
+    if (former !== undefined) command.alias(former)
+  }
 }

@@ -4,22 +4,15 @@
  */
 import type { Command } from 'commander'
 import { getLocalBuild } from '../agent/system/release.js'
-import { addAccessCommand } from '../features/security/cli/access-command.js'
+import { featureCommands } from '../features/commands.js'
 import { addAgentCommand } from './agent-command.js'
 import { createBaseProgram } from './base-program.js'
 import { addChangeCommands, addReportCommands } from './changes/change-commands.js'
 import { COMPLETION_EXAMPLES } from './completion-examples.js'
-import { addContractCommand } from '../features/kv/cli/contract-command.js'
+import { HELP_GROUPS, type CommandGroups } from './feature-commands.js'
 import { addForeignCommands, MurmurProgram } from './foreign-commands.js'
-import { addKeyCommand } from '../features/security/cli/key-command.js'
-import { addKvCommand } from '../features/kv/cli/kv-command.js'
-import { addLocalCommand } from '../features/local-cluster/cli/local-command.js'
-import { addLockCommands } from '../features/locks/cli/lock-commands.js'
-import { addPlanCommands } from '../features/planner/cli/plan-command.js'
 import { addQueryCommands } from './queries/query-commands.js'
-import { addReplayCommand } from '../features/recording/cli/replay-command.js'
 import { addSimulateCommand } from './simulate-command.js'
-import { addSnapshotCommand } from '../features/kv/cli/snapshot-command.js'
 import type { CommandContext } from './command-context.js'
 import { addTokenCommand } from './token.js'
 
@@ -35,6 +28,20 @@ Commands contact the agent given by --api HOST:PORT or MURMUR_API; by default, t
 ./.murmur, or else 127.0.0.1:7980. Exit codes: 0 success, 1 failure, 2 usage error.
 `
 
+const EXPLAIN_SUBJECTS = featureCommands.flatMap(({ explainSubject }) => explainSubject ?? [])
+
+const KERNEL_COMMANDS: CommandGroups = {
+  Run: [addAgentCommand],
+  'Inspect and operate': [
+    (program, context) => addQueryCommands(program, context, EXPLAIN_SUBJECTS),
+    addReportCommands,
+  ],
+  'Change the ring': [addChangeCommands],
+  Plan: [addTokenCommand],
+  'Simulate and replay': [addSimulateCommand],
+  Other: [addOtherCommands],
+}
+
 export function buildProgram(context: CommandContext): Command {
   const program = createBaseProgram(context, new MurmurProgram('murmur'))
   program
@@ -42,31 +49,12 @@ export function buildProgram(context: CommandContext): Command {
       'A leaderless cluster manager: membership, failure detection, a token ring and locks.',
     )
     .addHelpText('after', EXAMPLES)
-  program.commandsGroup('Run:')
-  addAgentCommand(program, context)
-  addLocalCommand(program, context)
-  program.commandsGroup('Inspect and operate:')
-  addQueryCommands(program, context)
-  addReportCommands(program, context)
-  program.commandsGroup('Change the ring:')
-  addChangeCommands(program, context)
-  program.commandsGroup('Locks:')
-  addLockCommands(program, context)
-  program.commandsGroup('Key-value store:')
-  addKvCommand(program, context)
-  addSnapshotCommand(program, context)
-  addContractCommand(program, context)
-  program.commandsGroup('Security:')
-  addKeyCommand(program, context)
-  addAccessCommand(program, context)
-  program.commandsGroup('Plan:')
-  addTokenCommand(program, context)
-  addPlanCommands(program, context)
-  program.commandsGroup('Simulate and replay:')
-  addSimulateCommand(program)
-  addReplayCommand(program, context)
-  program.commandsGroup('Other:')
-  addOtherCommands(program, context)
+  const contributors = [KERNEL_COMMANDS, ...featureCommands.map(({ groups = {} }) => groups)]
+  for (const heading of HELP_GROUPS) {
+    program.commandsGroup(`${heading}:`)
+    for (const addCommands of contributors.flatMap((groups) => groups[heading] ?? []))
+      addCommands(program, context)
+  }
   addForeignCommands(program)
   program.helpCommand('help [command]', 'show help for a command')
   return program

@@ -9,11 +9,8 @@ import { join } from 'node:path'
 import { parseApiUrl, callAgent } from '../../src/cli/client/api.js'
 import { followAgent } from '../../src/cli/client/follow.js'
 import { parseDisplayEvent, type DisplayEvent } from '../../src/cli/layout/event-text.js'
-import {
-  listLocalAgents,
-  listRunningAgents,
-  stopAgents,
-} from '../../src/features/local-cluster/cli/cluster.js'
+import { listRunningAgents, stopAgents } from '../../src/features/local-cluster/cli/cluster.js'
+import { listLocalAgents } from '../../src/cli/client/local-agents.js'
 import { findTakenPorts } from '../../src/features/local-cluster/cli/ports.js'
 import { runCli } from '../../src/cli/run.js'
 import type { ClusterStatus } from '../../src/cluster/reports/status.js'

@@ -16,11 +16,8 @@ import {
   planAgents,
   killAgent,
 } from '../../src/features/local-cluster/cli/cluster.js'
-import {
-  findRequiredApi,
-  listLocalAgents,
-  startCluster,
-} from '../../src/features/local-cluster/cli/cluster.js'
+import { findRequiredApi, startCluster } from '../../src/features/local-cluster/cli/cluster.js'
+import { listLocalAgents } from '../../src/cli/client/local-agents.js'
 import { waitForOwnership } from '../../src/features/local-cluster/cli/join-wait.js'
 import {
   findFreeBasePort,
@@ -32,13 +29,11 @@ import {
 import {
   buildAgentArguments,
   sharedEnvironment,
-  readCommandLine,
-  isRunning,
   readStderrTail,
-  getAgentPaths,
   signalAgent,
   spawnAgent,
 } from '../../src/features/local-cluster/cli/process.js'
+import { readCommandLine, isRunning, getAgentPaths } from '../../src/cli/client/local-agents.js'
 import {
   createLocalState,
   readLocalState,

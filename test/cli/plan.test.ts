@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { Command } from 'commander'
 import * as v from 'valibot'
 import { CommandFailure } from '../../src/cli/failure.js'
-import { addPlanCommands } from '../../src/features/planner/cli/plan-command.js'
+import { commands as planner } from '../../src/features/planner/cli/index.js'
 import { addTokenCommand } from '../../src/cli/token.js'
 import { FakeContext } from './fake-context.js'
 
@@ -39,7 +39,7 @@ async function runCli(...args: string[]): Promise<string> {
     .exitOverride()
     .configureOutput({ writeErr: () => undefined })
   addTokenCommand(program, world)
-  addPlanCommands(program, world)
+  for (const addCommands of planner.groups?.Plan ?? []) addCommands(program, world)
   await program.parseAsync(args, { from: 'user' })
   return world.out.text
 }

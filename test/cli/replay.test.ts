@@ -9,7 +9,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { assertDefined } from '../../src/base/assert.js'
-import { parseReplayTime } from '../../src/features/recording/cli/replay-command.js'
+import { parseReplayTime } from '../../src/features/recording/cli/index.js'
 import {
   buildCommand,
   waitForExit,

@@ -8,7 +8,6 @@ import type { CommandContext } from '../command-context.js'
 import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'
 import type { SettingOptions } from './agent-settings.js'
 import type * as Changes from './changes.js'
-import type { JoinTokenOptions } from '../../features/security/cli/join-token.js'
 import type { RecoverOptions } from './recover.js'
 
 function addQueryCommand<Options extends object>(
@@ -77,24 +76,6 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
     .option('--wait', 'wait until the ring exists')
     .addHelpText('after', BOOTSTRAP_NOTES)
   cluster
-    .command('join-token')
-    .description('print the join token for new hosts')
-    .addOption(new Option('--api <HOST:PORT>', 'agent on this host: address, URL or name'))
-    .option('-q, --quiet', 'print only the join token')
-    .option('--json', 'print JSON: { code, cluster, seeds }')
-    .addOption(
-      new Option('--exchange', 'rotate the cluster key, which revokes the token').conflicts(
-        'first',
-      ),
-    )
-    .option('--first <HOST:PORT,...>', 'create a token for a new cluster with these seeds')
-    .option('--cluster <NAME>', 'name of the new cluster (with --first)')
-    .addHelpText('after', JOIN_TOKEN_NOTES)
-    .action(async (options: JoinTokenOptions) => {
-      const { printJoinToken } = await import('../../features/security/cli/join-token.js')
-      await printJoinToken(options, context)
-    })
-  cluster
     .command('recover')
     .description('recover offline after a permanent loss of quorum')
     .requiredOption('--data-dir <DIR>', 'data directory of a stopped surviving node')
@@ -107,7 +88,7 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
       const { recover } = await import('./recover.js')
       await recover(options, context)
     })
-  addDeprecatedCommands(cluster, { bootstrap: 'found', 'join-token': 'code' })
+  addDeprecatedCommands(cluster, { bootstrap: 'found' })
   addQueryCommand(
     program,
     'join',
@@ -122,7 +103,7 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
   addConfigCommands(program, context)
 }
 
-/** Adds the commands that report changes in progress, the agreed ring metadata, and problems. */
+/** Adds the commands that report changes in progress and the agreed ring metadata. */
 export function addReportCommands(program: Command, context: CommandContext): void {
   addQueryCommand(
     program,
@@ -144,25 +125,7 @@ export function addReportCommands(program: Command, context: CommandContext): vo
   )
     .option('--from <EPOCH>', 'first epoch to print (default: the current one)')
     .addHelpText('after', WATCH_NOTES)
-  addQueryCommand<{ exitCode?: true }>(
-    program,
-    'doctor',
-    'diagnose cluster problems and suggest fixes',
-    (changes, options) => changes.runDoctor(options, context),
-  )
-    .option('--exit-code', 'exit with 1 if there is a critical finding')
-    .addHelpText('after', DOCTOR_NOTES)
 }
-
-const DOCTOR_NOTES = `
-A critical finding blocks the ring or loses data, now or at the next failure.
-Every finding has a stable code, which the runbook explains.
-
-Examples:
-  murmur doctor
-  murmur doctor --exit-code > /dev/null || echo 'check the cluster'
-  murmur doctor --json | jq -r '.findings[].code'
-`
 
 /** Adds the commands that remove nodes from the cluster, and `cleanup`. */
 function addMemberCommands(program: Command, context: CommandContext): void {
@@ -412,19 +375,6 @@ bootstrap automatically once all N are up.
 
 Example:
   murmur cluster bootstrap --wait
-`
-
-const JOIN_TOKEN_NOTES = `
-The join token contains seed addresses, the cluster name and the cluster key, so
-keep it secret. A host needs it only until it has joined, and it is valid until
-the key is rotated. Agents never send their keys: this command reads the keyring
-on this host, so run it as the agent's user.
-
-Examples:
-  murmur cluster join-token
-  sudo murmur cluster join-token --quiet > join    then: murmur agent --join join
-  murmur cluster join-token --exchange
-  murmur cluster join-token --first 10.0.0.1:7946,10.0.0.2:7946 --cluster orders
 `
 
 const RECOVER_NOTES = `

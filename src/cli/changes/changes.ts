@@ -1,7 +1,6 @@
 /**
  * Implements the ring change commands. Each sends a request to one agent and prints the response.
  */
-import { formatDoctorReport } from '../../features/doctor/cli/doctor-layout.js'
 import { toSentence } from '../../base/sentence.js'
 import { escapeDeep, escapeText } from '../../base/escape-text.js'
 import { tryParseJson } from '../../base/json.js'
@@ -250,19 +249,6 @@ export async function describeCluster(
   context: CommandContext,
 ): Promise<void> {
   await fetchAndPrint('GET /v1/cluster', {}, options, context, formatClusterDescription)
-}
-
-/**
- * Prints the doctor's findings.
- *
- * @throws {CommandFailure} without a message, if --exit-code is set and a finding is critical
- */
-export async function runDoctor(
-  options: QueryOptions & { readonly exitCode?: true },
-  context: CommandContext,
-): Promise<void> {
-  const { well } = await fetchAndPrint('GET /v1/doctor', {}, options, context, formatDoctorReport)
-  if (options.exitCode === true && !well) throw new CommandFailure('')
 }
 
 function print(text: MessageText, { out }: CommandContext): void {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { command, type MessageText } from '../../base/message.js'
 import { DEFAULT_API } from '../../client/address.js'
 import { parseApiUrl } from './api.js'
-import { listLocalAgents, type ListedAgent } from '../../features/local-cluster/cli/cluster.js'
+import { listLocalAgents, type ListedAgent } from './local-agents.js'
 import { LOCAL_DIR } from './local-cluster-directory.js'
 import type { CommandContext } from '../command-context.js'
 
@@ -33,6 +33,19 @@ export function resolveTargetUrl(apiFlag: string | undefined, context: CommandCo
  */
 export function getExplicitApi(apiFlag: string | undefined, env: CommandContext['env']): string {
   return [apiFlag, env['MURMUR_API']].find(Boolean) ?? ''
+}
+
+/**
+ * Returns a function that picks the agent for each request of a long-running command. In a local
+ * cluster it picks any running agent, because the first one may be killed.
+ */
+export function createTargetChooser(
+  apiFlag: string | undefined,
+  context: CommandContext,
+): () => string {
+  const explicitApi = getExplicitApi(apiFlag, context.env)
+  const fixed = resolveTargetUrl(apiFlag, context)
+  return () => (explicitApi === '' ? (findRunningAgentUrl(context) ?? fixed) : fixed)
 }
 
 /** Returns the URL of a running agent of the local cluster, if there is one. */

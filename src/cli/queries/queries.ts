@@ -3,13 +3,13 @@ import { escapeDeep } from '../../base/escape-text.js'
 import type { QueryOptions } from '../query-command.js'
 import { callAgent, callAgentWithBody, shortUrl } from '../client/api.js'
 import { CommandFailure, usageError } from '../failure.js'
+import type { ExplainSubject } from '../feature-commands.js'
 import { followUntilStopped, MISSED_EVENTS_WARNING } from '../client/follow.js'
 import { renderEventAdvice } from '../client/command-style.js'
 import { formatEventLine } from '../layout/event.js'
 import { parseDisplayEvent } from '../layout/event-text.js'
 import { formatFailureDetector, formatGossipInfo } from '../layout/gossip.js'
 import { formatInfo } from '../layout/info.js'
-import { formatRepairStatus } from '../../features/kv/cli/repair-layout.js'
 import {
   drawRingStrip,
   formatEndpoints,
@@ -22,7 +22,7 @@ import { formatExplanation } from '../layout/explanation.js'
 import { createColours, type CommandContext } from '../command-context.js'
 import { fetchAndPrint } from './print-response.js'
 import { createNodeFilter, type NodeSelection } from './selection.js'
-import { getExplicitApi, findRunningAgentUrl, resolveTargetUrl } from '../client/target.js'
+import { createTargetChooser, resolveTargetUrl } from '../client/target.js'
 
 interface ReplicationOptions extends QueryOptions {
   /** The replication factor to assume, such as `dc1=3`. */
@@ -52,7 +52,7 @@ export async function printStatus(
   if (options.watch && !options.json && context.out.terminal) {
     const { watchStatus } = await import('./status-watch.js')
     return watchStatus(
-      createTargetChooser(options, context),
+      createTargetChooser(api, context),
       { names, api, selection: { filter: only, tags, versions } },
       context,
     )
@@ -116,63 +116,35 @@ export async function printRanges(
   )
 }
 
-export async function runTop(options: QueryOptions, context: CommandContext): Promise<void> {
-  const { showTop } = await import('../../features/monitoring/cli/top.js')
-  await showTop(createTargetChooser(options, context), options, context)
+/** Implements `murmur explain NODE` and `murmur explain KIND [NAME]`. */
+export async function explain(
+  [first = '', name]: readonly string[],
+  subjects: readonly ExplainSubject[],
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const subject = subjects.find(({ kind }) => kind === first)
+  if (name !== undefined) {
+    if (subject !== undefined) return subject.explain(name, options, context)
+    const forms = ['NODE', ...subjects.map(({ kind }) => `${kind} NAME`)]
+    throw usageError(`Too many arguments. Expected one of: ${forms.join(', ')}.`)
+  }
+  try {
+    await explainNode(first, options, context)
+  } catch (thrown) {
+    const isUnknownNode = thrown instanceof CommandFailure && thrown.code === 'node.unknown'
+    if (!isUnknownNode || subject?.explainAll === undefined) throw thrown
+    await subject.explainAll(options, context)
+  }
 }
 
-/**
- * Returns a function that picks the agent for each request of a long-running command. In a local
- * cluster it picks any running agent, because the first one may be killed.
- */
-function createTargetChooser(options: QueryOptions, context: CommandContext): () => string {
-  const explicitApi = getExplicitApi(options.api, context.env)
-  const fixed = resolveTargetUrl(options.api, context)
-  return () => (explicitApi === '' ? (findRunningAgentUrl(context) ?? fixed) : fixed)
-}
-
-export async function explainNode(
+async function explainNode(
   node: string,
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
   await fetchAndPrint('GET /v1/explain/:node', { node }, options, context, (report, url, format) =>
     formatExplanation(report, shortUrl(url), context.wall(), createColours(context), format),
-  )
-}
-
-/**
- * Implements `murmur explain database` without a name. Explains a node called "database" if there
- * is one, otherwise lists the primary of each database.
- */
-export async function explainDatabases(
-  options: QueryOptions,
-  context: CommandContext,
-): Promise<void> {
-  try {
-    await explainNode('database', options, context)
-    return
-  } catch (thrown) {
-    if (!(thrown instanceof CommandFailure) || thrown.code !== 'node.unknown') throw thrown
-  }
-  const { formatDatabaseHistory } = await import('../../features/consul/cli/database-layout.js')
-  await fetchAndPrint('GET /v1/databases', {}, options, context, ({ databases }) =>
-    databases.length === 0
-      ? ['No Patroni database is registered. See docs/postgresql.md.']
-      : databases.flatMap((report) =>
-          formatDatabaseHistory(report, context.wall(), createColours(context)).slice(0, 1),
-        ),
-  )
-}
-
-export async function explainDatabase(
-  name: string,
-  options: QueryOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { formatDatabaseHistory } = await import('../../features/consul/cli/database-layout.js')
-  await fetchAndPrint('GET /v1/databases/:name', { name }, options, context, (report) =>
-    formatDatabaseHistory(report, context.wall(), createColours(context)),
   )
 }
 
@@ -185,16 +157,6 @@ export async function printInfo(
     : undefined
   await fetchAndPrint('GET /v1/info', {}, options, context, (answer) =>
     formatInfo(answer, response?.nodes.find(({ hostId }) => hostId === answer.hostId)?.tokens),
-  )
-}
-
-export async function printRepairStatus(
-  options: QueryOptions,
-  context: CommandContext,
-): Promise<void> {
-  const now = context.wall()
-  await fetchAndPrint('GET /v1/repair', {}, options, context, (response) =>
-    formatRepairStatus(response, now),
   )
 }
 

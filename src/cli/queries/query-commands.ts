@@ -4,22 +4,22 @@
 import { Option, type Command } from 'commander'
 import { defineQueryCommand } from './query.js'
 import { KEYSPACE_HELP, replicationOption, addRingCommands } from './ring-commands.js'
-import { addServiceCommands } from '../../features/services/cli/service-commands.js'
 import { stateOption, tagOption, type NodeSelection } from './selection.js'
 import type { CommandContext } from '../command-context.js'
-import { usageError } from '../failure.js'
+import type { ExplainSubject } from '../feature-commands.js'
 import { secondsParser } from '../numbers.js'
 
-export function addQueryCommands(program: Command, context: CommandContext): void {
+export function addQueryCommands(
+  program: Command,
+  context: CommandContext,
+  explainSubjects: readonly ExplainSubject[],
+): void {
   defineStatusCommand(program, context)
-  defineTopCommand(program, context)
-  addServiceCommands(program, context)
   defineTagCommands(program, context)
   addRingCommands(program, context)
-  defineExplainCommand(program, context)
+  defineExplainCommand(program, context, explainSubjects)
   defineInfoCommands(program, context)
   defineHealthCommand(program, context)
-  defineRepairCommands(program, context)
   defineEventsCommand(program, context)
   defineStopCommands(program, context)
 }
@@ -62,65 +62,6 @@ Examples:
   murmur status --json | jq -r '.nodes[] | select(.liveness != "up") | .name'
 `
 
-function defineTopCommand(program: Command, context: CommandContext): void {
-  defineQueryCommand<object>(
-    program,
-    'top',
-    'show a live view of problems, nodes, ring changes and locks',
-    (queries, options) => queries.runTop(options, context),
-  ).addHelpText('after', TOP_NOTES)
-}
-
-const TOP_NOTES = `
-The first lines show the most serious problem, its impact and the first step to fix it. Press a
-letter to sort the nodes, the same letter to reverse the order, the arrow keys to scroll, and q or
-Ctrl-C to quit. If the output is not a terminal, it is printed once.
-
-Examples:
-  murmur top
-  murmur top --api 10.0.0.2:7980
-`
-
-function defineRepairCommands(program: Command, context: CommandContext): void {
-  const repair = program.command('repair').description('inspect or trigger anti-entropy repair')
-  defineQueryCommand(
-    repair,
-    'status',
-    'show when each keyspace was last repaired, and which nodes missed writes',
-    (queries, options) => queries.printRepairStatus(options, context),
-  ).addHelpText('after', REPAIR_NOTES)
-  defineQueryCommand(
-    repair,
-    'now',
-    'start a repair ahead of schedule',
-    async (_, options, [keyspace]) => {
-      const { repairNow } = await import('../../features/kv/cli/repair-now.js')
-      await repairNow(keyspace, options, context)
-    },
-  )
-    .argument('[keyspace]', 'the keyspace to repair (default: all)')
-    .addHelpText('after', REPAIR_NOW_NOTES)
-}
-
-const REPAIR_NOW_NOTES = `
-Repair runs continuously, starting with the ranges that were repaired longest ago. This command
-moves a keyspace to the front of that queue, for example before a backup. It is never required.
-
-Examples:
-  murmur repair now
-  murmur repair now orders
-`
-
-const REPAIR_NOTES = `
-You do not have to schedule repairs. A node that was down receives the writes that it missed as
-soon as it returns, and reads prefer other replicas until then. "Missed rows" counts the rows that
-it still needs; a + means that it also missed rows whose keys were not recorded.
-
-Examples:
-  murmur repair status
-  murmur repair status --json | jq -r '.behind[].name'
-`
-
 /** Adds `tag set`, `tag list` and `tag delete`. */
 function defineTagCommands(program: Command, context: CommandContext): void {
   const tag = program
@@ -156,20 +97,16 @@ Examples:
   murmur tag delete role --api n3
 `
 
-function defineExplainCommand(program: Command, context: CommandContext): void {
+function defineExplainCommand(
+  program: Command,
+  context: CommandContext,
+  subjects: readonly ExplainSubject[],
+): void {
   defineQueryCommand<object>(
     program,
     'explain',
     'explain the state of a node, a lock or a Patroni database',
-    async (queries, options, [node = '', name]) => {
-      if (name === undefined && node === 'database')
-        return queries.explainDatabases(options, context)
-      if (name === undefined) return queries.explainNode(node, options, context)
-      if (node === 'database') return queries.explainDatabase(name, options, context)
-      if (node !== 'lock') throw usageError(EXPLAIN_USAGE_ERROR)
-      const { explainLock } = await import('../../features/locks/cli/list.js')
-      return explainLock(name, options, context)
-    },
+    (queries, options, args) => queries.explain(args, subjects, options, context),
   )
     .argument('<node>', 'a node name, host ID or address, or the word lock or database')
     .argument('[name]', 'the name of the lock or database')
@@ -185,8 +122,6 @@ Examples:
 `,
     )
 }
-
-const EXPLAIN_USAGE_ERROR = 'Too many arguments. Expected NODE, lock NAME, or database NAME.'
 
 function defineInfoCommands(program: Command, context: CommandContext): void {
   defineQueryCommand<{ tokens?: true }>(

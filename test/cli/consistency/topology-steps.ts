@@ -4,7 +4,7 @@
  * ring.
  */
 import { parseApiUrl, callAgent } from '../../../src/cli/client/api.js'
-import { listLocalAgents } from '../../../src/features/local-cluster/cli/cluster.js'
+import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
 import type { CommandResult, LiveCluster } from '../live-cluster.js'
 import { until as awaited } from '../../until.js'
 

@@ -5,7 +5,8 @@ import { hasLeftMarker } from '../../../agent/disk/node-manifest.js'
 import { findClosestName } from '../../../base/closest-name.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
-import { isRunning, getSelfInvocation, getAgentPaths, signalAgent, spawnAgent } from './process.js'
+import { getSelfInvocation, signalAgent, spawnAgent } from './process.js'
+import { isRunning, getAgentPaths } from '../../../cli/client/local-agents.js'
 import { getDirArguments, formatDirFlag } from './invocation.js'
 import {
   maxBasePort,
@@ -39,26 +40,6 @@ export interface LocalClusterOptions {
   readonly basePort?: number | undefined
   /** Further flags of `murmur agent`, for every agent. */
   readonly flags: readonly string[]
-}
-
-/** An entry in the JSON output of `local list`, a stable interface for scripts. */
-export interface ListedAgent {
-  readonly name: string
-  readonly pid: number | null
-  readonly running: boolean
-  readonly bind: string
-  readonly api: string
-  readonly dataDir: string
-}
-
-/** Returns all agents of the local cluster in `dir`, or none if there is no cluster. */
-export function listLocalAgents(dir: string): ListedAgent[] {
-  return (readLocalState(dir)?.agents ?? []).map((agent) => {
-    const running = isRunning(agent, dir)
-    const { name, bind, api } = agent
-    const dataDir = getAgentPaths(dir, name).data
-    return { name, pid: running ? agent.pid : null, running, bind, api, dataDir }
-  })
 }
 
 export function listRunningAgents(dir: string): LocalAgent[] {

@@ -9,8 +9,8 @@ import {
   formatApiFlag,
   discardFailedAgent,
   killAgent,
-  listLocalAgents,
 } from './cluster.js'
+import { listLocalAgents } from '../../../cli/client/local-agents.js'
 import { listRunningAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
 import { getInvocationName } from './invocation.js'
 import type { UpOptions } from './options.js'

@@ -6,7 +6,8 @@ import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
 import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { getApiArguments } from './cluster.js'
-import { isRunning, readStderrTail } from './process.js'
+import { readStderrTail } from './process.js'
+import { isRunning } from '../../../cli/client/local-agents.js'
 import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
 
 const POLL_MS = 100

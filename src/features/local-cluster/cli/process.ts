@@ -1,14 +1,18 @@
-/**
- * Starts, identifies and signals the agent processes of a local cluster. PIDs are reused, so a
- * process counts as an agent only while its command line names that agent's data directory.
- */
-import { execFileSync, spawn } from 'node:child_process'
+/** Starts and signals the agent processes of a local cluster. */
+import { spawn } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs'
-import { realpathSync, renameSync, statSync, writeSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { renameSync, statSync, writeSync } from 'node:fs'
+import { join } from 'node:path'
 import { agentSettings } from '../../../agent/configuration/settings.js'
 import { getEnvironmentVariable, type Setting } from '../../../base/settings.js'
 import { errorCodes, errorMessage } from '../../../base/error-details.js'
+import {
+  getAgentPaths,
+  isRunning,
+  readCommandLine,
+  type AgentFiles,
+  type CommandLineReader,
+} from '../../../cli/client/local-agents.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import type { LocalAgent, LocalState } from '../../../cli/client/local-cluster-state.js'
 
@@ -17,24 +21,6 @@ export const LOCAL_CLUSTER_NAME = 'local'
 const SEEDS_PER_AGENT = 2
 /** A log is rotated once it exceeds this size. */
 const MAX_LOG_BYTES = 4 * 1024 * 1024
-
-export interface AgentFiles {
-  readonly data: string
-  /** The log of its standard output: events. */
-  readonly out: string
-  /** The log of its standard error. */
-  readonly err: string
-}
-
-/** Returns the absolute paths of an agent's data directory and logs. */
-export function getAgentPaths(dir: string, name: string): AgentFiles {
-  const agentDir = resolve(dir, name)
-  return {
-    data: join(agentDir, 'data'),
-    out: join(agentDir, 'log', 'out'),
-    err: join(agentDir, 'log', 'err'),
-  }
-}
 
 /** The executable and arguments that start another instance of this CLI. */
 export interface Invocation {
@@ -134,52 +120,6 @@ function openLogs({ out, err }: AgentFiles): readonly [out: number, err: number]
 function openLog(path: string): number {
   if (existsSync(path) && statSync(path).size > MAX_LOG_BYTES) renameSync(path, `${path}.old`)
   return openSync(path, 'a')
-}
-
-/** Returns the command line of a process, or an empty array if the process has exited. */
-export type CommandLineReader = (pid: number) => readonly string[]
-
-/** Whether the PID recorded for an agent still belongs to that agent. */
-export function isRunning(
-  agent: LocalAgent,
-  dir: string,
-  readArgs: CommandLineReader = readCommandLine,
-): boolean {
-  if (agent.pid === null) return false
-  const line = ` ${readArgs(agent.pid).join(' ')} `
-  const [, processDir] =
-    new RegExp(` agent .*?--data-dir (.*?).${agent.name}.data `, 's').exec(line) ?? []
-  // A directory may have several paths, as /tmp does on macOS.
-  const real = (path: string): string => (existsSync(path) ? realpathSync(path) : resolve(path))
-  return processDir !== undefined && real(processDir) === real(dir)
-}
-
-/** Reads the command line from /proc, or from `ps` on systems without it. */
-export function readCommandLine(pid: number): readonly string[] {
-  try {
-    if (existsSync('/proc/self/cmdline')) return readProcCmdline(pid).split('\0').slice(0, -1)
-    const args = ['-ww', '-o', 'command=', '-p', String(pid)]
-    return [
-      execFileSync('ps', args, { stdio: ['ignore', 'pipe', 'ignore'] })
-        .toString()
-        .trim(),
-    ]
-  } catch {
-    return []
-  }
-}
-
-/**
- * Linux reports an empty command line while it loads a program, which continues after `spawn`
- * returns, so this retries for up to two seconds. An exited process also has an empty command line,
- * but has no `exe` link.
- */
-function readProcCmdline(pid: number): string {
-  for (let tries = 0; ; tries++) {
-    const cmdline = readFileSync(`/proc/${pid}/cmdline`, 'utf8')
-    if (cmdline !== '' || tries === 2000 || !existsSync(`/proc/${pid}/exe`)) return cmdline
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
-  }
 }
 
 /**

@@ -5,6 +5,7 @@
 import { escapeDeep } from '../../../base/escape-text.js'
 import type { ClusterStatus } from '../../../cluster/reports/status.js'
 import { callAgent, callAgentWithBody, shortUrl } from '../../../cli/client/api.js'
+import { createTargetChooser } from '../../../cli/client/target.js'
 import { createColours, type CommandContext } from '../../../cli/command-context.js'
 import { SORT_ORDERS, listPresentNodes, type SortKey } from './top-nodes.js'
 import { renderTop, type TopDetails, type TopView } from './top-layout.js'
@@ -30,15 +31,11 @@ const SCROLL_STEPS: Readonly<Record<string, number>> = {
 
 /**
  * Shows the cluster until q or Ctrl-C, or prints it once if the output is not a terminal.
- * @param choose returns the URL of the agent to query
  */
-export async function showTop(
-  choose: () => string,
-  options: QueryOptions,
-  context: CommandContext,
-): Promise<void> {
-  const url = choose()
+export async function showTop(options: QueryOptions, context: CommandContext): Promise<void> {
   const { api } = options
+  const choose = createTargetChooser(api, context)
+  const url = choose()
   if (options.json) {
     context.out.write(`${JSON.stringify(await fetchRawResponses(url), null, 2)}\n`)
     return

@@ -9,6 +9,7 @@ import { parseFactor } from '../../../ring/replication.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
 import { jsonOption } from '../../../cli/query-command.js'
 import type { CommandContext } from '../../../cli/command-context.js'
+import type { FeatureCommands } from '../../../cli/feature-commands.js'
 
 const NOTES = `
 A topology file looks like this (for SimpleStrategy, write "replication": 3):
@@ -22,7 +23,9 @@ Examples:
   murmur plan change --topology ring.json --remove n3 --rebalance --data 2TiB --rate 50MiB
 `
 
-export function addPlanCommands(program: Command, context: CommandContext): void {
+export const commands: FeatureCommands = { groups: { Plan: [addPlanCommands] } }
+
+function addPlanCommands(program: Command, context: CommandContext): void {
   const plan = program
     .command('plan')
     .description('analyze a ring offline, from a topology file')

@@ -2,6 +2,7 @@
 import { InvalidArgumentError, type Command } from 'commander'
 import type { ReplayFlags } from '../../../../simulations/replay/flags.js'
 import type { CommandContext } from '../../../cli/command-context.js'
+import type { FeatureCommands } from '../../../cli/feature-commands.js'
 
 const NOTES = `
 Create a recording with murmur agent --record FILE. FILE is the newest segment; FILE.1, FILE.2 and
@@ -17,7 +18,9 @@ Examples:
   murmur replay n1.rec.3 --until 2026-03-01T08:33:12Z --json
 `
 
-export function addReplayCommand(program: Command, context: CommandContext): void {
+export const commands: FeatureCommands = { groups: { 'Simulate and replay': [addReplayCommand] } }
+
+function addReplayCommand(program: Command, context: CommandContext): void {
   program
     .command('replay')
     .description("replay an agent's recording and inspect its state at any time")

@@ -1,11 +1,14 @@
 /** `murmur services` and `murmur service`: their names, flags and examples. */
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.js'
+import type { FeatureCommands } from '../../../cli/feature-commands.js'
 import { defineQueryCommand } from '../../../cli/queries/query.js'
 
 const INSTANCE_ID_HELP = 'the instance ID: NAME:PORT, unless another was set at registration'
 
-export function addServiceCommands(program: Command, context: CommandContext): void {
+export const commands: FeatureCommands = { groups: { 'Inspect and operate': [addServiceCommands] } }
+
+function addServiceCommands(program: Command, context: CommandContext): void {
   defineQueryCommand<{ tag?: string; watch?: true }>(
     program,
     'services',

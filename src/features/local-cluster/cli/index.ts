@@ -6,6 +6,7 @@ import type { Command } from 'commander'
 import type { LocalOptions, UpOptions } from './options.js'
 import type { LocalCommands } from './commands.js'
 import type { CommandContext } from '../../../cli/command-context.js'
+import type { FeatureCommands } from '../../../cli/feature-commands.js'
 import { LOCAL_DIR } from '../../../cli/client/local-cluster-directory.js'
 import { secondsParser, integerParser } from '../../../cli/numbers.js'
 
@@ -26,7 +27,9 @@ Examples:
   murmur local down
 `
 
-export function addLocalCommand(program: Command, context: CommandContext): void {
+export const commands: FeatureCommands = { groups: { Run: [addLocalCommand] } }
+
+function addLocalCommand(program: Command, context: CommandContext): void {
   const local = program
     .command('local')
     .description('run a development cluster on this machine')

@@ -1,4 +1,4 @@
-/** Implements `murmur repair now`, which starts anti-entropy repair ahead of schedule. */
+/** Implements `murmur repair status` and `murmur repair now`. */
 import { command, msg } from '../../../base/message.js'
 import { escapeDeep } from '../../../base/escape-text.js'
 import { callAgentWithBody } from '../../../cli/client/api.js'
@@ -6,6 +6,18 @@ import { printLine, type CommandContext } from '../../../cli/command-context.js'
 import { formatNameList } from '../../../cli/layout/names.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
 import type { QueryOptions } from '../../../cli/query-command.js'
+import { fetchAndPrint } from '../../../cli/queries/print-response.js'
+import { formatRepairStatus } from './repair-layout.js'
+
+export async function printRepairStatus(
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const now = context.wall()
+  await fetchAndPrint('GET /v1/repair', {}, options, context, (response) =>
+    formatRepairStatus(response, now),
+  )
+}
 
 /** @param keyspace the keyspace to repair; all keyspaces if undefined */
 export async function repairNow(

@@ -1,0 +1,19 @@
+/** Implements `murmur doctor`. */
+import type { CommandContext } from '../../../cli/command-context.js'
+import { CommandFailure } from '../../../cli/failure.js'
+import { fetchAndPrint } from '../../../cli/queries/print-response.js'
+import type { QueryOptions } from '../../../cli/query-command.js'
+import { formatDoctorReport } from './doctor-layout.js'
+
+/**
+ * Prints the doctor's findings.
+ *
+ * @throws {CommandFailure} without a message, if --exit-code is set and a finding is critical
+ */
+export async function runDoctor(
+  options: QueryOptions & { readonly exitCode?: true },
+  context: CommandContext,
+): Promise<void> {
+  const { well } = await fetchAndPrint('GET /v1/doctor', {}, options, context, formatDoctorReport)
+  if (options.exitCode === true && !well) throw new CommandFailure('')
+}

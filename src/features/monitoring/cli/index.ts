@@ -1,0 +1,29 @@
+/** Declares `murmur top`. */
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../cli/command-context.js'
+import type { FeatureCommands } from '../../../cli/feature-commands.js'
+import { defineQueryCommand } from '../../../cli/queries/query.js'
+
+export const commands: FeatureCommands = { groups: { 'Inspect and operate': [addTopCommand] } }
+
+function addTopCommand(program: Command, context: CommandContext): void {
+  defineQueryCommand<object>(
+    program,
+    'top',
+    'show a live view of problems, nodes, ring changes and locks',
+    async (_, options) => {
+      const { showTop } = await import('./top.js')
+      await showTop(options, context)
+    },
+  ).addHelpText('after', TOP_NOTES)
+}
+
+const TOP_NOTES = `
+The first lines show the most serious problem, its impact and the first step to fix it. Press a
+letter to sort the nodes, the same letter to reverse the order, the arrow keys to scroll, and q or
+Ctrl-C to quit. If the output is not a terminal, it is printed once.
+
+Examples:
+  murmur top
+  murmur top --api 10.0.0.2:7980
+`
