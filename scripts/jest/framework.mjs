@@ -4,9 +4,14 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createRequire } from 'node:module'
+import fc from 'fast-check'
 import { bundledTestUrl } from './bundle.mjs'
 import { setGlobals } from './globals.mjs'
 import { waitForSystemPackages } from './installed.mjs'
+
+// Property tests draw the same values in every run, so that a commit passes or fails reproducibly.
+// The soak draws new values each time, and prints the seed of a failure.
+if (process.env['MURMUR_SOAK'] !== '1') fc.configureGlobal({ seed: 1 })
 
 const load = createRequire(import.meta.url)
 /**

@@ -4,6 +4,7 @@
  * input yields a failure value. Unknown sections are skipped, so later versions can add more.
  */
 import { readAddress, writeAddress } from '../../base/address.js'
+import { assert } from '../../base/assert.js'
 import { Reader, type Writer } from '../../base/bytes.js'
 import {
   WIRE_NUMBER_LIMIT,
@@ -121,6 +122,8 @@ export function closeSection(out: Writer, offset: number): void {
 }
 
 export function writeMemberDigests(out: Writer, section: MemberDigestSection): void {
+  assert(isValidBucketCount(section.bucketCount), 'the bucket count is one that peers accept')
+  assert(section.includedBuckets.length <= section.bucketCount, 'no bucket is included twice')
   out.varint(section.bucketCount)
   out.varint(section.includedBuckets.length)
   for (const bucket of section.includedBuckets) out.u8(bucket)
