@@ -7,10 +7,11 @@ import { splitAddress } from '../../base/address.js'
 import type { SettingDeclarations, Setting } from '../../base/settings.js'
 import { utf8Length } from '../../base/utf8.js'
 import { ringSettings } from '../../cluster/ring-settings.js'
-import { MAX_NAME_BYTES, DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
+import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
 import { gossipSettings } from '../../gossip/settings.js'
 import { parseServiceSetting } from './service-setting.js'
 import { isJoinToken, decodeJoinToken } from '../keys/join-token.js'
+import { validateAddress, validateName, validateSeed } from './validators.js'
 
 /** The agent's settings, excluding gossip and ring protocol parameters. */
 export const coreAgentSettings = {
@@ -485,11 +486,6 @@ export const agentSettings = {
   ...markAsRare(ringSettings),
 }
 
-/** Returns the name after `srv:`, or undefined for any other kind of seed. */
-export function parseSrvSeed(seed: string): string | undefined {
-  return /^srv:((?:_[A-Za-z0-9-]+\.){2}[A-Za-z0-9._-]+)$/.exec(seed)?.[1]
-}
-
 /** Where the API listens. */
 export type ApiListenAddress =
   | { readonly host: string; readonly port: number }
@@ -520,20 +516,6 @@ function validateSocketPath(path: string): string | undefined {
     : undefined
 }
 
-function validateName(value: string): string | undefined {
-  const size = utf8Length(value)
-  if (size < 1 || size > MAX_NAME_BYTES)
-    return `is ${size} bytes long; expected 1 to ${MAX_NAME_BYTES} bytes`
-  if (/[\p{Cc}\p{Zl}\p{Zp}]/u.test(value)) return 'must not contain control characters'
-  return value.trim() === value ? undefined : 'must not begin or end with a space'
-}
-
-function validateAddress(value: string): string | undefined {
-  if (splitAddress(value) !== undefined) return undefined
-  const quoted = JSON.stringify(value)
-  return `${quoted} is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)`
-}
-
 function validateApiAddress(value: string): string | undefined {
   const place = value === 'off' ? undefined : parseApiAddress(value)
   if (value.startsWith('unix:') && place === undefined)
@@ -547,17 +529,6 @@ function validateJoinToken(value: string): string | undefined {
   return value === '' || !isJoinToken(value) || decodeJoinToken(value) !== undefined
     ? undefined
     : `the join token is incomplete or mistyped; copy it again from ${command('cluster join-token').text}`
-}
-
-function validateSeed(value: string): string | undefined {
-  if (value.startsWith('srv:')) {
-    return parseSrvSeed(value) === undefined
-      ? `${JSON.stringify(value)} is not valid; expected srv:_NAME._udp.DOMAIN`
-      : undefined
-  }
-  if (splitAddress(value)?.port === 0)
-    return `${JSON.stringify(value)} has port 0; expected 1 to 65535`
-  return validateAddress(value)
 }
 
 /** Returns a copy of the table with every setting marked rare, which hides it from `--help`. */

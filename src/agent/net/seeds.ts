@@ -7,7 +7,7 @@ import { splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { canonicalAddress } from './endpoints.js'
 import { errorMessage } from '../../base/error-details.js'
-import { parseSrvSeed } from '../configuration/settings.js'
+import { parseSrvSeed } from '../configuration/validators.js'
 
 const REFRESH_INTERVAL_MS: Millis = 30_000
 /**
