@@ -6,6 +6,7 @@
 const config = {
   entry: [
     'src/{,client/}index.ts',
+    'src/entry/*.ts',
     'src/features/channels/agent/socket-io.ts',
     'src/cli/main.ts',
     'src/features/locks/cli/watcher.ts',

@@ -4,18 +4,17 @@
  */
 import './node-version.mjs'
 import { createHash } from 'node:crypto'
-import { chmodSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync } from 'node:fs'
-import { rmSync, statSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join, relative, resolve, sep } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { existsSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { basename, join, relative, resolve, sep } from 'node:path'
 import { agentOptions, launcherOptions, commandsOptions } from './bundle.mjs'
 import { readCommit } from './commit.mjs'
+import { dist, listFiles, writeAtomically } from './files.mjs'
 import { install } from './install.mjs'
+import { buildLibrary } from './library.mjs'
 import { renderLicences } from './licences.mjs'
 import { buildPages } from './page.mjs'
-import { root, runTool } from './run.mjs'
+import { root } from './run.mjs'
 
-const dist = join(root, 'dist')
 const BUILD_INPUTS = [
   'docs/runbook.md',
   'src',
@@ -88,59 +87,6 @@ async function buildBundle() {
   return true
 }
 
-async function buildLibrary() {
-  // `npm test` checks the types; this step only emits files.
-  const done = await runTool('tsc', ['-p', 'tsconfig.build.json', '--noCheck'])
-  if (!done.ok || !existsSync(join(dist, 'index.js')) || !existsSync(join(dist, 'index.d.ts')))
-    return false
-  await documentSettings()
-  embedCommit()
-  return true
-}
-
-/** Defines MURMUR_COMMIT in the library, as esbuild does in the CLI bundle. */
-function embedCommit() {
-  const path = join(dist, 'agent/system/release.js')
-  const definition = `const MURMUR_COMMIT = ${JSON.stringify(readCommit())};`
-  writeAtomically(path, `${definition}\n${readFileSync(path, 'utf8')}`)
-}
-
-/**
- * Adds each setting's description and default to the declaration files, where an editor finds them.
- * In the source they are values, which types do not carry.
- */
-async function documentSettings() {
-  const folder = join(dist, 'agent/configuration')
-  /** @typedef {{ name?: string, why: string, default: unknown, unit?: string }} Setting */
-  /** @type {{ agentSettings: Record<string, Setting> }} */
-  const { agentSettings } = await import(pathToFileURL(join(folder, 'settings.js')).href)
-  const formatComment = (/** @type {Setting} */ { why, default: value, unit = '' }) =>
-    `    /** ${why} Default: ${String(value) === '' ? 'none' : `${String(value)} ${unit}`.trim()}. */\n`
-
-  const tablePath = join(folder, 'settings.d.ts')
-  const table = readFileSync(tablePath, 'utf8').replace(
-    /^ {4}(?:readonly )?(\w+): \{$/gm,
-    (line, /** @type {string} */ key) => {
-      const setting = agentSettings[key]
-      return setting === undefined ? line : formatComment(setting) + line
-    },
-  )
-  writeAtomically(tablePath, table)
-
-  const aliases = Object.entries(agentSettings)
-    .filter(([, { name }]) => name !== undefined)
-    .map(
-      ([key, setting]) =>
-        `${formatComment(setting)}    ${String(setting.name)}: Table['${key}'];\n`,
-    )
-  const aliasPath = join(folder, 'agent-settings.d.ts')
-  const expanded = `type StandardNames = {\n${aliases.join('')}};`
-  writeAtomically(
-    aliasPath,
-    readFileSync(aliasPath, 'utf8').replace(/^type StandardNames = .*?^\};/ms, () => expanded),
-  )
-}
-
 /**
  * Runs a step, unless it last succeeded with the same input hash and all its outputs still exist.
  *
@@ -158,19 +104,6 @@ export async function once(part, hash, work, listOutputs = () => []) {
   if (done)
     writeAtomically(stamp, [hash, ...listOutputs().map((path) => relative(dist, path))].join('\n'))
   return done
-}
-
-/**
- * @param {string} path
- * @param {string} text
- * @param {number} [mode]
- */
-function writeAtomically(path, text, mode = 0o644) {
-  mkdirSync(dirname(path), { recursive: true })
-  const draft = `${path}.${process.pid}`
-  writeFileSync(draft, text)
-  chmodSync(draft, mode)
-  renameSync(draft, path)
 }
 
 /**
@@ -200,18 +133,6 @@ export function hashFiles(paths) {
       .update('\0')
   }
   return hash.digest('hex')
-}
-
-/**
- * @param {string} path a file or folder, which need not exist
- * @returns {string[]} all files at or below it, sorted
- */
-function listFiles(path) {
-  if (!existsSync(path)) return []
-  if (!statSync(path).isDirectory()) return [path]
-  return readdirSync(path)
-    .sort()
-    .flatMap((name) => listFiles(join(path, name)))
 }
 
 if (process.argv[1] !== undefined && resolve(process.argv[1]) === join(root, 'scripts/build.mjs')) {

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import ts from 'typescript'
 import { buildLibrary } from './built.js'
+import { DECLARATION_FILES } from './examples/entry-points.js'
 
 /** Sample programs, each with its expected compiler error, or undefined if it must compile. */
 const PROGRAMS: Readonly<Record<string, readonly [text: string, says: RegExp | undefined]>> = {
@@ -159,7 +160,8 @@ describe("the library's type declarations", () => {
       return text === undefined ? getSourceFile(path, how) : ts.createSourceFile(path, text, how)
     }
     const given = { ...options, noUnusedLocals: false }
-    program = ts.createProgram([...texts.keys(), resolve('dist/index.d.ts')], given, host)
+    const entryPoints = DECLARATION_FILES.map((path) => resolve(path))
+    program = ts.createProgram([...texts.keys(), ...entryPoints], given, host)
   })
 
   const getTypeErrors = (name: string): string[] =>
@@ -218,9 +220,9 @@ describe("the library's type declarations", () => {
     },
   )
 
-  test('document every export', () => {
+  test.each(DECLARATION_FILES)('document every export of %s', (path) => {
     const checker = program.getTypeChecker()
-    const index = program.getSourceFile(resolve('dist/index.d.ts'))
+    const index = program.getSourceFile(resolve(path))
     const module = index && checker.getSymbolAtLocation(index)
     const exported = module === undefined ? [] : checker.getExportsOfModule(module)
     const undocumented = exported.filter((each) => {
@@ -228,7 +230,7 @@ describe("the library's type declarations", () => {
       const meant = isAlias ? checker.getAliasedSymbol(each) : each
       return meant.getDocumentationComment(checker).length === 0
     })
-    expect(exported.length).toBeGreaterThan(100)
+    expect(exported.length).toBeGreaterThan(path === './dist/index.d.ts' ? 100 : 0)
     expect(undocumented.map(({ name }) => name)).toEqual([])
   })
 })

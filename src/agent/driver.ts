@@ -28,6 +28,7 @@ export interface EffectHandlers<Event> {
   event(event: Event): void
 }
 
+/** Runs a state machine in real time, on the clock of `performance.now()`. */
 export class Driver<Command, Event> {
   private readonly machine: Machine<Command, Event>
   private readonly handlers: EffectHandlers<Event>

@@ -1,0 +1,92 @@
+/**
+ * Builds the library in dist/: one JavaScript module and one declaration file for each source file
+ * that an entry point reaches. Modules keep their paths below src/, and those of the simulator go
+ * to dist/simulations/.
+ */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, relative, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { readCommit } from './commit.mjs'
+import { dist, listFiles, writeAtomically } from './files.mjs'
+import { runTool } from './run.mjs'
+
+/** @returns {Promise<boolean>} whether the build succeeded */
+export async function buildLibrary() {
+  if (!(await emitModules())) return false
+  await documentSettings()
+  embedCommit()
+  return true
+}
+
+async function emitModules() {
+  const staging = mkdtempSync(join(tmpdir(), 'murmur-library-'))
+  try {
+    // `npm test` checks the types; this step only emits files.
+    const args = ['-p', 'tsconfig.build.json', '--noCheck', '--outDir', staging]
+    if (!(await runTool('tsc', args)).ok) return false
+    for (const path of listFiles(staging)) {
+      const segments = relative(staging, path).split(sep)
+      const target = join(dist, ...segments.slice(segments[0] === 'src' ? 1 : 0))
+      writeAtomically(target, relocateImports(readFileSync(path, 'utf8')))
+    }
+    return true
+  } finally {
+    rmSync(staging, { recursive: true, force: true })
+  }
+}
+
+/**
+ * Adjusts imports between src/ and simulations/. The folders are siblings in the source, but in
+ * dist/ the first contains the second.
+ *
+ * @param {string} code
+ */
+function relocateImports(code) {
+  return code
+    .replace(/((?:from |import\()['"](?:\.\.\/)+)src\//g, '$1')
+    .replace(/((?:from |import\()['"](?:\.\.\/)+)\.\.\/simulations\//g, '$1simulations/')
+}
+
+/** Defines MURMUR_COMMIT in the library, as esbuild does in the CLI bundle. */
+function embedCommit() {
+  const path = join(dist, 'agent/system/release.js')
+  const definition = `const MURMUR_COMMIT = ${JSON.stringify(readCommit())};`
+  writeAtomically(path, `${definition}\n${readFileSync(path, 'utf8')}`)
+}
+
+/**
+ * Adds each setting's description and default to the declaration files, where an editor finds them.
+ * In the source they are values, which types do not carry.
+ */
+async function documentSettings() {
+  const folder = join(dist, 'agent/configuration')
+  /** @typedef {{ name?: string, why: string, default: unknown, unit?: string }} Setting */
+  /** @type {{ agentSettings: Record<string, Setting> }} */
+  const { agentSettings } = await import(pathToFileURL(join(folder, 'settings.js')).href)
+  const formatComment = (/** @type {Setting} */ { why, default: value, unit = '' }) =>
+    `    /** ${why} Default: ${String(value) === '' ? 'none' : `${String(value)} ${unit}`.trim()}. */\n`
+
+  const tablePath = join(folder, 'settings.d.ts')
+  const table = readFileSync(tablePath, 'utf8').replace(
+    /^ {4}(?:readonly )?(\w+): \{$/gm,
+    (line, /** @type {string} */ key) => {
+      const setting = agentSettings[key]
+      return setting === undefined ? line : formatComment(setting) + line
+    },
+  )
+  writeAtomically(tablePath, table)
+
+  const aliases = Object.entries(agentSettings)
+    .filter(([, { name }]) => name !== undefined)
+    .map(
+      ([key, setting]) =>
+        `${formatComment(setting)}    ${String(setting.name)}: Table['${key}'];\n`,
+    )
+  const aliasPath = join(folder, 'agent-settings.d.ts')
+  const expanded = `type StandardNames = {\n${aliases.join('')}};`
+  writeAtomically(
+    aliasPath,
+    readFileSync(aliasPath, 'utf8').replace(/^type StandardNames = .*?^\};/ms, () => expanded),
+  )
+}

@@ -1,0 +1,32 @@
+/**
+ * The protocols as state machines without I/O, for a host with its own transport, storage or clock.
+ * `Gossip` is membership alone; `Node` adds the ring and locks. `Driver` runs either in real time.
+ *
+ * @module murmuration-cluster/core
+ */
+export { NEVER } from '../base/machine.js'
+export type {
+  Address,
+  Channel as TransportKind,
+  Effect,
+  Machine,
+  Millis,
+  StreamCloseReason,
+  Ticket,
+} from '../base/machine.js'
+export { Random } from '../base/random.js'
+export { Driver } from '../agent/driver.js'
+export type { EffectHandlers } from '../agent/driver.js'
+
+export { Gossip } from '../gossip/gossip.js'
+export type { GossipOptions } from '../gossip/gossip.js'
+export type { GossipCommand } from '../gossip/command.js'
+export type { Accuser, GossipEvent } from '../gossip/event.js'
+export type { HostId, Identity } from '../gossip/identity.js'
+export { createGossipSettings, gossipSettings } from '../gossip/settings.js'
+export type { GossipSettings, Profile } from '../gossip/settings.js'
+export type { Evidence, GossipView, Liveness, MemberView } from '../gossip/view.js'
+export type { MetadataEntryView, SeedView } from '../gossip/view.js'
+
+export { Node } from '../cluster/node.js'
+export type { NodeCommand, NodeEvent, NodeOptions } from '../cluster/node.js'

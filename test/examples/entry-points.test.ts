@@ -1,0 +1,33 @@
+/** Runs the example of each entry point against the built library. */
+import { beforeAll, expect, test } from '@jest/globals'
+import { transform } from 'esbuild'
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { promisify } from 'node:util'
+import { buildLibrary } from '../built.js'
+import { TEST_TIMEOUT_MS } from '../until.js'
+import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.js'
+
+/** These examples start full agents or a simulation. `entry-points.soak.ts` runs them too. */
+const SLOW_SUBPATHS = ['.', './client', './socket.io', './simulate']
+
+const readExample = (subpath: string): string => readFileSync(getExamplePath(subpath), 'utf8')
+
+beforeAll(buildLibrary)
+
+test.each(SUBPATHS)('the entry point %s has an example that imports it', (subpath) => {
+  expect(readExample(subpath)).toContain(`from 'murmuration-cluster${subpath.slice(1)}'`)
+})
+
+test.each(SUBPATHS.filter((subpath) => !SLOW_SUBPATHS.includes(subpath)))(
+  'the example of the entry point %s prints its result and exits',
+  async (subpath) => {
+    const { code } = await transform(readExample(subpath), { loader: 'ts', target: 'node20' })
+    // Inside the package, Node resolves the package's own name through `exports`.
+    const args = ['--input-type=module', '--eval', code]
+    const { stdout } = await promisify(execFile)(process.execPath, args, {
+      timeout: TEST_TIMEOUT_MS,
+    })
+    expect(stdout).toMatch(getExpectedOutput(subpath))
+  },
+)
