@@ -9,44 +9,53 @@ import { dirname, join } from 'node:path'
 import { findLayerViolations, collectImports, findDuplicateTypeNames } from './import-layers.js'
 
 /** Deliberate violations: the file, its import, and the rules that the import breaks. */
-const planted: readonly (readonly [file: string, line: string, breaks: readonly string[]])[] = [
-  ['src/base/up.ts', "import '../gossip/leaf.js'", ['floor of src/base']],
-  ['src/gossip/aside.ts', "import '../ring/leaf.js'", ['floor of src/gossip']],
-  ['src/ring/aside.ts', "import '../gossip/leaf.js'", ['floor of src/ring']],
-  ['src/cluster/up.ts', "import '../agent/leaf.js'", ['floor of src/cluster']],
-  ['src/cluster/rows.ts', "import '../rows/leaf.js'", ['floor of src/cluster']],
-  ['src/features/kv/core/up.ts', "import '../agent/leaf.js'", ['floor of src/features/kv/core']],
+const planted: readonly (readonly [file: string, line: string, rules: readonly string[]])[] = [
+  ['src/base/up.ts', "import '../gossip/leaf.js'", ['layer src/base']],
+  ['src/gossip/aside.ts', "import '../ring/leaf.js'", ['layer src/gossip']],
+  ['src/ring/aside.ts', "import '../gossip/leaf.js'", ['layer src/ring']],
+  ['src/cluster/up.ts', "import '../agent/leaf.js'", ['layer src/cluster']],
+  ['src/cluster/feature.ts', "import '../features/kv/core/leaf.js'", ['layer src/cluster']],
+  ['src/agent/feature.ts', "await import('../features/kv/core/leaf.js')", ['layer src/agent']],
+  ['src/cli/feature.ts', "import '../features/kv/cli/leaf.js'", ['layer src/cli']],
+  ['src/features/kv/core/up.ts', "import '../../../agent/leaf.js'", ['layer src/features/kv/core']],
   [
-    'src/features/kv/core/deep.ts',
-    "import '../cluster/leaf.js'",
-    ['floor of src/features/kv/core'],
+    'src/features/kv/core/consensus.ts',
+    "import '../../../cluster/leaf.js'",
+    ['layer src/features/kv/core'],
   ],
-  ['src/features/kv/core/timer.ts', "import 'node:timers'", ['no operating system in the core']],
-  ['src/agent/deep.ts', "import '../rows/store/leaf.js'", ['door of src/features/kv/core']],
-  ['src/client/up.ts', "import '../agent/leaf.js'", ['floor of src/client']],
-  ['src/agent/aside.ts', "import '../../simulations/leaf.js'", ['floor of src/agent']],
-  ['src/agent/up.ts', "import type { X } from '../cli/leaf.js'", ['floor of src/agent']],
-  ['src/agent/late.ts', "await import('../cli/leaf.js')", ['floor of src/agent']],
-  ['src/gossip/wire/up.ts', "import '../detector/leaf.js'", ['room src/gossip/wire']],
-  ['simulations/aside.ts', "import '../src/agent/leaf.js'", ['floor of simulations']],
-  ['simulations/up.ts', "import './laboratory/leaf.js'", ['floor of simulations']],
+  ['src/features/kv/core/timer.ts', "import 'node:timers'", ['the core imports no Node built-in']],
+  [
+    'src/features/kv/agent/cli.ts',
+    "import '../cli/leaf.js'",
+    ['feature code for the agent imports no CLI code'],
+  ],
+  ['src/client/up.ts', "import '../agent/leaf.js'", ['layer src/client']],
+  ['src/agent/aside.ts', "import '../../simulations/leaf.js'", ['layer src/agent']],
+  ['src/agent/up.ts', "import type { X } from '../cli/leaf.js'", ['layer src/agent']],
+  ['src/gossip/wire/up.ts', "import '../detector/leaf.js'", ['sublayer src/gossip/wire']],
+  ['simulations/aside.ts', "import '../src/agent/leaf.js'", ['layer simulations']],
+  ['simulations/up.ts', "import './laboratory/leaf.js'", ['layer simulations']],
   [
     'simulations/laboratory/up.ts',
     "import '../../src/cli/leaf.js'",
-    ['floor of simulations/laboratory'],
+    ['layer simulations/laboratory'],
   ],
-  ['src/cli/out.ts', "import '../../test/leaf.js'", ['floor of src/cli']],
-  ['src/base/one.ts', "import type { X } from './two.js'", ['no circle']],
+  ['src/cli/out.ts', "import '../../test/leaf.js'", ['layer src/cli']],
+  ['src/base/one.ts', "import type { X } from './two.js'", ['import cycle']],
   ['src/base/two.ts', "import type { X } from './one.js'", []], // the same cycle, reported once
-  ['src/cluster/socket.ts', "import 'node:dgram'", ['no operating system in the core']],
-  ['src/gossip/package.ts', "import 'yaml'", ['one package in the core']],
-  ['src/agent/package.ts', "import 'jest'", ['no development package at run time']],
-  ['examples/deep.ts', "import '../src/base/leaf.js'", ['examples use the public face']],
-  ['src/base/lost.ts', "import './x.js'", ['every import leads somewhere']],
+  ['src/cluster/socket.ts', "import 'node:dgram'", ['the core imports no Node built-in']],
+  ['src/gossip/package.ts', "import 'yaml'", ['the core imports no package but @noble/hashes']],
+  ['src/agent/package.ts', "import 'jest'", ['the library imports no development package']],
   [
-    'src/cli/face.ts',
+    'examples/deep.ts',
+    "import '../src/base/leaf.js'",
+    ['examples import only public entry points'],
+  ],
+  ['src/base/unresolved.ts', "import './x.js'", ['every import resolves']],
+  [
+    'src/cli/entry.ts',
     "import '../index.js'",
-    ['floor of src/cli', 'nothing imports the public face from inside'],
+    ['layer src/cli', 'internal code imports no public entry point'],
   ],
 ]
 
@@ -59,29 +68,35 @@ const validImports: readonly (readonly [file: string, line: string])[] = [
     'src/cli/down.ts',
     "import '../agent/leaf.js'\nimport '../../simulations/leaf.js'\nimport 'jest'",
   ],
-  ['src/features/kv/core/down.ts', "import '../cluster/record/leaf.js'\nimport './store/leaf.js'"],
-  ['src/agent/door.ts', "import '../rows/leaf.js'"],
+  ['src/features/kv/core/down.ts', "import '../../../cluster/record/leaf.js'"],
+  ['src/features/kv/cli/down.ts', "import '../../../cli/leaf.js'\nimport '../core/leaf.js'"],
   [
     'simulations/laboratory/inside.ts',
     "import '../leaf.js'\nimport '../../src/cli/layout/leaf.js'",
   ],
-  ['simulations/inside.ts', "import '../src/features/kv/core/store/leaf.js'"],
-  ['examples/right.ts', "import '../src/index.js'"],
+  ['simulations/inside.ts', "import '../src/features/kv/core/leaf.js'"],
+  ['examples/valid.ts', "import '../src/index.js'"],
 ]
 
-const leaves = ['base', 'gossip', 'ring', 'cluster', 'rows', 'agent', 'cli']
+/** Files without imports, as targets for the imports above. */
+const leaves = [
+  'base',
+  'gossip',
+  'ring',
+  'cluster',
+  'agent',
+  'cli',
+  'features/kv/core',
+  'features/kv/cli',
+]
   .map((folder) => `src/${folder}/leaf.ts`)
-  .concat(
-    'src/gossip/detector/leaf.ts',
-    'src/cluster/record/leaf.ts',
-    'src/features/kv/core/store/leaf.ts',
-  )
+  .concat('src/gossip/detector/leaf.ts', 'src/cluster/record/leaf.ts')
   .concat('src/index.ts', 'src/cli/layout/leaf.ts', 'test/leaf.ts')
   .concat('simulations/leaf.ts', 'simulations/laboratory/leaf.ts')
   .map((file) => [file, 'export type X = number'] as const)
 
 const packages: readonly (readonly [file: string, text: string])[] = [
-  ['package.json', '{ "name": "floors", "devDependencies": { "jest": "30" } }'],
+  ['package.json', '{ "name": "layers", "devDependencies": { "jest": "30" } }'],
   ...['yaml', 'jest'].flatMap((name) => [
     [`node_modules/${name}/package.json`, `{ "name": "${name}", "main": "main.js" }`] as const,
     [`node_modules/${name}/main.js`, ''] as const,
@@ -102,13 +117,13 @@ test('every import stays within its layer or points to a lower one', () => {
 })
 
 test('every rule detects its planted violation and nothing else', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-floors-'))
+  const folder = mkdtempSync(join(tmpdir(), 'murmur-layers-'))
   try {
     writeFixtureProject(folder)
-    const found = findLayerViolations(collectImports(folder)).map((breach) =>
-      breach.replace(/ -> .*/, ''),
+    const found = findLayerViolations(collectImports(folder)).map((violation) =>
+      violation.replace(/ -> .*/, ''),
     )
-    const expected = planted.flatMap(([file, , breaks]) => breaks.map((rule) => `${rule}: ${file}`))
+    const expected = planted.flatMap(([file, , rules]) => rules.map((rule) => `${rule}: ${file}`))
     expect(found.sort()).toEqual(expected.sort())
     const same = leaves.map(([file]) => file).filter((file) => /^(src|simulations)/.test(file))
     expect(findDuplicateTypeNames(folder)).toEqual([`X: ${same.sort().join(', ')}`])

@@ -7,11 +7,14 @@ import { isBuiltin } from 'node:module'
 import { join, posix } from 'node:path'
 import * as v from 'valibot'
 
+const CORE_LAYERS = ['src/base', 'src/gossip', 'src/ring', 'src/cluster']
+const AGENT_LAYERS = [...CORE_LAYERS, 'src/client', 'src/agent']
+
 /**
- * The cluster modules that src/features/kv/core may import: ring records, replica placement and gossiped
- * metadata. The consensus code is excluded.
+ * The cluster modules that the core of the key-value store may import: ring records, replica
+ * placement and gossiped metadata. The consensus code is excluded.
  */
-const clusterModulesForRows: readonly string[] = [
+const clusterModulesForStore: readonly string[] = [
   'src/cluster/record',
   ...['affected-ranges', 'layout', 'replica-plan', 'refill'].map(
     (file) => `src/cluster/plan/${file}.ts`,
@@ -29,22 +32,6 @@ const clusterModulesForRows: readonly string[] = [
 ]
 
 /**
- * The modules in subdirectories of src/features/kv/core that the rest of src/ may import. Files directly in
- * src/features/kv/core are always allowed. The simulator and tests are not restricted.
- */
-const publicRowsModules: readonly string[] = [
-  'src/features/kv/core/contract',
-  ...['row-fence', 'versioned-store'].map((file) => `src/features/kv/core/store/${file}.ts`),
-  ...['coordinator', 'key-value', 'missed-log', 'request'].map(
-    (file) => `src/features/kv/core/requests/${file}.ts`,
-  ),
-  ...['streaming-journal', 'snapshots'].map((file) => `src/features/kv/core/streaming/${file}.ts`),
-  ...['hints', 'repairer', 'repair-now', 'repair-service', 'external-store', 'store-replica'].map(
-    (file) => `src/features/kv/core/repair/${file}.ts`,
-  ),
-]
-
-/**
  * CLI output modules, shared with the simulation and replay commands so that their output is
  * consistent.
  */
@@ -55,77 +42,69 @@ const cliOutputModules: readonly string[] = [
   ),
 ]
 
-/** What each layer may import besides itself. A listed subdirectory is a layer of its own. */
+/**
+ * What each layer may import besides itself. A listed subdirectory is a layer of its own. No layer
+ * of the kernel lists a feature.
+ */
 const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   'src/base': [],
   'src/gossip': ['src/base'],
   'src/ring': ['src/base'],
   'src/cluster': ['src/base', 'src/gossip', 'src/ring'],
-  'src/features/kv/core': [
-    'src/base',
-    'src/gossip/identity.ts',
-    'src/ring',
-    ...clusterModulesForRows,
-  ],
   'src/client': ['src/base'],
-  'src/agent': [
-    'src/base',
-    'src/gossip',
-    'src/ring',
-    'src/cluster',
-    'src/features/kv/core',
-    'src/client',
+  'src/agent': [...CORE_LAYERS, 'src/client'],
+  'src/membership': [...CORE_LAYERS, 'src/agent'],
+  // The CLI starts the composed agent, and asks one list for the commands of all features.
+  'src/cli': [...AGENT_LAYERS, 'simulations', 'src/compose', 'src/features/commands.ts'],
+  'src/features': [...AGENT_LAYERS, 'src/membership', 'src/features', 'src/cli', 'simulations'],
+  'src/features/kv/core': [
+    ...['src/base', 'src/gossip/identity.ts', 'src/ring'],
+    ...clusterModulesForStore,
   ],
-  simulations: ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/features/kv/core'],
+  // The dashboard shares response types and formatting with the CLI. Code that needs Node does not
+  // compile there.
+  'src/features/dashboard/page': [
+    'src/base',
+    'src/client',
+    'src/cli/layout',
+    'src/features/kv/cli/replicas-layout.ts',
+  ],
+  'src/compose': [...AGENT_LAYERS, 'src/features'],
+  simulations: [...CORE_LAYERS, 'simulations/data', 'src/features/kv/core'],
+  // The ring swarm loads the key-value store, and follows the doctor's advice.
+  'simulations/data': [
+    ...CORE_LAYERS,
+    'simulations',
+    'src/features/kv/core',
+    'src/features/doctor/core',
+  ],
   'simulations/laboratory': [
-    ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/features/kv/core', 'src/client'],
+    ...[...CORE_LAYERS, 'src/features/kv/core', 'src/client'],
     ...['system/entropy', 'system/release', 'configuration/bounded-yaml'].map(
       (file) => `src/agent/${file}.ts`,
     ),
     ...['simulations', ...cliOutputModules],
   ],
-  'simulations/replay': [
-    ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/features/kv/core', 'src/agent'],
-    ...cliOutputModules,
-  ],
-  // The dashboard shares response types and formatting with the CLI. Code that needs Node does not
-  // compile there.
-  'src/features/dashboard/page': ['src/base', 'src/client', 'src/cli/layout'],
-  'src/cli': [
-    ...[
-      'src/base',
-      'src/gossip',
-      'src/ring',
-      'src/cluster',
-      'src/features/kv/core',
-      'src/client',
-      'src/agent',
-    ],
-    'simulations',
-  ],
+  'simulations/replay': [...AGENT_LAYERS, 'src/features/recording', ...cliOutputModules],
 }
 
 /** The sublayers of each layer, lowest first. Each may import only those listed before it. */
 const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector'],
   'src/cluster': ['record', 'plan', 'locks', 'changes', 'reports'],
-  'src/features/kv/core': ['store', 'requests', 'copying', 'repair', 'contract'],
+  'src/features/kv/core': ['store', 'requests', 'streaming', 'repair', 'contract'],
   'src/agent': [
-    ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health', 'services'],
-    ...['recording', 'encryption', 'data', 'programs', 'locks', 'joining'],
-    ...['dns', 'api', 'consul', 'process'],
+    ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health'],
+    ...['rpc', 'joining', 'api', 'process'],
   ],
-  'src/cli': [
-    ...['terminal', 'client', 'layout', 'key', 'local', 'access', 'plan', 'locks', 'queries'],
-    ...['changes', 'kv', 'snapshot'],
-  ],
+  'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes'],
 }
 
 /**
  * `system` is a Node built-in, `development` a devDependency, and `types` a type-only import of a
- * devDependency. `nowhere` is an unresolved import.
+ * devDependency.
  */
-type ImportKind = 'file' | 'package' | 'development' | 'types' | 'system' | 'nowhere'
+type ImportKind = 'file' | 'package' | 'development' | 'types' | 'system' | 'unresolved'
 
 export interface Import {
   readonly from: string
@@ -136,7 +115,7 @@ export interface Import {
 
 interface Rule {
   readonly name: string
-  readonly breaks: (each: Import) => boolean
+  readonly isViolatedBy: (each: Import) => boolean
 }
 
 const isWithin = (path: string, folders: readonly string[]): boolean =>
@@ -145,69 +124,69 @@ const findLayer = (path: string): string | undefined =>
   Object.keys(allowedImportsByLayer)
     .filter((folder) => isWithin(path, [folder]))
     .sort((a, b) => b.length - a.length)[0]
+/** Whether the file belongs to a deterministic state machine, which does no I/O. */
 const isCore = (path: string): boolean =>
-  isWithin(path, ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/features/kv/core'])
+  isWithin(path, CORE_LAYERS) || /^src[/]features[/][^/]+[/]core[/]/.test(path)
+/** Whether the file is only ever bundled, into the CLI or the dashboard page. */
+const isBundledOnly = (path: string): boolean =>
+  /^src[/](cli[/]|features[/]([^/]+[/](cli|page)[/]|commands[.]ts$))/.test(path)
 const isPublicEntryPoint = (path: string): boolean =>
-  /^src[/](client[/])?(index|deprecated)[.]ts$/.test(path)
+  /^src[/]((client[/])?(index|deprecated)[.]ts$|entry[/])/.test(path)
 
 const rules: readonly Rule[] = [
-  ...Object.entries(allowedImportsByLayer).map(([folder, below]): Rule => ({
-    name: `floor of ${folder}`,
-    breaks: ({ from, to, kind }) =>
+  ...Object.entries(allowedImportsByLayer).map(([layer, allowed]): Rule => ({
+    name: `layer ${layer}`,
+    isViolatedBy: ({ from, to, kind }) =>
       kind === 'file' &&
-      findLayer(from) === folder &&
-      findLayer(to) !== folder &&
-      !isWithin(to, below),
+      findLayer(from) === layer &&
+      findLayer(to) !== layer &&
+      !isWithin(to, allowed),
   })),
-  ...Object.entries(sublayers).flatMap(([folder, order]) =>
+  ...Object.entries(sublayers).flatMap(([layer, order]) =>
     order.map((sublayer, i): Rule => {
-      const above = order.slice(i + 1).map((each) => `${folder}/${each}`)
+      const above = order.slice(i + 1).map((each) => `${layer}/${each}`)
       return {
-        name: `room ${folder}/${sublayer}`,
-        breaks: ({ from, to }) => isWithin(from, [`${folder}/${sublayer}`]) && isWithin(to, above),
+        name: `sublayer ${layer}/${sublayer}`,
+        isViolatedBy: ({ from, to }) =>
+          isWithin(from, [`${layer}/${sublayer}`]) && isWithin(to, above),
       }
     }),
   ),
   {
-    name: 'door of src/features/kv/core',
-    breaks: ({ from, to }) =>
-      isWithin(from, ['src']) &&
-      !isWithin(from, ['src/features/kv/core']) &&
-      !isPublicEntryPoint(from) &&
-      /^src[/]rows[/].*[/]/.test(to) &&
-      !isWithin(to, publicRowsModules),
+    name: 'feature code for the agent imports no CLI code',
+    isViolatedBy: ({ from, to }) =>
+      isWithin(from, ['src/features']) &&
+      !isBundledOnly(from) &&
+      (isBundledOnly(to) || isWithin(to, ['simulations'])),
   },
   {
-    name: 'no operating system in the core',
-    breaks: ({ from, kind }) => isCore(from) && kind === 'system',
+    name: 'the core imports no Node built-in',
+    isViolatedBy: ({ from, kind }) => isCore(from) && kind === 'system',
   },
   {
-    name: 'one package in the core',
-    breaks: ({ from, to, kind }) =>
+    name: 'the core imports no package but @noble/hashes',
+    isViolatedBy: ({ from, to, kind }) =>
       isCore(from) && /package|development|types/.test(kind) && to !== '@noble/hashes',
   },
   {
-    // Library code may import only runtime dependencies. The CLI and the dashboard are bundled.
-    name: 'no development package at run time',
-    breaks: ({ from, kind }) =>
-      kind === 'development' &&
-      isWithin(from, ['src']) &&
-      !isWithin(from, ['src/cli', 'src/features/dashboard/page']),
+    name: 'the library imports no development package',
+    isViolatedBy: ({ from, kind }) =>
+      kind === 'development' && isWithin(from, ['src']) && !isBundledOnly(from),
   },
   {
-    // index.ts files are for external users. Internal code imports the declaring file directly.
-    name: 'nothing imports the public face from inside',
-    breaks: ({ from, to }) =>
+    // Entry points are for external users. Internal code imports the declaring file directly.
+    name: 'internal code imports no public entry point',
+    isViolatedBy: ({ from, to }) =>
       isWithin(from, ['src', 'simulations']) && !isPublicEntryPoint(from) && isPublicEntryPoint(to),
   },
   {
-    name: 'examples use the public face',
-    breaks: ({ from, to }) =>
+    name: 'examples import only public entry points',
+    isViolatedBy: ({ from, to }) =>
       isWithin(from, ['examples']) &&
       isWithin(to, ['src', 'simulations', 'test', 'bench']) &&
       !isPublicEntryPoint(to),
   },
-  { name: 'every import leads somewhere', breaks: ({ kind }) => kind === 'nowhere' },
+  { name: 'every import resolves', isViolatedBy: ({ kind }) => kind === 'unresolved' },
 ]
 
 /** Matches static imports and re-exports at the start of a line, and dynamic imports anywhere. */
@@ -221,22 +200,22 @@ export function collectImports(root: string): Import[] {
   )
   const classifyPackage = (name: string, typesOnly: boolean): ImportKind => {
     if (name === manifest.name) return 'package'
-    if (!existsSync(join(root, 'node_modules', name))) return 'nowhere'
+    if (!existsSync(join(root, 'node_modules', name))) return 'unresolved'
     if (!(name in manifest.devDependencies)) return 'package'
     return typesOnly ? 'types' : 'development'
   }
   return listSourceFiles(root).flatMap((from) => {
     const text = readFileSync(join(root, from), 'utf8')
-    return [...text.matchAll(IMPORTS)].map(([words, early, late]): Import => {
-      const name = early ?? late ?? ''
+    return [...text.matchAll(IMPORTS)].map(([statement, staticName, dynamicName]): Import => {
+      const name = staticName ?? dynamicName ?? ''
       if (isBuiltin(name)) return { from, to: name, kind: 'system' }
       if (!name.startsWith('.')) {
         const to = name.split('/', name.startsWith('@') ? 2 : 1).join('/')
-        return { from, to, kind: classifyPackage(to, /^\w+ type\b/.test(words)) }
+        return { from, to, kind: classifyPackage(to, /^\w+ type\b/.test(statement)) }
       }
       const path = posix.join(posix.dirname(from), name)
       const to = resolveSourceFile(root, path)
-      return { from, to: to ?? path, kind: to === undefined ? 'nowhere' : 'file' }
+      return { from, to: to ?? path, kind: to === undefined ? 'unresolved' : 'file' }
     })
   })
 }
@@ -265,10 +244,10 @@ export function findLayerViolations(imports: readonly Import[]): string[] {
   return [
     ...imports.flatMap((each) =>
       rules
-        .filter(({ breaks }) => breaks(each))
+        .filter(({ isViolatedBy }) => isViolatedBy(each))
         .map(({ name }) => `${name}: ${each.from} -> ${each.to}`),
     ),
-    ...findImportCycles(imports).map((circle) => `no circle: ${circle.join(' -> ')}`),
+    ...findImportCycles(imports).map((cycle) => `import cycle: ${cycle.join(' -> ')}`),
   ]
 }
 
