@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeRingMessage, type RingMessageBody } from '../../src/cluster/changes/message.js'
 import { encodeLockMessage, type LockBody } from '../../src/cluster/locks/lock-message.js'
-import { formatWireMessage } from '../../src/features/recording/core/message-format.js'
+import { formatWireMessage } from '../../src/cluster/message-format.js'
 import { bootstrapRing, hostIdFor } from './fixture.js'
 
 const names = new Map(['n1', 'n2', 'n3'].map((name) => [hostIdFor(name), name]))

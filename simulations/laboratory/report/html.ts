@@ -1,5 +1,5 @@
 /** HTML building blocks of a report. */
-import { renderHtmlPage, renderCard } from '../../../src/features/planner/core/html.js'
+import { renderHtmlPage, renderCard } from '../../../src/ring/html.js'
 import { escapeXml } from '../../../src/ring/svg.js'
 import { formatCsvLine } from '../series.js'
 import type { Drawing } from './drawing.js'

@@ -4,7 +4,7 @@
  */
 import type { SettingDeclarations } from '../../../src/base/settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
-import { renderCard } from '../../../src/features/planner/core/html.js'
+import { renderCard } from '../../../src/ring/html.js'
 import { escapeXml } from '../../../src/ring/svg.js'
 import {
   selectComparisonColumns,

@@ -2,7 +2,7 @@
  * The HTML report of a sweep: the distributions as plots and tables, and the command that
  * reproduces the sweep.
  */
-import { renderCard } from '../../../src/features/planner/core/html.js'
+import { renderCard } from '../../../src/ring/html.js'
 import { escapeXml } from '../../../src/ring/svg.js'
 import { formatMeasureValue, measureLabels } from '../../measures/labels.js'
 import type { SimulationPlan } from '../plan.js'

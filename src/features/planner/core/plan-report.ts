@@ -3,7 +3,7 @@
  * transfers and the warnings.
  */
 import { formatBytes, formatSeconds } from '../../../base/quantity.js'
-import { renderHtmlPage, renderCard } from './html.js'
+import { renderHtmlPage, renderCard } from '../../../ring/html.js'
 import type { Flow, NodePlan, Plan } from '../../../ring/plan.js'
 import { drawRingAndLegend, formatMemberLocation } from './plan-diagram.js'
 import { escapeXml, formatPercent } from '../../../ring/svg.js'

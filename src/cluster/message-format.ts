@@ -2,21 +2,13 @@
  * Formats any gossip, ring or lock message as one line of text, for replays, golden scripts and
  * simulations.
  */
-import { decodeBytes } from '../../../base/codec.js'
-import { MAX_RECEIVED_FRAME_BYTES } from '../../../gossip/dissemination/message-sender.js'
-import { decodeGossipMessage } from '../../../gossip/wire/codec.js'
-import { formatGossipMessage, type MessageLabels } from '../../../gossip/wire/format-message.js'
-import {
-  isRingMessage,
-  decodeRingMessage,
-  type RingMessageBody,
-} from '../../../cluster/changes/message.js'
-import {
-  isLockMessage,
-  decodeLockMessage,
-  type LockBody,
-} from '../../../cluster/locks/lock-message.js'
-import { RingRecord } from '../../../cluster/record/record.js'
+import { decodeBytes } from '../base/codec.js'
+import { MAX_RECEIVED_FRAME_BYTES } from '../gossip/dissemination/message-sender.js'
+import { decodeGossipMessage } from '../gossip/wire/codec.js'
+import { formatGossipMessage, type MessageLabels } from '../gossip/wire/format-message.js'
+import { isRingMessage, decodeRingMessage, type RingMessageBody } from './changes/message.js'
+import { isLockMessage, decodeLockMessage, type LockBody } from './locks/lock-message.js'
+import { RingRecord } from './record/record.js'
 
 /** Further list items are only counted. */
 const MAX_LISTED_ITEMS = 4

@@ -1,6 +1,6 @@
 /** The layout of self-contained HTML report files. */
-import { escapeXml } from '../../../ring/svg.js'
-import { PAGE_STYLE } from '../../../ring/theme.js'
+import { escapeXml } from './svg.js'
+import { PAGE_STYLE } from './theme.js'
 
 /**
  * @param style CSS to add to the common page style
