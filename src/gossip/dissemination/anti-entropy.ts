@@ -18,7 +18,7 @@ import type { Counters } from '../counters.js'
 import { metadataSize } from '../wire/metadata-set.js'
 import type { InstanceId } from '../identity.js'
 import { isGone } from '../precedence.js'
-import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
+import { NO_MEMBER, type MemberTable, type MemberIndex } from '../table/members.js'
 import type { Message, MemberDigest, MemberDigestSection, FetchRequest } from '../wire/message.js'
 import type { MessageSender, RumorWriter } from './message-sender.js'
 
@@ -210,7 +210,7 @@ export class AntiEntropy {
       seen.add(digest.about)
       this.compareMember(digest, deltas, requests)
     }
-    for (const [, index] of this.membersInBuckets(part.includedBuckets, part.bucketCount)) {
+    for (const index of this.listMembersInBuckets(part.includedBuckets, part.bucketCount)) {
       if (!seen.has(this.members.tag(index))) deltas.push({ index, introduce: true, after: 0 })
     }
     this.sendDeltas(deltas, peer)
@@ -285,18 +285,11 @@ export class AntiEntropy {
    * Yields the members in the given buckets. Retired tombstones are excluded, because some nodes
    * have already dropped them.
    */
-  private *membersInBuckets(
-    buckets: readonly number[],
-    bucketCount: number,
-  ): Generator<[number, MemberIndex]> {
-    const { members } = this
-    const wanted = new Uint8Array(bucketCount)
-    for (const bucket of buckets) wanted[bucket] = 1
-    for (let index = SELF; index < members.end; index++) {
-      const bucket = members.bucketOf(index) % bucketCount
-      if (wanted[bucket] !== 1 || !members.has(index) || members.isRetired(index)) continue
-      yield [bucket, index]
-    }
+  private listMembersInBuckets(buckets: readonly number[], bucketCount: number): MemberIndex[] {
+    const wanted = new Uint8Array(MAX_HASH_BUCKETS)
+    for (const bucket of buckets.filter((each) => each < bucketCount))
+      for (let fine = bucket; fine < MAX_HASH_BUCKETS; fine += bucketCount) wanted[fine] = 1
+    return this.members.findByBucket(wanted)
   }
 
   private groupByBucket(
@@ -304,7 +297,8 @@ export class AntiEntropy {
     bucketCount: number,
   ): Map<number, MemberIndex[]> {
     const byBucket = new Map<number, MemberIndex[]>()
-    for (const [bucket, index] of this.membersInBuckets(buckets, bucketCount)) {
+    for (const index of this.listMembersInBuckets(buckets, bucketCount)) {
+      const bucket = this.members.bucketOf(index) % bucketCount
       const list = byBucket.get(bucket)
       if (list === undefined) byBucket.set(bucket, [index])
       else list.push(index)

@@ -376,5 +376,5 @@ function listPresentExcept(members: MemberTable, index: MemberIndex): MemberInde
  * prefer the lower member index.
  */
 function ringPosition(tag: InstanceId, ring: number): number {
-  return scramble(scramble(tag % 4294967296, ring + 1), Math.floor(tag / 4294967296))
+  return scramble(scramble(tag | 0, ring + 1), Math.floor(tag / 4294967296))
 }

@@ -4,19 +4,17 @@
  * therefore probed within 2N - 1 periods.
  */
 import type { Random } from '../../base/random.js'
-import { at } from '../../base/assert.js'
 import { SELF, type MemberTable, type MemberIndex } from '../table/members.js'
-
-const GROWTH_FACTOR = 1.5
 
 export class ProbeOrder {
   private readonly members: MemberTable
   private readonly random: Random
   /**
-   * The entries from `next` on are still to be probed in this cycle. Bounded by twice the size of
-   * the member table.
+   * The members by position in this cycle; those from `next` on are still to be probed. Position p
+   * holds member p + 1 unless it is listed here, so a table without gaps costs neither time nor
+   * memory. Bounded by twice the size of the member table.
    */
-  private order = new Int32Array(0)
+  private readonly displaced = new Map<number, MemberIndex>()
   private count = 0
   private next = 0
 
@@ -31,12 +29,7 @@ export class ProbeOrder {
    */
   add(index: MemberIndex): void {
     if (index === SELF || this.count >= 2 * this.members.end) return
-    if (this.count === this.order.length) {
-      const longer = new Int32Array(Math.ceil(this.count * GROWTH_FACTOR) + 8)
-      longer.set(this.order)
-      this.order = longer
-    }
-    this.order[this.count++] = index
+    this.setMember(this.count++, index)
   }
 
   // ANCHOR: take
@@ -49,9 +42,9 @@ export class ProbeOrder {
       if (this.next >= this.count) this.startCycle()
       if (this.next >= this.count) return undefined
       const position = this.next + this.random.int(this.count - this.next)
-      const index = at(this.order, position)
-      this.order[position] = at(this.order, this.next)
-      this.next++
+      const index = this.getMember(position)
+      this.setMember(position, this.getMember(this.next))
+      this.displaced.delete(this.next++)
       if (this.members.isPresent(index)) return index
     }
     return undefined
@@ -59,11 +52,21 @@ export class ProbeOrder {
   // ANCHOR_END: take
 
   private startCycle(): void {
-    this.count = 0
+    const { members } = this
     this.next = 0
-    if (this.members.end > this.order.length) this.order = new Int32Array(this.members.end)
-    for (let index = SELF + 1; index < this.members.end; index++) {
-      if (this.members.isPresent(index)) this.order[this.count++] = index
+    this.count = members.presentOthers
+    if (this.count === members.end - 1) return
+    for (let index = SELF + 1, position = 0; index < members.end; index++) {
+      if (members.isPresent(index)) this.setMember(position++, index)
     }
+  }
+
+  private getMember(position: number): MemberIndex {
+    return this.displaced.get(position) ?? position + 1
+  }
+
+  private setMember(position: number, index: MemberIndex): void {
+    if (index === position + 1) this.displaced.delete(position)
+    else this.displaced.set(position, index)
   }
 }

@@ -8,7 +8,7 @@
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import { scramble } from '../../base/random.js'
 import type { HostId, Identity } from '../identity.js'
-import { NO_MEMBER, type MemberTable, type MemberIndex } from '../table/members.js'
+import { NO_MEMBER, type MemberTable } from '../table/members.js'
 import type { Outbox } from '../outbox.js'
 import type { MemberState } from '../precedence.js'
 
@@ -93,10 +93,10 @@ export class ViewDebouncer {
     else this.publishCut()
   }
 
-  compensateForPause(hostsByKey: Millis): void {
-    this.viewAt += hostsByKey
-    this.cutAt += hostsByKey
-    this.cutLatest += hostsByKey
+  compensateForPause(duration: Millis): void {
+    this.viewAt += duration
+    this.cutAt += duration
+    this.cutLatest += duration
   }
 
   get wakeAt(): Millis {
@@ -159,9 +159,8 @@ export class ViewDebouncer {
     if (candidates.names.size + candidates.addresses.size === 0) return
     const byName = new Map<string, HostId[]>()
     const byAddress = new Map<Address, HostId[]>()
-    for (let index: MemberIndex = 0; index < this.members.end; index++) {
-      if (!this.members.isPresent(index)) continue
-      const { name, address, hostId } = this.members.identity(index)
+    const matches = this.members.findByNameOrAddress(candidates.names, candidates.addresses)
+    for (const { name, address, hostId } of matches) {
       if (candidates.names.has(name)) addHost(byName, name, hostId)
       if (candidates.addresses.has(address)) addHost(byAddress, address, hostId)
     }
@@ -174,7 +173,7 @@ export class ViewDebouncer {
       this.outbox.event({ kind: 'address.conflict', address, hostIds })
     }
     const duplicatedKeys = (hostsByKey: Map<string, HostId[]>) =>
-      new Set(findDuplicates(hostsByKey).map(([change]) => change))
+      new Set(findDuplicates(hostsByKey).map(([key]) => key))
     this.reportedConflicts = { names: duplicatedKeys(byName), addresses: duplicatedKeys(byAddress) }
   }
 }

@@ -1,7 +1,8 @@
 /**
- * Compact storage for the member table, in copy-on-write pages. An entry takes about 50 bytes,
+ * Compact storage for the member table, in copy-on-write pages. An entry takes about 60 bytes,
  * because the simulator holds up to 10^8 of them and shares identical pages.
  */
+import { assertDefined } from '../../base/assert.js'
 import { NO_METADATA, type MetadataSet } from '../wire/metadata-set.js'
 import type { Identity } from '../identity.js'
 import { CopyOnWritePages } from './pages.js'
@@ -12,11 +13,16 @@ const MEMBERS_PER_PAGE = 1 << PAGE_SHIFT
 const OFFSET_MASK = MEMBERS_PER_PAGE - 1
 
 /** The numeric fields of a member are adjacent in one array, at these offsets. */
-const NUMBERS_PER_MEMBER = 4
+const NUMBERS_PER_MEMBER = 5
 const TAG_FIELD = 0
 const SINCE_FIELD = 1
 const INCARNATION_FIELD = 2
 const VERSION_FIELD = 3
+/** The hash of the name and, in the bits above it, the hash of the address. */
+const TEXT_HASHES_FIELD = 4
+
+const TEXT_HASH_BITS = 10
+const TEXT_HASH_MASK = (1 << TEXT_HASH_BITS) - 1
 
 export class MemberPage {
   /** Bounded by the page size. */
@@ -79,10 +85,64 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
     return this.readNumber(index, VERSION_FIELD)
   }
 
+  /**
+   * Returns every index whose member has one of the names or addresses, and a few others whose
+   * hashes collide. Comparing hashes avoids reading an identity and two strings per member.
+   */
+  findByTextHash(names: Iterable<string>, addresses: Iterable<string>): number[] {
+    const [nameHashes, addressHashes] = [markTextHashes(names), markTextHashes(addresses)]
+    const found: number[] = []
+    for (let pageIndex = 0; pageIndex < this.count; pageIndex++) {
+      const { numbers } = assertDefined(this.read(pageIndex), 'a page')
+      for (let offset = 0; offset < MEMBERS_PER_PAGE; offset++) {
+        const hashes = numbers[offset * NUMBERS_PER_MEMBER + TEXT_HASHES_FIELD] ?? 0
+        if (nameHashes[hashes & TEXT_HASH_MASK] || addressHashes[hashes >> TEXT_HASH_BITS])
+          found.push((pageIndex << PAGE_SHIFT) + offset)
+      }
+    }
+    return found
+  }
+
+  /** Returns the indexes, including free ones, whose bucket is marked with 1 in `wanted`. */
+  findByBucket(wanted: Uint8Array): number[] {
+    const found: number[] = []
+    for (let pageIndex = 0; pageIndex < this.count; pageIndex++) {
+      const { buckets } = assertDefined(this.read(pageIndex), 'a page')
+      for (let offset = 0; offset < MEMBERS_PER_PAGE; offset++)
+        if (wanted[buckets[offset] ?? 0] === 1) found.push((pageIndex << PAGE_SHIFT) + offset)
+    }
+    return found
+  }
+
+  /**
+   * Returns the indexes at which `other` has another identity object, state, version or metadata
+   * object. Shared pages are not read.
+   */
+  listDifferences(other: this): number[] {
+    const indexes: number[] = []
+    for (let pageIndex = 0; pageIndex < Math.max(this.count, other.count); pageIndex++) {
+      if (this.read(pageIndex) === other.read(pageIndex)) continue
+      const start = pageIndex << PAGE_SHIFT
+      for (let index = start; index < start + MEMBERS_PER_PAGE; index++) {
+        const isEqual =
+          this.identity(index) === other.identity(index) &&
+          this.code(index) === other.code(index) &&
+          this.version(index) === other.version(index) &&
+          this.metadata(index) === other.metadata(index)
+        if (!isEqual) indexes.push(index)
+      }
+    }
+    return indexes
+  }
+
   setIdentity(index: number, identity: Identity | undefined): void {
     const page = this.writablePage(index)
     page.identities[index & OFFSET_MASK] = identity
-    page.numbers[(index & OFFSET_MASK) * NUMBERS_PER_MEMBER + TAG_FIELD] = identity?.tag ?? 0
+    const start = (index & OFFSET_MASK) * NUMBERS_PER_MEMBER
+    page.numbers[start + TAG_FIELD] = identity?.tag ?? 0
+    if (identity === undefined) return
+    page.numbers[start + TEXT_HASHES_FIELD] =
+      hashText(identity.name) | (hashText(identity.address) << TEXT_HASH_BITS)
   }
 
   setBucket(index: number, bucket: number): void {
@@ -148,4 +208,18 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
     this.setSince(index, entry.since)
     this.setIncarnation(index, entry.incarnation)
   }
+}
+
+/** FNV-1a, reduced to `TEXT_HASH_BITS` bits by Fibonacci hashing. */
+function hashText(text: string): number {
+  let hash = 0x811c9dc5
+  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193)
+  return Math.imul(hash, 0x9e3779b1) >>> (32 - TEXT_HASH_BITS)
+}
+
+/** Returns a table with 1 at the hash of each text, and 0 elsewhere. */
+function markTextHashes(texts: Iterable<string>): Uint8Array {
+  const marks = new Uint8Array(TEXT_HASH_MASK + 1)
+  for (const text of texts) marks[hashText(text)] = 1
+  return marks
 }

@@ -4,7 +4,7 @@
  */
 import { type Random, scramble } from '../../base/random.js'
 import { assert, at, assertDefined } from '../../base/assert.js'
-import type { Millis } from '../../base/machine.js'
+import type { Address, Millis } from '../../base/machine.js'
 import { MAX_HASH_BUCKETS } from '../wire/codec.js'
 import { IntegerColumn } from './integer-column.js'
 import { NO_METADATA, type MetadataSet } from '../wire/metadata-set.js'
@@ -51,7 +51,7 @@ export type ReadonlyMemberTable = Readonly<
     MemberTable,
     | ('size' | 'digest' | 'end' | 'present' | 'keepChanges' | 'takeChanges')
     | ('has' | 'identity' | 'state' | 'incarnation' | 'since' | 'version' | 'facts')
-    | ('rowOfHost' | 'rowOfTag')
+    | ('rowOfHost' | 'rowOfTag' | 'count' | 'listDifferences')
   >
 >
 
@@ -189,6 +189,24 @@ export class MemberTable {
     if (same >= 0 && this.columns.identity(same) === identity) return same
     const index = this.byHost.find(identity.hostTag)
     return index >= 0 && this.identity(index).hostId === identity.hostId ? index : NO_MEMBER
+  }
+
+  /** Returns the present members that have one of the names or one of the addresses. */
+  findByNameOrAddress(names: ReadonlySet<string>, addresses: ReadonlySet<Address>): Identity[] {
+    return this.columns
+      .findByTextHash(names, addresses)
+      .filter((index) => this.isPresent(index))
+      .map((index) => this.identity(index))
+      .filter(({ name, address }) => names.has(name) || addresses.has(address))
+  }
+
+  /**
+   * Returns the indexes at which another table may differ in member, state or metadata, including
+   * free ones. Tables that began as copies share most of their storage, so this is quick for them.
+   */
+  listDifferences(other: ReadonlyMemberTable): MemberIndex[] {
+    assert(other instanceof MemberTable, 'only member tables are compared')
+    return this.columns.listDifferences(other.columns)
   }
 
   isPresent(index: MemberIndex): boolean {
@@ -402,13 +420,22 @@ export class MemberTable {
     return this.columns.bucket(index)
   }
 
+  /** Returns the entries, except retired ones, whose bucket is marked with 1 in `wanted`. */
+  findByBucket(wanted: Uint8Array): MemberIndex[] {
+    return this.columns
+      .findByBucket(wanted)
+      .filter((index) => this.has(index) && !this.isRetired(index))
+  }
+
   /** Merges the bucket hashes into `bucketCount` sums. Equal tables yield equal results. */
   folded(bucketCount: number): number[] {
-    const sums = Array.from({ length: bucketCount }, () => 0)
-    this.buckets.forEach((sum, bucket) => {
-      const into = bucket % bucketCount
-      sums[into] = ((sums[into] ?? 0) + sum) >>> 0
-    })
+    const sums: number[] = []
+    for (let into = 0; into < bucketCount; into++) {
+      let sum = 0
+      for (let bucket = into; bucket < MAX_HASH_BUCKETS; bucket += bucketCount)
+        sum += this.buckets[bucket] ?? 0
+      sums.push(sum >>> 0)
+    }
     return sums
   }
 

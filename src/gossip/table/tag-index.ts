@@ -151,5 +151,5 @@ function allocateSlots(size: number): Slots {
 
 /** Tags are already hashes, so their low 32 bits need no further mixing. */
 function lowBits(tag: number): number {
-  return (tag % 4294967296) | 0
+  return tag | 0
 }
