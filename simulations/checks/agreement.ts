@@ -3,7 +3,8 @@
  * nodes as alive, with their latest metadata, and all tables have the same digest.
  */
 import type { Node } from '../../src/cluster/node.js'
-import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
+import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
+import type { HostId } from '../../src/gossip/identity.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
 import type { Check } from './check.js'
@@ -25,15 +26,21 @@ export class AgreementCheck implements Check {
 
   ended(hosts: readonly VirtualHost[]): void {
     const liveNodes = findLiveNodes(hosts)
-    let tablesCorrect = true
-    for (const { host, table } of liveNodes) {
-      for (const what of findTableErrors(table, liveNodes)) {
-        tablesCorrect = false
-        this.context.report(host, what)
-      }
-    }
     const [first, ...others] = liveNodes
-    const divergent = others.find(({ table }) => table.digest !== first?.table.digest)
+    if (first === undefined) return
+    const byHostId = indexByHostId(liveNodes)
+    const firstErrors = findTableErrors(first.table, byHostId)
+    for (const what of firstErrors) this.context.report(first.host, what)
+    let tablesCorrect = firstErrors.length === 0
+    for (const { host, table } of others) {
+      const errors =
+        firstErrors.length === 0
+          ? findErrorsByComparison(table, first.table, byHostId)
+          : findTableErrors(table, byHostId)
+      for (const what of errors) this.context.report(host, what)
+      tablesCorrect &&= errors.length === 0
+    }
+    const divergent = others.find(({ table }) => table.digest !== first.table.digest)
     if (tablesCorrect && divergent !== undefined)
       this.context.report(divergent.host, 'has another digest than the first')
   }
@@ -54,31 +61,63 @@ function isRunning(node: Node | undefined): node is Node {
 export function isConverged(liveNodes: readonly LiveNode[]): boolean {
   const first = liveNodes[0]?.table
   if (first === undefined) return true
-  const same = liveNodes.every(({ table }) => table.digest === first.digest)
-  return same && findTableErrors(first, liveNodes).length === 0 && !liveNodes.some(hasSuspects)
+  // Suspicion is local, so the digest does not reflect it.
+  const same = liveNodes.every(
+    ({ table }) => table.digest === first.digest && table.count('suspect') === 0,
+  )
+  return same && findTableErrors(first, indexByHostId(liveNodes)).length === 0
 }
 
-/** Whether a node suspects any member. Suspicion is local, so the digest does not reflect it. */
-function hasSuspects({ table }: LiveNode): boolean {
-  for (let row = SELF; row < table.end; row++)
-    if (table.has(row) && table.state(row) === 'suspect') return true
-  return false
+type LiveNodesByHostId = ReadonlyMap<HostId, LiveNode>
+
+function indexByHostId(liveNodes: readonly LiveNode[]): LiveNodesByHostId {
+  return new Map(liveNodes.map((live) => [live.table.identity(SELF).hostId, live]))
 }
 
 /** Describes each difference between a member table and the actual set of live nodes. */
-function findTableErrors(table: ReadonlyMemberTable, liveNodes: readonly LiveNode[]): string[] {
+function findTableErrors(table: ReadonlyMemberTable, liveNodes: LiveNodesByHostId): string[] {
+  const indexes = Array.from({ length: table.end }, (_, index) => index)
+  return findEntryErrors(table, indexes, new Map(liveNodes))
+}
+
+/**
+ * Like `findTableErrors`, but skips the entries that the table shares with one that is known to be
+ * correct. Otherwise the check would take quadratic time, and longer than the rest of a large run.
+ */
+function findErrorsByComparison(
+  table: ReadonlyMemberTable,
+  correct: ReadonlyMemberTable,
+  liveNodes: LiveNodesByHostId,
+): string[] {
+  const indexes = table.listDifferences(correct)
+  const expected = new Map<HostId, LiveNode>()
+  for (const index of indexes) {
+    if (!correct.has(index)) continue
+    const { hostId } = correct.identity(index)
+    const live = liveNodes.get(hostId)
+    if (live !== undefined) expected.set(hostId, live)
+  }
+  return findEntryErrors(table, indexes, expected)
+}
+
+/** @param expected the live nodes that these entries must list; emptied as they are found */
+function findEntryErrors(
+  table: ReadonlyMemberTable,
+  indexes: readonly MemberIndex[],
+  expected: Map<HostId, LiveNode>,
+): string[] {
   const errors: string[] = []
-  const expected = new Map(liveNodes.map((other) => [other.table.identity(SELF).hostId, other]))
-  for (let row = SELF; row < table.end; row++) {
-    if (!table.has(row)) continue
-    const { hostId, name } = table.identity(row)
-    const state = table.state(row)
+  for (const index of indexes) {
+    if (!table.has(index)) continue
+    const { hostId, name } = table.identity(index)
+    const state = table.state(index)
     const other = expected.get(hostId)
     expected.delete(hostId)
     if (other === undefined) {
       if (isPresent(state)) errors.push(`holds ${name} ${state}, which is not running`)
     } else if (state !== 'alive') errors.push(`holds ${name} ${state}, which is running`)
-    else if (!hasSameMetadata(table, row, other.table)) errors.push(`lacks the metadata of ${name}`)
+    else if (!hasSameMetadata(table, index, other.table))
+      errors.push(`lacks the metadata of ${name}`)
   }
   for (const { host } of expected.values())
     errors.push(`does not know ${host.name}, which is running`)
@@ -87,11 +126,11 @@ function findTableErrors(table: ReadonlyMemberTable, liveNodes: readonly LiveNod
 
 function hasSameMetadata(
   table: ReadonlyMemberTable,
-  row: number,
+  index: MemberIndex,
   own: ReadonlyMemberTable,
 ): boolean {
-  if (table.version(row) !== own.version(SELF)) return false
-  const [actual, expected] = [table.facts(row), own.facts(SELF)]
+  if (table.version(index) !== own.version(SELF)) return false
+  const [actual, expected] = [table.facts(index), own.facts(SELF)]
   return (
     actual.length === expected.length &&
     actual.every((fact, i) => fact.version === expected[i]?.version)
