@@ -11,9 +11,10 @@ export type {
 } from './agent/configuration/configuration.js'
 export type { AgentSettings } from './agent/configuration/agent-settings.js'
 export { runAgent } from './compose/agent.js'
-export type { AgentOptions } from './compose/agent.js'
-export type { OpenEngine } from './features/kv/agent/open-storage.js'
-export type { Agent, NodeReader } from './agent/running-agent.js'
+export type { Agent } from './compose/agent.js'
+export type { OpenEngine } from './base/storage.js'
+export type { AgentOptions, NodeReader } from './agent/agent-interface.js'
+export type { ProgramNode } from './agent/key-owners.js'
 export type { StopHow as StopMode } from './agent/api/sources.js'
 export type { Listener as AgentEventListener } from './agent/events/journal.js'
 export type { ServedService } from './features/services/agent/served-service.js'
@@ -31,7 +32,6 @@ export type {
   ChannelOptions,
   ChannelReply,
   ProgramChannel,
-  ProgramNode,
   SendOptions,
 } from './features/channels/agent/channels.js'
 export { ChannelError } from './features/channels/agent/channel-error.js'

@@ -4,7 +4,7 @@ import { encodeUtf8 } from '../base/utf8.js'
 import { findKeyspace, parseKeyspace, type Keyspace } from '../cluster/keyspace.js'
 import type { Node } from '../cluster/node.js'
 import type { EncodedRecord } from '../cluster/record/record-codec.js'
-import { toEndpoint } from '../cluster/reports/endpoints.js'
+import { toEndpoint, type Endpoint } from '../cluster/reports/endpoints.js'
 import type { HostId } from '../gossip/identity.js'
 import { getPlacement, type Placement } from '../ring/placement.js'
 import type { Ring } from '../ring/ring.js'
@@ -12,11 +12,12 @@ import { describeValue } from '../base/describe-value.js'
 import { warnOnce } from '../client/warn-once.js'
 import { tokenOf } from '../ring/token.js'
 import { monotonic } from './system/clock.js'
-import {
-  APPLICATION_METADATA_KEY,
-  decodeApplicationMetadata,
-} from '../features/channels/agent/channel-codec.js'
-import type { ProgramNode } from '../features/channels/agent/channels.js'
+
+/** A node, together with the application instance that embeds its agent. */
+export interface ProgramNode extends Endpoint {
+  /** The application's HTTP URL. Absent if it has published none or is not running. */
+  readonly url?: string
+}
 
 /**
  * The order in which an application should try nodes. Within each liveness state, nodes whose
@@ -28,7 +29,6 @@ const LIVENESS_RANK = { up: 0, suspect: 1, down: 2 }
  * keyspace.
  */
 const DEFAULT_KEYSPACE_PLACEHOLDER = 'any'
-const EMPTY_BYTES = new Uint8Array()
 
 /**
  * Data derived from one membership view and one ring record. Cached until either changes, because
@@ -48,10 +48,13 @@ interface OwnershipCache {
 
 export class KeyOwners {
   private readonly node: Node
+  private readonly getUrls: () => ReadonlyMap<HostId, string> | undefined
   private cache: OwnershipCache | undefined
 
-  constructor(node: Node) {
+  /** @param getUrls returns the URLs that the members' applications have published */
+  constructor(node: Node, getUrls: KeyOwners['getUrls']) {
     this.node = node
+    this.getUrls = getUrls
   }
 
   /** The current ring. Returns the same object until the membership or the ring record changes. */
@@ -92,10 +95,10 @@ export class KeyOwners {
     const { digest } = table
     if (this.cache?.digest === digest && this.cache.record === record) return this.cache
     const now = monotonic()
-    const programs = this.node.said(APPLICATION_METADATA_KEY)
+    const urls = this.getUrls()
     const all = this.node.status(now).nodes
     const nodes = all.map((node) => {
-      const { url = '' } = decodeApplicationMetadata(programs.get(node.hostId) ?? EMPTY_BYTES) ?? {}
+      const url = urls?.get(node.hostId) ?? ''
       return [node.hostId, url === '' ? toEndpoint(node) : { ...toEndpoint(node), url }] as const
     })
     const ring = this.node.ring(now)

@@ -201,3 +201,9 @@ export function* splitIntoScanBatches(entries: readonly Entry[]): Generator<Entr
   }
   if (batch.length > 0) yield batch
 }
+
+/**
+ * Opens an engine.
+ * @param directory a directory for the engine's files; it exists, and is empty on the first start
+ */
+export type OpenEngine = (directory: string) => Engine | Promise<Engine>

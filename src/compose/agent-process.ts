@@ -5,7 +5,7 @@
  */
 import winston from 'winston'
 import { command, msg } from '../base/message.js'
-import { runAgent } from './agent.js'
+import { runAgent, type Agent } from './agent.js'
 import type { StopHow } from '../agent/api/sources.js'
 import type { Configuration, Loaded } from '../agent/configuration/configuration.js'
 import { getExitCode } from '../agent/process/exit-codes.js'
@@ -15,7 +15,6 @@ import { loadApplication, runApplication } from './application.js'
 import { logMessage, type Log } from '../agent/events/log.js'
 import { openLog } from '../agent/events/agent-log.js'
 import { readLogIdentity } from '../agent/disk/node-manifest.js'
-import type { Agent } from '../agent/running-agent.js'
 import { formatJoinInstructions } from '../agent/keys/join-token.js'
 import { notifySystemd } from '../agent/process/systemd.js'
 

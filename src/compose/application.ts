@@ -5,7 +5,7 @@ import { msg, setting } from '../base/message.js'
 import { errorMessage } from '../base/error-details.js'
 import { AdvisedError } from '../agent/advised-error.js'
 import { OperatorError } from '../agent/failure.js'
-import type { Agent } from '../agent/running-agent.js'
+import type { Agent } from './agent.js'
 
 /** The default export of the application module. */
 export type AgentProgram = (agent: Agent) => unknown

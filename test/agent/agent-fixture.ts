@@ -6,7 +6,8 @@ import { afterAll, afterEach, beforeEach } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { runAgent, type Agent, type AgentOptions } from '../../src/compose/agent.js'
+import type { AgentOptions } from '../../src/agent/agent-interface.js'
+import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 
 type Settings = Readonly<Record<string, unknown>>

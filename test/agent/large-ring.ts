@@ -6,7 +6,7 @@ import { noServices } from './services/no-services.js'
 import { Journal } from '../../src/agent/events/journal.js'
 import { silentLog } from '../../src/agent/events/log.js'
 import { AgentLocks } from '../../src/features/locks/agent/locks.js'
-import type { ApiSources } from '../../src/agent/api/sources.js'
+import type { FakeSources } from './fake-sources.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { LOAD_METADATA_KEY, encodeLoad } from '../../src/cluster/changes/load-metadata.js'
@@ -23,7 +23,7 @@ const HOUR = 3_600_000
 const GIB = 2 ** 30
 
 /** @param down the names of nodes that went down half an hour ago */
-export function createLargeRingSources(count: number, down: readonly string[]): ApiSources {
+export function createLargeRingSources(count: number, down: readonly string[]): FakeSources {
   const names = Array.from({ length: count }, (_, i) => {
     const [dc, rack] = [1 + (i % 3), 1 + (Math.floor(i / 3) % 3)]
     return `n${i + 1}@dc${dc}/rack${rack}`
@@ -90,12 +90,11 @@ function createRingView(current: EncodedRecord, { members }: GossipView): RingVi
   }
 }
 
-export function createApiSources(view: GossipView, ring: RingView, journal: Journal): ApiSources {
+export function createApiSources(view: GossipView, ring: RingView, journal: Journal): FakeSources {
   return {
     view: () => view,
     services: noServices,
     record: () => ring.current ?? undefined,
-    groups: () => [],
     ring: () => ring,
     evidence: () => [],
     getConnectResult: () => undefined,
@@ -114,9 +113,6 @@ export function createApiSources(view: GossipView, ring: RingView, journal: Jour
     command: () => ({ reason: 'this ring does not change' }),
     addSeeds: () => undefined,
     auditOperatorAction: () => undefined,
-    primaries: () => Promise.resolve([]),
-    reportNewPrimary: () => undefined,
-    reportPatroniStoreFull: () => undefined,
     stop: () => undefined,
     release: '1.0.0',
     uptime: () => 1,

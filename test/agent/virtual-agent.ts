@@ -2,19 +2,20 @@
  * API sources backed by a node of the simulated cluster, so that CLI commands can run against it.
  */
 import { Journal } from '../../src/agent/events/journal.js'
-import type { ApiSources } from '../../src/agent/api/sources.js'
+import type { AgentSources } from '../../src/agent/feature.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Node } from '../../src/cluster/node.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
+import { withFeatures } from './fake-sources.js'
 import { createApiSources } from './large-ring.js'
 
-export function createVirtualAgentSources(world: World, host: VirtualHost): ApiSources {
+export function createVirtualAgentSources(world: World, host: VirtualHost): AgentSources {
   const node = (): Node => assertDefined(host.node, `running node of ${host.name}`)
   const view = () => node().view(world.now)
   const ring = () => node().ringView()
   const journal = new Journal({ name: host.name, hostId: host.hostId }, Date.now)
-  return {
+  return withFeatures({
     ...createApiSources(view(), ring(), journal),
     view,
     record: () => node().namedRecord,
@@ -31,5 +32,5 @@ export function createVirtualAgentSources(world: World, host: VirtualHost): ApiS
         .flatMap(({ event }) => (event.kind === 'command.refused' ? [event] : []))
       return rejections[0]
     },
-  }
+  })
 }

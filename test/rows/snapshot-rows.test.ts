@@ -5,7 +5,7 @@
 import { expect, jest, test } from '@jest/globals'
 import { serveSnapshot } from '../../src/features/kv/agent/snapshot-handlers.js'
 import { deferred } from '../../src/agent/system/deferred.js'
-import type { ApiSources } from '../../src/agent/api/sources.js'
+import type { KvSources } from '../../src/features/kv/agent/kv-sources.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -100,7 +100,7 @@ async function takeSnapshot(
   snapshots = createSnapshotService(stores),
 ): Promise<[string, string]> {
   const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
-  const answer = serveSnapshot(sources as unknown as ApiSources, partial, true)
+  const answer = serveSnapshot(sources as unknown as KvSources, partial, true)
   let text = ''
   for await (const piece of answer.body as AsyncIterable<Uint8Array>)
     text += Buffer.from(piece).toString()
@@ -234,7 +234,7 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
   const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
   const snapshots = createSnapshotService(stores)
   const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
-  const { body } = serveSnapshot(sources as unknown as ApiSources, false, false)
+  const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
   let [text, lastOutputAt, longest] = ['', 0, 0]
   for await (const piece of body as AsyncIterable<Uint8Array>) {
     text += Buffer.from(piece).toString()
@@ -257,7 +257,7 @@ test('the snapshot stream sends keepalives while it waits for the next row', asy
     },
   }
   const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
-  const { body } = serveSnapshot(sources as unknown as ApiSources, false, false)
+  const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
   let text = ''
   const read = async (): Promise<void> => {
     for await (const piece of body as AsyncIterable<Uint8Array>)

@@ -1,6 +1,7 @@
 /** `GET /v1/explain/NODE`: the evidence behind a node's liveness status, in order. */
 import { toApiStep } from '../../base/advice.js'
 import type { Evidence, MemberView } from '../../gossip/view.js'
+import type { AgentSources } from '../feature.js'
 import { wallTime } from '../system/clock.js'
 import { resolveNode } from './resolve-node.js'
 import { collectFindings } from './ring-reports.js'
@@ -11,7 +12,7 @@ import { HttpResponse } from './http-response.js'
 const ABSENCE_CODES = /^node\.(down|outside|banned)$/
 const SUSPICION_CODES = /^(member\.unreached|member\.suspected|node\.stalled)$/
 
-export function serveExplanation(reference: string, sources: ApiSources) {
+export function serveExplanation(reference: string, sources: AgentSources) {
   const { members } = sources.view()
   const subject = resolveNode(
     { members: [...members, ...listUnseenRingMembers(members, sources)] },
@@ -26,19 +27,19 @@ export function serveExplanation(reference: string, sources: ApiSources) {
       const kind = code.slice(code.indexOf('.') + 1)
       return { time: wallTime(), kind, by: '', phi: null, detail: `${what}. ${next}` }
     })
-  // Skip services in the state `down`: they are down only because their node is.
-  const services = sources.services.known.all
-    .filter((each) => each.hostId === hostId && !['up', 'down'].includes(each.state))
-    .map(({ id, state, words }) => {
-      const detail = `${id} is ${state}${words && `: ${words}`}`
-      return { time: wallTime(), kind: 'service', by: name, phi: null, detail }
-    })
+  const fromFeatures = sources.features.enabled.flatMap(
+    (feature) => feature.evidence?.(sources, subject) ?? [],
+  )
   const absence = nodeFindings.find(({ code }) => ABSENCE_CODES.test(code))
   const gossipEvidence =
     subject.since === null ? [createNeverSeenEvidence()] : sources.evidence(hostId)
   const steps = (absence?.steps ?? []).map(toApiStep)
   return {
-    ...createExplanation(subject, [...gossipEvidence, ...suspicions, ...services], absence?.next),
+    ...createExplanation(
+      subject,
+      [...gossipEvidence, ...suspicions, ...fromFeatures],
+      absence?.next,
+    ),
     steps,
   }
 }

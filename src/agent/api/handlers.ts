@@ -1,78 +1,53 @@
 /**
- * The handler for each route in `client/routes.ts`. Handlers run after the request has been
- * authorized and its parameters and body validated.
+ * The handlers of the kernel's routes in `client/routes.ts`; features handle the others. Handlers
+ * run after the request has been authorized and its parameters and body validated.
  */
 import { command, msg, setting } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
-import { isLoopback } from '../../base/address.js'
 import {
   RESERVED_METADATA_KEYS,
   RING_METADATA_KEYS,
   DATA_PLANE_METADATA_KEYS,
 } from '../../gossip/dissemination/reserved-metadata.js'
-import { getKeyspaceLabel, getNodeName } from '../../cluster/record/record.js'
 import { ROLES } from '../../client/route.js'
 import { coreAgentSettings } from '../configuration/settings.js'
-import type { AccessControl } from '../../features/security/api/access.js'
+import type { AgentSources, RouteSet } from '../feature.js'
+import type { AccessControl } from './api-security.js'
 import { HttpResponse, ALREADY_SENT } from './http-response.js'
 import type { RouteRequest, Handlers } from './route-handler.js'
 import { MAX_BODY_BYTES, readBody } from './body.js'
 import { findReasonNotInRing, serveChange } from './changes.js'
-import { createExternalStoreHandlers } from '../../features/kv/agent/external-store-handlers.js'
-import {
-  serveDatabaseHistories,
-  serveDatabaseHistory,
-} from '../../features/consul/agent/database-history.js'
 import { EventStream } from './event-stream.js'
 import { serveExplanation } from './explain.js'
 import { createGossipTable } from './gossip-table.js'
 import { createInfoReport } from './info.js'
-import { createKvHandlers } from '../../features/kv/agent/kv-handlers.js'
-import { createLockHandlers } from '../../features/locks/agent/lock-clients.js'
-import { createLockReportHandlers } from '../../features/locks/agent/lock-reports.js'
 import { compressResponse } from './compression.js'
-import { servePage } from '../../features/dashboard/agent/pages.js'
 import { parseWatchPosition, RecordStream } from './record-stream.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { serveEndpoints, serveRanges, serveRing, serveStatus } from './ring-responses.js'
 import {
   createClusterReport,
   createConfigReport,
-  createDoctorReport,
   createCriticalCounter,
   createMovesReport,
   createRepairReport,
   createStopSafetyReport,
 } from './ring-reports.js'
-import { listScrapeTargets } from '../../features/monitoring/agent/scrape-targets.js'
-import { createServiceHandlers } from '../../features/services/agent/service-handlers.js'
-import { serveSnapshot } from '../../features/kv/agent/snapshot-handlers.js'
 import type { ApiSources } from './sources.js'
-import { Throughput } from './throughput.js'
+import type { Throughput } from './throughput.js'
 import { createTrafficReport } from './traffic.js'
 import { rejectUnknownField } from './request-validation.js'
 
-export interface RouteHandlers {
-  readonly handlers: Handlers
-  /** Ends all streams. */
-  readonly close: () => void
-}
-
 /** @param access undefined if authentication is disabled */
-export function createRouteHandlers(
-  sources: ApiSources,
+export function createKernelRoutes(
+  sources: AgentSources,
+  throughput: Throughput,
   access: AccessControl | undefined,
-): RouteHandlers {
+): RouteSet {
   const events = new EventStream(sources.journal, sources.streams)
   const records = new RecordStream(sources.journal, () => sources.ring(), sources.streams)
-  const externalStore = createExternalStoreHandlers(sources)
-  const locks = createLockHandlers(sources)
-  const lockReports = createLockReportHandlers(sources)
-  const throughput = new Throughput()
   const countCritical = createCriticalCounter(sources)
-  const handlers: Handlers = {
-    'GET /': () => servePage('dashboard'),
-    'GET /runbook': () => servePage('runbook'),
+  const handlers: Partial<Handlers> = {
     'GET /v1/access': ({ request }) => {
       // Without a tokens file, every client has all roles.
       const grant = access?.grantShownBy(request)
@@ -93,32 +68,16 @@ export function createRouteHandlers(
     'GET /v1/cluster': () => createClusterReport(sources),
     'GET /v1/config': () => createConfigReport(sources),
     'GET /v1/settings': () => ({ settings: sources.settings.list() }),
-    'GET /v1/doctor': () => createDoctorReport(sources),
     'GET /v1/repair': () => createRepairReport(sources),
     'GET /v1/gossip': () => createGossipTable(sources.view()),
     'GET /v1/info': () => createInfoReport(sources),
     'GET /v1/traffic': () => createTrafficReport(sources, throughput),
     'GET /v1/explain/:node': ({ names }) => serveExplanation(names.node, sources),
-    'GET /v1/databases': () => serveDatabaseHistories(sources),
-    'GET /v1/databases/:name': ({ names }) => serveDatabaseHistory(names.name, sources),
 
     'GET /livez': () => ({ alive: true }),
     'GET /readyz': () => {
       const answer = sources.readiness()
       return new HttpResponse(answer.ready ? 200 : 503, answer)
-    },
-    'GET /v1/sd': ({ request: { socket } }) => {
-      // A Unix socket has no remote address and is always local.
-      const from = socket.remoteAddress?.replace(/^::ffff:/, '')
-      const isNear = from === undefined || isLoopback(from)
-      return listScrapeTargets(sources.view(), { isNear, isSecure: 'encrypted' in socket })
-    },
-    'GET /metrics': async () => {
-      const { renderMetrics, METRICS_CONTENT_TYPE } =
-        await import('../../features/monitoring/agent/metrics.js')
-      return new HttpResponse(200, await renderMetrics(sources, throughput), {
-        'content-type': METRICS_CONTENT_TYPE,
-      })
     },
 
     'GET /v1/drain': () => {
@@ -136,7 +95,6 @@ export function createRouteHandlers(
       sources.addSeeds(seeds)
       return new HttpResponse(202, { meeting: seeds })
     },
-    'POST /v1/repair': ({ body: { keyspace } }) => triggerRepair(keyspace, sources),
     'POST /v1/changes': ({ body }) => serveChange(body, sources),
     'PUT /v1/facts/:key': async ({ names, request, response }) => {
       const message = `The metadata value exceeds the limit of ${MAX_BODY_BYTES} bytes.`
@@ -157,19 +115,8 @@ export function createRouteHandlers(
     },
     'GET /v1/watch': (routeRequest) =>
       records.isFull ? rejectTooManyStreams(sources) : watchRing(routeRequest, records, sources),
-    'GET /v1/snapshot': ({ query }) =>
-      serveSnapshot(sources, query.partial === 'true', query.short === 'true'),
-    ...createServiceHandlers(sources),
-    ...externalStore.handlers,
-    ...createKvHandlers(sources, throughput),
-    ...locks.handlers,
-    ...lockReports.handlers,
   }
-  return {
-    handlers,
-    close: () =>
-      [events, records, externalStore, locks, lockReports].forEach((stream) => stream.close()),
-  }
+  return { handlers, close: () => [events, records].forEach((stream) => stream.close()) }
 }
 
 function getLastEventId({ headers }: RouteRequest['request']): string | undefined {
@@ -213,39 +160,8 @@ function handleStop(
   return new HttpResponse(202, { stopping: how, reasons })
 }
 
-/** Starts repair of one keyspace, or of all, ahead of schedule. */
-async function triggerRepair(name: string | undefined, sources: ApiSources): Promise<HttpResponse> {
-  if (sources.triggerRepair === undefined) {
-    const next = msg`Send the request to an agent started with ${setting('kv')} or
-      ${setting('externalData')}.`
-    return errorResponse(
-      409,
-      'repair.none',
-      'This agent stores no data, so it cannot run repair.',
-      next,
-    )
-  }
-  const record = sources.record()?.record
-  if (record === undefined)
-    return noRingResponse('there is nothing to repair', findReasonNotInRing(sources)?.steps)
-  const keyspace = record.keyspaces.find((each) => each.name === name)
-  if (name !== undefined && keyspace === undefined) {
-    const message = `Unknown keyspace ${JSON.stringify(name)}.`
-    return errorResponse(
-      404,
-      'repair.no-keyspace',
-      message,
-      msg`List the keyspaces with
-      ${command('keyspace list')}.`,
-    )
-  }
-  const { told, silent } = await sources.triggerRepair(keyspace && getKeyspaceLabel(keyspace))
-  const nameOf = (hostId: string): string => getNodeName(record, hostId)
-  return new HttpResponse(202, { told: told.map(nameOf), silent: silent.map(nameOf) })
-}
-
 function publishMetadata(sources: ApiSources, key: string, value: Uint8Array | null): HttpResponse {
-  const storesRows = sources.kv !== undefined || sources.ownStore !== undefined
+  const storesRows = sources.dataPlane() !== undefined
   if (RING_METADATA_KEYS.has(key) || (storesRows && DATA_PLANE_METADATA_KEYS.has(key))) {
     const message = `The metadata key ${key} is reserved for the agent.`
     return errorResponse(409, 'fact.refused', message, `Use another key, such as tag.${key}.`)

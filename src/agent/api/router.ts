@@ -1,6 +1,6 @@
 /**
  * Routes, authorizes and validates HTTP API requests. The routes are declared in `client/routes.ts`
- * and implemented in `handlers.ts`.
+ * and implemented in `handlers.ts` and by the features.
  */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -11,14 +11,13 @@ import { msg, setting } from '../../base/message.js'
 import { getRequiredRole, type RouteDeclaration } from '../../client/route.js'
 import { routes, type Route } from '../../client/routes.js'
 import { errorMessage } from '../../base/error-details.js'
-import type { AccessControl } from '../../features/security/api/access.js'
+import type { AccessControl } from './api-security.js'
 import { HttpResponse, REQUEST_ID_HEADER, sendResponse, ALREADY_SENT } from './http-response.js'
-import type { AnyHandler } from './route-handler.js'
 import { discardRemainingBody, readText } from './body.js'
 import { checkHostAndOrigin, type PermittedHosts } from './origin-check.js'
-import { createRouteHandlers } from './handlers.js'
+import { RouteTable } from './route-table.js'
 import { errorResponse } from './error-response.js'
-import type { ApiSources } from './sources.js'
+import type { AgentSources } from '../feature.js'
 import {
   decodePathSegment,
   rejectUnsupportedInput,
@@ -39,13 +38,12 @@ const MAX_AUDITED_BODY_CHARS = 300
  * @param access undefined if authentication is disabled
  */
 export function createRouter(
-  sources: ApiSources,
+  sources: AgentSources,
   hosts: PermittedHosts | undefined,
   access: AccessControl | undefined,
 ): RequestHandler {
   const { log } = sources
-  const { handlers, close } = createRouteHandlers(sources, access)
-  const handlersByRoute: Readonly<Record<Route, AnyHandler>> = handlers
+  const table = new RouteTable(sources, access)
 
   const dispatch = async (
     request: IncomingMessage,
@@ -71,7 +69,10 @@ export function createRouter(
     }
     const { path } = target
     const found = matchRoute(method === 'HEAD' ? 'GET' : method, path)
-    if (found === undefined) {
+    const handler = found && (table.find(found.route) ?? (await table.load(found.route)))
+    // The client may have disconnected meanwhile. A lock or stream opened for it now would leak.
+    if (response.destroyed) return ALREADY_SENT
+    if (found === undefined || handler === undefined) {
       const message = `Unknown route ${method} ${path}.`
       return errorResponse(
         404,
@@ -110,7 +111,7 @@ export function createRouter(
       const body = typeof text === 'string' ? parseBody(declared, text) : text
       if (body instanceof HttpResponse) answer = body
       else {
-        const result = handlersByRoute[route]({ request, response, names, query, body })
+        const result = handler({ request, response, names, query, body })
         // Most handlers are synchronous, so skip the cost of a microtask for those.
         const resolved = result instanceof Promise ? await result : result
         answer = resolved instanceof HttpResponse ? resolved : new HttpResponse(200, resolved)
@@ -135,7 +136,7 @@ export function createRouter(
   }
 
   return {
-    close,
+    close: () => table.close(),
     handle: async (request, response) => {
       const clientId = String(request.headers[REQUEST_ID_HEADER] ?? '')
       const id = /^[\w.=-]{1,64}$/.test(clientId) ? clientId : generateRequestId()

@@ -10,14 +10,13 @@ import { listenTcp, resolveHost } from '../net/sockets.js'
 import { errorMessage } from '../../base/error-details.js'
 import { listenAtPath, createUnixListener } from '../net/unix-socket.js'
 import type { ApiListenAddress } from '../configuration/settings.js'
-import type { AccessControl } from '../../features/security/api/access.js'
+import type { AccessControl, Certificate } from './api-security.js'
 import { KEEP_ALIVE_VALUE } from './http-response.js'
-import type { Certificate } from '../../features/security/api/certificate.js'
 import type { PermittedHosts } from './origin-check.js'
 import { ConnectionGate } from './connection-gate.js'
 import { createErrorBody } from './error-response.js'
 import { createRouter, type RequestHandler } from './router.js'
-import type { ApiSources } from './sources.js'
+import type { AgentSources } from '../feature.js'
 import { closePort, closeServer, createServer, type WebServer } from './web-server.js'
 
 export interface Api {
@@ -64,7 +63,7 @@ export interface ApiOptions {
  */
 export async function openApi(
   place: ApiListenAddress,
-  sources: Promise<ApiSources>,
+  sources: Promise<AgentSources>,
   options: ApiOptions = {},
 ): Promise<Api> {
   const { names = [], anyName = false, isFree = false, access, certificate } = options
@@ -120,7 +119,7 @@ function describeListener(server: WebServer, host: string, port: number): Listen
 
 /** Serves an agent's routes on one or two listeners, which start and stop together. */
 class ApiServer {
-  private readonly sources: Promise<ApiSources>
+  private readonly sources: Promise<AgentSources>
   private readonly hosts: PermittedHosts | undefined
   private readonly security: Pick<ApiOptions, 'access' | 'certificate'>
   private routes: Promise<RequestHandler> | undefined
@@ -133,7 +132,7 @@ class ApiServer {
 
   /** @param hosts undefined if no browser can reach the listener */
   constructor(
-    sources: Promise<ApiSources>,
+    sources: Promise<AgentSources>,
     hosts: PermittedHosts | undefined,
     security: Pick<ApiOptions, 'access' | 'certificate'>,
   ) {

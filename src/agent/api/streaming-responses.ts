@@ -1,10 +1,6 @@
-/**
- * Converts the tasks of an external store (streaming, cleanup and repair) to their JSON form in the
- * API.
- */
+/** Converts a node's streaming and cleanup tasks to their JSON form in the API. */
 import type { RangeStreamTask, CleanupPermission, PendingStream } from '../../cluster/ring-event.js'
 import { getNodeName } from '../../cluster/record/record.js'
-import type { StoreRepairOrder } from '../../features/kv/core/repair/store-replica.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Range } from '../../ring/range.js'
 import { formatToken } from '../../ring/token.js'
@@ -45,24 +41,12 @@ export function toCleanupResponse(
   }
 }
 
-export function toRepairOrderResponse(order: StoreRepairOrder, sources: ApiSources) {
-  const { epoch, keyspace, range } = order
-  const common = {
-    epoch,
-    keyspace,
-    range: formatRangeBounds(range),
-    upTo: new Date(order.upTo).toISOString(),
-  }
-  if (order.kind === 'raise') return common
-  return { round: order.round, ...common, replicas: order.replicas.map(createPeerLookup(sources)) }
-}
-
 /** Formats the token range (left, right] as decimal strings. */
-function formatRangeBounds({ left, right }: Range): readonly [string, string] {
+export function formatRangeBounds({ left, right }: Range): readonly [string, string] {
   return [formatToken(left), formatToken(right)]
 }
 
-function createPeerLookup(sources: ApiSources) {
+export function createPeerLookup(sources: ApiSources) {
   const members = new Map(sources.view().members.map((member) => [member.hostId, member]))
   const record = sources.record()?.record
   return (hostId: HostId) => {

@@ -20,11 +20,10 @@ import { adviseRejoin, adviseFreshStart } from '../configuration/rejoin-advice.j
 import type { Configuration } from '../configuration/configuration.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import { hasLeftMarker, readNodeManifest, type NodeManifest } from '../disk/node-manifest.js'
-import { ENCRYPTED_MAGIC } from '../../features/security/encryption/session.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { splitValidAddress, isLocalAddress } from '../net/advertised-address.js'
-import type { TransportCipher } from '../net/transport-cipher.js'
+import { ENCRYPTED_MAGIC, type TransportCipher } from '../net/transport-cipher.js'
 import type { AgentTransport } from '../net/transport.js'
 import { usesDefaultBind } from './local-discovery.js'
 

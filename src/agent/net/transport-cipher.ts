@@ -1,6 +1,6 @@
 /**
  * The layer between an agent and its sockets: either a pass-through, or encryption with the
- * cluster's keys (`src/features/security/encryption/`). The node, recordings and the data plane see plaintext
+ * cluster's keys (`src/features/security`). The node, recordings and the data plane see plaintext
  * in both cases.
  */
 import { connect, type Socket } from 'node:net'
@@ -27,6 +27,9 @@ export interface TransportCipher {
    */
   admit(socket: Socket, first: Buffer, enter: (inner: Socket) => void): void
 }
+
+/** The first byte of an encrypted datagram. A plaintext one begins with its version, 0 or 1. */
+export const ENCRYPTED_MAGIC = 0xe1
 
 /** Emitted by a socket that should be replaced. See `TransportCipher.connect`. */
 export const STALE_SOCKET_EVENT = 'murmur.stale'

@@ -3,7 +3,7 @@ import { unlinkSync } from 'node:fs'
 import { rename, writeFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorMessage } from '../../base/error-details.js'
-import type { RunningAgent } from '../running-agent.js'
+import type { ApiSources } from '../api/sources.js'
 
 /** Well below the 30 s after which readers consider the agent hung. */
 const WRITE_INTERVAL_MS = 2000
@@ -14,7 +14,7 @@ const WRITE_INTERVAL_MS = 2000
  */
 export async function maintainHealthFile(
   path: string,
-  { sources, ended }: Pick<RunningAgent, 'sources' | 'ended'>,
+  { sources, ended }: { readonly sources: ApiSources; readonly ended: Promise<void> },
   warn: (text: string) => void,
 ): Promise<void> {
   const stopped = new AbortController()

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import type { Environment } from '../../client/user-token.js'
 import { errorMessage } from '../../base/error-details.js'
 import type { Log } from '../events/log.js'
-import type { Agent } from '../running-agent.js'
+import type { AgentCore } from '../agent-interface.js'
 
 const execFileAsync = promisify(execFile)
 
@@ -27,7 +27,7 @@ const RETRY_DELAY_MS = 3000
  * @param env must contain NOTIFY_SOCKET
  */
 export async function notifySystemd(
-  agent: Agent,
+  agent: AgentCore,
   env: Environment,
   log: Log['say'],
 ): Promise<void> {

@@ -50,6 +50,11 @@ export class Scope {
     else this.cleanups.add(() => cleanup())
   }
 
+  /** Like `defer`, but the remaining cleanup actions do not wait for this one. Only `close` does. */
+  deferTask(cleanup: Action): void {
+    this.defer(() => this.spawn(cleanup))
+  }
+
   /**
    * Creates a scope that can close earlier than this one. Otherwise it closes in its turn among
    * this scope's cleanup actions, and keeps running until then.

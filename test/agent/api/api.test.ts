@@ -13,7 +13,7 @@ import { monotonic } from '../../../src/agent/system/clock.js'
 import type { MovesResponse } from '../../../src/client/change-schemas.js'
 import { requestSchemas } from '../../../src/client/request-schemas.js'
 import { listScrapeTargets } from '../../../src/features/monitoring/agent/scrape-targets.js'
-import type { ApiSources } from '../../../src/agent/api/sources.js'
+import { withFeatures, type FakeSources } from '../fake-sources.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import {
   listStreamProgress,
@@ -119,10 +119,11 @@ const noRing: RingView = {
 }
 
 let api: Api
+let sources: FakeSources
 /** The gossip view that the fake agent returns. */
 let currentView = view
 let ring: RingView = noRing
-let record: ReturnType<ApiSources['record']>
+let record: ReturnType<FakeSources['record']>
 let journal: Journal
 let commands: NodeCommand[] = []
 let stops: string[] = []
@@ -130,7 +131,7 @@ let ready = true
 let refusal: string | undefined
 let ownStore: StoreReplica | undefined
 let voters: FakeVoters
-let hasten: ApiSources['triggerRepair']
+let hasten: FakeSources['triggerRepair']
 
 beforeEach(async () => {
   journal = new Journal({ name: 'n1', hostId: view.self }, () => START_TIME_MS, 4)
@@ -142,7 +143,7 @@ beforeEach(async () => {
   record = undefined
   voters = new FakeVoters()
   hasten = undefined
-  const sources: ApiSources = {
+  sources = {
     view: () => currentView,
     record: () => record,
     ring: () => ring,
@@ -151,7 +152,6 @@ beforeEach(async () => {
     evidence: () => [
       { time: START_TIME_MS, kind: 'suspect', by: 'n3', phi: 8.25, detail: 'silent' },
     ],
-    groups: () => [],
     services: noServices,
     readiness: () => ({
       ready,
@@ -180,17 +180,19 @@ beforeEach(async () => {
       return refusal === undefined ? undefined : { reason: refusal }
     },
     addSeeds: () => undefined,
-    primaries: () => Promise.resolve([]),
-    reportNewPrimary: () => undefined,
-    reportPatroniStoreFull: () => undefined,
     auditOperatorAction: () => undefined,
     stop: (how) => stops.push(how),
     release: '1.2.3',
     uptime: () => 1.5,
   }
   voters.onEvent = (event) => sources.locks.handleEvent(event)
-  api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))
+  api = await openFakeApi()
 })
+
+/** The API looks up the fake agent's stores once, on its first request. */
+function openFakeApi(): Promise<Api> {
+  return openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(withFeatures(sources)))
+}
 
 afterEach(() => api.close())
 
@@ -857,6 +859,8 @@ describe('API for an external data plane', () => {
       const next = expect.stringContaining('GET /v1/ranges')
       expect(await put({ epoch: 7 })).toEqual(refused(409, 'epoch.other', { message, next }))
       ownStore = undefined
+      await api.close()
+      api = await openFakeApi()
       const none = { next: expect.stringContaining('--external-data') }
       expect(await put({ epoch: 7 })).toEqual(refused(409, 'store.none', none))
     })

@@ -21,6 +21,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { browserPath } from '../../browser.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../../cli/live-cluster.js'
 import { TEST_TIMEOUT_MS, until } from '../../until.js'
+import { withFeatures } from '../fake-sources.js'
 import { createLargeRingSources } from '../large-ring.js'
 import { soaking } from '../../soak.js'
 
@@ -467,7 +468,7 @@ describeWithBrowser(
 
     test('groups 300 nodes by rack and lists those that are down by name', async () => {
       const ring = createLargeRingSources(300, ['n7', 'n44'])
-      const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(ring))
+      const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(withFeatures(ring)))
       const other = await openPage(`http://${api.address}/`, PHONE)
       await other.getByRole('heading', { name: 'n7 and n44 are down.' }).waitFor()
       const nodes = other.getByRole('row', { name: /^n\d+ / })

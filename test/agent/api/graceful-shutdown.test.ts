@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openApi, type Api } from '../../../src/agent/api/server.js'
-import type { ApiSources } from '../../../src/agent/api/sources.js'
+import { withFeatures, type FakeSources } from '../fake-sources.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import { splitAddress } from '../../../src/base/address.js'
@@ -20,8 +20,8 @@ beforeEach(async () => {
   commands = []
   const command = (given: NodeCommand): undefined => void commands.push(given)
   const journal = { localNode: { name: 'n1' } }
-  const sources = Promise.resolve({ command, journal, log: silentLog } as unknown as ApiSources)
-  api = await openApi({ host: '127.0.0.1', port: 0 }, sources)
+  const sources = Promise.resolve({ command, journal, log: silentLog } as unknown as FakeSources)
+  api = await openApi({ host: '127.0.0.1', port: 0 }, sources.then(withFeatures))
 })
 
 afterEach(() => api.close())
@@ -59,14 +59,14 @@ test('shutdown completes requests in flight and rejects later ones without effec
 })
 
 test('a client that disconnects during startup gets no lock and does not delay shutdown', async () => {
-  const pendingSources = deferred<ApiSources>()
+  const pendingSources = deferred<FakeSources>()
   const requestedLocks: string[] = []
   const locks = {
     lock: (name: string) => (requestedLocks.push(name), new Promise(() => undefined)),
   }
   const journal = { localNode: { name: 'n1' } }
   await api.close()
-  api = await openApi({ host: '127.0.0.1', port: 0 }, pendingSources.promise)
+  api = await openApi({ host: '127.0.0.1', port: 0 }, pendingSources.promise.then(withFeatures))
   const address = splitAddress(api.address) ?? { port: 0 }
   const gone = connect(address)
   gone.write('POST /v1/locks/nightly?wait=0 HTTP/1.1\r\nhost: localhost\r\n\r\n')
@@ -75,7 +75,7 @@ test('a client that disconnects during startup gets no lock and does not delay s
   await sleep(200)
   gone.destroy()
   await sleep(100)
-  pendingSources.resolve({ locks, journal, log: silentLog } as unknown as ApiSources)
+  pendingSources.resolve({ locks, journal, log: silentLog } as unknown as FakeSources)
   expect(String(await once(stays, 'data'))).toMatch(/^HTTP\/1.1 200 /)
   expect(requestedLocks).toEqual([])
   const from = performance.now()
@@ -94,8 +94,8 @@ test('shutdown waits for a chunked response to finish', async () => {
   }
   const journal = { localNode: { name: 'n1' } }
   await api.close()
-  const sources = { kv, journal, log: silentLog } as unknown as ApiSources
-  api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))
+  const sources = { kv, journal, log: silentLog } as unknown as FakeSources
+  api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(withFeatures(sources)))
   const reader = await openKeepAliveConnection()
   const body = JSON.stringify({ get: Array.from({ length: 5 }, (_, i) => `k${i}`) })
   const head = `host: localhost\r\ncontent-length: ${body.length}`

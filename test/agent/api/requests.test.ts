@@ -11,7 +11,7 @@ import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:
 import { checkHostAndOrigin } from '../../../src/agent/api/origin-check.js'
 import { createErrorBody } from '../../../src/agent/api/error-response.js'
 import { openApi, type Api } from '../../../src/agent/api/server.js'
-import type { ApiSources } from '../../../src/agent/api/sources.js'
+import { withFeatures, type FakeSources } from '../fake-sources.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { Journal } from '../../../src/agent/events/journal.js'
 
@@ -78,7 +78,7 @@ beforeEach(async () => {
   }
   api = await openApi(
     { host: '127.0.0.1', port: 0 },
-    Promise.resolve(sources as unknown as ApiSources),
+    Promise.resolve(withFeatures(sources as unknown as FakeSources)),
   )
 })
 
@@ -433,7 +433,7 @@ describe('Host and Origin checks', () => {
       stop: recordAction,
       log: LOG,
       journal,
-    } as unknown as ApiSources)
+    } as unknown as FakeSources).then(withFeatures)
     api = await openApi({ host: '0.0.0.0', port: 0 }, sources, { names: ['ok.example'] })
     const asked = async (host: string): Promise<number> =>
       (await send('POST', '/v1/leave?dry=1', '', { host, origin: `http://${host}` })).status

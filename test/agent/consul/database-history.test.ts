@@ -3,7 +3,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { serveDatabaseHistory } from '../../../src/features/consul/agent/database-history.js'
-import type { PrimaryTerm } from '../../../src/agent/api/sources.js'
+import type { PrimaryTerm } from '../../../src/features/consul/agent/terms.js'
 
 const view = { members: [] } as unknown as ReturnType<HistorySources['view']>
 type HistorySources = Parameters<typeof serveDatabaseHistory>[1]

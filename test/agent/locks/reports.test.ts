@@ -6,7 +6,7 @@ import {
   MAX_WATCHED_LOCKS,
 } from '../../../src/features/locks/agent/lock-reports.js'
 import type { RouteRequest } from '../../../src/agent/api/route-handler.js'
-import type { ApiSources } from '../../../src/agent/api/sources.js'
+import type { AgentLocks } from '../../../src/features/locks/agent/locks.js'
 import { until } from '../../until.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
 
@@ -26,7 +26,7 @@ function createFakeLocks(held: Map<string, number>) {
   const { record } = bootstrapRing('n1', 'n2')
   return {
     asked: calls,
-    locks: { list, host: { record: () => record } } as unknown as ApiSources['locks'],
+    locks: { list, host: { record: () => record } } as unknown as AgentLocks,
   }
 }
 
@@ -43,7 +43,7 @@ test('listing the locks of one holder is paginated and needs few voter queries',
   for (const name of generateNames('b', 5000)) held.set(name, 2)
   held.set('c1', 1).set('c2', 1)
   const { asked: calls, locks } = createFakeLocks(held)
-  const { handlers } = createLockReportHandlers({ locks } as ApiSources)
+  const { handlers } = createLockReportHandlers(locks)
   const page = await handlers['GET /v1/locks'](createRequest({ holder: 'n1' }))
   const { body } = page as { body: { locks: { name: string }[]; next: string | null } }
   expect([body.locks.length, body.locks.at(-1)?.name, body.next]).toEqual([1000, 'c1', 'c1'])
@@ -55,7 +55,7 @@ test('listing the locks of one holder is paginated and needs few voter queries',
 test('a lock that drops out of the watch window is not reported as free', async () => {
   const held = new Map(generateNames('b', MAX_WATCHED_LOCKS).map((name) => [name, 1]))
   const { locks } = createFakeLocks(held)
-  const { handlers, close } = createLockReportHandlers({ locks } as ApiSources)
+  const { handlers, close } = createLockReportHandlers(locks)
   const events: { event: string; held: { name: string }[]; free: string[] }[] = []
   const write = (text: string): void => {
     if (text.includes('"locks"')) events.push(JSON.parse(text) as (typeof events)[0])

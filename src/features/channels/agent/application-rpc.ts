@@ -5,13 +5,10 @@
 import type { Address } from '../../../base/machine.js'
 import { RpcError, type CallOptions, type Rpc, type Service } from '../../../base/rpc.js'
 import { ServiceRouter } from '../../../base/service-router.js'
-import type { Node } from '../../../cluster/node.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { Configuration } from '../../../agent/configuration/configuration.js'
 import type { Listener } from '../../../agent/events/journal.js'
-import type { AgentTransport } from '../../../agent/net/transport.js'
 import { deferred, type Deferred } from '../../../agent/system/deferred.js'
-import type { AgentDataPlane } from '../../kv/agent/agent-data-plane.js'
+import type { Host } from '../../../agent/feature.js'
 import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
 
 interface ApplicationRpcDeps {
@@ -81,18 +78,9 @@ export class ApplicationRpc {
   }
 }
 
-/** The components of a running agent that application RPC needs. */
-interface AgentComponents {
-  readonly configuration: Pick<Configuration, 'cluster'>
-  readonly node: Node
-  readonly address: Address
-  readonly transport: AgentTransport
-  readonly data: Pick<AgentDataPlane, 'serve'> | undefined
-  subscribe(listener: Listener): () => void
-}
-
-export function openApplicationRpc(components: AgentComponents): ApplicationRpc {
-  const { configuration, node, address, transport, data } = components
+export function openApplicationRpc(host: Host): ApplicationRpc {
+  const { configuration, node, address, transport, sources } = host
+  const data = sources.features.states.find(({ dataPlane }) => dataPlane)?.dataPlane
   const rpc = createNodeRpc(node, transport, configuration.cluster, address)
   const services = new ServiceRouter()
   if (data === undefined) {
@@ -103,7 +91,7 @@ export function openApplicationRpc(components: AgentComponents): ApplicationRpc 
     rpc,
     addressOf: (hostId) => node.addressOf(hostId),
     isPresent: (hostId) => node.isPresent(hostId),
-    subscribe: (listener) => components.subscribe(listener),
+    subscribe: (listener) => host.subscribe(listener),
     // A data plane already receives all RPC connections, so register with it if there is one.
     serve: (prefix, service) =>
       (data ?? { serve: services.add.bind(services) }).serve(prefix, service),

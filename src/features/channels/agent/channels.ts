@@ -18,7 +18,7 @@ import {
 } from '../../../base/rpc.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { utf8Length } from '../../../base/utf8.js'
-import type { Endpoint } from '../../../cluster/reports/endpoints.js'
+import type { ProgramNode } from '../../../agent/key-owners.js'
 import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
 import { callListenerSafely, type Listener } from '../../../agent/events/journal.js'
 import {
@@ -34,12 +34,6 @@ import {
 } from './channel-codec.js'
 import { ChannelError } from './channel-error.js'
 import type { ApplicationRpc } from './application-rpc.js'
-
-/** A node, together with the application instance that embeds its agent. */
-export interface ProgramNode extends Endpoint {
-  /** The application's HTTP URL. Absent if it has published none or is not running. */
-  readonly url?: string
-}
 
 /** The application's callbacks for a channel. */
 export interface ChannelOptions {

@@ -13,7 +13,8 @@ import {
   type ClusterResponse,
 } from 'socket.io-adapter'
 import { errorMessage } from '../../../base/error-details.js'
-import type { Agent } from '../../../agent/running-agent.js'
+import type { AgentCore } from '../../../agent/agent-interface.js'
+import type { ChannelsFacade } from '../index.js'
 import { ChannelError, type ChannelErrorCode } from './channel-error.js'
 import type { ProgramChannel } from './channels.js'
 import { encodeBinaryJson, decodeBinaryJson } from './binary-json.js'
@@ -35,7 +36,7 @@ export interface SocketAdapterOptions extends ClusterAdapterOptions {
  *   const io = new Server(httpServer, { adapter: createAdapter(agent) })
  */
 export function createAdapter(
-  agent: Pick<Agent, 'channel' | 'hostId'>,
+  agent: Pick<AgentCore & ChannelsFacade, 'channel' | 'hostId'>,
   options: SocketAdapterOptions = {},
 ): (namespace: Namespace) => Adapter {
   const hub = new AdapterHub(agent, options.channel ?? 'socket.io')
@@ -58,7 +59,7 @@ const EXPECTED_ERROR_CODES: ReadonlySet<ChannelErrorCode> = new Set([
 /** The channel shared by all namespaces of one socket.io server. */
 class AdapterHub {
   readonly hostId: string
-  private readonly agent: Pick<Agent, 'channel'>
+  private readonly agent: Pick<ChannelsFacade, 'channel'>
   private readonly name: string
   /** By namespace. Bounded by the server's namespaces. */
   private readonly adapters = new Map<string, AgentAdapter>()
@@ -71,7 +72,7 @@ class AdapterHub {
   private channel: ProgramChannel | undefined
   private warnedAt = -WARNING_INTERVAL_MS
 
-  constructor(agent: Pick<Agent, 'channel' | 'hostId'>, name: string) {
+  constructor(agent: Pick<AgentCore & ChannelsFacade, 'channel' | 'hostId'>, name: string) {
     this.agent = agent
     this.hostId = agent.hostId
     this.name = name

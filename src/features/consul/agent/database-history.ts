@@ -13,9 +13,17 @@ import { HttpResponse } from '../../../agent/api/http-response.js'
 import { toLockErrorResponse } from '../../locks/agent/lock-clients.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import { collectFindings } from '../../../agent/api/ring-reports.js'
-import type { PrimaryTerm, ApiSources } from '../../../agent/api/sources.js'
+import type { AgentSources } from '../../../agent/feature.js'
+import type { PrimaryTerm } from './terms.js'
 
-type HistorySources = Pick<ApiSources, 'primaries' | 'view' | 'record'>
+interface HistorySources extends Pick<AgentSources, 'view' | 'record'> {
+  /**
+   * The primary terms of the databases that Patroni manages, newest first per database.
+   *
+   * @throws {LockError}
+   */
+  primaries(): Promise<readonly PrimaryTerm[]>
+}
 
 export async function serveDatabaseHistories(sources: HistorySources): Promise<HttpResponse> {
   const all = await sources.primaries().catch(toLockErrorResponse)
@@ -39,7 +47,7 @@ function groupTermsByDatabase(
 /** @param name the Patroni scope, or `NAMESPACE/SCOPE` if several databases share that scope */
 export async function serveDatabaseHistory(
   name: string,
-  sources: ApiSources,
+  sources: AgentSources & HistorySources,
 ): Promise<HttpResponse> {
   const all = await sources.primaries().catch((error: unknown) => {
     const found = collectFindings(sources).find(({ database }) => database === name)

@@ -12,8 +12,7 @@ import { isLoopback, joinAddress } from '../../../base/address.js'
 import type { Address } from '../../../base/machine.js'
 import type { Role } from '../../../client/route.js'
 import { HttpResponse, sendResponse } from '../../../agent/api/http-response.js'
-import type { AccessControl } from '../../security/api/access.js'
-import { hasRole } from '../../security/api/grants.js'
+import type { AccessControl } from '../../../agent/api/api-security.js'
 import { readBody } from '../../../agent/api/body.js'
 import { checkHostAndOrigin } from '../../../agent/api/origin-check.js'
 import { ConnectionGate } from '../../../agent/api/connection-gate.js'
@@ -106,7 +105,7 @@ export async function openConsul(
     const url = new URL(target, 'http://agent')
     copyTokenToAuthorization(request, url)
     const grant = access?.grantShownBy(request)
-    const mayRegister = access === undefined || (grant !== undefined && hasRole(grant, 'operate'))
+    const mayRegister = access === undefined || grant?.roles.includes('operate') === true
     const authorization = access?.admit(
       request,
       response,

@@ -119,3 +119,20 @@ function findLeaders({ keys }: ConsulDocument): ReadonlyMap<string, string> {
   }
   return found
 }
+
+/**
+ * A period in which one PostgreSQL instance was a database's primary. Times are in epoch
+ * milliseconds.
+ */
+export interface PrimaryTerm {
+  /** The Patroni namespace. Undefined in terms stored by older versions. */
+  readonly namespace?: string | undefined
+  readonly database: string
+  readonly primary: string
+  /** The host ID of the node whose agent the primary's Patroni uses. */
+  readonly host: string
+  readonly since: number
+  readonly until: number | null
+  /** If the term ended by timeout, the time of the last contact. */
+  readonly heard: number | null
+}

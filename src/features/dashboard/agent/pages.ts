@@ -9,7 +9,7 @@ import { HttpResponse } from '../../../agent/api/http-response.js'
 /**
  * The location of the pages relative to the CLI bundle, the compiled library and the source tree.
  */
-const PAGE_DIRECTORIES = ['..', '../..', '../../../dist']
+const PAGE_DIRECTORIES = ['..', '../../..', '../../../../dist']
 
 const HEADERS = {
   'content-type': 'text/html; charset=utf-8',

@@ -11,6 +11,7 @@ import { getStoreKinds } from '../../../cluster/changes/streaming-metadata.js'
 import {
   findBannedNode,
   findRingMember,
+  findSoleFounder,
   type RecordMember,
   type RingRecord,
 } from '../../../cluster/record/record.js'
@@ -73,14 +74,6 @@ export function checkForeignRings(
     const steps = adviseOnForeignRing(record, hostId, { node, from, self: findName(self) })
     return createFinding('ring.foreign', evidence, steps)
   })
-}
-
-/**
- * Returns the only member of a ring that never had another one. Its host may have lost its data
- * directory and restarted with --new still set.
- */
-export function findSoleFounder({ members, banned }: RingRecord): RecordMember | undefined {
-  return members.length === 1 && banned.length === 0 ? members[0] : undefined
 }
 
 /**

@@ -19,11 +19,13 @@ import type { Handlers } from '../../../agent/api/route-handler.js'
 import {
   toStreamingResponse,
   toCleanupResponse,
-  toRepairOrderResponse,
+  createPeerLookup,
+  formatRangeBounds,
 } from '../../../agent/api/streaming-responses.js'
 import { StreamSet } from '../../../agent/api/stream-set.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
-import type { ApiSources } from '../../../agent/api/sources.js'
+import type { StoreRepairOrder } from '../core/repair/store-replica.js'
+import type { KvSources } from './kv-sources.js'
 
 /** How long to wait for the epoch that a store reports to reach the agent's disk. */
 const EPOCH_PERSIST_TIMEOUT_MS: Millis = 5000
@@ -33,7 +35,7 @@ const MAX_UNSENT_BYTES = 4 * 1024 * 1024
 /** How often to check whether any task must be sent again. */
 const TASK_POLL_INTERVAL_MS: Millis = 5000
 
-export function createExternalStoreHandlers(sources: ApiSources) {
+export function createExternalStoreHandlers(sources: KvSources) {
   const stores = new StreamSet(MAX_UNSENT_BYTES, MAX_STORE_SUBSCRIBERS)
   const handlers = {
     'GET /v1/moves/events': ({ query, response }) => {
@@ -61,7 +63,7 @@ export function createExternalStoreHandlers(sources: ApiSources) {
 function streamStoreTasks(
   response: ServerResponse,
   stores: StreamSet,
-  sources: ApiSources,
+  sources: KvSources,
   includeRepair: boolean,
 ): void {
   const moves = new MoveNotifier()
@@ -95,7 +97,7 @@ function streamStoreTasks(
     )
 }
 
-function acknowledgeStreaming(sources: ApiSources, move: string): HttpResponse {
+function acknowledgeStreaming(sources: KvSources, move: string): HttpResponse {
   if (!sources.ring().copies.some((copy) => copy.move === move)) {
     const message = `This node has no ranges to stream for movement ${move}.`
     const next = msg`The field \`mine\` of GET /v1/moves lists its streaming tasks. Only agents
@@ -124,7 +126,7 @@ function acknowledgeStreaming(sources: ApiSources, move: string): HttpResponse {
  * Records the epoch at which the store serves requests. The response waits until the epoch is on
  * disk, because the store must not use it earlier.
  */
-async function setServedEpoch(sources: ApiSources, epoch: number | null): Promise<HttpResponse> {
+async function setServedEpoch(sources: KvSources, epoch: number | null): Promise<HttpResponse> {
   if (sources.ownStore === undefined) {
     const message = 'This agent has no external data store.'
     return errorResponse(
@@ -164,7 +166,7 @@ async function setServedEpoch(sources: ApiSources, epoch: number | null): Promis
   )
 }
 
-function acknowledgeCleanup(sources: ApiSources, epochParam: string): HttpResponse {
+function acknowledgeCleanup(sources: KvSources, epochParam: string): HttpResponse {
   const { ownStore } = sources
   const epoch = Number(epochParam)
   if (ownStore === undefined || sources.ring().drop?.epoch !== epoch) {
@@ -178,7 +180,7 @@ function acknowledgeCleanup(sources: ApiSources, epochParam: string): HttpRespon
 }
 
 function acknowledgeRepairRound(
-  { ownStore }: ApiSources,
+  { ownStore }: KvSources,
   round: string,
   reached: readonly string[],
 ): HttpResponse {
@@ -187,4 +189,16 @@ function acknowledgeRepairRound(
   const message = `Repair round ${round} is not in progress.`
   const next = 'It timed out or was cancelled. Wait for the next round.'
   return errorResponse(404, 'repair.unknown', message, next)
+}
+
+function toRepairOrderResponse(order: StoreRepairOrder, sources: KvSources) {
+  const { epoch, keyspace, range } = order
+  const common = {
+    epoch,
+    keyspace,
+    range: formatRangeBounds(range),
+    upTo: new Date(order.upTo).toISOString(),
+  }
+  if (order.kind === 'raise') return common
+  return { round: order.round, ...common, replicas: order.replicas.map(createPeerLookup(sources)) }
 }

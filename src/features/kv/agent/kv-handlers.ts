@@ -40,7 +40,7 @@ import {
   noRingResponse,
   type ErrorBody,
 } from '../../../agent/api/error-response.js'
-import type { ApiSources } from '../../../agent/api/sources.js'
+import type { KvSources } from './kv-sources.js'
 import type { RowRequestKind, Throughput } from '../../../agent/api/throughput.js'
 import { rejectUnknownField } from '../../../agent/api/request-validation.js'
 
@@ -114,7 +114,7 @@ const UNKNOWN_HOST_ID = '00000000-0000-0000-0000-000000000000'
 type PutRequest = Parameters<KeyValue['put']>[0]
 type SingleRowRoute = Extract<Route, `${string} /v1/kv/:keyspace/:key`>
 
-export function createKvHandlers(sources: ApiSources, throughput: Throughput) {
+export function createKvHandlers(sources: KvSources, throughput: Throughput) {
   // Separate budgets, so that clients that stop reading cannot block other requests.
   const semaphores = {
     work: new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, startTimer),
@@ -153,8 +153,9 @@ export function createKvHandlers(sources: ApiSources, throughput: Throughput) {
     const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
     const answer = await withRowQuery(routeRequest, async (kv, rowQuery) => {
       if (body instanceof HttpResponse) return body
-      return semaphores.work.runWithPermit(isRead ? ESTIMATED_ROW_BYTES : (body?.length ?? 0), () =>
-        isRead ? getRow(kv, rowQuery, names.key) : putRow(kv, rowQuery, names.key, body),
+      return semaphores.work.runWithPermit(
+        isRead ? ESTIMATED_ROW_BYTES : (body?.length ?? 0),
+        () => (isRead ? getRow(kv, rowQuery, names.key) : putRow(kv, rowQuery, names.key, body)),
       )
     })
     throughput.recordRequest(isRead ? 'read' : 'write', from)

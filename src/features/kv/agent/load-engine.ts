@@ -5,7 +5,8 @@ import { errorMessage } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { parseEngineSocketPath } from '../../../agent/configuration/settings.js'
 import { SocketEngine } from './socket-engine.js'
-import type { NamedEngine, OpenEngine } from './open-storage.js'
+import type { OpenEngine } from '../../../base/storage.js'
+import type { NamedEngine } from './open-storage.js'
 
 /**
  * Resolves an engine name to a function that opens the engine.

@@ -4,7 +4,7 @@ import { command, msg, setting, type MessageText } from '../../../base/message.j
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Engine, StorageError } from '../../../base/storage.js'
+import type { Engine, OpenEngine, StorageError } from '../../../base/storage.js'
 import { DiskReserve } from '../../../agent/disk/free-space.js'
 import { toStorageError } from '../../../agent/disk/level-file.js'
 import { PRIVATE_DIRECTORY_MODE } from '../../../agent/disk/private-files.js'
@@ -13,12 +13,6 @@ import { OperatorError } from '../../../agent/failure.js'
 import { verifyEngineId, readEngineIdFile, createEngineSentinel } from './engine-id.js'
 import { EngineStorage } from './supervised-engine.js'
 import { LevelStorage } from './level-storage.js'
-
-/**
- * Opens an engine.
- * @param directory a directory for the engine's files; it exists, and is empty on the first start
- */
-export type OpenEngine = (directory: string) => Engine | Promise<Engine>
 
 export type AgentStorage = LevelStorage | EngineStorage
 

@@ -16,7 +16,7 @@ import { formatFactor, type Replication } from '../../../ring/replication.js'
 import { monotonic, wallTime } from '../../../agent/system/clock.js'
 import { RESPONSE_CHUNK_CHARS, withKeepaliveSpaces, encodeValueForJson } from './kv-handlers.js'
 import { errorResponse, noRingResponse } from '../../../agent/api/error-response.js'
-import type { ApiSources } from '../../../agent/api/sources.js'
+import type { KvSources } from './kv-sources.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 
 /** Preserves a leading byte order mark. Stripping it would produce the key of a different row. */
@@ -34,7 +34,7 @@ const MAX_SILENCE_MS = 10_000
  *   Older CLIs expect the count to be the last line.
  */
 export function serveSnapshot(
-  sources: ApiSources,
+  sources: KvSources,
   partial: boolean,
   allowsTrailer: boolean,
 ): HttpResponse {
@@ -87,7 +87,7 @@ export function serveSnapshot(
   return new HttpResponse(200, chunks, { 'content-type': 'application/x-ndjson' })
 }
 
-function usesKvStore({ members }: RingRecord, sources: ApiSources): boolean {
+function usesKvStore({ members }: RingRecord, sources: KvSources): boolean {
   const storageModes = getStoreKinds(sources.view())
   return members.some(({ hostId }) => storageModes.get(hostId) === 'kv')
 }

@@ -43,7 +43,7 @@ const LOCK_STREAM_FORMAT: StreamFormat = { ...NDJSON_FORMAT, held: true }
 
 // ---- Routes ----
 
-export function createLockHandlers({ locks, journal }: ApiSources) {
+export function createLockHandlers(locks: AgentLocks, { journal }: ApiSources) {
   const node = journal.localNode.name
   /** The open streams of single locks and of sessions. */
   const streams = new StreamSet(MAX_UNSENT_BYTES, MAX_LOCK_STREAMS, LOCK_STREAM_FORMAT)

@@ -23,11 +23,10 @@ import {
   toLockErrorResponse,
 } from './lock-clients.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
-import type { ApiSources } from '../../../agent/api/sources.js'
 
 // ---- Routes ----
 
-export function createLockReportHandlers({ locks }: ApiSources) {
+export function createLockReportHandlers(locks: AgentLocks) {
   const watch = new LockWatch(locks)
   const handlers = {
     'GET /v1/locks': async ({ query, request, response }) => {

@@ -2,7 +2,6 @@
  * `GET /metrics` for Prometheus. Each scrape copies the agent's existing counters into a fresh
  * registry, so metrics cost nothing unless they are scraped.
  */
-import { groupBy } from '../../../base/group-by.js'
 import { escapeText } from '../../../base/escape-text.js'
 import { Counter, Gauge, Registry } from 'prom-client'
 import { listStreamProgress } from '../../../cluster/changes/streaming-metadata.js'
@@ -15,16 +14,19 @@ import {
   findGossipMetric,
   formatMetricName,
   METRICS,
-  type MetricName,
 } from '../../../agent/system/metric-definitions.js'
 import { collectFindings } from '../../../agent/api/ring-reports.js'
-import type { ApiSources } from '../../../agent/api/sources.js'
+import type { AgentSources } from '../../../agent/feature.js'
+import type { MetricReporter, MetricSample } from '../../../agent/system/counter.js'
 import { LATENCY_BUCKETS_MS, type Throughput } from '../../../agent/api/throughput.js'
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE
 
 /** Renders all metrics in the Prometheus text format. */
-export async function renderMetrics(sources: ApiSources, throughput?: Throughput): Promise<string> {
+export async function renderMetrics(
+  sources: AgentSources,
+  throughput?: Throughput,
+): Promise<string> {
   const text = await collectMetrics(sources).metrics()
   return text + (throughput === undefined ? '' : renderLatencyHistogram(throughput))
 }
@@ -36,7 +38,7 @@ export async function renderMetrics(sources: ApiSources, throughput?: Throughput
 export type MetricRegistry = Pick<Registry, 'getSingleMetric' | 'registerMetric'>
 
 /** Adds the agent's metrics to the application's registry. Their values are read at each scrape. */
-export function registerMetrics(sources: ApiSources, registry: MetricRegistry): void {
+export function registerMetrics(sources: AgentSources, registry: MetricRegistry): void {
   if (registry.getSingleMetric('murmur_info') !== undefined)
     throw new Error(
       'This registry already has the metrics of an agent. Use one registry per agent.',
@@ -64,7 +66,7 @@ export function registerMetrics(sources: ApiSources, registry: MetricRegistry): 
 }
 
 /** Returns a new registry with the current values. */
-function collectMetrics(sources: ApiSources): Registry {
+function collectMetrics(sources: AgentSources): Registry {
   const registry = new Registry()
   const report = createReporter(registry)
   const view = sources.view()
@@ -89,38 +91,12 @@ function collectMetrics(sources: ApiSources): Registry {
       bytesLeft === null ? [] : [[{ node: name, host_id: hostId }, bytesLeft]],
     ),
   )
-  reportLockMetrics(report, sources)
-  report(
-    'services',
-    [...groupBy(sources.services.known.all, ({ name, state }) => `${name} ${state}`)].map(
-      ([key, all]) => {
-        const [service = '', state = ''] = key.split(' ')
-        return [{ service: escapeText(service), state }, all.length]
-      },
-    ),
-  )
+  for (const feature of sources.features.enabled) feature.metrics?.(sources, report)
   report(
     'events',
     [...sources.journal.counts].map(([event, value]) => [{ event: escapeText(event) }, value]),
   )
   return registry
-}
-
-/** Reports the locks and shards held by this agent's application and API clients. */
-function reportLockMetrics(report: MetricReporter, sources: ApiSources): void {
-  const { locks } = sources
-  report('locks_held', locks.size)
-  report('locks_granted', locks.counts.granted)
-  report('locks_lost', locks.counts.lost)
-  const shared = sources.groups()
-  report(
-    'parts_owned',
-    shared.map(({ group, own }) => [{ group }, own.length]),
-  )
-  report(
-    'parts_taken',
-    shared.map(({ group, acquiredCount }) => [{ group }, acquiredCount]),
-  )
 }
 
 const LATENCY_METRIC_NAME = formatMetricName(
@@ -154,10 +130,10 @@ function renderLatencyHistogram(throughput: Throughput): string {
 const MAX_NODE_LABELS_PER_CODE = 20
 
 /** Exposes the doctor's findings for alerting. Unknown codes are labelled `other`. */
-function reportFindings(report: MetricReporter, sources: ApiSources, view: GossipView): void {
+function reportFindings(report: MetricReporter, sources: AgentSources, view: GossipView): void {
   const counts = new Map<string, number>()
   const found = collectFindings(sources, view).map(
-    ({ code: findingCode, grave, node = '', database }): Sample => {
+    ({ code: findingCode, grave, node = '', database }): MetricSample => {
       const code = Object.hasOwn(FINDINGS, findingCode) ? findingCode : 'other'
       const before = counts.get(code) ?? 0
       counts.set(code, before + 1)
@@ -172,7 +148,11 @@ function reportFindings(report: MetricReporter, sources: ApiSources, view: Gossi
   report('findings', found)
 }
 
-function reportRepairMetrics(report: MetricReporter, sources: ApiSources, view: GossipView): void {
+function reportRepairMetrics(
+  report: MetricReporter,
+  sources: AgentSources,
+  view: GossipView,
+): void {
   const record = sources.record()?.record
   if (record === undefined) return
   const { keyspaces, behind } = createRepairStatus(view, record)
@@ -192,7 +172,7 @@ function reportRepairMetrics(report: MetricReporter, sources: ApiSources, view: 
   )
 }
 
-function reportAgentMetrics(report: MetricReporter, sources: ApiSources, view: GossipView): void {
+function reportAgentMetrics(report: MetricReporter, sources: AgentSources, view: GossipView): void {
   const countByLiveness = { up: 0, suspect: 0, down: 0, gone: 0 }
   for (const member of view.members)
     countByLiveness[member.gone === null ? member.liveness : 'gone']++
@@ -212,10 +192,6 @@ function reportAgentMetrics(report: MetricReporter, sources: ApiSources, view: G
   const labels = { cluster: escapeText(view.cluster), host_id: view.self, release: sources.release }
   report('info', [[labels, 1]])
 }
-
-/** One series of a metric. Samples with the same labels are added up. */
-type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]
-type MetricReporter = (name: MetricName, samples: number | readonly Sample[]) => void
 
 function createReporter(registry: Registry): MetricReporter {
   return (name, samples) => {

@@ -16,6 +16,7 @@ import type { FindingReporter } from '../../../agent/health/local-findings.js'
 import { decodeTextFile } from '../../../client/text-file.js'
 import type { Role } from '../../../client/route.js'
 import { hasRole, hashToken, parseGrants, type TokenGrant, type Grants } from './grants.js'
+import type { AccessControl } from '../../../agent/api/api-security.js'
 import { createErrorBody, errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 
@@ -35,8 +36,6 @@ interface Authorization {
   readonly role: Role
 }
 
-export type AccessControl = Awaited<ReturnType<typeof openAccessControl>>
-
 /**
  * Loads the tokens file and watches it for changes.
  *
@@ -45,7 +44,7 @@ export type AccessControl = Awaited<ReturnType<typeof openAccessControl>>
 export async function openAccessControl(
   path: string,
   log: (level: LogLevel, text: string) => void,
-) {
+): Promise<AccessControl> {
   const first = await readTokensFile(path)
   if (first.problems.length > 0)
     throw new OperatorError(
@@ -102,18 +101,9 @@ export async function openAccessControl(
   const watch = new FileWatch([path], () => void reload())
 
   return {
-    /** Starts reporting problems with the file as doctor findings too. */
     begin: (to: FindingReporter): void => void (findings = to),
 
-    /**
-     * Authorizes a request.
-     * @returns the token's name, or an error response
-     */
-    admit: (
-      request: IncomingMessage,
-      response: ServerResponse,
-      role: Role,
-    ): string | HttpResponse => {
+    admit: (request, response, role) => {
       const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
       const token = getBearerToken(request)
       if (token === undefined)
@@ -135,7 +125,6 @@ export async function openAccessControl(
       return grant.name
     },
 
-    /** Returns the grant for the request's bearer token, if the token is known. */
     grantShownBy: (request: IncomingMessage): TokenGrant | undefined => {
       const token = getBearerToken(request)
       return token === undefined ? undefined : findGrant(hashToken(token))

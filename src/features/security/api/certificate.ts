@@ -9,6 +9,7 @@ import { createServer, type Server } from 'node:https'
 import { createSecureContext } from 'node:tls'
 import type { Millis } from '../../../base/machine.js'
 import { msg, setting } from '../../../base/message.js'
+import type { Certificate } from '../../../agent/api/api-security.js'
 import { wallTime } from '../../../agent/system/clock.js'
 import type { LogLevel } from '../../../agent/events/event-types.js'
 import type { FindingReporter } from '../../../agent/health/local-findings.js'
@@ -38,9 +39,6 @@ const EXPIRY_WARNING_LIFETIME_FRACTION = 1 / 4
 const KEY_TYPE_MISMATCH = 'the private key and the certificate have different key types'
 const HANDSHAKE_TIMEOUT_MS: Millis = 5000
 
-/** A loaded certificate that creates HTTPS servers and updates them on renewal. */
-export type Certificate = Awaited<ReturnType<typeof openCertificate>>
-
 /**
  * Loads the certificate and its key, and watches both files.
  *
@@ -50,7 +48,7 @@ export async function openCertificate(
   files: CertificateFiles,
   log: (level: LogLevel, text: string) => void,
   now = wallTime,
-) {
+): Promise<Certificate> {
   let pair = await readPemPair(files)
   /** The API's servers: at most two, because `localhost` has two addresses. */
   const servers = new Set<Server>()
@@ -109,7 +107,6 @@ export async function openCertificate(
   const watch = new FileWatch([files.apiCert, files.apiKey], () => void reload())
 
   return {
-    /** Starts reporting expiry and other problems to the log and the doctor. */
     begin: (to: FindingReporter): void => {
       findings = to
       // A mismatch is only reported, not fatal at startup, because released versions start with
@@ -118,11 +115,9 @@ export async function openCertificate(
         reportProblem(createCertificateError(files, KEY_TYPE_MISMATCH))
       checkExpiry()
     },
-    /** The expiry time, in epoch milliseconds. */
     get end() {
       return getExpiryTime()
     },
-    /** Creates an HTTPS server that uses this certificate. */
     serve: (): Server => {
       const options = {
         ...pair,

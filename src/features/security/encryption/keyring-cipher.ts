@@ -8,6 +8,7 @@ import type { Socket } from 'node:net'
 import type { Address, Millis } from '../../../base/machine.js'
 import { formatPeerAddress, type HostAndPort } from '../../../agent/net/endpoints.js'
 import {
+  ENCRYPTED_MAGIC,
   STALE_SOCKET_EVENT,
   PLAINTEXT_CIPHER,
   type TransportCipher,
@@ -22,7 +23,6 @@ import {
   COUNTER_MAX,
   DATAGRAM_HEADER_BYTES,
   NONCE_OFFSET,
-  ENCRYPTED_MAGIC,
   SESSION_OFFSET,
   SESSION_END,
 } from './session.js'

@@ -11,8 +11,6 @@ import { createHmac, createSecretKey, randomBytes, timingSafeEqual } from 'node:
 import type { KeyObject } from 'node:crypto'
 import { deriveKey, type Key } from '../../../agent/keys/keyring.js'
 
-/** Plaintext datagrams begin with their version instead, which is 0 or 1. */
-export const ENCRYPTED_MAGIC = 0xe1
 export const SESSION_OFFSET = 2
 /** The end of the session ID in the header. Two zero bytes follow, to pad the nonce. */
 export const SESSION_END = 14

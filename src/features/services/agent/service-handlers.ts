@@ -6,11 +6,11 @@ import { OperatorError } from '../../../agent/failure.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
-import type { ApiSources } from '../../../agent/api/sources.js'
+import type { ServiceSources } from './services.js'
 
 type ServiceRoute = Extract<keyof Handlers, `${string} /v1/services${string}`>
 
-export function createServiceHandlers({ services }: ApiSources): Pick<Handlers, ServiceRoute> {
+export function createServiceHandlers(services: ServiceSources): Pick<Handlers, ServiceRoute> {
   const respondIfFound = (isFound: boolean, id: string): HttpResponse => {
     if (isFound) return new HttpResponse(204)
     const { known } = services

@@ -1,17 +1,21 @@
 /** Advertises the URL of the application's HTTP server to its other instances. */
-import { joinAddress } from '../../base/address.js'
-import { getReachableAddress } from '../api/api-metadata.js'
-import type { Agent } from '../running-agent.js'
-import type { HttpServer } from './server-shutdown.js'
+import { joinAddress } from '../../../base/address.js'
+import type { Address } from '../../../base/machine.js'
+import { getReachableAddress } from '../../../agent/api/api-metadata.js'
+import type { HttpServer } from '../../../agent/process/server-shutdown.js'
 
 /** Sets the agent's `url` once the server listens, unless the application has set it. */
-export function publishServerUrl(server: HttpServer, agent: Pick<Agent, 'address' | 'url'>): void {
+export function publishServerUrl(
+  server: HttpServer,
+  address: Address,
+  agent: { url: string | undefined },
+): void {
   const publish = (): void => {
     const listenAddress = server.address()
     if (listenAddress === null || typeof listenAddress === 'string') return
     const reached = getReachableAddress(
       joinAddress(listenAddress.address, listenAddress.port),
-      agent.address,
+      address,
     )
     // Only TLS servers have this method.
     const scheme = 'setSecureContext' in server ? 'https' : 'http'

@@ -1,0 +1,108 @@
+/** The public options and members of an embedded agent that do not depend on a feature. */
+import type { Address } from '../base/machine.js'
+import type { OpenEngine } from '../base/storage.js'
+import type { CustomSettings } from '../cluster/cluster-settings.js'
+import type { Node, NodeCommand } from '../cluster/node.js'
+import type { HostId } from '../gossip/identity.js'
+import type { Ring } from '../ring/ring.js'
+import type { StopHow } from './api/sources.js'
+import type { LegacyNameValues } from './disk/legacy-names.js'
+import type { AgentEvent, EventName } from './events/events.js'
+import type { Listener } from './events/journal.js'
+import type { Log, PinoLogger, WinstonLogger } from './events/log.js'
+import type { ProgramNode } from './key-owners.js'
+import type { Resolver } from './net/seeds.js'
+import type { HttpServer } from './process/server-shutdown.js'
+
+/**
+ * Options of `runAgent` that replace default components or integrate the agent with the
+ * application.
+ */
+export interface AgentOptions {
+  /**
+   * A winston or pino logger, or the result of `openLog`. Without one the agent logs nothing, but
+   * its events are still available through `subscribe`.
+   */
+  readonly log?: Log | WinstonLogger | PinoLogger | undefined
+  readonly resolver?: Resolver | undefined
+  /** Setting values as older versions parsed them. Pass on what `loadConfiguration` returns. */
+  readonly misread?: LegacyNameValues | undefined
+  /**
+   * Whether SIGINT, SIGTERM and SIGHUP release the agent's locks and leaderships before the process
+   * exits, which takes about a second. Defaults to true. The agent ignores a signal that the
+   * application handles itself.
+   */
+  readonly signals?: boolean | undefined
+  /**
+   * The application's HTTP server. Its address is published as this node's `url`. On a signal, it
+   * gets up to 10 s to finish its requests before the agent stops.
+   */
+  readonly server?: HttpServer | undefined
+  /**
+   * Opens the storage engine of the key-value store, in place of LevelDB or the setting `storage`.
+   * The engine gets a directory of its own. Requires `kv`.
+   */
+  readonly storage?: OpenEngine | undefined
+}
+
+/** The read-only methods of a node. */
+export type NodeReader = Pick<Node, 'view' | 'status' | 'evidence'>
+
+/** The members that every agent has. Features add the other members of `Agent`. */
+export interface AgentCore {
+  /** Resolves when the sockets, the API and gossip are up. Rejects if the agent stops first. */
+  readonly ready: Promise<void>
+  /**
+   * Resolves when another node is up, or when the agent has no seed except itself. An `ephemeral`
+   * agent also waits to join the ring, if one exists or is expected. Rejects if the agent stops
+   * first.
+   */
+  readonly joined: Promise<void>
+  /** Resolves after `stop`. Rejects with an OperatorError if a fatal error stops the agent. */
+  readonly ended: Promise<void>
+  readonly hostId: HostId
+  readonly name: string
+  /** The address that this agent advertises to other nodes. */
+  readonly address: Address
+  /** HOST:PORT of the HTTP API or `unix:PATH`, or '' if the API is disabled. */
+  readonly api: Address
+  readonly node: NodeReader
+  /** Returns the monotonic time that the methods of `node` take as an argument. */
+  now(): number
+  /** Submits a command to the node. Returns the reason if it is rejected, otherwise undefined. */
+  command(command: NodeCommand): string | undefined
+  /** Calls `listener` for every later event. Returns a function that unsubscribes. */
+  subscribe(listener: Listener): () => void
+  /** Like `subscribe`, for one kind of event, with typed details. */
+  on<Name extends EventName>(event: Name, listener: (entry: AgentEvent<Name>) => void): () => void
+  /** Returns the current token ring. Its members are identified by host ID. */
+  ring(): Ring
+  /**
+   * Returns the replicas of a key in ring order, live nodes first. A string is encoded as UTF-8.
+   * This is the local view, so two nodes can briefly disagree. For exclusive ownership use `share`.
+   *
+   * @param keyspace whose replication applies; the default is three replicas per datacenter
+   * @throws {RangeError} when the ring has no such keyspace
+   */
+  ownersOf(key: string | Uint8Array, keyspace?: string): readonly ProgramNode[]
+  /**
+   * Returns the cluster-wide application settings by name, such as `app.schema`. The event
+   * `ring.configured` reports each change with its epoch, which is the same on all nodes.
+   */
+  settings(): CustomSettings
+  /**
+   * Returns the join token, for the setting `join` of other agents. It contains the cluster's
+   * encryption key, so anyone who has it can join the cluster.
+   *
+   * @throws {OperatorError} if the cluster is not encrypted
+   */
+  joinCode(): Promise<string>
+  /**
+   * Stops the agent. `leave` and `drain` first notify the other nodes and release all locks: their
+   * signals abort, and the work that they protect has one second to finish. A further call with
+   * `now` skips that wait.
+   *
+   * @param how defaults to `drain`
+   */
+  stop(how?: StopHow): Promise<void>
+}

@@ -1,0 +1,27 @@
+/** The API's authentication and TLS, which the security feature implements. */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Server } from 'node:https'
+import type { Role } from '../../client/route.js'
+import type { FindingReporter } from '../health/local-findings.js'
+import type { HttpResponse } from './http-response.js'
+
+export interface AccessControl {
+  /** Starts reporting problems with the tokens file as findings. */
+  begin(findings: FindingReporter): void
+  /** Authorizes a request. Returns the name of its token, or an error response. */
+  admit(request: IncomingMessage, response: ServerResponse, role: Role): string | HttpResponse
+  /** Returns the grant for the request's bearer token, if the token is known. */
+  grantShownBy(request: IncomingMessage): { name: string; roles: readonly Role[] } | undefined
+  close(): void
+}
+
+/** A loaded certificate that creates HTTPS servers and updates them on renewal. */
+export interface Certificate {
+  /** Starts reporting expiry and other problems to the log and as findings. */
+  begin(findings: FindingReporter): void
+  /** The expiry time, in epoch milliseconds. */
+  readonly end: number
+  /** Creates an HTTPS server that uses this certificate. */
+  serve(): Server
+  close(): void
+}

@@ -1,0 +1,73 @@
+/** Chooses the API's address from the settings, and opens the API there. */
+import { msg, setting } from '../../base/message.js'
+import { isExplicitlySet } from '../configuration/origins.js'
+import { coreAgentSettings, parseApiAddress } from '../configuration/settings.js'
+import type { ApiListenAddress } from '../configuration/settings.js'
+import { logMessage } from '../events/log.js'
+import { OperatorError } from '../failure.js'
+import type { ListenContext, SecurityProvider } from '../feature.js'
+import { isBeyondLoopback } from '../health/unauthenticated-api.js'
+import { usesDefaultBind, withFreePort } from '../joining/local-discovery.js'
+import { openApi, type Api } from './server.js'
+
+/** End of the warning logged if other hosts can reach an API that uses tokens without HTTPS. */
+const PLAIN_HTTP_API_WARNING = msg`accepts API tokens over plain HTTP, so they can be read on the network. Set
+    ${setting('apiCert')} and ${setting('apiKey')} to enable HTTPS.`
+
+/** Opens the API at `api`, and falls back to `apiElse` if that fails. See `Configuration`. */
+export async function openConfiguredApi(
+  startup: ListenContext,
+  security: SecurityProvider | undefined,
+): Promise<Api | undefined> {
+  const { configuration, log } = startup
+  try {
+    return await openApiAtAddress(configuration.api, startup, security)
+  } catch (error) {
+    if (configuration.apiElse === '' || !(error instanceof OperatorError)) throw error
+    const opened = await openApiAtAddress(configuration.apiElse, startup, security)
+    const place = opened ? `The API listens on ${opened.address}` : 'The API is disabled'
+    const next = msg`${place}; to change that, set ${setting('api')} or MURMUR_AGENT_API.`
+    logMessage(
+      log,
+      'info',
+      msg`Cannot listen on MURMUR_API=${configuration.api}, so that variable applies only
+      to CLI commands. ${next}`,
+    )
+    return opened
+  }
+}
+
+async function openApiAtAddress(
+  api: string,
+  startup: ListenContext,
+  security: SecurityProvider | undefined,
+): Promise<Api | undefined> {
+  const { configuration, log, access, host } = startup
+  const { apiHosts, apiOpen, apiCert, apiKey } = configuration
+  // An agent without a configured address uses the next free port if the default is taken.
+  const isChosen = isExplicitlySet(configuration.origins, 'api') && configuration.apiElse === ''
+  const isFree =
+    usesDefaultBind(configuration) && !isChosen && api === coreAgentSettings.api.default
+  const place = api === 'off' ? undefined : parseApiAddress(api)
+  if (place === undefined) return undefined
+  const usesTls = apiCert !== '' || apiKey !== ''
+  const certificate = usesTls ? await security?.openCertificate(startup) : undefined
+  const sources = host.then((agent) => agent.sources)
+  // With tokens, DNS rebinding is harmless because a foreign page has no token. Without --api-open,
+  // non-browser clients may use any host name, for backward compatibility.
+  const anyName = access !== undefined || !apiOpen
+  try {
+    const options = { names: apiHosts, anyName, isFree, access, certificate }
+    const open = (at: ApiListenAddress): Promise<Api> => openApi(at, sources, options)
+    const opened =
+      'port' in place && isFree
+        ? await withFreePort(place.port, (port) => open({ ...place, port }))
+        : await open(place)
+    if (access && !certificate && isBeyondLoopback(opened.address))
+      logMessage(log, 'warn', msg`The API at ${opened.address} ${PLAIN_HTTP_API_WARNING}`)
+    return opened
+  } catch (error) {
+    certificate?.close()
+    throw error
+  }
+}

@@ -1,0 +1,89 @@
+/** Keeps the node manifest (witness.json) up to date while the agent runs. */
+import { errorMessage } from '../../base/error-details.js'
+import type { Millis } from '../../base/machine.js'
+import type { Node } from '../../cluster/node.js'
+import type { Identity } from '../../gossip/identity.js'
+import type { Configuration } from '../configuration/configuration.js'
+import type { Log } from '../events/log.js'
+import type { Scope } from '../system/scope.js'
+import { writeLeftMarker, writeNodeManifest } from './node-manifest.js'
+
+/** The number of peer addresses stored in the manifest. */
+const MANIFEST_PEER_COUNT = 3
+const RETRY_DELAY_MS: Millis = 1000
+
+interface ManifestWriterDeps {
+  readonly configuration: Configuration
+  readonly node: Pick<Node, 'record'>
+  readonly log: Log
+  /** Owns the retry timer, and waits for the last write. */
+  readonly scope: Scope
+  /** Whether the API is open to other hosts, and whether the agent manages its own keyring. */
+  readonly flags: { readonly openApi: boolean; readonly ownKeys: boolean }
+}
+
+export class ManifestWriter {
+  private readonly deps: ManifestWriterDeps
+  /** Writes are chained on this promise. */
+  private lastWrite = Promise.resolve()
+  /** Set when gossip starts. */
+  private identity: Identity | undefined
+  /** The manifest as last written, to skip identical writes. */
+  private writtenJson = ''
+  /** Set once this node has left the ring for good. */
+  private leftReason: string | undefined
+  /** Set from a failed write until a retry succeeds. */
+  private cancelRetry: (() => void) | undefined
+
+  constructor(deps: ManifestWriterDeps) {
+    this.deps = deps
+    deps.scope.deferTask(() => this.lastWrite)
+  }
+
+  /** Writes the manifest if it has changed. */
+  update(identity = this.identity): void {
+    if (identity === undefined) return
+    this.identity = identity
+    const { hostId, generation, address } = identity
+    const { dataDir, cluster, kv: keepsRows, dc, rack, tokens } = this.deps.configuration
+    const record = this.deps.node.record?.record
+    const others = (record?.members ?? [])
+      .flatMap((member) => (member.hostId === hostId ? [] : [member.address]))
+      .slice(0, MANIFEST_PEER_COUNT)
+    const manifest = {
+      ...{ cluster, hostId, generation, keepsRows, place: { dc, rack, tokens }, address },
+      ...{ ...this.deps.flags, others, hasRing: record !== undefined },
+    }
+    const featureLevel = record?.features ?? 0
+    const json = JSON.stringify([featureLevel, manifest])
+    if (json === this.writtenJson) return
+    this.writtenJson = json
+    this.enqueue(() => writeNodeManifest(dataDir, manifest, featureLevel))
+  }
+
+  /** Marks the data directory as no longer needed. */
+  markLeft(reason: string): void {
+    this.leftReason = reason
+    this.enqueue(() => writeLeftMarker(this.deps.configuration.dataDir, reason))
+  }
+
+  private enqueue(write: () => Promise<void>): void {
+    const { configuration, log, scope } = this.deps
+    if (configuration.ephemeral) return
+    this.lastWrite = this.lastWrite.then(write).catch((error: unknown) => {
+      if (this.cancelRetry === undefined)
+        log.say('warn', `Cannot update witness.json in the data directory: ${errorMessage(error)}`)
+      this.cancelRetry?.()
+      this.cancelRetry = scope.after(RETRY_DELAY_MS, () => this.retry())
+    })
+  }
+
+  private async retry(): Promise<void> {
+    const attempt = this.cancelRetry
+    this.writtenJson = ''
+    this.update()
+    if (this.leftReason !== undefined) this.markLeft(this.leftReason)
+    await this.lastWrite
+    if (this.cancelRetry === attempt) this.cancelRetry = undefined
+  }
+}

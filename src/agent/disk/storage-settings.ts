@@ -1,0 +1,52 @@
+/** Checks that the settings for storing rows agree with each other and with the data directory. */
+import { msg, setting } from '../../base/message.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { Configuration } from '../configuration/configuration.js'
+import { adviseFreshStart, getPreviousMembership } from '../configuration/rejoin-advice.js'
+import { OperatorError } from '../failure.js'
+import type { OpenedDataDirectory } from './data-directory.js'
+import { checkRowsDirectory } from './rows-directory.js'
+
+/**
+ * These checks also apply to an agent that stores no rows, because it may have stored some before.
+ *
+ * @param hasCustomEngine whether the application supplied a storage engine
+ * @throws {OperatorError}
+ */
+export function checkStorageSettings(
+  configuration: Configuration,
+  { manifest, restoredRing }: OpenedDataDirectory,
+  hostId: HostId,
+  hasCustomEngine: boolean,
+): void {
+  const { kv, ownData, dataDir, ephemeral } = configuration
+  if (ephemeral && (kv || ownData))
+    throw new OperatorError(
+      'ephemeral.rows',
+      msg`${setting('ephemeral')} cannot be combined with ${setting('kv')} or
+        ${setting('externalData')}: an ephemeral agent stores no data.`,
+      msg`Remove ${setting('ephemeral')}, and set ${setting('dataDir')} to a persistent volume.`,
+    )
+  if (!kv && (hasCustomEngine || configuration.storage !== ''))
+    throw new OperatorError(
+      'storage.unused',
+      msg`${setting('storage')} is set, but the key-value store is not enabled.`,
+      msg`Add ${setting('kv')}, or remove ${setting('storage')}.`,
+    )
+  const resetAdvice = adviseFreshStart(
+    configuration,
+    getPreviousMembership(restoredRing.record?.record, hostId),
+  )
+  checkRowsDirectory(dataDir, {
+    kv,
+    hadRows: manifest?.keepsRows === true,
+    rebuildSteps: resetAdvice,
+  })
+  if (kv && ownData)
+    throw new OperatorError(
+      'data.twice',
+      msg`${setting('kv')} and ${setting('externalData')} cannot be combined: data is stored either
+        in the agent or in an external store.`,
+      'Choose one, and use the same on every node of the ring.',
+    )
+}

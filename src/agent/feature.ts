@@ -1,0 +1,212 @@
+/**
+ * The interface between the agent's kernel and its features. The kernel calls a `Feature`, and the
+ * feature uses the kernel through `Host`. `src/features/list.ts` lists the features.
+ */
+import type { Address, Machine } from '../base/machine.js'
+import type { Service } from '../base/rpc.js'
+import type { Node, NodeCommand, NodeEvent } from '../cluster/node.js'
+import type { Finding } from '../cluster/reports/finding.js'
+import type { RingView } from '../cluster/reports/ring-view.js'
+import type { HostId } from '../gossip/identity.js'
+import type { Evidence, GossipView } from '../gossip/view.js'
+import type { AgentOptions } from './agent-interface.js'
+import type { AccessControl, Certificate } from './api/api-security.js'
+import type { Handlers } from './api/route-handler.js'
+import type { ApiSources, DataPlaneStatus } from './api/sources.js'
+import type { Throughput } from './api/throughput.js'
+import type { Configuration } from './configuration/configuration.js'
+import type { EventDetails, EventName } from './events/events.js'
+import type { Listener } from './events/journal.js'
+import type { Log } from './events/log.js'
+import type { KeyringOwner } from './health/connectivity-monitor.js'
+import type { LocalFindings } from './health/local-findings.js'
+import type { KeyOwners } from './key-owners.js'
+import type { ListeningAddress } from './net/listening-address.js'
+import type { TransportCipher } from './net/transport-cipher.js'
+import type { AgentTransport } from './net/transport.js'
+import type { Counter, MetricReporter } from './system/counter.js'
+import type { Scope } from './system/scope.js'
+
+/** What a feature's `index.ts` exports as `feature`. Every member is optional. */
+export interface Feature<State extends FeatureState = FeatureState> {
+  /** Binds ports. It runs before the data directory is opened, so that a conflict fails early. */
+  listen?(startup: ListenContext): Promise<State>
+  /** Returns a machine that the agent drives in place of its node. */
+  wrapNode?(self: LocalNode, startup: StartupContext): Promise<NodeMachine | undefined>
+  /** Creates the feature's components. A feature has `listen` or `open`, but not both. */
+  open?(host: Host): State | Promise<State>
+  /**
+   * Creates route handlers, once the API gets a request that the kernel cannot handle. If no feature
+   * that is on has the route, features that are off are asked too, so that they can explain why.
+   */
+  routes?(sources: AgentSources, throughput: Throughput): readonly RouteSet[] | Promise<RouteSet[]>
+  /** Returns findings for the doctor. They are listed before those of earlier features. */
+  findings?(sources: AgentSources, context: DiagnosisContext): readonly Finding<string>[]
+  /** Returns what `murmur explain` shows about a member in addition to its gossip history. */
+  evidence?(sources: AgentSources, member: { hostId: HostId; name: string }): readonly Evidence[]
+  /** Reports the current values of the feature's metrics, at each scrape. */
+  metrics?(sources: AgentSources, report: MetricReporter): void
+  readonly security?: SecurityProvider
+}
+
+/**
+ * A feature's part of one agent. The feature may add members for its own routes and for the
+ * features that depend on it, which look it up with `FeatureSet.get`.
+ */
+export interface FeatureState {
+  /** Members that are added to the public `Agent`. */
+  readonly facade?: object
+  /** Sockets that the agent reopens if they stop listening. */
+  readonly listeners?: readonly ListeningAddress[]
+  readonly dataPlane?: DataPlaneHooks
+  /** Runs just before gossip starts, so peers see what it publishes from the beginning. */
+  start?(): void
+  /** Receives every event of the node. */
+  onEvent?(event: NodeEvent): void
+  /** Called when the keys that encrypt the agent's traffic may have changed. */
+  onKeysChanged?(): void
+  /** The first step of a graceful stop: makes clients send new work to other nodes. */
+  withdraw?(): Promise<void>
+  /** The second step: finishes or hands over work. Later features in the list drain first. */
+  drain?(): Promise<void>
+  /** Returns the URLs that the members' applications have published. */
+  readonly getMemberUrls?: () => ReadonlyMap<HostId, string>
+  /** Returns the locks that a stop would release. */
+  readonly getHeldLocks?: ApiSources['heldLocks']
+}
+
+/** What every startup step of a feature gets. */
+export interface StartupContext {
+  readonly configuration: Configuration
+  readonly log: Log
+  /** Closes when the agent stops, or fails to start. */
+  readonly scope: Scope
+}
+
+export interface ListenContext extends StartupContext {
+  /** Undefined if authentication is disabled. */
+  readonly access: AccessControl | undefined
+  /** Resolves when the agent starts. Requests must wait for it. */
+  readonly host: Promise<Host>
+}
+
+/** The running agent, as a feature sees it. Its `scope` closes just before the node stops. */
+export interface Host extends StartupContext {
+  readonly options: AgentOptions
+  /** Closes last, after the sockets. The agent waits a few seconds for its tasks. */
+  readonly storageScope: Scope
+  readonly address: Address
+  /** For reading only. All input must go through `command`. */
+  readonly node: Node
+  readonly transport: AgentTransport
+  readonly sources: AgentSources
+  readonly owners: KeyOwners
+  /** The problems that this agent gossips about itself. */
+  readonly findings: LocalFindings
+  readonly isStopping: boolean
+  /** Submits a command to the node. Returns the reason if it is rejected, otherwise undefined. */
+  command(command: NodeCommand): string | undefined
+  /** Sets or deletes a metadata entry of this node. Returns the reason if it is rejected. */
+  publish(key: string, value: Uint8Array | null): string | undefined
+  subscribe(listener: Listener): () => void
+  /** @param about the member that the event concerns; by default, this node */
+  emit<Name extends EventName>(
+    event: Name,
+    details: EventDetails[Name],
+    about?: { readonly name: string; readonly hostId: HostId },
+  ): void
+  /** Why this agent has no ring; undefined if it has one. */
+  explainNoRing(): Finding | undefined
+  /** Call when the application needs a ring. If none forms soon, the agent logs advice. */
+  expectRing(): void
+}
+
+/** This agent's node with its initial host ID and its name. */
+export interface LocalNode {
+  readonly node: Node
+  readonly hostId: HostId
+  readonly name: string
+}
+
+export type NodeMachine = Machine<NodeCommand, NodeEvent>
+
+export interface RouteSet {
+  readonly handlers: Partial<Handlers>
+  /** Ends the handlers' open streams. */
+  close?(): void
+}
+
+export interface DiagnosisContext {
+  readonly view: GossipView
+  readonly ring: RingView
+  /** The findings of the features that come earlier in the list. */
+  readonly found: readonly Finding<string>[]
+}
+
+/** Provided by the feature that stores this node's rows. */
+export interface DataPlaneHooks extends DataPlaneStatus {
+  /** The last epoch at which obsolete ranges were deleted, or 0. */
+  readonly cleanedEpoch: number
+  readonly counters: readonly Counter[]
+  /** Applies the setting `copyRate`. */
+  setStreamingRate(mibPerSecond: number): void
+  /** Starts background work. It runs before the node publishes any other metadata. */
+  connect(): void
+  /** Adds an RPC service. The data plane accepts all of the agent's RPC connections. */
+  serve(prefix: string, service: Partial<Service>): void
+}
+
+/** Provided by the feature that protects the agent's API and its traffic. */
+export interface SecurityProvider {
+  openAccessControl(startup: StartupContext): Promise<AccessControl>
+  openCertificate(startup: StartupContext): Promise<Certificate>
+  openEncryption(startup: StartupContext): Promise<TransportEncryption>
+  /** Returns which side has a keyring, or undefined if both or neither have one. */
+  detectOneSidedEncryption(
+    seed: Address,
+    cluster: string,
+    hasKeys: boolean,
+  ): Promise<KeyringOwner | undefined>
+}
+
+export interface TransportEncryption {
+  readonly cipher: TransportCipher
+  readonly counters: readonly Counter[]
+  start(host: Host): void
+  /** Returns for each seed whether it has this node's key, or undefined if it does not respond. */
+  probeSeeds(seeds: readonly Address[]): Promise<(boolean | undefined)[]>
+  /** Resolves when a seed accepts this node's key, or none rejects it. */
+  waitUntilKeyAccepted(seeds: readonly Address[]): Promise<unknown>
+  /** Waits while the seed rejects this node's key, and returns whether it did. */
+  waitIfRejectedBy(seed: Address): Promise<boolean>
+}
+
+/** What route handlers read: the kernel's state, and through `features` that of the features. */
+export interface AgentSources extends ApiSources {
+  readonly features: FeatureSet
+}
+
+/** A line of the feature list. */
+export interface FeatureEntry {
+  /** The feature's folder in `src/features`. */
+  readonly name: string
+  /** The features that it imports. They must come earlier in the list, and be always on. */
+  readonly requires?: readonly string[]
+  /** The feature is on if one of these settings is in use. By default it is always on. */
+  readonly enabledBy?: readonly (keyof Configuration)[]
+  load(): Promise<{ readonly feature: Feature }>
+}
+
+/** The features of one agent. */
+export interface FeatureSet {
+  /** The features that are on, in the order of the list. */
+  readonly enabled: readonly Feature[]
+  /** Their states, in the same order. */
+  readonly states: readonly FeatureState[]
+  /** Returns a feature's state, or undefined if the feature is off. */
+  find<State extends FeatureState>(feature: Feature<State>): State | undefined
+  /** Returns the state of a feature that is on. */
+  get<State extends FeatureState>(feature: Feature<State>): State
+  /** Imports the features that are off. They are never opened. */
+  loadDisabled(): Promise<readonly Feature[]>
+}

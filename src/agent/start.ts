@@ -1,0 +1,409 @@
+/**
+ * Starts an agent: one node together with its sockets, data directory, API and features. Components
+ * are opened in the order that leaves the least behind on failure. Each registers its teardown in a
+ * scope, which runs when the agent stops or a later step fails.
+ */
+import { randomUUID } from 'node:crypto'
+import { rm } from 'node:fs/promises'
+import { splitAddress } from '../base/address.js'
+import { describeSteps } from '../base/advice.js'
+import { errorMessage } from '../base/error-details.js'
+import type { Address, Millis } from '../base/machine.js'
+import { command, msg, setting, type MessageText } from '../base/message.js'
+import { Node } from '../cluster/node.js'
+import { setSha256Implementation } from '../cluster/record/digest.js'
+import type { Finding } from '../cluster/reports/finding.js'
+import type { AgentCore, AgentOptions } from './agent-interface.js'
+import { openConfiguredApi } from './api/open-api.js'
+import type { Configuration } from './configuration/configuration.js'
+import {
+  createMessageStyle,
+  isExplicitlySet,
+  renderErrorForOrigins,
+} from './configuration/origins.js'
+import { checkReplaceSetting } from './configuration/replace-setting.js'
+import { checkPlacementUnchanged, getNodeName } from './configuration/ring-placement.js'
+import type { OpenedDataDirectory } from './disk/data-directory.js'
+import { openWithLegacyNames } from './disk/legacy-names.js'
+import { readLogIdentity } from './disk/node-manifest.js'
+import { hasEngineIdFile } from './disk/rows-directory.js'
+import { checkStorageSettings } from './disk/storage-settings.js'
+import { adaptLogger, logMessage, silentLog, withStyle, type Log } from './events/log.js'
+import { OperatorError } from './failure.js'
+import type {
+  FeatureEntry,
+  Host,
+  LocalNode,
+  NodeMachine,
+  SecurityProvider,
+  StartupContext,
+  TransportEncryption,
+} from './feature.js'
+import { checkApiExposure } from './health/unauthenticated-api.js'
+import {
+  checkBootstrapIsSafe,
+  createEmptyDirectoryFinding,
+  findMemberOfPreviousRing,
+} from './joining/bootstrap-guard.js'
+import {
+  checkKeyringNotLost,
+  ensureKeyring,
+  hasBootstrapOptions,
+  resolveBootstrapOptions,
+} from './joining/bootstrap-options.js'
+import {
+  discoverLocalPeers,
+  usesDefaultBind,
+  withFreeDataDirectory,
+  withFreePort,
+  type LocalPeers,
+} from './joining/local-discovery.js'
+import { LoadedFeatures } from './loaded-features.js'
+import { resolveAdvertisedAddress, splitValidAddress } from './net/advertised-address.js'
+import { identifyNodeAt, queryPeersForIdentity } from './net/identity-check.js'
+import { systemResolver } from './net/seeds.js'
+import { bindSockets, type BoundSockets } from './net/sockets.js'
+import { AgentTransport } from './net/transport.js'
+import { createIdentityInUseError } from './process/fatal.js'
+import { maintainHealthFile } from './process/health-file.js'
+import { checkServer, prepareGracefulShutdown, type HttpServer } from './process/server-shutdown.js'
+import { stopOnSignals } from './process/signals.js'
+import { RunningAgent, type AgentScopes } from './running-agent.js'
+import { machineClock, readBothClocks } from './system/clock.js'
+import { deferred } from './system/deferred.js'
+import { createSystemRandom, sha256 } from './system/entropy.js'
+import { Scope } from './system/scope.js'
+
+/** How long to wait for the last writes of the node and its features. */
+const FLUSH_TIMEOUT_MS: Millis = 5000
+
+/**
+ * Starts an agent with the given features, and adds their facades to it.
+ *
+ * @throws {OperatorError} if the agent cannot start. Nothing is left open in that case.
+ */
+export async function startAgent(
+  entries: readonly FeatureEntry[],
+  requested: Configuration,
+  options: AgentOptions,
+): Promise<AgentCore> {
+  // JavaScript callers have no type check and may pass raw settings by mistake.
+  if (!isConfiguration(requested))
+    throw new TypeError(
+      'runAgent expects the result of configurationOf: runAgent(configurationOf({ ... }))',
+    )
+  try {
+    return await withFreeDataDirectory(requested, (configuration) =>
+      runStartupSteps(entries, configuration, options),
+    )
+  } catch (error) {
+    throw renderErrorForOrigins(requested.origins, error)
+  }
+}
+
+function isConfiguration(value: unknown): value is Configuration {
+  return typeof value === 'object' && value !== null && 'origins' in value
+}
+
+async function runStartupSteps(
+  entries: readonly FeatureEntry[],
+  requested: Configuration,
+  options: AgentOptions,
+): Promise<AgentCore> {
+  const { resolver = systemResolver, misread = {} } = options
+  const shared = options.log === undefined ? silentLog : adaptLogger(options.log)
+  const logIdentity = await readLogIdentity(requested)
+  const log = withStyle(
+    shared.child?.(logIdentity) ?? shared,
+    createMessageStyle(requested.origins),
+  )
+  if (options.server !== undefined) checkServer(options.server)
+  const warn = (text: MessageText): void => logMessage(log, 'warn', text)
+  let hasStarted = false
+  const scopes = createScopes(log, () => hasStarted)
+  const onFailedStart = (undo: () => unknown): void =>
+    scopes.files.defer(() => (hasStarted ? undefined : undo()))
+  try {
+    const bootstrap = hasBootstrapOptions(requested)
+      ? await resolveBootstrapOptions(requested)
+      : undefined
+    const initial = bootstrap?.configuration ?? requested
+    const features = await LoadedFeatures.load(entries, initial)
+    const security = features.enabled.find((feature) => feature.security)?.security
+    const bound = await bindNodeSockets(initial)
+    const transport = new AgentTransport(bound)
+    scopes.node.defer(() => transport.close())
+    const address = await resolveAdvertisedAddress(initial, bound, resolver, (text) =>
+      logMessage(log, 'info', text),
+    )
+    const host = deferred<Host>()
+    const { access, api } = await openListeners(features, security, host.promise, {
+      configuration: initial,
+      log,
+      scope: scopes.listeners,
+    })
+
+    const { opened, configuration: withStoredNames } = await openWithLegacyNames(
+      initial,
+      misread,
+      warn,
+    )
+    onFailedStart(() => opened.database.close())
+    const removeOnFailure = (path: string): void =>
+      onFailedStart(async () => {
+        // Keep the files of a storage engine that this start has initialized.
+        if (opened.restored !== null || !hasEngineIdFile(withStoredNames.dataDir))
+          await rm(path, { recursive: true, force: true })
+      })
+    // The directory is removed while it is still locked, so no other process can have written to it.
+    if (opened.wasCreated) removeOnFailure(withStoredNames.dataDir)
+    // Register for local discovery only after locking the data directory. Otherwise other agents
+    // could wait for one that never starts to bootstrap the ring.
+    const neighbours =
+      !bootstrap && usesLocalDiscovery(initial)
+        ? await discoverLocalPeers(initial.cluster, address)
+        : undefined
+    scopes.files.defer(() => neighbours?.unregister())
+    const withSeeds = neighbours
+      ? withNeighboursAsSeeds(neighbours, withStoredNames)
+      : withStoredNames
+    const configuration = bootstrap
+      ? await ensureKeyring({ ...bootstrap, configuration: withSeeds }, opened, {
+          warn,
+          onKeyringCreated: removeOnFailure,
+        })
+      : withSeeds
+    checkKeyringNotLost(configuration, opened, warn)
+    checkPlacementUnchanged(configuration, address, opened)
+    const ignoredReplace = checkReplaceSetting(configuration, opened)
+    if (ignoredReplace !== undefined)
+      logMessage(
+        log,
+        'warn',
+        msg`${ignoredReplace.reason}. ${describeSteps(ignoredReplace.steps)}`,
+        ignoredReplace.steps,
+      )
+    checkApiExposure(api?.address ?? '', configuration, opened)
+
+    const startup = { configuration, log, scope: scopes.storage }
+    const encryption = await openEncryption(security, startup)
+    const bootstrapObstacle =
+      opened.restoredRing.record === null && configuration.seeds.length === 0
+        ? await findBootstrapObstacle(configuration, address, transport, encryption, log)
+        : undefined
+    if (encryption !== undefined) transport.setCipher(encryption.cipher)
+    await checkNoDuplicateInstance(configuration, opened, address, bound, transport)
+    const self = createLocalNode(configuration, opened, address)
+    logIdentity.name = self.name
+    // A getter, because an ephemeral node can change its host ID while running.
+    Object.defineProperty(logIdentity, 'hostId', { get: () => self.node.self })
+    let machine: NodeMachine = self.node
+    for (const feature of features.enabled)
+      machine = (await feature.wrapNode?.(self, startup)) ?? machine
+    checkStorageSettings(configuration, opened, self.hostId, options.storage !== undefined)
+
+    const agent = new RunningAgent({
+      ...self,
+      ...{ configuration, options, log, resolver, scopes, features, machine, opened },
+      ...{ address, transport, encryption, access, api, bootstrapObstacle },
+    })
+    for (const feature of features.enabled)
+      if (feature.open !== undefined) features.setState(feature, await feature.open(agent))
+    for (const { facade = {} } of features.states)
+      Object.defineProperties(agent, Object.getOwnPropertyDescriptors(facade))
+    host.resolve(agent)
+    try {
+      agent.start()
+      hasStarted = true
+      if (options.signals !== false)
+        stopOnSignals(agent, createServerShutdown(agent, options.server))
+    } catch (error) {
+      await agent.stop('now')
+      throw error
+    }
+    if (configuration.healthFile !== '')
+      void maintainHealthFile(configuration.healthFile, agent, warn)
+    return agent
+  } catch (error) {
+    await scopes.root.close()
+    throw error
+  }
+}
+
+/** Creates the stages of the agent's teardown. The last one closes first. */
+function createScopes(log: Log, hasStarted: () => boolean): AgentScopes {
+  const root: Scope = new Scope(machineClock, (error) => {
+    const cause = errorMessage(error)
+    if (!root.isClosed) log.say('error', `A background task failed: ${cause}`)
+    else if (hasStarted()) log.say('error', `Error during shutdown: ${cause}`)
+    else log.say('warn', `Cleanup after the failed start also failed: ${cause}`)
+  })
+  return {
+    root,
+    files: root.child(),
+    // A component that hangs, such as a custom storage engine, must not block the shutdown.
+    storage: root.child(FLUSH_TIMEOUT_MS),
+    node: root.child(),
+    features: root.child(),
+    listeners: root.child(),
+  }
+}
+
+/** Opens the API, and then the ports of the features. Their requests wait for `host`. */
+async function openListeners(
+  features: LoadedFeatures,
+  security: SecurityProvider | undefined,
+  host: Promise<Host>,
+  startup: StartupContext,
+) {
+  const { configuration, scope } = startup
+  const servesHttp = configuration.api !== 'off' || splitAddress(configuration.consul) !== undefined
+  const needsTokens = servesHttp && configuration.tokensFile !== ''
+  const access = needsTokens ? await security?.openAccessControl(startup) : undefined
+  scope.defer(() => access?.close())
+  const context = { ...startup, access, host }
+  const api = await openConfiguredApi(context, security)
+  scope.deferTask(() => api?.close())
+  for (const feature of features.enabled)
+    if (feature.listen !== undefined) features.setState(feature, await feature.listen(context))
+  return { access, api }
+}
+
+/**
+ * Returns a shutdown function that drains the application's services first, so that load balancers
+ * stop routing to the server before it stops accepting connections.
+ */
+function createServerShutdown(
+  agent: RunningAgent,
+  server: HttpServer | undefined,
+): (() => Promise<void>) | undefined {
+  if (server === undefined) return undefined
+  const finishRequests = prepareGracefulShutdown(server)
+  return () => agent.withdraw().then(finishRequests)
+}
+
+/**
+ * Binds to the `bind` address if one is configured, otherwise to the default port or the next free
+ * one.
+ */
+function bindNodeSockets(configuration: Configuration): Promise<BoundSockets> {
+  const [host, port] = splitValidAddress(configuration.bind)
+  return usesDefaultBind(configuration)
+    ? withFreePort(port, (free) => bindSockets(host, free))
+    : bindSockets(host, port)
+}
+
+/**
+ * Uses the agents discovered on this machine as seeds. Every instance of an application may set
+ * `expect: 1`, so only the first keeps it and bootstraps a ring, which the others join.
+ */
+function withNeighboursAsSeeds(
+  { seeds, isFirst }: LocalPeers,
+  configuration: Configuration,
+): Configuration {
+  const expect = isFirst || configuration.expect !== 1 ? configuration.expect : 0
+  return Object.freeze({ ...configuration, seeds, expect })
+}
+
+/**
+ * Whether to discover other agents on this machine: true if neither an address nor seeds are
+ * configured.
+ */
+function usesLocalDiscovery(configuration: Configuration): boolean {
+  return usesDefaultBind(configuration) && !isExplicitlySet(configuration.origins, 'seeds')
+}
+
+/**
+ * Returns the reason, if any, why an agent without seeds must not bootstrap a ring.
+ *
+ * @throws {OperatorError} if `new` is set but bootstrapping is unsafe
+ */
+async function findBootstrapObstacle(
+  configuration: Configuration,
+  address: Address,
+  transport: AgentTransport,
+  encryption: TransportEncryption | undefined,
+  log: Log,
+): Promise<Finding | undefined> {
+  if (configuration.new)
+    await checkBootstrapIsSafe(
+      configuration,
+      address,
+      transport,
+      encryption?.cipher,
+      (reason, steps) => logMessage(log, 'warn', msg`${reason}. ${describeSteps(steps)}`, steps),
+    )
+  const member = await findMemberOfPreviousRing(configuration, address)
+  return member === undefined ? undefined : createEmptyDirectoryFinding(member, configuration)
+}
+
+/**
+ * Returns undefined if the agent does not encrypt.
+ *
+ * @throws {OperatorError} if the keyring is required but missing, or cannot be read
+ */
+async function openEncryption(
+  security: SecurityProvider | undefined,
+  startup: StartupContext,
+): Promise<TransportEncryption | undefined> {
+  const { keyring, encryption } = startup.configuration
+  if (keyring === '' && encryption !== 'auto' && encryption !== 'off')
+    throw new OperatorError(
+      'keyring.none',
+      msg`${setting('encryption', encryption)} requires a keyring.`,
+      msg`Create one with ${command('key new')}, and set ${setting('keyring', 'FILE')}.`,
+    )
+  if (keyring === '' || encryption === 'off') return undefined
+  return security?.openEncryption(startup)
+}
+
+/**
+ * Checks that this node is not already running from a copy of its data directory. Probes the node's
+ * previous address and the address that its peers have for it.
+ *
+ * @throws {OperatorError} identity.in-use
+ */
+async function checkNoDuplicateInstance(
+  configuration: Configuration,
+  { restored, manifest }: OpenedDataDirectory,
+  address: Address,
+  { host }: BoundSockets,
+  transport: AgentTransport,
+): Promise<void> {
+  if (restored === null) return
+  const { cluster, dataDir, seeds } = configuration
+  const { hostId, members, seen } = restored
+  const others = [...seeds, ...members.map(({ identity }) => identity.address)]
+  const name = getNodeName(configuration) || hostId.slice(0, 8)
+  const knownToPeers = await queryPeersForIdentity(
+    others,
+    { hostId, name, address },
+    cluster,
+    transport,
+  )
+  for (const candidate of new Set([manifest?.address, knownToPeers?.address])) {
+    if (candidate === undefined || candidate === address) continue
+    const occupant = await identifyNodeAt(candidate, cluster, host, transport.datagrams.cipher)
+    if (occupant?.hostId === hostId) throw createIdentityInUseError(dataDir, seen, occupant)
+  }
+}
+
+function createLocalNode(
+  configuration: Configuration,
+  opened: OpenedDataDirectory,
+  address: Address,
+): LocalNode {
+  setSha256Implementation(sha256)
+  const { cluster, dc, rack, tokens, gossip, expect, replace, ring } = configuration
+  const { lockTtl, ephemeral } = configuration
+  const { restored, restoredRing } = opened
+  const hostId = restored?.hostId ?? randomUUID()
+  const name = getNodeName(configuration) || hostId.slice(0, 8)
+  const identity = { cluster, hostId, name, address, dc, rack, tokens }
+  const keepsData = configuration.kv || configuration.ownData
+  const role = { expect, replaces: replace, ephemeral, keepsData, lockTtl }
+  const ringOptions = { ...role, ringSettings: ring, restoredRing }
+  const { wall, now } = readBothClocks()
+  const environment = { settings: gossip, restored, wall, random: createSystemRandom() }
+  return { node: new Node({ ...identity, ...ringOptions, ...environment }, now), hostId, name }
+}

@@ -1,0 +1,79 @@
+/** Messages between the instances of an application, and the URLs of those instances. */
+import type { Feature, FeatureState, Host } from '../../agent/feature.js'
+import { openApplicationRpc, type ApplicationRpc } from './agent/application-rpc.js'
+import { APPLICATION_METADATA_KEY, decodeApplicationMetadata } from './agent/channel-codec.js'
+import { ChannelError } from './agent/channel-error.js'
+import { Channels, type ChannelOptions, type ProgramChannel } from './agent/channels.js'
+import { publishServerUrl } from './agent/server-url.js'
+
+/** The members of `Agent` through which application instances reach each other. */
+export interface ChannelsFacade {
+  /**
+   * Opens a channel for messages between the application instances that open the same name.
+   * Channels work without a ring.
+   *
+   * @throws {ChannelError}
+   */
+  channel(name: string, options?: ChannelOptions): ProgramChannel
+  /**
+   * The HTTP URL of this application, such as http://10.0.0.5:8080. Other instances see it as this
+   * node's `url`. The option `server` sets it automatically.
+   */
+  url: string | undefined
+}
+
+interface ChannelsState extends FeatureState {
+  /** Returns the RPC between application instances, which is opened on first use. */
+  getRpc(): ApplicationRpc
+}
+
+export const feature: Feature<ChannelsState> = { open: openChannels }
+
+function openChannels(host: Host): ChannelsState {
+  const { node, owners, scope, options } = host
+  let rpc: ApplicationRpc | undefined
+  let channels: Channels | undefined
+  scope.defer(() => {
+    channels?.close()
+    void rpc?.close()
+  })
+  const getRpc = (): ApplicationRpc => (rpc ??= openApplicationRpc(host))
+  const getChannels = (): Channels =>
+    (channels ??= new Channels({
+      get hostId() {
+        return node.self
+      },
+      rpc: getRpc(),
+      endpoint: (hostId) => owners.findNode(hostId),
+      getMetadata: (key) => node.said(key),
+      publish: (key, value) => host.publish(key, value),
+      subscribe: (listener) => host.subscribe(listener),
+      warn: (text) => host.log.say('warn', text),
+    }))
+  const facade: ChannelsFacade = {
+    channel(name, channelOptions) {
+      if (host.isStopping) throw new ChannelError('channel.closed', 'This agent is stopping.')
+      return getChannels().channel(name, channelOptions)
+    },
+    get url() {
+      return channels?.url
+    },
+    set url(url) {
+      getChannels().url = url
+    },
+  }
+  return {
+    facade,
+    getRpc,
+    start() {
+      if (options.server !== undefined) publishServerUrl(options.server, host.address, facade)
+    },
+    getMemberUrls: () =>
+      new Map(
+        [...node.said(APPLICATION_METADATA_KEY)].map(([hostId, bytes]) => [
+          hostId,
+          decodeApplicationMetadata(bytes)?.url ?? '',
+        ]),
+      ),
+  }
+}

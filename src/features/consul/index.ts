@@ -1,0 +1,70 @@
+/** The Consul-compatible API, and the history of the databases that Patroni manages with it. */
+import { OperatorError } from '../../agent/failure.js'
+import type { Handlers } from '../../agent/api/route-handler.js'
+import type { Feature, FeatureState, Host } from '../../agent/feature.js'
+import { isBeyondLoopback, isUnauthenticatedApi } from '../../agent/health/unauthenticated-api.js'
+import { splitValidAddress } from '../../agent/net/advertised-address.js'
+import { msg, setting } from '../../base/message.js'
+import { feature as locksFeature } from '../locks/index.js'
+import { feature as servicesFeature } from '../services/index.js'
+import type { ConsulListener, ConsulSources } from './agent/listener.js'
+
+interface ConsulState extends FeatureState {
+  readonly listener: ConsulListener
+}
+
+/** End of the warning logged if other hosts can reach the API, which does not support HTTPS. */
+const PLAIN_HTTP_WARNING =
+  'accepts API tokens over plain HTTP, so they can be read on the network. ' +
+  'Bind it to 127.0.0.1 and point each Patroni at its local agent.'
+
+export const feature: Feature<ConsulState> = {
+  async listen({ configuration, log, scope, access, host: started }) {
+    const [host, port] = splitValidAddress(configuration.consul)
+    const { openConsul } = await import('./agent/listener.js')
+    const listener = await openConsul({ host, port }, started.then(createConsulSources), access)
+    scope.deferTask(() => listener.close())
+    const { address } = listener
+    if (access !== undefined && isBeyondLoopback(address))
+      log.say('warn', `The Consul-compatible API at ${address} ${PLAIN_HTTP_WARNING}`)
+    if (isUnauthenticatedApi(address, configuration) && !configuration.apiOpen)
+      throw new OperatorError(
+        'consul.open',
+        `The Consul-compatible API at ${address} has no authentication: ` +
+          'anyone who can reach it could change the PostgreSQL primary.',
+        msg`Bind it to 127.0.0.1 and point each Patroni at its local agent, or set
+          ${setting('tokensFile')}.`,
+      )
+    return { listener, listeners: listener.posts }
+  },
+
+  // The history is stored by the lock voters, so an agent can serve it without the listener.
+  async routes(sources) {
+    const { readPrimaryTerms } = await import('./agent/consul-store.js')
+    const history = await import('./agent/database-history.js')
+    const { locks } = sources.features.get(locksFeature)
+    const withTerms = { ...sources, primaries: () => readPrimaryTerms(locks) }
+    const handlers: Partial<Handlers> = {
+      'GET /v1/databases': () => history.serveDatabaseHistories(withTerms),
+      'GET /v1/databases/:name': ({ names }) => history.serveDatabaseHistory(names.name, withTerms),
+    }
+    return [{ handlers }]
+  },
+
+  findings({ features }, { found }) {
+    const outage = found.find(({ code }) => code === 'locks.frozen' || code === 'locks.resting')
+    return features.get(feature).listener.findUnwritableDatabases(outage)
+  },
+}
+
+function createConsulSources(host: Host): ConsulSources {
+  const { sources, findings } = host
+  return {
+    ...sources,
+    locks: sources.features.get(locksFeature).locks,
+    services: sources.features.get(servicesFeature).services,
+    reportNewPrimary: (details) => host.emit('database.primary', details),
+    reportPatroniStoreFull: (finding) =>
+      finding === undefined ? findings.clear('databases.full') : findings.report(finding),
+  }
+}

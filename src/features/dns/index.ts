@@ -1,0 +1,23 @@
+/** Answers DNS queries for the cluster's services and nodes. */
+import { splitValidAddress } from '../../agent/net/advertised-address.js'
+import type { Feature } from '../../agent/feature.js'
+import { feature as servicesFeature } from '../services/index.js'
+
+export const feature: Feature = {
+  async listen({ configuration, host: started, scope }) {
+    const zoneData = started.then(async ({ sources }) => {
+      const { known } = sources.features.get(servicesFeature).services
+      await known.warmedUp
+      return {
+        zone: configuration.dnsZone.toLowerCase(),
+        getInstances: (service: string) => known.getInstances(service),
+        getNodeHost: (node: string) => known.getNodeHost(node),
+      }
+    })
+    const [host, port] = splitValidAddress(configuration.dns)
+    const { openDns } = await import('./agent/server.js')
+    const server = await openDns({ host, port }, zoneData)
+    scope.defer(() => server.close())
+    return { listeners: server.listeners }
+  },
+}

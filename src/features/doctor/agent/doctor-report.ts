@@ -1,0 +1,36 @@
+/** `GET /v1/doctor` */
+import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.js'
+import type { AgentSources } from '../../../agent/feature.js'
+import { toApiStep } from '../../../base/advice.js'
+import { summarizeImpact } from '../../../cluster/reports/impact.js'
+import { assessOutage } from '../../../cluster/reports/outage.js'
+import { countAllRanges } from '../../../cluster/reports/range-counts.js'
+import { computeFailureTolerance } from '../../../cluster/reports/stop-safety.js'
+
+/** Reports the current findings, and how many further node failures the ring can tolerate. */
+export function createDoctorReport(sources: AgentSources) {
+  const [view, ring] = [sources.view(), sources.ring()]
+  const findings = collectFindings(sources, view, ring).map((each) => {
+    return { ...each, steps: each.steps.map(toApiStep) }
+  })
+  const record = ring.current?.record
+  const reserve = record && computeFailureTolerance(record, view, ring, getRecentActivity(sources))
+  const away = record && assessOutage(record, view, ring)
+  return {
+    well: findings.every(({ grave }) => !grave),
+    impact: summarizeImpact(findings),
+    ranges:
+      record && away
+        ? countAllRanges(record, new Set([...away.down, ...away.rejectingWrites]))
+        : null,
+    findings,
+    mayFail: reserve?.mayFail ?? null,
+    removalLoses: away !== undefined && away.lacking !== 'nothing',
+    needed: view.members
+      .filter(({ liveness, gone }) => liveness !== 'down' && gone === null)
+      .flatMap(({ name, hostId }) => {
+        const reasons = reserve?.needed.get(hostId)
+        return reasons === undefined ? [] : [{ name, hostId, reasons }]
+      }),
+  }
+}

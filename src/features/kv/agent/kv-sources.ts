@@ -1,0 +1,19 @@
+/** What the routes for rows read. */
+import type { ApiSources } from '../../../agent/api/sources.js'
+import type { RepairNow } from '../core/repair/repair-now.js'
+import type { StoreReplica } from '../core/repair/store-replica.js'
+import type { KeyValue } from '../core/requests/key-value.js'
+import type { Snapshots } from '../core/streaming/snapshots.js'
+
+export interface RowStores {
+  /** Absent without --kv. */
+  readonly kv?: KeyValue | undefined
+  /** Reads all rows of the cluster. Absent without --kv. */
+  readonly snapshots?: Snapshots | undefined
+  /** The external store that this agent serves. Absent without --own-data. */
+  readonly ownStore?: StoreReplica | undefined
+  /** Starts repair ahead of schedule. Absent if the agent stores no rows. */
+  readonly triggerRepair?: RepairNow['triggerRepair'] | undefined
+}
+
+export type KvSources = ApiSources & RowStores

@@ -1,0 +1,54 @@
+/** The routes for rows, snapshots, repair and external stores. */
+import { findReasonNotInRing } from '../../../agent/api/changes.js'
+import { errorResponse, noRingResponse } from '../../../agent/api/error-response.js'
+import { HttpResponse } from '../../../agent/api/http-response.js'
+import type { Handlers } from '../../../agent/api/route-handler.js'
+import type { Throughput } from '../../../agent/api/throughput.js'
+import type { RouteSet } from '../../../agent/feature.js'
+import { command, msg, setting } from '../../../base/message.js'
+import { getKeyspaceLabel, getNodeName } from '../../../cluster/record/record.js'
+import { createExternalStoreHandlers } from './external-store-handlers.js'
+import { createKvHandlers } from './kv-handlers.js'
+import type { KvSources } from './kv-sources.js'
+import { serveSnapshot } from './snapshot-handlers.js'
+
+export function createKvRoutes(sources: KvSources, throughput: Throughput): RouteSet[] {
+  const handlers: Partial<Handlers> = {
+    ...createKvHandlers(sources, throughput),
+    'POST /v1/repair': ({ body: { keyspace } }) => triggerRepair(keyspace, sources),
+    'GET /v1/snapshot': ({ query }) =>
+      serveSnapshot(sources, query.partial === 'true', query.short === 'true'),
+  }
+  return [{ handlers }, createExternalStoreHandlers(sources)]
+}
+
+/** Starts repair of one keyspace, or of all, ahead of schedule. */
+async function triggerRepair(name: string | undefined, sources: KvSources): Promise<HttpResponse> {
+  if (sources.triggerRepair === undefined) {
+    const next = msg`Send the request to an agent started with ${setting('kv')} or
+      ${setting('externalData')}.`
+    return errorResponse(
+      409,
+      'repair.none',
+      'This agent stores no data, so it cannot run repair.',
+      next,
+    )
+  }
+  const record = sources.record()?.record
+  if (record === undefined)
+    return noRingResponse('there is nothing to repair', findReasonNotInRing(sources)?.steps)
+  const keyspace = record.keyspaces.find((each) => each.name === name)
+  if (name !== undefined && keyspace === undefined) {
+    const message = `Unknown keyspace ${JSON.stringify(name)}.`
+    return errorResponse(
+      404,
+      'repair.no-keyspace',
+      message,
+      msg`List the keyspaces with
+      ${command('keyspace list')}.`,
+    )
+  }
+  const { told, silent } = await sources.triggerRepair(keyspace && getKeyspaceLabel(keyspace))
+  const nameOf = (hostId: string): string => getNodeName(record, hostId)
+  return new HttpResponse(202, { told: told.map(nameOf), silent: silent.map(nameOf) })
+}

@@ -1,0 +1,167 @@
+/** Locks and leader election, for the application and for API clients. */
+import { adviseStopAndFreshStart } from '../../agent/configuration/rejoin-advice.js'
+import type { Feature, FeatureState, Host } from '../../agent/feature.js'
+import { monotonic, wallTime } from '../../agent/system/clock.js'
+import { describeValue } from '../../base/describe-value.js'
+import { isLockEvent, type LockEvent } from '../../cluster/locks/lock-event.js'
+import { hasFeature } from '../../cluster/record/features.js'
+import { createFinding } from '../../cluster/reports/finding.js'
+import { collectSelfReportedFindings } from '../../cluster/reports/findings-metadata.js'
+import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
+import { AgentLocks, type Lock, type LockOptions } from './agent/locks.js'
+import { ReleaseOnExit } from './agent/release-on-exit.js'
+
+/** The members of `Agent` for locks and leader election. */
+export interface LocksFacade {
+  /**
+   * Acquires a cluster-wide lock. `await using` needs TypeScript or Node 24; otherwise call
+   * `lock.release()` in a `finally` block.
+   *
+   * @example
+   *   await using lock = await agent.lock('doc:17', { wait: 2000 })
+   *   console.log(`holding the lock on document 17 with fencing token ${lock.token}`)
+   *
+   * @throws {LockError} if the lock is not acquired in time. If `signal` aborts, throws its reason.
+   */
+  lock(name: string, options?: LockOptions): Promise<Lock>
+  /**
+   * Campaigns for leadership while the agent runs, and calls `run` each time it is elected. At most
+   * one process is the leader at a time. The `signal` passed to `run` aborts before another leader
+   * is elected, and this process campaigns again only after `run` has finished. If `run` returns on
+   * its own, this process steps down and campaigns again after a second.
+   *
+   * If `run` throws, the lock is released and the promise rejects with that error. Errors thrown
+   * after its `signal` has aborted are ignored. The promise resolves once `options.signal` aborts or
+   * the agent stops, and `run` has finished.
+   *
+   * @example
+   *   await agent.lead('nightly', async ({ token, signal }) => {
+   *     while (!signal.aborted) {
+   *       console.log(`the only timer of the cluster, with token ${token}`)
+   *       await sleep(60_000, undefined, { signal })
+   *     }
+   *   })
+   */
+  lead(name: string, run: LeaderRun, options?: LeadOptions): Promise<void>
+}
+
+interface LocksState extends FeatureState {
+  readonly locks: AgentLocks
+}
+
+/** The note is shown to others who wait for the lock. */
+const DEFAULT_LOCK_NOTE = `pid ${process.pid}`
+/** Limit on the lock names listed as being released if the agent stops. */
+const MAX_LISTED_LOCKS = 10
+
+export const feature: Feature<LocksState> = {
+  open: openLocks,
+
+  async routes(sources) {
+    const { locks } = sources.features.get(feature)
+    const { createLockHandlers } = await import('./agent/lock-clients.js')
+    const { createLockReportHandlers } = await import('./agent/lock-reports.js')
+    return [createLockHandlers(locks, sources), createLockReportHandlers(locks)]
+  },
+
+  metrics({ features }, report) {
+    const { locks } = features.get(feature)
+    report('locks_held', locks.size)
+    report('locks_granted', locks.counts.granted)
+    report('locks_lost', locks.counts.lost)
+  },
+}
+
+function openLocks(host: Host): LocksState {
+  const { node, findings, scope } = host
+  const locks = new AgentLocks({
+    command: (command) => host.command(command),
+    heldUntil: () => node.locksHeldUntil,
+    record: () => node.namedRecord?.record,
+    explainNotJoined: () => host.explainNoRing(),
+    explainGracePeriod: () =>
+      collectSelfReportedFindings(node.view(monotonic())).find(
+        ({ code }) => code === 'locks.resting',
+      ),
+    warn: (text) => host.log.say('warn', text),
+  })
+  const releaseOnExit = new ReleaseOnExit(() =>
+    node
+      .lastWords()
+      .flatMap(
+        ({ to, bytes }) => host.transport.datagrams.prepareDetachedDatagram(to, bytes) ?? [],
+      ),
+  )
+  // Not deferred, so that holders lose their locks before the features that use locks close.
+  scope.signal.addEventListener('abort', () => {
+    locks.close()
+    releaseOnExit.disable()
+  })
+
+  /** Notifies lock holders first. Only lost locks are emitted as agent events. */
+  const onLockEvent = (event: LockEvent): void => {
+    if (event.kind === 'lock.muted') return updateStaleDiskFinding(host)
+    if (event.kind === 'lock.resting')
+      return event.left === 0
+        ? findings.clear('locks.resting')
+        : findings.report(
+            createFinding('locks.resting', { resetAt: wallTime(), until: wallTime() + event.left }),
+          )
+    // Prepare the release on exit first, because the process may die as soon as the application has
+    // the lock.
+    if (event.kind === 'lock.granted') {
+      if (locks.hasClients || host.configuration.keepLocks) releaseOnExit.disable()
+      else releaseOnExit.handleGrant()
+    }
+    locks.handleEvent(event)
+    if (event.kind !== 'lock.lost' || host.isStopping) return
+    const { name, token, why } = event
+    host.emit(event.kind, { name, token, why })
+  }
+
+  return {
+    locks,
+    facade: createFacade(host, locks),
+    start: () => updateStaleDiskFinding(host),
+    onEvent(event) {
+      if (isLockEvent(event)) onLockEvent(event)
+      const { kind } = event
+      if (kind === 'ring.changed') updateStaleDiskFinding(host)
+      if (kind === 'ring.changed' || kind === 'member.up' || kind === 'self.reborn')
+        releaseOnExit.updateDatagrams()
+    },
+    // The prepared release must be encrypted with the current key.
+    onKeysChanged: () => releaseOnExit.updateDatagrams(),
+    drain: () => locks.shutDown(),
+    getHeldLocks: () => ({ count: locks.size, names: locks.listHeldNames(MAX_LISTED_LOCKS) }),
+  }
+}
+
+function createFacade(host: Host, locks: AgentLocks): LocksFacade {
+  return {
+    lock(name, options) {
+      host.expectRing()
+      return locks.lock(name, { note: DEFAULT_LOCK_NOTE, ...options })
+    },
+    async lead(name, run, options) {
+      // Validate now: `run` is called only after election, when an error could no longer be traced
+      // to this call.
+      if (typeof run !== 'function')
+        throw new TypeError(`The callback of lead() must be a function, not ${describeValue(run)}`)
+      host.expectRing()
+      return lead(locks, name, run, { note: DEFAULT_LOCK_NOTE, ...options })
+    },
+  }
+}
+
+/**
+ * Reports a stale disk that keeps this node from voting on locks, unless the ring can replace the
+ * voter automatically.
+ */
+function updateStaleDiskFinding({ node, findings, configuration }: Host): void {
+  const record = node.namedRecord?.record
+  const isReplaceable = hasFeature(record?.features ?? 0, 'staleLockVoterReplacement')
+  if (node.lockStanding?.muted !== true || isReplaceable) return findings.clear('locks.old-disk')
+  const steps = adviseStopAndFreshStart(configuration, record, node.self)
+  findings.report(createFinding('locks.old-disk', {}, steps))
+}

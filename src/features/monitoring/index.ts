@@ -1,0 +1,58 @@
+/** Exposes the metrics of the kernel and of all features to Prometheus. */
+import { HttpResponse } from '../../agent/api/http-response.js'
+import type { Handlers } from '../../agent/api/route-handler.js'
+import type { Feature } from '../../agent/feature.js'
+import { isLoopback } from '../../base/address.js'
+import type { MetricRegistry } from './agent/metrics.js'
+import { listScrapeTargets } from './agent/scrape-targets.js'
+
+/** The members of `Agent` that export its metrics. */
+export interface MonitoringFacade {
+  /**
+   * Returns the text of `GET /metrics`, without request latencies, to append to the application's
+   * own metrics. It also works if the API is disabled.
+   *
+   * @example
+   *   response.end((await register.metrics()) + (await agent.metrics()))
+   */
+  metrics(): Promise<string>
+  /**
+   * Adds the same metrics to a prom-client registry.
+   *
+   * @example
+   *   import { register } from 'prom-client'
+   *   await agent.registerMetrics(register)
+   */
+  registerMetrics(registry: MetricRegistry): Promise<void>
+}
+
+/** Imported lazily, because most agents are never scraped. */
+const loadMetrics = () => import('./agent/metrics.js')
+
+export const feature: Feature = {
+  open({ sources }) {
+    const facade: MonitoringFacade = {
+      metrics: async () => (await loadMetrics()).renderMetrics(sources),
+      registerMetrics: async (registry) => (await loadMetrics()).registerMetrics(sources, registry),
+    }
+    return { facade }
+  },
+
+  routes(sources, throughput) {
+    const handlers: Partial<Handlers> = {
+      'GET /v1/sd': ({ request: { socket } }) => {
+        // A Unix socket has no remote address and is always local.
+        const from = socket.remoteAddress?.replace(/^::ffff:/, '')
+        const isNear = from === undefined || isLoopback(from)
+        return listScrapeTargets(sources.view(), { isNear, isSecure: 'encrypted' in socket })
+      },
+      'GET /metrics': async () => {
+        const { renderMetrics, METRICS_CONTENT_TYPE } = await loadMetrics()
+        return new HttpResponse(200, await renderMetrics(sources, throughput), {
+          'content-type': METRICS_CONTENT_TYPE,
+        })
+      },
+    }
+    return [{ handlers }]
+  },
+}

@@ -1,0 +1,140 @@
+/** Registers this agent's services, checks their health, and lists those of the cluster. */
+import * as v from 'valibot'
+import {
+  getDefaultServiceId,
+  parseServiceSetting,
+  type ServiceSetting,
+} from '../../agent/configuration/service-setting.js'
+import type { Feature, FeatureState, Host } from '../../agent/feature.js'
+import { wallTime } from '../../agent/system/clock.js'
+import { escapeText } from '../../base/escape-text.js'
+import { groupBy } from '../../base/group-by.js'
+import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.js'
+import type { ServiceInstance } from '../../cluster/reports/service-metadata.js'
+import { Catalogue } from './agent/catalogue.js'
+import { PersistedServices } from './agent/persisted-services.js'
+import type { ServedService } from './agent/served-service.js'
+import { createServiceHandlers } from './agent/service-handlers.js'
+import { LocalServices, type ServiceSources } from './agent/services.js'
+import type { ReportedStatus } from './agent/watched-service.js'
+
+/** The members of `Agent` for service discovery. */
+export interface ServicesFacade {
+  /**
+   * Registers a service until the agent stops. The service is up while its port is open.
+   *
+   * @example
+   *   server.listen(8080, () => agent.serve({ name: 'web', port: 8080 }))
+   *
+   * @throws {TypeError} if the name or the port is invalid
+   * @throws {OperatorError} if the agent's limit on services is reached
+   */
+  serve(service: ServiceDefinition): ServedService
+  /**
+   * Returns the service instances in the cluster, in any state, optionally only those of one name.
+   */
+  services(name?: string): readonly ServiceInstance[]
+}
+
+interface ServicesState extends FeatureState {
+  readonly services: ServiceSources
+}
+
+export const feature: Feature<ServicesState> = {
+  open: openServices,
+
+  routes: ({ features }) => [{ handlers: createServiceHandlers(features.get(feature).services) }],
+
+  evidence({ features }, { hostId, name }) {
+    const { all } = features.get(feature).services.known
+    // Skip services in the state `down`: they are down only because their node is.
+    return all
+      .filter((each) => each.hostId === hostId && !['up', 'down'].includes(each.state))
+      .map(({ id, state, words }) => {
+        const detail = `${id} is ${state}${words && `: ${words}`}`
+        return { time: wallTime(), kind: 'service', by: name, phi: null, detail }
+      })
+  },
+
+  metrics({ features }, report) {
+    const { all } = features.get(feature).services.known
+    report(
+      'services',
+      [...groupBy(all, ({ name, state }) => `${name} ${state}`)].map(([key, instances]) => {
+        const [service = '', state = ''] = key.split(' ')
+        return [{ service: escapeText(service), state }, instances.length]
+      }),
+    )
+  },
+}
+
+function openServices(host: Host): ServicesState {
+  const { configuration, findings, scope } = host
+  const catalogue = new Catalogue({
+    node: () => host.node,
+    emit: (event, { node: name, hostId }, details) => host.emit(event, details, { name, hostId }),
+  })
+  host.subscribe((event) => catalogue.handleMemberEvent(event))
+  scope.defer(() => catalogue.close())
+  const local = new LocalServices({
+    address: () => host.address,
+    publish: (key, value) => host.publish(key, value),
+    quota: () => configuration.gossip.factQuota,
+    isUp: (name) => catalogue.getInstances(name).some(({ state }) => state === 'up'),
+    findings,
+  })
+  scope.defer(() => host.storageScope.spawn(() => local.close()))
+  return {
+    services: { known: catalogue, own: local },
+    facade: createFacade(catalogue, local),
+    start() {
+      for (const text of configuration.service) addService(local, parseServiceSetting(text))
+      const warn = (text: string): void => host.log.say('warn', text)
+      if (!configuration.ephemeral)
+        local.restore(new PersistedServices(configuration.dataDir, warn), warn)
+    },
+    withdraw: () => local.drain(),
+  }
+}
+
+function createFacade(catalogue: Catalogue, local: LocalServices): ServicesFacade {
+  /** The application's own services, by ID. Bounded by the limit on services. */
+  const handles = new Map<string, ServedService>()
+  return {
+    serve(service) {
+      const read = v.safeParse(requestSchemas.service, service)
+      if (!read.success) throw new TypeError(`Invalid service: ${v.summarize(read.issues)}`)
+      const id = addService(local, read.output)
+      const setStatus = (status: ReportedStatus, output = ''): void => {
+        // Ignore the call if a later registration with the same ID has replaced this one.
+        if (handles.get(id) === served) local.reportStatus(id, status, output)
+      }
+      const end = (): void => {
+        if (handles.get(id) !== served) return
+        handles.delete(id)
+        local.remove(id)
+      }
+      const served: ServedService = {
+        drain: (isDraining = true) => setStatus(isDraining ? 'draining' : 'resumed'),
+        say: (isWell, output) => setStatus(isWell ? 'up' : 'failing', output),
+        end,
+        [Symbol.dispose]: end,
+      }
+      handles.set(id, served)
+      return served
+    },
+    services: (name) =>
+      name === undefined ? catalogue.all : catalogue.all.filter((each) => each.name === name),
+  }
+}
+
+/**
+ * @param setting a string is a parse error, which settings validation should have caught
+ * @returns the service's ID
+ */
+function addService(local: LocalServices, setting: ServiceSetting | string): string {
+  if (typeof setting === 'string') throw new RangeError(setting)
+  const id = getDefaultServiceId(setting)
+  local.add(id, setting, true)
+  return id
+}

@@ -1,0 +1,86 @@
+/** Shard groups, in which each key has at most one owner among an application's instances. */
+import type { Feature, FeatureState, Host } from '../../agent/feature.js'
+import { monotonic } from '../../agent/system/clock.js'
+import { within } from '../../agent/system/deferred.js'
+import type { Millis } from '../../base/machine.js'
+import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
+import { feature as channelsFeature } from '../channels/index.js'
+import { feature as locksFeature } from '../locks/index.js'
+import { ShareError } from './agent/share-error.js'
+import type { Share, ShareOptions } from './agent/shared-group.js'
+import { SharedGroups, type ShareHost } from './agent/shared-groups.js'
+
+/** The member of `Agent` for shard groups. */
+export interface ShardingFacade {
+  /**
+   * Joins a shard group until the agent stops. The group's shards are distributed over all agents
+   * that join it, and each key has at most one owner at a time.
+   *
+   * @throws {ShareError}
+   * @throws {RangeError} if `parts` is not a power of two up to 4096
+   */
+  share(group: string, options: ShareOptions): Promise<Share>
+}
+
+interface ShardingState extends FeatureState {
+  /** The shard groups that this agent's application takes part in. */
+  getGroups(): SharedGroups['joinedGroups']
+}
+
+/** How long the application's work on shards may continue while the agent stops. */
+const HANDOVER_TIMEOUT_MS: Millis = 5000
+
+export const feature: Feature<ShardingState> = {
+  open(host) {
+    let groups: SharedGroups | undefined
+    /** Hands the shards to other instances, once the application's work on them has ended. */
+    const handOver = async (): Promise<void> => {
+      if (groups !== undefined) await within(groups.close(), HANDOVER_TIMEOUT_MS)
+    }
+    // A stop that does not drain must not wait for the application.
+    host.scope.defer(() => void handOver())
+    const facade: ShardingFacade = {
+      // Report invalid calls by rejecting the promise, not by throwing.
+      share: (group, options) =>
+        Promise.resolve().then(() => {
+          if (host.isStopping) throw new ShareError('share.closed', 'This agent is stopping.')
+          host.expectRing()
+          groups ??= new SharedGroups(createShareHost(host))
+          return groups.share(group, options)
+        }),
+    }
+    return { facade, drain: handOver, getGroups: () => groups?.joinedGroups ?? [] }
+  },
+
+  metrics({ features }, report) {
+    const groups = features.get(feature).getGroups()
+    report(
+      'parts_owned',
+      groups.map(({ group, own }) => [{ group }, own.length]),
+    )
+    report(
+      'parts_taken',
+      groups.map(({ group, acquiredCount }) => [{ group }, acquiredCount]),
+    )
+  },
+}
+
+function createShareHost(host: Host): ShareHost {
+  const { node, address, owners, sources } = host
+  return {
+    get hostId() {
+      return node.self
+    },
+    address,
+    locks: sources.features.get(locksFeature).locks,
+    rpc: sources.features.get(channelsFeature).getRpc(),
+    ring: () => owners.ring,
+    features: () => node.record?.record.features ?? MAX_FEATURE_LEVEL,
+    endpoint: (hostId) => owners.findNode(hostId),
+    getMetadata: (key) => node.said(key),
+    publish: (key, value) => host.publish(key, value),
+    time: () => Math.round(node.time(monotonic())),
+    subscribe: (listener) => host.subscribe(listener),
+    warn: (text) => host.log.say('warn', text),
+  }
+}

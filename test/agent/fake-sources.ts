@@ -1,0 +1,42 @@
+/** Combines a fake agent with the real features, so that a test can serve the whole API. */
+import type { ApiSources } from '../../src/agent/api/sources.js'
+import type { AgentSources } from '../../src/agent/feature.js'
+import { LoadedFeatures } from '../../src/agent/loaded-features.js'
+import { feature as dashboard } from '../../src/features/dashboard/index.js'
+import { feature as doctor } from '../../src/features/doctor/index.js'
+import type { RowStores } from '../../src/features/kv/agent/kv-sources.js'
+import { feature as kv } from '../../src/features/kv/index.js'
+import { FEATURES } from '../../src/features/list.js'
+import type { AgentLocks } from '../../src/features/locks/agent/locks.js'
+import { feature as locks } from '../../src/features/locks/index.js'
+import { feature as monitoring } from '../../src/features/monitoring/index.js'
+import type { ServiceSources } from '../../src/features/services/agent/services.js'
+import { feature as services } from '../../src/features/services/index.js'
+import { feature as sharding } from '../../src/features/sharding/index.js'
+
+/** The kernel's state, and the components of the features. */
+export interface FakeSources extends Omit<ApiSources, 'dataPlane' | 'heldLocks'>, RowStores {
+  readonly locks: AgentLocks
+  readonly services: ServiceSources
+}
+
+export function withFeatures(fake: FakeSources): AgentSources {
+  const features = new LoadedFeatures(
+    [kv, locks, services, sharding, doctor, monitoring, dashboard],
+    FEATURES.filter(({ name }) => name === 'consul'),
+  )
+  features.setState(kv, { stores: fake })
+  features.setState(locks, { locks: fake.locks })
+  features.setState(services, { services: fake.services })
+  features.setState(sharding, { getGroups: () => [] })
+  return {
+    ...fake,
+    features,
+    heldLocks: () => ({ count: fake.locks.size, names: fake.locks.listHeldNames(10) }),
+    dataPlane: () =>
+      (fake.kv ?? fake.ownStore ?? fake.triggerRepair) && {
+        isExternal: fake.ownStore !== undefined,
+        isSnapshotRunning: false,
+      },
+  }
+}
