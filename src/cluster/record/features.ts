@@ -82,9 +82,9 @@ export const FEATURE_LEVELS = {
 } satisfies Record<string, number>
 // ANCHOR_END: features
 
-export type Feature = keyof typeof FEATURE_LEVELS
+export type RingFeature = keyof typeof FEATURE_LEVELS
 
 /** Whether a ring or an agent at feature level `level` has the feature. */
-export function hasFeature(level: number, feature: Feature): boolean {
+export function hasFeature(level: number, feature: RingFeature): boolean {
   return level >= FEATURE_LEVELS[feature]
 }
