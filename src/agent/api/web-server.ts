@@ -14,7 +14,7 @@ export type WebServer = Server | SecureServer
 export const { createServer, maxHeaderSize } = process.getBuiltinModule('node:http')
 
 /** How long a closed server keeps serving existing connections. */
-const CLOSE_GRACE_MS: Millis = 100
+export const CLOSE_GRACE_MS: Millis = 100
 /** Node's default length of the kernel's accept queue. */
 const LISTEN_BACKLOG = 511
 

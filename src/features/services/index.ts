@@ -71,6 +71,7 @@ export const feature: Feature<ServicesState> = {
 function openServices(host: Host): ServicesState {
   const { configuration, findings, scope } = host
   const catalogue = new Catalogue({
+    sleep: (delayMs) => scope.sleep(delayMs),
     node: () => host.node,
     emit: (event, { node: name, hostId }, details) => host.emit(event, details, { name, hostId }),
   })

@@ -28,6 +28,7 @@ function createFixture() {
   const node = assertDefined(world.host('n1').node, 'the first node')
   const events: string[] = []
   const catalogue = new Catalogue({
+    sleep: () => Promise.resolve(),
     node: () => node,
     emit: (event, about, details) =>
       events.push(`${about.node} ${'state' in details ? String(details.state) : event}`),

@@ -36,6 +36,16 @@ test('close aborts the signal first, then runs each cleanup action once, in reve
   expect(calls).toEqual(['abort', 'second', 'first'])
 })
 
+test('cleanup actions do not wait for a deferred task, but close does', async () => {
+  scope.defer(() => calls.push('first'))
+  scope.deferTask(async () => {
+    await Promise.resolve()
+    calls.push('task')
+  })
+  await scope.close()
+  expect(calls).toEqual(['first', 'task'])
+})
+
 test('a failing cleanup action is reported and does not skip the others', async () => {
   scope.defer(() => calls.push('first'))
   scope.defer(fail)

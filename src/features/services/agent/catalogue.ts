@@ -3,7 +3,6 @@
  * `service.down`.
  */
 import { EventEmitter, once } from 'node:events'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { joinAddress, splitAddress } from '../../../base/address.js'
 import { groupBy } from '../../../base/group-by.js'
 import type { Millis } from '../../../base/machine.js'
@@ -27,6 +26,7 @@ import { monotonic, wallTime } from '../../../agent/system/clock.js'
 const WARM_UP_MS: Millis = 1000
 
 interface CatalogueDeps {
+  sleep(delayMs: Millis): Promise<unknown>
   node(): Pick<Node, 'table' | 'view'>
   emit<Name extends 'service.up' | 'service.down'>(
     event: Name,
@@ -75,10 +75,11 @@ export class Catalogue {
    * Queries wait for this. Otherwise a load balancer would treat services that gossip has not
    * delivered yet as gone.
    */
-  readonly warmedUp: Promise<void> = sleep(WARM_UP_MS, undefined, { ref: false })
+  readonly warmedUp: Promise<unknown>
 
-  constructor(host: CatalogueDeps) {
-    this.deps = host
+  constructor(deps: CatalogueDeps) {
+    this.deps = deps
+    this.warmedUp = deps.sleep(WARM_UP_MS)
   }
 
   /** Resolves on the next change, on timeout, or when the signal aborts. */
