@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { splitAddress } from '../base/address.js'
 import { describeSteps } from '../base/advice.js'
+import { assert } from '../base/assert.js'
 import { errorMessage } from '../base/error-details.js'
 import type { Address, Millis } from '../base/machine.js'
 import { command, msg, setting, type MessageText } from '../base/message.js'
@@ -209,8 +210,7 @@ async function runStartupSteps(
     })
     for (const feature of features.enabled)
       if (feature.open !== undefined) features.setState(feature, await feature.open(agent))
-    for (const { facade = {} } of features.states)
-      Object.defineProperties(agent, Object.getOwnPropertyDescriptors(facade))
+    for (const { facade = {} } of features.states) addFacade(agent, facade)
     host.resolve(agent)
     try {
       agent.start()
@@ -228,6 +228,12 @@ async function runStartupSteps(
     await scopes.root.close()
     throw error
   }
+}
+
+/** Copies property descriptors instead of values, so that accessors keep working. */
+function addFacade(agent: RunningAgent, facade: object): void {
+  for (const name of Object.keys(facade)) assert(!(name in agent), `agent.${name} is defined twice`)
+  Object.defineProperties(agent, Object.getOwnPropertyDescriptors(facade))
 }
 
 /** Creates the stages of the agent's teardown. The last one closes first. */
