@@ -57,12 +57,12 @@ const clusterView = {
   self: 'source',
   epoch: 1,
   trusted: true,
-  isUnderWay: () => true,
+  isMoveInProgress: () => true,
   isDown: () => false,
-  givesRows: () => true,
-  isKept: () => true,
+  canServeRows: () => true,
+  hasKeyspace: () => true,
   addressOf: () => undefined,
-  objectionToRows: () => undefined,
+  findHandoverRejection: () => undefined,
   nameOf: () => 'source',
 }
 
@@ -122,7 +122,7 @@ async function runSource(directory: string): Promise<void> {
   const hash = () => new BufferedHash()
   services.add(
     'copy',
-    new StreamingSource({ storage, versions, sight: clusterView, pace: rateLimiter, hash }),
+    new StreamingSource({ storage, store: versions, cluster: clusterView, rateLimiter, hash }),
   )
   services.add('bulk', {
     answer: () => Promise.resolve(Buffer.alloc(0)),
@@ -232,7 +232,7 @@ async function measureStreaming(directory: string, to: string) {
   let bytes = 0
   let copied = startedAt
   const parts = {
-    ...{ storage, versions: new VersionedStore(storage), rpc, paces: [] },
+    ...{ storage, store: new VersionedStore(storage), rpc, rateLimiters: [] },
     journal: await StreamingJournal.open(wal),
     isMoveActive: () => true,
     onRows: (size: number): void => {
@@ -240,10 +240,10 @@ async function measureStreaming(directory: string, to: string) {
       copied = performance.now()
     },
   }
-  const leg = { move: MOVE_ID, part: 'all', source: 'source' }
+  const leg = { move: MOVE_ID, spanId: 'all', source: 'source' }
   await streamSpan(
     to,
-    { of: 'source', move: MOVE_ID, epoch: 1, ...getKeyspaceSpan('bench') },
+    { source: 'source', move: MOVE_ID, epoch: 1, ...getKeyspaceSpan('bench') },
     leg,
     parts,
   )

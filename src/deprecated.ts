@@ -47,8 +47,8 @@ export type {
 } from './features/kv/core/contract/case.js'
 export {
   /** @deprecated Use `VersionedStore`. */
-  VersionedStore as Merging,
-} from './features/kv/core/store/versioned-store.js'
+  PublicVersionedStore as Merging,
+} from './features/kv/core/deprecated-members.js'
 export {
   /** @deprecated Use `pickNewerVersion`. */
   pickNewerVersion as newer,

@@ -130,7 +130,7 @@ export type { RpcOptions } from './agent/rpc/tcp-rpc.js'
 export type { RpcHandshake as Introduction } from './agent/rpc/rpc-handshake.js'
 export type { Traffic } from './agent/rpc/rpc-socket.js'
 export { MemoryStorage } from './features/kv/core/memory-storage.js'
-export { VersionedStore } from './features/kv/core/store/versioned-store.js'
+export { PublicVersionedStore as VersionedStore } from './features/kv/core/deprecated-members.js'
 export {
   pickNewerVersion,
   decodeRowEntry as readRow,
@@ -152,7 +152,7 @@ export type {
   RowTimestamp as Stamp,
   Version,
 } from './features/kv/core/version.js'
-export { HostedPlane as DataPlane } from './features/kv/core/requests/hosted-plane.js'
+export { PublicDataPlane as DataPlane } from './features/kv/core/deprecated-members.js'
 export type {
   HostedStartResult as DataPlaneStartResult,
   HostedOutcome as Outcome,
@@ -172,9 +172,9 @@ export { getAckRequirements } from './features/kv/core/requests/consistency.js'
 export { CONSISTENCY_LEVELS } from './base/consistency-level.js'
 export type { AckRequirement, AckShortfall } from './features/kv/core/requests/consistency.js'
 export type { ConsistencyLevel } from './base/consistency-level.js'
-export { HybridClock } from './features/kv/core/hybrid-clock.js'
+export { PublicHybridClock as HybridClock } from './features/kv/core/deprecated-members.js'
 export type { HlcTime as Moment } from './features/kv/core/hybrid-clock.js'
-export { NodeSight } from './features/kv/core/cluster-view.js'
+export { PublicClusterView as NodeSight } from './features/kv/core/deprecated-members.js'
 export { getReplicaPlan } from './cluster/plan/replica-plan.js'
 export type {
   ReplicaSet,

@@ -27,13 +27,13 @@ export class AdviceFollower {
   /** The findings that still require action, critical ones first. */
   get openFindings(): readonly Finding<string>[] {
     const { world } = this
-    const { node } = this.operator?.at ?? {}
+    const { node } = this.operator?.host ?? {}
     if (node === undefined) return []
     const found = diagnose(node.view(world.now), node.ringView(), node.time(world.now))
-    const left = found.filter(
+    const actionable = found.filter(
       ({ code, steps }) => code !== TOO_FEW_NODES_CODE && steps.some(isActionable),
     )
-    return left.sort((a, b) => Number(b.grave) - Number(a.grave))
+    return actionable.sort((a, b) => Number(b.grave) - Number(a.grave))
   }
 
   /**
@@ -42,12 +42,12 @@ export class AdviceFollower {
    */
   async followNextFinding(): Promise<void> {
     const { world, followedAdvice } = this
-    const asked = world.live.find(({ node }) => node?.record !== undefined) ?? world.live[0]
-    if (asked === undefined) return
-    if (this.operator?.at.node === undefined)
+    const agent = world.live.find(({ node }) => node?.record !== undefined) ?? world.live[0]
+    if (agent === undefined) return
+    if (this.operator?.host.node === undefined)
       this.operator = new SimulatedOperator(
-        { world, hosts: world.hosts, mend: () => resetClocks(world) },
-        asked,
+        { world, hosts: world.hosts, applyManualFix: () => resetClocks(world) },
+        agent,
         (at, argv) => Promise.resolve(runCommand(world, at, argv)),
       )
     const first = this.openFindings.find(({ next }) => !followedAdvice.has(next))
@@ -109,7 +109,7 @@ function parseChangeCommand(
   const [first = ''] = args
   switch (command) {
     case 'remove': {
-      const names = args.filter((word) => !word.startsWith('--'))
+      const names = args.filter((arg) => !arg.startsWith('--'))
       return { kind: 'remove', hostIds: names.map(idOf).sort(), loseData }
     }
     case 'cancel':
@@ -119,12 +119,14 @@ function parseChangeCommand(
       const replacement = world.live.findLast(
         ({ replaces }) => replaces && idOf(replaces) === hostId,
       )
-      const seen = node?.view(world.now).members.find((each) => each.hostId === replacement?.hostId)
+      const replacementView = node
+        ?.view(world.now)
+        .members.find((each) => each.hostId === replacement?.hostId)
       // A fault may have kept this node from discovering the replacement.
-      if (seen === undefined || node?.record === undefined) return undefined
-      const { name, address, dc, rack, tokenCount: tokens } = seen
+      if (replacementView === undefined || node?.record === undefined) return undefined
+      const { name, address, dc, rack, tokenCount: tokens } = replacementView
       const { features } = node.record.record
-      const by = { hostId: seen.hostId, name, address, dc, rack, tokens, features }
+      const by = { hostId: replacementView.hostId, name, address, dc, rack, tokens, features }
       return { kind: 'replace', hostId, by, loseData }
     }
     case 'rebalance':

@@ -16,9 +16,9 @@ export interface OperatorSite {
   readonly world: World
   readonly hosts: readonly VirtualHost[]
   /** Host IDs of agents that are permanently lost and cannot be restarted. */
-  readonly gone?: ReadonlySet<string>
+  readonly lostForGood?: ReadonlySet<string>
   /** Applies a manual fix: frees disk space, repairs the network, or copies a keyring. */
-  readonly mend?: () => void
+  readonly applyManualFix?: () => void
   /** Whether the agents restarted at new addresses that their peers do not know. */
   readonly moved?: true
 }
@@ -46,7 +46,7 @@ export class SimulatedOperator {
   private readonly site: OperatorSite
   private readonly runCommand: CommandRunner
   /** The host on which the operator runs `murmur doctor`. */
-  at: VirtualHost
+  host: VirtualHost
   /** Whether the operator executed a last-resort step that may lose data. */
   mayHaveLostData = false
   /** Hosts that the current advice says to leave untouched; bounded by the hosts. */
@@ -54,23 +54,23 @@ export class SimulatedOperator {
   /** The most recently stopped host. A `join` step starts a new agent on it. */
   private stopped: VirtualHost | undefined
 
-  constructor(site: OperatorSite, at: VirtualHost, type: CommandRunner) {
+  constructor(site: OperatorSite, at: VirtualHost, runCommand: CommandRunner) {
     this.site = site
-    this.at = at
-    this.runCommand = type
+    this.host = at
+    this.runCommand = runCommand
   }
 
   /** Executes the steps of one finding in order. */
   async followSteps(steps: readonly AdvisedStep[]): Promise<void> {
     this.protectedNodes = steps.flatMap((step) => (step.do === 'keep' ? step.nodes : []))
     // Steps can be alternatives: if a node cannot be started, only the first fallback is executed.
-    let before: AdvisedStep['do'] | undefined
+    let previousAction: AdvisedStep['do'] | undefined
     let isGone = false
     for (const step of steps) {
-      if (!this.isDue(step, isGone, before)) continue
+      if (!this.isDue(step, isGone, previousAction)) continue
       if (step.loses !== undefined) this.mayHaveLostData = true
       const isDone = await this.executeStep(step)
-      before = step.do
+      previousAction = step.do
       isGone = step.do === 'start' ? !isDone : isGone && !UNRECOVERABLE_CONDITIONS.has(step.when)
     }
   }
@@ -78,7 +78,7 @@ export class SimulatedOperator {
   private isDue(
     step: AdvisedStep,
     isGone: boolean,
-    before: AdvisedStep['do'] | undefined,
+    previousAction: AdvisedStep['do'] | undefined,
   ): boolean {
     const { when, loses } = step
     if (UNRECOVERABLE_CONDITIONS.has(when)) return isGone
@@ -86,7 +86,7 @@ export class SimulatedOperator {
       case undefined:
         return loses === undefined || isGone
       case 'asks':
-        return before === 'replace'
+        return previousAction === 'replace'
       case 'running':
         return step.do === 'reconnect' && step.nodes.some((name) => this.isRunning(name))
       case 'moved':
@@ -105,7 +105,7 @@ export class SimulatedOperator {
 
   /** @returns false if the step is impossible because a disk is lost */
   private async executeStep(step: AdvisedStep): Promise<boolean> {
-    const { world, hosts, mend } = this.site
+    const { world, hosts, applyManualFix } = this.site
     switch (step.do) {
       case 'start':
         // An agent named by `step.at` has lost its data directory, so it cannot be restarted.
@@ -114,38 +114,38 @@ export class SimulatedOperator {
         this.stop(step.node)
         return true
       case 'replace': {
-        const fresh = world.add(`${step.node.slice(0, 4)}'`, {
+        const replacement = world.add(`${step.node.slice(0, 4)}'`, {
           ...(step.dc !== undefined && { dc: step.dc }),
           ...(step.rack !== undefined && { rack: step.rack }),
         })
-        fresh.replaces = step.node
-        world.start(fresh, [this.at.address])
+        replacement.replaces = step.node
+        world.start(replacement, [this.host.address])
         await world.flow(10_000)
         return true
       }
       case 'join': {
         const host = assertDefined(this.stopped, 'a host that was stopped')
         world.loseDisk(host)
-        world.start(host, [this.at.address])
+        world.start(host, [this.host.address])
         return true
       }
       case 'run': {
-        const at = hosts.find(({ name }) => name === step.on) ?? this.at
+        const at = hosts.find(({ name }) => name === step.on) ?? this.host
         // From now on, follow the advice of that agent.
-        if (step.argv.join(' ') === 'murmur doctor') this.at = at
+        if (step.argv.join(' ') === 'murmur doctor') this.host = at
         const others = hosts.filter((host) => host !== at).map(({ address }) => address)
         const argv = getStepCommand(step) ?? []
-        const typed = argv.flatMap((word) => (word.startsWith('HOST:PORT') ? others : [word]))
-        const refused = await this.runCommand(at, typed)
-        if (refused !== '') throw new Error(`refused: ${step.argv.join(' ')}: ${refused}`)
+        const expanded = argv.flatMap((arg) => (arg.startsWith('HOST:PORT') ? others : [arg]))
+        const rejection = await this.runCommand(at, expanded)
+        if (rejection !== '') throw new Error(`refused: ${step.argv.join(' ')}: ${rejection}`)
         return true
       }
       case 'reconnect':
       case 'copy keyring':
-        mend?.()
+        applyManualFix?.()
         return true
       case 'mend':
-        mend?.()
+        applyManualFix?.()
         return true
       case 'restart':
         this.restart(step)
@@ -160,10 +160,10 @@ export class SimulatedOperator {
   }
 
   private start(nameOrId: string): boolean {
-    const { world, hosts, gone } = this.site
+    const { world, hosts, lostForGood } = this.site
     const matching = hosts.filter((host) => matchesNameOrId(host, nameOrId))
     for (const host of matching)
-      if (host.node === undefined && gone?.has(host.hostId) !== true)
+      if (host.node === undefined && lostForGood?.has(host.hostId) !== true)
         world.start(host, world.seedsOf(host))
     return matching.every(({ node }) => node !== undefined)
   }
@@ -178,8 +178,8 @@ export class SimulatedOperator {
     )
     world.crash(host)
     this.stopped = host
-    if (this.at === host)
-      this.at = assertDefined(
+    if (this.host === host)
+      this.host = assertDefined(
         world.hosts.find(({ node }) => node !== undefined),
         'a host that runs',
       )
@@ -201,11 +201,11 @@ export class SimulatedOperator {
     this.stop(nameOrId)
     // Keys are installed on a running agent; all other settings are fixed before it starts.
     const isKeyed = flags.includes('--keyring')
-    if (!isKeyed) this.site.mend?.()
+    if (!isKeyed) this.site.applyManualFix?.()
     world.start(host, world.seedsOf(host))
     if (!isKeyed) return
     world.run(5000)
-    this.site.mend?.()
+    this.site.applyManualFix?.()
   }
 
   /**
@@ -213,30 +213,30 @@ export class SimulatedOperator {
    * vote) recover the ring, and the other nodes rejoin with empty disks.
    */
   private recover(section: string): void {
-    const { world, gone } = this.site
+    const { world, lostForGood } = this.site
     this.mayHaveLostData = true
     const live = world.hosts.filter(({ node }) => node !== undefined)
-    const members = new Set(this.at.node?.record?.record.members.map(({ hostId }) => hostId))
-    const votes = live.filter(
+    const members = new Set(this.host.node?.record?.record.members.map(({ hostId }) => hostId))
+    const voters = live.filter(
       ({ node, hostId }) => members.has(hostId) && node?.ringView().votes === true,
     )
-    const survivors = section === 'voter.mute' ? votes.slice(0, 1) : votes
+    const survivors = section === 'voter.mute' ? voters.slice(0, 1) : voters
     const [first] = survivors
     const record = assertDefined(first?.node?.record, 'a record of a survivor')
     for (const host of live) world.crash(host)
     const ids = survivors.map(({ hostId }) => hostId)
-    const made = recoverRing(record, ids)
-    if (made.kind === 'refused') throw new Error(made.why)
+    const recovery = recoverRing(record, ids)
+    if (recovery.kind === 'refused') throw new Error(recovery.why)
     for (const host of survivors) {
-      host.disk.set(ringKeys.record, made.sealed.bytes)
+      host.disk.set(ringKeys.record, recovery.sealed.bytes)
       world.start(host, [])
     }
     const seeds = [assertDefined(first, 'a survivor').address]
     for (const host of live) {
-      if (survivors.includes(host) || gone?.has(host.hostId) === true) continue
+      if (survivors.includes(host) || lostForGood?.has(host.hostId) === true) continue
       world.loseDisk(host)
       world.start(host, seeds)
     }
-    this.at = assertDefined(first, 'a survivor')
+    this.host = assertDefined(first, 'a survivor')
   }
 }

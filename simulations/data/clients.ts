@@ -39,7 +39,7 @@ import type { RingCheckName } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
 import { getWatermarkTime } from '../../src/features/kv/core/store/write-rules.js'
 import type { FencingOrderCheck } from './fencing-order.js'
-import type { ObservedPut } from './watched-plane.js'
+import type { ObservedPut } from './observed-data-plane.js'
 
 export interface Workload {
   readonly clients: number
@@ -68,9 +68,9 @@ export interface Workload {
 
 /** Receives the counts and violations that the clients observe. */
 export interface ClientObserver {
-  count(what: string): void
-  reportViolation(check: RingCheckName, host: VirtualHost, what: string): void
-  readonly excuses: Exemptions
+  count(description: string): void
+  reportViolation(check: RingCheckName, host: VirtualHost, description: string): void
+  readonly exemptions: Exemptions
   /** Whether this coordinator's responses are subject to the consistency checks. */
   checkAuthoritative(host: VirtualHost): boolean
   getRowStore(hostId: string): RowStore
@@ -113,7 +113,7 @@ const LONG_KEY_LENGTH = 80
 
 interface Session {
   /** The highest timestamp that the client has observed. */
-  seen: HlcTime
+  latestSeen: HlcTime
   /** The sequence number of the last operation, which is in flight while `busy`. */
   operationNumber: number
   busy: boolean
@@ -124,12 +124,12 @@ interface PendingWrite {
   readonly text: string | null
   readonly fence?: Fence | undefined
   /** Set if the write is retried because its outcome is unknown. */
-  readonly first?: { readonly stamp: RowTimestamp; readonly floor: ReadLowerBound }
+  readonly firstAttempt?: { readonly stamp: RowTimestamp; readonly lowerBound: ReadLowerBound }
 }
 
 interface ReadOptions {
   readonly fence?: Fence | undefined
-  readonly then?: (outcome: RowOperationOutcome) => void
+  readonly onOutcome?: (outcome: RowOperationOutcome) => void
 }
 
 export class SimulatedClients {
@@ -153,14 +153,14 @@ export class SimulatedClients {
   constructor(
     world: World,
     history: ClientHistory,
-    counter: ClientObserver,
+    observer: ClientObserver,
     random: Random,
     load: Workload,
   ) {
     this.world = world
     this.history = history
     this.tokenOrder = history.tokenOrder
-    this.observer = counter
+    this.observer = observer
     this.random = random
     this.load = load
   }
@@ -200,16 +200,16 @@ export class SimulatedClients {
   }
 
   private readUntilSuccess(key: string, level: ConsistencyLevel, unread: Set<string>): void {
-    let ended = false
+    let hasEnded = false
     const again = (): void => this.readUntilSuccess(key, level, unread)
-    const then = (outcome: RowOperationOutcome): void => {
-      ended = true
+    const onOutcome = (outcome: RowOperationOutcome): void => {
+      hasEnded = true
       if (outcome.kind === 'row') unread.delete(key)
       else this.world.after(RETRY_DELAY_MS, again)
     }
-    this.read(newSession(), key, level, this.pickCoordinator(isMember), { then })
+    this.read(newSession(), key, level, this.pickCoordinator(isMember), { onOutcome })
     this.world.after(CLIENT_TIMEOUT_MS, () => {
-      if (!ended) again()
+      if (!hasEnded) again()
     })
   }
 
@@ -248,8 +248,8 @@ export class SimulatedClients {
     return { lock: LOCK_NAME, token: Math.max(1, this.token - random.pick([0, 0, 0, 1, 2])) }
   }
 
-  private pickCoordinator(fits = hasRingRecord): VirtualHost | undefined {
-    const ready = this.world.live.filter(fits)
+  private pickCoordinator(isEligible = hasRingRecord): VirtualHost | undefined {
+    const ready = this.world.live.filter(isEligible)
     return ready.length === 0 ? undefined : this.random.pick(ready)
   }
 
@@ -269,51 +269,57 @@ export class SimulatedClients {
     key: string,
     requestedLevel: ConsistencyLevel,
     host: VirtualHost | undefined,
-    writing: PendingWrite,
+    write: PendingWrite,
   ): void {
-    const { text, fence, first } = writing
+    const { text, fence, firstAttempt } = write
     const value = text === null ? null : encodeUtf8(text)
     const level = fence === undefined ? requestedLevel : levelWithFence(requestedLevel)
     const row = { keyspace: KEYSPACE, key: encodeUtf8(key), value }
-    const again = first && { again: first.stamp }
-    const what = { ...row, level, seen: session.seen, ...(fence && { fence }), ...again }
+    const again = firstAttempt && { again: firstAttempt.stamp }
+    const request = { ...row, level, seen: session.latestSeen, ...(fence && { fence }), ...again }
     const guard = fence && { ...fence, own: true, free: value === null }
     const { node } = host ?? {}
     if (host === undefined || !(node instanceof DataNode)) return
-    const floor =
-      first?.floor ?? this.history.getLowerBound(key, level, describeCoordinator(host, node))
-    const began = this.world.now
+    const lowerBound =
+      firstAttempt?.lowerBound ??
+      this.history.getLowerBound(key, level, describeCoordinator(host, node))
+    const startedAt = this.world.now
     const versionOf = (stamp: RowTimestamp): Uint8Array =>
       encodeRowEntry({ ...row, stamp, ...(guard && { guard }) }).value
-    const tried = (stamp: RowTimestamp): void => {
+    const onAttempt = (stamp: RowTimestamp): void => {
       this.history.recordAttempt(key, versionOf(stamp))
       this.tokenOrder.recordAttempt(key, text, fence)
     }
     this.runOperation(host, node, session, async (keyValue) => {
-      const trying: ObservedPut = { ...what, tried }
-      const wrote =
+      const observed: ObservedPut = { ...request, onAttempt }
+      const result =
         this.load.batches === true
-          ? (await keyValue.putAll([trying], OPERATION_TIMEOUT_MS))[0]
-          : await keyValue.put(trying, OPERATION_TIMEOUT_MS)
-      if (text !== null && first === undefined && isDefiniteFailure(wrote))
+          ? (await keyValue.putAll([observed], OPERATION_TIMEOUT_MS))[0]
+          : await keyValue.put(observed, OPERATION_TIMEOUT_MS)
+      if (text !== null && firstAttempt === undefined && isDefiniteFailure(result))
         this.rejectedValues.add(text)
-      if (wrote?.kind !== 'ended') return undefined
-      const { outcome, stamp } = wrote
-      this.checkAvailability(host, key, level, outcome, began)
+      if (result?.kind !== 'ended') return undefined
+      const { outcome, stamp } = result
+      this.checkAvailability(host, key, level, outcome, startedAt)
       if (stamp === undefined) return outcome
       if (outcome.kind !== 'written') {
         if (this.random.int(2) === 0)
-          this.retryWrite(session, key, requestedLevel, { text, fence, first: { stamp, floor } })
+          this.retryWrite(session, key, requestedLevel, {
+            text,
+            fence,
+            firstAttempt: { stamp, lowerBound },
+          })
         return outcome
       }
-      const isSound =
-        !outcome.missed.includes(host.hostId) && this.world.now - began < OPERATION_TIMEOUT_MS - 1
-      if (isSound) this.checkOwnDisk(host, node, key, outcome.version)
-      session.seen = keyValue.getSessionTimestamp(stamp)
+      const mustBeOnLocalDisk =
+        !outcome.missed.includes(host.hostId) &&
+        this.world.now - startedAt < OPERATION_TIMEOUT_MS - 1
+      if (mustBeOnLocalDisk) this.checkOwnDisk(host, node, key, outcome.version)
+      session.latestSeen = keyValue.getSessionTimestamp(stamp)
       if (!this.observer.checkAuthoritative(host)) return outcome
       const { version, epoch } = outcome
       if (fence !== undefined) this.tokenOrder.recordResult(fence, key, text)
-      const hidden = this.history.checkNotShadowed(key, floor, version)
+      const hidden = this.history.checkNotShadowed(key, lowerBound, version)
       if (hidden !== undefined) this.observer.reportViolation('ahead', host, hidden)
       this.history.recordAck(key, level, describeCoordinator(host, node), version, versionOf(stamp))
       this.observer.onWriteAcknowledged(host, key, version, epoch)
@@ -327,16 +333,17 @@ export class SimulatedClients {
     key: string,
     level: ConsistencyLevel,
     outcome: RowOperationOutcome,
-    began: Millis,
+    startedAt: Millis,
   ): void {
     if (this.load.isServed !== true || outcome.kind !== 'failed') return
     const { trouble, said } = outcome
-    const { excuses } = this.observer
-    const isNeeded = level === 'ALL' || this.observer.getRowStore(host.hostId).hangsUntil > began
+    const { exemptions } = this.observer
+    const isNeeded =
+      level === 'ALL' || this.observer.getRowStore(host.hostId).hangsUntil > startedAt
     if (
       trouble === 'guarded' ||
-      (key.length === LONG_KEY_LENGTH && excuses.allow('a key that some engines do not take')) ||
-      (isNeeded && excuses.allow('an operation that needs the disk that hangs'))
+      (key.length === LONG_KEY_LENGTH && exemptions.allow('a key that some engines do not take')) ||
+      (isNeeded && exemptions.allow('an operation that needs the disk that hangs'))
     )
       return
     this.observer.reportViolation(
@@ -351,11 +358,11 @@ export class SimulatedClients {
     session: Session,
     key: string,
     level: ConsistencyLevel,
-    writing: PendingWrite,
+    write: PendingWrite,
   ): void {
     this.observer.count('writes repeated')
     this.world.after(this.random.between(0, RETRY_DELAY_MS), () => {
-      if (!this.stopped) this.put(session, key, level, this.pickCoordinator(), writing)
+      if (!this.stopped) this.put(session, key, level, this.pickCoordinator(), write)
     })
   }
 
@@ -368,13 +375,17 @@ export class SimulatedClients {
     const keyspace = record?.keyspaces.find(({ name }) => name === KEYSPACE)
     if (record === undefined || keyspace === undefined || this.observer.usesExternalStores) return
     const stored = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(key))
-    const [copies, moving] =
+    const [replicaSet, moving] =
       getReplicaPlan(record, assertDefined(decodeRowLocation(stored), 'a place'))?.writes ?? []
-    if (copies === undefined || moving !== undefined || !includesReplica(copies, host.hostId))
+    if (
+      replicaSet === undefined ||
+      moving !== undefined ||
+      !includesReplica(replicaSet, host.hostId)
+    )
       return
     const rows = this.observer.getRowStore(host.hostId)
     // While a slow disk was writing, repair may have raised the write barrier above this timestamp.
-    const isLate = getWatermarkTime(version) <= rows.bounds.at(stored).promise
+    const isLate = getWatermarkTime(version) <= rows.watermarks.at(stored).writeBarrier
     if (
       rows.diskFullFaults > 0 ||
       isLate ||
@@ -394,27 +405,27 @@ export class SimulatedClients {
     key: string,
     requestedLevel: ConsistencyLevel,
     host: VirtualHost | undefined,
-    { fence, then }: ReadOptions,
+    { fence, onOutcome }: ReadOptions,
   ): void {
     const { node } = host ?? {}
     if (host === undefined || !(node instanceof DataNode)) return
     const level = fence === undefined ? requestedLevel : levelWithFence(requestedLevel)
-    const floor = this.history.getLowerBound(key, level, describeCoordinator(host, node))
-    const began = this.world.now
-    const before = FENCE_CONSISTENT_LEVELS.has(level) ? this.tokenOrder.countResults(key) : 0
+    const lowerBound = this.history.getLowerBound(key, level, describeCoordinator(host, node))
+    const startedAt = this.world.now
+    const resultsBefore = FENCE_CONSISTENT_LEVELS.has(level) ? this.tokenOrder.countResults(key) : 0
     this.runOperation(host, node, session, async (keyValue) => {
       const row = { keyspace: KEYSPACE, key: encodeUtf8(key), level, ...(fence && { fence }) }
-      const got = await keyValue.get(row, OPERATION_TIMEOUT_MS)
-      if (got.kind !== 'ended') return undefined
-      const { outcome } = got
-      this.checkAvailability(host, key, level, outcome, began)
+      const result = await keyValue.get(row, OPERATION_TIMEOUT_MS)
+      if (result.kind !== 'ended') return undefined
+      const { outcome } = result
+      this.checkAvailability(host, key, level, outcome, startedAt)
       if (outcome.kind === 'row') {
-        this.checkRead(session, key, floor, outcome.value, host)
-        this.checkTokens(key, before, outcome.value, fence, host)
+        this.checkRead(session, key, lowerBound, outcome.value, host)
+        this.checkTokens(key, resultsBefore, outcome.value, fence, host)
         if (outcome.value !== null && this.observer.checkAuthoritative(host))
           this.history.recordRead(key, level, describeCoordinator(host, node), outcome.value)
       }
-      then?.(outcome)
+      onOutcome?.(outcome)
       return outcome
     })
   }
@@ -423,11 +434,11 @@ export class SimulatedClients {
   private checkRead(
     session: Session,
     key: string,
-    floor: ReadLowerBound,
+    lowerBound: ReadLowerBound,
     value: Uint8Array | null,
     host: VirtualHost,
   ): void {
-    const violation = this.history.checkRead(key, floor, value)
+    const violation = this.history.checkRead(key, lowerBound, value)
     if (violation !== undefined && this.observer.checkAuthoritative(host))
       this.observer.reportViolation('history', host, `${violation}, read by a client`)
     if (value === null) return
@@ -437,7 +448,8 @@ export class SimulatedClients {
     )
     // Like coordinators, clients ignore a timestamp that is too far in the future.
     const isFollowed = !isTooFarAhead(row.stamp, host.node?.time(this.world.now) ?? 0)
-    if (isFollowed && compareHlcTimes(row.stamp, session.seen) > 0) session.seen = row.stamp
+    if (isFollowed && compareHlcTimes(row.stamp, session.latestSeen) > 0)
+      session.latestSeen = row.stamp
   }
 
   /**
@@ -446,7 +458,7 @@ export class SimulatedClients {
    */
   private checkTokens(
     key: string,
-    before: number,
+    resultsBefore: number,
     version: Uint8Array | null,
     fence: Fence | undefined,
     host: VirtualHost,
@@ -460,7 +472,7 @@ export class SimulatedClients {
         host,
         `${key} is ${text}, although that write was reported as not applied`,
       )
-    const violation = this.tokenOrder.checkRead(key, before, text)
+    const violation = this.tokenOrder.checkRead(key, resultsBefore, text)
     if (violation !== undefined) this.observer.reportViolation('tokens', host, violation)
     if (fence !== undefined) this.tokenOrder.recordResult(fence, key, text)
   }
@@ -473,23 +485,23 @@ export class SimulatedClients {
     host: VirtualHost,
     node: DataNode,
     session: Session,
-    operate: (keyValue: KeyValue) => Promise<RowOperationOutcome | undefined>,
+    run: (keyValue: KeyValue) => Promise<RowOperationOutcome | undefined>,
   ): void {
-    const turn = ++session.operationNumber
+    const operationNumber = ++session.operationNumber
     session.busy = true
     this.busySessions.add(session)
-    const free = (): void => {
-      if (session.operationNumber !== turn) return
+    const release = (): void => {
+      if (session.operationNumber !== operationNumber) return
       session.busy = false
       this.busySessions.delete(session)
     }
-    this.world.after(CLIENT_TIMEOUT_MS, free)
-    const ended = (outcome: RowOperationOutcome | undefined): void => {
-      free()
+    this.world.after(CLIENT_TIMEOUT_MS, release)
+    const onDone = (outcome: RowOperationOutcome | undefined): void => {
+      release()
       if (outcome !== undefined) this.countOutcome(outcome)
     }
     this.world.drive(host, (_, now) =>
-      node.serve((keyValue) => void operate(keyValue).then(ended), now),
+      node.coordinate((keyValue) => void run(keyValue).then(onDone), now),
     )
   }
 
@@ -503,9 +515,9 @@ export class SimulatedClients {
 }
 
 /** Whether the result guarantees that the write was not applied. */
-function isDefiniteFailure(wrote: PutResult | undefined): boolean {
-  if (wrote?.kind !== 'ended') return true
-  return wrote.outcome.kind === 'failed' && wrote.outcome.trouble === 'unavailable'
+function isDefiniteFailure(result: PutResult | undefined): boolean {
+  if (result?.kind !== 'ended') return true
+  return result.outcome.kind === 'failed' && result.outcome.trouble === 'unavailable'
 }
 
 /** Whether a node has a ring record, even if it has left the ring since. */
@@ -523,5 +535,5 @@ function isMember({ node, hostId }: VirtualHost): boolean {
 }
 
 function newSession(): Session {
-  return { seen: MIN_HLC_TIME, operationNumber: 0, busy: false }
+  return { latestSeen: MIN_HLC_TIME, operationNumber: 0, busy: false }
 }

@@ -8,7 +8,7 @@ import type { Random } from '../../src/base/random.js'
 import type { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
 import type { Entry } from '../../src/base/storage.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
-import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { Node } from '../../src/cluster/node.js'
 import type { NodeCommand, NodeEvent, NodeOptions } from '../../src/cluster/node.js'
 import type { ReplicaRowRequest } from '../../src/features/kv/core/requests/request.js'
@@ -24,12 +24,12 @@ import { isDataFrame, decodeStoreFrame } from './frames.js'
 import type { RingCount } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
 import type { SnapshotRows } from './snapshot-rows.js'
-import type { NodeEffects } from './schedule.js'
+import type { NodeEffects } from './timer-queue.js'
 import { StoreAgent, type StoreAgentDeps } from './store-agent.js'
 import { StoreRing } from './store-ring.js'
 import { VirtualProcess } from './virtual-process.js'
 import type { EngineLimits } from './virtual-storage.js'
-import { ObservedDataPlane } from './watched-plane.js'
+import { ObservedDataPlane } from './observed-data-plane.js'
 import { SimulatedRowServices } from './simulated-row-services.js'
 
 type Effects = readonly Effect<NodeEvent>[]
@@ -44,7 +44,7 @@ const DISK_FAILING_FINDING = createFinding('disk.failing', { error: 'simulated f
 /** The options of a `DataNode`, in addition to those of its node. */
 export interface DataNodeOptions {
   /** The host's start count, which selects the range of RPC IDs. */
-  readonly life: number
+  readonly startCount: number
   /** The rows on the host's disk. */
   readonly rows: RowStore
   /** Returns the maximum latency of the disk. */
@@ -52,38 +52,42 @@ export interface DataNodeOptions {
   readonly engine: EngineLimits
   readonly random: Random
   /** Whether the host runs an older build, without repair. */
-  readonly isReleased: boolean
+  readonly isOlderBuild: boolean
   /** Returns the current mean interval between repair rounds; undefined if repair is disabled. */
-  readonly repairs: (() => Millis) | undefined
+  readonly repairInterval: (() => Millis) | undefined
   /** Set if an external store holds the rows. */
-  readonly outside: Pick<StoreAgentDeps, 'breaks' | 'claims'> | undefined
-  readonly count: (what: RingCount, more?: number) => void
+  readonly externalStore: Pick<StoreAgentDeps, 'failureInterval' | 'claimChecks'> | undefined
+  readonly count: (what: RingCount, amount?: number) => void
   /** Called when the node detects that its rows were restored from a stale disk. */
   readonly onStaleDisk: () => void
   /** Called when repair raises a purge watermark. */
   readonly onWatermarkRaised: () => void
   /** Called when an RPC to another node is abandoned too early. */
-  readonly onCut: (what: string) => void
+  readonly onPrematureFailure: (what: string) => void
   /** Called with the number of rows that a scan has read. */
   readonly onScanned: (rows: number) => void
   /**
    * Called for each streamed chunk.
-   * @param piece identifies the rows, their source and the range movement
+   * @param chunkId identifies the rows, their source and the range movement
    */
-  readonly onCopied: (piece: string) => void
+  readonly onChunkStreamed: (chunkId: string) => void
   /** Called when rows of ranges that the node no longer owns are deleted. */
-  readonly onDropped: (spare: ObsoleteRange, gone: readonly Entry[], record?: RingRecord) => void
+  readonly onRangeCleaned: (
+    range: ObsoleteRange,
+    deleted: readonly Entry[],
+    record?: RingRecord,
+  ) => void
   /**
    * Called when async code of this node can resume. The caller must drain the microtask queue and
    * then call `flush`.
    */
-  readonly stir: () => void
+  readonly markRunnable: () => void
   /** Called for each message that the node sends. */
   readonly onSend: (bytes: Uint8Array) => void
 }
 
 export class DataNode extends Node {
-  readonly clusterView: NodeSight
+  readonly clusterView: ClusterView
   private readonly dataOptions: DataNodeOptions
   private readonly process: VirtualProcess
   private isFailing = false
@@ -94,37 +98,39 @@ export class DataNode extends Node {
 
   constructor(options: NodeOptions, dataOptions: DataNodeOptions, now: Millis) {
     super(options, now)
-    const { life, count, outside, repairs, onDropped } = dataOptions
-    const origin = life * RPC_IDS_PER_PROCESS
-    const process = new VirtualProcess(origin, now, dataOptions.stir)
-    process.rpc.onPrematureFailure = dataOptions.onCut
-    const sight = new NodeSight(this, options.hostId, options.dc)
+    const { startCount, count, externalStore, repairInterval, onRangeCleaned } = dataOptions
+    const firstRpcId = startCount * RPC_IDS_PER_PROCESS
+    const process = new VirtualProcess(firstRpcId, now, dataOptions.markRunnable)
+    process.rpc.onPrematureFailure = dataOptions.onPrematureFailure
+    const cluster = new ClusterView(this, options.hostId, options.dc)
     this.dataOptions = dataOptions
     this.process = process
-    this.clusterView = sight
-    if (outside !== undefined) this.storeRing = this.createStoreRing(dataOptions)
-    const plane = new ObservedDataPlane(this.storeRing ?? sight, { at: (time) => this.time(time) })
+    this.clusterView = cluster
+    if (externalStore !== undefined) this.storeRing = this.createStoreRing(dataOptions)
+    const plane = new ObservedDataPlane(this.storeRing ?? cluster, {
+      at: (time) => this.time(time),
+    })
     plane.onStale = () => count('stale refusals')
     const command = (nodeCommand: NodeCommand): void => {
       if (nodeCommand.kind === 'behind') count('catch-ups')
       process.defer((step, at) => step.push(...super.command(nodeCommand, at)))
     }
-    const common = { ...dataOptions, process, plane, command }
+    const common = { ...dataOptions, process, plane, sendCommand: command }
     const { storeRing } = this
     this.dataService =
-      outside === undefined || storeRing === undefined || repairs === undefined
-        ? new SimulatedRowServices({ ...common, sight, dropped: onDropped })
+      externalStore === undefined || storeRing === undefined || repairInterval === undefined
+        ? new SimulatedRowServices({ ...common, cluster, onRangeCleaned })
         : new StoreAgent(
             {
               ...common,
-              ...outside,
-              repairs,
+              ...externalStore,
+              repairInterval,
               storeRing,
               node: this,
-              nodeSight: sight,
-              sight: new ExternalStoreView(this, options.hostId, options.dc),
+              agentView: cluster,
+              cluster: new ExternalStoreView(this, options.hostId, options.dc),
             },
-            origin,
+            firstRpcId,
           )
   }
 
@@ -137,7 +143,7 @@ export class DataNode extends Node {
     const store = dataService instanceof StoreAgent ? dataService : undefined
     if (frame?.kind === 'rpc') {
       process.rpc.handleMessage(frame.bytes, from)
-      process.stir()
+      process.markRunnable()
     } else if (frame !== undefined) store?.handleExchangeFrame(frame, from)
     return []
   }
@@ -174,7 +180,7 @@ export class DataNode extends Node {
     // A lost stream is detected late. Calls made since then used another stream, and are
     // unaffected.
     process.rpc.handleConnectionLost(peer, why === 'lost' ? now - STREAM_TIMEOUT_MS : now)
-    process.stir()
+    process.markRunnable()
     return this.forwardEffects(step)
   }
 
@@ -200,12 +206,12 @@ export class DataNode extends Node {
   override wake(now: Millis): Effects {
     this.process.now = now
     const step: NodeEffects = super.wakeAt <= now ? [...super.wake(now)] : []
-    for (const act of this.process.schedule.takeDue(now)) act(step, now)
+    for (const action of this.process.timers.takeDue(now)) action(step, now)
     return this.forwardEffects(step)
   }
 
   override get wakeAt(): Millis {
-    return Math.min(super.wakeAt, this.process.schedule.next)
+    return Math.min(super.wakeAt, this.process.timers.next)
   }
 
   /** The ring record used to serve rows. An external store may lag behind its node. */
@@ -230,7 +236,7 @@ export class DataNode extends Node {
   }
 
   /** Starts a client operation with this node as coordinator. */
-  serve(begin: (keyValue: KeyValue) => void, now: Millis): Effects {
+  coordinate(begin: (keyValue: KeyValue) => void, now: Millis): Effects {
     this.process.now = now
     this.dataService.coordinate(begin)
     return []
@@ -238,13 +244,13 @@ export class DataNode extends Node {
 
   /**
    * Takes a snapshot of the cluster.
-   * @param then receives the snapshot; not called if an external store holds the rows
+   * @param onDone receives the snapshot; not called if an external store holds the rows
    */
-  save(then: (saved: SnapshotRows) => void, now: Millis): Effects {
+  takeSnapshot(onDone: (saved: SnapshotRows) => void, now: Millis): Effects {
     this.process.now = now
     const record = this.record?.record
     if (this.dataService instanceof SimulatedRowServices && record !== undefined)
-      this.dataService.takeSnapshot(record, then)
+      this.dataService.takeSnapshot(record, onDone)
     return []
   }
 
@@ -253,7 +259,7 @@ export class DataNode extends Node {
    * flight.
    */
   applyReplicaWrite(entry: Entry): void {
-    if (this.dataService instanceof SimulatedRowServices) this.dataService.applyReplicaWrite(entry)
+    if (this.dataService instanceof SimulatedRowServices) this.dataService.reportStreamed(entry)
     else this.dataOptions.rows.merge(entry)
   }
 
@@ -261,7 +267,7 @@ export class DataNode extends Node {
   failPendingCalls(now: Millis): Effects {
     this.process.now = now
     this.process.rpc.failPendingCalls()
-    this.process.stir()
+    this.process.markRunnable()
     return []
   }
 

@@ -13,19 +13,19 @@ const KEY_COUNT = 120
 const SLOWEST_STREAMING_MS: Millis = KEY_COUNT * 1000
 
 /** Occasionally replaces the scenario with one in which a node stays dead. */
-export function withAbsence(drawn: RingScenario, random: Random): RingScenario {
-  return random.int(ONE_IN_SCENARIOS) === 0 ? drawAbsence(drawn, random) : drawn
+export function withAbsence(scenario: RingScenario, random: Random): RingScenario {
+  return random.int(ONE_IN_SCENARIOS) === 0 ? drawAbsence(scenario, random) : scenario
 }
 
-export function drawAbsence(drawn: RingScenario, random: Random): RingScenario {
-  const ring = placeInOneRack(drawn, random.pick([3, 4]))
+export function drawAbsence(scenario: RingScenario, random: Random): RingScenario {
+  const ring = placeInOneRack(scenario, random.pick([3, 4]))
   const names = ring.nodes.slice(0, ring.founders).map(({ name }) => name)
   const [dead = '', back = ''] = random.sample(names, 2)
   const crashes = [random.between(1000, 3000), random.between(1000, 3000)].map(Math.round)
   const returns = Math.round(random.between(9000, 15_000))
   const [deadAt = 0, downAt = 0] = crashes
   return {
-    ...{ name: drawn.name, ...ring },
+    ...{ name: scenario.name, ...ring },
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     // With one token per node, many consecutive rows have the same replicas.
     ...{ tokens: 1, copies: random.pick([2, 2, 3]), disk: 4, writes: 0 },

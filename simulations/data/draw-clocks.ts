@@ -8,23 +8,23 @@ import { placeInOneRack, type RingScenario, type RingStep } from './ring-scenari
 const MAX_SKEW_CHOICES_MS = [20, 20, 5000]
 const FAULT_FREE_SETTINGS = { copies: 3, trouble: 8000, disk: 4, writes: 0 }
 
-export function withClockSkew(drawn: RingScenario, random: Random): RingScenario {
+export function withClockSkew(scenario: RingScenario, random: Random): RingScenario {
   const maxSkew = random.pick(MAX_SKEW_CHOICES_MS)
-  const clocks = drawn.nodes.map(({ name }): RingStep => {
+  const clocks = scenario.nodes.map(({ name }): RingStep => {
     return {
       at: 0,
       act: { kind: 'wall', nodes: [name], off: Math.round(random.between(0, maxSkew)) },
     }
   })
-  if (random.int(10) > 0) return { ...drawn, steps: [...clocks, ...drawn.steps] }
-  const { name, links, tokens, load } = drawn
+  if (random.int(10) > 0) return { ...scenario, steps: [...clocks, ...scenario.steps] }
+  const { name, links, tokens, load } = scenario
   return {
     name,
     links,
     tokens,
     load,
     ...FAULT_FREE_SETTINGS,
-    ...placeInOneRack(drawn, random.pick([3, 5])),
+    ...placeInOneRack(scenario, random.pick([3, 5])),
     steps: clocks,
   }
 }

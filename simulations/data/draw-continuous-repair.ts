@@ -12,9 +12,9 @@ const STEP_KINDS = ['lag', 'cut', 'echo', 'stall', 'writes', 'crash', 'move', 'o
 /** A quorum is two replicas in both cases. */
 const REPLICATION_FACTORS = [2, 3] as const
 
-export function withContinuousRepair(drawn: RingScenario, random: Random): RingScenario {
+export function withContinuousRepair(scenario: RingScenario, random: Random): RingScenario {
   const founders = random.pick([3, 3, 4])
-  const nodes = drawn.nodes.map((node, i) => ({
+  const nodes = scenario.nodes.map((node, i) => ({
     ...node,
     dc: 'dc1',
     startAt: i < founders ? 0 : null,
@@ -33,7 +33,7 @@ export function withContinuousRepair(drawn: RingScenario, random: Random): RingS
   const recall = { kind: 'recall', node: slow } as const
   const hang = { kind: 'hang', nodes: others, span: 24_000 } as const
   return {
-    ...drawn,
+    ...scenario,
     founders,
     nodes,
     trouble,

@@ -14,12 +14,12 @@ const SLOW_SCAN_MS_PER_ROW = 1000
 type EngineScenario = Pick<RingScenario, 'engine' | 'steps' | 'trouble' | 'load'>
 
 /** Occasionally replaces the scenario with one that has a storage fault. */
-export function withEngineFault(drawn: RingScenario, random: Random): RingScenario {
-  if (random.int(ONE_IN_SCENARIOS) > 0) return drawn
-  const ring = placeInOneRack(drawn, 4)
+export function withEngineFault(scenario: RingScenario, random: Random): RingScenario {
+  if (random.int(ONE_IN_SCENARIOS) > 0) return scenario
+  const ring = placeInOneRack(scenario, 4)
   const link = { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } as const
   return {
-    ...{ name: drawn.name, ...ring, links: [{ link }], tokens: random.pick([1, 4]) },
+    ...{ name: scenario.name, ...ring, links: [{ link }], tokens: random.pick([1, 4]) },
     ...{ copies: 3, disk: 4, writes: 0 },
     ...random.pick([withLongKeys, withHangingDisk, withSlowScans, withFullDisk])(random, ring),
   }

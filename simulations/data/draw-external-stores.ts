@@ -8,14 +8,14 @@ import type { RingScenario } from './ring-scenario.js'
 
 const ONE_IN_SCENARIOS = 6
 
-export function withExternalStores(drawn: RingScenario, random: Random): RingScenario {
-  if (random.int(ONE_IN_SCENARIOS) > 0) return drawn
+export function withExternalStores(scenario: RingScenario, random: Random): RingScenario {
+  if (random.int(ONE_IN_SCENARIOS) > 0) return scenario
   return {
-    ...drawn,
-    steps: drawn.steps.filter(({ act }) => act.kind !== 'rot'),
-    repairs: drawn.repairs ?? random.pick([300, 1000, 3000]),
+    ...scenario,
+    steps: scenario.steps.filter(({ act }) => act.kind !== 'rot'),
+    repairs: scenario.repairs ?? random.pick([300, 1000, 3000]),
     outside: random.pick([3000, 8000, 20_000]),
     released: [],
-    ...(hasRedundantReplicas(drawn) && { afterwards: [] }),
+    ...(hasRedundantReplicas(scenario) && { afterwards: [] }),
   }
 }

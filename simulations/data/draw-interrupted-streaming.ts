@@ -10,15 +10,15 @@ const ONE_IN_SCENARIOS = 128
 const FOUNDERS = 3
 
 /** Occasionally replaces the scenario with one that interrupts streaming. */
-export function withInterruptedStreaming(drawn: RingScenario, random: Random): RingScenario {
-  if (random.int(ONE_IN_SCENARIOS) > 0) return drawn
-  const ring = placeInOneRack(drawn, FOUNDERS)
+export function withInterruptedStreaming(scenario: RingScenario, random: Random): RingScenario {
+  if (random.int(ONE_IN_SCENARIOS) > 0) return scenario
+  const ring = placeInOneRack(scenario, FOUNDERS)
   const joiner = ring.nodes.at(-1)?.name ?? ''
   const at = Math.round(random.between(3000, 5000))
   const wait = random.pick([0, 1, 5])
   const link = { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } as const
   return {
-    ...{ name: drawn.name, ...ring, links: [{ link }], tokens: 1, copies: 1 },
+    ...{ name: scenario.name, ...ring, links: [{ link }], tokens: 1, copies: 1 },
     ...{ load: { clients: 4, keys: 120, pause: 40, guards: false }, disk: 50, writes: 0 },
     steps: [
       // The partition outlasts the stream timeout.

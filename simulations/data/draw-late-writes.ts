@@ -10,15 +10,15 @@ const ONE_IN_SCENARIOS = 64
 const FOUNDERS = 3
 
 /** Occasionally replaces the scenario with one that has late writes. */
-export function withLateWrites(drawn: RingScenario, random: Random): RingScenario {
-  if (random.int(ONE_IN_SCENARIOS) > 0) return drawn
-  const ring = placeInOneRack(drawn, FOUNDERS)
+export function withLateWrites(scenario: RingScenario, random: Random): RingScenario {
+  if (random.int(ONE_IN_SCENARIOS) > 0) return scenario
+  const ring = placeInOneRack(scenario, FOUNDERS)
   const names = ring.nodes.slice(0, FOUNDERS).map(({ name }) => name)
   const [coordinator = '', laggingReplica = ''] = random.sample(names, 2)
   const near = { kind: 'uniform', from: 1, to: random.pick([20, 60]) } as const
   const far = { kind: 'uniform', from: 500, to: 900 } as const
   return {
-    ...{ name: drawn.name, ...ring, tokens: 1, copies: 2, writes: 0 },
+    ...{ name: scenario.name, ...ring, tokens: 1, copies: 2, writes: 0 },
     links: [
       { link: { delay: near, loss: 0 } },
       { from: [coordinator], to: [laggingReplica], link: { delay: far } },

@@ -16,20 +16,21 @@ const MIN_CLIENT_PAUSE_MS = 100
 /** After this time all nodes know that a node is down. */
 const FAILURE_DETECTION_MS = 20_000
 
-export function withLostNode(drawn: RingScenario, random: Random): RingScenario {
-  const names = drawn.nodes.map(({ name }) => name)
-  const founders = names.slice(0, drawn.founders)
+export function withLostNode(scenario: RingScenario, random: Random): RingScenario {
+  const names = scenario.nodes.map(({ name }) => name)
+  const founders = names.slice(0, scenario.founders)
   if (
     random.int(ONE_IN_SCENARIOS) > 0 ||
-    drawn.load.pause < MIN_CLIENT_PAUSE_MS ||
+    scenario.load.pause < MIN_CLIENT_PAUSE_MS ||
     founders.length < 4
   )
-    return drawn
+    return scenario
   const isDeadBefore = random.int(2) === 0
   const at =
-    Math.round(random.between(200, drawn.trouble / 2)) + (isDeadBefore ? FAILURE_DETECTION_MS : 0)
+    Math.round(random.between(200, scenario.trouble / 2)) +
+    (isDeadBefore ? FAILURE_DETECTION_MS : 0)
   const [lost = '', other = '', by = ''] = random.sample(founders, 3)
-  const replacement = findReplacement(drawn.nodes, drawn.founders, other)
+  const replacement = findReplacement(scenario.nodes, scenario.founders, other)
   const change = random.pick<RingAction>([
     { kind: 'start', nodes: names.slice(-1) },
     { kind: 'ask', by, request: { kind: 'decommission', node: other, force: true } },
@@ -45,7 +46,7 @@ export function withLostNode(drawn: RingScenario, random: Random): RingScenario 
     ? { at: at - FAILURE_DETECTION_MS, act: { kind: 'restart', nodes: [lost], disk: 'lost' } }
     : { at, act: loseDiskOnStreaming(random.pick([0, 5, 50, 400, 1500]), span) }
   const steps: RingStep[] = [
-    ...drawn.steps,
+    ...scenario.steps,
     ...(targetsDeadNode
       ? [{ at: at - 8000, act: { kind: 'crash', nodes: [other] } } as const]
       : []),
@@ -53,11 +54,11 @@ export function withLostNode(drawn: RingScenario, random: Random): RingScenario 
     { at: at + 1, act: change },
     ...drawKeyspaceCreation(random.fork('later'), at, by),
   ]
-  const begun = steps.map((step) => ({ ...step, at: Math.max(0, step.at) }))
+  const clamped = steps.map((step) => ({ ...step, at: Math.max(0, step.at) }))
   return {
-    ...drawn,
-    steps: begun.sort((a, b) => a.at - b.at),
-    trouble: Math.max(drawn.trouble, at + 15_000),
+    ...scenario,
+    steps: clamped.sort((a, b) => a.at - b.at),
+    trouble: Math.max(scenario.trouble, at + 15_000),
   }
 }
 

@@ -54,47 +54,47 @@ const LONG_FAULTS: readonly (readonly [string, DrawFault])[] = [
 const MIN_CLIENT_PAUSE_MS: Millis = 100
 
 /** Adds operational faults to a scenario, and extends its fault phase if necessary. */
-export function withOperationalFaults(drawn: RingScenario, random: Random): RingScenario {
-  const names = drawn.nodes.map(({ name }) => name)
-  const founders = names.slice(0, drawn.founders)
-  const others = names.slice(drawn.founders)
+export function withOperationalFaults(scenario: RingScenario, random: Random): RingScenario {
+  const names = scenario.nodes.map(({ name }) => name)
+  const founders = names.slice(0, scenario.founders)
+  const others = names.slice(scenario.founders)
   const findReplacement = (name: string): string | undefined => {
-    const old = drawn.nodes.find((node) => node.name === name)
+    const old = scenario.nodes.find((node) => node.name === name)
     const isAlike = ({ dc, rack }: PlannedNode): boolean => dc === old?.dc && rack === old.rack
-    return drawn.nodes.slice(drawn.founders).findLast(isAlike)?.name
+    return scenario.nodes.slice(scenario.founders).findLast(isAlike)?.name
   }
-  const loseData = drawn.copies < 3
-  const { trouble: until } = drawn
+  const loseData = scenario.copies < 3
+  const { trouble: until } = scenario
   const context = { founders, others, trouble: until, loseData, findReplacement }
   const kinds =
-    drawn.load.pause < MIN_CLIENT_PAUSE_MS ? SHORT_FAULTS : [...SHORT_FAULTS, ...LONG_FAULTS]
-  const more = kinds.flatMap(([kind, draw]) => {
-    const own = random.fork(kind)
-    return own.int(ONE_IN_SCENARIOS) === 0 ? draw(own, context) : []
+    scenario.load.pause < MIN_CLIENT_PAUSE_MS ? SHORT_FAULTS : [...SHORT_FAULTS, ...LONG_FAULTS]
+  const added = kinds.flatMap(([kind, draw]) => {
+    const forked = random.fork(kind)
+    return forked.int(ONE_IN_SCENARIOS) === 0 ? draw(forked, context) : []
   })
-  if (more.length === 0) return drawn
-  const steps = [...drawn.steps, ...more.map((step) => ({ ...step, at: Math.round(step.at) }))]
-  const last = Math.max(...more.map(({ at }) => at))
-  const trouble = Math.max(drawn.trouble, Math.round(last) + 1000)
-  return { ...drawn, steps: steps.sort((a, b) => a.at - b.at), trouble }
+  if (added.length === 0) return scenario
+  const steps = [...scenario.steps, ...added.map((step) => ({ ...step, at: Math.round(step.at) }))]
+  const last = Math.max(...added.map(({ at }) => at))
+  const trouble = Math.max(scenario.trouble, Math.round(last) + 1000)
+  return { ...scenario, steps: steps.sort((a, b) => a.at - b.at), trouble }
 }
 
 /** Sets wrong wall clocks on a minority of the initial members. */
 function drawWrongClocks(random: Random, { founders, others, trouble }: FaultContext): RingStep[] {
-  const most = Math.max(1, Math.ceil(founders.length / 2) - 1)
-  const wrong = random.sample(founders, random.pick([1, most]))
+  const maxWrong = Math.max(1, Math.ceil(founders.length / 2) - 1)
+  const wrong = random.sample(founders, random.pick([1, maxWrong]))
   const at = founders.length > 2 ? random.pick([0, random.between(1, trouble)]) : trouble / 3
   const [joiner = ''] = others
   const steps = [...wrong, ...(random.int(4) === 0 ? [joiner] : [])].flatMap((name) => {
     const off = random.pick(CLOCK_OFFSETS_MS)
     const restart = { kind: 'restart', nodes: [name], disk: 'kept' } as const
-    const begun: RingStep[] = [{ at, act: { kind: 'wall', nodes: [name], off } }]
-    if (at > 0 && random.int(3) > 0 && name !== joiner) begun.push({ at, act: restart })
-    if (random.int(3) > 0) return begun
+    const steps: RingStep[] = [{ at, act: { kind: 'wall', nodes: [name], off } }]
+    if (at > 0 && random.int(3) > 0 && name !== joiner) steps.push({ at, act: restart })
+    if (random.int(3) > 0) return steps
     const then = at + random.between(2000, 12_000)
-    begun.push({ at: then, act: { kind: 'wall', nodes: [name], off: 0 } })
-    if (random.int(2) === 0 && name !== joiner) begun.push({ at: then, act: restart })
-    return begun
+    steps.push({ at: then, act: { kind: 'wall', nodes: [name], off: 0 } })
+    if (random.int(2) === 0 && name !== joiner) steps.push({ at: then, act: restart })
+    return steps
   })
   return steps
 }

@@ -14,10 +14,10 @@ const DOWNTIMES: readonly Millis[] = [MINUTE, 10 * HOUR, 80 * HOUR]
 const SCENARIOS_PER_PRELUDE = 12
 
 /** Gives some scenarios a prelude, unless they have a history already. */
-export function withPrelude(drawn: RingScenario, random: Random): RingScenario {
-  if (random.int(SCENARIOS_PER_PRELUDE) > 0 || drawn.past !== undefined) return drawn
-  const founders = drawn.nodes.slice(0, drawn.founders).map(({ name }) => name)
-  return { ...drawn, past: drawPrelude(random, founders) }
+export function withPrelude(scenario: RingScenario, random: Random): RingScenario {
+  if (random.int(SCENARIOS_PER_PRELUDE) > 0 || scenario.past !== undefined) return scenario
+  const founders = scenario.nodes.slice(0, scenario.founders).map(({ name }) => name)
+  return { ...scenario, past: drawPrelude(random, founders) }
 }
 
 /** @param staysDown a founder that is stopped first, and is not restarted after the shutdown */

@@ -21,30 +21,30 @@ const MINUTE: Millis = 60_000
 const MIN_CLIENT_PAUSE_MS: Millis = 100
 
 /** Adds repair to some scenarios. */
-export function withRepair(drawn: RingScenario, random: Random): RingScenario {
-  if (random.int(ONE_IN_SCENARIOS) > 0) return drawn
+export function withRepair(scenario: RingScenario, random: Random): RingScenario {
+  if (random.int(ONE_IN_SCENARIOS) > 0) return scenario
   const rounds = random.fork('busy rounds')
-  if (rounds.int(CONTINUOUS_REPAIR_ONE_IN) === 0) return withContinuousRepair(drawn, rounds)
-  const founders = drawn.nodes.slice(0, drawn.founders).map(({ name }) => name)
-  const more = REPAIR_FAULTS.flatMap(([kind, draw]) => {
-    const own = random.fork(kind)
-    return own.int(2) === 0 ? draw(own, drawn, founders) : []
+  if (rounds.int(CONTINUOUS_REPAIR_ONE_IN) === 0) return withContinuousRepair(scenario, rounds)
+  const founders = scenario.nodes.slice(0, scenario.founders).map(({ name }) => name)
+  const added = REPAIR_FAULTS.flatMap(([kind, draw]) => {
+    const forked = random.fork(kind)
+    return forked.int(2) === 0 ? draw(forked, scenario, founders) : []
   })
-  const steps = [...drawn.steps, ...more.map((step) => ({ ...step, at: Math.round(step.at) }))]
+  const steps = [...scenario.steps, ...added.map((step) => ({ ...step, at: Math.round(step.at) }))]
   const last = Math.max(...steps.map(({ at }) => at), 0)
   return {
-    ...drawn,
+    ...scenario,
     steps: steps.sort((a, b) => a.at - b.at),
-    trouble: Math.max(drawn.trouble, last + 1000),
+    trouble: Math.max(scenario.trouble, last + 1000),
     repairs: random.pick([300, 1000, 3000]),
-    ...(hasRedundantReplicas(drawn) && {
-      afterwards: drawDiskFaults(random.fork('disks'), drawn, founders),
+    ...(hasRedundantReplicas(scenario) && {
+      afterwards: drawDiskFaults(random.fork('disks'), scenario, founders),
     }),
-    ...drawOlderBuilds(random.fork('released'), drawn, founders),
+    ...drawOlderBuilds(random.fork('released'), scenario, founders),
   }
 }
 
-type DrawFault = (random: Random, drawn: RingScenario, founders: readonly string[]) => RingStep[]
+type DrawFault = (random: Random, scenario: RingScenario, founders: readonly string[]) => RingStep[]
 
 const REPAIR_FAULTS: readonly (readonly [string, DrawFault])[] = [
   ['absence', drawLongOutage],
@@ -71,13 +71,17 @@ function drawLateDuplicates(random: Random, { trouble }: RingScenario, names: re
 }
 
 /** A disk may lose rows only if a majority of the replicas still has them. */
-function drawDiskFaults(random: Random, drawn: RingScenario, names: readonly string[]): RowFault[] {
+function drawDiskFaults(
+  random: Random,
+  scenario: RingScenario,
+  names: readonly string[],
+): RowFault[] {
   const old = { kind: 'recall', node: random.pick(names) } as const
   const lost = { kind: 'lose', node: random.pick(names), oneIn: random.pick([1, 3]) } as const
-  const isAltered = drawn.steps.some(
+  const isAltered = scenario.steps.some(
     ({ act }) => act.kind === 'ask' && act.request.kind === 'alter',
   )
-  const canLoseRows = !isAltered && drawn.copies > 2 && names.length > 2
+  const canLoseRows = !isAltered && scenario.copies > 2 && names.length > 2
   return canLoseRows ? [old, lost] : [old]
 }
 

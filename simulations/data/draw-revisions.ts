@@ -11,11 +11,11 @@ import type { OperatorRequest, RingAction, RingScenario, RingStep } from './ring
 type Script = readonly (readonly [pause: Millis, act: RingAction])[]
 
 const SCRIPTS = {
-  'a drop of a recreated keyspace': recreatedKeyspace,
-  'a revised setting': revisedSetting,
-  'a revised replication': revisedReplication,
-  'a repeated and cancelled change': repeatedChange,
-  'a decommission whose agent dies': orphanedDecommission,
+  'a drop of a recreated keyspace': drawRecreatedKeyspace,
+  'a revised setting': drawRevisedSetting,
+  'a revised replication': drawRevisedReplication,
+  'a repeated and cancelled change': drawRepeatedChange,
+  'a decommission whose agent dies': drawOrphanedDecommission,
 } satisfies Record<string, (random: Random) => Script>
 
 export type RevisionScenarioName = keyof typeof SCRIPTS
@@ -70,20 +70,20 @@ function strandAtN1(random: Random, stale: OperatorRequest, later: readonly Ring
   ]
 }
 
-function recreatedKeyspace(random: Random): Script {
+function drawRecreatedKeyspace(random: Random): Script {
   const create = { kind: 'create', keyspace: KEYSPACE, copies: 3 } as const
   const drop = { kind: 'drop keyspace', keyspace: KEYSPACE } as const
   const later = [drop, create].map((request) => requestAt(random.pick(['n2', 'n3']), request))
   return [[0, requestAt('n1', create)], ...strandAtN1(random, drop, later)]
 }
 
-function revisedSetting(random: Random): Script {
+function drawRevisedSetting(random: Random): Script {
   const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
   return strandAtN1(random, set('7'), [requestAt('n2', set('8'))])
 }
 
 /** The first change needs n6, the only node of dc2, and the second does not. */
-function revisedReplication(random: Random): Script {
+function drawRevisedReplication(random: Random): Script {
   return [
     [0, requestAt('n1', { kind: 'create', keyspace: KEYSPACE, copies: 2, dc: 'dc1' })],
     [SETTLE_MS, { kind: 'crash', nodes: ['n6'] }],
@@ -97,7 +97,7 @@ function revisedReplication(random: Random): Script {
 }
 
 /** The second request queues behind the movement of the first, which the operator then cancels. */
-function repeatedChange(random: Random): Script {
+function drawRepeatedChange(random: Random): Script {
   const request = random.pick<OperatorRequest>([
     { kind: 'remove', node: 'n6', loseData: false },
     { kind: 'alter', copies: 4 },
@@ -113,7 +113,7 @@ function repeatedChange(random: Random): Script {
 }
 
 /** The disk of n1 is slow, so that the decommission still waits for n1 when that agent dies. */
-function orphanedDecommission(random: Random): Script {
+function drawOrphanedDecommission(random: Random): Script {
   return [
     [0, { kind: 'writes', nodes: ['n1'], most: 3000, span: SETTLE_MS }],
     [0, requestAt('n1', { kind: 'decommission', node: 'n6', force: false })],

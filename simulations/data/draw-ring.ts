@@ -10,7 +10,7 @@ import type { PlannedNode } from '../scenario.js'
 import { withAbsence } from './draw-absence.js'
 import { withInterruptedStreaming } from './draw-interrupted-streaming.js'
 import { withEngineFault } from './draw-engine.js'
-import { withLongDeadNode } from './draw-past.js'
+import { withLongDeadNode } from './draw-long-dead-node.js'
 import { drawPolicies, isPolicySeed } from './draw-policies.js'
 import { withPrelude } from './draw-prelude.js'
 import { withRepair } from './draw-repair.js'
@@ -83,8 +83,8 @@ interface DrawState {
 
 export function drawRingScenario(seed: number): RingScenario {
   const random = Random.from(seed).fork('ring scenario')
-  const story = pickRequestScenario(random.fork('wishes'))
-  if (story !== undefined) return drawRequestScenario(seed, story)
+  const requestScenario = pickRequestScenario(random.fork('wishes'))
+  if (requestScenario !== undefined) return drawRequestScenario(seed, requestScenario)
   if (isPolicySeed(random.fork('policy run'))) return drawPolicies(seed)
   const revision = pickRevisionScenario(random.fork('revisions'))
   if (revision !== undefined) return drawRevisions(seed, revision)
@@ -92,8 +92,8 @@ export function drawRingScenario(seed: number): RingScenario {
   const founders = random.pick(size.founders)
   const nodes = drawNodes(random.fork('nodes'), founders)
   const pause = random.pick(size.pauses)
-  const trouble = Math.round(random.between(size.from, size.to))
-  const drawn: RingScenario = {
+  const trouble = Math.round(random.between(size.minFaultPhase, size.maxFaultPhase))
+  const scenario: RingScenario = {
     name: `ring-${seed}`,
     founders,
     nodes,
@@ -112,36 +112,40 @@ export function drawRingScenario(seed: number): RingScenario {
     trouble,
   }
   // Each stage uses its own fork of the seed, so that the stages are independent.
-  const field = withOperationalFaults(drawn, random.fork('field'))
+  const operational = withOperationalFaults(scenario, random.fork('field'))
   // This must precede the row faults, which are allowed only if each row retains an intact replica.
-  const lost = withLostNode(field, random.fork('lost for good'))
-  const more = drawRowFaults(random.fork('rows'), { ...drawn, steps: lost.steps })
-  const steps = [...lost.steps, ...more].sort((a, b) => a.at - b.at)
+  const lost = withLostNode(operational, random.fork('lost for good'))
+  const rowFaults = drawRowFaults(random.fork('rows'), { ...scenario, steps: lost.steps })
+  const steps = [...lost.steps, ...rowFaults].sort((a, b) => a.at - b.at)
   const repairing = withRepair({ ...lost, steps }, random.fork('mending'))
-  const kept = withExternalStores(repairing, random.fork('outside'))
-  const sole = withUnderReplicatedRows(kept, random.fork('sole rows'))
-  const absence = withAbsence(sole, random.fork('a dead node'))
+  const external = withExternalStores(repairing, random.fork('outside'))
+  const underReplicated = withUnderReplicatedRows(external, random.fork('sole rows'))
+  const absence = withAbsence(underReplicated, random.fork('a dead node'))
   const late = withLateWrites(absence, random.fork('late writes'))
-  const broken = withInterruptedStreaming(late, random.fork('broken copies'))
+  const interrupted = withInterruptedStreaming(late, random.fork('broken copies'))
   const isBatched = random.fork('batched writes').int(6) === 0
-  const done = isBatched ? { ...broken, load: { ...broken.load, batches: true } } : broken
+  const batched = isBatched
+    ? { ...interrupted, load: { ...interrupted.load, batches: true } }
+    : interrupted
   const past = withLongDeadNode(
-    withClockSkew(done, random.fork('clocks')),
+    withClockSkew(batched, random.fork('clocks')),
     random.fork('an hour ago'),
   )
-  const ended = withPrelude(
+  const complete = withPrelude(
     withEngineFault(past, random.fork('engines')),
     random.fork('full shutdown'),
   )
-  return random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0 ? { ...ended, advised: true } : ended
+  return random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0
+    ? { ...complete, advised: true }
+    : complete
 }
 
 function drawNodes(random: Random, founders: number): PlannedNode[] {
-  const centers = random.pick([1, 1, 1, 2])
+  const datacenters = random.pick([1, 1, 1, 2])
   const racks = random.pick([1, 1, 2, 3])
   return Array.from({ length: NODE_COUNT }, (_, index) => ({
     name: `n${index + 1}`,
-    dc: `dc${1 + (index % centers)}`,
+    dc: `dc${1 + (index % datacenters)}`,
     rack: `rack${1 + random.int(racks)}`,
     startAt: index < founders ? 0 : null,
   }))

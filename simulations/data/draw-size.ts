@@ -10,9 +10,9 @@ export interface ScenarioSize {
   readonly clients: readonly number[]
   /** Mean pauses of a client between two operations. */
   readonly pauses: readonly Millis[]
-  /** `from` and `to` bound the duration of the fault phase. */
-  readonly from: Millis
-  readonly to: Millis
+  /** `minFaultPhase` and `maxFaultPhase` bound the duration of the fault phase. */
+  readonly minFaultPhase: Millis
+  readonly maxFaultPhase: Millis
   /** Whether one node is slow throughout, and the only steps are ring changes and delays. */
   readonly isRace: boolean
 }
@@ -21,8 +21,8 @@ const SMALL: ScenarioSize = {
   founders: [2, 3, 3, 3, 4],
   clients: [2, 3],
   pauses: [100, 250],
-  from: 5000,
-  to: 14_000,
+  minFaultPhase: 5000,
+  maxFaultPhase: 14_000,
   isRace: false,
 }
 
@@ -31,14 +31,20 @@ const LARGE: ScenarioSize = {
   ...SMALL,
   founders: [2, 3, 3, 4, 4, 5],
   clients: [2, 4, 6],
-  from: 12_000,
-  to: 32_000,
+  minFaultPhase: 12_000,
+  maxFaultPhase: 32_000,
 }
 
 /**
  * Has many writes, because a request with a stale epoch is harmful only in the short window in
  * which nodes have different records.
  */
-const RACE: ScenarioSize = { ...SMALL, clients: [6], pauses: [20, 40], to: 9000, isRace: true }
+const RACE: ScenarioSize = {
+  ...SMALL,
+  clients: [6],
+  pauses: [20, 40],
+  maxFaultPhase: 9000,
+  isRace: true,
+}
 
 export const SCENARIO_SIZES: readonly ScenarioSize[] = [SMALL, SMALL, LARGE, RACE, RACE]

@@ -19,7 +19,7 @@ const LINK = { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } as cons
 interface ScenarioNodes {
   /** In random order. */
   readonly founders: readonly string[]
-  readonly newcomer: string
+  readonly joiner: string
 }
 
 type MovementScenario = Pick<
@@ -35,10 +35,10 @@ export function withUnderReplicatedRows(drawn: RingScenario, random: Random): Ri
   const ring = placeInOneRack(drawn, count)
   const names = ring.nodes.map(({ name }) => name)
   const founders = random.sample(names.slice(0, count), count)
-  const scenarioNodes = { founders, newcomer: names.at(-1) ?? '' }
-  const isUnaware = random.fork('unaware').int(4) === 0
+  const scenarioNodes = { founders, joiner: names.at(-1) ?? '' }
+  const hasLaggingSources = random.fork('unaware').int(4) === 0
   const scenario = (
-    isUnaware ? drawLaggingSources : random.pick([drawLostHints, drawSoleReplicaHandover])
+    hasLaggingSources ? drawLaggingSources : random.pick([drawLostHints, drawSoleReplicaHandover])
   )(random, scenarioNodes)
   return {
     ...{ name: drawn.name, ...ring, links: [{ link: LINK }] },
@@ -53,7 +53,7 @@ export function withUnderReplicatedRows(drawn: RingScenario, random: Random): Ri
  * A coordinator that cannot reach one replica dies permanently, and its hints are lost. Its ranges
  * are then streamed from the two remaining replicas, one of which missed its last writes.
  */
-function drawLostHints(random: Random, { founders, newcomer }: ScenarioNodes): MovementScenario {
+function drawLostHints(random: Random, { founders, joiner }: ScenarioNodes): MovementScenario {
   const [lost = '', unreachable = '', by = '', fourth] = founders
   const from = random.between(1000, 4000)
   const dead = from + random.pick([3000, 4000])
@@ -62,7 +62,7 @@ function drawLostHints(random: Random, { founders, newcomer }: ScenarioNodes): M
   const isRemoved = fourth !== undefined && random.int(3) === 0
   const end: RingAction = isRemoved
     ? { kind: 'ask', by, request: remove }
-    : { kind: 'replace', node: lost, by: newcomer }
+    : { kind: 'replace', node: lost, by: joiner }
   const steps: RingStep[] = [
     { at: from, act: { kind: 'cut', from: [lost], to: [unreachable], span: dead + 1000 - from } },
     { at: dead, act: { kind: 'crash', nodes: [lost] } },
@@ -78,7 +78,7 @@ function drawLostHints(random: Random, { founders, newcomer }: ScenarioNodes): M
  */
 function drawSoleReplicaHandover(
   random: Random,
-  { founders: [alone = '', ...others], newcomer }: ScenarioNodes,
+  { founders: [alone = '', ...others], joiner }: ScenarioNodes,
 ): MovementScenario {
   const from = random.between(1000, 3000)
   const down = from + random.pick([3000, 4000])
@@ -86,8 +86,8 @@ function drawSoleReplicaHandover(
   const steps: RingStep[] = [
     { at: from, act: { kind: 'full', nodes: others, span: down - from } },
     { at: down, act: { kind: 'crash', nodes: [alone] } },
-    { at: down + random.between(3000, 5000), act: { kind: 'start', nodes: [newcomer] } },
-    { at: back, act: { kind: 'full', nodes: [...others, newcomer], span: 9000 } },
+    { at: down + random.between(3000, 5000), act: { kind: 'start', nodes: [joiner] } },
+    { at: back, act: { kind: 'full', nodes: [...others, joiner], span: 9000 } },
     { at: back + 1, act: { kind: 'start', nodes: [alone] } },
   ]
   const load = { ...LOAD, keys: 120, atOne: true }
@@ -100,14 +100,11 @@ function drawSoleReplicaHandover(
  * The only replicas are slow to persist ring records, so they still accept writes under the old
  * epoch when a joining node is ready to stream from them.
  */
-function drawLaggingSources(
-  random: Random,
-  { founders, newcomer }: ScenarioNodes,
-): MovementScenario {
+function drawLaggingSources(random: Random, { founders, joiner }: ScenarioNodes): MovementScenario {
   const from = random.between(1000, 3000)
   const steps: RingStep[] = [
     { at: from, act: { kind: 'writes', nodes: founders, most: 3000, span: 10_000 } },
-    { at: from + 1, act: { kind: 'start', nodes: [newcomer] } },
+    { at: from + 1, act: { kind: 'start', nodes: [joiner] } },
   ]
   const load = { ...LOAD, clients: 8, pause: 20, keys: 400 }
   return { steps, trouble: from + 15_000, copies: 1, tokens: 4, load }

@@ -3,7 +3,7 @@
  */
 import { Reader, Writer } from '../../src/base/bytes.js'
 import type { Entry } from '../../src/base/storage.js'
-import { range as rangeOf } from '../../src/cluster/record/fields.js'
+import { range as rangeCodec } from '../../src/cluster/record/fields.js'
 import type { ExchangeRequest, ExchangeResponse } from './store-process.js'
 
 /** The first byte of a data-plane message. No gossip or consensus message starts with it. */
@@ -14,7 +14,7 @@ const FRAME_KINDS = ['exchange', 'exchanged', 'rpc'] as const
 export type StoreFrame =
   /** A repair request between external stores. */
   | { readonly kind: 'exchange'; readonly id: number; readonly exchange: ExchangeRequest }
-  | { readonly kind: 'exchanged'; readonly id: number; readonly answer: ExchangeResponse }
+  | { readonly kind: 'exchanged'; readonly id: number; readonly response: ExchangeResponse }
   /** A message of `VirtualRpc`. */
   | { readonly kind: 'rpc'; readonly id: number; readonly bytes: Uint8Array }
 
@@ -31,18 +31,18 @@ export function encodeStoreFrame(frame: StoreFrame): Uint8Array {
   writer.varint(frame.id)
   switch (frame.kind) {
     case 'exchange': {
-      const { keyspace, range, promise, given, epoch } = frame.exchange
+      const { keyspace, range, writeBarrier, entries, epoch } = frame.exchange
       writer.varint(epoch)
       writer.text(keyspace)
-      rangeOf.write(writer, range)
-      writer.u48(promise)
-      writeEntries(given)
+      rangeCodec.write(writer, range)
+      writer.u48(writeBarrier)
+      writeEntries(entries)
       break
     }
     case 'exchanged':
-      writer.u48(frame.answer.promise)
-      writer.u48(frame.answer.floor)
-      writeEntries(frame.answer.entries)
+      writer.u48(frame.response.writeBarrier)
+      writer.u48(frame.response.purgeWatermark)
+      writeEntries(frame.response.entries)
       break
     case 'rpc':
       writer.raw(frame.bytes)
@@ -79,16 +79,20 @@ export function decodeStoreFrame(bytes: Uint8Array): StoreFrame | undefined {
 function readBody(reader: Reader, kind: StoreFrame['kind'], id: number): StoreFrame | undefined {
   switch (kind) {
     case 'exchange': {
-      const part = {
+      const header = {
         epoch: reader.varint(),
         keyspace: reader.text(64),
-        range: rangeOf.read(reader),
+        range: rangeCodec.read(reader),
       }
-      return { kind, id, exchange: { ...part, promise: reader.u48(), given: readEntries(reader) } }
+      return {
+        kind,
+        id,
+        exchange: { ...header, writeBarrier: reader.u48(), entries: readEntries(reader) },
+      }
     }
     case 'exchanged': {
-      const bounds = { promise: reader.u48(), floor: reader.u48() }
-      return { kind, id, answer: { ...bounds, entries: readEntries(reader) } }
+      const watermarks = { writeBarrier: reader.u48(), purgeWatermark: reader.u48() }
+      return { kind, id, response: { ...watermarks, entries: readEntries(reader) } }
     }
     case 'rpc':
       return { kind, id, bytes: reader.raw(reader.left) }

@@ -85,12 +85,17 @@ export class ClientHistory {
   }
 
   /** Records that a client read a version. Later reads must return it or a later one. */
-  recordRead(key: string, level: ConsistencyLevel, by: CoordinatorInfo, version: Uint8Array): void {
+  recordRead(
+    key: string,
+    level: ConsistencyLevel,
+    coordinator: CoordinatorInfo,
+    version: Uint8Array,
+  ): void {
     // While a range moves, a read at ALL needs only a majority of the replicas that are not read
     // from.
     this.raiseLowerBounds(
       key,
-      this.getQuorumScopes(level === 'ALL' ? 'QUORUM' : level, by.dc),
+      this.getQuorumScopes(level === 'ALL' ? 'QUORUM' : level, coordinator.dc),
       version,
     )
   }
@@ -102,17 +107,17 @@ export class ClientHistory {
   recordAck(
     key: string,
     level: ConsistencyLevel,
-    by: CoordinatorInfo,
+    coordinator: CoordinatorInfo,
     version: Uint8Array,
     first = version,
   ): void {
-    const tried = this.written.get(key)?.find((each) => compareBytes(each.version, first) === 0)
-    if (tried !== undefined) tried.ackedVersion = version
+    const attempt = this.written.get(key)?.find((each) => compareBytes(each.version, first) === 0)
+    if (attempt !== undefined) attempt.ackedVersion = version
     const latest = this.latest.get(key)
     if (latest === undefined || compareBytes(version, latest) > 0) this.latest.set(key, version)
-    this.raiseLowerBounds(key, this.getQuorumScopes(level, by.dc), version)
+    this.raiseLowerBounds(key, this.getQuorumScopes(level, coordinator.dc), version)
     if (level !== 'ALL') return
-    const { record } = by
+    const { record } = coordinator
     const others = (this.fullyAcked.get(key) ?? []).filter((old) => old.record !== record)
     const existing = this.fullyAcked.get(key)?.find((old) => old.record === record)
     const isNewer = existing === undefined || compareBytes(version, existing.version) > 0
@@ -120,24 +125,32 @@ export class ClientHistory {
   }
 
   /** Returns the oldest version that a read starting now may return. */
-  getLowerBound(key: string, level: ConsistencyLevel, by: CoordinatorInfo): ReadLowerBound {
+  getLowerBound(
+    key: string,
+    level: ConsistencyLevel,
+    coordinator: CoordinatorInfo,
+  ): ReadLowerBound {
     const { keyspace, losses } = this
-    const everywhere = (this.fullyAcked.get(key) ?? []).filter(({ record: written }) =>
-      mustReadSeeWrite({ keyspace, key, read: by.record, written }),
+    const fullyAcked = (this.fullyAcked.get(key) ?? []).filter(({ record: written }) =>
+      mustReadSeeWrite({ keyspace, key, read: coordinator.record, written }),
     )
-    const reached = this.getQuorumScopes(level, by.dc).flatMap(
+    const quorumAcked = this.getQuorumScopes(level, coordinator.dc).flatMap(
       (scope) => this.lowerBounds.get(key)?.get(scope) ?? [],
     )
-    const met = [...everywhere.map(({ version }) => version), ...reached]
-    return { version: met.sort(compareBytes).at(-1) ?? null, losses }
+    const candidates = [...fullyAcked.map(({ version }) => version), ...quorumAcked]
+    return { version: candidates.sort(compareBytes).at(-1) ?? null, losses }
   }
 
   /**
    * Checks the result of a read.
    * @returns a description of the violation, if any
    */
-  checkRead(key: string, floor: ReadLowerBound, actual: Uint8Array | null): string | undefined {
-    const version = floor.losses === this.losses ? floor.version : null
+  checkRead(
+    key: string,
+    lowerBound: ReadLowerBound,
+    actual: Uint8Array | null,
+  ): string | undefined {
+    const version = lowerBound.losses === this.losses ? lowerBound.version : null
     // If a stale disk resurrected a deleted row, the new tombstone carries that row's old
     // timestamp.
     const isGone = actual === null || isTombstoneVersion(actual)
@@ -150,9 +163,11 @@ export class ClientHistory {
     const written = this.written.get(key) ?? []
     const isKnown =
       written.some((write) => isVersionOfWrite(write, actual)) || isAbsenceMarker(actual)
-    const isEnd = (write: Write): boolean =>
+    const isDeletedAgain = (write: Write): boolean =>
       isTombstoneOfWrite(write, actual) && this.isDeleted(key, actual)
-    return isKnown || written.some(isEnd) ? undefined : `a row of ${key} that no client wrote`
+    return isKnown || written.some(isDeletedAgain)
+      ? undefined
+      : `a row of ${key} that no client wrote`
   }
 
   /**
@@ -169,10 +184,10 @@ export class ClientHistory {
    * deleted since.
    */
   checkSnapshotRow(key: string, actual: Uint8Array | null): string | undefined {
-    const promised = this.getQuorumVersion(key)
+    const quorumVersion = this.getQuorumVersion(key)
     // The version may hold only a fencing token and no value.
-    const existing = promised && decodeRowVersion(promised)
-    const version = promised && existing && isWritten(existing) ? promised : null
+    const existing = quorumVersion && decodeRowVersion(quorumVersion)
+    const version = quorumVersion && existing && isWritten(existing) ? quorumVersion : null
     return this.checkRead(key, { version, losses: this.losses }, actual)
   }
 
@@ -185,10 +200,10 @@ export class ClientHistory {
   }
 
   private isDeleted(key: string, version: Uint8Array): boolean {
-    const tried = this.written.get(key) ?? []
-    return tried.some(({ version: mark, ackedVersion }) => {
+    const attempts = this.written.get(key) ?? []
+    return attempts.some(({ version: attempted, ackedVersion }) => {
       return (
-        isTombstoneVersion(mark) &&
+        isTombstoneVersion(attempted) &&
         (ackedVersion === undefined || compareBytes(ackedVersion, version) >= 0)
       )
     })
@@ -197,17 +212,18 @@ export class ClientHistory {
   /**
    * Checks that an acknowledged write is not shadowed by an earlier write with a higher timestamp.
    *
-   * @param floor the lower bound for reads at the time when the write started
+   * @param lowerBound the lower bound for reads at the time when the write started
    */
   checkNotShadowed(
     key: string,
-    { version, losses }: ReadLowerBound,
+    lowerBound: ReadLowerBound,
     written: Uint8Array,
   ): string | undefined {
+    const { version, losses } = lowerBound
     const isHidden = version !== null && compareBytes(version, written) > 0
     if (!isHidden || losses !== this.losses) return undefined
-    const by = decodeVersionMillis(version) - decodeVersionMillis(written)
-    return `a write of ${key} hidden behind an earlier one, which was stamped ${by} ms later`
+    const lead = decodeVersionMillis(version) - decodeVersionMillis(written)
+    return `a write of ${key} hidden behind an earlier one, which was stamped ${lead} ms later`
   }
 
   /** The newest version of a row that a majority has acknowledged. */
@@ -239,11 +255,11 @@ export class ClientHistory {
   }
 
   private raiseLowerBounds(key: string, scopes: readonly QuorumScope[], version: Uint8Array): void {
-    const floors = this.lowerBounds.get(key) ?? new Map<QuorumScope, Uint8Array>()
-    this.lowerBounds.set(key, floors)
+    const byScope = this.lowerBounds.get(key) ?? new Map<QuorumScope, Uint8Array>()
+    this.lowerBounds.set(key, byScope)
     for (const scope of scopes) {
-      const existing = floors.get(scope)
-      if (existing === undefined || compareBytes(version, existing) > 0) floors.set(scope, version)
+      const existing = byScope.get(scope)
+      if (existing === undefined || compareBytes(version, existing) > 0) byScope.set(scope, version)
     }
   }
 
@@ -279,15 +295,15 @@ function isVersionOfWrite({ version, ackedVersion }: Write, actual: Uint8Array):
     compareBytes(actual, ackedVersion) > 0
   )
     return false
-  const [then, now] = [version, actual].map((value) =>
+  const [written, found] = [version, actual].map((value) =>
     decodeRowEntry({ key: PLACEHOLDER_KEY, value }),
   )
   // A new lock holder rewrites the row with its own timestamp.
-  if (now?.guard?.own === false) return compareVersions(then?.value ?? null, now.value) === 0
-  if (then === undefined || then.stamp.hostId !== now?.stamp.hostId) return false
-  const isSame = compareHlcTimes(now.stamp, then.stamp) === 0 && hasGuardOrToken(actual)
-  const isLater = compareHlcTimes(now.stamp, then.stamp) > 0
-  return (isSame || isLater) && compareVersions(then.value, now.value) === 0
+  if (found?.guard?.own === false) return compareVersions(written?.value ?? null, found.value) === 0
+  if (written === undefined || written.stamp.hostId !== found?.stamp.hostId) return false
+  const isSame = compareHlcTimes(found.stamp, written.stamp) === 0 && hasGuardOrToken(actual)
+  const isLater = compareHlcTimes(found.stamp, written.stamp) > 0
+  return (isSame || isLater) && compareVersions(written.value, found.value) === 0
 }
 
 /**
@@ -295,9 +311,9 @@ function isVersionOfWrite({ version, ackedVersion }: Write, actual: Uint8Array):
  * it. Such a tombstone has the write's timestamp.
  */
 function isTombstoneOfWrite(write: Write, actual: Uint8Array): boolean {
-  const [then, now] = [decodeRowVersion(write.version), decodeRowVersion(actual)]
-  if (then === undefined || now?.value !== null) return false
-  return isVersionOfWrite(write, encodeRowVersion({ ...now, value: then.value }))
+  const [written, found] = [decodeRowVersion(write.version), decodeRowVersion(actual)]
+  if (written === undefined || found?.value !== null) return false
+  return isVersionOfWrite(write, encodeRowVersion({ ...found, value: written.value }))
 }
 
 /**

@@ -19,7 +19,7 @@ import type { RowStore } from './row-store.js'
 interface AckedWrite {
   readonly key: string
   readonly version: Uint8Array
-  readonly by: HostId
+  readonly coordinator: HostId
   readonly record: RingRecord
 }
 
@@ -42,15 +42,15 @@ export class MissedWriteChecks {
     if (keyspace === undefined) return []
     return [...new Set(this.written.map(({ key }) => key))].flatMap((name) => {
       const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
-      const places = getReplicaPlan(
+      const replicaPlan = getReplicaPlan(
         record,
         assertDefined(decodeRowLocation(key), 'the place of a key'),
       )
       return live
         .filter(
           (id) =>
-            places !== undefined &&
-            includesReplica(places.reads, id) &&
+            replicaPlan !== undefined &&
+            includesReplica(replicaPlan.reads, id) &&
             getRowStore(id).isCorrupt(key),
         )
         .map((id) => `${name} is corrupt at ${id} though it was read from all`)
@@ -93,30 +93,33 @@ export class MissedWriteChecks {
     if (keyspace === undefined) return []
     const { live } = disks
     const found = new Set<string>()
-    for (const { key: name, version, by, record: then } of this.written) {
+    for (const { key: name, version, coordinator, record: recordAtWrite } of this.written) {
       const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
-      const place = assertDefined(decodeRowLocation(key), 'the place of a key')
-      const writeSets = getReplicaPlan(then, place)?.writes ?? []
-      const replicas = getReplicaPlan(record, place)?.reads.members ?? []
-      const { unrecorded, isRolledBack } = disks.getRowStore(by).missedWrites
-      if (!live.includes(by) || isRolledBack) continue
+      const location = assertDefined(decodeRowLocation(key), 'the place of a key')
+      const writeSets = getReplicaPlan(recordAtWrite, location)?.writes ?? []
+      const replicas = getReplicaPlan(record, location)?.reads.members ?? []
+      const { unrecorded, isRolledBack } = disks.getRowStore(coordinator).missedWrites
+      if (!live.includes(coordinator) || isRolledBack) continue
       // A former replica hands a row over to the current replicas before deleting it.
       const formerReplicas = live.filter((hostId) => replicas.every(({ id }) => id !== hostId))
       const isHandoverPending = formerReplicas.some((hostId) => {
         const stored = disks.getRowStore(hostId).get(key)
         return stored !== null && compareBytes(stored, version) >= 0
       })
-      if (isHandoverPending || isLost(key, version, getReplicaPlan(then, place), disks)) continue
+      if (isHandoverPending || isLost(key, version, getReplicaPlan(recordAtWrite, location), disks))
+        continue
       const ids = replicas.map(({ id }) => id)
       for (const id of ids) {
         const store = disks.getRowStore(id)
         // A replica that streamed the range after the write has only what its sources had.
-        const isOwn = then.epoch >= store.streamedAtEpoch && !store.hasDropped(key)
-        const wasSentWrite = isOwn && writeSets.some((copies) => includesReplica(copies, id))
+        const keptRangeSinceWrite =
+          recordAtWrite.epoch >= store.streamedAtEpoch && !store.hasDropped(key)
+        const wasSentWrite =
+          keptRangeSinceWrite && writeSets.some((replicaSet) => includesReplica(replicaSet, id))
         if (!wasSentWrite || unrecorded.has(id) || !isRequired(id, ids) || store.isCorrupt(key))
           continue
         if (!store.hasSeenVersion(key, version))
-          found.add(`${id} lacks a write of ${name} that ${by} acknowledged`)
+          found.add(`${id} lacks a write of ${name} that ${coordinator} acknowledged`)
       }
     }
     return [...found]
@@ -127,21 +130,22 @@ export class MissedWriteChecks {
  * Whether a version was on a single replica (enough for a write at ONE) whose disk has corrupted
  * it. A pending replica is ignored: it was not consulted when the corrupt row was restored, and may
  * have handed the version back since.
- * @param then the row's replicas at the time of the write
+ * @param planAtWrite the row's replicas at the time of the write
  */
 function isLost(
   key: Uint8Array,
   version: Uint8Array,
-  then: ReplicaPlan | undefined,
+  planAtWrite: ReplicaPlan | undefined,
   { live, getRowStore }: RunningDisks,
 ): boolean {
-  const isNew = (id: HostId): boolean =>
-    then !== undefined &&
-    !includesReplica(then.reads, id) &&
-    then.writes.some((copies) => includesReplica(copies, id))
-  const had = live.filter((hostId) => getRowStore(hostId).hasCorrupted(key, version))
-  const others = live.filter((hostId) => !had.includes(hostId) && !isNew(hostId))
+  const isPending = (id: HostId): boolean =>
+    planAtWrite !== undefined &&
+    !includesReplica(planAtWrite.reads, id) &&
+    planAtWrite.writes.some((replicaSet) => includesReplica(replicaSet, id))
+  const corruptedAt = live.filter((hostId) => getRowStore(hostId).hasCorrupted(key, version))
+  const others = live.filter((hostId) => !corruptedAt.includes(hostId) && !isPending(hostId))
   return (
-    had.length > 0 && others.every((hostId) => !getRowStore(hostId).hasSeenVersion(key, version))
+    corruptedAt.length > 0 &&
+    others.every((hostId) => !getRowStore(hostId).hasSeenVersion(key, version))
   )
 }

@@ -6,20 +6,20 @@ import type { Millis } from '../../src/base/machine.js'
 import { REPLICA_REQUEST_METHOD } from '../../src/features/kv/core/requests/key-value.js'
 import { MissedLog, type StoredMisses } from '../../src/features/kv/core/requests/missed-log.js'
 import type { ServiceClock } from '../../src/base/timers.js'
-import type { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { decodeReplicaRequest } from '../../src/features/kv/core/requests/request-codec.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { NodeCommand } from '../../src/cluster/node.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import type { ObservedDataPlane } from './watched-plane.js'
+import type { ObservedDataPlane } from './observed-data-plane.js'
 import { decodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
 
 interface TrackedHost {
   /** The clock and the timers of the host. */
   readonly process: { readonly now: Millis; readonly time: Pick<ServiceClock, 'after'> }
-  readonly sight: Pick<NodeSight, 'self' | 'time'>
-  readonly plane: Pick<ObservedDataPlane, 'waits'>
-  readonly command: (command: NodeCommand) => void
+  readonly cluster: Pick<ClusterView, 'self' | 'time'>
+  readonly plane: Pick<ObservedDataPlane, 'hasHeldRequests'>
+  readonly sendCommand: (command: NodeCommand) => void
 }
 
 export class SimulatedMissedWriteTracker {
@@ -37,14 +37,14 @@ export class SimulatedMissedWriteTracker {
   /** The number of writes in flight to each replica; bounded by the hosts. */
   private readonly pendingWrites = new Map<HostId, number>()
 
-  private lastProcess: Pick<TrackedHost, 'plane' | 'sight'> | undefined
+  private lastProcess: Pick<TrackedHost, 'plane' | 'cluster'> | undefined
 
   /**
    * Opens the log after the host starts.
    * @param write resolves when the disk has accepted the file
    */
   openLog(host: TrackedHost, write: () => Promise<void>): MissedLog {
-    const { process, sight, command } = host
+    const { process, cluster, sendCommand } = host
     this.handleRestart()
     this.lastProcess = host
     const log = new MissedLog(this.stored, {
@@ -53,11 +53,11 @@ export class SimulatedMissedWriteTracker {
         this.stored = stored
       },
       after: process.time.after,
-      wall: () => sight.time(process.now),
+      wallTime: () => cluster.time(process.now),
     })
     log.connect((nodeCommand) => {
       if (nodeCommand.kind === 'publish') this.gossiped = nodeCommand.value
-      command(nodeCommand)
+      sendCommand(nodeCommand)
     })
     return log
   }
@@ -65,7 +65,8 @@ export class SimulatedMissedWriteTracker {
   private handleRestart(): void {
     // The local replica was deferring requests, possibly including local writes, until it had
     // validated its disk and had a ring record.
-    if (this.lastProcess?.plane.waits === true) this.unrecorded.add(this.lastProcess.sight.self)
+    if (this.lastProcess?.plane.hasHeldRequests === true)
+      this.unrecorded.add(this.lastProcess.cluster.self)
     for (const [hostId, count] of this.pendingWrites) if (count > 0) this.unrecorded.add(hostId)
     const stored = new Set(this.stored.missed.map(({ hostId }) => hostId))
     for (const hostId of this.reportedReplicas) if (!stored.has(hostId)) this.unrecorded.add(hostId)

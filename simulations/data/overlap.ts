@@ -27,7 +27,7 @@ import { KEYSPACE } from './keyspace.js'
 interface PlacementPeriod {
   readonly since: number
   until: number
-  readonly places: ReplicaPlan
+  readonly replicaPlan: ReplicaPlan
   /** Whether a cancelled movement was rolling back. */
   readonly isRollingBack: boolean
   readonly followsBarrier: boolean
@@ -46,12 +46,12 @@ export interface ReplicaStates {
    */
   serves(hostId: HostId, epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean
   /** Whether a replica has this version or a newer one, or has purged its tombstone. */
-  knows(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean
+  hasSeenVersion(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean
 }
 
 interface KeyPlacements {
   readonly key: Uint8Array
-  readonly place: RowLocation
+  readonly location: RowLocation
   /** Oldest first; bounded by the records of the run. */
   readonly periods: PlacementPeriod[]
   /** The number of ring records already processed. */
@@ -63,7 +63,7 @@ export class QuorumOverlapCheck {
   private readonly records: readonly RingRecord[]
   private readonly replicas: ReplicaStates
   /** By the label of the keyspace and the name of the key; bounded by the run. */
-  private readonly watched = new Map<string, KeyPlacements>()
+  private readonly placements = new Map<string, KeyPlacements>()
 
   /** @param records all agreed records, oldest first; the array grows during the run */
   constructor(records: readonly RingRecord[], replicas: ReplicaStates) {
@@ -84,41 +84,47 @@ export class QuorumOverlapCheck {
     const { key, periods } = this.updatePlacements(getKeyspaceLabel(keyspace), name)
     const last = (period: PlacementPeriod): number => Math.min(period.until - 1, newest)
     const readable = periods.filter((period) =>
-      hasServingQuorum('read', period.places.reads, last(period), key, replicas),
+      hasServingQuorum('read', period.replicaPlan.reads, last(period), key, replicas),
     )
     const writable = periods.filter((period) =>
-      period.places.writes.every((copies) =>
-        hasServingQuorum('write', copies, last(period), key, replicas),
+      period.replicaPlan.writes.every((replicaSet) =>
+        hasServingQuorum('write', replicaSet, last(period), key, replicas),
       ),
     )
     const lost = readable.filter((period) => {
       if (quorumVersion === undefined) return false
-      return canQuorumMissVersion(period.places.reads, last(period), key, quorumVersion, replicas)
+      return canQuorumMissVersion(
+        period.replicaPlan.reads,
+        last(period),
+        key,
+        quorumVersion,
+        replicas,
+      )
     })
     const missed = lost.map(({ since }): OverlapViolation => {
       const what = `a quorum read of epoch ${since} can miss an acknowledged write`
       return { check: 'overlap', what }
     })
-    const apart = [
+    const disjoint = [
       ...findDisjointPlacements(readable, writable),
       ...findPlacementsPastBarrier(periods, [...readable, ...writable]),
     ]
-    return [...missed, ...apart.map((what): OverlapViolation => ({ check: 'adjacency', what }))]
+    return [...missed, ...disjoint.map((what): OverlapViolation => ({ check: 'adjacency', what }))]
   }
 
   private updatePlacements(label: string, name: string): KeyPlacements {
-    const watched = this.watched.get(`${label} ${name}`) ?? createKeyPlacements(label, name)
-    this.watched.set(`${label} ${name}`, watched)
-    const { place, periods } = watched
-    for (const record of this.records.slice(watched.recordsSeen)) {
-      const places = getReplicaPlan(record, place)
+    const placements = this.placements.get(`${label} ${name}`) ?? createKeyPlacements(label, name)
+    this.placements.set(`${label} ${name}`, placements)
+    const { location, periods } = placements
+    for (const record of this.records.slice(placements.recordsSeen)) {
+      const replicaPlan = getReplicaPlan(record, location)
       const last = periods.at(-1)
-      if (places === undefined || isSameReplicaPlan(last?.places, places)) continue
+      if (replicaPlan === undefined || isSameReplicaPlan(last?.replicaPlan, replicaPlan)) continue
       if (last !== undefined) last.until = record.epoch
-      periods.push(createNextPeriod(last, places, record.epoch))
+      periods.push(createNextPeriod(last, replicaPlan, record.epoch))
     }
-    watched.recordsSeen = this.records.length
-    return watched
+    placements.recordsSeen = this.records.length
+    return placements
   }
 }
 
@@ -126,7 +132,7 @@ function createKeyPlacements(label: string, name: string): KeyPlacements {
   const key = encodeRowKey(label, encodeUtf8(name))
   return {
     key,
-    place: assertDefined(decodeRowLocation(key), 'the place of a key'),
+    location: assertDefined(decodeRowLocation(key), 'the place of a key'),
     periods: [],
     recordsSeen: 0,
   }
@@ -143,8 +149,10 @@ function findDisjointPlacements(
   return readable.flatMap((reading) =>
     writable
       .filter(
-        ({ places }) =>
-          !places.writes.some((copies) => hasSameReplicas(copies, reading.places.reads)),
+        ({ replicaPlan }) =>
+          !replicaPlan.writes.some((replicaSet) =>
+            hasSameReplicas(replicaSet, reading.replicaPlan.reads),
+          ),
       )
       .map(({ since }) => `epoch ${since} can write what epoch ${reading.since} cannot read`),
   )
@@ -157,33 +165,37 @@ function findDisjointPlacements(
  */
 function findPlacementsPastBarrier(
   periods: readonly PlacementPeriod[],
-  alive: readonly PlacementPeriod[],
+  usable: readonly PlacementPeriod[],
 ): string[] {
   const last = periods.findLastIndex(({ followsBarrier }) => followsBarrier)
   const barrier = periods[last]
   if (barrier === undefined) return []
-  const over = new Set(periods.slice(0, last - 1))
-  return [...new Set(alive)]
-    .filter((period) => over.has(period))
+  const ended = new Set(periods.slice(0, last - 1))
+  return [...new Set(usable)]
+    .filter((period) => ended.has(period))
     .map(({ since }) => `epoch ${since} outlives the barrier before epoch ${barrier.since}`)
 }
 
 function createNextPeriod(
   before: PlacementPeriod | undefined,
-  places: ReplicaPlan,
+  replicaPlan: ReplicaPlan,
   since: number,
 ): PlacementPeriod {
   const until = Infinity
-  const moved = before !== undefined && before.places.writes.length > 1
-  if (!moved) return { since, until, places, isRollingBack: false, followsBarrier: false }
-  const readNew = readsFromNewReplicas(before.places)
-  const goesOn = before.places.writes.every((copies, i) =>
-    hasSameReplicas(copies, places.writes[i]),
+  const moved = before !== undefined && before.replicaPlan.writes.length > 1
+  if (!moved) return { since, until, replicaPlan, isRollingBack: false, followsBarrier: false }
+  const readNew = readsFromNewReplicas(before.replicaPlan)
+  const hasSameWriteSets = before.replicaPlan.writes.every((replicaSet, i) =>
+    hasSameReplicas(replicaSet, replicaPlan.writes[i]),
   )
-  const isBack = goesOn && readNew && places.writes.length > 1 && !readsFromNewReplicas(places)
-  const behindBarrier =
-    goesOn && places.writes.length > 1 ? !readNew : readNew || before.isRollingBack
-  return { since, until, places, isRollingBack: isBack, followsBarrier: behindBarrier }
+  const isRollingBack =
+    hasSameWriteSets &&
+    readNew &&
+    replicaPlan.writes.length > 1 &&
+    !readsFromNewReplicas(replicaPlan)
+  const followsBarrier =
+    hasSameWriteSets && replicaPlan.writes.length > 1 ? !readNew : readNew || before.isRollingBack
+  return { since, until, replicaPlan, isRollingBack, followsBarrier }
 }
 
 function readsFromNewReplicas({ reads, writes }: ReplicaPlan): boolean {
@@ -193,13 +205,13 @@ function readsFromNewReplicas({ reads, writes }: ReplicaPlan): boolean {
 /** Whether a majority of the replicas would serve a request of an epoch. */
 function hasServingQuorum(
   kind: 'read' | 'write',
-  copies: ReplicaSet,
+  replicaSet: ReplicaSet,
   epoch: number,
   key: Uint8Array,
   replicas: ReplicaStates,
 ): boolean {
-  const ready = countReplicas(copies, (id) => replicas.serves(id, epoch, kind, key))
-  return ready >= majority(copies.members.length)
+  const ready = countReplicas(replicaSet, (id) => replicas.serves(id, epoch, kind, key))
+  return ready >= majority(replicaSet.members.length)
 }
 
 /**
@@ -207,17 +219,18 @@ function hasServingQuorum(
  * version.
  */
 function canQuorumMissVersion(
-  copies: ReplicaSet,
+  replicaSet: ReplicaSet,
   epoch: number,
   key: Uint8Array,
   quorumVersion: Uint8Array,
   replicas: ReplicaStates,
 ): boolean {
   const outdated = countReplicas(
-    copies,
-    (id) => !replicas.knows(id, key, quorumVersion) && replicas.serves(id, epoch, 'read', key),
+    replicaSet,
+    (id) =>
+      !replicas.hasSeenVersion(id, key, quorumVersion) && replicas.serves(id, epoch, 'read', key),
   )
-  return outdated >= majority(copies.members.length)
+  return outdated >= majority(replicaSet.members.length)
 }
 
 function countReplicas({ members }: ReplicaSet, predicate: (id: HostId) => boolean): number {

@@ -27,7 +27,7 @@ export function mustReadSeeWrite({ keyspace, key, read, written }: ReadWritePair
   const to = findReplicaPlan(written, keyspace, key)
   if (from === undefined || to === undefined) return true
   return from.reads.members.every(({ id }) =>
-    to.writes.some((copies) => includesReplica(copies, id)),
+    to.writes.some((replicaSet) => includesReplica(replicaSet, id)),
   )
 }
 

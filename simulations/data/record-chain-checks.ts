@@ -37,7 +37,7 @@ import type { VirtualHost } from '../host.js'
 import type { RingCheckName } from './ring-counts.js'
 
 interface ChainObserver {
-  readonly excuses: Exemptions
+  readonly exemptions: Exemptions
   now(): Millis
   count(what: string): void
   reportViolation(check: RingCheckName, host: VirtualHost, what: string): void
@@ -55,7 +55,7 @@ export class RecordChainChecks {
   readonly records: RingRecord[] = []
   readonly agreed: EncodedRecord[] = [] // bounded by the run
   /** The last record seen at each host; bounded by the hosts. */
-  private readonly last = new Map<VirtualHost, { life: number; held: EncodedRecord }>()
+  private readonly last = new Map<VirtualHost, { startCount: number; record: EncodedRecord }>()
   /**
    * Host IDs whose disks were lost or rolled back, with the latest epoch at that time; bounded by
    * the faults.
@@ -79,9 +79,9 @@ export class RecordChainChecks {
   }
 
   /** Registers a record that was written to all disks directly, without consensus. */
-  preloadRecord(held: EncodedRecord): void {
-    this.agreed.push(held)
-    this.records.push(held.record)
+  preloadRecord(encoded: EncodedRecord): void {
+    this.agreed.push(encoded)
+    this.records.push(encoded.record)
   }
 
   /** Records that a disk was lost or rolled back, so that its votes can no longer be checked. */
@@ -104,9 +104,14 @@ export class RecordChainChecks {
     if (newest === undefined) return false
     const { epoch } = newest.record
     const voters = getRingVoters(newest.record)
-    const forgot = voters.filter(({ hostId }) => (this.lostDisks.get(hostId) ?? 0) >= epoch)
-    const holds = ({ node }: VirtualHost): boolean => node?.record?.digest === newest.digest
-    return forgot.length >= majority(voters.length) && !this.hosts().some(holds)
+    const votersWithLostDisk = voters.filter(
+      ({ hostId }) => (this.lostDisks.get(hostId) ?? 0) >= epoch,
+    )
+    const hasNewestRecord = ({ node }: VirtualHost): boolean =>
+      node?.record?.digest === newest.digest
+    return (
+      votersWithLostDisk.length >= majority(voters.length) && !this.hosts().some(hasNewestRecord)
+    )
   }
 
   // ANCHOR: look
@@ -115,12 +120,13 @@ export class RecordChainChecks {
     this.trackAcceptedValue(host)
     const encoded = host.node?.record
     const before = this.last.get(host)
-    if (encoded === undefined || (before?.held === encoded && before.life === host.life)) return
+    if (encoded === undefined || (before?.record === encoded && before.startCount === host.life))
+      return
     if (this.checkRecordLoss()) return
-    this.last.set(host, { life: host.life, held: encoded })
+    this.last.set(host, { startCount: host.life, record: encoded })
     const { epoch } = encoded.record
-    if (before?.life === host.life && before.held.record.epoch >= epoch)
-      this.report(host, `went back from epoch ${before.held.record.epoch}`)
+    if (before?.startCount === host.life && before.record.record.epoch >= epoch)
+      this.report(host, `went back from epoch ${before.record.record.epoch}`)
     const agreed = this.agreed[epoch - 1]
     if (agreed === undefined) this.checkNewRecord(host, encoded)
     else if (agreed.digest !== encoded.digest) this.report(host, `two records of epoch ${epoch}`)
@@ -180,14 +186,14 @@ export class RecordChainChecks {
    */
   private findUnrequestedChanges(parent: RingRecord, record: RingRecord): string[] {
     const known = new Set([...parent.moves, ...parent.settled].map(({ id }) => id))
-    const begun = [...record.moves, ...record.settled.filter(({ outcome }) => outcome === 'done')]
-    const ids = new Set(begun.map(({ id }) => id).filter((id) => !known.has(id)))
+    const started = [...record.moves, ...record.settled.filter(({ outcome }) => outcome === 'done')]
+    const ids = new Set(started.map(({ id }) => id).filter((id) => !known.has(id)))
     const rollbackIds = new Set(parent.moves.map(({ id }) => createVoterRollback(id).id))
     const unrequested = [...ids].filter(
       (id) => !this.operatorRequests.has(id) && !rollbackIds.has(id),
     )
     const featureLevels = new Map(parent.members.map((member) => [member.hostId, member.features]))
-    const news = record.members.filter(
+    const newOrUpgraded = record.members.filter(
       (member) => featureLevels.get(member.hostId) !== member.features,
     )
     // A node that takes over from an unfinished joiner also requests the cancellation of that join.
@@ -197,7 +203,7 @@ export class RecordChainChecks {
       ...record.moves.filter(({ stage, since }) => stage === 'back' && since === record.epoch),
     ]
     const due = this.listPolicyChanges(parent, record)
-    if (unrequested.length <= news.length + cancelled.length + due.length) return []
+    if (unrequested.length <= newOrUpgraded.length + cancelled.length + due.length) return []
     return [`no node requested some of ${unrequested.join(', ')} of epoch ${record.epoch}`]
   }
 
@@ -210,9 +216,9 @@ export class RecordChainChecks {
       this.listener.now() - time >= seconds * 1000 - MAX_OBSERVATION_SKEW_MS
     const isDead = (hostId: HostId): boolean =>
       isLongAgo(this.lastStepAt.get(hostId) ?? 0, autoReplaceAfter)
-    const begun = record.moves.filter(({ since }) => since === record.epoch)
+    const started = record.moves.filter(({ since }) => since === record.epoch)
     const removed = [
-      ...begun.flatMap(({ kind, nodes }) => (kind === 'remove' ? [nodes] : [])),
+      ...started.flatMap(({ kind, nodes }) => (kind === 'remove' ? [nodes] : [])),
       ...record.banned.flatMap(({ hostId, as, epoch }) =>
         as === 'removed' && epoch === record.epoch ? [[hostId]] : [],
       ),
@@ -221,7 +227,7 @@ export class RecordChainChecks {
     return [
       ...(autoReplace ? removed.filter((nodes) => nodes.every(isDead)) : []),
       ...removed.filter((nodes) => nodes.every((hostId) => this.isDeadEphemeral(hostId))),
-      ...(mayRebalance ? begun.filter(({ kind }) => kind === 'rebalance') : []),
+      ...(mayRebalance ? started.filter(({ kind }) => kind === 'rebalance') : []),
     ]
   }
 
@@ -249,10 +255,10 @@ export class RecordChainChecks {
     const acceptedAt = this.accepted.get(String(bytes)) ?? this.listener.now()
     const isDead = (hostId: string): boolean =>
       acceptedAt - (this.lastStepAt.get(hostId) ?? 0) > FAILURE_DETECTION_MS
-    const begun = record.moves.filter(
+    const started = record.moves.filter(
       ({ since, stage }) => since === record.epoch && stage === 'prepare',
     )
-    return begun.flatMap((move) =>
+    return started.flatMap((move) =>
       getAffectedReplicas(record, move)
         .targets.filter(isDead)
         .map((hostId) => `epoch ${record.epoch} begins to wait for ${hostId}, which is dead`),
@@ -282,7 +288,8 @@ export class RecordChainChecks {
 
   private exemptLostDisk(hostId: string): boolean {
     return (
-      this.lostDisks.has(hostId) && this.listener.excuses.allow('the disk that showed it is lost')
+      this.lostDisks.has(hostId) &&
+      this.listener.exemptions.allow('the disk that showed it is lost')
     )
   }
 
@@ -352,18 +359,22 @@ function findUnstreamedReplicas(before: RingRecord, after: RingRecord): string[]
   )
   return before.keyspaces.flatMap((keyspace) => {
     const { name } = keyspace
-    const then = after.keyspaces.find(
+    const successor = after.keyspaces.find(
       (each) => getKeyspaceLabel(each) === getKeyspaceLabel(keyspace),
     )
-    if (then === undefined) return []
-    const copied = done.flatMap((move) =>
+    if (successor === undefined) return []
+    const streamedTo = done.flatMap((move) =>
       computeMoveTransfers(before, move, keyspace).map(({ target }) => target.id),
     )
     const old = new Placement(getTokenRing(before), keyspace.replication)
-    const changed = [...diffPlacements(old, new Placement(getTokenRing(after), then.replication))]
+    const changed = [
+      ...diffPlacements(old, new Placement(getTokenRing(after), successor.replication)),
+    ]
     return changed.flatMap(({ replicas: { oldReplicas, newReplicas } }) =>
       newReplicas
-        .filter(({ id }) => oldReplicas.every((member) => member.id !== id) && !copied.includes(id))
+        .filter(
+          ({ id }) => oldReplicas.every((member) => member.id !== id) && !streamedTo.includes(id),
+        )
         .map(({ id }) => `${id} is read from in ${name} without having streamed the range`),
     )
   })

@@ -45,8 +45,8 @@ interface RemovalProposal {
 interface RemovalRequest {
   readonly intent: ChangeRequest
   readonly host: VirtualHost
-  readonly life: number
-  wasGone: boolean
+  readonly startCount: number
+  wasDown: boolean
   backSince: Millis | null
   endedAt: Millis | null
 }
@@ -64,8 +64,8 @@ export class RemovalChecks {
   /** Records an operator's request to a host. */
   recordRequest(host: VirtualHost, intent: ChangeRequest): void {
     const { life } = host
-    const begun = { wasGone: false, backSince: null, endedAt: null }
-    this.requests.set(intent.id, { intent, host, life, ...begun })
+    const started = { wasDown: false, backSince: null, endedAt: null }
+    this.requests.set(intent.id, { intent, host, startCount: life, ...started })
   }
 
   /** Whether an operator ever requested the removal of this member with data loss accepted. */
@@ -81,15 +81,15 @@ export class RemovalChecks {
     for (const request of this.requests.values()) {
       if (request.endedAt !== null) continue
       const { node, life } = request.host
-      if (node === undefined || life !== request.life) {
+      if (node === undefined || life !== request.startCount) {
         request.endedAt = now
         continue
       }
       const isPresent = getRemovedHosts(request.intent.wish).some((hostId) =>
         node.isPresent(hostId),
       )
-      if (!isPresent) [request.wasGone, request.backSince] = [true, null]
-      else if (request.wasGone) request.backSince ??= now
+      if (!isPresent) [request.wasDown, request.backSince] = [true, null]
+      else if (request.wasDown) request.backSince ??= now
       if (request.backSince !== null && now - request.backSince >= RETURN_DETECTION_MS)
         request.endedAt = now
     }
@@ -106,12 +106,12 @@ export class RemovalChecks {
     now: Millis,
   ): void {
     if (body.kind === 'accept') {
-      const value = this.getProposal(body.value, parent, () =>
+      const proposal = this.getProposal(body.value, parent, () =>
         findAbandonedJoiners(host, body.inputs?.intents ?? [], parent.record),
       )
-      if (value === null) return
+      if (proposal === null) return
       const ballot = { round: body.ballot.round, by: head.sender }
-      this.ballots.set(formatBallotKey(head.epoch, ballot), value)
+      this.ballots.set(formatBallotKey(head.epoch, ballot), proposal)
       this.recordAcceptance(host, head.epoch, ballot, now)
     } else if (body.kind === 'accepted') this.recordAcceptance(host, head.epoch, body.ballot, now)
     // This kind of nack means that the voter has no objection to the ballot's value.
@@ -122,14 +122,16 @@ export class RemovalChecks {
   /** Describes the unjustified removals and replacements in a new record. */
   findViolations(parent: EncodedRecord, encoded: EncodedRecord): string[] {
     const { record } = encoded
-    const gone =
+    const removed =
       this.proposals.get(encoded.digest)?.removed ?? findRemovedMembers(parent.record, record)
-    const names = gone.map((hostId) => getNodeName(parent.record, hostId)).join(', ')
+    const names = removed.map((hostId) => getNodeName(parent.record, hostId)).join(', ')
     const voters = getRingVoters(parent.record)
     // A single voter sends no messages, so there is nothing to check.
-    if (gone.length === 0 || voters.length === 1) return []
-    const by = this.proposals.get(encoded.digest)?.acceptedAt ?? new Map<HostId, Millis>()
-    const agreed = voters.flatMap(({ hostId }) => by.get(hostId) ?? []).sort((a, b) => a - b)
+    if (removed.length === 0 || voters.length === 1) return []
+    const acceptedAt = this.proposals.get(encoded.digest)?.acceptedAt ?? new Map<HostId, Millis>()
+    const agreed = voters
+      .flatMap(({ hostId }) => acceptedAt.get(hostId) ?? [])
+      .sort((a, b) => a - b)
     const at = agreed[majority(voters.length) - 1]
     if (at === undefined)
       return [
@@ -140,7 +142,7 @@ export class RemovalChecks {
       known.has(id) ? [] : (this.requests.get(id) ?? []),
     )
     return intents.flatMap(({ intent, endedAt }) => {
-      if (!getRemovedHosts(intent.wish).some((hostId) => gone.includes(hostId))) return []
+      if (!getRemovedHosts(intent.wish).some((hostId) => removed.includes(hostId))) return []
       if (isCancelled(intent, parent.record))
         return [`${names} removed although the request was cancelled`]
       if (endedAt === null || at <= endedAt + WITHDRAWAL_PROPAGATION_MS) return []
@@ -156,10 +158,10 @@ export class RemovalChecks {
     ballot: Ballot,
     now: Millis,
   ): void {
-    const value = this.ballots.get(formatBallotKey(epoch, ballot))
-    if (value === undefined || value.acceptedAt.has(hostId)) return
-    if (!value.removed.some((other) => node?.isPresent(other) === true))
-      value.acceptedAt.set(hostId, now)
+    const proposal = this.ballots.get(formatBallotKey(epoch, ballot))
+    if (proposal === undefined || proposal.acceptedAt.has(hostId)) return
+    if (!proposal.removed.some((other) => node?.isPresent(other) === true))
+      proposal.acceptedAt.set(hostId, now)
   }
 
   /** @returns null for a record that removes or replaces no member */
@@ -169,15 +171,15 @@ export class RemovalChecks {
     abandoned: () => HostId[],
   ): RemovalProposal | null {
     const digest = digestHex(bytes)
-    const held = this.proposals.get(digest)
-    if (held !== undefined) return held
+    const cached = this.proposals.get(digest)
+    if (cached !== undefined) return cached
     const record = decodeRecord(bytes)?.record
-    const gone =
+    const removed =
       record === undefined ? [] : [...findRemovedMembers(parent.record, record), ...abandoned()]
-    const value =
-      gone.length === 0 ? null : { removed: gone, acceptedAt: new Map<HostId, Millis>() }
-    this.proposals.set(digest, value)
-    return value
+    const proposal =
+      removed.length === 0 ? null : { removed, acceptedAt: new Map<HostId, Millis>() }
+    this.proposals.set(digest, proposal)
+    return proposal
   }
 }
 
@@ -218,10 +220,10 @@ function findAbandonedJoiners(
  */
 function findRemovedMembers(before: RingRecord, after: RingRecord): HostId[] {
   const candidates = new Set(before.moves.flatMap(({ nodes }) => nodes))
-  const begun = after.moves.filter(({ kind }) => kind === 'remove' || kind === 'replace')
+  const started = after.moves.filter(({ kind }) => kind === 'remove' || kind === 'replace')
   const banned = after.banned.filter(
     ({ as, epoch }) => epoch === after.epoch && (as === 'removed' || as === 'replaced'),
   )
-  const gone = [...begun.flatMap(({ nodes }) => nodes), ...banned.map(({ hostId }) => hostId)]
-  return gone.filter((hostId) => !candidates.has(hostId))
+  const removed = [...started.flatMap(({ nodes }) => nodes), ...banned.map(({ hostId }) => hostId)]
+  return removed.filter((hostId) => !candidates.has(hostId))
 }

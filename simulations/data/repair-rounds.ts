@@ -25,12 +25,12 @@ const TOKEN_BYTES = 8
 
 /**
  * Returns timings for a `Repairer` that are redrawn on each access.
- * @param pause returns the current mean interval between rounds
+ * @param meanInterval returns the current mean interval between rounds
  */
-export function createRepairTimes(random: Random, pause: () => Millis): RepairTimes {
+export function createRepairTimes(random: Random, meanInterval: () => Millis): RepairTimes {
   return {
     get pollInterval() {
-      return random.between(0, pause())
+      return random.between(0, meanInterval())
     },
     get startupGrace() {
       return random.pick(PEER_UP_DELAY_CHOICES_MS)
@@ -42,35 +42,39 @@ export function createRepairTimes(random: Random, pause: () => Millis): RepairTi
   }
 }
 
-/** @param bounds returns the current repair watermarks of the rows */
+/** @param getWatermarks returns the current repair watermarks of the rows */
 export function scheduleRepairRounds(
   repairer: Repairer,
   time: ServiceClock,
   random: Random,
-  pause: () => Millis,
-  bounds: () => WatermarkMap,
+  meanInterval: () => Millis,
+  getWatermarks: () => WatermarkMap,
 ): void {
   const triggerRound = (): void => {
     const { segments } = repairer
     if (segments.length > 0) {
-      const floors = segments.map(({ keyspace, range }) =>
-        Math.min(...getRangeSpans(keyspace, range).map((span) => bounds().least(span).floor)),
+      const purgeWatermarks = segments.map(({ keyspace, range }) =>
+        Math.min(
+          ...getRangeSpans(keyspace, range).map(
+            (span) => getWatermarks().lowestIn(span).purgeWatermark,
+          ),
+        ),
       )
       // Like an agent, prefer the segment with the lowest purge watermark.
-      const lowestIndex = floors.indexOf(Math.min(...floors))
+      const lowestIndex = purgeWatermarks.indexOf(Math.min(...purgeWatermarks))
       const { keyspace, range } = at(
         segments,
         random.int(3) === 0 ? random.int(segments.length) : lowestIndex,
       )
-      repairer.hasten(keyspace, range)
+      repairer.triggerRepair(keyspace, range)
       // Unless a segment is disputed, only its first replica compares it.
       if (random.int(2) === 0)
-        repairer.dispute(createKeyInSpan(at(getRangeSpans(keyspace, range), 0)))
+        repairer.onDeletionDisputed(createKeyInSpan(at(getRangeSpans(keyspace, range), 0)))
     }
     scheduleNext()
   }
   const scheduleNext = (): void => {
-    time.after(random.between(0, 2 * pause()), triggerRound)
+    time.after(random.between(0, 2 * meanInterval()), triggerRound)
   }
   scheduleNext()
 }

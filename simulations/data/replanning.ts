@@ -24,8 +24,8 @@ export class PlanDeterminismCheck {
     const name = `${head.epoch} ${body.ballot.round} ${body.ballot.by}`
     if (name === this.lastBallot) return undefined
     this.lastBallot = name
-    const made = computeReplannedDigest(parent, body.inputs)
-    return made === digestHex(body.value)
+    const replanned = computeReplannedDigest(parent, body.inputs)
+    return replanned === digestHex(body.value)
       ? undefined
       : `another plan follows from the inputs of a proposal of epoch ${head.epoch + 1}`
   }
@@ -38,6 +38,6 @@ function computeReplannedDigest(parent: EncodedRecord, inputs: PlannerInputs): s
     applied: applied.toReversed(),
     copied: copied.toReversed(),
   }
-  const made = computePlan(structuredClone(parent), reversed)
-  return made.kind === 'next' ? encodeRecord(made.record)?.digest : undefined
+  const replanned = computePlan(structuredClone(parent), reversed)
+  return replanned.kind === 'next' ? encodeRecord(replanned.record)?.digest : undefined
 }

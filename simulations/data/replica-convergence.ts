@@ -44,11 +44,11 @@ export function findWatermarkViolations(
 ): readonly string[] {
   const ids = record.members.map(({ hostId }) => hostId)
   const all = ids.map(getRowStore)
-  return [...collectRows(record, all)].flatMap(([row, { key, place }]) => {
-    const places = placesIn(record, row, place)
+  return [...collectRows(record, all)].flatMap(([row, { key, location }]) => {
+    const replicaPlan = getCachedReplicaPlan(record, row, location)
     // While a range moves, some replicas have not streamed its rows yet.
-    if (places === undefined || places.writes.length > 1) return []
-    const owners = places.reads.members.map(({ id }) => getRowStore(id))
+    if (replicaPlan === undefined || replicaPlan.writes.length > 1) return []
+    const owners = replicaPlan.reads.members.map(({ id }) => getRowStore(id))
     // A stale disk has rows that all other replicas have deleted.
     const holders = (includeFormerReplicas ? all : owners).filter(({ isStale }) => !isStale)
     // Fenced rows are ordered by fencing token, not by timestamp.
@@ -63,23 +63,26 @@ export function findWatermarkViolations(
       return []
     const latest = [...versions].sort(compareBytes).at(-1)
     const required = versions.filter((version) => {
-      const alike = versions.filter((other) => compareBytes(other, version) === 0)
+      const identical = versions.filter((other) => compareBytes(other, version) === 0)
       return (
-        compareVersions(version, latest ?? null) === 0 || alike.length >= majority(owners.length)
+        compareVersions(version, latest ?? null) === 0 ||
+        identical.length >= majority(owners.length)
       )
     })
-    const isLacking = owners.some((rows) => {
-      const [held, { floor }] = [rows.getByKeyString(row), rows.bounds.at(key)]
+    const isViolated = owners.some((rows) => {
+      const [stored, { purgeWatermark }] = [rows.getByKeyString(row), rows.watermarks.at(key)]
       return required.some((version) => {
         // A replica without the tombstone may have purged it, and a write that replaces an older
         // row may still be in flight.
-        const isSettled = (held === null) === isUnguardedTombstone(version)
+        const isExplained = (stored === null) === isUnguardedTombstone(version)
         return (
-          getWatermarkTime(version) <= floor && !isSettled && compareVersions(version, held) > 0
+          getWatermarkTime(version) <= purgeWatermark &&
+          !isExplained &&
+          compareVersions(version, stored) > 0
         )
       })
     })
-    return isLacking
+    return isViolated
       ? [`${decodeClientKey(key)} is unknown to a replica whose floor lies above it`]
       : []
   })
@@ -95,13 +98,15 @@ export function findUnrepairedRows(
   time: Millis,
 ): readonly string[] {
   const found = new Set<string>()
-  for (const [row, { key, place }] of collectRows(record, live.map(getRowStore))) {
-    const places = placesIn(record, row, place)
-    const held = (places?.reads.members ?? []).map(({ id }) => getRowStore(id).getByKeyString(row))
-    if (hasFutureTimestamp(held, time)) continue
+  for (const [row, { key, location }] of collectRows(record, live.map(getRowStore))) {
+    const replicaPlan = getCachedReplicaPlan(record, row, location)
+    const stored = (replicaPlan?.reads.members ?? []).map(({ id }) =>
+      getRowStore(id).getByKeyString(row),
+    )
+    if (hasFutureTimestamp(stored, time)) continue
     const name = decodeClientKey(key)
-    const [first = null] = held
-    if (held.some((value) => !isSameValue(value, first)))
+    const [first = null] = stored
+    if (stored.some((value) => !isSameValue(value, first)))
       found.add(`the replicas of ${name} differ`)
     else if (first !== null && purgeIfBelowWatermark(first, time + FUTURE_TIMESTAMP_MS) !== first)
       found.add(`the tombstone of ${name} remains`)
@@ -119,9 +124,9 @@ export function findRowsAtFormerReplicas(
 ): readonly string[] {
   const members = record.members.map(({ hostId }) => hostId).filter((id) => live.includes(id))
   const found = members.flatMap((hostId) =>
-    [...collectRows(record, [getRowStore(hostId)])].flatMap(([row, { key, place }]) => {
-      const places = placesIn(record, row, place)
-      return places === undefined || includesReplica(places.reads, hostId)
+    [...collectRows(record, [getRowStore(hostId)])].flatMap(([row, { key, location }]) => {
+      const replicaPlan = getCachedReplicaPlan(record, row, location)
+      return replicaPlan === undefined || includesReplica(replicaPlan.reads, hostId)
         ? []
         : [decodeClientKey(key)]
     }),
@@ -130,8 +135,8 @@ export function findRowsAtFormerReplicas(
 }
 
 /** Whether a row's timestamp is so far in the future that repair skips it. */
-export function hasFutureTimestamp(held: readonly (Uint8Array | null)[], time: Millis): boolean {
-  return held.some(
+export function hasFutureTimestamp(stored: readonly (Uint8Array | null)[], time: Millis): boolean {
+  return stored.some(
     (value) => value !== null && decodeVersionMillis(value) > time + FUTURE_TIMESTAMP_MS,
   )
 }
@@ -154,10 +159,14 @@ function collectRows(
 /** Caches the replicas of each row under each ring record, because every check needs them. */
 const replicaPlanCache = new WeakMap<RingRecord, Map<string, ReplicaPlan | undefined>>()
 
-function placesIn(record: RingRecord, row: string, place: RowLocation): ReplicaPlan | undefined {
+function getCachedReplicaPlan(
+  record: RingRecord,
+  row: string,
+  location: RowLocation,
+): ReplicaPlan | undefined {
   const cache = replicaPlanCache.get(record) ?? new Map<string, ReplicaPlan | undefined>()
   replicaPlanCache.set(record, cache)
-  if (!cache.has(row)) cache.set(row, getReplicaPlan(record, place))
+  if (!cache.has(row)) cache.set(row, getReplicaPlan(record, location))
   return cache.get(row)
 }
 

@@ -22,7 +22,7 @@ interface Submission {
 }
 
 export class RequestOrder {
-  private readonly excuses: Exemptions
+  private readonly exemptions: Exemptions
   /** By intent ID. Like the other collections, bounded by the scenario. */
   private readonly submissions = new Map<string, Submission>()
   /** The requests that records have carried out, in order. */
@@ -33,10 +33,10 @@ export class RequestOrder {
   private orphaned: readonly Submission[] = []
 
   constructor(excuses: Exemptions) {
-    this.excuses = excuses
+    this.exemptions = excuses
   }
 
-  submitted(intent: ChangeRequest, now: Millis): void {
+  recordSubmission(intent: ChangeRequest, now: Millis): void {
     const isOriginal = ({ intent: { author, stamp } }: Submission): boolean =>
       author === intent.author && stamp === intent.stamp
     const original = [...this.submissions.values()].find(isOriginal)
@@ -94,11 +94,11 @@ export class RequestOrder {
       cancelled === undefined ? hasSameSubject(change, later) : isSameChange(change, cancelled)
     if (!isConflict) return false
     if (request.intent.stamp >= other.intent.stamp)
-      return !this.excuses.allow(
+      return !this.exemptions.allow(
         'the clocks of two agents have reversed the order of their requests',
       )
     if (hasFeature(features, 'staleRequestRejection')) return true
-    return !this.excuses.allow('below level 5, a restarted voter forgets the order of requests')
+    return !this.exemptions.allow('below level 5, a restarted voter forgets the order of requests')
   }
 }
 

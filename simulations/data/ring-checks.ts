@@ -72,24 +72,24 @@ const COUNT_BY_DISK_FAULT = {
 export class RingChecks implements ClientObserver, ReplicaStates {
   readonly history: ClientHistory
   readonly counts: RingCounts = { ...INITIAL_RING_COUNTS }
-  readonly excuses = new Exemptions()
+  readonly exemptions = new Exemptions()
   /** At most `MAX_VIOLATIONS`. */
   readonly violations: Violation[] = []
   private readonly hosts: () => readonly VirtualHost[]
   private readonly now: () => Millis
   private readonly chainChecks: RecordChainChecks
   private readonly overlap: QuorumOverlapCheck
-  private readonly rulings = new ServeDecisionCache()
+  private readonly serveDecisions = new ServeDecisionCache()
   private readonly replanning = new PlanDeterminismCheck()
   private readonly removals = new RemovalChecks()
   private readonly missedWrites = new MissedWriteChecks()
   private readonly requestChecks = new RequestOutcomeChecks()
-  private readonly requestOrder = new RequestOrder(this.excuses)
+  private readonly requestOrder = new RequestOrder(this.exemptions)
   private readonly work = new WorkBudget()
   readonly policies: PolicyChecks
   /** Whether no operator intervenes, see `Policies`. */
   isUnattended = false
-  readonly claims = new StoreClaimChecks(this)
+  readonly claimChecks = new StoreClaimChecks(this)
   usesExternalStores = false
   /** By host id; bounded by the disks of the run. */
   private readonly stores = new Map<HostId, RowStore>()
@@ -99,7 +99,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
    * The highest epoch that each node ever confirmed, even if its disk was rolled back; bounded by
    * the disks of the run.
    */
-  private readonly confirmed = new Map<HostId, number>()
+  private readonly confirmedEpochs = new Map<HostId, number>()
   /**
    * Nodes that were notified of their decommission and may exit; bounded by the disks of the run.
    */
@@ -112,7 +112,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     this.now = now
     this.history = new ClientHistory(KEYSPACE, dcs)
     this.chainChecks = new RecordChainChecks(hosts, {
-      excuses: this.excuses,
+      exemptions: this.exemptions,
       now,
       count: (what) => this.count(what),
       reportViolation: (check, host, what) => this.reportViolation(check, host, what),
@@ -128,9 +128,9 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   getRowStore(hostId: HostId): RowStore {
     const existing = this.stores.get(hostId)
     if (existing !== undefined) return existing
-    const made = new RowStore()
-    this.stores.set(hostId, made)
-    return made
+    const created = new RowStore()
+    this.stores.set(hostId, created)
+    return created
   }
 
   /** Records a row that a coordinator with a wrong clock has rewritten. */
@@ -157,13 +157,16 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     this.counts['rows damaged'] += rows
   }
 
-  count(what: string, more = 1): void {
-    if (isCount(what)) this.counts[what] += more
+  count(what: string, amount = 1): void {
+    if (isCount(what)) this.counts[what] += amount
   }
 
   reportViolation(check: RingCheckName, host: VirtualHost, what: string): void {
     if (this.violations.length >= MAX_VIOLATIONS) return
-    if (this.checkRecordLoss() && this.excuses.allow('the newest record was lost with most disks'))
+    if (
+      this.checkRecordLoss() &&
+      this.exemptions.allow('the newest record was lost with most disks')
+    )
       return
     const at = Math.round(this.now())
     this.violations.push({ at, check, host: host.name, what })
@@ -215,7 +218,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     const intent = host.node?.ringView().own.find((own) => own.id === id)
     if (intent === undefined) return
     this.requestChecks.recordRequest(host, intent)
-    this.requestOrder.submitted(intent, this.now())
+    this.requestOrder.recordSubmission(intent, this.now())
     // Cancelling a request creates another request, which is expected as well.
     this.chainChecks.recordOperatorRequest(createRequestCancellation(intent).id)
     if (getRemovedHosts(intent.wish).length > 0) this.removals.recordRequest(host, intent)
@@ -230,7 +233,10 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     this.policies.afterStep(host, this.newest, this.now())
     if (epoch === 0 || this.epochs.get(host.hostId) === epoch) return
     this.epochs.set(host.hostId, epoch)
-    this.confirmed.set(host.hostId, Math.max(epoch, this.confirmed.get(host.hostId) ?? 0))
+    this.confirmedEpochs.set(
+      host.hostId,
+      Math.max(epoch, this.confirmedEpochs.get(host.hostId) ?? 0),
+    )
     this.checkOverlap(host, [...this.history.keys])
   }
 
@@ -262,13 +268,14 @@ export class RingChecks implements ClientObserver, ReplicaStates {
    */
   checkAuthoritative({ node }: VirtualHost): boolean {
     const isCurrent = (node?.record?.record.epoch ?? 0) >= this.dataLossEpoch
-    return isCurrent || !this.excuses.allow('a coordinator knows nothing of data given up')
+    return isCurrent || !this.exemptions.allow('a coordinator knows nothing of data given up')
   }
 
   /** Records a write that a coordinator acknowledged using the replicas of the given epoch. */
   onWriteAcknowledged(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void {
     const record = this.chainChecks.records.find((agreed) => agreed.epoch === epoch)
-    if (record !== undefined) this.missedWrites.add({ key, version, by: host.hostId, record })
+    if (record !== undefined)
+      this.missedWrites.add({ key, version, coordinator: host.hostId, record })
     this.checkKeyOverlap(key)
   }
 
@@ -278,7 +285,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   }
 
   private exemptAcceptedDataLoss(): boolean {
-    return this.dataLossEpoch > 0 && this.excuses.allow('an operator has given up data')
+    return this.dataLossEpoch > 0 && this.exemptions.allow('an operator has given up data')
   }
 
   private get live(): HostId[] {
@@ -312,13 +319,14 @@ export class RingChecks implements ClientObserver, ReplicaStates {
    * Checks the replicas' purge watermarks, unless disks have lost or corrupted rows. See
    * `findWatermarkViolations`.
    */
-  checkWatermarks(everywhere: boolean): void {
+  checkWatermarks(includeFormerReplicas: boolean): void {
     const { newest, disks, counts } = this
     const [host] = this.hosts()
     if (newest === undefined || host === undefined || this.exemptAcceptedDataLoss()) return
     const hasDiskFaults = counts['rows lost'] + counts['rows damaged'] > 0
-    if (hasDiskFaults && this.excuses.allow('floors where disks have lost or damaged rows')) return
-    for (const what of findWatermarkViolations(newest, disks, everywhere))
+    if (hasDiskFaults && this.exemptions.allow('floors where disks have lost or damaged rows'))
+      return
+    for (const what of findWatermarkViolations(newest, disks, includeFormerReplicas))
       this.reportViolation('floors', host, what)
   }
 
@@ -330,8 +338,11 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     const { newest, history, counts, time } = this
     const [host] = this.hosts()
     if (newest === undefined || host === undefined || this.exemptAcceptedDataLoss()) return
-    const isDamaged = counts['rows damaged'] > 0
-    if (isDamaged && this.excuses.allow('damaged rows may be the only copies of writes at ONE'))
+    const hasCorruptRows = counts['rows damaged'] > 0
+    if (
+      hasCorruptRows &&
+      this.exemptions.allow('damaged rows may be the only copies of writes at ONE')
+    )
       return
     const keyspace = newest.keyspaces.find(({ name }) => name === KEYSPACE)
     for (const name of history.keys) {
@@ -339,16 +350,18 @@ export class RingChecks implements ClientObserver, ReplicaStates {
         keyspace === undefined ? KEYSPACE : getKeyspaceLabel(keyspace),
         encodeUtf8(name),
       )
-      const places = getReplicaPlan(
+      const replicaPlan = getReplicaPlan(
         newest,
         assertDefined(decodeRowLocation(key), 'the place of a row'),
       )
-      const existing = (places?.reads.members ?? []).map(({ id }) => this.getRowStore(id).get(key))
+      const existing = (replicaPlan?.reads.members ?? []).map(({ id }) =>
+        this.getRowStore(id).get(key),
+      )
       const [first] = existing
       if (first === undefined || hasFutureTimestamp(existing, time)) continue
-      const wrong = history.checkAfterRepair(name, first)
-      if (wrong !== undefined)
-        this.reportViolation('lost', host, `${wrong}, once all replicas were equal`)
+      const violation = history.checkAfterRepair(name, first)
+      if (violation !== undefined)
+        this.reportViolation('lost', host, `${violation}, once all replicas were equal`)
     }
   }
 
@@ -422,8 +435,8 @@ export class RingChecks implements ClientObserver, ReplicaStates {
       for (const what of violations) this.reportViolation('request order', host, what)
   }
 
-  private reportRequestViolations(about: readonly RequestViolation[]): void {
-    for (const { host, what } of about) this.reportViolation('wishes', host, what)
+  private reportRequestViolations(violations: readonly RequestViolation[]): void {
+    for (const { host, what } of violations) this.reportViolation('wishes', host, what)
   }
 
   /**
@@ -457,28 +470,28 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   checkRangeCleanup(
     host: VirtualHost,
     { keyspace, owners }: ObsoleteRange,
-    gone: readonly Entry[],
+    deleted: readonly Entry[],
     record = host.node?.record?.record,
   ): void {
     this.counts['ranges dropped']++
     const report = (why: string): void =>
       this.reportViolation('deletion', host, `deleted rows of ${keyspace} ${why}`)
     if (record === undefined) return report('without a record')
-    for (const { key } of gone) {
-      const places = getReplicaPlan(
+    for (const { key } of deleted) {
+      const replicaPlan = getReplicaPlan(
         record,
         assertDefined(decodeRowLocation(key), 'the place of a row'),
       )
-      if (places === undefined) return report('that are of no keyspace')
-      if (places.writes.length > 1) return report('while their range moves')
-      if (includesReplica(places.reads, host.hostId)) return report('that it keeps')
-      const ids = places.reads.members.map(({ id }) => id)
-      const late = ids.find((id) => (this.confirmed.get(id) ?? 0) < record.epoch)
+      if (replicaPlan === undefined) return report('that are of no keyspace')
+      if (replicaPlan.writes.length > 1) return report('while their range moves')
+      if (includesReplica(replicaPlan.reads, host.hostId)) return report('that it keeps')
+      const ids = replicaPlan.reads.members.map(({ id }) => id)
+      const late = ids.find((id) => (this.confirmedEpochs.get(id) ?? 0) < record.epoch)
       if (late !== undefined) return report(`before ${late} had confirmed`)
       if (!ids.every((id) => owners.includes(id)))
         return report('of which it did not know the owners')
     }
-    const names = new Set(gone.map(({ key }) => decodeClientKey(key)))
+    const names = new Set(deleted.map(({ key }) => decodeClientKey(key)))
     this.checkOverlap(
       host,
       [...this.history.keys].filter((name) => names.has(name)),
@@ -494,24 +507,25 @@ export class RingChecks implements ClientObserver, ReplicaStates {
     // A node that is down will resume with the latest record it had. This holds even for a stale
     // disk, because the node consults its peers first.
     if (!(node instanceof DataNode)) {
-      const applied = this.confirmed.get(hostId) ?? 0
-      return !this.rulings.isEpochStale(this.chainChecks.records, applied, epoch, key)
+      const applied = this.confirmedEpochs.get(hostId) ?? 0
+      return !this.serveDecisions.isEpochStale(this.chainChecks.records, applied, epoch, key)
     }
     // An external store may have an earlier record than its agent.
-    const ask = kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
-    const ruling = node.getStoreDecision({ epoch, by: hostId, to: hostId, ask })
-    if (ruling !== undefined) return ruling.kind === 'serve' || ruling.kind === 'behind'
+    const command =
+      kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
+    const decision = node.getStoreDecision({ epoch, by: hostId, to: hostId, ask: command })
+    if (decision !== undefined) return decision.kind === 'serve' || decision.kind === 'behind'
     if (!node.trusted || node.record === undefined) return false
-    return this.rulings.serves(node.clusterView.history, hostId, epoch, kind, key)
+    return this.serveDecisions.serves(node.clusterView.history, hostId, epoch, kind, key)
   }
 
-  knows(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean {
+  hasSeenVersion(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean {
     const rows = this.stores.get(hostId)
     // An external store has a single watermark per streamed range, so it may have purged a
     // tombstone above it.
-    const isForgotten =
+    const mayBePurged =
       this.usesExternalStores && rows?.get(key) === null && isTombstoneVersion(version)
-    return isForgotten || (rows?.hasSeenVersion(key, version) ?? false)
+    return mayBePurged || (rows?.hasSeenVersion(key, version) ?? false)
   }
 
   private checkOverlap(host: VirtualHost, keys: readonly string[]): void {
@@ -546,7 +560,8 @@ export class RingChecks implements ClientObserver, ReplicaStates {
         .oldGroups.flat()
         .some(
           (id) =>
-            this.removals.wasRemovedWithDataLoss(id) && (this.confirmed.get(id) ?? 0) < move.since,
+            this.removals.wasRemovedWithDataLoss(id) &&
+            (this.confirmedEpochs.get(id) ?? 0) < move.since,
         )
     if (!record.moves.some(acceptsDataLoss) && !parent.moves.some(skipsRemovedReplica)) return
     // From this record on the new replicas are read, which may lack acknowledged writes.

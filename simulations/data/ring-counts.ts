@@ -1,18 +1,22 @@
 /**
  * Coverage counters for a ring-change run. A count that stays 0 across a whole swarm means that the
- * case was never tested.
+ * case was never tested. The names appear in the swarm's JSON report, so they cannot change.
  */
 export const INITIAL_RING_COUNTS = {
   'ballots won': 0,
   'ballots lost': 0,
   'catch-ups': 0,
+  /** Nodes that found themselves without a quorum of voters. */
   'frozen minorities': 0,
+  /** Barriers that were passed without waiting for slow nodes. */
   'laggards passed over': 0,
+  /** Nodes that stopped voting because their disk is stale. */
   'nodes muted': 0,
   'majorities lost': 0,
   'disks lost': 0,
   'old disks restored': 0,
   'lost disks found again': 0,
+  /** Movements by kind, and by the stage that they entered. */
   'join prepare': 0,
   'join read-new': 0,
   'leave prepare': 0,
@@ -28,36 +32,54 @@ export const INITIAL_RING_COUNTS = {
   'aborts from prepare': 0,
   'aborts from read-new': 0,
   'movements done': 0,
+  /** Removals that an operator confirmed although they lose data. */
   'data given up': 0,
+  /** Failed writes of a node's state. */
   'writes refused': 0,
   'clocks found wrong': 0,
   'advice followed': 0,
+  /** Change requests that their agent withdrew. */
   'intents withdrawn': 0,
+  /** Ballots that failed because the member to remove was still responding. */
   'heard while given up': 0,
+  /** Movements in which each range was streamed from one source. */
   'copies of the replaced': 0,
+  /** Movements in which some range was merged from several sources. */
   'copies merged': 0,
   'ranges dropped': 0,
   reads: 0,
   writes: 0,
+  /** Requests that a replica rejected because of their epoch. */
   'stale refusals': 0,
   'operations tried again': 0,
   'read repairs': 0,
   snapshots: 0,
+  /** Advances of a purge watermark. */
   'floors raised': 0,
+  /** Purged tombstones. */
   'marks forgotten': 0,
+  /** Replicas that repair found to have lost rows. */
   'replicas in doubt': 0,
   'rows lost': 0,
+  /** Deleted rows that a restored backup brought back. */
   'rows recalled': 0,
+  /** Stale disks that a node detected. */
   'old rows told': 0,
+  /** Upgrades of a node from an older build. */
   'programs exchanged': 0,
+  /** Lost connections of external stores. */
   'stores broken off': 0,
   'stores compared': 0,
   'stores up to date': 0,
+  /** Row writes that failed on a full disk. */
   'rows refused': 0,
   'rows damaged': 0,
+  /** Corrupt rows that were restored or overwritten. */
   'rows mended': 0,
+  /** Rows that were rewritten with a future timestamp. */
   'rows stamped ahead': 0,
   'writes repeated': 0,
+  /** Failed client operations, by error code. */
   'operations guarded': 0,
   'operations unavailable': 0,
   'operations refused': 0,
@@ -68,17 +90,22 @@ export const INITIAL_RING_COUNTS = {
 export type RingCheckName =
   | 'adjacency'
   | 'advice'
+  /** An acknowledged write is hidden by an earlier one with a higher timestamp. */
   | 'ahead'
+  /** A replica misses a write, and no node reports it. */
   | 'behind'
   | 'chain'
   | 'connections'
   | 'deletion'
   | 'downtime'
+  /** A purge watermark is above a row that its replica lacks. */
   | 'floors'
+  /** A member was removed without justification. */
   | 'giving up'
   | 'history'
   | 'liveness'
   | 'lost'
+  /** A current disk was reported as stale. */
   | 'old rows'
   | 'overlap'
   | 'own disk'
@@ -88,14 +115,19 @@ export type RingCheckName =
   | 'progress'
   | 'repair'
   | 'request order'
+  /** A row is still corrupt at the end. */
   | 'rot'
   | 'rule cache'
+  /** An agent made a false claim about an external store. */
   | 'sayings'
+  /** A storage fault failed an unrelated operation. */
   | 'served'
   | 'snapshot'
   | 'tokens'
+  /** The ring does not reflect an operator's last request. */
   | 'wishes'
   | 'work'
+  /** A write that was reported as not applied was read. */
   | 'undone'
 
 export type RingCount = keyof typeof INITIAL_RING_COUNTS

@@ -141,24 +141,25 @@ export class RingRun {
       make: (options, now, host) => {
         const { life } = host
         const dataOptions = {
-          life,
+          startCount: life,
           rows: checks.getRowStore(options.hostId),
           latency: () => Math.max(scenario.disk, host.writes),
           engine: scenario.engine ?? {},
           random: random.fork(`${host.name} ${life}`),
-          isReleased: this.olderBuilds.has(host.name),
-          repairs: this.repairInterval,
-          outside: this.externalStoreOptions,
-          count: (what: RingCount, more?: number) => checks.count(what, more),
+          isOlderBuild: this.olderBuilds.has(host.name),
+          repairInterval: this.repairInterval,
+          externalStore: this.externalStoreOptions,
+          count: (what: RingCount, amount?: number) => checks.count(what, amount),
           onStaleDisk: () => checks.onStaleDiskDetected(host),
           onWatermarkRaised: () => checks.checkWatermarks(true),
-          onCut: (what: string) => checks.reportViolation('connections', host, `gives up ${what}`),
+          onPrematureFailure: (what: string) =>
+            checks.reportViolation('connections', host, `gives up ${what}`),
           onScanned: (rows: number) => checks.onRowsScanned(host, rows),
-          onCopied: (piece: string) => checks.onChunkStreamed(host, piece),
+          onChunkStreamed: (chunkId: string) => checks.onChunkStreamed(host, chunkId),
           onSend: (bytes: Uint8Array) => checks.onSend(host, bytes),
-          onDropped: (spare: ObsoleteRange, gone: readonly Entry[], record?: RingRecord) =>
-            checks.checkRangeCleanup(host, spare, gone, record),
-          stir: () => this.promises.markRunnable(host.name, () => this.flush(host)),
+          onRangeCleaned: (range: ObsoleteRange, deleted: readonly Entry[], record?: RingRecord) =>
+            checks.checkRangeCleanup(host, range, deleted, record),
+          markRunnable: () => this.promises.markRunnable(host.name, () => this.flush(host)),
         }
         const expect = this.founders.has(options.hostId) ? scenario.founders : 0
         const features = this.olderBuilds.has(host.name) ? 1 : this.features
@@ -354,12 +355,12 @@ export class RingRun {
       : () => (this.isWaiting ? IDLE_REPAIR_INTERVAL_MS : repairs)
   }
 
-  private get externalStoreOptions(): DataNodeOptions['outside'] {
+  private get externalStoreOptions(): DataNodeOptions['externalStore'] {
     const { outside } = this.scenario
     if (outside === undefined) return undefined
     return {
-      breaks: () => (this.isRecoveryPhase ? undefined : outside),
-      claims: this.checks.claims,
+      failureInterval: () => (this.isRecoveryPhase ? undefined : outside),
+      claimChecks: this.checks.claimChecks,
     }
   }
 
@@ -545,7 +546,8 @@ export class RingRun {
     // A node that has detected a stale disk does not repair, but waits for an operator.
     const allTrusted = world.live.every(({ node }) => node?.trusted === true)
     if (scenario.repairs === undefined) return
-    if (!allTrusted && checks.excuses.allow('no repair while a node waits for an operator')) return
+    if (!allTrusted && checks.exemptions.allow('no repair while a node waits for an operator'))
+      return
     if (!(await this.raiseFeatureLevel())) {
       // A new keyspace with replication factor 1 may be on a permanently lost node.
       this.reportStall('no agreement on what all understand')
@@ -556,7 +558,8 @@ export class RingRun {
       await this.intervene()
       await world.flowUntil(() => this.isFullyConverged, OPERATOR_INTERVAL_MS, 250)
     }
-    if (!this.isFullyConverged && checks.excuses.allow('no repair while a member is gone')) return
+    if (!this.isFullyConverged && checks.exemptions.allow('no repair while a member is gone'))
+      return
     // Late messages must not resurrect deleted rows.
     await this.idle(this.lastDuplicateAt - world.now)
     if (!(await this.awaitEqualReplicas()) || scenario.afterwards === undefined) return
@@ -600,11 +603,13 @@ export class RingRun {
       const host = world.live.find(({ node }) => node?.trusted === true)
       // All nodes may have just restarted, and still be validating their disks with their peers.
       if (host === undefined) return world.after(SNAPSHOT_RETRY_MS, save)
-      const then = (saved: SnapshotRows): void => {
+      const onSnapshot = (saved: SnapshotRows): void => {
         if (saved === undefined) world.after(SNAPSHOT_RETRY_MS, save)
         else Object.assign(state, { saved, by: host })
       }
-      world.drive(host, (node, now) => (node instanceof DataNode ? node.save(then, now) : []))
+      world.drive(host, (node, now) =>
+        node instanceof DataNode ? node.takeSnapshot(onSnapshot, now) : [],
+      )
     }
     save()
     // A snapshot shares each node's rate limit with repair, and may take as long.
@@ -616,8 +621,9 @@ export class RingRun {
     }
     checks.count('snapshots')
     for (const key of checks.history.keys) {
-      const wrong = checks.history.checkSnapshotRow(key, saved.get(key) ?? null)
-      if (wrong !== undefined) checks.reportViolation('snapshot', by, `${wrong}, in a snapshot`)
+      const violation = checks.history.checkSnapshotRow(key, saved.get(key) ?? null)
+      if (violation !== undefined)
+        checks.reportViolation('snapshot', by, `${violation}, in a snapshot`)
     }
   }
 
@@ -719,7 +725,7 @@ export class RingRun {
       passed: checks.violations.length === 0,
       violations: checks.violations,
       counts: checks.counts,
-      excused: checks.excuses.counts,
+      excused: checks.exemptions.counts,
       seconds: world.now / 1000,
       nodeHours: this.nodeMillis / 3_600_000,
       agreedAfter,

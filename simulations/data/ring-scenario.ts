@@ -1,5 +1,6 @@
 /**
  * Describes a ring-change scenario as plain data: nodes, workload, faults and operator requests.
+ * This is also the format of scenario files, so kinds and field names cannot change.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { RingChange } from '../../src/cluster/change-request.js'

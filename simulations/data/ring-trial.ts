@@ -23,8 +23,8 @@ export function tryRingSeed(seed: number, transcript?: Transcript): Promise<Seed
 /** Finds a simpler scenario that fails the same check with the same seed. */
 export function shrinkRingSeed(seed: number): Promise<ShrinkResult<RingScenario>> {
   const attempt = (scenario: RingScenario): Promise<SeedTrial> => tryRingScenario(scenario, seed)
-  return shrinkFailure(drawRingScenario(seed), attempt, (drawn, fails) =>
-    shrinkSteps(drawn, fails, MAX_SHRINK_RUNS, shortenFaultPhase),
+  return shrinkFailure(drawRingScenario(seed), attempt, (scenario, fails) =>
+    shrinkSteps(scenario, fails, MAX_SHRINK_RUNS, shortenFaultPhase),
   )
 }
 

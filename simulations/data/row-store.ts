@@ -42,7 +42,7 @@ import { rangeContains, type Range } from '../../src/ring/range.js'
 
 /** A row with its ring position, which is cached because every range query needs it. */
 export interface PlacedRow extends Entry {
-  readonly place: RowLocation
+  readonly location: RowLocation
 }
 
 /** The records of a write-ahead log on the disk. */
@@ -54,14 +54,14 @@ export interface LogRecords {
 
 interface DiskBackup {
   readonly rows: ReadonlyMap<string, PlacedRow>
-  readonly beside: ReadonlyMap<string, Entry>
+  readonly metadata: ReadonlyMap<string, Entry>
 }
 
 export class RowStore {
   /** By the key as a string; bounded by the keys of the clients. */
   private rows = new Map<string, PlacedRow>()
   /** The last backup of the disk; bounded by the keys of the clients. */
-  private backup: DiskBackup = { rows: new Map(), beside: new Map() }
+  private backup: DiskBackup = { rows: new Map(), metadata: new Map() }
   /**
    * Entries that are not rows: the repair watermarks, and a marker for fenced rows. Bounded by the
    * repair segments.
@@ -82,7 +82,7 @@ export class RowStore {
   storeRing: StoreRing | undefined
   /** The write-ahead log that records streaming progress. */
   readonly streamingLog: LogRecords = { first: 0, all: [] }
-  private cachedBounds: WatermarkMap | undefined
+  private cachedWatermarks: WatermarkMap | undefined
   /** Whether the disk was restored from a backup. */
   isStale = false
   readonly missedWrites = new SimulatedMissedWriteTracker()
@@ -94,13 +94,13 @@ export class RowStore {
   hangsUntil: Millis = 0
 
   /** The write barriers and purge watermarks of the rows. */
-  get bounds(): WatermarkMap {
-    return (this.cachedBounds ??= WatermarkMap.fromEntries(this.scan(WATERMARK_KEYS_SPAN)))
+  get watermarks(): WatermarkMap {
+    return (this.cachedWatermarks ??= WatermarkMap.fromEntries(this.scan(WATERMARK_KEYS_SPAN)))
   }
 
-  set bounds(next: WatermarkMap) {
-    this.write(next.changesFrom(this.bounds))
-    this.cachedBounds = next
+  set watermarks(next: WatermarkMap) {
+    this.write(next.changesFrom(this.watermarks))
+    this.cachedWatermarks = next
   }
 
   /**
@@ -110,15 +110,15 @@ export class RowStore {
   write(changes: readonly Change[]): number {
     const before = this.corruptKeys.size
     for (const { key, value } of changes) {
-      const name = keyToString(key)
-      if (isMetadataKey(name)) {
-        this.cachedBounds = undefined
-        if (value === null) this.metadata.delete(name)
-        else this.metadata.set(name, { key, value })
+      const keyString = keyToString(key)
+      if (isMetadataKey(keyString)) {
+        this.cachedWatermarks = undefined
+        if (value === null) this.metadata.delete(keyString)
+        else this.metadata.set(keyString, { key, value })
         continue
       }
-      if (this.corruptKeys.delete(name)) this.dropped.add(name)
-      this.set(name, key, value)
+      if (this.corruptKeys.delete(keyString)) this.dropped.add(keyString)
+      this.set(keyString, key, value)
     }
     return before - this.corruptKeys.size
   }
@@ -128,7 +128,7 @@ export class RowStore {
     const [first, end] = [keyToString(from), to && keyToString(to)]
     const all: ReadonlyMap<string, Entry> = isMetadataKey(first) ? this.metadata : this.rows
     return [...all]
-      .filter(([name]) => name >= first && (end === null || name < end))
+      .filter(([keyString]) => keyString >= first && (end === null || keyString < end))
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([, { key, value }]) => ({ key, value }))
   }
@@ -138,21 +138,26 @@ export class RowStore {
    * @returns the entries that are really gone
    */
   recordHandover(entries: readonly Entry[]): readonly Entry[] {
-    const gone = entries.filter(({ key }) => !this.rows.has(keyToString(key)))
-    for (const { key } of gone) this.dropped.add(keyToString(key))
-    return gone
+    const removed = entries.filter(({ key }) => !this.rows.has(keyToString(key)))
+    for (const { key } of removed) this.dropped.add(keyToString(key))
+    return removed
   }
 
   /** Equivalent to `VersionedStore.put`. */
   merge({ key, value }: Entry, origin: WriteOrigin = 'copy'): WriteResult {
-    const name = keyToString(key)
-    const decision = decideWrite(value, this.rows.get(name)?.value, this.bounds.at(key), origin)
-    if (decision.value !== undefined) this.set(name, key, decision.value)
+    const keyString = keyToString(key)
+    const decision = decideWrite(
+      value,
+      this.rows.get(keyString)?.value,
+      this.watermarks.at(key),
+      origin,
+    )
+    if (decision.value !== undefined) this.set(keyString, key, decision.value)
     return decision.result
   }
 
   takeBackup(): void {
-    this.backup = { rows: new Map(this.rows), beside: new Map(this.metadata) }
+    this.backup = { rows: new Map(this.rows), metadata: new Map(this.metadata) }
   }
 
   /**
@@ -160,13 +165,13 @@ export class RowStore {
    * @returns the number of deleted rows that this resurrects
    */
   restoreBackup(): number {
-    const { rows, beside } = this.backup
-    const back = [...rows].filter(([name]) => isDeleted(this.rows.get(name)))
+    const { rows, metadata } = this.backup
+    const resurrected = [...rows].filter(([keyString]) => isDeleted(this.rows.get(keyString)))
     this.rows = new Map(rows)
-    this.metadata = new Map(beside)
-    this.cachedBounds = undefined
+    this.metadata = new Map(metadata)
+    this.cachedWatermarks = undefined
     this.isStale = true
-    return back.length
+    return resurrected.length
   }
 
   /**
@@ -175,11 +180,11 @@ export class RowStore {
    */
   loseRows(oneIn: number): number {
     const repaired = [...this.rows].filter(([, { key, value }]) => {
-      return getWatermarkTime(value) <= this.bounds.at(key).floor
+      return getWatermarkTime(value) <= this.watermarks.at(key).purgeWatermark
     })
-    const gone = repaired.filter((_, i) => i % oneIn === 0)
-    for (const [name] of gone) this.rows.delete(name)
-    return gone.length
+    const removed = repaired.filter((_, i) => i % oneIn === 0)
+    for (const [keyString] of removed) this.rows.delete(keyString)
+    return removed.length
   }
 
   /**
@@ -187,22 +192,24 @@ export class RowStore {
    * @param entries the source's rows
    */
   dropRowsDeletedAtSource(entries: readonly Entry[], source: readonly WatermarkSpan[]): void {
-    const theirs = new Set(entries.map(({ key }) => keyToString(key)))
-    const extra = [...this.rows].flatMap(([name, entry]) => (theirs.has(name) ? [] : [entry]))
+    const sourceKeys = new Set(entries.map(({ key }) => keyToString(key)))
+    const extra = [...this.rows].flatMap(([keyString, entry]) =>
+      sourceKeys.has(keyString) ? [] : [entry],
+    )
     for (const { key, left = null } of findPurgedRows(extra, source))
       this.set(keyToString(key), key, left)
   }
 
   /**
-   * Equivalent to `VersionedStore.bid`.
+   * Equivalent to `VersionedStore.token`.
    * @returns the resulting row
    */
-  presentFencingToken(key: Uint8Array, bid: FenceToken): Uint8Array {
-    const name = keyToString(key)
-    const stored = this.rows.get(name)?.value
-    if (stored !== undefined && findRejectingFence(stored, bid) !== undefined) return stored
-    const value = withPresentedToken(stored ?? null, bid)
-    this.set(name, key, value)
+  presentFencingToken(key: Uint8Array, token: FenceToken): Uint8Array {
+    const keyString = keyToString(key)
+    const stored = this.rows.get(keyString)?.value
+    if (stored !== undefined && findRejectingFence(stored, token) !== undefined) return stored
+    const value = withPresentedToken(stored ?? null, token)
+    this.set(keyString, key, value)
     return value
   }
 
@@ -212,10 +219,10 @@ export class RowStore {
    */
   listRestampedRows(oneIn: number, by: Millis): readonly Entry[] {
     const found: Entry[] = []
-    for (const [name, { key, value }] of this.rows) {
+    for (const [keyString, { key, value }] of this.rows) {
       const row = decodeRowEntry({ key, value })
       // Selected by key, so that all replicas select the same rows.
-      const isSelected = (key.at(-1) ?? 0) % oneIn === 0 && !this.corruptKeys.has(name)
+      const isSelected = (key.at(-1) ?? 0) % oneIn === 0 && !this.corruptKeys.has(keyString)
       if (row === undefined || !isSelected) continue
       const stamp = { ...row.stamp, millis: row.stamp.millis + by }
       found.push({ key, value: encodeRowEntry({ ...row, stamp }).value })
@@ -230,22 +237,22 @@ export class RowStore {
   corruptRows(oneIn = 1): number {
     let i = 0
     const before = this.corruptKeys.size
-    for (const [name, { key, value }] of this.rows) {
-      if (i++ % oneIn !== 0 || this.corruptKeys.has(name)) continue
-      this.corruptKeys.add(name)
-      this.corruptedVersions.set(name, value)
+    for (const [keyString, { key, value }] of this.rows) {
+      if (i++ % oneIn !== 0 || this.corruptKeys.has(keyString)) continue
+      this.corruptKeys.add(keyString)
+      this.corruptedVersions.set(keyString, value)
       // Flip a bit of the last byte, so that the row still decodes but is wrong.
       const last = value.length - 1
-      const damaged = value.map((byte, at) => (at === last ? byte ^ 1 : byte))
-      this.set(name, key, damaged)
+      const corrupted = value.map((byte, at) => (at === last ? byte ^ 1 : byte))
+      this.set(keyString, key, corrupted)
     }
     return this.corruptKeys.size - before
   }
 
   /** Whether this disk had the given version, or a newer one, and corrupted it. */
   hasCorrupted(key: Uint8Array, version: Uint8Array): boolean {
-    const had = this.corruptedVersions.get(keyToString(key))
-    return had !== undefined && compareBytes(had, version) >= 0
+    const corrupted = this.corruptedVersions.get(keyToString(key))
+    return corrupted !== undefined && compareBytes(corrupted, version) >= 0
   }
 
   isCorrupt(key: Uint8Array): boolean {
@@ -263,23 +270,24 @@ export class RowStore {
   }
 
   get(key: Uint8Array): Uint8Array | null {
-    const name = keyToString(key)
-    return (this.rows.get(name) ?? this.metadata.get(name))?.value ?? null
+    const keyString = keyToString(key)
+    return (this.rows.get(keyString) ?? this.metadata.get(keyString))?.value ?? null
   }
 
   listRange(keyspace: string, range: Range): Entry[] {
     return [...this.rows.values()].filter(
-      ({ place }) => place.keyspace === keyspace && rangeContains(range, place.token),
+      ({ location }) => location.keyspace === keyspace && rangeContains(range, location.token),
     )
   }
 
   /** Adds all rows of a keyspace to a map, by their key as a string. */
   addTo(all: Map<string, PlacedRow>, keyspace: string): void {
-    for (const [name, row] of this.rows) if (row.place.keyspace === keyspace) all.set(name, row)
+    for (const [keyString, row] of this.rows)
+      if (row.location.keyspace === keyspace) all.set(keyString, row)
   }
 
-  getByKeyString(name: string): Uint8Array | null {
-    return this.rows.get(name)?.value ?? null
+  getByKeyString(keyString: string): Uint8Array | null {
+    return this.rows.get(keyString)?.value ?? null
   }
 
   listRangeSorted(keyspace: string, range: Range): Entry[] {
@@ -287,19 +295,23 @@ export class RowStore {
   }
 
   /**
-   * Equivalent to `VersionedStore.settle`.
+   * Equivalent to `VersionedStore.purgeTombstones`.
    * @returns the number of tombstones purged
    */
   purgeTombstones(tombstones: readonly Entry[]): number {
     let purged = 0
     for (const { key, value } of tombstones) {
-      const name = keyToString(key)
-      const stored = this.rows.get(name)?.value
-      const left = purgeIfBelowWatermark(value, this.bounds.at(key).floor)
-      if (stored === undefined || compareBytes(stored, value) !== 0 || this.corruptKeys.has(name))
+      const keyString = keyToString(key)
+      const stored = this.rows.get(keyString)?.value
+      const left = purgeIfBelowWatermark(value, this.watermarks.at(key).purgeWatermark)
+      if (
+        stored === undefined ||
+        compareBytes(stored, value) !== 0 ||
+        this.corruptKeys.has(keyString)
+      )
         continue
       if (left === null) purged++
-      this.set(name, key, left)
+      this.set(keyString, key, left)
     }
     return purged
   }
@@ -310,28 +322,32 @@ export class RowStore {
     if (stored !== null && compareBytes(stored, version) >= 0) return true
     // A deleted row may leave behind an entry with only its fencing token.
     const isGone = stored === null || decodeVersionMillis(stored) === 0
-    return isGone && getWatermarkTime(version) <= this.bounds.at(key).floor
+    return isGone && getWatermarkTime(version) <= this.watermarks.at(key).purgeWatermark
   }
 
   /** @param value null to delete the row */
-  private set(name: string, key: Uint8Array, value: Uint8Array | null): void {
-    if (value === null) this.rows.delete(name)
+  private set(keyString: string, key: Uint8Array, value: Uint8Array | null): void {
+    if (value === null) this.rows.delete(keyString)
     else
-      this.rows.set(name, { key, value, place: this.rows.get(name)?.place ?? decodeRowPlace(key) })
+      this.rows.set(keyString, {
+        key,
+        value,
+        location: this.rows.get(keyString)?.location ?? decodeRowPlace(key),
+      })
   }
 
   /** Deletes rows that have not changed since they were read. @returns the deleted ones */
   drop(entries: readonly Entry[]): readonly Entry[] {
-    const gone = entries.filter(({ key, value }) => {
+    const removed = entries.filter(({ key, value }) => {
       const stored = this.get(key)
       return stored !== null && compareBytes(stored, value) === 0
     })
-    for (const { key } of gone) {
+    for (const { key } of removed) {
       this.dropped.add(keyToString(key))
       this.rows.delete(keyToString(key))
       this.corruptKeys.delete(keyToString(key))
     }
-    return gone
+    return removed
   }
 }
 
@@ -344,8 +360,8 @@ function isDeleted(stored: Entry | undefined): boolean {
 }
 
 /** No keyspace name starts with `!`, so such keys are never rows. */
-function isMetadataKey(name: string): boolean {
-  return name.startsWith('!')
+function isMetadataKey(keyString: string): boolean {
+  return keyString.startsWith('!')
 }
 
 /** `apply` is safe because these keys are short, and is six times as fast as a spread. */

@@ -38,9 +38,10 @@ export class ServeDecisionCache {
     )
     const decisions = getOrCreate(byKey, key, (): DecisionsByRequest => new Map())
     return getOrCreate(decisions, `${kind} ${epoch} ${by}`, () => {
-      const ask = kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
-      const ruling = checkEpochFence({ epoch, by, to: by, ask }, by, history)
-      return ruling.kind === 'serve' || ruling.kind === 'behind'
+      const command =
+        kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
+      const decision = checkEpochFence({ epoch, by, to: by, ask: command }, by, history)
+      return decision.kind === 'serve' || decision.kind === 'behind'
     })
   }
 
@@ -67,10 +68,10 @@ interface MapLike<K, V> {
   set(key: K, value: V): unknown
 }
 
-function getOrCreate<K, V>(store: MapLike<K, V>, key: K, make: () => V): V {
+function getOrCreate<K, V>(store: MapLike<K, V>, key: K, create: () => V): V {
   const existing = store.get(key)
   if (existing !== undefined) return existing
-  const made = make()
-  store.set(key, made)
-  return made
+  const created = create()
+  store.set(key, created)
+  return created
 }

@@ -11,7 +11,7 @@ import type { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../../src/features/kv/core/row-services.js'
 import type { WriteOrigin, WriteResult } from '../../src/features/kv/core/store/write-rules.js'
 import { VersionedStore, type Removal } from '../../src/features/kv/core/store/versioned-store.js'
-import type { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { decodeRowLocation } from '../../src/features/kv/core/row.js'
 import {
   UNKNOWN_SERVICE_CODE,
@@ -32,7 +32,7 @@ import type { RowStore } from './row-store.js'
 import { collectSnapshotRows, type SnapshotRows } from './snapshot-rows.js'
 import type { VirtualProcess } from './virtual-process.js'
 import { VirtualStorage, VirtualWal, type EngineLimits } from './virtual-storage.js'
-import type { ObservedDataPlane } from './watched-plane.js'
+import type { ObservedDataPlane } from './observed-data-plane.js'
 
 /** The number of ranges streamed at a time, as in an agent. */
 const PARALLEL_STREAMS = 4
@@ -53,7 +53,7 @@ const REPAIR_METHODS = /^(repair|hints|hasten)\//
 
 export interface SimulatedRowServicesDeps {
   readonly process: VirtualProcess
-  readonly sight: NodeSight
+  readonly cluster: ClusterView
   readonly plane: ObservedDataPlane
   readonly rows: RowStore
   readonly random: Random
@@ -61,13 +61,13 @@ export interface SimulatedRowServicesDeps {
   readonly latency: () => Millis
   readonly engine: EngineLimits
   /** The host's start count. */
-  readonly life: number
+  readonly startCount: number
   /** Whether the host runs an older build, without repair. */
-  readonly isReleased: boolean
+  readonly isOlderBuild: boolean
   /** Returns the current mean interval between repair rounds; undefined if repair is disabled. */
-  readonly repairs: (() => Millis) | undefined
-  readonly command: (command: NodeCommand) => void
-  readonly count: (what: RingCount, more?: number) => void
+  readonly repairInterval: (() => Millis) | undefined
+  readonly sendCommand: (command: NodeCommand) => void
+  readonly count: (args: RingCount, amount?: number) => void
   /** Called when the node detects that its rows were restored from a stale disk. */
   readonly onStaleDisk: () => void
   /** Called when repair raises a purge watermark. */
@@ -76,18 +76,22 @@ export interface SimulatedRowServicesDeps {
   readonly onScanned: (rows: number) => void
   /**
    * Called for each streamed chunk.
-   * @param piece identifies the rows, their source and the range movement
+   * @param chunkId identifies the rows, their source and the range movement
    */
-  readonly onCopied: (piece: string) => void
+  readonly onChunkStreamed: (chunkId: string) => void
   /**
    * Called when rows of obsolete ranges are deleted.
    * @param record the ring record that justified the deletion
    */
-  readonly dropped: (spare: ObsoleteRange, gone: readonly Entry[], record: RingRecord) => void
+  readonly onRangeCleaned: (
+    range: ObsoleteRange,
+    deleted: readonly Entry[],
+    record: RingRecord,
+  ) => void
 }
 
 export class SimulatedRowServices {
-  private readonly host: SimulatedRowServicesDeps
+  private readonly deps: SimulatedRowServicesDeps
   private readonly versions: ObservedStore
   /**
    * Resolves once the disk has been read. All calls wait for it, as an agent does before it starts
@@ -109,49 +113,53 @@ export class SimulatedRowServices {
    */
   private readonly sources = new Map<string, Map<string, Set<string>>>()
 
-  constructor(host: SimulatedRowServicesDeps) {
-    this.host = host
-    const { sight, rows, random, process } = host
+  constructor(deps: SimulatedRowServicesDeps) {
+    this.deps = deps
+    const { cluster, rows, random, process } = deps
     const { time } = process
     const write = async (): Promise<void> => {
-      const most =
-        random.int(SLOW_WRITE_ONE_IN) === 0 ? host.latency() : host.latency() / FAST_WRITE_SPEEDUP
-      await time.sleep(random.between(0, most))
+      const maxDelay =
+        random.int(SLOW_WRITE_ONE_IN) === 0 ? deps.latency() : deps.latency() / FAST_WRITE_SPEEDUP
+      await time.sleep(random.between(0, maxDelay))
       while (process.now < rows.hangsUntil) await time.sleep(rows.hangsUntil - process.now)
     }
     const read = (): Promise<void> =>
       random.int(CACHE_MISS_ONE_IN) === 0 ? write() : Promise.resolve()
-    const { keyBytes, perRow } = host.engine
+    const { keyBytes, perRow } = deps.engine
     const scan = perRow && ((count: number) => time.sleep(count * perRow))
     const delays = { read, write, ...(scan && { scan }) }
-    const stored = new VirtualStorage(rows, delays, host, keyBytes)
-    this.versions = new ObservedStore(stored, rows.missedWrites, sight.self)
-    process.rpc.onPiece = (method, body, { position, bytes }) => {
+    const rawStorage = new VirtualStorage(rows, delays, deps, keyBytes)
+    this.versions = new ObservedStore(rawStorage, rows.missedWrites, cluster.self)
+    process.rpc.onChunk = (method, body, { position, bytes }) => {
       const request =
         method === STREAM_ROWS_METHOD && bytes.length > 0 ? decodeStreamingRequest(body) : undefined
-      if (request !== undefined) host.onCopied(`${request.move} ${request.of} ${position.join()}`)
+      if (request !== undefined)
+        deps.onChunkStreamed(`${request.move} ${request.source} ${position.join()}`)
     }
-    const misses = rows.missedWrites.openLog(host, async () => {
+    const missedLog = rows.missedWrites.openLog(deps, async () => {
       await write()
       if (rows.diskFullFaults > 0) throw new Error('the disk is full')
     })
     const journal = StreamingJournal.open(new VirtualWal(rows.streamingLog, write))
-    const wall = (): Millis => sight.time(process.now)
-    const hints = Hints.open(stored, { pause: () => time.sleep(HINT_FLUSH_DELAY_MS), time: wall })
+    const wall = (): Millis => cluster.time(process.now)
+    const hints = Hints.open(rawStorage, {
+      pause: () => time.sleep(HINT_FLUSH_DELAY_MS),
+      time: wall,
+    })
     this.opening = Promise.all([journal, hints]).then((opened) => {
       this.services = new RowServices({
-        sight,
-        stored,
-        versions: this.versions,
+        cluster,
+        rawStorage,
+        store: this.versions,
         cleanupStore: {
-          bind: (...what) => this.versions.bind(...what),
-          boundsNow: () => this.versions.boundsNow(),
+          updateWatermarks: (...args) => this.versions.updateWatermarks(...args),
+          readWatermarks: () => this.versions.readWatermarks(),
           flush: () => this.versions.flush(),
-          remove: (...what) => this.remove(...what),
+          remove: (...args) => this.remove(...args),
         },
         journal: opened[0],
         hints: opened[1],
-        misses,
+        missedLog,
         rpc: this.createObservedRpc(),
         settings: {
           rate: random.fork('pace').pick(STREAMING_RATES),
@@ -159,17 +167,19 @@ export class SimulatedRowServices {
           parallel: PARALLEL_STREAMS,
         },
         time,
-        plane: host.plane,
+        plane: deps.plane,
         // Must be positive: in a repair request, 0 denotes a replica that has not responded yet.
-        sessionId: host.life + 1,
-        ...(host.repairs && { repairTimes: createRepairTimes(random.fork('times'), host.repairs) }),
-        size: () => 0,
-        command: (command) => this.command(command),
-        say: () => undefined,
-        tell: ({ code }) => {
-          if (code === 'rows.lost') host.count('replicas in doubt')
+        sessionId: deps.startCount + 1,
+        ...(deps.repairInterval && {
+          repairTimes: createRepairTimes(random.fork('times'), deps.repairInterval),
+        }),
+        getStoredBytes: () => 0,
+        sendCommand: (command) => this.command(command),
+        log: () => undefined,
+        reportFinding: ({ code }) => {
+          if (code === 'rows.lost') deps.count('replicas in doubt')
         },
-        onEarlier: () => host.onStaleDisk(),
+        onStaleDisk: () => deps.onStaleDisk(),
       })
       this.startRepair(this.services)
     })
@@ -182,19 +192,19 @@ export class SimulatedRowServices {
   }
 
   /** Runs a client operation with this node as coordinator. */
-  coordinate(act: (keyValue: KeyValue) => void): void {
-    this.whenOpen(({ keyValue }) => act(keyValue))
+  coordinate(action: (keyValue: KeyValue) => void): void {
+    this.whenOpen(({ keyValue }) => action(keyValue))
   }
 
-  takeSnapshot(record: RingRecord, then: (saved: SnapshotRows) => void): void {
-    this.whenOpen(({ snapshots }) => void collectSnapshotRows(snapshots, record).then(then))
+  takeSnapshot(record: RingRecord, onDone: (saved: SnapshotRows) => void): void {
+    this.whenOpen(({ snapshots }) => void collectSnapshotRows(snapshots, record).then(onDone))
   }
 
   /**
    * Applies a row from another coordinator like any other write, serialized with the writes in
    * flight.
    */
-  applyReplicaWrite(entry: Entry): void {
+  reportStreamed(entry: Entry): void {
     this.versions.put(entry).catch(() => undefined)
   }
 
@@ -202,50 +212,56 @@ export class SimulatedRowServices {
   updateCounters(): void {
     const { purgedTombstones = 0 } = this.services?.repairReplica ?? {}
     if (purgedTombstones > this.purgedTombstones)
-      this.host.count('marks forgotten', purgedTombstones - this.purgedTombstones)
+      this.deps.count('marks forgotten', purgedTombstones - this.purgedTombstones)
     this.purgedTombstones = purgedTombstones
   }
 
-  private whenOpen(act: (services: RowServices) => void): void {
+  private whenOpen(action: (services: RowServices) => void): void {
     const { services, opening } = this
-    if (services !== undefined) act(services)
-    else void opening.then(() => this.services && act(this.services))
-    this.host.process.stir()
+    if (services !== undefined) action(services)
+    else void opening.then(() => this.services && action(this.services))
+    this.deps.process.markRunnable()
   }
 
   private startRepair({ repairer }: RowServices): void {
-    const { repairs, isReleased, process, random, rows } = this.host
-    if (repairs === undefined || isReleased) return
+    const { repairInterval, isOlderBuild, process, random, rows } = this.deps
+    if (repairInterval === undefined || isOlderBuild) return
     repairer.start()
-    scheduleRepairRounds(repairer, process.time, random.fork('repair'), repairs, () => rows.bounds)
+    scheduleRepairRounds(
+      repairer,
+      process.time,
+      random.fork('repair'),
+      repairInterval,
+      () => rows.watermarks,
+    )
   }
 
   private command(command: NodeCommand): void {
-    const { host } = this
+    const { deps } = this
     if (command.kind === 'copied') this.recordStreamingDone(command.move)
-    host.command(command)
+    deps.sendCommand(command)
   }
 
   private recordStreamingDone(move: string): void {
-    const { rows, count } = this.host
-    const parts = [...(this.sources.get(move)?.values() ?? [])]
+    const { rows, count } = this.deps
+    const subranges = [...(this.sources.get(move)?.values() ?? [])]
     rows.streamedAtEpoch = Math.max(rows.streamedAtEpoch, this.epochs.get(move) ?? 0)
-    const isMerged = parts.some((replicas) => replicas.size > 1)
+    const isMerged = subranges.some((replicas) => replicas.size > 1)
     count(isMerged ? 'copies merged' : 'copies of the replaced')
   }
 
   /** Deletes rows for range cleanup, and reports them to the checks. */
-  private async remove(entries: readonly Removal[], may: () => boolean): Promise<boolean> {
-    const { sight, rows, dropped } = this.host
+  private async remove(entries: readonly Removal[], mayRemove: () => boolean): Promise<boolean> {
+    const { cluster, rows, onRangeCleaned } = this.deps
     let record: RingRecord | undefined
     const isAllowed = await this.versions.remove(entries, () => {
-      record = sight.record
-      return may()
+      record = cluster.record
+      return mayRemove()
     })
-    const gone = isAllowed ? rows.recordHandover(entries) : []
-    for (const spare of this.obsoleteRanges) {
-      const own = gone.filter(({ key }) => isKeyInRange(spare, key))
-      if (own.length > 0 && record !== undefined) dropped(spare, own, record)
+    const deleted = isAllowed ? rows.recordHandover(entries) : []
+    for (const range of this.obsoleteRanges) {
+      const inRange = deleted.filter(({ key }) => isKeyInRange(range, key))
+      if (inRange.length > 0 && record !== undefined) onRangeCleaned(range, inRange, record)
     }
     return isAllowed
   }
@@ -253,18 +269,21 @@ export class SimulatedRowServices {
   /** Wraps the RPC layer to record streaming sources and writes in flight. */
   private createObservedRpc(): Rpc {
     const { sources } = this
-    const { isReleased, process, rows } = this.host
+    const { isOlderBuild, process, rows } = this.deps
     const { rpc } = process
     return {
-      serve: (service) => rpc.serve(isReleased ? withoutRepairMethods(service) : service),
+      serve: (service) => rpc.serve(isOlderBuild ? withoutRepairMethods(service) : service),
       ask: (...args) => rows.missedWrites.call(rpc, ...args),
       close: () => rpc.close(),
       open: (to, method, body, options) => {
         const request = method === STREAM_ROWS_METHOD ? decodeStreamingRequest(body) : undefined
         if (request !== undefined) {
-          const parts = sources.get(request.move) ?? new Map<string, Set<string>>()
-          const part = request.to?.join() ?? ''
-          sources.set(request.move, parts.set(part, (parts.get(part) ?? new Set()).add(request.of)))
+          const subranges = sources.get(request.move) ?? new Map<string, Set<string>>()
+          const subrange = request.to?.join() ?? ''
+          sources.set(
+            request.move,
+            subranges.set(subrange, (subranges.get(subrange) ?? new Set()).add(request.source)),
+          )
         }
         return rpc.open(to, method, body, options)
       },
@@ -274,32 +293,34 @@ export class SimulatedRowServices {
 
 /** A `VersionedStore` that also tracks client writes until they are on disk. */
 class ObservedStore extends VersionedStore {
-  private readonly notes: SimulatedMissedWriteTracker
+  private readonly missedWrites: SimulatedMissedWriteTracker
   private readonly self: string
 
-  constructor(storage: VirtualStorage, notes: SimulatedMissedWriteTracker, self: string) {
+  constructor(storage: VirtualStorage, missedWrites: SimulatedMissedWriteTracker, self: string) {
     super(storage)
-    this.notes = notes
+    this.missedWrites = missedWrites
     this.self = self
   }
 
   override put(entry: Entry, origin?: WriteOrigin): Promise<WriteResult> {
     const result = super.put(entry, origin)
-    return origin === 'client' ? this.notes.trackWrite(this.self, result) : result
+    return origin === 'client' ? this.missedWrites.trackWrite(this.self, result) : result
   }
 }
 
 function withoutRepairMethods(service: Service): Service {
-  const refused = (): ServiceRejection =>
+  const createRejection = (): ServiceRejection =>
     new ServiceRejection(UNKNOWN_SERVICE_CODE, 'this build is older')
   return {
     answer: (method, ...rest) =>
-      REPAIR_METHODS.test(method) ? Promise.reject(refused()) : service.answer(method, ...rest),
-    stream: (...what) => service.stream(...what),
+      REPAIR_METHODS.test(method)
+        ? Promise.reject(createRejection())
+        : service.answer(method, ...rest),
+    stream: (...args) => service.stream(...args),
   }
 }
 
 function isKeyInRange({ keyspace, range }: ObsoleteRange, key: Uint8Array): boolean {
-  const place = decodeRowLocation(key)
-  return place?.keyspace === keyspace && rangeContains(range, place.token)
+  const location = decodeRowLocation(key)
+  return location?.keyspace === keyspace && rangeContains(range, location.token)
 }

@@ -16,11 +16,11 @@ export async function collectSnapshotRows(
   snapshots: Snapshots,
   record: RingRecord,
 ): Promise<SnapshotRows> {
-  const { there, short } = snapshots.checkCoverage(record, false)
-  if (short.length > 0) return undefined
+  const { readable, incompleteKeyspaces } = snapshots.checkCoverage(record, false)
+  if (incompleteKeyspaces.length > 0) return undefined
   const saved = new Map<string, Uint8Array>()
   try {
-    for await (const entry of snapshots.mergeRows(there)) {
+    for await (const entry of snapshots.mergeRows(readable)) {
       const row = decodeRowEntry(entry)
       const key = row?.keyspace.startsWith(`${KEYSPACE}@`) === true ? readUtf8(row.key) : undefined
       if (key !== undefined) saved.set(key, entry.value)

@@ -12,7 +12,7 @@ import {
 } from '../../src/features/kv/core/repair/repair-service.js'
 import { Repairer } from '../../src/features/kv/core/repair/repairer.js'
 import { ServiceRouter } from '../../src/base/service-router.js'
-import type { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { RpcError } from '../../src/base/rpc.js'
 import type { Entry } from '../../src/base/storage.js'
 import { MoveNotifier } from '../../src/cluster/changes/stream-tasks.js'
@@ -50,7 +50,7 @@ import {
 import type { StoreRing, SimulatedRangesResponse } from './store-ring.js'
 import { createStoreAdapters } from './store-rows.js'
 import type { VirtualProcess } from './virtual-process.js'
-import type { ObservedDataPlane } from './watched-plane.js'
+import type { ObservedDataPlane } from './observed-data-plane.js'
 
 /** The timeout of a request from one store to another. */
 const EXCHANGE_TIMEOUT_MS: Millis = 3000
@@ -60,42 +60,42 @@ interface StoreClaimChecker {
   /** Called when a store connects to its agent. */
   onConnected(hostId: HostId): void
   /** Checks a report that a store has all writes to these segments from before it connected. */
-  checkUpToDate(hostId: HostId, pieces: readonly RepairSegment[]): void
+  checkUpToDate(hostId: HostId, segments: readonly RepairSegment[]): void
   /**
    * Checks a report that all replicas under this record are equal up to the request's write
    * barrier.
    */
-  checkRepaired(question: RepairRoundRequest, record: RingRecord): void
+  checkRepaired(request: RepairRoundRequest, record: RingRecord): void
 }
 
 export interface StoreAgentDeps {
   readonly process: VirtualProcess
-  readonly sight: ExternalStoreView
+  readonly cluster: ExternalStoreView
   /** The cluster as the agent itself sees it. */
-  readonly nodeSight: NodeSight
+  readonly agentView: ClusterView
   readonly storeRing: StoreRing
   readonly plane: ObservedDataPlane
   readonly rows: RowStore
   readonly random: Random
   readonly node: Pick<Node, 'record' | 'ringView' | 'said' | 'view'>
   /** Returns the current mean interval between repair rounds. */
-  readonly repairs: () => Millis
+  readonly repairInterval: () => Millis
   /**
    * Returns the mean time between failures of the store's connection; undefined once faults have
    * ended.
    */
-  readonly breaks: () => Millis | undefined
+  readonly failureInterval: () => Millis | undefined
   readonly latency: () => Millis
-  readonly claims: StoreClaimChecker
-  readonly command: (command: NodeCommand) => void
-  onDropped(spare: ObsoleteRange, gone: readonly Entry[]): void
+  readonly claimChecks: StoreClaimChecker
+  readonly sendCommand: (command: NodeCommand) => void
+  onRangeCleaned(range: ObsoleteRange, deleted: readonly Entry[]): void
   count: StoreProcessDeps['count'] & ((what: 'rows refused' | 'floors raised') => void)
 }
 
 export class StoreAgent implements StoreAgentApi {
   private readonly deps: StoreAgentDeps
   private readonly keyValue: KeyValue
-  private readonly misses: MissedLog
+  private readonly missedLog: MissedLog
   private readonly external: ExternalStore
   private readonly store: StoreProcess
   /** Notifies the store of ring changes; undefined while the store is disconnected. */
@@ -106,82 +106,87 @@ export class StoreAgent implements StoreAgentApi {
    */
   private pendingEpochs: {
     readonly epoch: number
-    readonly then: (isAccepted: boolean) => void
+    readonly onResult: (isAccepted: boolean) => void
   }[] = []
   /** Callbacks of the store's requests to other stores; bounded by the requests in flight. */
-  private readonly exchanges = new Map<number, (answer?: ExchangeResponse) => void>()
+  private readonly exchanges = new Map<number, (response?: ExchangeResponse) => void>()
   private lastExchangeId: number
   /**
    * This node's repair segments under a ring record. Cached, because they are needed after each
    * comparison.
    */
   private segmentCache:
-    | { readonly record: RingRecord; readonly pieces: readonly RepairSegment[] }
-    | undefined
+    { readonly record: RingRecord; readonly segments: readonly RepairSegment[] } | undefined
 
   /**
-   * @param origin the first request ID. It must exceed all IDs of earlier starts, whose responses
-   *   may still arrive.
+   * @param firstRequestId the first request ID. It must exceed all IDs of earlier starts, whose
+   *   responses may still arrive.
    */
-  constructor(host: StoreAgentDeps, origin: number) {
-    const { sight, random, process, rows, repairs } = host
+  constructor(deps: StoreAgentDeps, firstRequestId: number) {
+    const { cluster, random, process, rows, repairInterval } = deps
     const { time, rpc } = process
-    this.deps = host
-    this.lastExchangeId = origin
+    this.deps = deps
+    this.lastExchangeId = firstRequestId
     this.external = new ExternalStore({
-      sight,
-      command: (command) => this.publish(command),
-      segments: () => this.pieces,
+      cluster,
+      sendCommand: (command) => this.publish(command),
+      segments: () => this.segments,
       onReconnected: (hostId) => repairer.onReplicaReturned(hostId),
-      wall: () => Math.floor(sight.time(process.now)),
+      wallTime: () => Math.floor(cluster.time(process.now)),
       after: time.after,
     })
     const { replica } = this.external
-    const answers: RepairResponder = {
+    const responder: RepairResponder = {
       tombstones: { getTotal: () => 0 },
-      handleRequest: (question) => this.handleRepairRequest(question),
+      handleRequest: (request) => this.handleRepairRequest(request),
     }
     const repairer = new Repairer({
-      sight,
+      cluster,
       rpc,
       time,
-      answers,
-      versions: { boundsNow: () => Promise.resolve(replica.bounds) },
-      times: createRepairTimes(random.fork('times'), repairs),
-      size: () => 0,
+      responder,
+      store: { readWatermarks: () => Promise.resolve(replica.watermarks) },
+      times: createRepairTimes(random.fork('times'), repairInterval),
+      getStoredBytes: () => 0,
       isBusy: () => false,
     })
     const diskDelay = async (): Promise<void> => {
-      await time.sleep(random.between(0, host.latency()))
+      await time.sleep(random.between(0, deps.latency()))
     }
-    this.misses = rows.missedWrites.openLog(host, diskDelay)
+    this.missedLog = rows.missedWrites.openLog(deps, diskDelay)
     this.keyValue = new KeyValue({
-      ...createStoreAdapters(rows, sight.self, diskDelay, () => host.count('rows refused')),
-      sight: host.nodeSight,
-      plane: host.plane,
-      rpc: { ask: (...question) => this.failIfStoreDown(rows.missedWrites.call(rpc, ...question)) },
+      ...createStoreAdapters(rows, cluster.self, diskDelay, () => deps.count('rows refused')),
+      cluster: deps.agentView,
+      plane: deps.plane,
+      rpc: { ask: (...request) => this.failIfStoreDown(rows.missedWrites.call(rpc, ...request)) },
       time,
-      command: (command) => {
+      sendCommand: (command) => {
         if (command.kind === 'behind') this.store.refreshRing()
       },
-      misses: this.misses,
+      missedLog: this.missedLog,
     })
     const services = new ServiceRouter()
-    services.add('repair', new RepairService(answers))
+    services.add('repair', new RepairService(responder))
     services.add('kv', {
       answer: (method, body) => this.failIfStoreDown(this.keyValue.answer(method, body)),
     })
     rpc.serve(services)
     this.store = new StoreProcess({
-      ...host,
+      ...deps,
       agent: this,
       random: random.fork('store'),
-      after: (span, act) => time.after(span, act),
-      ask: (to, exchange, then) => this.exchange(to, exchange, then),
-      ringChanged: () => this.keyValue.tick(),
+      after: (span, action) => time.after(span, action),
+      sendRequest: (to, exchange, onResult) => this.exchange(to, exchange, onResult),
+      onRingChanged: () => this.keyValue.tick(),
     })
     repairer.start()
-    scheduleRepairRounds(repairer, time, random.fork('repair'), repairs, () => replica.bounds)
+    scheduleRepairRounds(
+      repairer,
+      time,
+      random.fork('repair'),
+      repairInterval,
+      () => replica.watermarks,
+    )
   }
 
   /** Whether the store's process has exited, which makes its rows unavailable. */
@@ -190,39 +195,39 @@ export class StoreAgent implements StoreAgentApi {
   }
 
   /** Runs a client operation on the store's coordinator, unless their shared process has exited. */
-  coordinate(act: (keyValue: KeyValue) => void): void {
-    if (!this.isStoreDown) act(this.keyValue)
-    this.deps.process.stir()
+  coordinate(action: (keyValue: KeyValue) => void): void {
+    if (!this.isStoreDown) action(this.keyValue)
+    this.deps.process.markRunnable()
   }
 
   handleEvent(event: NodeEvent): void {
     this.external.handleEvent(event)
-    this.misses.handleEvent(event, this.deps.sight.record)
+    this.missedLog.handleEvent(event, this.deps.cluster.record)
     if (event.kind === 'ring.served') this.resolvePendingEpochs(event.epoch ?? 0)
     if (event.kind === 'command.refused' && event.command === 'served') this.resolvePendingEpochs(0)
     if (event.kind.startsWith('ring.')) this.notifyStore?.()
     if (event.kind === 'member.down') this.keyValue.tick()
-    this.deps.process.stir()
+    this.deps.process.markRunnable()
   }
 
   /**
    * Fails a response to or from the store's coordinator if their shared process has exited
    * meanwhile.
    */
-  private async failIfStoreDown<T>(answer: Promise<T>): Promise<T> {
-    const value = await answer
+  private async failIfStoreDown<T>(response: Promise<T>): Promise<T> {
+    const value = await response
     if (this.isStoreDown) throw new RpcError('broken', 'the process has ended')
     return value
   }
 
   /** Responds to a repair request on behalf of the store. */
-  private handleRepairRequest(question: RepairRoundRequest): Promise<RepairResponse | undefined> {
+  private handleRepairRequest(request: RepairRoundRequest): Promise<RepairResponse | undefined> {
     return new Promise((resolve) => {
-      this.external.replica.handleRequest(question, (response) => {
-        const { record } = this.deps.sight
+      this.external.replica.handleRequest(request, (response) => {
+        const { record } = this.deps.cluster
         if (response?.kind === 'raised') {
           this.deps.count('floors raised')
-          if (record !== undefined) this.deps.claims.checkRepaired(question, record)
+          if (record !== undefined) this.deps.claimChecks.checkRepaired(request, record)
         }
         // Check before responding, because peers may then report all segments as up to date.
         this.checkUpToDateClaims()
@@ -236,26 +241,26 @@ export class StoreAgent implements StoreAgentApi {
     frame: Extract<StoreFrame, { kind: 'exchange' | 'exchanged' }>,
     from: Address,
   ): void {
-    this.deps.process.stir()
+    this.deps.process.markRunnable()
     const { id } = frame
     if (frame.kind === 'exchanged') {
-      const then = this.exchanges.get(id)
+      const onResult = this.exchanges.get(id)
       this.exchanges.delete(id)
-      return then?.(frame.answer)
+      return onResult?.(frame.response)
     }
-    const answer = this.store.handleExchange(frame.exchange)
-    if (answer !== undefined) this.sendFrame(from, { kind: 'exchanged', id, answer })
+    const response = this.store.handleExchange(frame.exchange)
+    if (response !== undefined) this.sendFrame(from, { kind: 'exchanged', id, response })
   }
 
   get epoch(): number {
-    return this.deps.sight.epoch
+    return this.deps.cluster.epoch
   }
 
   isDown(hostId: HostId): boolean {
-    return this.deps.sight.isDown(hostId)
+    return this.deps.cluster.isDown(hostId)
   }
 
-  ranges(): SimulatedRangesResponse | undefined {
+  getRanges(): SimulatedRangesResponse | undefined {
     const { node } = this.deps
     const keyspace = node.record && findKeyspace(node.record.record, KEYSPACE)
     if (node.record === undefined || keyspace === undefined) return undefined
@@ -269,12 +274,12 @@ export class StoreAgent implements StoreAgentApi {
     return { ranges, features: node.record.record.features }
   }
 
-  serve(epoch: number, then: (isAccepted: boolean) => void): void {
-    this.pendingEpochs.push({ epoch, then })
+  confirmEpoch(epoch: number, onResult: (isAccepted: boolean) => void): void {
+    this.pendingEpochs.push({ epoch, onResult })
     this.publish({ kind: 'served', epoch })
   }
 
-  follow(listener: (told: AgentNotification) => void): () => void {
+  subscribe(listener: (notification: AgentNotification) => void): () => void {
     const moves = new MoveNotifier()
     let known = 0
     this.notifyStore = () => {
@@ -283,29 +288,29 @@ export class StoreAgent implements StoreAgentApi {
       moves
         .takeNotifications(
           this.deps.node.ringView(),
-          this.external.replica.cleaned,
+          this.external.replica.cleanedEpoch,
           this.deps.process.now,
         )
         .forEach(listener)
     }
     this.notifyStore()
-    const unfollow = this.external.replica.subscribe(listener)
+    const unsubscribe = this.external.replica.subscribe(listener)
     return () => {
       this.notifyStore = undefined
-      unfollow()
+      unsubscribe()
     }
   }
 
-  applyReplicaWrite(move: string): void {
+  reportStreamed(move: string): void {
     const { copies } = this.deps.node.ringView()
     if (copies.some((copy) => copy.move === move)) this.publish({ kind: 'copied', move })
   }
 
-  dropped(epoch: number): void {
+  reportCleaned(epoch: number): void {
     if (this.deps.node.ringView().drop?.epoch === epoch) this.external.replica.reportCleaned(epoch)
   }
 
-  compared(round: string, reached: readonly HostId[]): void {
+  reportCompared(round: string, reached: readonly HostId[]): void {
     this.external.replica.reportCompared(round, reached)
   }
 
@@ -316,28 +321,28 @@ export class StoreAgent implements StoreAgentApi {
   private resolvePendingEpochs(upTo: number): void {
     const resolved = this.pendingEpochs.filter(({ epoch }) => upTo === 0 || epoch <= upTo)
     this.pendingEpochs = this.pendingEpochs.filter((pending) => !resolved.includes(pending))
-    for (const { then } of resolved) then(upTo > 0)
+    for (const { onResult } of resolved) onResult(upTo > 0)
   }
 
   private exchange(
     to: HostId,
     exchange: ExchangeRequest,
-    then: (answer?: ExchangeResponse) => void,
+    onResult: (response?: ExchangeResponse) => void,
   ): void {
-    const address = this.deps.sight.addressOf(to)
+    const address = this.deps.cluster.addressOf(to)
     const id = ++this.lastExchangeId
-    this.exchanges.set(id, then)
+    this.exchanges.set(id, onResult)
     if (address !== undefined) this.sendFrame(address, { kind: 'exchange', id, exchange })
     this.deps.process.time.after(EXCHANGE_TIMEOUT_MS, () => {
-      if (this.exchanges.delete(id)) then()
+      if (this.exchanges.delete(id)) onResult()
     })
   }
 
   private publish(command: NodeCommand): void {
     const isPublished = command.kind === 'publish' && command.value !== null
     if (isPublished && command.key === EXTERNAL_STORE_METADATA_KEY)
-      this.deps.claims.onConnected(this.deps.sight.self)
-    this.deps.command(command)
+      this.deps.claimChecks.onConnected(this.deps.cluster.self)
+    this.deps.sendCommand(command)
   }
 
   private sendFrame(to: Address, frame: StoreFrame): void {
@@ -346,17 +351,17 @@ export class StoreAgent implements StoreAgentApi {
     })
   }
 
-  private get pieces(): readonly RepairSegment[] {
-    const { record, self } = this.deps.sight
+  private get segments(): readonly RepairSegment[] {
+    const { record, self } = this.deps.cluster
     if (record === undefined) return []
     if (this.segmentCache?.record !== record)
-      this.segmentCache = { record, pieces: computeRepairSegments(record, self, 1) }
-    return this.segmentCache.pieces
+      this.segmentCache = { record, segments: computeRepairSegments(record, self, 1) }
+    return this.segmentCache.segments
   }
 
   private checkUpToDateClaims(): void {
-    const { claims, sight } = this.deps
-    const pieces = this.pieces.filter((piece) => this.external.replica.isCurrent([piece]))
-    claims.checkUpToDate(sight.self, pieces)
+    const { claimChecks, cluster } = this.deps
+    const segments = this.segments.filter((segment) => this.external.replica.isCaughtUp([segment]))
+    claimChecks.checkUpToDate(cluster.self, segments)
   }
 }

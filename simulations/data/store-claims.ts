@@ -48,16 +48,16 @@ export class StoreClaimChecks {
   }
 
   /** Checks a report that a store has all writes to these segments from before it connected. */
-  checkUpToDate(hostId: HostId, pieces: readonly RepairSegment[]): void {
+  checkUpToDate(hostId: HostId, segments: readonly RepairSegment[]): void {
     const { truth, ackedAtConnect } = this
     const rows = truth.getRowStore(hostId)
     // After an accepted data loss, no write is guaranteed.
-    if (pieces.length === 0 || truth.quorumAckedRows.length === 0) return
+    if (segments.length === 0 || truth.quorumAckedRows.length === 0) return
     truth.count('stores up to date')
     for (const { key, value } of ackedAtConnect.get(hostId) ?? []) {
-      const place = assertDefined(decodeRowLocation(key), 'the place of a row')
-      const isInSegments = pieces.some(({ keyspace, range }) => {
-        return keyspace === place.keyspace && rangeContains(range, place.token)
+      const location = assertDefined(decodeRowLocation(key), 'the place of a row')
+      const isInSegments = segments.some(({ keyspace, range }) => {
+        return keyspace === location.keyspace && rangeContains(range, location.token)
       })
       const stored = rows.get(key)
       // The row may have been deleted since, and its tombstone purged.
@@ -74,14 +74,18 @@ export class StoreClaimChecks {
    * barrier.
    */
   checkRepaired(
-    { keyspace, range, promise }: Pick<RepairRoundRequest, 'keyspace' | 'range' | 'promise'>,
+    {
+      keyspace,
+      range,
+      writeBarrier,
+    }: Pick<RepairRoundRequest, 'keyspace' | 'range' | 'writeBarrier'>,
     record: RingRecord,
   ): void {
-    const places = getReplicaPlan(record, { keyspace, token: range.right })
-    const stores = (places?.reads.members ?? []).map(({ id }) => this.truth.getRowStore(id))
+    const replicaPlan = getReplicaPlan(record, { keyspace, token: range.right })
+    const stores = (replicaPlan?.reads.members ?? []).map(({ id }) => this.truth.getRowStore(id))
     for (const { key, value } of stores.flatMap((rows) => rows.listRange(keyspace, range)))
       if (
-        getWatermarkTime(value) <= promise &&
+        getWatermarkTime(value) <= writeBarrier &&
         stores.some((rows) => isOlder(rows.get(key), value))
       )
         this.truth.reportStoreViolation(

@@ -48,9 +48,9 @@ export interface ExchangeRequest extends KeyspaceRange {
   /** The other store responds only if it knows this epoch. */
   readonly epoch: number
   /** The write barrier: the other store must reject new writes with timestamps up to this. */
-  readonly promise: Millis
+  readonly writeBarrier: Millis
   /** Rows that the other store merges before it responds. */
-  readonly given: readonly Entry[]
+  readonly entries: readonly Entry[]
 }
 
 export interface ExchangeResponse extends RepairWatermarks {
@@ -66,20 +66,20 @@ export interface StoreAgentApi {
   readonly epoch: number
   isDown(hostId: HostId): boolean
   /** @returns undefined while there is no ring */
-  ranges(): SimulatedRangesResponse | undefined
+  getRanges(): SimulatedRangesResponse | undefined
   /**
    * Reports that the store serves under this epoch.
-   * @param then called with whether the agent accepted the report
+   * @param onResult called with whether the agent accepted the report
    */
-  serve(epoch: number, then: (isAccepted: boolean) => void): void
+  confirmEpoch(epoch: number, onResult: (isAccepted: boolean) => void): void
   /**
    * Subscribes to notifications.
    * @returns a function that unsubscribes
    */
-  follow(listener: (told: AgentNotification) => void): () => void
-  applyReplicaWrite(move: string): void
-  dropped(epoch: number): void
-  compared(round: string, reached: readonly HostId[]): void
+  subscribe(listener: (notification: AgentNotification) => void): () => void
+  reportStreamed(move: string): void
+  reportCleaned(epoch: number): void
+  reportCompared(round: string, reached: readonly HostId[]): void
 }
 
 export interface StoreProcessDeps {
@@ -88,19 +88,23 @@ export interface StoreProcessDeps {
   readonly storeRing: StoreRing
   readonly random: Random
   /** Returns the mean time between connection failures; undefined once faults have ended. */
-  readonly breaks: () => Millis | undefined
+  readonly failureInterval: () => Millis | undefined
   /** Returns the maximum latency of the disk. */
   readonly latency: () => Millis
-  after(span: Millis, act: () => void): void
+  after(span: Millis, action: () => void): void
   /** Called when the store learns of a new ring, for which requests may be waiting. */
-  ringChanged(): void
+  onRingChanged(): void
   /**
    * Sends a request to another store.
-   * @param then called with the response, or without one on timeout
+   * @param onResult called with the response, or without one on timeout
    */
-  ask(to: HostId, exchange: ExchangeRequest, then: (answer?: ExchangeResponse) => void): void
+  sendRequest(
+    to: HostId,
+    exchange: ExchangeRequest,
+    onResult: (response?: ExchangeResponse) => void,
+  ): void
   /** Called when rows of ranges that the store no longer owns are deleted. */
-  onDropped(spare: ObsoleteRange, gone: readonly Entry[]): void
+  onRangeCleaned(obsolete: ObsoleteRange, deleted: readonly Entry[]): void
   count(what: 'stores broken off' | 'stores compared' | 'marks forgotten', more?: number): void
 }
 
@@ -108,15 +112,13 @@ export interface StoreProcessDeps {
  * What a coroutine can wait for: another store's response, a delay, or the end of other coroutines.
  */
 type CoroutineWait =
-  | { readonly to: HostId; readonly exchange: ExchangeRequest }
-  | Millis
-  | readonly Coroutine[]
+  { readonly to: HostId; readonly exchange: ExchangeRequest } | Millis | readonly Coroutine[]
 type Coroutine<T = void> = Generator<CoroutineWait, T, ExchangeResponse | undefined>
 
 export class StoreProcess {
   /** Whether the store's process has exited. */
   isDown = false
-  private readonly host: StoreProcessDeps
+  private readonly deps: StoreProcessDeps
   /** Used to abandon coroutines that started before a crash. */
   private crashCount = 0
   private unsubscribe: () => void = () => undefined
@@ -129,8 +131,8 @@ export class StoreProcess {
   /** The ranges to stream, by movement; bounded by the movements of the record. */
   private readonly streamTasks = new Map<string, readonly RangeStreamTask[]>()
 
-  constructor(host: StoreProcessDeps) {
-    this.host = host
+  constructor(deps: StoreProcessDeps) {
+    this.deps = deps
     this.connect()
     this.scheduleFailure()
   }
@@ -142,19 +144,19 @@ export class StoreProcess {
   handleExchange({
     keyspace,
     range,
-    promise,
-    given,
+    writeBarrier,
+    entries,
     epoch,
   }: ExchangeRequest): ExchangeResponse | undefined {
-    const { rows, storeRing } = this.host
+    const { rows, storeRing } = this.deps
     if (!storeRing.trusted || storeRing.epoch < epoch) return undefined
     const isBusy =
-      this.host.breaks() !== undefined && this.host.random.int(IGNORE_REQUEST_ONE_IN) === 0
-    if (this.isDown || isBusy || (given.length > 0 && rows.diskFullFaults > 0)) return undefined
+      this.deps.failureInterval() !== undefined && this.deps.random.int(IGNORE_REQUEST_ONE_IN) === 0
+    if (this.isDown || isBusy || (entries.length > 0 && rows.diskFullFaults > 0)) return undefined
     // Raise the write barrier first: the comparing store relies on no older write being accepted
     // after the response.
-    this.raiseWatermarks({ keyspace, range }, { promise })
-    for (const entry of given) rows.merge(entry)
+    this.raiseWatermarks({ keyspace, range }, { writeBarrier })
+    for (const entry of entries) rows.merge(entry)
     return this.readRange({ keyspace, range })
   }
 
@@ -163,47 +165,47 @@ export class StoreProcess {
    * once the agent accepts that.
    */
   refreshRing(): void {
-    const { host, crashCount } = this
-    const { storeRing, agent } = host
-    const ranges = this.isDown ? undefined : agent.ranges()
+    const { deps, crashCount } = this
+    const { storeRing, agent } = deps
+    const ranges = this.isDown ? undefined : agent.getRanges()
     if (ranges === undefined) return
-    if (storeRing.update(ranges)) host.ringChanged()
+    if (storeRing.update(ranges)) deps.onRingChanged()
     const { epoch } = storeRing
     if (epoch === this.confirmedEpoch) return
     this.confirmedEpoch = epoch
     this.reportUnreliably(() =>
-      agent.serve(epoch, (isAccepted) => {
+      agent.confirmEpoch(epoch, (isAccepted) => {
         if (this.crashCount !== crashCount || this.confirmedEpoch !== epoch) return
         if (isAccepted && !storeRing.trusted) {
           storeRing.trusted = true
-          host.ringChanged()
+          deps.onRingChanged()
         }
         if (isAccepted) return
         this.confirmedEpoch = 0
-        host.after(RETRY_DELAY_MS, () => this.refreshRing())
+        deps.after(RETRY_DELAY_MS, () => this.refreshRing())
       }),
     )
   }
 
   private connect(): void {
-    const { host, crashCount } = this
+    const { deps, crashCount } = this
     this.isConnected = true
     this.confirmedEpoch = 0
     // All notifications of a connection have the same delay, so that they arrive in order.
-    const span = host.random.pick(NOTIFICATION_DELAYS_MS)
-    this.unsubscribe = host.agent.follow((notification) => {
-      host.after(span, () => {
+    const span = deps.random.pick(NOTIFICATION_DELAYS_MS)
+    this.unsubscribe = deps.agent.subscribe((notification) => {
+      deps.after(span, () => {
         if (this.crashCount === crashCount) this.handleNotification(notification)
       })
     })
   }
 
   private scheduleFailure(): void {
-    const { host } = this
-    const mean = host.breaks()
+    const { deps } = this
+    const mean = deps.failureInterval()
     if (mean === undefined) return
-    host.after(host.random.between(0, 2 * mean), () => {
-      if (host.breaks() !== undefined) this.injectFailure()
+    deps.after(deps.random.between(0, 2 * mean), () => {
+      if (deps.failureInterval() !== undefined) this.injectFailure()
       this.scheduleFailure()
     })
   }
@@ -213,20 +215,20 @@ export class StoreProcess {
    * in-memory state.
    */
   private injectFailure(): void {
-    const { host } = this
+    const { deps } = this
     if (!this.isConnected) return
     this.isConnected = false
-    host.count('stores broken off')
+    deps.count('stores broken off')
     this.unsubscribe()
-    this.isDown = host.random.int(2) === 0
+    this.isDown = deps.random.int(2) === 0
     if (this.isDown) {
       this.crashCount++
-      host.storeRing.trusted = false
+      deps.storeRing.trusted = false
       this.taskQueue = []
       this.isWorking = false
     }
     this.streamTasks.clear()
-    host.after(host.random.pick(DISCONNECT_DURATIONS_MS), () => {
+    deps.after(deps.random.pick(DISCONNECT_DURATIONS_MS), () => {
       this.isDown = false
       this.connect()
     })
@@ -264,64 +266,70 @@ export class StoreProcess {
   }
 
   private *streamRanges({ move, epoch, tasks }: PendingStream): Coroutine {
-    const { agent, rows } = this.host
+    const { agent, rows } = this.deps
     yield tasks.map((task) => this.streamRange(move, epoch, task))
-    const isHere = (task: RangeStreamTask): boolean =>
+    const isStreamed = (task: RangeStreamTask): boolean =>
       rows.streamedRanges.has(formatRangeKey(move, task))
     // If the connection broke, the agent requests streaming again, which then skips the completed
     // ranges.
-    if (this.streamTasks.get(move)?.every(isHere) !== true) return
+    if (this.streamTasks.get(move)?.every(isStreamed) !== true) return
     rows.streamedAtEpoch = Math.max(rows.streamedAtEpoch, epoch)
-    this.reportUnreliably(() => agent.applyReplicaWrite(move))
+    this.reportUnreliably(() => agent.reportStreamed(move))
   }
 
   private *streamRange(move: string, epoch: number, task: RangeStreamTask): Coroutine {
-    const { rows } = this.host
+    const { rows } = this.deps
     const { keyspace, range } = task
-    const floors = new Map<HostId, Millis>()
+    const purgeWatermarks = new Map<HostId, Millis>()
     const entries: Entry[] = []
     const unresponsive = new Set<HostId>()
     const isDown = (hostId: HostId): boolean =>
-      unresponsive.has(hostId) || this.host.agent.isDown(hostId)
-    const next = () => selectNextSource(task, new Set(floors.keys()), isDown)
+      unresponsive.has(hostId) || this.deps.agent.isDown(hostId)
+    const next = () => selectNextSource(task, new Set(purgeWatermarks.keys()), isDown)
     if (rows.streamedRanges.has(formatRangeKey(move, task))) return
-    for (let from = next(); from.kind !== 'copied'; from = next()) {
+    for (let from = next(); from.kind !== 'complete'; from = next()) {
       if (this.streamTasks.get(move)?.includes(task) !== true) return
-      if (from.kind === 'waits') {
+      if (from.kind === 'wait') {
         unresponsive.clear()
         yield RETRY_DELAY_MS
         continue
       }
-      const of = from.hostId
-      const response = yield* this.request(of, { epoch, keyspace, range, promise: 0, given: [] })
+      const source = from.hostId
+      const response = yield* this.request(source, {
+        epoch,
+        keyspace,
+        range,
+        writeBarrier: 0,
+        entries: [],
+      })
       if (response === undefined) {
-        if (this.host.random.int(SWITCH_SOURCE_ONE_IN) === 0) unresponsive.add(of)
+        if (this.deps.random.int(SWITCH_SOURCE_ONE_IN) === 0) unresponsive.add(source)
         yield RETRY_DELAY_MS
       } else if (yield* this.mergeResponse(task, response)) {
-        floors.set(of, response.floor)
+        purgeWatermarks.set(source, response.purgeWatermark)
         entries.push(...response.entries)
       }
     }
-    if (floors.size > 0) {
-      const bounds = { promise: 0, floor: Math.min(...floors.values()) }
-      const spans = getRangeSpans(keyspace, range).map((span) => ({ ...span, bounds }))
+    if (purgeWatermarks.size > 0) {
+      const watermarks = { writeBarrier: 0, purgeWatermark: Math.min(...purgeWatermarks.values()) }
+      const spans = getRangeSpans(keyspace, range).map((span) => ({ ...span, watermarks }))
       if (task.refills !== true) rows.dropRowsDeletedAtSource(entries, spans)
       // Raise the watermark only once all rows are here, because a row that is missing below it
       // counts as deleted.
-      this.raiseWatermarks(task, bounds)
+      this.raiseWatermarks(task, watermarks)
     }
     rows.streamedRanges.add(formatRangeKey(move, task))
   }
 
   private *handOverAndDrop(drop: CleanupPermission): Coroutine {
-    const { host } = this
-    const isOver = (): boolean => host.agent.epoch !== drop.epoch
-    for (const spare of drop.spares) {
-      const { keyspace, range, owners } = spare
-      const given = this.readRange(spare).entries
-      const exchange = { epoch: drop.epoch, keyspace, range, promise: 0, given }
+    const { deps } = this
+    const isOver = (): boolean => deps.agent.epoch !== drop.epoch
+    for (const obsolete of drop.spares) {
+      const { keyspace, range, owners } = obsolete
+      const entries = this.readRange(obsolete).entries
+      const exchange = { epoch: drop.epoch, keyspace, range, writeBarrier: 0, entries }
       // The owners merge these rows first, because this store may have the only copy.
-      for (const owner of given.length === 0 ? [] : owners)
+      for (const owner of entries.length === 0 ? [] : owners)
         while ((yield* this.request(owner, exchange)) === undefined) {
           if (isOver()) return
           yield RETRY_DELAY_MS
@@ -329,30 +337,33 @@ export class StoreProcess {
       if (isOver()) return
       // Reset the watermarks: without the rows, they would imply that all rows were deleted.
       for (const span of getRangeSpans(keyspace, range))
-        host.rows.bounds = host.rows.bounds.with(span, () => ({ promise: 0, floor: 0 }))
-      host.onDropped(spare, host.rows.drop(given))
+        deps.rows.watermarks = deps.rows.watermarks.withUpdate(span, () => ({
+          writeBarrier: 0,
+          purgeWatermark: 0,
+        }))
+      deps.onRangeCleaned(obsolete, deps.rows.drop(entries))
     }
-    this.reportUnreliably(() => host.agent.dropped(drop.epoch))
+    this.reportUnreliably(() => deps.agent.reportCleaned(drop.epoch))
   }
 
   /** Merges the rows of the other replicas, and reports to the agent which of them responded. */
   private *compare(order: Extract<StoreRepairOrder, { kind: 'promise' }>): Coroutine {
     const { round, epoch, upTo, replicas, keyspace, range } = order
-    this.raiseWatermarks(order, { promise: upTo })
+    this.raiseWatermarks(order, { writeBarrier: upTo })
     const reached: HostId[] = []
     for (const hostId of replicas) {
       const response = yield* this.request(hostId, {
         epoch,
         keyspace,
         range,
-        promise: upTo,
-        given: [],
+        writeBarrier: upTo,
+        entries: [],
       })
       if (response !== undefined && (yield* this.mergeResponse(order, response)))
         reached.push(hostId)
     }
-    this.host.count('stores compared')
-    this.reportUnreliably(() => this.host.agent.compared(round, reached))
+    this.deps.count('stores compared')
+    this.reportUnreliably(() => this.deps.agent.reportCompared(round, reached))
   }
 
   /**
@@ -360,67 +371,72 @@ export class StoreProcess {
    * tombstones below it.
    */
   private purgeTombstones(order: Extract<StoreRepairOrder, { kind: 'raise' }>): void {
-    this.raiseWatermarks(order, { floor: order.upTo })
-    const purged = this.host.rows.purgeTombstones(this.readRange(order).entries)
-    this.host.count('marks forgotten', purged)
+    this.raiseWatermarks(order, { purgeWatermark: order.upTo })
+    const purged = this.deps.rows.purgeTombstones(this.readRange(order).entries)
+    this.deps.count('marks forgotten', purged)
   }
 
   /** @returns undefined if the other store is down or does not respond */
   private *request(to: HostId, exchange: ExchangeRequest): Coroutine<ExchangeResponse | undefined> {
-    return this.host.agent.isDown(to) ? undefined : yield { to, exchange }
+    return this.deps.agent.isDown(to) ? undefined : yield { to, exchange }
   }
 
   /** @returns false if the disk is full */
   private *mergeResponse(
-    part: KeyspaceRange,
-    { promise, entries }: ExchangeResponse,
+    target: KeyspaceRange,
+    { writeBarrier, entries }: ExchangeResponse,
   ): Coroutine<boolean> {
-    const { rows, random, latency } = this.host
+    const { rows, random, latency } = this.deps
     yield random.between(0, latency())
     if (rows.diskFullFaults > 0) return false
-    this.raiseWatermarks(part, { promise })
+    this.raiseWatermarks(target, { writeBarrier })
     for (const entry of entries) rows.merge(entry)
     return true
   }
 
   /** Sends a report to the agent, sometimes late or twice. */
-  private reportUnreliably(post: () => void): void {
-    const { host } = this
-    const isLate = host.random.int(4) === 0
-    host.after(isLate ? host.random.between(0, MAX_REPORT_DELAY_MS) : 0, post)
-    if (host.random.int(4) === 0) host.after(host.random.between(0, MAX_REPORT_DELAY_MS), post)
+  private reportUnreliably(report: () => void): void {
+    const { deps } = this
+    const isLate = deps.random.int(4) === 0
+    deps.after(isLate ? deps.random.between(0, MAX_REPORT_DELAY_MS) : 0, report)
+    if (deps.random.int(4) === 0) deps.after(deps.random.between(0, MAX_REPORT_DELAY_MS), report)
   }
 
   private readRange({ keyspace, range }: KeyspaceRange): ExchangeResponse {
-    const { rows } = this.host
-    const bounds = getRangeSpans(keyspace, range).flatMap((span) => rows.bounds.within(span))
+    const { rows } = this.deps
+    const watermarks = getRangeSpans(keyspace, range).flatMap((span) =>
+      rows.watermarks.splitSpan(span),
+    )
     return {
-      promise: Math.max(...bounds.map((each) => each.bounds.promise)),
-      floor: Math.min(...bounds.map((each) => each.bounds.floor)),
+      writeBarrier: Math.max(...watermarks.map((each) => each.watermarks.writeBarrier)),
+      purgeWatermark: Math.min(...watermarks.map((each) => each.watermarks.purgeWatermark)),
       entries: rows.listRangeSorted(keyspace, range),
     }
   }
 
-  private raiseWatermarks({ keyspace, range }: KeyspaceRange, by: Partial<RepairWatermarks>): void {
-    const { rows } = this.host
+  private raiseWatermarks(
+    { keyspace, range }: KeyspaceRange,
+    minimum: Partial<RepairWatermarks>,
+  ): void {
+    const { rows } = this.deps
     for (const span of getRangeSpans(keyspace, range))
-      rows.bounds = rows.bounds.with(span, raiseWatermarksTo(by))
+      rows.watermarks = rows.watermarks.withUpdate(span, raiseWatermarksTo(minimum))
   }
 
   /** Advances a coroutine. It is not resumed after a crash. */
-  private run(work: Coroutine, ended = (): void => undefined, answer?: ExchangeResponse): void {
-    const { crashCount, host } = this
-    const { done, value } = work.next(answer)
-    if (done === true) return ended()
-    const then = (response?: ExchangeResponse): void => {
-      if (this.crashCount === crashCount) this.run(work, ended, response)
+  private run(work: Coroutine, onEnd = (): void => undefined, response?: ExchangeResponse): void {
+    const { crashCount, deps } = this
+    const { done, value } = work.next(response)
+    if (done === true) return onEnd()
+    const onResult = (response?: ExchangeResponse): void => {
+      if (this.crashCount === crashCount) this.run(work, onEnd, response)
     }
-    if (typeof value === 'number') host.after(value, then)
-    else if ('to' in value) host.ask(value.to, value.exchange, then)
+    if (typeof value === 'number') deps.after(value, onResult)
+    else if ('to' in value) deps.sendRequest(value.to, value.exchange, onResult)
     else {
       let left = value.length + 1
       const end = (): void => {
-        if (--left === 0) then()
+        if (--left === 0) onResult()
       }
       for (const each of value) this.run(each, end)
       end()

@@ -111,16 +111,16 @@ export class StoreRing implements RingReader, RingAccess {
     return true
   }
 
-  placesOf(place: RowLocation): ReplicaPlan | undefined {
-    return this.findSegment(place)
+  placesOf(location: RowLocation): ReplicaPlan | undefined {
+    return this.findSegment(location)
   }
 
   /** Decides how the store handles a request. */
   rule({ epoch, to, ask }: ReplicaRowRequest): EpochFenceDecision {
     if (to !== this.self) return { kind: 'refuse', why: `it is meant for ${to}` }
     if (epoch > this.epoch) return { kind: 'behind' }
-    const place = decodeRowLocation(getCommandKey(ask))
-    const segment = place && this.findSegment(place)
+    const location = decodeRowLocation(getCommandKey(ask))
+    const segment = location && this.findSegment(location)
     if (segment === undefined) return { kind: 'refuse', why: 'it knows no such keyspace' }
     if (epoch < segment.since) return { kind: 'stale', epoch: this.epoch }
     const replicaSets = ask.kind === 'read' ? [segment.reads] : segment.writes

@@ -16,28 +16,28 @@ export function createStoreAdapters(
   self: HostId,
   diskDelay: DiskDelay,
   onDiskFull: () => void,
-): Pick<KeyValueDeps, 'storage' | 'versions'> {
-  const afterDiskDelay = async <T>(act: () => T): Promise<T> => {
+): Pick<KeyValueDeps, 'storage' | 'store'> {
+  const afterDiskDelay = async <T>(action: () => T): Promise<T> => {
     await diskDelay()
-    if (rows.diskFullFaults === 0) return act()
+    if (rows.diskFullFaults === 0) return action()
     onDiskFull()
     throw new StorageError('full', 'The disk is full.', 'Free some space.')
   }
-  const put: KeyValueDeps['versions']['put'] = (entry, origin) => {
+  const put: KeyValueDeps['store']['put'] = (entry, origin) => {
     const result = afterDiskDelay(() => rows.merge(entry, origin))
     return origin === 'client' ? rows.missedWrites.trackWrite(self, result) : result
   }
   return {
     storage: { get: (key) => afterDiskDelay(() => rows.get(key) ?? undefined) },
-    versions: {
-      mend: undefined,
-      overwritten: undefined,
+    store: {
+      restoreRow: undefined,
+      onLostRowOverwritten: undefined,
       put,
       putAll: (entries) => Promise.all(entries.map((entry) => put(entry, 'client'))),
       replace: () => Promise.reject(new Error('an external store reports no damaged rows')),
-      bid: (key, bid) => afterDiskDelay(() => rows.presentFencingToken(key, bid)),
-      knowsGuards: () => Promise.resolve(true),
-      moment: () => MAX_HLC_TIME,
+      presentToken: (key, token) => afterDiskDelay(() => rows.presentFencingToken(key, token)),
+      mayHaveFencedRows: () => Promise.resolve(true),
+      getLatestTimestamp: () => MAX_HLC_TIME,
     },
   }
 }

@@ -5,7 +5,7 @@
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { ServiceClock } from '../../src/base/timers.js'
 import { encodeStoreFrame } from './frames.js'
-import { TimerQueue, type NodeEffects } from './schedule.js'
+import { TimerQueue, type NodeEffects } from './timer-queue.js'
 import { VirtualRpc } from './virtual-rpc.js'
 
 export type StepAction = (step: NodeEffects, now: Millis) => void
@@ -14,40 +14,40 @@ export class VirtualProcess {
   readonly time: ServiceClock
   readonly rpc: VirtualRpc
   /** The timers, which are discarded when the host crashes. */
-  readonly schedule = new TimerQueue()
+  readonly timers = new TimerQueue()
   /** The time of the current step. */
   now: Millis
   /**
    * Signals that async code can resume. The simulator then drains the microtask queue and calls
    * `flush`.
    */
-  readonly stir: () => void
+  readonly markRunnable: () => void
   /** Actions deferred until the next `flush`; bounded by what one step causes. */
   private pending: StepAction[] = []
 
   /**
-   * @param origin the first RPC ID. IDs must not be reused after a restart, because a response to
-   *   the previous process may still arrive.
+   * @param firstRpcId the first RPC ID. IDs must not be reused after a restart, because a response
+   *   to the previous process may still arrive.
    */
-  constructor(origin: number, now: Millis, stir: () => void) {
+  constructor(firstRpcId: number, now: Millis, markRunnable: () => void) {
     this.now = now
-    this.stir = stir
+    this.markRunnable = markRunnable
     this.time = {
       now: () => this.now,
-      sleep: (span, stop) =>
+      sleep: (delay, stop) =>
         new Promise<void>((resolve) => {
-          const disarm = this.after(span, () => {
-            forget?.()
+          const cancelTimer = this.after(delay, () => {
+            unsubscribe?.()
             resolve()
           })
-          const forget = stop?.onStop(() => {
-            disarm()
+          const unsubscribe = stop?.onStop(() => {
+            cancelTimer()
             this.after(0, resolve)
           })
         }),
-      after: (span, action) => this.after(span, action),
+      after: (delay, action) => this.after(delay, action),
     }
-    this.rpc = new VirtualRpc(this.time, origin, (to, bytes) => this.send(to, bytes))
+    this.rpc = new VirtualRpc(this.time, firstRpcId, (to, bytes) => this.send(to, bytes))
   }
 
   /** Defers an action to the node's next step. */
@@ -66,10 +66,10 @@ export class VirtualProcess {
     for (const action of pending) action(step, now)
   }
 
-  private after(span: Millis, action: () => void): () => void {
-    return this.schedule.add(this.now + Math.max(0, span), () => {
+  private after(delay: Millis, action: () => void): () => void {
+    return this.timers.add(this.now + Math.max(0, delay), () => {
       action()
-      this.stir()
+      this.markRunnable()
     })
   }
 

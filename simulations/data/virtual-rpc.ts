@@ -18,14 +18,14 @@ export const STREAM_KEEPALIVE_MS: Millis = 30_000
 const MAX_FIELD_BYTES = 1_000_000
 
 const MESSAGE_KINDS = [
-  'ask',
+  'request',
   'open',
-  'more',
-  'leave',
-  'answer',
-  'piece',
+  'credit',
+  'cancel',
+  'response',
+  'chunk',
   'end',
-  'refuse',
+  'reject',
   'probe',
 ] as const
 
@@ -33,18 +33,18 @@ interface RpcMessage {
   readonly kind: (typeof MESSAGE_KINDS)[number]
   readonly id: number
   /** The method name. */
-  readonly text?: string
-  /** For `piece` and `end`: the number of chunks sent before this message. */
-  readonly turn?: number
+  readonly method?: string
+  /** For `chunk` and `end`: the number of chunks sent before this message. */
+  readonly sequence?: number
   /** The position in a stream, or the error code of a rejection. */
-  readonly place?: Uint8Array
+  readonly position?: Uint8Array
   readonly body?: Uint8Array
 }
 
 type MessageOrError = RpcMessage | RpcError
 
 /** A call or stream that this side initiated. */
-interface Asked {
+interface OutgoingCall {
   readonly to: Address
   readonly at: Millis
   /** Set for calls only; each stream has its own connection. */
@@ -74,24 +74,24 @@ export class VirtualRpc implements Rpc {
   private readonly send: (to: Address, bytes: Uint8Array) => void
   private service: Service | undefined
   /** By ID; bounded by the calls in flight. */
-  private readonly pending = new Map<number, Asked>()
+  private readonly pending = new Map<number, OutgoingCall>()
   /** By address and ID; bounded by the streams in flight. */
   private readonly outgoingStreams = new Map<string, OutgoingStream>()
   /** The connections for new calls, by address and lane; bounded by the nodes of the run. */
   private readonly connections = new Map<string, Connection>()
   private lastId: number
   /** Called when a call is failed before its timeout, although the network has not lost it. */
-  onPrematureFailure: (what: string) => void = () => undefined
+  onPrematureFailure: (request: string) => void = () => undefined
   /** Called for each chunk received, with the method and body of the stream's request. */
-  onPiece: (method: string, body: Uint8Array, piece: StreamChunk) => void = () => undefined
+  onChunk: (method: string, body: Uint8Array, chunk: StreamChunk) => void = () => undefined
 
   /**
-   * @param origin the first call ID. It must exceed all IDs of earlier starts, whose responses may
+   * @param firstId the first call ID. It must exceed all IDs of earlier starts, whose responses may
    *   still arrive.
    */
-  constructor(time: ServiceClock, origin: number, send: (to: Address, bytes: Uint8Array) => void) {
+  constructor(time: ServiceClock, firstId: number, send: (to: Address, bytes: Uint8Array) => void) {
     this.time = time
-    this.lastId = origin
+    this.lastId = firstId
     this.send = send
   }
 
@@ -101,7 +101,7 @@ export class VirtualRpc implements Rpc {
 
   ask(
     to: Address,
-    text: string,
+    method: string,
     body: Uint8Array,
     { timeout, lane = '' }: CallOptions,
   ): Promise<Uint8Array> {
@@ -114,28 +114,28 @@ export class VirtualRpc implements Rpc {
         calls.finish(id)
         this.pending.delete(id)
         if (received instanceof RpcError) reject(received)
-        else if (received.kind === 'refuse') reject(decodeRejection(received))
+        else if (received.kind === 'reject') reject(decodeRejection(received))
         else resolve(received.body ?? EMPTY_BYTES)
       }
       const fail = (error: RpcError): void => {
         this.onPrematureFailure(
-          `${text} after ${Math.round(this.time.now() - at)} of ${timeout} ms`,
+          `${method} after ${Math.round(this.time.now() - at)} of ${timeout} ms`,
         )
         handle(error)
       }
       calls.add(id, { deadline: at + timeout, onTimeout: () => handle(createTimeoutError()), fail })
       this.pending.set(id, { to, at, connection, handle })
-      this.sendMessage(to, { kind: 'ask', id, text, body })
+      this.sendMessage(to, { kind: 'request', id, method, body })
     })
   }
 
   open(
     to: Address,
-    text: string,
+    method: string,
     body: Uint8Array,
     { timeout }: CallOptions,
   ): AsyncIterable<StreamChunk> {
-    const from = (place: Uint8Array) => this.readChunks(to, { text, place, body }, timeout)
+    const from = (position: Uint8Array) => this.readChunks(to, { method, position, body }, timeout)
     return openResumableStream(from, timeout, this.time)
   }
 
@@ -163,20 +163,21 @@ export class VirtualRpc implements Rpc {
     const name = `${from} ${message.id}`
     const stream = this.outgoingStreams.get(name)
     switch (message.kind) {
-      case 'ask':
+      case 'request':
         return void this.handleCall(message, from)
       case 'open':
         // A message may arrive twice.
         if (stream === undefined) void this.serveStream(message, from, name)
         return
-      case 'more':
+      case 'credit':
         if (stream === undefined) return
         stream.credit++
         return stream.wake()
-      case 'leave':
+      case 'cancel':
         return stream && cancelStream(stream)
       case 'probe':
-        if (!this.pending.has(message.id)) this.sendMessage(from, { kind: 'leave', id: message.id })
+        if (!this.pending.has(message.id))
+          this.sendMessage(from, { kind: 'cancel', id: message.id })
         return
       default: {
         const call = this.pending.get(message.id)
@@ -189,14 +190,14 @@ export class VirtualRpc implements Rpc {
   private getConnection(key: string): Connection {
     const existing = this.connections.get(key)
     if (existing !== undefined) return existing
-    const silent = (): void => {
+    const onUnresponsive = (): void => {
       if (this.connections.get(key) !== connection) return
       this.connections.delete(key)
       connection.calls.retire()
     }
     const owner = {
       receivedCount: () => connection.received,
-      onUnresponsive: silent,
+      onUnresponsive,
       onDrained: () => undefined,
     }
     const connection: Connection = { received: 0, calls: new PendingCalls(this.time, owner) }
@@ -205,19 +206,23 @@ export class VirtualRpc implements Rpc {
   }
 
   private async handleCall(
-    { id, text = '', body = EMPTY_BYTES }: RpcMessage,
+    { id, method = '', body = EMPTY_BYTES }: RpcMessage,
     to: Address,
   ): Promise<void> {
     try {
-      if (this.service === undefined) throw unknownMethodError(text)
-      this.sendMessage(to, { kind: 'answer', id, body: await this.service.answer(text, body, to) })
+      if (this.service === undefined) throw unknownMethodError(method)
+      this.sendMessage(to, {
+        kind: 'response',
+        id,
+        body: await this.service.answer(method, body, to),
+      })
     } catch (error) {
       this.sendMessage(to, createRejection(id, error))
     }
   }
 
   private async serveStream(
-    { id, text = '', place = EMPTY_BYTES, body = EMPTY_BYTES }: RpcMessage,
+    { id, method = '', position = EMPTY_BYTES, body = EMPTY_BYTES }: RpcMessage,
     to: Address,
     name: string,
   ): Promise<void> {
@@ -228,22 +233,22 @@ export class VirtualRpc implements Rpc {
       wake: () => undefined,
     }
     this.outgoingStreams.set(name, stream)
-    let turn = 0
+    let sequence = 0
     try {
-      if (this.service === undefined) throw unknownMethodError(text)
-      for await (const piece of this.service.stream(text, body, place, to)) {
+      if (this.service === undefined) throw unknownMethodError(method)
+      for await (const chunk of this.service.stream(method, body, position, to)) {
         this.sendMessage(to, {
-          kind: 'piece',
+          kind: 'chunk',
           id,
-          turn: turn++,
-          place: piece.position,
-          body: piece.bytes,
+          sequence: sequence++,
+          position: chunk.position,
+          body: chunk.bytes,
         })
         stream.credit--
         while (stream.credit <= 0 && !stream.isCancelled) await this.waitOrProbe(stream, id)
         if (stream.isCancelled) return
       }
-      this.sendMessage(to, { kind: 'end', id, turn })
+      this.sendMessage(to, { kind: 'end', id, sequence })
     } catch (error) {
       this.sendMessage(to, createRejection(id, error))
     } finally {
@@ -271,20 +276,23 @@ export class VirtualRpc implements Rpc {
 
   private async *readChunks(
     to: Address,
-    what: Omit<RpcMessage, 'kind' | 'id'>,
+    request: Omit<RpcMessage, 'kind' | 'id'>,
     timeout: Millis,
   ): AsyncGenerator<StreamChunk, void, undefined> {
-    for await (const received of this.receiveStream(to, what, timeout)) {
-      const piece = { position: received.place ?? EMPTY_BYTES, bytes: received.body ?? EMPTY_BYTES }
-      this.onPiece(what.text ?? '', what.body ?? EMPTY_BYTES, piece)
-      yield piece
-      this.sendMessage(to, { kind: 'more', id: received.id })
+    for await (const received of this.receiveStream(to, request, timeout)) {
+      const chunk = {
+        position: received.position ?? EMPTY_BYTES,
+        bytes: received.body ?? EMPTY_BYTES,
+      }
+      this.onChunk(request.method ?? '', request.body ?? EMPTY_BYTES, chunk)
+      yield chunk
+      this.sendMessage(to, { kind: 'credit', id: received.id })
     }
   }
 
   private async *receiveStream(
     to: Address,
-    what: Omit<RpcMessage, 'kind' | 'id'>,
+    request: Omit<RpcMessage, 'kind' | 'id'>,
     timeout: Millis,
   ): AsyncGenerator<RpcMessage, void, undefined> {
     const id = ++this.lastId
@@ -292,40 +300,40 @@ export class VirtualRpc implements Rpc {
     const received: MessageOrError[] = []
     let wake: () => void = () => undefined
     let expectedSequence = 0
-    const handle = (one: MessageOrError): void => {
+    const handle = (message: MessageOrError): void => {
       // The simulated network duplicates and drops single messages, which TCP does not do within a
       // connection, so enforce the sequence.
-      if (!(one instanceof RpcError) && one.kind !== 'refuse') {
-        if (one.turn !== expectedSequence) return
+      if (!(message instanceof RpcError) && message.kind !== 'reject') {
+        if (message.sequence !== expectedSequence) return
         expectedSequence++
       }
-      received.push(one)
+      received.push(message)
       wake()
     }
     this.pending.set(id, { to, at: this.time.now(), handle })
-    this.sendMessage(to, { ...what, kind: 'open', id })
+    this.sendMessage(to, { ...request, kind: 'open', id })
     let isOver = false
     try {
       for (;;) {
         if (received.length === 0)
           await new Promise<void>((resolve) => {
-            const forget = this.time.after(timeout, resolve)
+            const cancelTimeout = this.time.after(timeout, resolve)
             wake = () => {
-              forget()
+              cancelTimeout()
               resolve()
             }
           })
         const next = received.shift() ?? createTimeoutError()
-        isOver = next instanceof RpcError ? next.trouble === 'broken' : next.kind !== 'piece'
+        isOver = next instanceof RpcError ? next.trouble === 'broken' : next.kind !== 'chunk'
         if (next instanceof RpcError) throw next
-        if (next.kind === 'refuse') throw decodeRejection(next)
+        if (next.kind === 'reject') throw decodeRejection(next)
         if (next.kind === 'end') return
         yield next
         if (isOver) return
       }
     } finally {
       this.pending.delete(id)
-      if (!isOver) this.sendMessage(to, { kind: 'leave', id })
+      if (!isOver) this.sendMessage(to, { kind: 'cancel', id })
     }
   }
 
@@ -343,29 +351,29 @@ function createTimeoutError(): RpcError {
   return new RpcError('timeout', 'the request timed out')
 }
 
-function decodeRejection({ place = EMPTY_BYTES, body = EMPTY_BYTES }: RpcMessage): RpcError {
-  return decodeRpcRejection(place, body)
+function decodeRejection({ position = EMPTY_BYTES, body = EMPTY_BYTES }: RpcMessage): RpcError {
+  return decodeRpcRejection(position, body)
 }
 
 function createRejection(id: number, error: unknown): RpcMessage {
-  const [place, body] = encodeRpcRejection(error)
-  return { kind: 'refuse', id, place, body }
+  const [position, body] = encodeRpcRejection(error)
+  return { kind: 'reject', id, position, body }
 }
 
 function encodeRpcMessage({
   kind,
   id,
-  turn,
-  text = '',
-  place = EMPTY_BYTES,
+  sequence,
+  method = '',
+  position = EMPTY_BYTES,
   body = EMPTY_BYTES,
 }: RpcMessage): Uint8Array {
-  const out = new Writer(64 + 3 * text.length + place.length + body.length)
+  const out = new Writer(64 + 3 * method.length + position.length + body.length)
   out.u8(MESSAGE_KINDS.indexOf(kind))
   out.varint(id)
-  if (turn !== undefined) out.varint(turn)
-  out.text(text)
-  out.blob(place)
+  if (sequence !== undefined) out.varint(sequence)
+  out.text(method)
+  out.blob(position)
   out.raw(body)
   return out.take()
 }
@@ -375,13 +383,13 @@ export function decodeRpcMessage(bytes: Uint8Array): RpcMessage {
   const from = new Reader(bytes)
   const kind = MESSAGE_KINDS[from.u8()] ?? 'end'
   const id = from.varint()
-  const turn = kind === 'piece' || kind === 'end' ? { turn: from.varint() } : {}
+  const sequence = kind === 'chunk' || kind === 'end' ? { sequence: from.varint() } : {}
   return {
     kind,
     id,
-    ...turn,
-    text: from.text(MAX_FIELD_BYTES),
-    place: from.blob(MAX_FIELD_BYTES),
+    ...sequence,
+    method: from.text(MAX_FIELD_BYTES),
+    position: from.blob(MAX_FIELD_BYTES),
     body: from.raw(from.left),
   }
 }

@@ -29,7 +29,7 @@ const SCAN_BATCH_ROWS = 4
 export type DiskDelay = () => Promise<void>
 
 interface StorageObserver {
-  count(what: 'rows refused' | 'rows mended' | 'floors raised', more?: number): void
+  count(what: 'rows refused' | 'rows mended' | 'floors raised', appended?: number): void
   /** Called when a purge watermark rises. */
   onWatermarkRaised(): void
   onScanned(rows: number): void
@@ -138,15 +138,18 @@ export class VirtualStorage implements Storage {
 
   /** Applies the last failed write, if there is one. */
   private applyFailedWrite(): void {
-    const left = failedWrites.get(this.rows)
-    if (left !== undefined) this.observer.count('rows mended', this.rows.write(left))
+    const changes = failedWrites.get(this.rows)
+    if (changes !== undefined) this.observer.count('rows mended', this.rows.write(changes))
     failedWrites.delete(this.rows)
   }
 
   private raisesWatermark({ key, value }: Change): boolean {
     if (value === null || !isWatermarkKey(key)) return false
     const step = decodeWatermarkStep({ key, value })
-    return step !== undefined && step.bounds.floor > this.rows.bounds.at(step.from).floor
+    return (
+      step !== undefined &&
+      step.watermarks.purgeWatermark > this.rows.watermarks.at(step.from).purgeWatermark
+    )
   }
 
   /** @throws {DamagedRow} */
@@ -178,10 +181,10 @@ export class VirtualWal implements Wal {
     return this.first + this.records.all.length
   }
 
-  append(more: readonly Uint8Array[]): Promise<Position> {
+  append(appended: readonly Uint8Array[]): Promise<Position> {
     return this.enqueue(() => {
       const { next, records } = this
-      records.all = [...records.all, ...more]
+      records.all = [...records.all, ...appended]
       return next
     })
   }
@@ -196,9 +199,9 @@ export class VirtualWal implements Wal {
   trim(before: Position): Promise<void> {
     return this.enqueue(() => {
       const { records } = this
-      const gone = Math.max(0, Math.min(before, this.next) - records.first)
-      records.all = records.all.slice(gone)
-      records.first += gone
+      const trimmed = Math.max(0, Math.min(before, this.next) - records.first)
+      records.all = records.all.slice(trimmed)
+      records.first += trimmed
     })
   }
 
@@ -206,8 +209,8 @@ export class VirtualWal implements Wal {
     return Promise.resolve()
   }
 
-  private enqueue<T>(act: () => T): Promise<T> {
-    const done = this.lastOperation.then(this.delay).then(act)
+  private enqueue<T>(action: () => T): Promise<T> {
+    const done = this.lastOperation.then(this.delay).then(action)
     this.lastOperation = done
     return done
   }

@@ -9,24 +9,24 @@ import type { VirtualHost } from '../host.js'
 /** A per-node limit within a time window. */
 interface Budget {
   readonly limit: number
-  readonly span: Millis
+  readonly window: Millis
 }
 
 /** Ballots for the successor of one record. Even runs with every fault need fewer than ten. */
-const BALLOT_BUDGET: Budget = { limit: 60, span: 60_000 }
+const BALLOT_BUDGET: Budget = { limit: 60, window: 60_000 }
 /**
  * Data-plane messages for clients, streaming and repair. With the few clients of a run, 200 is
  * already high.
  */
-const MESSAGE_BUDGET: Budget = { limit: 2000, span: 1000 }
+const MESSAGE_BUDGET: Budget = { limit: 2000, window: 1000 }
 /** Rows read by scans and digests. Even with continuous repair, 2000 is already high. */
-const SCAN_BUDGET: Budget = { limit: 5000, span: 10_000 }
+const SCAN_BUDGET: Budget = { limit: 5000, window: 10_000 }
 /** Transfers of the same rows from one source, per movement and process. Two is already high. */
-const RESTREAM_BUDGET: Budget = { limit: 20, span: 60_000 }
+const RESTREAM_BUDGET: Budget = { limit: 20, window: 60_000 }
 
 interface BudgetUsage {
   readonly since: Millis
-  readonly of: number
+  readonly scope: number
   count: number
 }
 
@@ -38,15 +38,15 @@ export class WorkBudget {
   /** Bounded by the hosts. */
   private readonly scanned = new Map<VirtualHost, BudgetUsage>()
   /** By streamed chunk; bounded by the movements of a run and their rows. */
-  private readonly copied = new Map<string, BudgetUsage>()
+  private readonly streamed = new Map<string, BudgetUsage>()
 
   /**
    * Counts a ballot for the successor of this epoch.
    * @returns a violation if that exhausts the budget
    */
   recordBallot(host: VirtualHost, epoch: number, now: Millis): string | undefined {
-    if (!consumeBudget(this.ballots, host, { of: epoch, now }, BALLOT_BUDGET)) return undefined
-    return `begins ${BALLOT_BUDGET.limit} ballots after epoch ${epoch} within ${BALLOT_BUDGET.span} ms`
+    if (!consumeBudget(this.ballots, host, { scope: epoch, now }, BALLOT_BUDGET)) return undefined
+    return `begins ${BALLOT_BUDGET.limit} ballots after epoch ${epoch} within ${BALLOT_BUDGET.window} ms`
   }
 
   /**
@@ -55,7 +55,7 @@ export class WorkBudget {
    */
   recordMessage(host: VirtualHost, now: Millis): string | undefined {
     if (!consumeBudget(this.messages, host, { now }, MESSAGE_BUDGET)) return undefined
-    return `sends ${MESSAGE_BUDGET.limit} messages about rows within ${MESSAGE_BUDGET.span} ms`
+    return `sends ${MESSAGE_BUDGET.limit} messages about rows within ${MESSAGE_BUDGET.window} ms`
   }
 
   /**
@@ -64,7 +64,7 @@ export class WorkBudget {
    */
   recordScan(host: VirtualHost, rows: number, now: Millis): string | undefined {
     if (!consumeBudget(this.scanned, host, { now }, SCAN_BUDGET, rows)) return undefined
-    return `reads ${SCAN_BUDGET.limit} rows in scans within ${SCAN_BUDGET.span} ms`
+    return `reads ${SCAN_BUDGET.limit} rows in scans within ${SCAN_BUDGET.window} ms`
   }
 
   /**
@@ -73,9 +73,9 @@ export class WorkBudget {
    * @returns a violation if that exhausts the budget
    */
   recordChunk(host: VirtualHost, rows: string, now: Millis): string | undefined {
-    const what = `${host.name} ${host.life} ${rows}`
-    if (!consumeBudget(this.copied, what, { now }, RESTREAM_BUDGET)) return undefined
-    return `is sent the same rows of a copy ${RESTREAM_BUDGET.limit} times within ${RESTREAM_BUDGET.span} ms`
+    const key = `${host.name} ${host.life} ${rows}`
+    if (!consumeBudget(this.streamed, key, { now }, RESTREAM_BUDGET)) return undefined
+    return `is sent the same rows of a copy ${RESTREAM_BUDGET.limit} times within ${RESTREAM_BUDGET.window} ms`
   }
 }
 
@@ -83,17 +83,17 @@ export class WorkBudget {
  * Adds to the usage of the current window.
  * @returns true only for the call that reaches the limit
  */
-function consumeBudget<Of>(
-  all: Map<Of, BudgetUsage>,
-  by: Of,
-  { of = 0, now }: { readonly of?: number; readonly now: Millis },
-  { limit, span }: Budget,
+function consumeBudget<Key>(
+  usages: Map<Key, BudgetUsage>,
+  key: Key,
+  { scope = 0, now }: { readonly scope?: number; readonly now: Millis },
+  { limit, window }: Budget,
   amount = 1,
 ): boolean {
-  const existing = all.get(by)
-  const isSame = existing?.of === of && now - existing.since < span
-  const usage = isSame ? existing : { since: now, of, count: 0 }
-  all.set(by, usage)
+  const existing = usages.get(key)
+  const isSame = existing?.scope === scope && now - existing.since < window
+  const usage = isSame ? existing : { since: now, scope, count: 0 }
+  usages.set(key, usage)
   const before = usage.count
   usage.count += amount
   return before < limit && usage.count >= limit

@@ -25,12 +25,12 @@ export type {
   RowTimestamp,
   Version,
 } from '../features/kv/core/version.js'
-export { HybridClock } from '../features/kv/core/hybrid-clock.js'
+export { PublicHybridClock as HybridClock } from '../features/kv/core/deprecated-members.js'
 export type { HlcTime } from '../features/kv/core/hybrid-clock.js'
-export { VersionedStore } from '../features/kv/core/store/versioned-store.js'
+export { PublicVersionedStore as VersionedStore } from '../features/kv/core/deprecated-members.js'
 
 // Replicas and consistency levels.
-export { NodeSight as ClusterView } from '../features/kv/core/cluster-view.js'
+export { PublicClusterView as ClusterView } from '../features/kv/core/deprecated-members.js'
 export { getReplicaPlan } from '../cluster/plan/replica-plan.js'
 export type { ReplicaPlan, ReplicaSet, RowLocation } from '../cluster/plan/replica-plan.js'
 export { CONSISTENCY_LEVELS } from '../base/consistency-level.js'
@@ -39,7 +39,7 @@ export { getAckRequirements } from '../features/kv/core/requests/consistency.js'
 export type { AckRequirement, AckShortfall } from '../features/kv/core/requests/consistency.js'
 
 // The coordinator and its messages.
-export { HostedPlane as DataPlane } from '../features/kv/core/requests/hosted-plane.js'
+export { PublicDataPlane as DataPlane } from '../features/kv/core/deprecated-members.js'
 export type {
   HostedEffect as DataPlaneEffect,
   HostedOutcome as DataPlaneOutcome,

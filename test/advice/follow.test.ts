@@ -56,13 +56,13 @@ async function followAdviceUntilHealthy(
   const before = rows.write()
   const seen: string[] = []
   for (let round = 0; ; round++) {
-    const found = diagnoseHost(world, operator.at)
+    const found = diagnoseHost(world, operator.host)
     const todo = listActionableAdvice(found)
     if (todo.length === 0) break
     const steps = todo[round === 0 ? first % todo.length : 0] ?? []
-    const members = operator.at.node?.record?.record.members.map(({ hostId }) => hostId)
+    const members = operator.host.node?.record?.record.members.map(({ hostId }) => hostId)
     seen.push(
-      `${operator.at.name}: ${found.map(({ code }) => code).join()} ${members?.join()}: ${formatSteps(steps)}`,
+      `${operator.host.name}: ${found.map(({ code }) => code).join()} ${members?.join()}: ${formatSteps(steps)}`,
     )
     expect({ seen, isNew: new Set(seen).size === seen.length }).toEqual({ seen, isNew: true })
     expect({ seen, round }).toEqual({ seen, round: Math.min(round, MAX_ROUNDS) })
@@ -156,7 +156,11 @@ describe.each(STATES)('$when', (state) => {
       'following the advice of %s from finding %i restores the cluster if the down machines are lost',
       async (name, first) => {
         const again = state.build()
-        await followAdviceUntilHealthy({ ...again, gone: findDownHostIds(again) }, name, first)
+        await followAdviceUntilHealthy(
+          { ...again, lostForGood: findDownHostIds(again) },
+          name,
+          first,
+        )
       },
     )
 })

@@ -137,7 +137,7 @@ function partitioned(count: number, side: readonly number[], key = false): Scena
     healPartition(world)
     if (key) for (const host of hosts) clearFindings(world, host)
   }
-  return { world, hosts, mend: fix }
+  return { world, hosts, applyManualFix: fix }
 }
 
 function fullDisk(): Scenario {
@@ -152,7 +152,7 @@ function fullDisk(): Scenario {
     last.storing = 'works'
     clearFindings(world, last)
   }
-  return { world, hosts, mend: fix }
+  return { world, hosts, applyManualFix: fix }
 }
 
 /**
@@ -173,7 +173,7 @@ function withWipedNode(count: number): Scenario {
   const gone = new Set([last.hostId])
   restartAsNewNode(world, last)
   world.run(30_000)
-  return { world, hosts, gone }
+  return { world, hosts, lostForGood: gone }
 }
 
 function publishEncryption(world: World, host: VirtualHost, how: string): void {
@@ -189,7 +189,7 @@ function duringKeyRotation(mode: string, last: string, after: string): Scenario 
   world.run(3000)
   world.crash(nth(hosts, 3))
   world.run(10_000)
-  return { world, hosts, mend: () => advanceEncryption(world, after) }
+  return { world, hosts, applyManualFix: () => advanceEncryption(world, after) }
 }
 
 /**
@@ -227,7 +227,7 @@ function withUnknownEncryption(
   world.run(5000)
   for (const host of others) publishEncryption(world, host, mode)
   world.run(10_000)
-  return { world, hosts, mend: () => advanceEncryption(world, after) }
+  return { world, hosts, applyManualFix: () => advanceEncryption(world, after) }
 }
 
 /** The last member cannot communicate after a restart until it gets the keyring of the others. */
@@ -238,7 +238,7 @@ function withLockedOutMember(last: string): Scenario {
     healPartition(world)
     for (const host of world.hosts) if (host.node) publishEncryption(world, host, 'require 1:aaaa')
   }
-  return { world, hosts, mend: fix }
+  return { world, hosts, applyManualFix: fix }
 }
 
 function withDeadSeed(): Scenario {
@@ -250,7 +250,7 @@ function withDeadSeed(): Scenario {
   const fix = (): void => {
     if (seed.node === undefined) world.start(seed, [host.address])
   }
-  return { world, hosts: [host, seed], mend: fix, hasNoRing: true }
+  return { world, hosts: [host, seed], applyManualFix: fix, hasNoRing: true }
 }
 
 function withStalledBootstrap(): Scenario {
@@ -268,7 +268,7 @@ function withStalledBootstrap(): Scenario {
     }
     for (const host of hosts) world.start(host, world.seedsOf(host))
   }
-  return { world, hosts, mend: fix }
+  return { world, hosts, applyManualFix: fix }
 }
 
 /**
@@ -312,7 +312,7 @@ function withChangedRack(lost: number): Scenario {
   const fix = (): void => {
     second.rack = rack
   }
-  return { world, hosts, mend: fix }
+  return { world, hosts, applyManualFix: fix }
 }
 
 /** A member that has left permanently is restarted with its old disk. */
@@ -339,7 +339,7 @@ function withDuplicateName(): Scenario {
     Object.assign(twin, { name: 'n5' })
     world.start(twin, world.seedsOf(twin))
   }
-  return { world, hosts: [...hosts, twin], mend: fix }
+  return { world, hosts: [...hosts, twin], applyManualFix: fix }
 }
 
 /** The data directories of two hosts were swapped, and then the second of these hosts died. */
@@ -387,7 +387,7 @@ function withPendingReplacement(): Scenario {
     fresh.replaces = ''
     world.start(fresh, world.seedsOf(fresh))
   }
-  return { world, hosts: [...hosts, fresh], mend: fix }
+  return { world, hosts: [...hosts, fresh], applyManualFix: fix }
 }
 
 /** A bootstrapping node restarted without the disk that held its bootstrap vote. */
@@ -424,7 +424,7 @@ function withWipedNodeAtNewAddress(): Scenario {
   world.move(last, '10.9.0.9:7946')
   world.start(last, world.seedsOf(last))
   world.run(20_000)
-  return { world, hosts, gone }
+  return { world, hosts, lostForGood: gone }
 }
 
 /**
@@ -446,7 +446,7 @@ function withDisksSwappedAcrossRacks(): Scenario {
     world.run(15_000)
   }
   swap()
-  return { world, hosts: all, mend: swap }
+  return { world, hosts: all, applyManualFix: swap }
 }
 
 /** All agents stop and restart at new addresses. */
@@ -505,7 +505,7 @@ function withLaggingReplica(): Scenario {
     if (first !== undefined)
       world.tell(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value: null })
   }
-  return { world, hosts, mend: fix }
+  return { world, hosts, applyManualFix: fix }
 }
 
 /** Builds a state in which one agent reports a problem that only it can detect. */
@@ -517,7 +517,7 @@ function createSelfReportedState(code: FindingCode): FailureState {
       const host = nth(hosts, 2)
       publishFinding(world, host, code, 'something is wrong')
       world.run(3000)
-      return { world, hosts, mend: () => clearFindings(world, host) }
+      return { world, hosts, applyManualFix: () => clearFindings(world, host) }
     },
     must: [code],
     never: ['start', 'murmur remove', 'join'],
@@ -726,10 +726,10 @@ export const STATES: readonly FailureState[] = [
   {
     when: 'a node with a full disk is stopped',
     build: () => {
-      const { world, hosts, mend: fix } = fullDisk()
+      const { world, hosts, applyManualFix: fix } = fullDisk()
       world.crash(nth(hosts, 4))
       world.run(10_000)
-      return { world, hosts, mend: fix }
+      return { world, hosts, applyManualFix: fix }
     },
     must: ['node.down'],
     never: ['join'],

@@ -34,8 +34,8 @@ export function withFeatures(fake: FakeSources): AgentSources {
     features,
     heldLocks: () => ({ count: fake.locks.size, names: fake.locks.listHeldNames(10) }),
     dataPlane: () =>
-      (fake.kv ?? fake.ownStore ?? fake.triggerRepair) && {
-        isExternal: fake.ownStore !== undefined,
+      (fake.kv ?? fake.externalStore ?? fake.triggerRepair) && {
+        isExternal: fake.externalStore !== undefined,
         isSnapshotRunning: false,
       },
   }

@@ -21,7 +21,7 @@ export function createVirtualAgentSources(world: World, host: VirtualHost): Agen
     record: () => node().namedRecord,
     ring,
     // The simulated cluster has no rows to repair.
-    triggerRepair: () => Promise.resolve({ told: [host.hostId], silent: [] }),
+    triggerRepair: () => Promise.resolve({ notified: [host.hostId], unreachable: [] }),
     addSeeds: (seeds) => world.tell(host, { kind: 'seeds', addresses: seeds }),
     evidence: (hostId) => node().evidence(hostId),
     command: (command) => {

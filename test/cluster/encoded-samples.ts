@@ -44,30 +44,30 @@ const epoch = 300
 const time = 1_790_000_000_000
 
 const round = {
-  ...{ epoch, by: hostA, to: hostB, life: 3, keyspace: 'shop@2', range },
-  ...{ promise: time, upTo: time - 5, floor: time - 99_999 },
+  ...{ epoch, leader: hostA, to: hostB, sessionId: 3, keyspace: 'shop@2', range },
+  ...{ writeBarrier: time, upTo: time - 5, purgeWatermark: time - 99_999 },
 }
 const repairRequests = [
-  { kind: 'promise', parts: 64 },
+  { kind: 'sketch', buckets: 64 },
   { kind: 'filter', ranges: [range], cells: 900 },
-  { kind: 'outline', ranges: [range, range] },
+  { kind: 'summarize', ranges: [range, range] },
   { kind: 'fetch', keys: [key] },
-  { kind: 'give', entries: [entry] },
-  { kind: 'raise' },
+  { kind: 'merge', entries: [entry] },
+  { kind: 'raiseWatermark' },
 ] as const
 const repairResponses = [
   {
     kind: 'sketches',
-    life: 3,
+    sessionId: 3,
     sketches: [
       { entries: 0, hash: { hi: 0, lo: 0 } },
       { entries: 200, hash: { hi: -1, lo: 5 } },
     ],
   },
   { kind: 'filter', filter: value },
-  { kind: 'outlines', outlines: [{ key, rank: value, hash: new Uint8Array(8).fill(7) }] },
+  { kind: 'summaries', summaries: [{ key, rank: value, hash: new Uint8Array(8).fill(7) }] },
   { kind: 'rows', entries: [entry, entry] },
-  { kind: 'taken', gone: [key] },
+  { kind: 'merged', deletedKeys: [key] },
   { kind: 'raised' },
 ] as const
 const rowRequests = [
@@ -122,7 +122,10 @@ export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefin
     { group: 'andere', parts: 2, since: time },
   ]),
   ...Object.fromEntries(
-    repairRequests.map((request) => [request.kind, encodeRepairRequest({ ...round, request })]),
+    repairRequests.map((request) => [
+      request.kind,
+      encodeRepairRequest({ ...round, operation: request }),
+    ]),
   ),
   ...Object.fromEntries(
     repairResponses.map((each) => [`said ${each.kind}`, encodeRepairResponse(each)]),
@@ -140,32 +143,39 @@ export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefin
   'deleted version': encodeRowVersion({ stamp, value: null }),
   'guarded version': encodeRowVersion({ stamp, value, guard, bid }),
   'freed version': encodeRowVersion({ stamp, value: null, guard: { ...guard, free: true } }),
-  hints: encodeHintTotals({ hostId: hostA, count: 5, bytes: 900, more: time }).value,
+  hints: encodeHintTotals({ hostId: hostA, count: 5, bytes: 900, lastUnhintedMissAt: time }).value,
   'copy request': copies.encodeStreamingRequest({
-    of: hostB,
+    source: hostB,
     move: '5f1c09a7b2e4d863',
     epoch,
     ...span,
   }),
-  addressed: copies.encodeAddressedRequest({ of: hostB, body: value }),
+  addressed: copies.encodeAddressedRequest({ recipient: hostB, body: value }),
   handed: copies.encodeHandover({ epoch, by: hostA, rows: value }),
   span: copies.encodeDigestRequest({ from: key, to: value }),
   digest: copies.encodeSpanDigest({ entries: 300, bytes: 70_000, hash: 'c0ffee' }),
-  bounds: copies.encodeWatermarkSpans([{ ...span, bounds: { promise: time, floor: 0 } }]),
+  bounds: copies.encodeWatermarkSpans([
+    { ...span, watermarks: { writeBarrier: time, purgeWatermark: 0 } },
+  ]),
   introduction: encodeRpcHandshake({
     cluster: 'blue',
     clusterId: digest,
     address: '10.0.0.1:7946',
   }),
-  'note end': encodeJournalRecord({ kind: 'end', move: 'm', part: 'shop (1, 2]', source: hostA }),
-  'note key': encodeJournalRecord({
-    kind: 'key',
-    key,
+  'note end': encodeJournalRecord({
+    kind: 'complete',
     move: 'm',
-    part: 'shop (1, 2]',
+    spanId: 'shop (1, 2]',
     source: hostA,
   }),
-  'note over': encodeJournalRecord({ kind: 'over', move: 'm' }),
+  'note key': encodeJournalRecord({
+    kind: 'checkpoint',
+    key,
+    move: 'm',
+    spanId: 'shop (1, 2]',
+    source: hostA,
+  }),
+  'note over': encodeJournalRecord({ kind: 'moveEnded', move: 'm' }),
   'share ask': encodeShareRequest({ group: 'workers', key: 'k', patience: 2000, bytes: value }),
   'share answered': encodeShareReply({ kind: 'answered', bytes: value }),
   'share elsewhere': encodeShareReply({ kind: 'elsewhere', owner: hostA }),

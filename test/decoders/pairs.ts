@@ -230,22 +230,22 @@ const answer = fc.oneof(
 )
 const token = fc.record({ hi: fc.integer({ min: -9, max: 9 }), lo: fc.nat() })
 const repairRequest = fc.oneof(
-  fc.record({ kind: fc.constant('promise' as const), parts: fc.constant(7) }),
+  fc.record({ kind: fc.constant('sketch' as const), buckets: fc.constant(7) }),
   fc.record({ kind: fc.constant('fetch' as const), keys: fc.tuple(shortBytes) }),
-  fc.record({ kind: fc.constant('give' as const), entries: fc.tuple(entry) }),
+  fc.record({ kind: fc.constant('merge' as const), entries: fc.tuple(entry) }),
 )
-const round = { life: count, keyspace: word, range: fc.record({ left: token, right: token }), promise: count, upTo: count, floor: count } // prettier-ignore
+const round = { sessionId: count, keyspace: word, range: fc.record({ left: token, right: token }), writeBarrier: count, upTo: count, purgeWatermark: count } // prettier-ignore
 
 const rows: readonly Format[] = [
   format('a request to a replica', fc.record({ ...request, ask }), { write: requests.encodeReplicaRequest, read: requests.decodeReplicaRequest }), // prettier-ignore
   format('its reply', fc.record({ moment, answer }), { write: requests.encodeReplicaReply, read: requests.decodeReplicaReply, cuts: true }), // prettier-ignore
   format('many rows', fc.record({ ...request, entries: fc.tuple(entry) }), { write: requests.encodeWriteBatch, read: requests.decodeWriteBatch }), // prettier-ignore
   format('a version of a row', fc.record({ stamp, value: shortBytes, guard, bid }), { write: encodeRowVersion, read: decodeRowVersion, cuts: true }), // prettier-ignore
-  format('what is asked of a source', fc.record({ of: hostId, move: word, epoch: count, from: shortBytes, to: shortBytes }), { write: copies.encodeStreamingRequest, read: copies.decodeStreamingRequest }), // prettier-ignore
+  format('what is asked of a source', fc.record({ source: hostId, move: word, epoch: count, from: shortBytes, to: shortBytes }), { write: copies.encodeStreamingRequest, read: copies.decodeStreamingRequest }), // prettier-ignore
   format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), { write: copies.encodeSpanDigest, read: copies.decodeSpanDigest }), // prettier-ignore
-  format('a note of a copy', fc.record({ kind: fc.constant('key' as const), move: word, part: word, source: hostId, key: shortBytes }), { write: encodeJournalRecord, read: decodeJournalRecord }), // prettier-ignore
-  format('the number of hints', fc.record({ hostId: fc.constant('10000000-0000-0000-0000-000000000001'), count, bytes: count, more: count }), { write: (heap) => hints.encodeHintTotals(heap).value, read: (value) => hints.decodeHintTotals({ ...hints.encodeHintTotals({ hostId: '10000000-0000-0000-0000-000000000001', count: 1, bytes: 1, more: 1 }), value }), cuts: true }), // prettier-ignore
-  format('a question of a repair', fc.record({ ...request, ...round, request: repairRequest }), { write: questions.encodeRepairRequest, read: questions.decodeRepairRequest }), // prettier-ignore
+  format('a note of a copy', fc.record({ kind: fc.constant('checkpoint' as const), move: word, spanId: word, source: hostId, key: shortBytes }), { write: encodeJournalRecord, read: decodeJournalRecord }), // prettier-ignore
+  format('the number of hints', fc.record({ hostId: fc.constant('10000000-0000-0000-0000-000000000001'), count, bytes: count, lastUnhintedMissAt: count }), { write: (heap) => hints.encodeHintTotals(heap).value, read: (value) => hints.decodeHintTotals({ ...hints.encodeHintTotals({ hostId: '10000000-0000-0000-0000-000000000001', count: 1, bytes: 1, lastUnhintedMissAt: 1 }), value }), cuts: true }), // prettier-ignore
+  format('a question of a repair', fc.record({ leader: hostId, epoch: request.epoch, to: request.to, ...round, operation: repairRequest }), { write: questions.encodeRepairRequest, read: questions.decodeRepairRequest }), // prettier-ignore
 ]
 
 export const formats: readonly Format[] = [

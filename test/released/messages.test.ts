@@ -10,6 +10,8 @@ const samples = readJsonLines<MessageSample>('messages-c9db32be.jsonl')
 const RENAMED_KINDS: Record<string, Record<string, string>> = {
   'a message of the chain': { bound: 'nack' },
   'a message of the locks': { state: 'promise', outranked: 'nack' },
+  'a note of a copy': { key: 'checkpoint' },
+  'a question of a repair': { promise: 'sketch', give: 'merge' },
 }
 
 /** Fields that have been renamed since c9db32be, by format. A nested field is `parent.field`. */
@@ -22,6 +24,17 @@ const RENAMED_FIELDS: Record<string, Record<string, string>> = {
     'rows.told': 'includedBuckets',
     'rows.rows': 'digests',
     'rows.stand': 'stateVersion',
+  },
+  'what is asked of a source': { of: 'source' },
+  'a note of a copy': { part: 'spanId' },
+  'the number of hints': { more: 'lastUnhintedMissAt' },
+  'a question of a repair': {
+    by: 'leader',
+    life: 'sessionId',
+    promise: 'writeBarrier',
+    floor: 'purgeWatermark',
+    request: 'operation',
+    'request.parts': 'buckets',
   },
 }
 

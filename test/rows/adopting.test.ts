@@ -1,6 +1,6 @@
 /**
- * Tests how a new replica adopts its source's repair watermarks: the write barrier (`promise`) and
- * the tombstone purge watermark (`floor`).
+ * Tests how a new replica adopts its source's repair watermarks: the write barrier (`writeBarrier`)
+ * and the tombstone purge watermark (`purgeWatermark`).
  */
 import { expect, test } from '@jest/globals'
 import {
@@ -12,18 +12,18 @@ import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 test('the write barrier is adopted before streaming and the purge watermark after, and neither decreases', () => {
-  const source = { promise: 20, floor: 10 }
-  expect(createWatermarkAdoption(source, false)({ promise: 5, floor: 3 })).toEqual({
-    promise: 20,
-    floor: 3,
+  const source = { writeBarrier: 20, purgeWatermark: 10 }
+  expect(createWatermarkAdoption(source, false)({ writeBarrier: 5, purgeWatermark: 3 })).toEqual({
+    writeBarrier: 20,
+    purgeWatermark: 3,
   })
-  expect(createWatermarkAdoption(source, true)({ promise: 5, floor: 3 })).toEqual({
-    promise: 20,
-    floor: 10,
+  expect(createWatermarkAdoption(source, true)({ writeBarrier: 5, purgeWatermark: 3 })).toEqual({
+    writeBarrier: 20,
+    purgeWatermark: 10,
   })
-  expect(createWatermarkAdoption(source, true)({ promise: 25, floor: 12 })).toEqual({
-    promise: 25,
-    floor: 12,
+  expect(createWatermarkAdoption(source, true)({ writeBarrier: 25, purgeWatermark: 12 })).toEqual({
+    writeBarrier: 25,
+    purgeWatermark: 12,
   })
 })
 
@@ -34,7 +34,9 @@ test("rows below the source's purge watermark are dropped, but their fencing tok
   const bid = { lock: 'a', token: 2, stamp }
   const shown = { key: old.key, value: withPresentedToken(null, bid) }
   const guarded = { key: old.key, value: withPresentedToken(old.value, bid) }
-  const source = [{ from: new Uint8Array(), to: null, bounds: { promise: 9, floor: 9 } }]
+  const source = [
+    { from: new Uint8Array(), to: null, watermarks: { writeBarrier: 9, purgeWatermark: 9 } },
+  ]
   expect(findPurgedRows([old], source)).toEqual([{ ...old, left: null }])
   expect(findPurgedRows([shown], source)).toEqual([])
   expect(findPurgedRows([guarded], source)).toEqual([{ ...guarded, left: shown.value }])

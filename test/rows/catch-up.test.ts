@@ -26,7 +26,7 @@ import {
 } from '../../src/cluster/reports/repair-metadata.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
 import { StreamingJournal } from '../../src/features/kv/core/streaming/streaming-journal.js'
-import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { MissedLog } from '../../src/features/kv/core/requests/missed-log.js'
 import { RowServices } from '../../src/features/kv/core/row-services.js'
 import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
@@ -56,11 +56,11 @@ async function createFixture(earlier?: number, { record } = withKeyspace(ringWit
   const down = new Set<string>()
   const facts = new Map<string, Uint8Array>()
   const sight = {
-    ...{ self: hostIdFor('n1'), record, trusted: true, keepsRows: () => true },
+    ...{ self: hostIdFor('n1'), record, trusted: true, storesRows: () => true },
     isPresent: (hostId: string) => !down.has(hostId),
     addressOf: (hostId: string) => hostId,
     time: () => START_TIME,
-    said: () => facts,
+    getMetadata: () => facts,
   }
   const proofs: RepairProgress[] = []
   const publishedGenerations: number[] = []
@@ -73,10 +73,16 @@ async function createFixture(earlier?: number, { record } = withKeyspace(ringWit
     const pause = (): Promise<void> => Promise.resolve()
     const hints = await Hints.open(new MemoryStorage(), { pause, time: () => NOW, maxBytes: 30 })
     const node = new CatchUp({
-      ...{ sight, hints, rpc: { ask }, proving: { proofs }, startHintReplay: () => undefined },
+      ...{
+        cluster: sight,
+        hints,
+        rpc: { ask },
+        repairer: { progress: proofs },
+        startHintReplay: () => undefined,
+      },
       ...{ time: machineClock, staleRepairTarget: earlier },
       onCaughtUp: (hostId) => filled.push(hostId),
-      command: (command) => {
+      sendCommand: (command) => {
         if (command.kind === 'publish' && command.key === CAUGHT_UP_METADATA_KEY)
           publishedGenerations.push(decodeCaughtUpGeneration(command.value))
       },
@@ -129,7 +135,7 @@ test("after a peer's hints overflow, the node is up to date once repair passes t
   const { node, hints, said: publishedGenerations, proofs, filled } = await createFixture()
   hints.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
   await hints.close()
-  expect(hints.getPending(hostIdFor('n1'))).toEqual({ count: 0, more: NOW })
+  expect(hints.getPending(hostIdFor('n1'))).toEqual({ count: 0, lastUnhintedMissAt: NOW })
   node.handleEvent(started)
   expect(filled).toEqual([])
   proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
@@ -218,25 +224,31 @@ async function createRowServices(sleep: () => Promise<void>, clock?: WorkerClock
     trusted: true,
     isPresent: () => true,
   }
-  const sight = new NodeSight(
+  const sight = new ClusterView(
     { ...node, addressOf: nothing, time: () => START_TIME },
     hostIdFor('n1'),
     '',
   )
   const stored = new MemoryStorage()
-  const files = { write: () => Promise.resolve(), after: machineClock.after, wall: () => NOW }
+  const files = { write: () => Promise.resolve(), after: machineClock.after, wallTime: () => NOW }
   const services = new RowServices({
-    sight,
-    stored,
-    versions: new VersionedStore(stored),
+    cluster: sight,
+    rawStorage: stored,
+    store: new VersionedStore(stored),
     journal: await StreamingJournal.open(new MemoryWal()),
     hints: await Hints.open(stored, { pause: sleep, time: () => NOW }),
-    misses: new MissedLog({ missed: [] }, files),
+    missedLog: new MissedLog({ missed: [] }, files),
     rpc: new TcpRpc({ introduce: jest.fn<() => never>(), dial: jest.fn<() => never>() }),
     settings: { rate: 0, linkRate: 0, parallel: 1 },
     time: { ...machineClock, sleep, ...clock },
-    ...{ sessionId: 1, size: () => 0, command: nothing, say: nothing, tell: nothing },
-    onEarlier: nothing,
+    ...{
+      sessionId: 1,
+      getStoredBytes: () => 0,
+      sendCommand: nothing,
+      log: nothing,
+      reportFinding: nothing,
+    },
+    onStaleDisk: nothing,
   })
   return { services, sight }
 }
@@ -249,9 +261,15 @@ test('a repair round that started before data loss does not raise the purge wate
     computeRepairSegments(record, hostIdFor('n1'), 1)[0],
     'a piece',
   )
-  const round = { epoch: record.epoch, by: hostIdFor('n2'), to: hostIdFor('n1'), keyspace, range }
-  const times = { promise: NOW, upTo: NOW, floor: 0 }
-  const raise = { ...round, ...times, life: 1, request: { kind: 'raise' } } as const
+  const round = {
+    epoch: record.epoch,
+    leader: hostIdFor('n2'),
+    to: hostIdFor('n1'),
+    keyspace,
+    range,
+  }
+  const times = { writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }
+  const raise = { ...round, ...times, sessionId: 1, operation: { kind: 'raiseWatermark' } } as const
   expect(await services.repairReplica.handleRequest(raise)).toEqual({ kind: 'raised' })
   void services.recoverLostRows()
   const answer = await services.repairReplica.handleRequest(raise)
@@ -273,7 +291,7 @@ test('recovery from data loss waits for range movements that were in flight', as
   const { services, sight } = await createRowServices(sleep)
   // Repair has completed for all ranges that the node currently owns.
   const proof = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
-  jest.spyOn(services.repairer, 'proofs', 'get').mockReturnValue([proof])
+  jest.spyOn(services.repairer, 'progress', 'get').mockReturnValue([proof])
   moving('under way')
   let isRecovered: boolean | undefined
   void services.recoverLostRows().then((outcome) => (isRecovered = outcome))
@@ -290,18 +308,18 @@ test('recovery from data loss also requires repair of the ranges gained in a mov
   const before = { ...withKeyspace(ringWithoutKeyspace, 1).record, features: FEATURE_LEVELS.repair }
   const moves = [{ id: 'under way' }] as unknown as typeof before.moves
   const record = jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...before, moves })
-  const isUnderWay = jest.spyOn(sight, 'isUnderWay').mockReturnValue(true)
+  const isUnderWay = jest.spyOn(sight, 'isMoveInProgress').mockReturnValue(true)
   const cleaned = before.members.map(
     ({ hostId }) => [hostId, encodeNumberMetadata(before.epoch)] as const,
   )
-  jest.spyOn(sight, 'said').mockReturnValue(new Map(cleaned))
+  jest.spyOn(sight, 'getMetadata').mockReturnValue(new Map(cleaned))
   let isRecovered = false
   void services.recoverLostRows().then((outcome) => (isRecovered = outcome))
   record.mockReturnValue(before)
   await turn()
   services.repairer.start()
   await time.until(() => false, 5000)
-  expect(services.repairer.proofs).toMatchObject([{ upTo: expect.any(Number) }])
+  expect(services.repairer.progress).toMatchObject([{ upTo: expect.any(Number) }])
   // The new ranges cannot be repaired, because their other replicas are unreachable.
   record.mockReturnValue({
     ...withKeyspace(ringWithoutKeyspace, 3).record,

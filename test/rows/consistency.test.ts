@@ -34,7 +34,7 @@ function isLevelMet(
     ),
   )
   for (const id of yes) tally.accept(id)
-  return tally.met
+  return tally.isMet
 }
 
 describe('required acknowledgements with replicas a, b, c in dc1 and x, y in dc2', () => {
@@ -65,7 +65,7 @@ test('no consistency level can be met without replicas', () => {
     const tally = new AckTally(
       getAckRequirements(level, { members: [], replication: twoDcReplication }, 'dc1'),
     )
-    expect([level, tally.met, tally.hopeless]).toEqual([level, false, true])
+    expect([level, tally.isMet, tally.isImpossible]).toEqual([level, false, true])
   }
 })
 
@@ -116,13 +116,13 @@ test('the tally agrees with the reference on whether a level is met or unreachab
         )
         all.forEach(({ id }, i) => {
           if (responses[i] === 'yes') tally.accept(id)
-          if (responses[i] === 'no') tally.refuse(id)
+          if (responses[i] === 'no') tally.reject(id)
         })
         const yes = all.filter((_, i) => responses[i] === 'yes')
         const possible = all.filter((_, i) => responses[i] !== 'no')
-        expect(tally.met).toBe(isEnoughByDefinition(level, all, yes))
-        expect(tally.hopeless).toBe(!isEnoughByDefinition(level, all, possible))
-        expect(tally.met).toBe(tally.short.length === 0)
+        expect(tally.isMet).toBe(isEnoughByDefinition(level, all, yes))
+        expect(tally.isImpossible).toBe(!isEnoughByDefinition(level, all, possible))
+        expect(tally.isMet).toBe(tally.shortfalls.length === 0)
       },
     ),
   )

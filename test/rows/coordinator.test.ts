@@ -87,7 +87,7 @@ class Scenario {
       isBehind: (hostId: string) => [...this.behind].some((name) => hostIdFor(name) === hostId),
     }
     this.coordinator = new Coordinator(
-      { level, ask, ...(fills !== undefined && { fills: hostIdFor(fills) }) },
+      { level, command: ask, ...(fills !== undefined && { hintedReplica: hostIdFor(fills) }) },
       outlook,
       1000,
     )

@@ -18,7 +18,7 @@ test('a corrupt row that a client overwrites during its repair counts as repaire
   let resolveRead: (outcome: RowOperationOutcome) => void = () => undefined
   const findings: Finding[] = []
   const mender = new CorruptRowRepairer({
-    versions: { replace: () => Promise.resolve({ kind: 'written' }) },
+    store: { replace: () => Promise.resolve({ kind: 'written' }) },
     fetchFromReplicas: () => new Promise((resolve) => (resolveRead = resolve)),
     warn: () => undefined,
     time: () => 0,
@@ -27,8 +27,8 @@ test('a corrupt row that a client overwrites during its repair counts as repaire
   const mending = mender.restore(apple)
   mender.onOverwritten(apple)
   resolveRead(found)
-  expect(await mending).toBe('mended')
-  expect(mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
+  expect(await mending).toBe('restored')
+  expect(mender.counts).toEqual({ corrupt: 1, repaired: 1, lost: 0 })
   const other = mender.restore(pear)
   resolveRead(lost)
   expect(await other).toBe('lost')

@@ -105,10 +105,10 @@ test('a replica that could not store a token checks for it before a write replac
   c.storage.isDamaged = true
   const bid = { ...fence, stamp: { millis: NOON, counter: 0, hostId: a.id } }
   // The token reaches c first, so c finds the row lost and unfenced.
-  const stored = c.versions.bid(key, bid).then(hasGuardOrToken, () => false)
+  const stored = c.versions.presentToken(key, bid).then(hasGuardOrToken, () => false)
   await told(a.kv.get(apple, 90))
   expect(await stored).toBe(false)
-  for (const { versions } of [a, b]) await versions.bid(key, bid)
+  for (const { versions } of [a, b]) await versions.presentToken(key, bid)
   expect(await putInDc2('2')).toBe('guarded')
 })
 

@@ -29,8 +29,8 @@ test.each([
     const { a, b, c, get } = createThreeReplicas()
     await c.versions.put(row(NOON - 9000, 'deleted'))
     if (hasTombstone) await b.versions.put(row(NOON - 8000, null))
-    const proved = raiseWatermarksTo({ promise: NOON - 5000, floor: NOON - 5000 })
-    for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], proved)
+    const proved = raiseWatermarksTo({ writeBarrier: NOON - 5000, purgeWatermark: NOON - 5000 })
+    for (const { versions } of [a, b]) await versions.updateWatermarks([ALL_ROWS], proved)
     expect([await get({ fence }), await get()]).toEqual([null, null])
   },
 )
@@ -48,8 +48,8 @@ test.each([
   'writes succeed when two replicas have write barriers far in the future and %s',
   async (_, isDown) => {
     const { a, b, down, put, get } = createThreeReplicas()
-    const promised = raiseWatermarksTo({ promise: NOON + 24 * MAX_CLOCK_AHEAD_MS })
-    for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
+    const promised = raiseWatermarksTo({ writeBarrier: NOON + 24 * MAX_CLOCK_AHEAD_MS })
+    for (const { versions } of [a, b]) await versions.updateWatermarks([ALL_ROWS], promised)
     if (isDown) down.add(b.id)
     expect([await put('0.80'), await put('0.95'), await get()]).toEqual([
       'written',
@@ -66,10 +66,10 @@ test.each([
   'a write over a corrupt row that may have a later timestamp %s',
   async (_, isKnown, expected) => {
     const { a, b, c, down, put, get } = createThreeReplicas()
-    if (!isKnown) c.versions.moment = () => MAX_HLC_TIME
+    if (!isKnown) c.versions.getLatestTimestamp = () => MAX_HLC_TIME
     for (const { versions } of [a, b])
       await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
-    await a.versions.moment()
+    await a.versions.getLatestTimestamp()
     a.storage.isDamaged = true
     down.add(b.id)
     await put('0.90')
@@ -128,8 +128,8 @@ test('a late response to one step does not count for the next step', async () =>
 
 test('at feature level 3, writes succeed when two replicas have write barriers minutes ahead', async () => {
   const { a, b, put, get } = createThreeReplicas({ features: 3 })
-  const promised = raiseWatermarksTo({ promise: NOON + MAX_CLOCK_AHEAD_MS / 2 })
-  for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
+  const promised = raiseWatermarksTo({ writeBarrier: NOON + MAX_CLOCK_AHEAD_MS / 2 })
+  for (const { versions } of [a, b]) await versions.updateWatermarks([ALL_ROWS], promised)
   expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
 })
 
@@ -139,7 +139,7 @@ test('a write supersedes a future timestamp that is readable only on a slow repl
   })
   for (const { versions } of [a, b, c]) {
     await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
-    await versions.moment()
+    await versions.getLatestTimestamp()
   }
   a.storage.isDamaged = b.storage.isDamaged = true
   expect([await put('0.95'), await get({ level: 'ALL' })]).toEqual(['written', '0.95'])
@@ -149,7 +149,8 @@ test('a read with a new token succeeds although the previous token has a timesta
   const { a, b, put, get } = createThreeReplicas()
   await put('0.80')
   const stamp = { millis: NOON + 24 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: a.id }
-  for (const { versions } of [a, b]) await versions.bid(row(0, null).key, { ...fence, stamp })
+  for (const { versions } of [a, b])
+    await versions.presentToken(row(0, null).key, { ...fence, stamp })
   expect(await get({ fence: { ...fence, token: 8 } })).toBe('0.80')
 })
 
@@ -177,8 +178,14 @@ test('a read keeps a row that a majority has, even if only one of them stored a 
   const { a, b, c, get } = createThreeReplicas()
   const kept = row(NOON - 9000, 'kept')
   for (const { versions } of [a, b]) await versions.put(kept)
-  await a.versions.bid(kept.key, { ...fence, stamp: { millis: NOON, counter: 0, hostId: a.id } })
-  await c.versions.bind([ALL_ROWS], raiseWatermarksTo({ promise: NOON - 5000, floor: NOON - 5000 }))
+  await a.versions.presentToken(kept.key, {
+    ...fence,
+    stamp: { millis: NOON, counter: 0, hostId: a.id },
+  })
+  await c.versions.updateWatermarks(
+    [ALL_ROWS],
+    raiseWatermarksTo({ writeBarrier: NOON - 5000, purgeWatermark: NOON - 5000 }),
+  )
   expect([await get({ level: 'ALL' }), await get()]).toEqual(['refused', 'kept'])
 })
 

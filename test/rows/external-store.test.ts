@@ -36,11 +36,11 @@ test('a reconnected store must report again that it has cleaned up and is up to 
   const pieces = computeRepairSegments(encoded.record, self, 1)
   const { replica } = new ExternalStore({
     ...{
-      sight: new ExternalStoreView(node, self, 'dc1'),
-      command: publish,
+      cluster: new ExternalStoreView(node, self, 'dc1'),
+      sendCommand: publish,
       segments: () => pieces,
     },
-    ...{ onReconnected: () => undefined, wall: () => NOW, after: () => () => undefined },
+    ...{ onReconnected: () => undefined, wallTime: () => NOW, after: () => () => undefined },
   })
   const connectStore = () =>
     replica.subscribe((order) => {
@@ -48,11 +48,17 @@ test('a reconnected store must report again that it has cleaned up and is up to 
     })
   const disconnect = connectStore()
   replica.reportCleaned(encoded.record.epoch)
-  const round = { epoch: encoded.record.epoch, by: other, to: self, life: 0, floor: 0 }
-  const request = { kind: 'promise', parts: 1 } as const
+  const round = {
+    epoch: encoded.record.epoch,
+    leader: other,
+    to: self,
+    sessionId: 0,
+    purgeWatermark: 0,
+  }
+  const request = { kind: 'sketch', buckets: 1 } as const
   for (const { keyspace, range } of pieces)
     replica.handleRequest(
-      { ...round, keyspace, range, promise: NOW, upTo: NOW, request },
+      { ...round, keyspace, range, writeBarrier: NOW, upTo: NOW, operation: request },
       () => undefined,
     )
   expect([...facts.keys()].sort()).toEqual(

@@ -71,12 +71,12 @@ test("hints for long row keys fit within the engine's key limit", async () => {
   for (let i = 0; i < 50; i++) keys.push(encodeRowKey(SHOP, encodeUtf8(`row ${i}`)))
   for (const key of keys) hints.add(hostIdFor('n2'), key)
   await hints.close()
-  expect(hints.getPending(hostIdFor('n2'))).toEqual({ count: keys.length, more: 0 })
+  expect(hints.getPending(hostIdFor('n2'))).toEqual({ count: keys.length, lastUnhintedMissAt: 0 })
   const again = await Hints.open(storage, immediateOptions)
   const found = await again.readBatch(hostIdFor('n2'))
   expect(found.map(String).sort()).toEqual(keys.map(String).sort())
   await again.markDelivered(hostIdFor('n2'), found)
-  expect(again.getPending(hostIdFor('n2'))).toEqual({ count: 0, more: 0 })
+  expect(again.getPending(hostIdFor('n2'))).toEqual({ count: 0, lastUnhintedMissAt: 0 })
   expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
 })
 
@@ -104,7 +104,7 @@ test('a corrupt hint whose row key is lost is dropped, and the replica is marked
     break
   }
   expect(await hints.readBatch(hostIdFor('n2'))).toHaveLength(1)
-  expect(hints.getPending(hostIdFor('n2'))).toEqual({ count: 1, more: 1000 })
+  expect(hints.getPending(hostIdFor('n2'))).toEqual({ count: 1, lastUnhintedMissAt: 1000 })
 })
 
 test('a purge watermark that persisted despite a write error is removed with its range', async () => {
@@ -115,17 +115,20 @@ test('a purge watermark that persisted despite a write error is removed with its
   await versions.merge([row])
   disk.isFull = true
   await expect(
-    versions.bind([span], raiseWatermarksTo({ promise: 5000, floor: 5000 })),
+    versions.updateWatermarks(
+      [span],
+      raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
+    ),
   ).rejects.toThrow('space')
-  await versions.boundsNow()
+  await versions.readWatermarks()
   // Disk space is free again and the movement is cancelled, so the range is deleted: first its
   // watermarks, then its rows.
   disk.isFull = false
-  await versions.bind([span], () => NO_WATERMARKS)
+  await versions.updateWatermarks([span], () => NO_WATERMARKS)
   await versions.remove([row], () => true)
   // The agent restarts and the range is streamed back.
   const next = new VersionedStore(disk)
-  await next.mergeRun([row])
+  await next.mergeSorted([row])
   expect(await disk.get(row.key)).toEqual(row.value)
 })
 

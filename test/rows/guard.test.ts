@@ -5,7 +5,7 @@ import { compareBytes } from '../../src/base/byte-order.js'
 import {
   mergeVersions,
   findRejectingFence,
-  getWriteFence,
+  getFenceToCheck,
   withPresentedToken,
 } from '../../src/features/kv/core/store/row-fence.js'
 import {
@@ -155,14 +155,14 @@ describe('a guarded row', () => {
   })
 
   test('reports the token it was written with, plus the timestamp if the holder only read it', () => {
-    expect(getWriteFence(plain)).toBeUndefined()
-    expect(getWriteFence(guarded)).toEqual({ lock: 'a', token: 3 })
+    expect(getFenceToCheck(plain)).toBeUndefined()
+    expect(getFenceToCheck(guarded)).toEqual({ lock: 'a', token: 3 })
     const found = encodeRowVersion({
       stamp: stampAt(4),
       value,
       guard: { ...holderGuard(3), own: false },
     })
-    expect(getWriteFence(found)).toEqual({ lock: 'a', token: 3, stamp: stampAt(4) })
+    expect(getFenceToCheck(found)).toEqual({ lock: 'a', token: 3, stamp: stampAt(4) })
   })
 
   test("drops another lock's token when merged with a guarded version", () => {

@@ -35,8 +35,8 @@ async function startReplay(count: number, fill: (row: number) => boolean) {
   const seen = { tries: 0, isThere: true }
   const player = new HintReplayer({
     hints,
-    sight: { record, isPresent: () => seen.isThere },
-    pace: { acquire: () => time.clock().sleep(1) as Promise<void> },
+    cluster: { record, isPresent: () => seen.isThere },
+    rateLimiter: { acquire: () => time.clock().sleep(1) as Promise<void> },
     time: time.clock(),
     deliverRow: (_, key) => {
       seen.tries++

@@ -42,8 +42,8 @@ test('hints are deduplicated per row and replica, and survive a restart', async 
   await first.close()
   const hints = await Hints.open(storage, immediateOptions)
   expect(hints.all).toMatchObject([
-    { hostId: n1, count: 2, more: 0 },
-    { hostId: n2, count: 1, more: 0 },
+    { hostId: n1, count: 2, lastUnhintedMissAt: 0 },
+    { hostId: n2, count: 1, lastUnhintedMissAt: 0 },
   ])
   expect(await listHintedRows(hints, n1)).toEqual(['a', 'b'])
   expect(await listHintedRows(hints, n2)).toEqual(['a'])
@@ -71,7 +71,7 @@ test('replayed hints are deleted unless the row was hinted again during replay',
   await hints.close()
   expect(await listHintedRows(hints, n1)).toEqual(['b', 'c'])
   await hints.markDelivered(n1, await hints.readBatch(n1))
-  expect(hints.getPending(n1)).toEqual({ count: 0, more: 0 })
+  expect(hints.getPending(n1)).toEqual({ count: 0, lastUnhintedMissAt: 0 })
   expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
 })
 
@@ -83,12 +83,12 @@ test('hints beyond the size limit leave a persistent marker until repair passes 
   await hints.close()
   const all = (await Hints.open(storage, immediateOptions)).all
   expect(all).toMatchObject([
-    { count: 2, more: NOW },
-    { count: 1, more: 0 },
+    { count: 2, lastUnhintedMissAt: NOW },
+    { count: 1, lastUnhintedMissAt: 0 },
   ])
   await hints.markDelivered(n1, await hints.readBatch(n1))
   await hints.markRepaired(n1, NOW - 1)
-  expect(hints.getPending(n1)).toEqual({ count: 0, more: NOW })
+  expect(hints.getPending(n1)).toEqual({ count: 0, lastUnhintedMissAt: NOW })
   await hints.markRepaired(n1, NOW)
   expect((await Hints.open(storage, immediateOptions)).all).toMatchObject([{ hostId: n2 }])
 })
@@ -111,7 +111,7 @@ test('corrupt hint totals are recounted at startup', async () => {
     }
   }
   const hints = await Hints.open(storage, immediateOptions)
-  expect(hints.all).toEqual([{ ...lost, more: NOW }, kept])
+  expect(hints.all).toEqual([{ ...lost, lastUnhintedMissAt: NOW }, kept])
 })
 
 test('a replica whose hints may be lost stays marked until repair completes', async () => {
@@ -120,7 +120,7 @@ test('a replica whose hints may be lost stays marked until repair completes', as
   expect(hints.isFlushed).toBe(false)
   await hints.close()
   expect(hints.isFlushed).toBe(true)
-  expect(hints.all).toMatchObject([{ hostId: n1, count: 0, more: NOW }])
+  expect(hints.all).toMatchObject([{ hostId: n1, count: 0, lastUnhintedMissAt: NOW }])
   await hints.markRepaired(n1, NOW)
   expect(hints.all).toEqual([])
 })
@@ -133,7 +133,7 @@ test('a new miss is kept when a concurrent repair covers only an earlier one', a
   now++
   hints.markHintsLost([n1])
   await Promise.all([hints.close(), hints.markRepaired(n1, NOW)])
-  expect(hints.getPending(n1)).toEqual({ count: 0, more: now })
+  expect(hints.getPending(n1)).toEqual({ count: 0, lastUnhintedMissAt: now })
 })
 
 test('a failed hint write marks the replica as needing repair', async () => {
@@ -143,11 +143,13 @@ test('a failed hint write marks the replica as needing repair', async () => {
   const write = jest.spyOn(storage, 'write').mockRejectedValueOnce(full)
   hints.add(n1, key('a'))
   await hints.close()
-  expect(hints.getPending(n1)).toEqual({ count: 0, more: NOW })
+  expect(hints.getPending(n1)).toEqual({ count: 0, lastUnhintedMissAt: NOW })
   expect(write).toHaveBeenCalledTimes(1)
   hints.add(n1, key('b'))
   await hints.close()
-  expect((await Hints.open(storage, immediateOptions)).all).toMatchObject([{ count: 1, more: NOW }])
+  expect((await Hints.open(storage, immediateOptions)).all).toMatchObject([
+    { count: 1, lastUnhintedMissAt: NOW },
+  ])
 })
 
 test('repair clears the marker of a failed hint write without waiting for another miss', async () => {
@@ -160,9 +162,9 @@ test('repair clears the marker of a failed hint write without waiting for anothe
     hints.add(n1, key('a'))
   })
   await hints.markRepaired(n1, NOW - 1)
-  expect(hints.all).toMatchObject([{ hostId: n1, count: 0, more: NOW }])
+  expect(hints.all).toMatchObject([{ hostId: n1, count: 0, lastUnhintedMissAt: NOW }])
   await hints.markRepaired(n1, NOW)
-  expect(hints.getPending(n1)).toEqual({ count: 0, more: 0 })
+  expect(hints.getPending(n1)).toEqual({ count: 0, lastUnhintedMissAt: 0 })
 })
 
 /** Makes the next write reach the disk but report an error. */
@@ -208,7 +210,7 @@ test('a failed lookup is not treated as an existing hint', async () => {
   jest.spyOn(storage, 'get').mockRejectedValueOnce(failed)
   hints.add(n1, key('a'))
   await hints.close()
-  expect(hints.getPending(n1)).not.toEqual({ count: 0, more: 0 })
+  expect(hints.getPending(n1)).not.toEqual({ count: 0, lastUnhintedMissAt: 0 })
 })
 
 test('a miss recorded by a clock a year ahead can be cleared after the clock is corrected', async () => {
@@ -218,9 +220,9 @@ test('a miss recorded by a clock a year ahead can be cleared after the clock is 
   await hints.close()
   now = NOW
   await hints.markRepaired(n1, NOW - 1)
-  expect(hints.getPending(n1)).toEqual({ count: 0, more: NOW })
+  expect(hints.getPending(n1)).toEqual({ count: 0, lastUnhintedMissAt: NOW })
   await hints.markRepaired(n1, NOW)
-  expect(hints.getPending(n1)).toEqual({ count: 0, more: 0 })
+  expect(hints.getPending(n1)).toEqual({ count: 0, lastUnhintedMissAt: 0 })
 })
 
 test.each([
@@ -234,14 +236,19 @@ test.each([
     for (const name of ['a', 'b', 'c']) first.add(n1, key(name))
     await first.close()
     await storage.write([
-      encodeHintTotals({ hostId: n1, count, bytes: count * key('a').length, more: 0 }),
+      encodeHintTotals({
+        hostId: n1,
+        count,
+        bytes: count * key('a').length,
+        lastUnhintedMissAt: 0,
+      }),
     ])
     const hints = await Hints.open(storage, immediateOptions)
     await hints.markDelivered(n1, await hints.readBatch(n1))
     expect(await hints.readBatch(n1)).toEqual([])
     expect((await Hints.open(storage, immediateOptions)).getPending(n1)).toEqual({
       count: 0,
-      more: NOW,
+      lastUnhintedMissAt: NOW,
     })
   },
 )

@@ -43,8 +43,9 @@ class LegacyHost {
         case 'call': {
           const { call, to, request } = effect
           const other = assertDefined(this.all.get(to), 'a node')
-          const answer = (reply: Reply): void => this.applyEffects(plane.replied(call, reply, 1))
-          other.applyEffects(other.plane.called(answer, request, 1))
+          const answer = (reply: Reply): void =>
+            this.applyEffects(plane.handleReply(call, reply, 1))
+          other.applyEffects(other.plane.handleRequest(answer, request, 1))
           break
         }
         case 'reply':
@@ -52,15 +53,19 @@ class LegacyHost {
           break
         case 'write': {
           const taken = rows.merge(effect.entry, effect.repairs === true ? 'copy' : 'client')
-          this.applyEffects(plane.stored(effect.ticket, true, 1, undefined, taken))
+          this.applyEffects(plane.handleWriteResult(effect.ticket, true, 1, undefined, taken))
           break
         }
         case 'read':
-          this.applyEffects(plane.found(effect.ticket, rows.get(effect.key), 1))
+          this.applyEffects(plane.handleReadResult(effect.ticket, rows.get(effect.key), 1))
           break
         case 'bid':
           this.applyEffects(
-            plane.found(effect.ticket, rows.presentFencingToken(effect.key, effect.bid), 1),
+            plane.handleReadResult(
+              effect.ticket,
+              rows.presentFencingToken(effect.key, effect.bid),
+              1,
+            ),
           )
           break
         case 'done':
@@ -123,7 +128,7 @@ test('a host can timestamp a write first and submit it later', () => {
   const plane = assertDefined(one, 'a host').plane
   const row = { keyspace: 'shop', key: encodeUtf8('a'), value: encodeUtf8('kept') }
   const what = { ...row, level: 'QUORUM', seen } as const
-  const made = assertDefined(plane.stamped(what, 1), 'a stamp')
+  const made = assertDefined(plane.prepareWrite(what, 1), 'a stamp')
   expect(decodeVersionTimestamp(made.entry.value)).toEqual(made.stamp)
   const begun = plane.put(what, 9, 1, made)
   if (begun.kind === 'begun') one?.applyEffects(begun.effects)

@@ -45,8 +45,8 @@ test('a full counter carries into the millisecond', () => {
 test('timestamps too far in the future are rejected', () => {
   const clock = new HybridClock(me)
   const broken = { millis: 1000 + MAX_CLOCK_AHEAD_MS + 1, counter: 0 }
-  expect(clock.saw(broken, 1000)).toBe(false)
-  expect(clock.saw({ millis: 1000 + MAX_CLOCK_AHEAD_MS, counter: 0 }, 1000)).toBe(true)
+  expect(clock.observe(broken, 1000)).toBe(false)
+  expect(clock.observe({ millis: 1000 + MAX_CLOCK_AHEAD_MS, counter: 0 }, 1000)).toBe(true)
   expect(isTooFarAhead(broken, 1000)).toBe(true)
   expect(() => clock.next(1000, broken)).toThrow('too far in the future')
 })
@@ -63,7 +63,7 @@ test('each timestamp exceeds all previously issued and observed ones', () => {
       const clock = new HybridClock(me)
       let highest: HlcTime = { millis: 0, counter: 0 }
       for (const { wall, seen, heard } of steps) {
-        if (clock.saw(heard, wall) && compareHlcTimes(heard, highest) > 0) highest = heard
+        if (clock.observe(heard, wall) && compareHlcTimes(heard, highest) > 0) highest = heard
         const stamp = clock.next(wall, seen)
         expect(compareHlcTimes(stamp, highest)).toBeGreaterThan(0)
         expect(compareHlcTimes(stamp, seen)).toBeGreaterThan(0)

@@ -36,7 +36,9 @@ function respondToAll(
   now = 1000,
 ): Effects {
   return effects.flatMap((effect) =>
-    effect.kind === 'call' ? plane.replied(effect.call, { answer, moment: MIN_HLC_TIME }, now) : [],
+    effect.kind === 'call'
+      ? plane.handleReply(effect.call, { answer, moment: MIN_HLC_TIME }, now)
+      : [],
   )
 }
 
@@ -110,7 +112,7 @@ describe('a read in which one replica reports a version as purged', () => {
   test('fails if the third replica is unreachable', () => {
     const { plane, third } = startDisputedRead()
     const lost = third.flatMap((effect) =>
-      effect.kind === 'call' ? plane.lost(effect.call, 1000) : [],
+      effect.kind === 'call' ? plane.handleCallFailure(effect.call, 1000) : [],
     )
     expect(lost).toMatchObject([{ kind: 'done', outcome: { kind: 'failed', trouble: 'refused' } }])
   })
@@ -121,6 +123,6 @@ test("a retry of a write that may be stored is accepted even if the client's tim
   const put = { keyspace: 'shop', key: KEY, value: KEY, level: 'QUORUM', seen } as const
   const plane = createCoordinator()
   expect(plane.put(put, 9000, 1000)).toEqual({ kind: 'too far ahead' })
-  const tried = plane.stamped(put, plane.keyOf(put), 1000)
+  const tried = plane.timestampWrite(put, plane.getStorageKey(put), 1000)
   expect(plane.put(put, 9000, 1000, tried)).toHaveProperty('operation')
 })

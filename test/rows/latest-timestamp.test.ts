@@ -22,7 +22,7 @@ function row(name: string, millis: number): Entry {
 /** Polls until the store has scanned the rows written by an older release. */
 async function waitForLatestTimestamp(versions: VersionedStore): Promise<HlcTime> {
   for (let tries = 0; tries < 100; tries++) {
-    const moment = await versions.moment()
+    const moment = await versions.getLatestTimestamp()
     if (moment.millis < MAX_HLC_TIME.millis) return moment
   }
   throw new Error('the store never knows')
@@ -32,13 +32,13 @@ test('rows from an older release are scanned once, and a restart uses the persis
   const storage = new MemoryStorage()
   await storage.write([row('a', NOON), row('b', 5)])
   const versions = new VersionedStore(storage)
-  expect(await versions.moment()).toEqual(MAX_HLC_TIME)
+  expect(await versions.getLatestTimestamp()).toEqual(MAX_HLC_TIME)
   expect(await waitForLatestTimestamp(versions)).toEqual({ millis: NOON, counter: 7 })
 
   for (const millis of [NOON + 10, NOON + 90_000, 9]) await versions.merge([row('c', millis)])
-  expect(versions.moment()).toEqual({ millis: NOON + 90_000, counter: 7 })
+  expect(versions.getLatestTimestamp()).toEqual({ millis: NOON + 90_000, counter: 7 })
 
-  const { millis } = await new VersionedStore(storage).moment()
+  const { millis } = await new VersionedStore(storage).getLatestTimestamp()
   expect(millis).toBeGreaterThan(NOON + 90_000)
   expect(millis).toBeLessThanOrEqual(NOON + 91_000)
 })
@@ -46,11 +46,11 @@ test('rows from an older release are scanned once, and a restart uses the persis
 test('the latest timestamp includes the write barrier set by repair', async () => {
   const versions = new VersionedStore(new MemoryStorage())
   await waitForLatestTimestamp(versions)
-  await versions.bind(
+  await versions.updateWatermarks(
     [{ from: Buffer.from('shop'), to: null }],
-    raiseWatermarksTo({ promise: NOON }),
+    raiseWatermarksTo({ writeBarrier: NOON }),
   )
-  expect(versions.moment()).toMatchObject({ millis: NOON })
+  expect(versions.getLatestTimestamp()).toMatchObject({ millis: NOON })
 })
 
 test('a bound whose write failed is persisted with the next row', async () => {
@@ -67,5 +67,5 @@ test('a bound whose write failed is persisted with the next row', async () => {
   await expect(versions.merge([row('a', NOON)])).rejects.toThrow('the disk fails')
   storage.fails = false
   await versions.merge([row('a', NOON)])
-  expect((await new VersionedStore(storage).moment()).millis).toBeGreaterThan(NOON)
+  expect((await new VersionedStore(storage).getLatestTimestamp()).millis).toBeGreaterThan(NOON)
 })

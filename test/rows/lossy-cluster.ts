@@ -131,7 +131,7 @@ export class LossyCluster {
       next?.()
     }
     for (const host of this.hosts.values())
-      if (host.plane.wakeAt <= this.now) this.applyEffects(host, host.plane.work(this.now))
+      if (host.plane.wakeAt <= this.now) this.applyEffects(host, host.plane.tick(this.now))
   }
 
   runUntilIdle(): void {
@@ -167,11 +167,14 @@ export class LossyCluster {
         case 'call': {
           const { to, request, call } = effect
           if (this.random.int(this.lossOneIn) === 0)
-            this.enqueue(host, () => plane.lost(call, this.now))
+            this.enqueue(host, () => plane.handleCallFailure(call, this.now))
           else
             this.inFlight.push(() => {
               const other = assertDefined(this.hosts.get(to), 'a node')
-              this.applyEffects(other, other.plane.called({ from: host, call }, request, this.now))
+              this.applyEffects(
+                other,
+                other.plane.handleRequest({ from: host, call }, request, this.now),
+              )
             })
           break
         }
@@ -180,7 +183,9 @@ export class LossyCluster {
           const isLost = this.random.int(this.lossOneIn) === 0
           const asker = to.from.plane
           this.enqueue(to.from, () =>
-            isLost ? asker.lost(to.call, this.now) : asker.replied(to.call, reply, this.now),
+            isLost
+              ? asker.handleCallFailure(to.call, this.now)
+              : asker.handleReply(to.call, reply, this.now),
           )
           break
         }
@@ -188,20 +193,24 @@ export class LossyCluster {
           this.enqueue(host, () => {
             disk.latest = maxHlcTime(disk.latest, decodeVersionTime(effect.entry.value))
             const taken = disk.rows.merge(effect.entry, effect.origin)
-            return plane.stored(effect.ticket, true, this.now, undefined, taken)
+            return plane.handleWriteResult(effect.ticket, true, this.now, undefined, taken)
           })
           break
         case 'read':
-          this.enqueue(host, () => plane.found(effect.ticket, disk.rows.get(effect.key), this.now))
+          this.enqueue(host, () =>
+            plane.handleReadResult(effect.ticket, disk.rows.get(effect.key), this.now),
+          )
           break
         case 'bid':
           this.enqueue(host, () => {
             const held = disk.rows.presentFencingToken(effect.key, effect.bid)
-            return plane.found(effect.ticket, held, this.now)
+            return plane.handleReadResult(effect.ticket, held, this.now)
           })
           break
         case 'moment':
-          this.enqueue(host, () => plane.timed(effect.ticket, disk.latest, this.now))
+          this.enqueue(host, () =>
+            plane.handleLatestTimestamp(effect.ticket, disk.latest, this.now),
+          )
           break
         case 'behind':
         case 'missed':

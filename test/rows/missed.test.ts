@@ -24,13 +24,13 @@ function startWrite() {
   const plane = new DataPlane<string>(sight, { at: (now) => now })
   const key = encodeUtf8('a')
   const put = { keyspace: 'shop', key, value: key, level: 'TWO', seen: MIN_HLC_TIME } as const
-  const tried = plane.stamped(put, plane.keyOf(put), 0)
+  const tried = plane.timestampWrite(put, plane.getStorageKey(put), 0)
   const started = plane.put(put, 1000, 0, tried)
   const effects = 'effects' in started ? started.effects : []
   const asked = effects.flatMap((effect) => (effect.kind === 'call' ? [effect] : []))
   const calls = asked.map(({ call }) => call)
   const reply = (i: number, answer: ReplicaResponse, now = 1): readonly PlaneEffect<string>[] =>
-    plane.replied(calls[i] ?? 0, { answer, moment: MIN_HLC_TIME }, now)
+    plane.handleReply(calls[i] ?? 0, { answer, moment: MIN_HLC_TIME }, now)
   expect(calls.length).toBe(3)
   return { plane, calls, reply, down, last: asked[2]?.to ?? '' }
 }
@@ -38,10 +38,12 @@ function startWrite() {
 test('a slow replica is reported as missed only once its call fails', () => {
   const { plane, calls, reply } = startWrite()
   expect(reply(0, { kind: 'written' })).toEqual([])
-  expect(plane.stored(1, true, 1)).toMatchObject([{ kind: 'done', outcome: { missed: [] } }])
+  expect(plane.handleWriteResult(1, true, 1)).toMatchObject([
+    { kind: 'done', outcome: { missed: [] } },
+  ])
   expect(reply(1, { kind: 'written' })).toEqual([])
-  expect(plane.lost(calls[2] ?? 0, 900)).toMatchObject([{ kind: 'missed' }])
-  expect(plane.lost(calls[2] ?? 0, 901)).toEqual([])
+  expect(plane.handleCallFailure(calls[2] ?? 0, 900)).toMatchObject([{ kind: 'missed' }])
+  expect(plane.handleCallFailure(calls[2] ?? 0, 901)).toEqual([])
 })
 
 test('a delayed local or remote write is not reported as missed, even after the deadline', () => {
@@ -50,24 +52,26 @@ test('a delayed local or remote write is not reported as missed, even after the 
   expect(reply(1, { kind: 'written' })).toMatchObject([{ kind: 'done', outcome: { missed: [] } }])
   // Long after the deadline of the write.
   expect(plane.wakeAt).toBe(Infinity)
-  expect(plane.work(20_000)).toEqual([])
-  expect(plane.stored(1, true, 20_001)).toEqual([])
+  expect(plane.tick(20_000)).toEqual([])
+  expect(plane.handleWriteResult(1, true, 20_001)).toEqual([])
   expect(reply(2, { kind: 'written' }, 20_002)).toEqual([])
-  expect(plane.lost(calls[2] ?? 0, 20_003)).toEqual([])
+  expect(plane.handleCallFailure(calls[2] ?? 0, 20_003)).toEqual([])
 })
 
 test('a local write that fails after the client was acknowledged is reported as missed', () => {
   const { plane, reply } = startWrite()
   for (const i of [0, 1]) reply(i, { kind: 'written' })
-  expect(plane.stored(1, false, 20_000)).toMatchObject([{ kind: 'missed', by: hostIdFor('n1') }])
+  expect(plane.handleWriteResult(1, false, 20_000)).toMatchObject([
+    { kind: 'missed', by: hostIdFor('n1') },
+  ])
 })
 
 test('an unresponsive replica is reported once, as soon as it is marked down', () => {
   const { plane, calls, reply, down, last } = startWrite()
   for (const i of [0, 1]) reply(i, { kind: 'written' })
-  plane.stored(1, true, 1)
+  plane.handleWriteResult(1, true, 1)
   down.add(last)
-  expect(plane.work(2)).toMatchObject([{ kind: 'missed', by: last }])
-  expect(plane.work(3)).toEqual([])
-  expect(plane.lost(calls[2] ?? 0, 4)).toEqual([])
+  expect(plane.tick(2)).toMatchObject([{ kind: 'missed', by: last }])
+  expect(plane.tick(3)).toEqual([])
+  expect(plane.handleCallFailure(calls[2] ?? 0, 4)).toEqual([])
 })

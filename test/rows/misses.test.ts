@@ -68,9 +68,9 @@ test('an outage counts in full if any write was missed during it', () => {
   expect(known.all).toEqual([])
 
   known.onReplicaDown(n3, NOW + 10 * MINUTE_MS)
-  expect(known.missedWhileDown(n3, shop, NOW + 12 * MINUTE_MS)).toBe(true)
+  expect(known.recordMissWhileDown(n3, shop, NOW + 12 * MINUTE_MS)).toBe(true)
   // Only the first missed write needs to be published and persisted.
-  expect(known.missedWhileDown(n3, shop, NOW + 13 * MINUTE_MS)).toBe(false)
+  expect(known.recordMissWhileDown(n3, shop, NOW + 13 * MINUTE_MS)).toBe(false)
   const away = (now: number): number[] =>
     collectMissedWrites(createGossipView(known.all), now).map((each) => each.away)
   expect(away(NOW + 14 * MINUTE_MS)).toEqual([4 * MINUTE_MS])
@@ -80,7 +80,7 @@ test('an outage counts in full if any write was missed during it', () => {
   // The state survives a restart, and a second outage adds to the first.
   const again = new MissedWriteTracker(known.all)
   again.updateRing(four.record)
-  again.missedWhileDown(n3, shop, NOW + 100 * MINUTE_MS)
+  again.recordMissWhileDown(n3, shop, NOW + 100 * MINUTE_MS)
   again.onReplicaUp(n3, NOW + 101 * MINUTE_MS)
   expect(collectMissedWrites(createGossipView(again.all), NOW)).toEqual([
     { hostId: n3, from: NOW + 10 * MINUTE_MS, away: 6 * MINUTE_MS, since: 0 },
@@ -89,8 +89,8 @@ test('an outage counts in full if any write was missed during it', () => {
 
 test('a replica that missed a write while up is reported with zero downtime', () => {
   const known = createTracker()
-  expect(known.missedWhileUp(n3, shop, NOW)).toBe(true)
-  expect(known.missedWhileUp(n3, shop, NOW + MINUTE_MS)).toBe(false)
+  expect(known.recordMissWhileUp(n3, shop, NOW)).toBe(true)
+  expect(known.recordMissWhileUp(n3, shop, NOW + MINUTE_MS)).toBe(false)
   const found = checkDataRisks(
     four.record,
     NO_OUTAGES,
@@ -102,10 +102,10 @@ test('a replica that missed a write while up is reported with zero downtime', ()
 
 test('the doctor reports each replica once, however many coordinators list it', () => {
   const [one, other] = [createTracker(), createTracker()]
-  one.missedWhileDown(n3, shop, NOW)
+  one.recordMissWhileDown(n3, shop, NOW)
   one.onReplicaUp(n3, NOW + 20 * MINUTE_MS)
-  other.missedWhileDown(n3, shop, NOW + 5 * MINUTE_MS)
-  other.missedWhileDown(hostIdFor('n4'), shop, NOW + 5 * MINUTE_MS)
+  other.recordMissWhileDown(n3, shop, NOW + 5 * MINUTE_MS)
+  other.recordMissWhileDown(hostIdFor('n4'), shop, NOW + 5 * MINUTE_MS)
   const view = createGossipView(one.all, other.all, [])
   const found = checkDataRisks(four.record, NO_OUTAGES, view, NOW + 10 * MINUTE_MS)
   expect(found).toMatchObject([
@@ -117,7 +117,7 @@ test('the doctor reports each replica once, however many coordinators list it', 
 
 test('a report from a gracefully stopped coordinator counts while it is a ring member', () => {
   const known = createTracker()
-  known.missedWhileDown(n3, shop, NOW)
+  known.recordMissWhileDown(n3, shop, NOW)
   const found = (name: string): string[] => {
     const view = createGossipView(known.all)
     const stopped = { hostId: hostIdFor(name), liveness: 'down', gone: 'left' } as const
@@ -137,7 +137,7 @@ test('malformed metadata about missed writes is ignored', () => {
 
 test('a miss is cleared when the replica is replaced or the keyspace is dropped', () => {
   const replaced = createTracker()
-  replaced.missedWhileDown(n3, shop, NOW)
+  replaced.recordMissWhileDown(n3, shop, NOW)
   const change = {
     kind: 'replace',
     hostId: n3,
@@ -148,7 +148,7 @@ test('a miss is cleared when the replica is replaced or the keyspace is dropped'
   expect(replaced.all).toEqual([])
 
   const dropped = createTracker()
-  dropped.missedWhileDown(n3, shop, NOW)
+  dropped.recordMissWhileDown(n3, shop, NOW)
   dropped.updateRing(applyChanges(four, [{ kind: 'drop', name: 'shop' }]).record)
   expect(dropped.all).toEqual([])
 })
@@ -161,7 +161,7 @@ function completeMovements(
 ): void {
   let current = begun
   known.updateRing(current.record)
-  if (missedMeanwhile) known.missedWhileDown(n3, shop, NOW)
+  if (missedMeanwhile) known.recordMissWhileDown(n3, shop, NOW)
   while (current.record.moves.length > 0) {
     current = applyChanges(current, [], createAllAcks(current))
     known.updateRing(current.record)
@@ -175,7 +175,7 @@ test("a miss is cleared by a later movement that streams all of the replica's ra
     { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
   ])
   const filled = createTracker()
-  filled.missedWhileDown(n3, shop, NOW)
+  filled.recordMissWhileDown(n3, shop, NOW)
   completeMovements(filled, fewer)
   expect(filled.all).toEqual([])
 
@@ -185,7 +185,7 @@ test("a miss is cleared by a later movement that streams all of the replica's ra
 
   // A movement that streams only some of the replica's ranges does not clear the entry.
   const part = createTracker()
-  part.missedWhileDown(n3, shop, NOW)
+  part.recordMissWhileDown(n3, shop, NOW)
   completeMovements(
     part,
     applyChanges(four, [{ kind: 'leave', hostId: hostIdFor('n4'), force: true }]),

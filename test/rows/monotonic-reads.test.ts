@@ -80,7 +80,7 @@ class Replicas {
   read(stage: Stage, level: ConsistencyLevel): RowOperationOutcome | undefined {
     const { record } = records[stage]
     const outlook = { self: hostIdFor('n1'), dc: 'dc1', record, isPresent: () => true }
-    const coordinator = new Coordinator({ level, ask: { kind: 'read', key } }, outlook, 1000)
+    const coordinator = new Coordinator({ level, command: { kind: 'read', key } }, outlook, 1000)
     let effects = coordinator.begin(0)
     for (const now of [1, 60, 1000]) {
       const waiting: CoordinatorEffect[] = [...effects]
@@ -187,7 +187,7 @@ test('an ack for repairing an older version does not count for a newer one', () 
   const { record } = first
   const outlook = { self: hostIdFor('n1'), dc: 'dc1', record, isPresent: () => true }
   const coordinator = new Coordinator(
-    { level: 'QUORUM', ask: { kind: 'read', key } },
+    { level: 'QUORUM', command: { kind: 'read', key } },
     outlook,
     1000,
   )

@@ -12,7 +12,7 @@ import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { compareHlcTimes, MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
-import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import {
   Coordinator,
   type CoordinatorEffect,
@@ -56,13 +56,17 @@ function createNode(
   const kv = new KeyValue({
     ...{
       storage,
-      versions: new VersionedStore(storage),
+      store: new VersionedStore(storage),
       rpc: { ask },
       time,
-      command: none,
+      sendCommand: none,
     },
-    sight: new NodeSight(node, hostIdFor(name), 'dc1'),
-    misses: { missedWhileDown, missedWhileUp: none, onWriteAccepted: none },
+    cluster: new ClusterView(node, hostIdFor(name), 'dc1'),
+    missedLog: {
+      recordMissWhileDown: missedWhileDown,
+      recordMissWhileUp: none,
+      onWriteAccepted: none,
+    },
     startupGraceMs: 0,
   })
   return { kv, storage, down, node }
@@ -124,7 +128,7 @@ test('a write that may have reached a replica fails with an unknown outcome', ()
     record: shop.record,
   }
   const coordinator = new Coordinator(
-    { level: 'QUORUM', ask: { kind: 'write', entry } },
+    { level: 'QUORUM', command: { kind: 'write', entry } },
     ring,
     2000,
   )
@@ -275,7 +279,7 @@ test("listing a row's replicas completes by the deadline even if the local disk 
   storage.get = () => new Promise(() => undefined)
   let silent: readonly string[] | undefined
   void kv.readFromEachReplica(put, 2000).then((all = []) => {
-    silent = all.filter(({ answer }) => answer === undefined).map(({ hostId }) => hostId)
+    silent = all.filter(({ response }) => response === undefined).map(({ hostId }) => hostId)
   })
   await time.until(() => silent !== undefined, time.now + 2100)
   expect(silent).toEqual([hostIdFor('n1')])
@@ -289,7 +293,7 @@ test('timestamps returned to clients stay usable after a clock that was a day ah
   const early = await kv.put(put, 1000)
   node.time = right
   const stamp = early.kind === 'ended' ? early.stamp : undefined
-  for (const seen of [kv.getSessionTimestamp(stamp ?? MIN_HLC_TIME), kv.present])
+  for (const seen of [kv.getSessionTimestamp(stamp ?? MIN_HLC_TIME), kv.clockTime])
     expect(getOutcomeCode(await kv.put({ ...put, seen }, 1000))).toBe('written')
   // Other rows get correct timestamps again, and the row with the future timestamp can still be
   // overwritten.

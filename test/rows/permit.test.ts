@@ -20,15 +20,19 @@ const moving = applyChanges(settled, [{ kind: 'join', who: createJoiningNode('n4
 function getRejectionReasons(record: RingRecord, features = 2): readonly (string | undefined)[] {
   const sight = { self: hostIdFor('n2'), record: { ...record, features }, trusted: true }
   return computeRepairSegments(settled.record, hostIdFor('n1'), 1).map(({ range }) => {
-    const times = { promise: 5, upTo: 5, floor: 0 }
+    const times = { writeBarrier: 5, upTo: 5, purgeWatermark: 0 }
     const head = {
       epoch: record.epoch,
-      by: hostIdFor('n1'),
+      leader: hostIdFor('n1'),
       to: hostIdFor('n2'),
-      life: 0,
+      sessionId: 0,
       keyspace: label,
     }
-    return findRoundRejection({ ...head, ...times, range, request: { kind: 'raise' } }, sight, 1)
+    return findRoundRejection(
+      { ...head, ...times, range, operation: { kind: 'raiseWatermark' } },
+      sight,
+      1,
+    )
   })
 }
 

@@ -62,7 +62,7 @@ const CLIENT_ACTIONS = {
   delete: (store: VersionedStore) => store.put(createRow('k', NOW + 1, null), 'client'),
   'fencing token': (store: VersionedStore) => {
     const stamp = { millis: NOW + 1, counter: 0, hostId: LEADER }
-    return store.bid(ROW.key, { lock: 'l', token: 1, stamp })
+    return store.presentToken(ROW.key, { lock: 'l', token: 1, stamp })
   },
 }
 const ACTION_NAMES = ['overwrite', 'delete', 'fencing token'] as const
@@ -97,15 +97,15 @@ async function createReplica(self: string, rows: Entry[], floor: number): Promis
   const storage = new MemoryStorage()
   await storage.write(rows)
   const versions = new VersionedStore(storage)
-  await versions.bind([span], () => ({ promise: floor, floor }))
+  await versions.updateWatermarks([span], () => ({ writeBarrier: floor, purgeWatermark: floor }))
   const time = { now: () => 0, sleep: () => Promise.resolve() }
   const responder = new RepairReplica({
     storage,
-    versions,
-    sight: { self, record, trusted: true, time: () => NOW },
+    store: versions,
+    cluster: { self, record, trusted: true, time: () => NOW },
     time,
     sessionId: 1,
-    pace: new AdaptiveRateLimiter(0, time),
+    rateLimiter: new AdaptiveRateLimiter(0, time),
     reportFinding: () => undefined,
     onStaleDisk: () => undefined,
   })
@@ -121,7 +121,15 @@ async function runRound(each: Case): Promise<{ steps: number; violation: Violati
       return createReplica(self, rows, floor)
     }),
   )
-  const round = { epoch: record.epoch, by: LEADER, keyspace, range, promise: NOW, upTo: NOW, floor }
+  const round = {
+    epoch: record.epoch,
+    leader: LEADER,
+    keyspace,
+    range,
+    writeBarrier: NOW,
+    upTo: NOW,
+    purgeWatermark: floor,
+  }
   const leader = new RepairLeader(round, { replicas: HOST_IDS }).run(() => true)
 
   let steps = 0
@@ -144,9 +152,9 @@ async function findViolation(
 ): Promise<Violation | undefined> {
   const stored = await Promise.all(replicas.map(readStoredRow))
   if (stored.some((state, i) => i !== lacking && state === 'none')) return 'live row deleted'
-  const { floor } = (await at(replicas, lacking).versions.boundsNow()).least(span)
+  const { purgeWatermark } = (await at(replicas, lacking).versions.readWatermarks()).lowestIn(span)
   const isStillMissing = stored[lacking] === 'none' && stored.includes('original')
-  const isHidden = cause === 'missed' && floor === NOW && isStillMissing
+  const isHidden = cause === 'missed' && purgeWatermark === NOW && isStillMissing
   return isHidden ? 'watermark raised over a missing row' : undefined
 }
 

@@ -22,12 +22,12 @@ test('an on-demand repair starts on every reachable data node and lists the unre
         isPresent: () => true,
         addressOf: (hostId: string) => hostId,
       },
-      keepsRows: (hostId: string) => hostId !== hostIdFor('n4'),
+      storesRows: (hostId: string) => hostId !== hostIdFor('n4'),
     }
-    const proving = { hasten: (keyspace?: string) => void triggered.push([name, keyspace]) }
-    nodes.set(hostIdFor(name), new RepairNow({ rpc: { ask }, sight, proving }))
+    const proving = { triggerRepair: (keyspace?: string) => void triggered.push([name, keyspace]) }
+    nodes.set(hostIdFor(name), new RepairNow({ rpc: { ask }, cluster: sight, repairer: proving }))
   }
-  const expected = { told: [hostIdFor('n1'), hostIdFor('n2')], silent: [hostIdFor('n3')] }
+  const expected = { notified: [hostIdFor('n1'), hostIdFor('n2')], unreachable: [hostIdFor('n3')] }
   expect(await nodes.get(hostIdFor('n1'))?.triggerRepair('shop@2')).toEqual(expected)
   expect(await nodes.get(hostIdFor('n1'))?.triggerRepair()).toEqual(expected)
   expect(triggered).toEqual([

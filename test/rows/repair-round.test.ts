@@ -57,12 +57,18 @@ class TestReplica {
     question: RepairRoundRequest,
     record: RingRecord,
   ): Promise<RepairResponse | undefined> {
-    if (question.request.kind === 'give') this.rowsReceived += question.request.entries.length
+    if (question.operation.kind === 'merge') this.rowsReceived += question.operation.entries.length
     const sight = { self: question.to, record, trusted: true, time: () => this.time }
     const time = { now: () => 0, sleep: () => Promise.resolve() }
     return new RepairReplica({
-      ...{ storage: this.storage, versions: this.versions, sight, time, sessionId: this.life },
-      pace: this.pace,
+      ...{
+        storage: this.storage,
+        store: this.versions,
+        cluster: sight,
+        time,
+        sessionId: this.life,
+      },
+      rateLimiter: this.pace,
       reportFinding: () => undefined,
       onStaleDisk: () => (this.reportedStaleDisk = true),
     }).handleRequest(question)
@@ -125,8 +131,11 @@ async function runRound(
   } = {},
 ): Promise<RepairRoundResult> {
   const { keyspace: of, range } = piece
-  const round = { epoch: record.epoch, by: hostIdFor('n1'), keyspace: of, range }
-  const leader = new RepairLeader({ ...round, promise: time, upTo: time, floor }, piece)
+  const round = { epoch: record.epoch, leader: hostIdFor('n1'), keyspace: of, range }
+  const leader = new RepairLeader(
+    { ...round, writeBarrier: time, upTo: time, purgeWatermark: floor },
+    piece,
+  )
   const steps = leader.run(() => mayRaise)
   let step = steps.next()
   while (step.done !== true) {
@@ -140,7 +149,7 @@ async function runRound(
       )
       if (answer === undefined || !answers(question)) return undefined
       const answered = assertDefined(encodeRepairResponse(answer), 'bytes')
-      if (question.to !== question.by) sent(bytes.length + answered.length)
+      if (question.to !== question.leader) sent(bytes.length + answered.length)
       return decodeRepairResponse(answered)
     })
     step = steps.next(await Promise.all(responses))
@@ -169,7 +178,7 @@ test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i',
   }
   for (const piece of computeRepairSegments(record, hostIdFor('n1'), 8)) {
     const result = await runRound(replicas, piece)
-    expect(result).toMatchObject({ equal: true, compared: piece.replicas })
+    expect(result).toMatchObject({ isEqual: true, compared: piece.replicas })
   }
   const [first, ...others] = await Promise.all([...replicas.values()].map((each) => each.rows()))
   expect(first).toHaveLength(ROW_COUNT)
@@ -179,12 +188,13 @@ test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i',
   expect(given).toBeLessThanOrEqual(lacking)
   expect(given).toBeGreaterThan(lacking - 9)
   for (const { versions } of replicas.values())
-    expect((await versions.boundsNow()).least(ALL_ROWS).floor).toBe(0)
+    expect((await versions.readWatermarks()).lowestIn(ALL_ROWS).purgeWatermark).toBe(0)
   const spans = computeRepairSegments(record, hostIdFor('n1'), 1).flatMap((each) =>
     getRangeSpans(label, each.range),
   )
   for (const { versions } of replicas.values())
-    for (const span of spans) expect((await versions.boundsNow()).least(span).floor).toBe(NOW)
+    for (const span of spans)
+      expect((await versions.readWatermarks()).lowestIn(span).purgeWatermark).toBe(NOW)
 })
 
 test('with one replica down, the others converge but the purge watermark does not rise', async () => {
@@ -196,10 +206,10 @@ test('with one replica down, the others converge but the purge watermark does no
     const result = await runRound(replicas, piece, { answers: ({ to }) => to !== away })
     expect(result.compared).not.toContain(away)
     const [span] = getRangeSpans(label, piece.range)
-    const bounds = (await assertDefined(one, 'n1').versions.boundsNow()).least(
+    const bounds = (await assertDefined(one, 'n1').versions.readWatermarks()).lowestIn(
       assertDefined(span, 'a span'),
     )
-    expect(bounds).toEqual({ promise: NOW, floor: 0 })
+    expect(bounds).toEqual({ writeBarrier: NOW, purgeWatermark: 0 })
   }
   expect(await two?.rows()).toEqual(await one?.rows())
   expect(await three?.rows()).toEqual([])
@@ -210,15 +220,17 @@ test('a replica that restarts during a round does not raise its purge watermark'
   const other = assertDefined(replicas.get(hostIdFor('n2')), 'n2')
   const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1)
   const result = await runRound(replicas, assertDefined(piece, 'a piece'), {
-    answers: ({ request, to }) => {
-      if (request.kind === 'promise' && to === hostIdFor('n2')) other.life++
+    answers: ({ operation, to }) => {
+      if (operation.kind === 'sketch' && to === hostIdFor('n2')) other.life++
       return true
     },
   })
   // The replicas were equal, so the only later request was to raise the purge watermark.
-  expect(result.equal).toBe(true)
+  expect(result.isEqual).toBe(true)
   const [span] = getRangeSpans(label, assertDefined(piece, 'a piece').range)
-  expect((await other.versions.boundsNow()).least(assertDefined(span, 'a span')).floor).toBe(0)
+  expect(
+    (await other.versions.readWatermarks()).lowestIn(assertDefined(span, 'a span')).purgeWatermark,
+  ).toBe(0)
 })
 
 test('repairing a few scattered rows transfers few bytes, whichever replica lacks them', async () => {
@@ -231,9 +243,9 @@ test('repairing a few scattered rows transfers few bytes, whichever replica lack
     for (const { storage } of replicas.values()) await storage.write([...written].sort(byKey))
     await replicas.get(hostIdFor(away))?.storage.write(missed)
     let bytes = 0
-    const { given } = await runRound(replicas, WHOLE_RING, { sent: (more) => (bytes += more) })
-    expect(given).toBe(count / 100)
-    expect(bytes).toBeLessThan(size * (2 * given + count / 100))
+    const { rowsSent } = await runRound(replicas, WHOLE_RING, { sent: (more) => (bytes += more) })
+    expect(rowsSent).toBe(count / 100)
+    expect(bytes).toBeLessThan(size * (2 * rowsSent + count / 100))
   }
 })
 
@@ -246,17 +258,17 @@ test('repair restores a row lost by one replica, and deletes a row resurrected b
   for (const { versions } of all) await versions.put(row(1, 5, 'kept'))
   const round = (): Promise<RepairRoundResult> =>
     runRound(replicas, assertDefined(piece, 'a piece'))
-  expect(await round()).toMatchObject({ equal: true })
+  expect(await round()).toMatchObject({ isEqual: true })
   await all[1]?.storage.write([{ key: row(1, 5, '').key, value: null }])
-  expect(await round()).toMatchObject({ equal: false })
-  expect(await round()).toMatchObject({ equal: true, given: 1 })
+  expect(await round()).toMatchObject({ isEqual: false })
+  expect(await round()).toMatchObject({ isEqual: true, rowsSent: 1 })
   for (const each of all) expect(await each.rows()).toHaveLength(1)
   // Simulate a deletion whose tombstone was purged everywhere, with one stale disk still holding
   // the row.
   for (const { storage } of all.slice(1))
     await storage.write([{ key: row(1, 5, '').key, value: null }])
-  expect(await round()).toMatchObject({ equal: false })
-  expect(await round()).toMatchObject({ equal: true, given: 0 })
+  expect(await round()).toMatchObject({ isEqual: false })
+  expect(await round()).toMatchObject({ isEqual: true, rowsSent: 0 })
   for (const each of all) expect(await each.rows()).toEqual([])
 })
 
@@ -315,14 +327,17 @@ test('the purge watermark does not rise while a former owner may still hold rows
   const replicas = createReplicas()
   for (const piece of computeRepairSegments(record, hostIdFor('n1'), 1)) {
     const result = await runRound(replicas, piece, { mayRaise: false })
-    expect(result).toMatchObject({ equal: true, compared: piece.replicas })
+    expect(result).toMatchObject({ isEqual: true, compared: piece.replicas })
   }
   const spans = computeRepairSegments(record, hostIdFor('n1'), 1).flatMap(({ range }) =>
     getRangeSpans(label, range),
   )
   for (const { versions } of replicas.values())
     for (const span of spans)
-      expect((await versions.boundsNow()).least(span)).toEqual({ promise: NOW, floor: 0 })
+      expect((await versions.readWatermarks()).lowestIn(span)).toEqual({
+        writeBarrier: NOW,
+        purgeWatermark: 0,
+      })
 })
 
 test('a replica persists its write barrier before scanning its rows', async () => {
@@ -345,15 +360,15 @@ test('a replica persists its write barrier before scanning its rows', async () =
   const { keyspace: of, range } = assertDefined(piece, 'a piece')
   const head = {
     epoch: record.epoch,
-    by: hostIdFor('n1'),
+    leader: hostIdFor('n1'),
     to: hostIdFor('n2'),
     keyspace: of,
     range,
-    life: 0,
+    sessionId: 0,
   }
-  const question = { ...head, promise: NOW, upTo: NOW, floor: 0 }
+  const question = { ...head, writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }
   const answer = await replica.handleRequest(
-    { ...question, request: { kind: 'promise', parts: 4 } },
+    { ...question, operation: { kind: 'sketch', buckets: 4 } },
     record,
   )
   expect(answer?.kind).toBe('sketches')
@@ -392,14 +407,14 @@ test('a replica receives a missing row even if the leader overwrites it during t
     await replica.storage.write(replica === lacking ? rest : [...rest, acknowledged])
   const asked = new Set<string>()
   await runRound(replicas, WHOLE_RING, {
-    answers: ({ request, by, to }) => {
-      asked.add(request.kind)
-      if (request.kind === 'promise' && to === by)
+    answers: ({ operation, leader: leaderId, to }) => {
+      asked.add(operation.kind)
+      if (operation.kind === 'sketch' && to === leaderId)
         void leader.storage.write([row(0, NOW + 1, 'half done')])
       return true
     },
   })
-  expect([...asked]).toEqual(expect.arrayContaining(['filter', 'raise']))
+  expect([...asked]).toEqual(expect.arrayContaining(['filter', 'raiseWatermark']))
   expect(await lacking.storage.get(acknowledged.key)).toEqual(acknowledged.value)
 })
 
@@ -409,7 +424,9 @@ test('a round keeps a row that a majority has, even if only one of them stored a
   for (const { versions } of replicas.values()) await versions.put(kept)
   await runRound(replicas, WHOLE_RING)
   const stamp = { millis: NOW, counter: 0, hostId: hostIdFor('n1') }
-  await replicas.get(hostIdFor('n1'))?.versions.bid(kept.key, { lock: 'till', token: 7, stamp })
+  await replicas
+    .get(hostIdFor('n1'))
+    ?.versions.presentToken(kept.key, { lock: 'till', token: 7, stamp })
   await replicas.get(hostIdFor('n3'))?.storage.write([{ key: kept.key, value: null }])
   for (let round = 0; round < 3; round++) await runRound(replicas, WHOLE_RING)
   for (const { storage } of replicas.values()) {
@@ -426,9 +443,9 @@ test('a round keeps a row that one replica has lost while another has overwritte
   await runRound(replicas, WHOLE_RING)
   await named('n1').storage.write([{ key: kept.key, value: null }])
   await named('n3').versions.put(halfDone)
-  expect((await runRound(replicas, WHOLE_RING)).equal).toBe(false)
+  expect((await runRound(replicas, WHOLE_RING)).isEqual).toBe(false)
   expect(await named('n2').storage.get(kept.key)).toEqual(kept.value)
-  expect((await runRound(replicas, WHOLE_RING, { time: NOW + 1 })).equal).toBe(true)
+  expect((await runRound(replicas, WHOLE_RING, { time: NOW + 1 })).isEqual).toBe(true)
   for (const { storage } of replicas.values())
     expect(await storage.get(kept.key)).toEqual(halfDone.value)
 })
@@ -447,7 +464,8 @@ test.each([
     await named('n1').storage.write(kept.map(({ key }) => ({ key, value: null })))
     for (const key of [1, 2]) await named('n3').versions.put(row(key, NOW + 1, 'x'.repeat(size)))
     await runRound(replicas, WHOLE_RING, {
-      answers: ({ to, request }) => responds || to !== hostIdFor('n3') || request.kind !== 'fetch',
+      answers: ({ to, operation }) =>
+        responds || to !== hostIdFor('n3') || operation.kind !== 'fetch',
     })
     for (const { key, value } of kept) expect(await named('n2').storage.get(key)).toEqual(value)
   },

@@ -28,7 +28,7 @@ test('a replica that detects a mismatch leads rounds until the replicas are equa
     schedule.segments.find(({ replicas: [first] }) => first !== self),
     'a piece of another',
   )
-  schedule.dispute(other.keyspace, other.range.right)
+  schedule.markDisputed(other.keyspace, other.range.right)
   expect(schedule.takeNext(0)).toBe(other)
   schedule.onRoundEnded(other, { ...CLEAN_RESULT, isEqual: false }, 0)
   expect(schedule.takeNext(MINUTE_MS - 1)).toBeUndefined()

@@ -18,8 +18,8 @@ const anyChange = fc.record({
   from: fc.nat(KEY_COUNT - 1),
   width: fc.integer({ min: 1, max: KEY_COUNT }),
   toTheEnd: fc.boolean(),
-  promise: fc.nat(3),
-  floor: fc.nat(3),
+  writeBarrier: fc.nat(3),
+  purgeWatermark: fc.nat(3),
   forgets: fc.boolean(),
 })
 
@@ -32,7 +32,7 @@ test('split ranges inherit their watermarks, equal neighbours merge, and the sto
       for (const { from, width, toTheEnd, forgets, ...by } of changes) {
         const change = forgets ? (): RepairWatermarks => NO_WATERMARKS : raiseWatermarksTo(by)
         const span = { from: keyAt(from), to: toTheEnd ? null : keyAt(from + width) }
-        const next = map.with(span, change)
+        const next = map.withUpdate(span, change)
         await storage.write(next.changesFrom(map))
         map = next
         for (let i = from; i < (toTheEnd ? KEY_COUNT : Math.min(KEY_COUNT, from + width)); i++)
@@ -42,16 +42,16 @@ test('split ranges inherit their watermarks, equal neighbours merge, and the sto
       for await (const batch of storage.scan(WATERMARK_KEYS_SPAN)) stored.push(...batch)
       for (const each of [map, WatermarkMap.fromEntries(stored)]) {
         expect(model.map((_, i) => each.at(keyAt(i)))).toEqual(model)
-        const parts = each.within({ from: keyAt(0), to: null })
-        parts.forEach(({ from, bounds }, i) => {
+        const parts = each.splitSpan({ from: keyAt(0), to: null })
+        parts.forEach(({ from, watermarks }, i) => {
           const before = parts[i - 1]
           if (before === undefined) return
           expect(compareBytes(from, before.from)).toBeGreaterThan(0)
-          expect(bounds).not.toEqual(before.bounds)
+          expect(watermarks).not.toEqual(before.watermarks)
         })
       }
-      const least = Math.min(...model.slice(2, 5).map(({ floor }) => floor))
-      expect(map.least({ from: keyAt(2), to: keyAt(5) }).floor).toBe(least)
+      const least = Math.min(...model.slice(2, 5).map(({ purgeWatermark }) => purgeWatermark))
+      expect(map.lowestIn({ from: keyAt(2), to: keyAt(5) }).purgeWatermark).toBe(least)
     }),
   )
 })

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
-import type { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import {
   decodeRepairRequest,
   encodeRepairResponse,
@@ -39,21 +39,21 @@ async function countSegmentsAfter(
   // If `isLacking` is set, n3 lacks one row.
   const createSketches = (to: string) =>
     isLacking ? [to === hostIdFor('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }] : []
-  const answer = ({ request, to }: RepairRoundRequest): RepairResponse => {
-    if (request.kind === 'promise')
-      return { kind: 'sketches', life: 1, sketches: createSketches(to) }
-    if (request.kind === 'outline')
-      return { kind: 'outlines', outlines: to === hostIdFor('n3') ? [] : [OUTLINE] }
-    if (request.kind === 'fetch') return { kind: 'rows', entries: [{ key: KEY, value: KEY }] }
+  const answer = ({ operation, to }: RepairRoundRequest): RepairResponse => {
+    if (operation.kind === 'sketch')
+      return { kind: 'sketches', sessionId: 1, sketches: createSketches(to) }
+    if (operation.kind === 'summarize')
+      return { kind: 'summaries', summaries: to === hostIdFor('n3') ? [] : [OUTLINE] }
+    if (operation.kind === 'fetch') return { kind: 'rows', entries: [{ key: KEY, value: KEY }] }
     return { kind: 'raised' }
   }
-  const sight: Partial<NodeSight> = {
+  const sight: Partial<ClusterView> = {
     ...{ self: hostIdFor('n1'), trusted: true, record, epoch: record.epoch },
     time: (now) => now + START_TIME,
     isBehind: (hostId) => hostId === hostIdFor('n3') && isBehind(),
     isPresent: (hostId) => hostId !== away,
     addressOf: (hostId) => hostId,
-    said: () => new Map(),
+    getMetadata: () => new Map(),
   }
   const ask = async (to: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
     const question = assertDefined(decodeRepairRequest(body), 'a question')
@@ -61,14 +61,14 @@ async function countSegmentsAfter(
     return assertDefined(encodeRepairResponse(answer(question)), 'an answer')
   }
   const repairer = new Repairer({
-    sight: sight as NodeSight,
-    versions: { boundsNow: () => Promise.resolve(WatermarkMap.fromEntries([])) },
+    cluster: sight as ClusterView,
+    store: { readWatermarks: () => Promise.resolve(WatermarkMap.fromEntries([])) },
     rpc: { ask } as Partial<Rpc> as Rpc,
-    answers: {
+    responder: {
       tombstones: { getTotal: () => 0 },
       handleRequest: (question) => Promise.resolve(answer(question)),
     },
-    ...{ size: () => 0, isBusy: () => false, time: time.clock() },
+    ...{ getStoredBytes: () => 0, isBusy: () => false, time: time.clock() },
   })
   repairer.start()
   const end = minutes * 60_000
@@ -85,8 +85,8 @@ test('segments are not split if a replica fails immediately, as with a full disk
 
 test('segments are not split if a replica accepts the write barrier but rejects rows', async () => {
   const baseline = await countSegmentsAfter(0.1, () => Promise.resolve())
-  const n3 = (_: VirtualTime, { request }: RepairRoundRequest): Promise<void> =>
-    request.kind === 'give' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
+  const n3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
+    operation.kind === 'merge' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
   expect(await countSegmentsAfter(0.2, n3, undefined, undefined, true)).toBe(baseline)
 })
 
@@ -101,8 +101,8 @@ test('segments are split if a replica times out reading them', async () => {
 
 test('a returning replica that missed unhinted writes is repaired within minutes, and rounds then stop', async () => {
   const promises: number[] = []
-  const n3 = (_: VirtualTime, { promise }: RepairRoundRequest): Promise<void> => {
-    promises.push(promise)
+  const n3 = (_: VirtualTime, { writeBarrier }: RepairRoundRequest): Promise<void> => {
+    promises.push(writeBarrier)
     return Promise.resolve()
   }
   // Rounds started at the replica's return cover only writes older than a minute.
@@ -113,7 +113,7 @@ test('a returning replica that missed unhinted writes is repaired within minutes
 
 test('segments whose outlines exceed the response size are split, even while another replica is down', async () => {
   const baseline = await countSegmentsAfter(0.1, () => Promise.resolve())
-  const n3 = (_: VirtualTime, { request }: RepairRoundRequest): Promise<void> =>
-    request.kind === 'outline' ? Promise.reject(new Error('too long')) : Promise.resolve()
+  const n3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
+    operation.kind === 'summarize' ? Promise.reject(new Error('too long')) : Promise.resolve()
   expect(await countSegmentsAfter(0.1, n3, undefined, hostIdFor('n2'))).toBeGreaterThan(baseline)
 })

@@ -3,7 +3,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { NodeSight, type HandoverOrigin } from '../../src/features/kv/core/cluster-view.js'
+import { ClusterView, type HandoverOrigin } from '../../src/features/kv/core/cluster-view.js'
 import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import {
   applyChanges,
@@ -34,7 +34,10 @@ const currentEpoch = done.record.epoch
 function getRejectionReason(to: string, handing: HandoverOrigin): string | undefined {
   const node = { records: [first, prepared, done], trusted: true, time: () => 0 }
   const members = { isPresent: () => true, addressOf: () => undefined }
-  return new NodeSight({ ...node, ...members }, hostIdFor(to), 'dc1').objectionToRows(rows, handing)
+  return new ClusterView({ ...node, ...members }, hostIdFor(to), 'dc1').findHandoverRejection(
+    rows,
+    handing,
+  )
 }
 
 test('handed-off rows are accepted at the current epoch', () => {

@@ -57,7 +57,7 @@ test.each([1, 0.4, 2 ** -20, 2 ** -50, 2 ** -56, 2 ** -62])(
         (token) => !sameToken(token, left) || share === 1,
       )
       rows.sort(compareTokens)
-      const sketcher = new Sketcher(range, PART_COUNT, { upTo: 2, floor: 0 })
+      const sketcher = new Sketcher(range, PART_COUNT, { upTo: 2, purgeWatermark: 0 })
       for (const token of rows) sketcher.add(rowAt(token))
       expect(sketcher.finish().map(({ entries }) => entries)).toEqual(countRowsPerPart(range, rows))
     }

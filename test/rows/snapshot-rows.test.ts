@@ -18,7 +18,7 @@ import {
 import { RangeCleaner } from '../../src/features/kv/core/streaming/range-cleaner.js'
 import { Snapshots } from '../../src/features/kv/core/streaming/snapshots.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
-import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { AdaptiveRateLimiter } from '../../src/features/kv/core/rate-limiter.js'
 import { encodeRowEntry, getKeyspaceSpan } from '../../src/features/kv/core/row.js'
 import { DamagedRow, type Entry, type Span } from '../../src/base/storage.js'
@@ -76,8 +76,14 @@ function createSnapshotService(stores: readonly CorruptibleStorage[], released =
       time: () => 0,
     }
     const storage = assertDefined(stores[ids.indexOf(self)], 'a store')
-    const sight = new NodeSight(node, self, 'dc1')
-    return new Snapshots({ storage, versions: storage.versions, rpc, pace, sight })
+    const sight = new ClusterView(node, self, 'dc1')
+    return new Snapshots({
+      storage,
+      store: storage.versions,
+      rpc,
+      rateLimiter: pace,
+      cluster: sight,
+    })
   }
   const rpc: Rpc = {
     serve: () => undefined,
@@ -91,7 +97,7 @@ function createSnapshotService(stores: readonly CorruptibleStorage[], released =
 
 /** Encodes a snapshot request as a released build sends it. */
 const createLegacyRequest = (of: string): Uint8Array =>
-  encodeAddressedRequest({ of, body: new Uint8Array() })
+  encodeAddressedRequest({ recipient: of, body: new Uint8Array() })
 
 /** Returns the snapshot's sorted row keys, concatenated, and its trailer lines. */
 async function takeSnapshot(
@@ -146,9 +152,9 @@ test('if a row is corrupt on a majority, the snapshot fails unless it is partial
 test('a purged row on a stale disk is not saved', async () => {
   const stores = await createThreeStores('ab')
   for (const store of stores.slice(0, 2)) {
-    await store.versions.bind(
+    await store.versions.updateWatermarks(
       [getKeyspaceSpan(SHOP)],
-      raiseWatermarksTo({ promise: 5000, floor: 5000 }),
+      raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
     )
     await store.write([{ key: row('a').key, value: null }])
   }
@@ -165,10 +171,13 @@ test('rows that two nodes drop during the scan are not treated as deleted', asyn
   const stores = await createThreeStores('abcdefgh')
   for (const store of stores.slice(0, 2)) {
     const { versions } = store
-    await versions.bind([getKeyspaceSpan(SHOP)], raiseWatermarksTo({ promise: 5000, floor: 5000 }))
+    await versions.updateWatermarks(
+      [getKeyspaceSpan(SHOP)],
+      raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
+    )
     store.onRow = async () => {
       store.onRow = () => Promise.resolve()
-      await versions.bind([getKeyspaceSpan(SHOP)], () => NO_WATERMARKS)
+      await versions.updateWatermarks([getKeyspaceSpan(SHOP)], () => NO_WATERMARKS)
       await store.drop(getKeyspaceSpan(SHOP))
     }
   }
@@ -197,9 +206,9 @@ test('cleanup of moved rows waits for a running snapshot', async () => {
   const [storage] = await createThreeStores('abcdefgh')
   const node = { records: [ring], trusted: true, isPresent: () => true, time: () => 0 }
   const self = hostIdFor('n1')
-  const sight = new NodeSight({ ...node, addressOf: () => 'there' }, self, 'dc1')
+  const sight = new ClusterView({ ...node, addressOf: () => 'there' }, self, 'dc1')
   const rpc = { ask: () => Promise.resolve(new Uint8Array()) } as Partial<Rpc> as Rpc
-  const parts = { storage, versions: storage.versions, rpc, pace, sight }
+  const parts = { storage, store: storage.versions, rpc, rateLimiter: pace, cluster: sight }
   const snapshots = new Snapshots(parts)
   const time = new VirtualTime()
   const cleaner = new RangeCleaner({
@@ -250,7 +259,7 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
 test('the snapshot stream sends keepalives while it waits for the next row', async () => {
   const late = deferred<undefined>()
   const snapshots = {
-    checkCoverage: () => ({ there: [], away: [], short: [] }),
+    checkCoverage: () => ({ readable: [], unreadable: [], incompleteKeyspaces: [] }),
     async *mergeRows() {
       await late.promise
       yield row('a')

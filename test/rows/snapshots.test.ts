@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { Snapshots } from '../../src/features/kv/core/streaming/snapshots.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
-import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import { AdaptiveRateLimiter } from '../../src/features/kv/core/rate-limiter.js'
 import { VersionedStore } from '../../src/features/kv/core/store/versioned-store.js'
 import type { Rpc } from '../../src/base/rpc.js'
@@ -34,26 +34,30 @@ test('a full snapshot skips possibly stale and non-voting nodes; a partial one r
   const storage = new MemoryStorage()
   const snapshots = new Snapshots({
     storage,
-    versions: new VersionedStore(storage),
+    store: new VersionedStore(storage),
     rpc: UNUSED_RPC,
-    sight: new NodeSight(node, self, 'dc1'),
-    pace: new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() }),
+    cluster: new ClusterView(node, self, 'dc1'),
+    rateLimiter: new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() }),
   })
   const { record } = ring
-  expect(snapshots.checkCoverage(record, false)).toEqual({ there: others, away: [self], short: [] })
+  expect(snapshots.checkCoverage(record, false)).toEqual({
+    readable: others,
+    unreadable: [self],
+    incompleteKeyspaces: [],
+  })
   node.trusted = true
   node.mute = others[0] ?? ''
   const rest = [self, ...others.slice(1)]
   expect(snapshots.checkCoverage(record, false)).toEqual({
-    there: rest,
-    away: [node.mute],
-    short: [],
+    readable: rest,
+    unreadable: [node.mute],
+    incompleteKeyspaces: [],
   })
   Object.assign(node, { trusted: false, mute: '' })
   node.down = others.slice(1)
   const names = record.keyspaces.map(({ name }) => name)
-  expect(snapshots.checkCoverage(record, false).short).toEqual(names)
-  expect(snapshots.checkCoverage(record, true).there).toEqual(ids.slice(0, 2))
+  expect(snapshots.checkCoverage(record, false).incompleteKeyspaces).toEqual(names)
+  expect(snapshots.checkCoverage(record, true).readable).toEqual(ids.slice(0, 2))
   node.trusted = true
-  expect(snapshots.checkCoverage(record, false).short).toEqual([])
+  expect(snapshots.checkCoverage(record, false).incompleteKeyspaces).toEqual([])
 })

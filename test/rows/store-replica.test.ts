@@ -40,9 +40,9 @@ function createStores(
     NAMES.map(hostIdFor).map((self) => {
       const sight = { self, dc: 'dc1', record, trusted: true }
       const quiet = { onSessionChange: () => undefined, onCompared: () => undefined }
-      const time = { wall: () => NOW, after: () => () => undefined }
+      const time = { wallTime: () => NOW, after: () => () => undefined }
       const store = new StoreReplica({
-        ...{ sight, ...quiet, ...time },
+        ...{ cluster: sight, ...quiet, ...time },
         onCleaned: (epoch) => cleaned.push(epoch),
       })
       return [self, store]
@@ -76,8 +76,8 @@ async function runRound(
   of: RepairSegment = piece,
 ): Promise<number> {
   const { keyspace, range } = of
-  const what = { epoch: record.epoch, by: hostIdFor('n1'), keyspace, range }
-  const leader = new RepairLeader({ ...what, promise: NOW, upTo: NOW, floor: 0 }, of)
+  const what = { epoch: record.epoch, leader: hostIdFor('n1'), keyspace, range }
+  const leader = new RepairLeader({ ...what, writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }, of)
   const steps = leader.run(() => true)
   let step = steps.next()
   while (step.done !== true) {
@@ -99,7 +99,7 @@ test('stores raise the purge watermark only after all have set the write barrier
     ...['raise', 'raise', 'raise'],
   ])
   const store = assertDefined(stores.get(hostIdFor('n2')), 'n2')
-  expect(store.isCurrent(pieces)).toBe(true)
+  expect(store.isCaughtUp(pieces)).toBe(true)
 })
 
 test('the purge watermark does not rise if a store is down or could not reach another', async () => {
@@ -109,10 +109,10 @@ test('the purge watermark does not rise if a store is down or could not reach an
   expect(await runRound(without.stores)).toBe(2)
   expect(without.told.some(([, { kind }]) => kind === 'raise')).toBe(false)
   // After comparing with one of the other two, n1 has every write that a majority acknowledged.
-  expect(assertDefined(without.stores.get(hostIdFor('n1')), 'n1').isCurrent([piece])).toBe(true)
+  expect(assertDefined(without.stores.get(hostIdFor('n1')), 'n1').isCaughtUp([piece])).toBe(true)
   const alone = createStores((by, { replicas }) => (by === hostIdFor('n1') ? [] : replicas))
   await runRound(alone.stores)
-  expect(assertDefined(alone.stores.get(hostIdFor('n1')), 'n1').isCurrent([piece])).toBe(false)
+  expect(assertDefined(alone.stores.get(hostIdFor('n1')), 'n1').isCaughtUp([piece])).toBe(false)
   const away = createStores()
   away.leave.get(hostIdFor('n3'))?.()
   expect(await runRound(away.stores)).toBe(2)

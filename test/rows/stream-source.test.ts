@@ -18,22 +18,25 @@ const task = {
 }
 
 test('a range is streamed only from the replica that gives it up', () => {
-  expect(selectNextSource(task, new Set(), () => false)).toEqual({ kind: 'from', hostId: 'c' })
-  expect(selectNextSource(task, new Set(['c']), () => false)).toEqual({ kind: 'copied' })
+  expect(selectNextSource(task, new Set(), () => false)).toEqual({ kind: 'stream', hostId: 'c' })
+  expect(selectNextSource(task, new Set(['c']), () => false)).toEqual({ kind: 'complete' })
   // Data streamed from other replicas while c was down does not replace streaming from c once it is
   // back.
-  expect(selectNextSource(task, new Set(['a']), () => false)).toEqual({ kind: 'from', hostId: 'c' })
+  expect(selectNextSource(task, new Set(['a']), () => false)).toEqual({
+    kind: 'stream',
+    hostId: 'c',
+  })
 })
 
 test('if the source is down, a majority of the other replicas is streamed, or waited for', () => {
   const dead = (...down: string[]) => {
     return (hostId: string): boolean => down.includes(hostId)
   }
-  expect(selectNextSource(task, new Set(), dead('c'))).toEqual({ kind: 'from', hostId: 'a' })
-  expect(selectNextSource(task, new Set(['a']), dead('c'))).toEqual({ kind: 'from', hostId: 'b' })
-  expect(selectNextSource(task, new Set(['a', 'b']), dead('c'))).toEqual({ kind: 'copied' })
+  expect(selectNextSource(task, new Set(), dead('c'))).toEqual({ kind: 'stream', hostId: 'a' })
+  expect(selectNextSource(task, new Set(['a']), dead('c'))).toEqual({ kind: 'stream', hostId: 'b' })
+  expect(selectNextSource(task, new Set(['a', 'b']), dead('c'))).toEqual({ kind: 'complete' })
   const waiting = selectNextSource(task, new Set(['a']), dead('c', 'b'))
-  expect(waiting).toEqual({ kind: 'waits', for: ['c', 'b'] })
+  expect(waiting).toEqual({ kind: 'wait', for: ['c', 'b'] })
 })
 
 test("each datacenter's quorum must be covered separately", () => {
@@ -46,7 +49,7 @@ test("each datacenter's quorum must be covered separately", () => {
     ],
   }
   const next = selectNextSource(far, new Set(['a', 'x', 'y']), (hostId) => hostId === 'c')
-  expect(next).toEqual({ kind: 'from', hostId: 'b' })
+  expect(next).toEqual({ kind: 'stream', hostId: 'b' })
 })
 
 test('a completed stream includes every quorum write that the source acknowledged, whichever nodes are down', () => {
@@ -57,12 +60,12 @@ test('a completed stream includes every quorum write that the source acknowledge
       const done = new Set<string>()
       for (;;) {
         const next = selectNextSource(five, done, (hostId) => down.includes(hostId))
-        if (next.kind === 'from') done.add(next.hostId)
-        if (next.kind === 'waits') expect(down.length).toBeGreaterThan(2)
+        if (next.kind === 'stream') done.add(next.hostId)
+        if (next.kind === 'wait') expect(down.length).toBeGreaterThan(2)
         // Only writes that c acknowledged matter. Any other write still has its quorum without c.
-        if (next.kind === 'copied' && acknowledged.includes('c'))
+        if (next.kind === 'complete' && acknowledged.includes('c'))
           expect(acknowledged.some((hostId) => done.has(hostId))).toBe(true)
-        if (next.kind !== 'from') break
+        if (next.kind !== 'stream') break
       }
     }),
   )
@@ -76,10 +79,14 @@ test('retries back off exponentially, and the delay resets after a success', () 
   sources.markCompleted('a')
   expect(sources.recordFailure()).toBe(200)
   const isDown = (hostId: string): boolean => hostId === 'c'
-  const sight = { isDown, givesRows: (hostId: string) => !isDown(hostId), isKept: () => true }
-  expect(sources.next(sight)).toEqual({ kind: 'from', hostId: 'b' })
+  const sight = {
+    isDown,
+    canServeRows: (hostId: string) => !isDown(hostId),
+    hasKeyspace: () => true,
+  }
+  expect(sources.next(sight)).toEqual({ kind: 'stream', hostId: 'b' })
   sources.markCompleted('b')
-  expect(sources.next(sight)).toEqual({ kind: 'copied' })
+  expect(sources.next(sight)).toEqual({ kind: 'complete' })
 })
 
 test('a live replica that cannot serve rows is used only if the others are not enough', () => {
@@ -87,12 +94,12 @@ test('a live replica that cannot serve rows is used only if the others are not e
   const sources = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
   const without = (...mute: string[]) => {
     const givesRows = (hostId: string): boolean => !mute.includes(hostId)
-    return sources.next({ isDown: () => false, givesRows, isKept: () => true })
+    return sources.next({ isDown: () => false, canServeRows: givesRows, hasKeyspace: () => true })
   }
-  expect(without('c')).toEqual({ kind: 'from', hostId: 'a' })
+  expect(without('c')).toEqual({ kind: 'stream', hostId: 'a' })
   sources.markCompleted('a')
-  expect(without('c')).toEqual({ kind: 'from', hostId: 'b' })
-  expect(without('c', 'b')).toEqual({ kind: 'from', hostId: 'c' })
+  expect(without('c')).toEqual({ kind: 'stream', hostId: 'b' })
+  expect(without('c', 'b')).toEqual({ kind: 'stream', hostId: 'c' })
 })
 
 test('streaming of a dropped keyspace completes without waiting for sources', () => {
@@ -100,21 +107,28 @@ test('streaming of a dropped keyspace completes without waiting for sources', ()
   const sources = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
   const sight = {
     isDown: () => true,
-    givesRows: () => false,
-    isKept: (keyspace: string) => keyspace !== 'shop',
+    canServeRows: () => false,
+    hasKeyspace: (keyspace: string) => keyspace !== 'shop',
   }
-  expect(sources.next({ ...sight, isKept: () => true }).kind).toBe('waits')
-  expect(sources.next(sight)).toEqual({ kind: 'copied' })
+  expect(sources.next({ ...sight, hasKeyspace: () => true }).kind).toBe('wait')
+  expect(sources.next(sight)).toEqual({ kind: 'complete' })
 })
 
 test('a source serves a stream only if its ID, epoch and movement match and its disk is trusted', () => {
-  const node = { self: 'n1', epoch: 7, trusted: true, isUnderWay: (move: string) => move === 'm1' }
-  expect(findStreamingRejection({ of: 'n1', move: 'm1', epoch: 7 }, node)).toBeUndefined()
+  const node = {
+    self: 'n1',
+    epoch: 7,
+    trusted: true,
+    isMoveInProgress: (move: string) => move === 'm1',
+  }
+  expect(findStreamingRejection({ source: 'n1', move: 'm1', epoch: 7 }, node)).toBeUndefined()
   // A different node that now has the source's address must reject the request.
-  expect(findStreamingRejection({ of: 'n2', move: 'm1', epoch: 7 }, node)).toMatch('(n2)')
-  expect(findStreamingRejection({ of: 'n1', move: 'm1', epoch: 8 }, node)).toMatch('epoch 7')
-  expect(findStreamingRejection({ of: 'n1', move: 'm2', epoch: 7 }, node)).toMatch('movement m2')
+  expect(findStreamingRejection({ source: 'n2', move: 'm1', epoch: 7 }, node)).toMatch('(n2)')
+  expect(findStreamingRejection({ source: 'n1', move: 'm1', epoch: 8 }, node)).toMatch('epoch 7')
+  expect(findStreamingRejection({ source: 'n1', move: 'm2', epoch: 7 }, node)).toMatch(
+    'movement m2',
+  )
   expect(
-    findStreamingRejection({ of: 'n1', move: 'm1', epoch: 7 }, { ...node, trusted: false }),
+    findStreamingRejection({ source: 'n1', move: 'm1', epoch: 7 }, { ...node, trusted: false }),
   ).toMatch('disk')
 })

@@ -8,7 +8,7 @@ import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { getKeyspaceLabel, findRingMember } from '../../src/cluster/record/record.js'
 import { MIN_HLC_TIME } from '../../src/features/kv/core/hybrid-clock.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
-import { NodeSight } from '../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../src/features/kv/core/cluster-view.js'
 import {
   KeyValue,
   type GetResult,
@@ -88,17 +88,25 @@ export function createThreeReplicas({
     time: (now: number) => NOON + now,
   }
   const none = (): void => undefined
-  const misses = { missedWhileDown: none, missedWhileUp: none, onWriteAccepted: none }
+  const misses = { recordMissWhileDown: none, recordMissWhileUp: none, onWriteAccepted: none }
   const all = ids.map((id) => {
     const storage = new CorruptibleDisk()
     const versions = new VersionedStore(storage)
     const own = { ...node, trusted: true }
-    const sight = new NodeSight(
+    const sight = new ClusterView(
       own,
       id,
       assertDefined(findRingMember(layout.record, id), 'a member').dc,
     )
-    const parts = { storage, versions, sight, time, misses, command: none, startupGraceMs: 0 }
+    const parts = {
+      storage,
+      store: versions,
+      cluster: sight,
+      time,
+      missedLog: misses,
+      sendCommand: none,
+      startupGraceMs: 0,
+    }
     return { id, node: own, storage, versions, kv: new KeyValue({ ...parts, rpc: { ask } }) }
   })
   const named = (name: string) => assertDefined(all[ids.indexOf(hostIdFor(name))], 'a replica')

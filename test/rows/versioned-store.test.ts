@@ -48,7 +48,7 @@ test('concurrent merges of batches and sorted runs keep the newest version of ea
           if (stored === undefined || compareBytes(stored, value) < 0)
             expected.set(key.join(), value)
         }
-        return isRun ? versions.mergeRun(toSortedRun(entries)) : versions.merge(entries)
+        return isRun ? versions.mergeSorted(toSortedRun(entries)) : versions.merge(entries)
       })
       await Promise.all(done)
       const values = [...expected].map(([key, value]): [string, string] => [key, value.join()])
@@ -96,7 +96,9 @@ test('concurrent fencing tokens share one disk write and see the row writes in t
     const row = { keyspace: 'shop', key: Uint8Array.of(n), value: Uint8Array.of(n), stamp, guard }
     const { key, value } = encodeRowEntry(row)
     // Alternate the order of the write and the tokens, since both orders must work.
-    const bids = [7, 8].map((token) => () => versions.bid(key, { lock: 'a', token, stamp }))
+    const bids = [7, 8].map(
+      (token) => () => versions.presentToken(key, { lock: 'a', token, stamp }),
+    )
     const put = (): Promise<WriteResult> => versions.put({ key, value }, 'client')
     const all: readonly (() => Promise<WriteResult | Uint8Array>)[] =
       n % 2 === 0 ? [put, ...bids] : [...bids, put]
@@ -188,8 +190,8 @@ test('streaming waits for one batch of client writes to other ranges, not the wh
   const rows = Array.from({ length: 80 }, (_, n) => ({ key: Uint8Array.of(1, n), value }))
   const done = rows.map((entry) => versions.put(entry, 'client'))
   const span = { from: Uint8Array.of(2), to: Uint8Array.of(3) }
-  await versions.bind([span], (stored) => ({ ...stored, promise: 1 }))
-  await versions.mergeRun([{ key: Uint8Array.of(2, 1), value }])
+  await versions.updateWatermarks([span], (stored) => ({ ...stored, writeBarrier: 1 }))
+  await versions.mergeSorted([{ key: Uint8Array.of(2, 1), value }])
   // The batch in flight, the watermarks, one more client batch, and the streamed rows.
   expect(written.length).toBeLessThanOrEqual(4)
   await Promise.all(done)
@@ -229,12 +231,12 @@ test('a lost row that was overwritten is repaired if it becomes corrupt again', 
   }
   const storage = new Rotting()
   const versions = new VersionedStore(storage)
-  versions.mend = () => Promise.resolve('lost')
+  versions.restoreRow = () => Promise.resolve('lost')
   await versions.put({ key, value: Uint8Array.of(5) })
   isDamaged = true
-  versions.mend = async (damaged) => {
+  versions.restoreRow = async (damaged) => {
     await versions.replace(damaged, Uint8Array.of(5))
-    return 'mended'
+    return 'restored'
   }
   await versions.put({ key, value: Uint8Array.of(3) })
   expect(await readContents(storage)).toEqual(new Map([['2', '5']]))
@@ -259,11 +261,11 @@ test('corrupt watermarks are discarded only once, so newer ones survive', async 
   }
   const storage = new Damaged()
   const versions = new VersionedStore(storage)
-  const bound = versions.bind([ALL], () => ({ promise: 7, floor: 7 }))
-  const read = versions.boundsNow()
+  const bound = versions.updateWatermarks([ALL], () => ({ writeBarrier: 7, purgeWatermark: 7 }))
+  const read = versions.readWatermarks()
   await bound
   storage.goOn()
   await read
-  const again = await new VersionedStore(storage).boundsNow()
-  expect(again.at(Uint8Array.of(1))).toEqual({ promise: 7, floor: 7 })
+  const again = await new VersionedStore(storage).readWatermarks()
+  expect(again.at(Uint8Array.of(1))).toEqual({ writeBarrier: 7, purgeWatermark: 7 })
 })

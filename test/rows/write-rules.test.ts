@@ -1,5 +1,5 @@
 /**
- * Tests which writes a replica accepts given its write barrier (`promise`) and tombstone purge
+ * Tests which writes a replica accepts given its write barrier (`writeBarrier`) and tombstone purge
  * watermark (`floor`), and which rows are exempt from both.
  */
 import { expect, test } from '@jest/globals'
@@ -36,7 +36,10 @@ async function createReplica(
   const storage = new MemoryStorage()
   const versions = new VersionedStore(storage)
   if (stored !== undefined) await versions.put(stored)
-  await versions.bind([ALL], raiseWatermarksTo({ promise: 20, floor: 10 }))
+  await versions.updateWatermarks(
+    [ALL],
+    raiseWatermarksTo({ writeBarrier: 20, purgeWatermark: 10 }),
+  )
   return { versions, storage }
 }
 
@@ -46,8 +49,8 @@ test('client writes must be above the write barrier, and replicated rows above t
   expect(await versions.put(row(20, 'new'), 'client')).toEqual({ kind: 'late', upTo: 20 })
   expect(await versions.put(row(10, 'old'))).toEqual({ kind: 'gone' })
   await versions.merge([row(10, 'old')])
-  await versions.mergeRun([row(10, 'old')])
-  expect(await versions.holds([row(10, 'old')])).toBe(true)
+  await versions.mergeSorted([row(10, 'old')])
+  expect(await versions.containsAll([row(10, 'old')])).toBe(true)
   expect(await storage.get(key)).toBeUndefined()
   expect(await versions.put(row(11, 'copy'))).toEqual({ kind: 'written' })
   expect(await storage.get(key)).toEqual(row(11, 'copy').value)
@@ -114,7 +117,7 @@ test('a purged row is dropped but its fencing token is kept', async () => {
 test('watermarks survive a restart until they are cleared', async () => {
   const { versions, storage } = await createReplica()
   expect(await new VersionedStore(storage).put(row(10, 'old'))).toEqual({ kind: 'gone' })
-  await versions.bind([ALL], () => NO_WATERMARKS)
+  await versions.updateWatermarks([ALL], () => NO_WATERMARKS)
   expect(await new VersionedStore(storage).put(row(10, 'old'))).toEqual({ kind: 'written' })
 })
 
@@ -122,7 +125,7 @@ test('a write in flight completes before a new write barrier takes effect', asyn
   const storage = new MemoryStorage()
   const versions = new VersionedStore(storage)
   const first = versions.put(row(5, 'first'), 'client')
-  const bound = versions.bind([ALL], raiseWatermarksTo({ promise: 20 }))
+  const bound = versions.updateWatermarks([ALL], raiseWatermarksTo({ writeBarrier: 20 }))
   const second = versions.put(row(6, 'second'), 'client')
   expect(await first).toEqual({ kind: 'written' })
   await bound
@@ -142,25 +145,29 @@ test('after a failed watermark write, the cached watermarks match the disk', asy
   const storage = new LostAckStorage()
   const versions = new VersionedStore(storage)
   const part = { from: Uint8Array.of(0x40), to: Uint8Array.of(0x50) }
-  await versions.bind([ALL], raiseWatermarksTo({ promise: 20 }))
+  await versions.updateWatermarks([ALL], raiseWatermarksTo({ writeBarrier: 20 }))
   answers = false
-  await expect(versions.bind([part], raiseWatermarksTo({ promise: 30 }))).rejects.toThrow('broke')
+  await expect(
+    versions.updateWatermarks([part], raiseWatermarksTo({ writeBarrier: 30 })),
+  ).rejects.toThrow('broke')
   answers = true
-  await versions.bind([{ ...part, to: null }], raiseWatermarksTo({ promise: 25 }))
-  const stored = await versions.boundsNow()
-  expect(stored.within(ALL)).toEqual((await new VersionedStore(storage).boundsNow()).within(ALL))
-  expect(stored.at(part.from).promise).toBe(30)
+  await versions.updateWatermarks([{ ...part, to: null }], raiseWatermarksTo({ writeBarrier: 25 }))
+  const stored = await versions.readWatermarks()
+  expect(stored.splitSpan(ALL)).toEqual(
+    (await new VersionedStore(storage).readWatermarks()).splitSpan(ALL),
+  )
+  expect(stored.at(part.from).writeBarrier).toBe(30)
 })
 
 test('a purged tombstone counts as stored once its fencing token is, so streaming can finish', async () => {
   const bid = { lock: LOCK, token: 3, stamp: { millis: 30, counter: 0, hostId: HOST } }
   const { versions } = await createReplica()
-  await versions.mergeRun([row(5, null, { bid })])
-  expect(await versions.holds([row(5, null, { bid })])).toBe(true)
-  expect(await versions.holds([row(5, null)])).toBe(true)
+  await versions.mergeSorted([row(5, null, { bid })])
+  expect(await versions.containsAll([row(5, null, { bid })])).toBe(true)
+  expect(await versions.containsAll([row(5, null)])).toBe(true)
 })
 
-// Streaming verifies each batch with `holds`, and would stall on a false negative because it
+// Streaming verifies each batch with `containsAll`, and would stall on a false negative because it
 // assumes a faulty disk.
 test('a merged row always counts as stored, whatever the replica had before', async () => {
   const bid = { lock: LOCK, token: 1, stamp: { millis: 15, counter: 0, hostId: HOST } }
@@ -174,8 +181,8 @@ test('a merged row always counts as stored, whatever the replica had before', as
   for (const stored of [undefined, ...rows])
     for (const copy of rows) {
       const { versions } = await createReplica(stored)
-      await versions.mergeRun([copy])
-      if (!(await versions.holds([copy]))) lacking.push(decodeRowVersion(copy.value))
+      await versions.mergeSorted([copy])
+      if (!(await versions.containsAll([copy]))) lacking.push(decodeRowVersion(copy.value))
     }
   expect(lacking).toEqual([])
 })
@@ -186,6 +193,6 @@ test("a row counts as stored if a competing lock's token won, so streaming can f
     row(25, 'apple', { bid: { lock, token: 3, stamp } })
   // 'till' wins by name, but 'stock' sorts higher when encoded because it is longer.
   const { versions } = await createReplica(rowWithTokenOf('till'))
-  await versions.mergeRun([rowWithTokenOf('stock')])
-  expect(await versions.holds([rowWithTokenOf('stock')])).toBe(true)
+  await versions.mergeSorted([rowWithTokenOf('stock')])
+  expect(await versions.containsAll([rowWithTokenOf('stock')])).toBe(true)
 })

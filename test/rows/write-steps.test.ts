@@ -67,10 +67,10 @@ const failed = { kind: 'failed', trouble: 'refused', epoch: 1, short: [], said: 
 
 test("a write reads the replicas' latest timestamp, then writes with a later one", () => {
   expect(runSteps(writeRowSteps(target, createTimestampSource(), true))).toMatchObject({
-    ask: { kind: 'moment' },
+    command: { kind: 'moment' },
   })
   const entry = row({ ...moment, counter: 4, hostId: own })
-  const write = { ask: { kind: 'write', entry } }
+  const write = { command: { kind: 'write', entry } }
   expect(
     runSteps(writeRowSteps(target, createTimestampSource(), true), timestampOutcome(moment)),
   ).toMatchObject(write)
@@ -85,7 +85,7 @@ test.each([
   ],
 ])("a write reads the row's own timestamp if %s", (_, knowsMoments, before) => {
   const readStep = runSteps(writeRowSteps(target, createTimestampSource(), knowsMoments), ...before)
-  expect(readStep).toMatchObject({ ask: { kind: 'read' }, looks: true })
+  expect(readStep).toMatchObject({ command: { kind: 'read' }, isPreWrite: true })
   const stored = row({ millis: 2 * NOON, counter: 0, hostId: other })
   const found: RowOperationOutcome = {
     kind: 'row',
@@ -100,7 +100,7 @@ test.each([
     ...before,
     found,
   )
-  expect(write).toMatchObject({ ask: { kind: 'write', entry } })
+  expect(write).toMatchObject({ command: { kind: 'write', entry } })
 })
 
 test('a write rejected by the write barrier gets a new timestamp only if no replica has it', () => {
@@ -111,7 +111,7 @@ test('a write rejected by the write barrier gets a new timestamp only if no repl
     timestampOutcome(moment),
     late,
   )
-  expect(again).toMatchObject({ ask: { kind: 'write' } })
+  expect(again).toMatchObject({ command: { kind: 'write' } })
   // The write barrier covers the whole millisecond, so the counter is at its maximum.
   expect(given).toEqual([moment, { millis: NOON + 5, counter: 65_535 }])
   const doubtful = { ...late, doubt: true } as const
@@ -150,12 +150,14 @@ test('a late retry does not resurrect a row that may have been deleted since', (
   expect(again(null)).toMatchObject({ kind: 'failed', trouble: 'forgotten' })
   // The read reached only a majority, so the row is also written to the others or recorded as
   // missed.
-  expect(again(tried.value)).toMatchObject({ ask: { kind: 'write', entry: tried, repairs: true } })
+  expect(again(tried.value)).toMatchObject({
+    command: { kind: 'write', entry: tried, repairs: true },
+  })
   const written = { kind: 'written', version: tried.value, missed: [other], ...once } as const
   expect(again(tried.value, written)).toEqual(written)
   expect(again(tried.value, failed)).toEqual({ ...written, missed: [] })
   const older = row({ millis: NOON - 1, counter: 0, hostId: other })
-  expect(again(older.value)).toMatchObject({ ask: { kind: 'write' } })
+  expect(again(older.value)).toMatchObject({ command: { kind: 'write' } })
 })
 
 test("a write that may be stored under one holder's guard is not retried under a later holder's", () => {
@@ -166,7 +168,7 @@ test("a write that may be stored under one holder's guard is not retried under a
   const stored: RowOperationOutcome = { kind: 'row', value, repaired: [], attempts: 1, epoch: 1 }
   const before = [timestampOutcome(moment), { ...failed, guard }, stored]
   expect(runSteps(writeRowSteps(target, createTimestampSource(), true), ...before)).toMatchObject({
-    ask: { kind: 'write' },
+    command: { kind: 'write' },
   })
   const refused = { ...failed, trouble: 'guarded', guard: { ...guard, token: 8 } } as const
   const readStep = runSteps(
@@ -174,7 +176,7 @@ test("a write that may be stored under one holder's guard is not retried under a
     ...before,
     refused,
   )
-  expect(readStep).toMatchObject({ ask: { kind: 'read' } })
+  expect(readStep).toMatchObject({ command: { kind: 'read' } })
   // A retry could resurrect a row that the later holder has deleted.
   const doubtful = { ...refused, doubt: true } as const
   expect(

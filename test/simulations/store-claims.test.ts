@@ -28,7 +28,8 @@ test('replicas that differ only in a fencing token count as equal, but a missing
     reportStoreViolation: (what) => violations.push(what),
   })
   const [first, ...others] = stores.values()
-  const claimRepaired = (): void => claims.checkRepaired({ keyspace, range, promise: NOON }, record)
+  const claimRepaired = (): void =>
+    claims.checkRepaired({ keyspace, range, writeBarrier: NOON }, record)
   for (const rows of stores.values()) rows.merge(row(NOON - 2))
   const stamp = { millis: NOON + 5, counter: 0, hostId: hostIdFor('n2') }
   first?.presentFencingToken(row(0).key, { lock: 'cart', token: 1, stamp })

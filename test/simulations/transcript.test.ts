@@ -15,5 +15,7 @@ test('the transcript shows an RPC between stores with its method name', () => {
     { at: 1500, from: 'n1', to: 'n2', via: 'stream', bytes },
     new HostLegend(() => []),
   )
-  expect(line).toBe('   1.500  n1 => n2  rows: ask { id 1; text rows/read; place ""; body "shop" }')
+  expect(line).toBe(
+    '   1.500  n1 => n2  rows: request { id 1; method rows/read; position ""; body "shop" }',
+  )
 })

@@ -18,29 +18,29 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     bug: 'replicas take old rows at or below the floor from anybody',
     seed: 30_574,
     file: 'features/kv/core/store/write-rules.ts',
-    right: `origin === 'copy' ? watermarks.floor : watermarks.promise`,
-    wrong: `origin === 'copy' ? 0 : watermarks.promise`,
+    right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
+    wrong: `origin === 'copy' ? 0 : watermarks.writeBarrier`,
   },
   {
     bug: 'copies are refused at the promise too, as if it were the floor',
     seed: 30_574,
     file: 'features/kv/core/store/write-rules.ts',
-    right: `origin === 'copy' ? watermarks.floor : watermarks.promise`,
-    wrong: `watermarks.promise`,
+    right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
+    wrong: `watermarks.writeBarrier`,
   },
   {
     bug: 'a new replica takes over the floor of its source before the rows',
     seed: 49,
     file: 'features/kv/core/streaming/range-streamer.ts',
-    right: `return raiseWatermarksTo(isComplete ? bounds : { promise: bounds.promise })`,
-    wrong: `return raiseWatermarksTo(isComplete ? bounds : bounds)`,
+    right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
+    wrong: `return raiseWatermarksTo(isComplete ? watermarks : watermarks)`,
   },
   {
     bug: 'a proof of the replicas that are there is taken for all',
     seed: 15,
     file: 'features/kv/core/repair/round.ts',
-    right: `if (!equal || !this.allParticipating || !mayRaise()) return result`,
-    wrong: `if (!equal) return result`,
+    right: `if (!isEqual || !this.allParticipating || !mayRaise()) return result`,
+    wrong: `if (!isEqual) return result`,
   },
   {
     bug: 'whoever lacks a row is believed that it was deleted, though most replicas hold it',
@@ -75,7 +75,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     file: 'features/kv/core/repair/repair-replica.ts',
     right: `    await this.updateWatermarks(round, (current) => {
       before.push(current)
-      return raiseWatermarksTo({ promise })(current)
+      return raiseWatermarksTo({ writeBarrier })(current)
     })
 `,
     wrong: ``,
@@ -83,7 +83,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
       {
         file: 'features/kv/core/repair/repair-replica.ts',
         right: `    for (let from = 0; from < purgeable.length; from += PURGE_BATCH_TOMBSTONES)`,
-        wrong: `    await this.updateWatermarks(round, raiseWatermarksTo({ promise: round.promise }))
+        wrong: `    await this.updateWatermarks(round, raiseWatermarksTo({ writeBarrier: round.writeBarrier }))
     for (let from = 0; from < purgeable.length; from += PURGE_BATCH_TOMBSTONES)`,
       },
     ],
@@ -93,20 +93,20 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     seed: 419,
     story: restoresDiskDuringRepair,
     file: 'features/kv/core/repair/round-admission.ts',
-    right: `life !== 0 && life !== localSessionId`,
-    wrong: `life < 0`,
+    right: `sessionId !== 0 && sessionId !== localSessionId`,
+    wrong: `sessionId < 0`,
   },
   {
     bug: 'late writes are refused only once the floor has risen',
     story: hasDelayedWrites,
     file: 'features/kv/core/store/write-rules.ts',
-    right: `origin === 'copy' ? watermarks.floor : watermarks.promise`,
-    wrong: `watermarks.floor`,
+    right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
+    wrong: `watermarks.purgeWatermark`,
   },
   {
     bug: 'a new replica takes over no promise of its source',
     file: 'features/kv/core/streaming/range-streamer.ts',
-    right: `return raiseWatermarksTo(isComplete ? bounds : { promise: bounds.promise })`,
-    wrong: `return raiseWatermarksTo(isComplete ? { floor: bounds.floor } : {})`,
+    right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
+    wrong: `return raiseWatermarksTo(isComplete ? { purgeWatermark: watermarks.purgeWatermark } : {})`,
   },
 ]

@@ -10,7 +10,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     bug: 'a write that the disk refused is acknowledged',
     seed: 17,
     file: 'features/kv/core/requests/replica.ts',
-    right: `return this.complete(ticket, createRejection(why))`,
+    right: `return this.complete(ticket, createRejection(reason))`,
     wrong: `return this.complete(ticket, { kind: 'written' })`,
   },
   {
@@ -18,8 +18,8 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     seed: 3,
     quick: true,
     file: 'features/kv/core/requests/data-plane.ts',
-    right: `const entry = tried ?? (again && encodePut(request, key, again))`,
-    wrong: `const entry = tried ?? this.stamped(request, key, now)`,
+    right: `const entry = attemptedEntry ?? (again && encodePut(request, key, again))`,
+    wrong: `const entry = attemptedEntry ?? this.timestampWrite(request, key, now)`,
   },
   {
     bug: 'what the new holder of a lock read is not kept under its token',

@@ -24,9 +24,9 @@ export const externalStoreBugs: readonly PlantedBug[] = [
     bug: 'a store that comes back is believed to have what it had compared before',
     story: crashesExternalStores,
     file: 'features/kv/core/repair/store-replica.ts',
-    right: `    this.bounds = WatermarkMap.fromEntries([])
-    this.cleaned = 0`,
-    wrong: `    this.cleaned = 0`,
+    right: `    this.watermarks = WatermarkMap.fromEntries([])
+    this.cleanedEpoch = 0`,
+    wrong: `    this.cleanedEpoch = 0`,
   },
   {
     bug: 'coordinators are told of the old replicas alone while a range moves',

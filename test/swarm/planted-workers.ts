@@ -16,7 +16,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   {
     bug: 'a write is judged by what is held while another one is on its way to the disk',
     file: 'features/kv/core/store/versioned-store.ts',
-    right: `if (!this.writing) void this.runCommitLoop()`,
+    right: `if (!this.isCommitting) void this.runCommitLoop()`,
     wrong: `void this.runCommitLoop()`,
   },
   {
@@ -57,26 +57,26 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   {
     bug: 'a journal takes the copy of one source for that of another',
     file: 'features/kv/core/streaming/streaming-journal.ts',
-    right: 'return `${move} ${part} ${source}`',
-    wrong: 'return `${move} ${part} ${source.slice(0, 0)}`',
+    right: `return \`\${move} \${spanId} \${source}\``,
+    wrong: `return \`\${move} \${spanId} \${source.slice(0, 0)}\``,
   },
   {
     bug: 'rows are deleted by a record that is no longer the last',
     file: 'features/kv/core/streaming/range-cleaner.ts',
-    right: `sight.epoch === epoch && !this.shutdown.isStopped`,
-    wrong: `sight.epoch >= epoch && !this.shutdown.isStopped`,
+    right: `cluster.epoch === epoch && !this.shutdown.isStopped`,
+    wrong: `cluster.epoch >= epoch && !this.shutdown.isStopped`,
   },
   {
     bug: 'to take a few rows back, their owner reads all that lie between them',
     seed: 48,
     story: scansSlowly,
     file: 'features/kv/core/streaming/range-cleaner.ts',
-    right: `if (most > MAX_UNCOMPARED_BYTES) {`,
-    wrong: `if (most > 0) {`,
+    right: `if (maxBytes > MAX_UNCOMPARED_BYTES) {`,
+    wrong: `if (maxBytes > 0) {`,
     also: [
       {
         file: 'features/kv/core/streaming/range-cleaner.ts',
-        right: `encodeDigestRequest({ ...span, most })`,
+        right: `encodeDigestRequest({ ...span, maxBytes })`,
         wrong: `encodeDigestRequest(span)`,
       },
     ],

@@ -64,5 +64,5 @@ test('a planted bug is found, shrunk, and reproduced by the printed command', as
   expect(again.stdout).toMatch(new RegExp(`^${check} {2}at [\\d.]+ s: n\\d `, 'm'))
   expect(again.stdout).toContain('FAILED')
   // The output includes the messages before the failure, in the format of the golden scripts.
-  expect(again.stdout).toMatch(/^ +[\d.]+ {2}n\d => n\d {2}rows: ask \{ id \d+; text \w/m)
+  expect(again.stdout).toMatch(/^ +[\d.]+ {2}n\d => n\d {2}rows: request \{ id \d+; method \w/m)
 }, 300_000)

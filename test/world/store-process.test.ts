@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { StoreProcess } from '../../simulations/data/store-process.js'
 import { StoreRing } from '../../simulations/data/store-ring.js'
 import { RowStore } from '../../simulations/data/row-store.js'
-import { TimerQueue } from '../../simulations/data/schedule.js'
+import { TimerQueue } from '../../simulations/data/timer-queue.js'
 import { Random } from '../../src/base/random.js'
 import type { KeyspaceRanges } from '../../src/cluster/reports/ranges.js'
 import type { RangeStreamTask } from '../../src/cluster/ring-event.js'
@@ -28,27 +28,27 @@ test('a slow external store finishes streaming despite repeated interruptions', 
     agent: {
       epoch: 3,
       isDown: () => false,
-      ranges: () => undefined,
-      serve: () => undefined,
-      follow: (listener) => {
+      getRanges: () => undefined,
+      confirmEpoch: () => undefined,
+      subscribe: (listener) => {
         if (acknowledged.length === 0)
           listener({ kind: 'copy', copy: { move: 'm', epoch: 3, tasks } })
         return () => undefined
       },
-      applyReplicaWrite: () => acknowledged.push(now),
-      dropped: () => undefined,
-      compared: () => undefined,
+      reportStreamed: () => acknowledged.push(now),
+      reportCleaned: () => undefined,
+      reportCompared: () => undefined,
     },
     rows: new RowStore(),
     storeRing: new StoreRing(hostIdFor('n5'), { dc: 'dc1', isPresent: () => true }),
-    ringChanged: () => undefined,
+    onRingChanged: () => undefined,
     random: Random.from(1),
-    breaks: () => 1500,
+    failureInterval: () => 1500,
     latency: () => 1500,
     after: (span, act) => schedule.add(now + span, act),
-    ask: (_to, _exchange, then) =>
-      schedule.add(now + 1, () => then({ promise: 0, floor: 0, entries: [] })),
-    onDropped: () => undefined,
+    sendRequest: (_to, _exchange, then) =>
+      schedule.add(now + 1, () => then({ writeBarrier: 0, purgeWatermark: 0, entries: [] })),
+    onRangeCleaned: () => undefined,
     count: (what) => {
       if (what === 'stores broken off') breaks++
     },

@@ -27,10 +27,10 @@ export interface RepairProgress {
 /** A data plane's interface for reporting and triggering repair. */
 export interface RepairControl {
   /** One entry for each keyspace of which this node has a range, sorted by label. */
-  readonly proofs: readonly RepairProgress[]
+  readonly progress: readonly RepairProgress[]
   /**
    * Triggers a repair soon: of everything, of one keyspace (by label), or of one range of that
    * keyspace.
    */
-  hasten(keyspace?: string, range?: Range): void
+  triggerRepair(keyspace?: string, range?: Range): void
 }

@@ -15,12 +15,17 @@ export const feature: Feature<KvState> = {
   async open(host) {
     const plane = await openDataPlane(host)
     host.storageScope.deferTask(() => plane.close())
-    const { keyValue: kv, snapshots, ownStore, repairNow } = plane
+    const { keyValue: kv, snapshots, externalStore, repairNow } = plane
     return {
-      stores: { kv, snapshots, ownStore, triggerRepair: (name) => repairNow.triggerRepair(name) },
+      stores: {
+        kv,
+        snapshots,
+        externalStore,
+        triggerRepair: (name) => repairNow.triggerRepair(name),
+      },
       dataPlane: createHooks(host, plane),
       onEvent(event) {
-        if (!isLockEvent(event)) plane.hear(event)
+        if (!isLockEvent(event)) plane.handleEvent(event)
       },
     }
   },
@@ -57,12 +62,12 @@ function createHooks(host: Host, plane: AgentDataPlane): DataPlaneHooks {
       return plane.snapshots?.isBeingRead === true
     },
     get cleanedEpoch() {
-      return plane.cleaned
+      return plane.cleanedEpoch
     },
     get counters() {
       return plane.counters
     },
-    setStreamingRate: (mibPerSecond) => plane.changePace?.(mibPerSecond * MIB),
+    setStreamingRate: (mibPerSecond) => plane.setStreamingRate?.(mibPerSecond * MIB),
     connect() {
       plane.connect((command) => host.command(command), host.findings)
       // Published before gossip starts, so that a peer that sees this node's ring record also sees

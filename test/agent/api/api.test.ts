@@ -129,7 +129,7 @@ let commands: NodeCommand[] = []
 let stops: string[] = []
 let ready = true
 let refusal: string | undefined
-let ownStore: StoreReplica | undefined
+let externalStore: StoreReplica | undefined
 let voters: FakeVoters
 let hasten: FakeSources['triggerRepair']
 
@@ -168,8 +168,8 @@ beforeEach(async () => {
     locks: new AgentLocks(voters),
     streams: 2,
     cleanedEpoch: () => 3,
-    get ownStore() {
-      return ownStore
+    get externalStore() {
+      return externalStore
     },
     get triggerRepair() {
       return hasten
@@ -441,7 +441,7 @@ test('a lock whose lease is always about to expire is released with lock.majorit
 })
 
 test('/v1/repair gives ring.none if the agent has no ring', async () => {
-  hasten = () => Promise.resolve({ told: [], silent: [] })
+  hasten = () => Promise.resolve({ notified: [], unreachable: [] })
   for (const body of ['{}', '{"keyspace":"shop"}'])
     expect(await sendRequest('/v1/repair', { method: 'POST', body })).toMatchObject({
       status: 409,
@@ -733,7 +733,7 @@ describe('API for an external data plane', () => {
 
   function createStoreReplica(cleaned: number[]): StoreReplica {
     return new StoreReplica({
-      sight: {
+      cluster: {
         self: hostIdFor('n1'),
         dc: 'dc1',
         record: { ...record, features: 2 },
@@ -741,7 +741,7 @@ describe('API for an external data plane', () => {
       },
       ...{ onSessionChange: () => undefined, onCompared: () => undefined },
       onCleaned: (epoch) => cleaned.push(epoch),
-      ...{ wall: () => START_TIME_MS, after: () => () => undefined },
+      ...{ wallTime: () => START_TIME_MS, after: () => () => undefined },
     })
   }
 
@@ -792,7 +792,7 @@ describe('API for an external data plane', () => {
 
   test('accepts an acknowledgement only for a pending move', async () => {
     ring = { ...noRing, copies: [pending] }
-    ownStore = createStoreReplica([])
+    externalStore = createStoreReplica([])
     const post = { method: 'POST' }
     expect(await sendRequest('/v1/moves/m1/copied', post)).toEqual({
       status: 202,
@@ -808,7 +808,7 @@ describe('API for an external data plane', () => {
 
   test('rejects an acknowledgement if the agent streams its own rows', async () => {
     ring = { ...noRing, copies: [pending] }
-    ownStore = undefined
+    externalStore = undefined
     expect(await sendRequest('/v1/moves/m1/copied', { method: 'POST' })).toMatchObject({
       status: 409,
       body: { error: { code: 'store.none' } },
@@ -825,7 +825,7 @@ describe('API for an external data plane', () => {
     })
 
     beforeEach(() => {
-      ownStore = createStoreReplica([])
+      externalStore = createStoreReplica([])
     })
     afterEach(() => {
       jest.useRealTimers()
@@ -858,7 +858,7 @@ describe('API for an external data plane', () => {
       const message = expect.stringContaining('epoch 6')
       const next = expect.stringContaining('GET /v1/ranges')
       expect(await put({ epoch: 7 })).toEqual(refused(409, 'epoch.other', { message, next }))
-      ownStore = undefined
+      externalStore = undefined
       await api.close()
       api = await openFakeApi()
       const none = { next: expect.stringContaining('--external-data') }
@@ -871,20 +871,20 @@ describe('API for an external data plane', () => {
     const { keyspace, range } = assertDefined(piece, 'a repair segment')
     const cleaned: number[] = []
     const door = createStoreReplica(cleaned)
-    ownStore = door
+    externalStore = door
     const round = {
       epoch: record.epoch,
       keyspace,
       range,
-      promise: START_TIME_MS,
+      writeBarrier: START_TIME_MS,
       upTo: START_TIME_MS,
-      floor: 0,
+      purgeWatermark: 0,
     }
-    const asked = { ...round, by: hostIdFor('n2'), to: hostIdFor('n1'), life: 0 }
+    const asked = { ...round, leader: hostIdFor('n2'), to: hostIdFor('n1'), sessionId: 0 }
     ring = { ...noRing, drop: { epoch: 9, spares: [], keyspaces: ['shop'] } }
     let reply: Promise<unknown> | undefined
     const text = await readEventStream('/v1/moves/events?repair=true', {}, 2, () => {
-      const question = { ...asked, request: { kind: 'promise', parts: 1 } } as const
+      const question = { ...asked, operation: { kind: 'sketch', buckets: 1 } } as const
       reply = new Promise((resolve) => door.handleRequest(question, resolve))
     })
     const told: unknown = JSON.parse(/^event: promise\ndata: (.*)$/m.exec(text)?.[1] ?? '{}')

@@ -8,7 +8,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { checkPlacementUnchanged } from '../../../src/agent/configuration/ring-placement.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { weightToTokenCount } from '../../../src/cluster/record/record.js'
-import { NodeSight } from '../../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import type { ClusterStatus } from '../../../src/cluster/reports/status.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
@@ -122,8 +122,8 @@ test("an agent with another host's data directory is warned, and not advised to 
 
 test("a member's local datacenter comes from the ring, not from its settings", () => {
   const around = { trusted: true, isPresent: () => true, addressOf: () => undefined }
-  const createView = (records: readonly EncodedRecord[]): NodeSight =>
-    new NodeSight({ ...around, records, time: (now) => now }, hostIdFor('n1'), 'dc2')
+  const createView = (records: readonly EncodedRecord[]): ClusterView =>
+    new ClusterView({ ...around, records, time: (now) => now }, hostIdFor('n1'), 'dc2')
   expect(createView([bootstrapRing('n1')]).dc).toBe('dc1')
   expect(createView([bootstrapRing('n2')]).dc).toBe('dc2')
 })

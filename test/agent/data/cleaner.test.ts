@@ -76,7 +76,7 @@ test('writes that were in flight when the range moved are cleaned up too', async
   const bid = { lock: 'till', token: 1, stamp: { millis: 1, counter: 0, hostId: hostIdFor('n1') } }
   // The store handles fencing tokens one at a time, so these writes take many event-loop ticks.
   const writes = createRows(20).flatMap((entry) => [
-    old.versions.bid(entry.key, bid),
+    old.versions.presentToken(entry.key, bid),
     old.versions.put(entry),
   ])
   old.cleaner.enqueue(
@@ -151,7 +151,7 @@ test('nothing is sent to owners that already have all rows', async () => {
   for (const each of [old, ...owners]) await each.writeRows(createRows(1000))
   old.cleaner.enqueue(dropEffect([obsoleteRange]))
   await until(() => old.cleaner.counts.dropped > 0, 'dropped')
-  expect(old.cleaner.counts.handed).toBe(0)
+  expect(old.cleaner.counts.handedOver).toBe(0)
   const left = (await old.readAllRows()).size
   expect(left).toBe(1000 - old.cleaner.counts.dropped)
   expect(left).toBeGreaterThan(300)
@@ -230,8 +230,8 @@ test('cleanup completes after a transient storage failure', async () => {
   }
   const cleaned: number[] = []
   const cleaner = new RangeCleaner({
-    ...{ storage, versions: new VersionedStore(storage), rpc, sight: node },
-    pace: new AdaptiveRateLimiter(0, machineClock),
+    ...{ storage, store: new VersionedStore(storage), rpc, cluster: node },
+    rateLimiter: new AdaptiveRateLimiter(0, machineClock),
     time: { now: () => 0, sleep: () => Promise.resolve() },
     onCleaned: (epoch) => cleaned.push(epoch),
   })
@@ -261,12 +261,14 @@ test('cleanup completes although the first row of a keyspace is corrupt beyond r
 
 test('the repair watermarks of a dropped keyspace are deleted even if it has no local rows', async () => {
   const node = await stage.add('c')
-  const watermarks = raiseWatermarksTo({ promise: 7, floor: 7 })
-  await node.versions.bind(['a', 'shop', 'zebra'].map(getKeyspaceSpan), watermarks)
+  const watermarks = raiseWatermarksTo({ writeBarrier: 7, purgeWatermark: 7 })
+  await node.versions.updateWatermarks(['a', 'shop', 'zebra'].map(getKeyspaceSpan), watermarks)
   node.cleaner.enqueue(dropEffect([]))
   await until(() => node.cleaner.cleanedEpoch === 5, 'cleaned')
-  const left = (await node.versions.boundsNow()).within(ALL_KEYS)
-  expect(left.filter(({ bounds }) => bounds.floor > 0)).toMatchObject([getKeyspaceSpan('shop')])
+  const left = (await node.versions.readWatermarks()).splitSpan(ALL_KEYS)
+  expect(left.filter(({ watermarks }) => watermarks.purgeWatermark > 0)).toMatchObject([
+    getKeyspaceSpan('shop'),
+  ])
 })
 
 test.each([1, 500])(
@@ -291,7 +293,7 @@ test.each([1, 500])(
     const [former, owner] = [await stage.add('c'), await stage.add('a', storage)]
     await former.writeRows(old)
     await storage.write([{ key, value: Uint8Array.of(0) }])
-    owner.versions.mend = () => Promise.resolve('lost')
+    owner.versions.restoreRow = () => Promise.resolve('lost')
     const written = jest.spyOn(storage, 'write')
     const range = { left: HALF_RING.right, right: HALF_RING.right }
     former.cleaner.enqueue(dropEffect([{ ...obsoleteRange, range, owners: ['a'] }]))

@@ -33,7 +33,7 @@ import { compareBytes } from '../../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
-import { NodeSight } from '../../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import { RpcError, type Rpc } from '../../../src/base/rpc.js'
 import {
   ALL_ROWS,
@@ -89,7 +89,7 @@ class CorruptibleStorage extends MemoryStorage {
 interface Replica {
   readonly storage: CorruptibleStorage
   readonly versions: VersionedStore
-  readonly sight: NodeSight
+  readonly sight: ClusterView
   readonly keyValue: KeyValue
   readonly warnings: string[]
 }
@@ -109,16 +109,16 @@ function createReplica(name: Name, record: EncodedRecord): Replica {
   const storage = new CorruptibleStorage()
   const said: string[] = []
   const versions = new VersionedStore(storage)
-  const sight = new NodeSight(node, hostIdFor(name), 'dc1')
+  const sight = new ClusterView(node, hostIdFor(name), 'dc1')
   const keyValue = new KeyValue({
     time: machineClock,
     storage,
-    versions,
-    sight,
-    command: () => undefined,
-    misses: {
-      missedWhileDown: () => undefined,
-      missedWhileUp: () => undefined,
+    store: versions,
+    cluster: sight,
+    sendCommand: () => undefined,
+    missedLog: {
+      recordMissWhileDown: () => undefined,
+      recordMissWhileUp: () => undefined,
       onWriteAccepted: () => undefined,
     },
     warn: (text) => said.push(text),
@@ -179,18 +179,23 @@ function encodeFencedWrite(to: Name, follows: boolean): Uint8Array {
 
 test('a snapshot does not discard a corrupt watermark boundary as an unneeded row', async () => {
   const { storage, versions, sight, keyValue, warnings } = getReplica('n1')
-  await versions.bind(
+  await versions.updateWatermarks(
     [getKeyspaceSpan('cart@1')],
-    raiseWatermarksTo({ promise: 5000, floor: 5000 }),
+    raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
   )
   for await (const steps of storage.scan(WATERMARK_KEYS_SPAN))
     storage.corrupt(mustExist(steps.at(-1)).key)
-  const mended = new SelfRepairingStorage(storage, (of) => keyValue.mender.restore(of))
-  const deps = { versions, sight, rpc: {} as Rpc, pace: new AdaptiveRateLimiter(0, machineClock) }
+  const mended = new SelfRepairingStorage(storage, (of) => keyValue.corruptRows.restore(of))
+  const deps = {
+    store: versions,
+    cluster: sight,
+    rpc: {} as Rpc,
+    rateLimiter: new AdaptiveRateLimiter(0, machineClock),
+  }
   await new Snapshots({ ...deps, storage: mended }).mergeRows([sight.self]).next()
   // Without the boundary, the purge watermark would extend over the next keyspace after a restart,
   // and its older rows would count as deleted.
-  expect((await new VersionedStore(storage).boundsNow()).at(key)).toEqual(NO_WATERMARKS)
+  expect((await new VersionedStore(storage).readWatermarks()).at(key)).toEqual(NO_WATERMARKS)
   expect(warnings).toEqual([])
 })
 
@@ -205,7 +210,11 @@ describe('a corrupt row', () => {
       expect(await getReplica('n1').storage.get(key)).toEqual(
         await getReplica('n2').storage.get(key),
       )
-      expect(getReplica('n1').keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
+      expect(getReplica('n1').keyValue.corruptRows.counts).toEqual({
+        corrupt: 1,
+        repaired: 1,
+        lost: 0,
+      })
       expect(getReplica('n1').warnings).toEqual([expect.stringMatching(/"apple".*"shop@2"/)])
     },
   )
@@ -228,8 +237,8 @@ describe('a corrupt row', () => {
     })
     getReplica('n3').storage.corrupt(key)
     const versions = new VersionedStore(getReplica('n3').storage)
-    versions.mend = (damaged) => getReplica('n3').keyValue.mender.restore(damaged)
-    await versions.mergeRun([older])
+    versions.restoreRow = (damaged) => getReplica('n3').keyValue.corruptRows.restore(damaged)
+    await versions.mergeSorted([older])
     expect((await get('n3', 'ALL')).body).toMatchObject({ value: 'red' })
     const stored = await getReplica('n3').storage.get(key)
     expect(compareBytes(mustExist(stored), older.value)).toBeGreaterThan(0)
@@ -254,7 +263,11 @@ describe('a corrupt row', () => {
     const wrote = await putRow(getReplica('n1').keyValue, later, 'apple', encodeUtf8('green'))
     expect(wrote).toMatchObject({ status: 200 })
     expect((await get('n3')).body).toMatchObject({ value: 'green' })
-    expect(getReplica('n1').keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
+    expect(getReplica('n1').keyValue.corruptRows.counts).toEqual({
+      corrupt: 1,
+      repaired: 1,
+      lost: 0,
+    })
   })
 
   test('on a majority of replicas fails QUORUM reads until it is written again', async () => {
@@ -276,14 +289,18 @@ describe('a corrupt row', () => {
     const owner = NAMES.map(getReplica).find(({ warnings }) => warnings.length > 0)
     expect(owner?.warnings).toEqual([expect.stringContaining('no other replica can restore it')])
     const criticalFlags: boolean[] = []
-    mustExist(owner).keyValue.mender.reportFinding = ({ code, grave }) => {
+    mustExist(owner).keyValue.corruptRows.reportFinding = ({ code, grave }) => {
       if (code === 'rows.damaged') criticalFlags.push(grave)
     }
     expect((await put('n2', 'green')).status).toBe(200)
     expect((await get('n3')).body).toMatchObject({ value: 'green' })
     // The doctor advises rewriting such rows, so the finding must no longer be critical afterwards.
     expect(criticalFlags.at(-1)).toBe(false)
-    expect(mustExist(owner).keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
+    expect(mustExist(owner).keyValue.corruptRows.counts).toEqual({
+      corrupt: 1,
+      repaired: 1,
+      lost: 0,
+    })
   })
 
   test.each([
@@ -332,7 +349,9 @@ describe('a corrupt row', () => {
     const { storage, keyValue } = getReplica('n1')
     const wanted = await storage.digest(ALL_ROWS)
     storage.corrupt(key)
-    const mended = new SelfRepairingStorage(storage, (damaged) => keyValue.mender.restore(damaged))
+    const mended = new SelfRepairingStorage(storage, (damaged) =>
+      keyValue.corruptRows.restore(damaged),
+    )
     const read: Entry[] = []
     for await (const batch of mended.scan(ALL_ROWS)) read.push(...batch)
     expect(read.length).toBe(1)
@@ -346,7 +365,7 @@ describe('a corrupt row', () => {
     storage.corrupt(key)
     let times = 0
     const mended = new SelfRepairingStorage(storage, () =>
-      ++times > 9 ? Promise.reject(new Error('for ever')) : Promise.resolve('mended'),
+      ++times > 9 ? Promise.reject(new Error('for ever')) : Promise.resolve('restored'),
     )
     const first = mended.scan(ALL_ROWS)[Symbol.asyncIterator]().next()
     await expect(first).rejects.toThrow('rotten')
@@ -368,9 +387,13 @@ describe('streaming that is blocked by a corrupt row', () => {
 
   const createClusterView = (self: string) => ({
     ...{ self: hostIdFor(self), epoch: 2, trusted: true },
-    ...{ isUnderWay: () => true, isKept: () => true, objectionToRows: () => undefined },
+    ...{
+      isMoveInProgress: () => true,
+      hasKeyspace: () => true,
+      findHandoverRejection: () => undefined,
+    },
     isDown: (hostId: string) => NAMES.some((name) => hostIdFor(name) === hostId && down.has(name)),
-    givesRows: (hostId: string) =>
+    canServeRows: (hostId: string) =>
       NAMES.some((name) => hostIdFor(name) === hostId && !down.has(name)),
     addressOf: (hostId: string) => NAMES.find((name) => hostIdFor(name) === hostId),
     nameOf: (hostId: string) => NAMES.find((name) => hostIdFor(name) === hostId) ?? '',
@@ -379,11 +402,13 @@ describe('streaming that is blocked by a corrupt row', () => {
   /** Creates the source side of streaming for a node. */
   function createStreamingHandlers(name: string): StreamingSource {
     const { storage, keyValue } = getReplica(name)
-    const mended = new SelfRepairingStorage(storage, (damaged) => keyValue.mender.restore(damaged))
+    const mended = new SelfRepairingStorage(storage, (damaged) =>
+      keyValue.corruptRows.restore(damaged),
+    )
     const common = {
-      versions: new VersionedStore(storage),
-      sight: createClusterView(name),
-      pace: new AdaptiveRateLimiter(0, machineClock),
+      store: new VersionedStore(storage),
+      cluster: createClusterView(name),
+      rateLimiter: new AdaptiveRateLimiter(0, machineClock),
     }
     return new StreamingSource({ storage: mended, ...common })
   }
@@ -397,8 +422,8 @@ describe('streaming that is blocked by a corrupt row', () => {
     return new RangeStreamer({
       ...{
         storage,
-        versions: new VersionedStore(storage),
-        sight: createClusterView('n4'),
+        store: new VersionedStore(storage),
+        cluster: createClusterView('n4'),
         time: machineClock,
       },
       journal: await StreamingJournal.open(new MemoryWal()),

@@ -124,7 +124,7 @@ test('a truncated scan or drop is continued and reported', async () => {
   const engineOptions = {
     name: './own.mjs',
     diskReserve: new DiskReserve(directory, 0),
-    onCut: () => truncations++,
+    onTruncatedRange: () => truncations++,
   }
   const storage = new EngineStorage(new TruncatingStorage(), engineOptions)
   const rows = Array.from({ length: 350 }, (_, i) => ({

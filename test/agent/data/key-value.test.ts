@@ -24,7 +24,7 @@ import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
 import { ALL_ROWS, MAX_ROW_VALUE_BYTES, encodeRowEntry } from '../../../src/features/kv/core/row.js'
 import { StorageError } from '../../../src/base/storage.js'
-import { NodeSight } from '../../../src/features/kv/core/cluster-view.js'
+import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import { RpcError, type Rpc } from '../../../src/base/rpc.js'
 import { getKeyspaceLabel } from '../../../src/cluster/record/record.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
@@ -99,18 +99,20 @@ function createService(name: string, records = [initialRecord], startupGraceMs =
   }
   const storage = new MemoryStorage()
   stores.set(name, storage)
-  const sight = new NodeSight(node, hostIdFor(name), 'dc1')
-  const deps = { storage, versions: new VersionedStore(storage), rpc: createFakeRpc(), sight }
+  const sight = new ClusterView(node, hostIdFor(name), 'dc1')
+  const deps = { storage, store: new VersionedStore(storage), rpc: createFakeRpc(), cluster: sight }
   const misses = {
-    missedWhileDown: (hostId: string, keyspace: string) => void behind.add(`${hostId} ${keyspace}`),
-    missedWhileUp: (hostId: string, keyspace: string) => void behind.add(`${hostId} ${keyspace}`),
+    recordMissWhileDown: (hostId: string, keyspace: string) =>
+      void behind.add(`${hostId} ${keyspace}`),
+    recordMissWhileUp: (hostId: string, keyspace: string) =>
+      void behind.add(`${hostId} ${keyspace}`),
     onWriteAccepted: (hostId: string) => void acknowledged.add(hostId),
   }
   return new KeyValue({
     ...deps,
     time: machineClock,
-    misses,
-    command: () => undefined,
+    missedLog: misses,
+    sendCommand: () => undefined,
     startupGraceMs,
   })
 }

@@ -63,9 +63,9 @@ test('a node whose LevelDB log lost rows starts, reports rows.lost, and recovers
   for (const entry of written) await storage.write([entry])
   // Sets the watermarks as repair would: a missing row older than this counts as deleted.
   const now = Date.now()
-  await new VersionedStore(storage).bind(
+  await new VersionedStore(storage).updateWatermarks(
     [ALL_ROWS],
-    raiseWatermarksTo({ promise: now, floor: now }),
+    raiseWatermarksTo({ writeBarrier: now, purgeWatermark: now }),
   )
   await storage.close()
   zeroLogSector(rows, () => 0)

@@ -53,7 +53,7 @@ test('an engine emptied at run time rejects reads and writes until it is restore
   const engine = new MemoryStorage()
   const [onError, onBack] = [jest.fn(), jest.fn()]
   const storage = await openStorage(
-    { directory: base, reserve: 0, heard: onError, onBack, rebuildSteps: [] },
+    { directory: base, reserve: 0, heard: onError, onEngineRestored: onBack, rebuildSteps: [] },
     { name: './own.mjs', open: () => engine },
   )
   const row = { key: Uint8Array.of(0x30), value: Uint8Array.of(1) }

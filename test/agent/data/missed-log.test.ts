@@ -22,7 +22,7 @@ const hostId = '00000000-0000-0000-0000-000000000003'
 test('a missed write is published once, and again after a restart', async () => {
   const { log, told: commands } = await openLog()
   expect(commands).toEqual([])
-  for (let i = 0; i < 9; i++) log.missedWhileDown(hostId, 'shop@2')
+  for (let i = 0; i < 9; i++) log.recordMissWhileDown(hostId, 'shop@2')
   expect(commands).toHaveLength(1)
   await log.close()
   const again = await openLog()
@@ -34,7 +34,7 @@ test('a missed write is published once, and again after a restart', async () => 
 
 test('the listed replicas may lack hints after a crash, but not after a clean stop', async () => {
   const { log } = await openLog()
-  log.missedWhileDown(hostId, 'shop@2')
+  log.recordMissWhileDown(hostId, 'shop@2')
   await log.close()
   const crashed = (await openLog()).log
   expect(crashed.replicasWithLostHints).toEqual([hostId])

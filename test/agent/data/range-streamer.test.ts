@@ -86,13 +86,16 @@ test.each([
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   const kept = createRow('one', 2, 'x')
   await source.writeRows([kept])
-  await source.versions.bind([ALL_ROWS], () => ({ promise: 5, floor: 5 }))
+  await source.versions.updateWatermarks([ALL_ROWS], () => ({ writeBarrier: 5, purgeWatermark: 5 }))
   target.hasLostRows = hasLost
   target
     .createStreamer()
     .startMove(streamEffect([{ ...task, range: { left: token(0), right: token(0) } }]))
   await until(() => target.completedMoves.length === 1, 'copied')
-  expect((await target.versions.boundsNow()).at(kept.key)).toEqual({ promise: 5, floor })
+  expect((await target.versions.readWatermarks()).at(kept.key)).toEqual({
+    writeBarrier: 5,
+    purgeWatermark: floor,
+  })
 })
 
 test('streaming keeps the newer version of each row', async () => {
@@ -161,7 +164,10 @@ test('a stream that ends after its move was cancelled and cleaned up leaves no t
   const everything = { ...task, range: { left: token(0), right: token(0) } }
   const all = createRows(10)
   await source.writeRows(all)
-  await source.versions.bind([ALL_ROWS], () => ({ promise: 10, floor: 10 }))
+  await source.versions.updateWatermarks([ALL_ROWS], () => ({
+    writeBarrier: 10,
+    purgeWatermark: 10,
+  }))
   // Delays the last journal write of the stream.
   const { journal } = target
   const note = journal.recordProgress.bind(journal)

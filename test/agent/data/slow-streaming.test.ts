@@ -85,13 +85,13 @@ function createClusterView(self: string): StreamingView {
     self,
     epoch: 5,
     trusted: true,
-    isUnderWay: () => true,
-    isKept: () => true,
+    isMoveInProgress: () => true,
+    hasKeyspace: () => true,
     isDown: () => false,
-    givesRows: () => true,
+    canServeRows: () => true,
     addressOf: () => 'there',
     nameOf: (hostId: string) => hostId,
-    objectionToRows: () => undefined,
+    findHandoverRejection: () => undefined,
   }
 }
 
@@ -105,9 +105,9 @@ async function runThrottledStream(isOldSource: boolean, ends = [-2n, -1n, 0n, 1n
   await theirs.write(createRows(2000, 4000))
   const answers = new StreamingSource({
     storage: theirs,
-    versions: new VersionedStore(theirs),
-    sight: createClusterView('c'),
-    pace: new AdaptiveRateLimiter(MIB, time.clock(10), () => true),
+    store: new VersionedStore(theirs),
+    cluster: createClusterView('c'),
+    rateLimiter: new AdaptiveRateLimiter(MIB, time.clock(10), () => true),
   })
   const rpc: Rpc = {
     serve: () => undefined,
@@ -124,10 +124,10 @@ async function runThrottledStream(isOldSource: boolean, ends = [-2n, -1n, 0n, 1n
   const done: string[] = []
   const mover = new RangeStreamer({
     storage: ours,
-    versions: new VersionedStore(ours),
+    store: new VersionedStore(ours),
     rpc,
     journal: await StreamingJournal.open(new MemoryWal()),
-    sight: createClusterView('d'),
+    cluster: createClusterView('d'),
     settings: { rate: MIB, linkRate: 0, parallel: 4 },
     time: time.clock(),
     onMoveStreamed: (move) => done.push(move),
@@ -190,11 +190,19 @@ async function createTwoSources(others: readonly string[]) {
     const pace = new AdaptiveRateLimiter(0, time.clock())
     return {
       versions,
-      answers: new StreamingSource({ storage, versions, sight: createClusterView(name), pace }),
+      answers: new StreamingSource({
+        storage,
+        store: versions,
+        cluster: createClusterView(name),
+        rateLimiter: pace,
+      }),
     }
   }
   const [whole, old] = [createSource('whole'), createSource('old')]
-  await whole.versions.bind([ALL_ROWS], raiseWatermarksTo({ promise: 10, floor: 10 }))
+  await whole.versions.updateWatermarks(
+    [ALL_ROWS],
+    raiseWatermarksTo({ writeBarrier: 10, purgeWatermark: 10 }),
+  )
   await old.versions.put(deleted)
   const rpc: Rpc = {
     serve: () => undefined,
@@ -210,8 +218,8 @@ async function createTwoSources(others: readonly string[]) {
   const isCopied = async (journal: StreamingJournal): Promise<boolean> => {
     let isDone = false
     const mover = new RangeStreamer({
-      ...{ storage, versions: new VersionedStore(storage), rpc, journal, time: time.clock() },
-      sight: { ...createClusterView('d'), addressOf: (hostId) => hostId },
+      ...{ storage, store: new VersionedStore(storage), rpc, journal, time: time.clock() },
+      cluster: { ...createClusterView('d'), addressOf: (hostId) => hostId },
       settings: { rate: 0, linkRate: 0, parallel: 1 },
       onMoveStreamed: () => (isDone = true),
     })
@@ -235,7 +243,7 @@ test('a node killed between two sources does not resurrect a deleted row from th
 test('a fencing token on the second source does not resurrect a deleted row', async () => {
   const { deleted, whole, storage, wal, isCopied } = await createTwoSources(['old', 'whole'])
   const stamp = assertDefined(decodeVersionTimestamp(deleted.value), 'a stamp')
-  const alone = await whole.versions.bid(deleted.key, { lock: 'till', token: 7, stamp })
+  const alone = await whole.versions.presentToken(deleted.key, { lock: 'till', token: 7, stamp })
   expect(await isCopied(await StreamingJournal.open(wal))).toBe(true)
   expect(await storage.get(deleted.key)).toEqual(alone)
 })

@@ -45,13 +45,13 @@ test('a write that fails while the source is idle fails the stream without an un
   process.on('unhandledRejection', onUnhandled)
   const storage = new FullDiskStorage()
   const deps = {
-    ...{ storage, versions: new VersionedStore(storage), rpc: source, paces: [] },
+    ...{ storage, store: new VersionedStore(storage), rpc: source, rateLimiters: [] },
     ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
     isMoveActive: () => true,
   }
   const span = { from: new Uint8Array(), to: null }
-  const request = { of: 'c', move: 'm1', epoch: 5, ...span }
-  const copied = streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
+  const request = { source: 'c', move: 'm1', epoch: 5, ...span }
+  const copied = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
   await expect(copied).rejects.toMatchObject({ trouble: 'full' })
   expect(unhandled).toEqual([])
   process.off('unhandledRejection', onUnhandled)
@@ -80,17 +80,17 @@ test("old local rows below the source's purge watermark are deleted", async () =
   const stamp = { millis: 6, counter: 0, hostId: hostIdFor('n1') }
   const bid = { lock: 'a', token: 2, stamp }
   await versions.merge([fenced])
-  await versions.bid(fenced.key, bid)
+  await versions.presentToken(fenced.key, bid)
   const span = { from: ALL_ROWS.from, to: null }
-  const bounds = [{ ...span, bounds: { promise: 10, floor: 10 } }]
+  const bounds = [{ ...span, watermarks: { writeBarrier: 10, purgeWatermark: 10 } }]
   const deps = {
-    ...{ storage, versions, rpc: singleRowSource, paces: [], bounds },
+    ...{ storage, store: versions, rpc: singleRowSource, rateLimiters: [], watermarks: bounds },
     ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
     isMoveActive: () => true,
   }
-  const request = { of: 'c', move: 'm1', epoch: 5, ...span }
-  await streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
-  expect(await versions.holds([kept])).toBe(true)
+  const request = { source: 'c', move: 'm1', epoch: 5, ...span }
+  await streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
+  expect(await versions.containsAll([kept])).toBe(true)
   expect((await storage.digest(ALL_ROWS)).entries).toBe(3)
   expect(await storage.get(written.key)).toEqual(written.value)
   // The row's fence stays, so lower fencing tokens are still rejected.
@@ -115,14 +115,14 @@ test('rows that are fetched again are throttled too', async () => {
   }
   const storage = new MemoryStorage()
   const deps = {
-    ...{ storage, versions: new VersionedStore(storage), rpc: changing },
+    ...{ storage, store: new VersionedStore(storage), rpc: changing },
     // One byte a millisecond.
-    paces: [new AdaptiveRateLimiter(1000, { now: () => now, sleep })],
+    rateLimiters: [new AdaptiveRateLimiter(1000, { now: () => now, sleep })],
     ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
     isMoveActive: () => true,
   }
-  const request = { of: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
-  await streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
+  const request = { source: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
+  await streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
   // The digest differs, so the rows are fetched again. The second fetch waits until the rate limit
   // has allowed the first one's bytes.
   expect(now).toBeGreaterThanOrEqual(bytes.length)
@@ -143,13 +143,13 @@ test('throttled rows are not stored if the move is cancelled while they wait', a
   }
   const storage = new MemoryStorage()
   const deps = {
-    ...{ storage, versions: new VersionedStore(storage), rpc: slow },
-    paces: [new AdaptiveRateLimiter(1000, { now: () => 0, sleep })],
+    ...{ storage, store: new VersionedStore(storage), rpc: slow },
+    rateLimiters: [new AdaptiveRateLimiter(1000, { now: () => 0, sleep })],
     ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
     isMoveActive: () => isWanted,
   }
-  const request = { of: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
-  const copied = streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
+  const request = { source: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
+  const copied = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
   await expect(copied).rejects.toThrow('movement has ended')
   expect((await storage.digest(ALL_ROWS)).entries).toBe(0)
 })

@@ -31,9 +31,9 @@ export async function copyAndDie(
   const deps = {
     ...{
       storage,
-      versions: new VersionedStore(storage),
+      store: new VersionedStore(storage),
       rpc,
-      paces: [new AdaptiveRateLimiter(rate, machineClock)],
+      rateLimiters: [new AdaptiveRateLimiter(rate, machineClock)],
     },
     journal: await StreamingJournal.open(wal),
     isMoveActive: () => true,
@@ -42,8 +42,8 @@ export async function copyAndDie(
       process.stdout.write('.')
     },
   }
-  const leg = { move, part: 'all', source: 'c' }
-  await streamSpan(source, { of: 'c', move, epoch: 5, ...getKeyspaceSpan('shop') }, leg, deps)
+  const leg = { move, spanId: 'all', source: 'c' }
+  await streamSpan(source, { source: 'c', move, epoch: 5, ...getKeyspaceSpan('shop') }, leg, deps)
   await rpc.close()
   await storage.close()
   await wal.close()

@@ -95,7 +95,7 @@ export class DataNode implements StreamingView {
       this.rpc.accept(socket)
     })
     const limiter = new AdaptiveRateLimiter(0, machineClock)
-    const common = { storage, versions: this.versions, sight: this, pace: limiter }
+    const common = { storage, store: this.versions, cluster: this, rateLimiter: limiter }
     const services = new ServiceRouter()
     const answers = new StreamingSource(common)
     services.add('copy', {
@@ -130,10 +130,10 @@ export class DataNode implements StreamingView {
     return new RangeStreamer({
       time,
       storage: this.storage,
-      versions: this.versions,
+      store: this.versions,
       rpc: this.rpc,
       journal: this.journal,
-      sight: this,
+      cluster: this,
       settings: { rate: 0, linkRate: 0, parallel: 2, ...settings },
       onMoveStreamed: (move) => this.completedMoves.push(move),
       hasLostRows: () => this.hasLostRows,
@@ -152,7 +152,7 @@ export class DataNode implements StreamingView {
     return this.cluster.trusted
   }
 
-  isUnderWay(move: string): boolean {
+  isMoveInProgress(move: string): boolean {
     return this.cluster.moves.has(move)
   }
 
@@ -160,7 +160,7 @@ export class DataNode implements StreamingView {
     return this.name
   }
 
-  isKept(keyspace: string): boolean {
+  hasKeyspace(keyspace: string): boolean {
     return !this.cluster.dropped.has(keyspace)
   }
 
@@ -168,11 +168,11 @@ export class DataNode implements StreamingView {
     return this.cluster.down.has(hostId)
   }
 
-  givesRows(hostId: string): boolean {
+  canServeRows(hostId: string): boolean {
     return !this.isDown(hostId)
   }
 
-  objectionToRows(_: readonly Entry[], handing?: HandoverOrigin): string | undefined {
+  findHandoverRejection(_: readonly Entry[], handing?: HandoverOrigin): string | undefined {
     if (handing === undefined) return undefined
     this.handoffEpochs.push(handing.epoch)
     return handing.epoch < this.minHandoffEpoch

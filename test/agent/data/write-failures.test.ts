@@ -93,7 +93,10 @@ test.each(['LevelDB', 'an engine'])(
     const cluster = new StreamingTestCluster()
     const { versions, cleaner } = await cluster.add('a', storage)
     await versions.merge(createRows(10))
-    await versions.bind([ALL_ROWS], raiseWatermarksTo({ promise: 1, floor: 1 }))
+    await versions.updateWatermarks(
+      [ALL_ROWS],
+      raiseWatermarksTo({ writeBarrier: 1, purgeWatermark: 1 }),
+    )
     freeBytes = 64 * MIB
     health.start(findings, () => storage.probe())
     health.stop()

@@ -39,7 +39,7 @@ export interface Disk {
 
 export const EMPTY_DISK: Disk = { version: null, isCorrupt: false, knowsGuards: false }
 
-const NO_BOUNDS = { promise: 0, floor: 0 }
+const NO_BOUNDS = { writeBarrier: 0, purgeWatermark: 0 }
 const DEADLINE = 1000
 const SERVING = { history: [], trusted: true, rule: () => ({ kind: 'serve' }) as const }
 
@@ -92,7 +92,7 @@ export class Replicas {
       !this.reachable.includes(hostId) || this.restore(hostId) !== 'readable'
     for (;;) {
       const next = selectNextSource(task, done, isDown)
-      if (next.kind !== 'from') return next.kind === 'copied'
+      if (next.kind !== 'stream') return next.kind === 'complete'
       const { version } = this.getDisk(next.hostId)
       if (version !== null && this.write(target, version, 'copy') === undefined) return false
       done.add(next.hostId)
@@ -154,11 +154,11 @@ export class Replicas {
     const { record } = this.phase
     const { dc } = assertDefined(findRingMember(record, hostId), 'a member')
     const ask = { kind: 'read', key: this.timeline.key } as const
-    const read = { level: 'QUORUM', ask, mends: true } as const
+    const read = { level: 'QUORUM', command: ask, restoresLocalRow: true } as const
     this.isRestoring = true
     let outcome = this.coordinate(read, hostId, dc)
     if (isLost(outcome) && knowsGuards) {
-      const remote = this.coordinate({ ...read, ofMajority: true }, hostId, dc)
+      const remote = this.coordinate({ ...read, globalQuorumOnly: true }, hostId, dc)
       if (remote.kind !== 'row' || isRestorableRemotely(remote.value, record.features))
         outcome = remote
     }

@@ -20,16 +20,16 @@ export interface AgentDataPlane {
    * Changes the streaming rate limit. Absent with an external store.
    * @param rate bytes per second, inbound and outbound; 0 for no limit
    */
-  changePace?(rate: number): void
+  setStreamingRate?(rate: number): void
   /** Represents an external store in repair. Absent with the embedded store. */
-  readonly ownStore?: StoreReplica
+  readonly externalStore?: StoreReplica
   /** Triggers repair ahead of its schedule. */
   readonly repairNow: RepairNow
   /**
    * The last epoch at which this node cleaned up the rows that it no longer owns; 0 if it never
    * has.
    */
-  readonly cleaned: number
+  readonly cleanedEpoch: number
   /** Counter totals since the agent started. */
   readonly counters: readonly Counter[]
   /**
@@ -37,7 +37,7 @@ export interface AgentDataPlane {
    * @param command sends a command to that node
    */
   connect(command: (command: NodeCommand) => void, findings: LocalFindings): void
-  hear(event: NodeEvent): void
+  handleEvent(event: NodeEvent): void
   /**
    * Registers a service that handles all RPC methods whose names start with `prefix` and a slash.
    */

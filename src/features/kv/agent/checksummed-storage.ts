@@ -37,11 +37,11 @@ export class ChecksummedStorage implements Storage {
    * Whether some values may predate checksums. Each read uses the flag's value from when the read
    * started, because a long scan still sees the data of that time.
    */
-  protected hasOlder: boolean
+  protected mayHaveLegacyValues: boolean
 
-  constructor(engine: ChecksummedStorage['engine'], hasOlder = false) {
+  constructor(engine: ChecksummedStorage['engine'], mayHaveLegacyValues = false) {
     this.engine = engine
-    this.hasOlder = hasOlder
+    this.mayHaveLegacyValues = mayHaveLegacyValues
   }
 
   recent(key: Uint8Array): Uint8Array | null | undefined {
@@ -55,9 +55,11 @@ export class ChecksummedStorage implements Storage {
   async getEach(
     keys: readonly Uint8Array[],
   ): Promise<readonly (Uint8Array | undefined)[] | undefined> {
-    const { hasOlder } = this
+    const { mayHaveLegacyValues } = this
     const all = await this.engine.getEach?.(keys)
-    return all?.map((stored, i) => stored && stripChecksumOrThrow(at(keys, i), stored, hasOlder))
+    return all?.map(
+      (stored, i) => stored && stripChecksumOrThrow(at(keys, i), stored, mayHaveLegacyValues),
+    )
   }
 
   async write(changes: readonly Change[]): Promise<void> {
@@ -76,11 +78,11 @@ export class ChecksummedStorage implements Storage {
   }
 
   async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-    const { hasOlder } = this
+    const { mayHaveLegacyValues } = this
     for await (const batch of this.engine.scan(span)) {
       const entries: Entry[] = []
       for (const { key, value: stored } of batch) {
-        const value = stripValueChecksum(key, stored, hasOlder)
+        const value = stripValueChecksum(key, stored, mayHaveLegacyValues)
         if (value === undefined) {
           if (entries.length > 0) yield entries
           throw createCorruptRowError(key)
@@ -111,14 +113,14 @@ export class ChecksummedStorage implements Storage {
   }
 
   /** Clears the row cache, for use when the engine's contents may have changed. */
-  protected forget(): void {
+  protected clearCache(): void {
     this.cache.clear()
   }
 
   private async read(key: Uint8Array): Promise<Uint8Array | null> {
-    const { hasOlder } = this
+    const { mayHaveLegacyValues } = this
     const stored = await this.engine.get(key)
-    return stored ? stripChecksumOrThrow(key, stored, hasOlder) : null
+    return stored ? stripChecksumOrThrow(key, stored, mayHaveLegacyValues) : null
   }
 }
 

@@ -75,18 +75,18 @@ export async function verifyEngineId(
   const pendingIdFile = await readIdFile(directory, PENDING_ENGINE_ID_FILE)
   if (id !== undefined ? id !== pendingIdFile?.id : await hasAnyEntry(storage))
     throw createForeignEngineError(name)
-  const fresh = pendingIdFile?.id ?? randomUUID()
+  const newId = pendingIdFile?.id ?? randomUUID()
   await replaceFile(
     join(directory, PENDING_ENGINE_ID_FILE),
-    `${JSON.stringify({ id: fresh, name })}\n`,
+    `${JSON.stringify({ id: newId, name })}\n`,
   )
   // Stops builds without engine support from creating an empty LevelDB here. This also syncs the
   // directory, so both files are durable before the engine gets the ID. If a power loss dropped the
   // ID file, the engine would seem to belong to another node.
   await writeDowngradeBlocker(directory)
-  await storage.write([{ key: ENGINE_ID_KEY, value: Buffer.from(fresh) }])
+  await storage.write([{ key: ENGINE_ID_KEY, value: Buffer.from(newId) }])
   await rename(join(directory, PENDING_ENGINE_ID_FILE), join(directory, ENGINE_ID_FILE))
-  return fresh
+  return newId
 }
 
 /**

@@ -21,21 +21,21 @@ import type { AgentTransport } from '../../../agent/net/transport.js'
 export function openExternalDataPlane(
   { cluster, dc }: Configuration,
   node: Node,
-  wires: AgentTransport,
+  transport: AgentTransport,
   address: Address,
   hostId: HostId,
 ): AgentDataPlane {
-  const rpc = createNodeRpc(node, wires, cluster, address)
-  wires.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
+  const rpc = createNodeRpc(node, transport, cluster, address)
+  transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
   const clusterView = new ExternalStoreView(node, hostId, dc)
-  let command: (command: NodeCommand) => void = () => undefined
+  let sendCommand: (sendCommand: NodeCommand) => void = () => undefined
   let stopReport = (): void => undefined
   const store: ExternalStore = new ExternalStore({
-    sight: clusterView,
-    command: (nodeCommand) => command(nodeCommand),
+    cluster: clusterView,
+    sendCommand: (nodeCommand) => sendCommand(nodeCommand),
     segments: () => repairer.segments,
-    onReconnected: (of) => repairer.onReplicaReturned(of),
-    wall: Date.now,
+    onReconnected: (peer) => repairer.onReplicaReturned(peer),
+    wallTime: Date.now,
     after: (delayMs, callback) => {
       const timer = setTimeout(callback, delayMs).unref()
       return () => clearTimeout(timer)
@@ -47,39 +47,39 @@ export function openExternalDataPlane(
     tombstones: { getTotal: () => 0 },
     handleRequest: (request) => new Promise((resolve) => replica.handleRequest(request, resolve)),
   }
-  const versions = { boundsNow: () => Promise.resolve(replica.bounds) }
+  const versions = { readWatermarks: () => Promise.resolve(replica.watermarks) }
   // The external store's size and load are unknown. Repair adapts by halving any segment that takes
   // too long.
-  const unknownLoad = { size: () => 0, isBusy: () => false }
+  const unknownLoad = { getStoredBytes: () => 0, isBusy: () => false }
   const repairer = new Repairer({
-    sight: clusterView,
+    cluster: clusterView,
     rpc,
-    versions,
-    answers: responder,
+    store: versions,
+    responder,
     ...unknownLoad,
     time: machineClock,
   })
-  const repairNow = new RepairNow({ rpc, sight: clusterView, proving: repairer })
+  const repairNow = new RepairNow({ rpc, cluster: clusterView, repairer })
   const services = new ServiceRouter()
   services.add('repair', new RepairService(responder))
   services.add('hasten', repairNow)
   rpc.serve(services)
   return {
-    ownStore: replica,
+    externalStore: replica,
     repairNow,
-    get cleaned() {
-      return replica.cleaned
+    get cleanedEpoch() {
+      return replica.cleanedEpoch
     },
     get counters() {
       return [{ name: 'repair_rounds' as const, value: repairer.counts.rounds }]
     },
     serve: (prefix, service) => services.add(prefix, service),
     connect: (nodeCommand) => {
-      command = nodeCommand
-      stopReport = startRepairReports(() => ({ proofs: repairer.proofs, hints: [] }), command)
+      sendCommand = nodeCommand
+      stopReport = startRepairReports(() => ({ proofs: repairer.progress, hints: [] }), sendCommand)
       repairer.start()
     },
-    hear: (event) => store.handleEvent(event),
+    handleEvent: (event) => store.handleEvent(event),
     close: async () => {
       stopReport()
       repairer.stop()

@@ -92,7 +92,7 @@ function streamStoreTasks(
   })
   sendUpdates()
   if (includeRepair)
-    unfollow = sources.ownStore?.subscribe((order) =>
+    unfollow = sources.externalStore?.subscribe((order) =>
       send(order.kind, toRepairOrderResponse(order, sources)),
     )
 }
@@ -105,7 +105,7 @@ function acknowledgeStreaming(sources: KvSources, move: string): HttpResponse {
     return errorResponse(404, 'move.unknown', message, next)
   }
   // Accepting this would let the movement proceed before the built-in store has streamed its rows.
-  if (sources.ownStore === undefined) {
+  if (sources.externalStore === undefined) {
     const message =
       'This agent uses the built-in key-value store, which acknowledges streaming itself.'
     const next = msg`Nothing was changed. This route is for agents started with
@@ -127,7 +127,7 @@ function acknowledgeStreaming(sources: KvSources, move: string): HttpResponse {
  * disk, because the store must not use it earlier.
  */
 async function setServedEpoch(sources: KvSources, epoch: number | null): Promise<HttpResponse> {
-  if (sources.ownStore === undefined) {
+  if (sources.externalStore === undefined) {
     const message = 'This agent has no external data store.'
     return errorResponse(
       409,
@@ -167,24 +167,24 @@ async function setServedEpoch(sources: KvSources, epoch: number | null): Promise
 }
 
 function acknowledgeCleanup(sources: KvSources, epochParam: string): HttpResponse {
-  const { ownStore } = sources
+  const { externalStore } = sources
   const epoch = Number(epochParam)
-  if (ownStore === undefined || sources.ring().drop?.epoch !== epoch) {
+  if (externalStore === undefined || sources.ring().drop?.epoch !== epoch) {
     const message = `This node has no ranges to clean up for epoch ${epochParam}.`
     const next = msg`The field \`drop\` of GET /v1/moves shows the pending cleanup. It is set only
       with ${setting('externalData')}.`
     return errorResponse(404, 'drop.unknown', message, next)
   }
-  ownStore.reportCleaned(epoch)
+  externalStore.reportCleaned(epoch)
   return new HttpResponse(202, { acknowledged: epoch })
 }
 
 function acknowledgeRepairRound(
-  { ownStore }: KvSources,
+  { externalStore }: KvSources,
   round: string,
   reached: readonly string[],
 ): HttpResponse {
-  if (ownStore?.reportCompared(round, reached) === true)
+  if (externalStore?.reportCompared(round, reached) === true)
     return new HttpResponse(202, { acknowledged: round })
   const message = `Repair round ${round} is not in progress.`
   const next = 'It timed out or was cancelled. Wait for the next round.'

@@ -422,7 +422,7 @@ export async function serveBatch(
   onDone('write')
   if (answers === undefined) return BUSY
   const results = answers.map(({ body }) => body)
-  return new HttpResponse(200, { results, seen: formatHlcTime(kv.present) })
+  return new HttpResponse(200, { results, seen: formatHlcTime(kv.clockTime) })
 }
 
 /** Returns the batch's writes as key-value pairs. A deletion has the value null. */
@@ -515,7 +515,7 @@ async function* streamBatchReads(
     await turn()
   }
   onDone('read')
-  yield utf8.encode(`${text}],"seen":"${formatHlcTime(kv.present)}"}`)
+  yield utf8.encode(`${text}],"seen":"${formatHlcTime(kv.clockTime)}"}`)
 }
 
 // Replica inspection.
@@ -529,11 +529,11 @@ export async function getReplicas(
   if (utf8Length(key) > MAX_ROW_KEY_BYTES) return ROW_TOO_LONG
   const all = await kv.readFromEachReplica({ keyspace, key: utf8.encode(key) }, timeoutMs)
   if (all === undefined) return rejectUnknownKeyspace(keyspace, kv.record)
-  const versions = all.flatMap(({ answer }) => (answer?.kind === 'row' ? [answer.value] : []))
+  const versions = all.flatMap(({ response }) => (response?.kind === 'row' ? [response.value] : []))
   const [newest = null] = versions.sort((a, b) => compareVersions(b, a))
-  const replicas = all.map(({ hostId, answer }) => {
-    const version = answer?.kind === 'row' ? answer.value : undefined
-    const why = version === undefined ? describeMissingReply(answer) : null
+  const replicas = all.map(({ hostId, response }) => {
+    const version = response?.kind === 'row' ? response.value : undefined
+    const why = version === undefined ? describeMissingReply(response) : null
     const isNewest = version !== undefined && compareVersions(version, newest) === 0
     const head = { hostId, name: getNodeName(kv.record, hostId), why, newest: isNewest }
     return { ...head, ...toVersionJson(decodeWrittenVersion(version ?? null)) }

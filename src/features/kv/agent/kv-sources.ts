@@ -11,7 +11,7 @@ export interface RowStores {
   /** Reads all rows of the cluster. Absent without --kv. */
   readonly snapshots?: Snapshots | undefined
   /** The external store that this agent serves. Absent without --own-data. */
-  readonly ownStore?: StoreReplica | undefined
+  readonly externalStore?: StoreReplica | undefined
   /** Starts repair ahead of schedule. Absent if the agent stores no rows. */
   readonly triggerRepair?: RepairNow['triggerRepair'] | undefined
 }

@@ -62,7 +62,7 @@ export class LevelStorage extends ChecksummedStorage {
    * @returns the number of values migrated
    */
   async addChecksums(signal?: AbortSignal): Promise<number> {
-    if (!this.hasOlder) return 0
+    if (!this.mayHaveLegacyValues) return 0
     let count = 0
     let from: Uint8Array | undefined = new Uint8Array()
     while (from !== undefined) {
@@ -89,7 +89,7 @@ export class LevelStorage extends ChecksummedStorage {
       if (migrated > 0) await sleep(MIGRATION_PAUSE_MS)
     }
     await markChecksumsComplete(this.file.directory)
-    this.hasOlder = false
+    this.mayHaveLegacyValues = false
     return count
   }
 

@@ -74,8 +74,8 @@ export class LevelWal implements Wal {
         value: addChecksum(record),
       }))
       const bytes = records.reduce((sum, record) => sum + record.length, 0)
-      await this.file.write(bytes, async (level, doubtful) => {
-        const strays = doubtful ? await findStrayDeletions(level, next) : []
+      await this.file.write(bytes, async (level, hasUnresolvedWrite) => {
+        const strays = hasUnresolvedWrite ? await findStrayDeletions(level, next) : []
         await writeBatch(level, [
           ...strays,
           ...puts,
@@ -115,8 +115,8 @@ export class LevelWal implements Wal {
       const { first, next } = this.bounds
       const bounds = { first: Math.min(Math.max(before, first), next), next }
       if (bounds.first === first) return
-      await this.file.write(0, async (level, doubtful) => {
-        const strays = doubtful ? await findStrayDeletions(level, next) : []
+      await this.file.write(0, async (level, hasUnresolvedWrite) => {
+        const strays = hasUnresolvedWrite ? await findStrayDeletions(level, next) : []
         await writeBatch(level, [...strays, { key: BOUNDS_KEY, value: encodeBounds(bounds) }])
       })
       this.bounds = bounds

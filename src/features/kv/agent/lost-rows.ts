@@ -23,20 +23,20 @@ export class LostRowsTracker {
   private readonly log: Log['say']
   private recover: ((finding: Finding) => void) | undefined
 
-  constructor(directory: string, say: Log['say']) {
+  constructor(directory: string, log: Log['say']) {
     this.directory = directory
-    this.log = say
+    this.log = log
   }
 
   /**
    * Records that a LevelDB log is corrupt. Resolves once the marker is durable.
-   * @param log the name of the corrupt file
+   * @param fileName the name of the corrupt file
    */
-  readonly onLogCorrupt = async (log: string): Promise<void> => {
-    await this.writeMarker(log)
+  readonly onLogCorrupt = async (fileName: string): Promise<void> => {
+    await this.writeMarker(fileName)
     this.log(
       'warn',
-      `rows/${log} is corrupt. ${describeFinding(CORRUPT_LOG_FINDING).text}`,
+      `rows/${fileName} is corrupt. ${describeFinding(CORRUPT_LOG_FINDING).text}`,
       CORRUPT_LOG_FINDING.steps,
     )
     this.recover?.(CORRUPT_LOG_FINDING)

@@ -20,7 +20,7 @@ import {
 } from '../../../cluster/reports/repair-metadata.js'
 import { monotonic } from '../../../agent/system/clock.js'
 
-type SendCommand = (command: NodeCommand) => void
+type SendCommand = (sendCommand: NodeCommand) => void
 
 const STREAMING_REPORT_INTERVAL_MS = 2000
 const REPAIR_REPORT_INTERVAL_MS = 5000
@@ -33,7 +33,7 @@ const REPAIR_REPORT_INTERVAL_MS = 5000
  */
 export function startStreamingReports(
   progress: () => readonly StreamProgress[],
-  command: SendCommand,
+  sendCommand: SendCommand,
   onWait: (move: string, reason: string) => void,
 ): () => void {
   /** The last reason reported for each range movement. Bounded by the movements in progress. */
@@ -48,7 +48,7 @@ export function startStreamingReports(
       onWait(move, reason)
     }
     if (all.length === 0) waitReasons.clear()
-    command({ kind: 'publish', key: STREAMING_METADATA_KEY, value: encodeStreamProgress(all) })
+    sendCommand({ kind: 'publish', key: STREAMING_METADATA_KEY, value: encodeStreamProgress(all) })
   })
 }
 
@@ -56,9 +56,16 @@ export function startStreamingReports(
  * Periodically publishes this node's repair progress.
  * @returns a function that stops the reports
  */
-export function startRepairReports(repair: () => RepairMetadata, command: SendCommand): () => void {
+export function startRepairReports(
+  repair: () => RepairMetadata,
+  sendCommand: SendCommand,
+): () => void {
   return reportEvery(REPAIR_REPORT_INTERVAL_MS, () =>
-    command({ kind: 'publish', key: REPAIR_METADATA_KEY, value: encodeRepairMetadata(repair()) }),
+    sendCommand({
+      kind: 'publish',
+      key: REPAIR_METADATA_KEY,
+      value: encodeRepairMetadata(repair()),
+    }),
   )
 }
 
@@ -78,13 +85,13 @@ const MAX_POLL_TIME_FRACTION = 0.01
 export class LoadReporter {
   publishedBytes: number | undefined
   private readonly size: () => Promise<number | undefined>
-  private readonly command: SendCommand
+  private readonly sendCommand: SendCommand
   private timer: NodeJS.Timeout | undefined
   private stopped = false
 
-  constructor(size: () => Promise<number | undefined>, command: SendCommand) {
+  constructor(size: () => Promise<number | undefined>, sendCommand: SendCommand) {
     this.size = size
-    this.command = command
+    this.sendCommand = sendCommand
     void this.pollSize()
   }
 
@@ -104,6 +111,6 @@ export class LoadReporter {
     this.timer = setTimeout(() => void this.pollSize(), wait).unref()
     if (bytes === undefined || !shouldPublishLoad(this.publishedBytes, bytes)) return
     this.publishedBytes = bytes
-    this.command({ kind: 'publish', key: LOAD_METADATA_KEY, value: encodeLoad(bytes) })
+    this.sendCommand({ kind: 'publish', key: LOAD_METADATA_KEY, value: encodeLoad(bytes) })
   }
 }

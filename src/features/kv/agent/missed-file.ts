@@ -34,7 +34,7 @@ export async function openMissedLog(directory: string): Promise<MissedLog> {
   const log = new MissedLog((await readJsonFile(path, MissedFileSchema)) ?? { missed: [] }, {
     write: (stored) => replaceFile(path, `${JSON.stringify(stored)}\n`),
     after: startTimer,
-    wall: wallTime,
+    wallTime,
   })
   await log.waitForWrite()
   return log

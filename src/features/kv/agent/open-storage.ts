@@ -29,11 +29,11 @@ export interface StorageOptions {
   /**
    * Called with the error after a failed write or probe, and with undefined after a successful one.
    */
-  readonly heard: (trouble: StorageError | undefined) => void
+  readonly heard: (error: StorageError | undefined) => void
   /** Called if the engine scans or drops only the beginning of a key range. */
-  readonly onCut?: () => void
+  readonly onTruncatedRange?: () => void
   /** Called when an engine that had lost this node's rows has them again. */
-  readonly onBack?: () => void
+  readonly onEngineRestored?: () => void
   /** Called with the file name if a LevelDB log is corrupt and rows were lost. */
   readonly onLoss?: (log: string) => Promise<void>
   /** The steps by which an operator rebuilds the rows from other replicas. */
@@ -74,7 +74,7 @@ export async function openStorage(
 }
 
 async function openEngineStorage(
-  { directory, reserve, heard, onCut, onBack }: StorageOptions,
+  { directory, reserve, heard, onTruncatedRange, onEngineRestored }: StorageOptions,
   { name, open }: NamedEngine,
 ): Promise<EngineStorage> {
   const engineDirectory = join(directory, 'engine')
@@ -87,8 +87,8 @@ async function openEngineStorage(
     name,
     onWriteResult: heard,
     diskReserve: new DiskReserve(directory, reserve),
-    onCut,
-    onBack,
+    onTruncatedRange,
+    onEngineRestored,
   }
   return new EngineStorage(
     await openValidatedEngine({ name, open }, engineDirectory),

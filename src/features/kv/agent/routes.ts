@@ -48,7 +48,9 @@ async function triggerRepair(name: string | undefined, sources: KvSources): Prom
       ${command('keyspace list')}.`,
     )
   }
-  const { told, silent } = await sources.triggerRepair(keyspace && getKeyspaceLabel(keyspace))
+  const { notified, unreachable } = await sources.triggerRepair(
+    keyspace && getKeyspaceLabel(keyspace),
+  )
   const nameOf = (hostId: string): string => getNodeName(record, hostId)
-  return new HttpResponse(202, { told: told.map(nameOf), silent: silent.map(nameOf) })
+  return new HttpResponse(202, { told: notified.map(nameOf), silent: unreachable.map(nameOf) })
 }

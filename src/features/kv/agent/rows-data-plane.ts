@@ -10,6 +10,8 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { VersionedStore } from '../core/store/versioned-store.js'
 import { StorageError } from '../../../base/storage.js'
+import type { HintTotals } from '../core/repair/hint-codec.js'
+import type { RepairMetadata } from '../../../cluster/reports/repair-metadata.js'
 import { Hints } from '../core/repair/hints.js'
 import type { Address } from '../../../base/machine.js'
 import type { Node, NodeCommand } from '../../../cluster/node.js'
@@ -37,7 +39,7 @@ import {
 } from '../../../agent/disk/rows-directory.js'
 import { BufferedHash } from './buffered-hash.js'
 import { openStreamingLog } from './streaming-log.js'
-import { NodeSight } from '../core/cluster-view.js'
+import { ClusterView } from '../core/cluster-view.js'
 import { LoadReporter, startStreamingReports, startRepairReports } from './metadata-reports.js'
 import { LostRowsTracker } from './lost-rows.js'
 import { openMissedLog } from './missed-file.js'
@@ -46,6 +48,8 @@ import type { OpenEngine } from '../../../base/storage.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../core/row-services.js'
 import { StorageHealth } from './storage-health.js'
 import type { Traffic } from '../../../agent/rpc/rpc-socket.js'
+
+type HintReport = RepairMetadata['hints'][number]
 
 const MIB = 1024 * 1024
 
@@ -58,7 +62,7 @@ const MIB = 1024 * 1024
 export async function openEmbeddedDataPlane(
   configuration: Configuration,
   node: Node,
-  wires: AgentTransport,
+  transport: AgentTransport,
   address: Address,
   hostId: HostId,
   log: Log,
@@ -73,22 +77,22 @@ export async function openEmbeddedDataPlane(
     configuration,
     getPreviousMembership(node.record?.record, hostId),
   )
-  const clusterView = new NodeSight(node, hostId, dc)
+  const clusterView = new ClusterView(node, hostId, dc)
   const time = (): number => clusterView.time(monotonic())
-  const lost = new LostRowsTracker(dataDir, say)
+  const lostRows = new LostRowsTracker(dataDir, say)
   const onDisk = await openPersistentState(
     configuration,
     storage,
     health,
-    lost,
+    lostRows,
     rebuildSteps,
     time,
     say,
   )
-  const { stored, wal, misses, hints, earlier } = onDisk
-  const rpc = createNodeRpc(node, wires, cluster, address)
-  wires.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
-  let command: (command: NodeCommand) => void = () => undefined
+  const { rawStorage, wal, missedLog, hints, staleRepairTarget } = onDisk
+  const rpc = createNodeRpc(node, transport, cluster, address)
+  transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
+  let sendCommand: (sendCommand: NodeCommand) => void = () => undefined
   let findings: LocalFindings | undefined
   let load: LoadReporter | undefined
   /** Functions that stop the periodic reports; bounded: one for streaming and one for repair. */
@@ -101,26 +105,26 @@ export async function openEmbeddedDataPlane(
   }
   const services = new RowServices({
     ...onDisk,
-    sight: clusterView,
+    cluster: clusterView,
     rpc,
-    say,
+    log: say,
     settings: { rate: copyRate * MIB, linkRate: copyLinkRate * MIB, parallel: copyParallel },
     // Yield for one event-loop tick, so that writes from many clients and nodes share a batch.
-    versions: new VersionedStore(stored, () => machineClock.sleep(0)),
+    store: new VersionedStore(rawStorage, () => machineClock.sleep(0)),
     time: machineClock,
     hash: () => new BufferedHash(),
     sessionId: wallTime(),
-    size: () => load?.publishedBytes ?? 0,
-    command: (nodeCommand) => command(nodeCommand),
-    tell: (finding) => findings?.report(finding),
-    onEarlier: (found) => {
+    getStoredBytes: () => load?.publishedBytes ?? 0,
+    sendCommand: (nodeCommand) => sendCommand(nodeCommand),
+    reportFinding: (finding) => findings?.report(finding),
+    onStaleDisk: (repairTarget) => {
       const { next, steps } = reportStaleDisk()
       say(
         'error',
         `The disk of this node is stale: it is missing writes that it had acknowledged. ${next}`,
         steps,
       )
-      void writeStaleDiskMarker(dataDir, found).catch((error: unknown) =>
+      void writeStaleDiskMarker(dataDir, repairTarget).catch((error: unknown) =>
         say(
           'warn',
           `Cannot record that the disk is stale, so a restart will forget it: ${errorMessage(error)}`,
@@ -132,35 +136,38 @@ export async function openEmbeddedDataPlane(
   // Adds checksums to legacy rows in the background. If the disk is full or corrupt, the next start
   // resumes the migration.
   const shutdown = new AbortController()
-  const checksumMigration = stored.addChecksums(shutdown.signal).catch(() => undefined)
+  const checksumMigration = rawStorage.addChecksums(shutdown.signal).catch(() => undefined)
 
   return {
     keyValue,
     snapshots,
     repairNow,
-    changePace: (rate) => services.setStreamingRate(rate),
-    get cleaned() {
+    setStreamingRate: (rate) => services.setStreamingRate(rate),
+    get cleanedEpoch() {
       return cleaner.cleanedEpoch
     },
     get counters() {
       return collectCounters(services, health, rpc.traffic)
     },
     serve: (prefix, service) => services.serve(prefix, service),
-    hear: (event) => services.handleEvent(event),
+    handleEvent: (event) => services.handleEvent(event),
     connect: (nodeCommand, ownFindings) => {
-      command = nodeCommand
+      sendCommand = nodeCommand
       findings = ownFindings
-      if (earlier !== undefined) reportStaleDisk()
-      lost.start(ownFindings, () => services.recoverLostRows())
-      health.start(ownFindings, () => stored.probe())
-      misses.connect(nodeCommand)
-      keyValue.mender.reportFinding = (finding) => ownFindings.report(finding)
-      load = new LoadReporter(() => stored.size(), nodeCommand)
+      if (staleRepairTarget !== undefined) reportStaleDisk()
+      lostRows.start(ownFindings, () => services.recoverLostRows())
+      health.start(ownFindings, () => rawStorage.probe())
+      missedLog.connect(nodeCommand)
+      keyValue.corruptRows.reportFinding = (finding) => ownFindings.report(finding)
+      load = new LoadReporter(() => rawStorage.size(), nodeCommand)
       const onWait = (move: string, reason: string): void =>
         say('warn', `Streaming for range movement ${move} is waiting for ${reason}`)
       stopReports = [
         startStreamingReports(() => streamer.progress(), nodeCommand, onWait),
-        startRepairReports(() => ({ proofs: repairer.proofs, hints: hints.all }), nodeCommand),
+        startRepairReports(
+          () => ({ proofs: repairer.progress, hints: hints.all.map(toHintReport) }),
+          nodeCommand,
+        ),
       ]
       repairer.start()
     },
@@ -172,10 +179,10 @@ export async function openEmbeddedDataPlane(
       await services.close()
       await checksumMigration
       try {
-        await stored.close()
+        await rawStorage.close()
       } finally {
         await wal.close()
-        await misses.close(hints.isFlushed)
+        await missedLog.close(hints.isFlushed)
       }
     },
   }
@@ -190,7 +197,7 @@ async function openPersistentState(
   { dataDir, dataReserve, storage: name }: Configuration,
   open: OpenEngine | undefined,
   { onWriteResult, onTruncatedRange }: StorageHealth,
-  { onLogCorrupt: onLoss, onEngineRestored: onBack }: LostRowsTracker,
+  { onLogCorrupt: onLoss, onEngineRestored }: LostRowsTracker,
   rebuildSteps: readonly AdvisedStep[],
   time: () => number,
   say: Log['say'],
@@ -200,21 +207,27 @@ async function openPersistentState(
   try {
     const suppliedEngine = open && { name: name || '(supplied by the application)', open }
     const engine = suppliedEngine ?? (name === '' ? undefined : await loadEngine(name))
-    const callbacks = { heard: onWriteResult, onCut: onTruncatedRange, onLoss, onBack }
+    const callbacks = { heard: onWriteResult, onTruncatedRange, onLoss, onEngineRestored }
     const storageOptions = {
       directory: getRowsDirectory(dataDir),
       reserve,
       rebuildSteps,
       ...callbacks,
     }
-    const stored = await openStorage(storageOptions, engine)
-    opened.push(stored)
+    const rawStorage = await openStorage(storageOptions, engine)
+    opened.push(rawStorage)
     const warn = (text: string): void => say('warn', text)
     const log = await openStreamingLog(join(dataDir, 'copies'), reserve, warn)
     opened.push(log.wal)
-    const hints = await Hints.open(stored, { pause: () => sleep(HINT_FLUSH_DELAY_MS), time })
-    const misses = await openMissedLog(dataDir)
-    return { stored, ...log, hints, misses, earlier: await readStaleDiskMarker(dataDir) }
+    const hints = await Hints.open(rawStorage, { pause: () => sleep(HINT_FLUSH_DELAY_MS), time })
+    const missedLog = await openMissedLog(dataDir)
+    return {
+      rawStorage,
+      ...log,
+      hints,
+      missedLog,
+      staleRepairTarget: await readStaleDiskMarker(dataDir),
+    }
   } catch (error) {
     for (const each of opened) await each.close()
     if (!(error instanceof StorageError)) throw error
@@ -224,28 +237,32 @@ async function openPersistentState(
   }
 }
 
+function toHintReport({ hostId, count, lastUnhintedMissAt }: HintTotals): HintReport {
+  return { hostId, count, more: lastUnhintedMissAt }
+}
+
 function collectCounters(
   { keyValue, cleaner, repairer, repairReplica, hintReplayer }: RowServices,
   health: StorageHealth,
   { bytesIn, bytesOut, junk }: Traffic,
 ): readonly Counter[] {
-  const { dropped, handed } = cleaner.counts
-  const { damaged, mended } = keyValue.mender.counts
-  const { rounds, given } = repairer.counts
+  const { dropped, handedOver } = cleaner.counts
+  const { corrupt, repaired } = keyValue.corruptRows.counts
+  const { rounds, rowsSent } = repairer.counts
   const { purgedTombstones } = repairReplica
   return [
     { name: 'data_bytes_received', value: bytesIn },
     { name: 'data_bytes_sent', value: bytesOut },
     { name: 'data_junk', value: junk },
     { name: 'rows_refusals', value: health.writeFailures },
-    { name: 'rows_damaged', value: damaged },
-    { name: 'rows_mended', value: mended },
+    { name: 'rows_damaged', value: corrupt },
+    { name: 'rows_mended', value: repaired },
     { name: 'rows_dropped', value: dropped },
-    { name: 'rows_handed', value: handed },
+    { name: 'rows_handed', value: handedOver },
     { name: 'repair_rounds', value: rounds },
     { name: 'marks_forgotten', value: purgedTombstones },
-    { name: 'repair_rows', value: given },
+    { name: 'repair_rows', value: rowsSent },
     { name: 'rows_given', value: hintReplayer.deliveredRows },
-    { name: 'writes_missed', value: keyValue.missed },
+    { name: 'writes_missed', value: keyValue.missedWrites },
   ]
 }

@@ -52,12 +52,13 @@ export function serveSnapshot(
       'This agent cannot take a snapshot of the data, because its key-value store is not enabled.'
     return errorResponse(409, 'kv.off', message, msg`Use an agent started with ${setting('kv')}.`)
   }
-  const noHolders = { there: [], away: [], short: [] }
-  const { there, away, short } = snapshots?.checkCoverage(record, partial) ?? noHolders
-  const unavailableNames = away.map((hostId) => getNodeName(record, hostId)).sort()
-  if (short.length > 0 && !partial) {
+  const noHolders = { readable: [], unreadable: [], incompleteKeyspaces: [] }
+  const { readable, unreadable, incompleteKeyspaces } =
+    snapshots?.checkCoverage(record, partial) ?? noHolders
+  const unavailableNames = unreadable.map((hostId) => getNodeName(record, hostId)).sort()
+  if (incompleteKeyspaces.length > 0 && !partial) {
     const message =
-      `The snapshot could miss rows of ${short.join(', ')} that exist ` +
+      `The snapshot could miss rows of ${incompleteKeyspaces.join(', ')} that exist ` +
       `only on unavailable nodes: ${unavailableNames.join(', ')}.`
     const next = 'Start those nodes, or pass --partial to accept an incomplete snapshot.'
     return errorResponse(503, 'snapshot.partial', message, next)
@@ -65,7 +66,7 @@ export function serveSnapshot(
   /** Labels of keyspaces in which some row is readable on too few nodes. */
   const damaged = new Set<string>()
   const rows =
-    snapshots?.mergeRows(there, partial ? (label) => damaged.add(label) : undefined) ?? []
+    snapshots?.mergeRows(readable, partial ? (label) => damaged.add(label) : undefined) ?? []
   const header = {
     snapshot: 1,
     cluster: sources.view().cluster,
@@ -75,7 +76,7 @@ export function serveSnapshot(
     away: unavailableNames,
     // Evaluated in strict mode, which also reports keyspaces that this node covers only because the
     // snapshot may be partial.
-    short: partial ? (snapshots?.checkCoverage(record, false).short ?? []) : [],
+    short: partial ? (snapshots?.checkCoverage(record, false).incompleteKeyspaces ?? []) : [],
     keyspaces: record.keyspaces.map(({ name, replication }) => {
       return { name, replication: toReplicationOptions(replication) }
     }),

@@ -28,7 +28,7 @@ const MAX_RESPONSE_BYTES = 2 * MAX_ENGINE_MESSAGE_BYTES
 const RETRY_DELAY_MS = 200
 
 interface PendingCall {
-  readonly resolve: (answer: readonly FrameField[]) => void
+  readonly resolve: (response: readonly FrameField[]) => void
   readonly reject: (error: Error) => void
 }
 

@@ -27,8 +27,8 @@ export class StorageHealth {
    * @param replacementSteps returns the steps for replacing this host's disk while its agent is
    *   running
    */
-  constructor(say: Log['say'], replacementSteps: () => readonly AdvisedStep[] = () => []) {
-    this.log = say
+  constructor(log: Log['say'], replacementSteps: () => readonly AdvisedStep[] = () => []) {
+    this.log = log
     this.diskReplacementSteps = replacementSteps
   }
 

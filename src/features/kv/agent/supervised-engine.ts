@@ -4,7 +4,7 @@
  * After a missed deadline, all calls fail until the engine has responded; otherwise an old write
  * could take effect after a newer one.
  */
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import * as v from 'valibot'
 import {
   ALL_KEYS,
@@ -37,7 +37,7 @@ export interface SupervisedEngineOptions {
    * Called with the error after a failed call, and with undefined after a successful write or
    * probe.
    */
-  readonly onWriteResult?: (trouble: StorageError | undefined) => void
+  readonly onWriteResult?: (error: StorageError | undefined) => void
   /** The deadline of each call, in milliseconds. Defaults to `ENGINE_CALL_TIMEOUT_MS`. */
   readonly timeoutMs?: number
   /**
@@ -45,12 +45,12 @@ export interface SupervisedEngineOptions {
    * is repeated for the rest. If absent, there are no such retries, so that contract tests see the
    * engine's real behaviour.
    */
-  readonly onCut?: (() => void) | undefined
+  readonly onTruncatedRange?: (() => void) | undefined
   /**
    * Called when a missing sentinel reappears, before any further call proceeds. The rows may have
    * been restored from a backup.
    */
-  readonly onBack?: (() => void) | undefined
+  readonly onEngineRestored?: (() => void) | undefined
 }
 
 /**
@@ -129,8 +129,8 @@ export class SupervisedEngine implements Engine {
   }
 
   async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-    const { onCut } = this.options
-    let before = 0
+    const { onTruncatedRange } = this.options
+    let previousCount = 0
     for (let rest: Span | undefined = span; rest !== undefined;) {
       let count = 0
       let last: Uint8Array | undefined
@@ -144,9 +144,9 @@ export class SupervisedEngine implements Engine {
       await this.verifySentinel(0)
       // A follow-up scan with exactly as many rows indicates a page limit. Concurrent writes are
       // unlikely to match that count.
-      if (count > 0 && count === before) onCut?.()
-      before = count
-      rest = last && count >= MIN_PAGE_ROWS && onCut ? spanAfter(span, last) : undefined
+      if (count > 0 && count === previousCount) onTruncatedRange?.()
+      previousCount = count
+      rest = last && count >= MIN_PAGE_ROWS && onTruncatedRange ? spanAfter(span, last) : undefined
     }
   }
 
@@ -165,14 +165,14 @@ export class SupervisedEngine implements Engine {
         })
         if (next.done === true) return
         empty = next.value.length === 0 ? empty + 1 : 0
-        if (empty > MAX_CONSECUTIVE_EMPTY_BATCHES && this.options.onCut === undefined)
+        if (empty > MAX_CONSECUTIVE_EMPTY_BATCHES && this.options.onTruncatedRange === undefined)
           throw this.toStorageError(
             new Error('`scan` keeps yielding empty arrays; it must return when no rows are left'),
           )
         yield* splitIntoScanBatches(next.value)
         // Yield, because a synchronous engine would otherwise block the event loop for the whole
         // scan.
-        await turn()
+        await yieldToEventLoop()
       }
     } finally {
       // An unresponsive engine would also block on closing the iterator, so defer that.
@@ -183,17 +183,17 @@ export class SupervisedEngine implements Engine {
 
   drop(span: Span): Promise<void> {
     return this.runMutation(async () => {
-      const { onCut } = this.options
-      for (let before: Uint8Array | undefined; ;) {
+      const { onTruncatedRange } = this.options
+      for (let previousFirstKey: Uint8Array | undefined; ;) {
         await this.callEngine(() => this.engine.drop(span))
-        const first = onCut && (await this.findFirstKey(span))
+        const first = onTruncatedRange && (await this.findFirstKey(span))
         if (first === undefined) return
-        onCut?.()
-        if (before !== undefined && compareBytes(before, first) === 0)
+        onTruncatedRange?.()
+        if (previousFirstKey !== undefined && compareBytes(previousFirstKey, first) === 0)
           throw this.reportError(
             this.toStorageError(new Error('`drop` did not delete the requested keys')),
           )
-        before = first
+        previousFirstKey = first
       }
     })
   }
@@ -203,7 +203,7 @@ export class SupervisedEngine implements Engine {
     return undefined
   }
 
-  /** Checks whether a write would succeed now, and reports the result to `heard`. */
+  /** Checks whether a write would succeed now, and reports the result to `onWriteResult`. */
   async probe(): Promise<void> {
     this.options.diskReserve.forceNextCheck()
     await this.runMutation(async () => {
@@ -221,7 +221,7 @@ export class SupervisedEngine implements Engine {
     else void this.engine.close().catch(() => undefined)
   }
 
-  /** Runs mutations one at a time, and reports success to `heard`. */
+  /** Runs mutations one at a time, and reports success to `onWriteResult`. */
   private async runMutation(work: () => Promise<void>): Promise<void> {
     this.assertOpen()
     const done = this.lastMutation.then(() => this.verifySentinel()).then(work)
@@ -240,10 +240,10 @@ export class SupervisedEngine implements Engine {
     if (sentinel === undefined) return
     const runCheck = async (): Promise<void> => {
       const error = sentinel.validate((await this.read(sentinel.key)) ?? undefined)
-      const wasGone = this.isSentinelMissing
+      const wasMissing = this.isSentinelMissing
       this.isSentinelMissing = error !== undefined
       if (error !== undefined) throw this.reportError(error)
-      if (wasGone) this.options.onBack?.()
+      if (wasMissing) this.options.onEngineRestored?.()
     }
     const at = monotonic()
     if (this.lastSentinelCheck === undefined || at - this.lastSentinelCheck.at >= maxAgeMs)
@@ -251,8 +251,8 @@ export class SupervisedEngine implements Engine {
     return this.lastSentinelCheck.done
   }
 
-  private async checkFreeSpace(bytes: number, frees = false): Promise<void> {
-    const reason = await this.options.diskReserve.checkSpace(bytes, frees)
+  private async checkFreeSpace(bytes: number, isSpaceFreeing = false): Promise<void> {
+    const reason = await this.options.diskReserve.checkSpace(bytes, isSpaceFreeing)
     if (reason !== undefined) throw this.reportError(this.createDiskFullError(reason))
   }
 
@@ -298,20 +298,20 @@ export class SupervisedEngine implements Engine {
     await Promise.allSettled(this.abandonedScans.splice(0).map(async (scan) => scan.return?.()))
   }
 
-  private reportError(trouble: StorageError): StorageError {
+  private reportError(error: StorageError): StorageError {
     this.lastSentinelCheck = undefined
-    if (!this.closed) this.options.onWriteResult?.(trouble)
-    return trouble
+    if (!this.closed) this.options.onWriteResult?.(error)
+    return error
   }
 
   private toStorageError(error: unknown): StorageError {
     if (error instanceof StorageError) return error
     const text = errorMessage(error)
-    const trouble = v.is(CodedErrorSchema, error) ? error.trouble : undefined
-    if (trouble === 'full' || isDiskFullError(error) || SQLITE_DISK_FULL.test(text))
+    const errorCode = v.is(CodedErrorSchema, error) ? error.trouble : undefined
+    if (errorCode === 'full' || isDiskFullError(error) || SQLITE_DISK_FULL.test(text))
       return this.createDiskFullError(text, error)
     return new StorageError(
-      trouble ?? 'failed',
+      errorCode ?? 'failed',
       `The storage engine ${this.options.name} failed (${text}).`,
       'Check its log. Writes resume as soon as it works again.',
       error,
@@ -371,13 +371,13 @@ export class EngineStorage extends ChecksummedStorage {
   private readonly supervised: SupervisedEngine
 
   constructor(engine: Engine, options: SupervisedEngineOptions) {
-    const onBack = (): void => {
-      this.forget()
-      options.onBack?.()
+    const onEngineRestored = (): void => {
+      this.clearCache()
+      options.onEngineRestored?.()
     }
-    const watched = new SupervisedEngine(engine, { ...options, onBack })
-    super(watched)
-    this.supervised = watched
+    const supervised = new SupervisedEngine(engine, { ...options, onEngineRestored })
+    super(supervised)
+    this.supervised = supervised
   }
 
   requireSentinel(sentinel: Sentinel): void {

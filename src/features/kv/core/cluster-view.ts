@@ -21,17 +21,17 @@ import type { Entry } from '../../../base/storage.js'
 
 /** The subset of the view that streaming, handover and cleanup need. */
 export type StreamingView = Pick<
-  NodeSight,
+  ClusterView,
   | 'self'
   | 'epoch'
   | 'trusted'
-  | 'isUnderWay'
+  | 'isMoveInProgress'
   | 'isDown'
-  | 'givesRows'
-  | 'isKept'
+  | 'canServeRows'
+  | 'hasKeyspace'
   | 'addressOf'
   | 'nameOf'
-  | 'objectionToRows'
+  | 'findHandoverRejection'
 >
 
 /**
@@ -44,7 +44,7 @@ export const DISK_UNCONFIRMED_MESSAGE =
 export type HandoverOrigin = Pick<HandoverRequest, 'epoch' | 'by'>
 
 /** A data plane's read-only view of the cluster, backed by a node. */
-export class NodeSight implements RingAccess, RingReader {
+export class ClusterView implements RingAccess, RingReader {
   readonly self: HostId
   /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly configuredDc: string
@@ -62,7 +62,7 @@ export class NodeSight implements RingAccess, RingReader {
    */
   private cachedHistory: readonly RingRecord[] = []
 
-  constructor(node: NodeSight['node'], self: HostId, dc: string) {
+  constructor(node: ClusterView['node'], self: HostId, dc: string) {
     this.node = node
     this.self = self
     this.configuredDc = dc
@@ -94,8 +94,8 @@ export class NodeSight implements RingAccess, RingReader {
   }
 
   /**
-   * Whether the node's disk is confirmed to be current, rather than a stale one that lacks
-   * acknowledged rows.
+   * Whether a majority of the ring voters has confirmed that the node's disk is current, rather
+   * than a stale one that lacks acknowledged rows.
    */
   get trusted(): boolean {
     return this.node.trusted
@@ -109,6 +109,7 @@ export class NodeSight implements RingAccess, RingReader {
     return this.node.time(now)
   }
 
+  /** Whether gossip considers the member up. */
   isPresent(hostId: HostId): boolean {
     return this.node.isPresent(hostId)
   }
@@ -126,13 +127,13 @@ export class NodeSight implements RingAccess, RingReader {
    * Whether a member runs the same kind of data plane as this node, so that the two can exchange
    * rows.
    */
-  keepsRows(hostId: HostId): boolean {
+  storesRows(hostId: HostId): boolean {
     const localKind = this.node.keeps?.(this.self) ?? ''
     return localKind !== '' && this.node.keeps?.(hostId) === localKind
   }
 
   /** Whether a member is up and, as far as this node knows, able to serve its rows. */
-  givesRows(hostId: HostId): boolean {
+  canServeRows(hostId: HostId): boolean {
     return this.node.isPresent(hostId) && this.node.isMute?.(hostId) !== true
   }
 
@@ -141,12 +142,12 @@ export class NodeSight implements RingAccess, RingReader {
     return !this.node.isPresent(hostId)
   }
 
-  isUnderWay(move: string): boolean {
+  isMoveInProgress(move: string): boolean {
     return this.record?.moves.some(({ id }) => id === move) ?? false
   }
 
   /** Whether a keyspace with this label still exists. */
-  isKept(keyspace: string): boolean {
+  hasKeyspace(keyspace: string): boolean {
     return findKeyspaceByLabel(this.record, keyspace) !== undefined
   }
 
@@ -154,7 +155,7 @@ export class NodeSight implements RingAccess, RingReader {
    * Returns the values of one metadata key for all live members that publish it, including this
    * node.
    */
-  said(key: string): ReadonlyMap<HostId, Uint8Array> {
+  getMetadata(key: string): ReadonlyMap<HostId, Uint8Array> {
     return this.node.said?.(key) ?? new Map<HostId, Uint8Array>()
   }
 
@@ -176,15 +177,16 @@ export class NodeSight implements RingAccess, RingReader {
    * Applies the epoch fence for writes to rows that are handed over. The sender deletes its rows
    * afterwards, so it relies on its ring record naming the right replicas.
    *
-   * @param handing the sender and its epoch; defaults to this node's
+   * @param origin the sender and its epoch; defaults to this node's
    * @returns the reason for rejecting the rows, which may be temporary, or undefined if they are
    *   accepted
    */
-  objectionToRows(
+  findHandoverRejection(
     entries: readonly Entry[],
-    { epoch, by }: HandoverOrigin = { epoch: this.epoch, by: this.self },
+    origin: HandoverOrigin = { epoch: this.epoch, by: this.self },
   ): string | undefined {
     if (!this.trusted) return DISK_UNCONFIRMED_MESSAGE
+    const { epoch, by } = origin
     const { self: to, history } = this
     for (const entry of entries) {
       const decision = checkEpochFence(

@@ -38,7 +38,7 @@ export class HybridClock {
   }
 
   /** The latest time that the clock has issued or observed. */
-  get moment(): HlcTime {
+  get latest(): HlcTime {
     const { millis, counter } = this.last
     return { millis, counter }
   }
@@ -47,24 +47,27 @@ export class HybridClock {
    * Returns the clock's current time. No node with the same wall clock would reject it as too far
    * ahead.
    */
-  present(wall: Millis): HlcTime {
-    this.resetIfTooFarAhead(wall)
-    return maxHlcTime(this.moment, { millis: Math.floor(wall), counter: 0 })
+  now(wallTime: Millis): HlcTime {
+    this.resetIfTooFarAhead(wallTime)
+    return maxHlcTime(this.latest, { millis: Math.floor(wallTime), counter: 0 })
   }
 
   /**
    * Issues a timestamp later than all that were issued or observed, except those that are now too
    * far ahead.
    *
-   * @param wall epoch milliseconds
-   * @param seen the latest timestamp that the client has seen; it must not be too far ahead
+   * @param wallTime epoch milliseconds
+   * @param sessionTime the latest timestamp that the client has seen; it must not be too far ahead
    */
-  next(wall: Millis, seen: HlcTime = MIN_HLC_TIME): RowTimestamp {
-    assert(!isTooFarAhead(seen, wall), 'the timestamp of a session is not too far in the future')
-    this.resetIfTooFarAhead(wall)
-    const least = nextHlcTime(maxHlcTime(this.last, seen))
-    const now = { millis: Math.floor(wall), counter: 0 }
-    this.last = compareHlcTimes(now, least) > 0 ? now : least
+  next(wallTime: Millis, sessionTime: HlcTime = MIN_HLC_TIME): RowTimestamp {
+    assert(
+      !isTooFarAhead(sessionTime, wallTime),
+      'the timestamp of a session is not too far in the future',
+    )
+    this.resetIfTooFarAhead(wallTime)
+    const earliest = nextHlcTime(maxHlcTime(this.last, sessionTime))
+    const now = { millis: Math.floor(wallTime), counter: 0 }
+    this.last = compareHlcTimes(now, earliest) > 0 ? now : earliest
     assert(this.last.millis < MILLIS_LIMIT, 'the timestamp fits into 48 bits')
     // Avoids object spread, which would dominate the cost of this method. It runs for every row of
     // an import.
@@ -76,7 +79,7 @@ export class HybridClock {
    * Returns a timestamp just after one that is too far ahead to follow, for overwriting that one
    * row. The clock itself does not advance. Returns undefined if no later timestamp exists.
    */
-  beyond(time: HlcTime): RowTimestamp | undefined {
+  timestampAfter(time: HlcTime): RowTimestamp | undefined {
     const next = nextHlcTime(time)
     return next.millis < MILLIS_LIMIT ? { ...next, hostId: this.hostId } : undefined
   }
@@ -85,9 +88,9 @@ export class HybridClock {
    * Advances the clock to a timestamp from another node.
    * @returns false if the timestamp is too far ahead and was ignored
    */
-  saw(time: HlcTime, wall: Millis): boolean {
-    if (isTooFarAhead(time, wall)) return false
-    this.resetIfTooFarAhead(wall)
+  observe(time: HlcTime, wallTime: Millis): boolean {
+    if (isTooFarAhead(time, wallTime)) return false
+    this.resetIfTooFarAhead(wallTime)
     this.last = maxHlcTime(this.last, time)
     return true
   }
@@ -96,14 +99,14 @@ export class HybridClock {
    * Discards a clock value that is too far ahead after the wall clock was corrected. Other nodes
    * would ignore such timestamps, and clients that received them could no longer write.
    */
-  private resetIfTooFarAhead(wall: Millis): void {
+  private resetIfTooFarAhead(wallTime: Millis): void {
     // Allow one extra millisecond, because a counter overflow carries into the next one.
-    if (isTooFarAhead(this.last, wall + 1)) this.last = MIN_HLC_TIME
+    if (isTooFarAhead(this.last, wallTime + 1)) this.last = MIN_HLC_TIME
   }
 }
 
-export function isTooFarAhead({ millis }: HlcTime, wall: Millis): boolean {
-  return millis > wall + MAX_CLOCK_AHEAD_MS
+export function isTooFarAhead({ millis }: HlcTime, wallTime: Millis): boolean {
+  return millis > wallTime + MAX_CLOCK_AHEAD_MS
 }
 
 /**

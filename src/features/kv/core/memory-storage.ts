@@ -71,8 +71,9 @@ export class MemoryStorage implements Storage {
     const existing = this.entries[index]
     const deleteCount = existing !== undefined && compareBytes(existing.key, key) === 0 ? 1 : 0
     // Copy the bytes, because the caller may reuse them. `slice` on a Buffer would not copy.
-    const fresh = value === null ? [] : [{ key: new Uint8Array(key), value: new Uint8Array(value) }]
-    this.entries.splice(index, deleteCount, ...fresh)
+    const inserted =
+      value === null ? [] : [{ key: new Uint8Array(key), value: new Uint8Array(value) }]
+    this.entries.splice(index, deleteCount, ...inserted)
   }
 
   private sliceSpan(span: Span): Entry[] {

@@ -75,22 +75,22 @@ export class AdaptiveRateLimiter {
     this.nextFreeAt = from + this.unchargedBytes / (this.bytesPerMs * this.rateFraction)
     this.unchargedBytes = 0
     const due = Math.max(from, now + 1)
-    let left = due - now
-    for (; left > KEEPALIVE_INTERVAL_MS; left = due - this.time.now()) {
+    let remainingMs = due - now
+    for (; remainingMs > KEEPALIVE_INTERVAL_MS; remainingMs = due - this.time.now()) {
       await this.time.sleep(KEEPALIVE_INTERVAL_MS)
       yield keepalive
     }
-    await this.time.sleep(left)
+    await this.time.sleep(remainingMs)
     this.adaptRate(this.time.now() - due)
   }
 
   /** Calls `callback` for each element, in short time slices with pauses in between. */
-  async forEachInSlices<T>(all: readonly T[], callback: (one: T) => void): Promise<void> {
-    for (let next = 0; next < all.length;) {
+  async forEachInSlices<T>(items: readonly T[], callback: (item: T) => void): Promise<void> {
+    for (let next = 0; next < items.length;) {
       const from = this.time.now()
       let now = from
-      for (; next < all.length && now - from < TIME_SLICE_MS; now = this.time.now())
-        callback(at(all, next++))
+      for (; next < items.length && now - from < TIME_SLICE_MS; now = this.time.now())
+        callback(at(items, next++))
       this.workedMs += now - from
       if (this.workedMs >= TIME_SLICE_MS) await this.pause()
     }

@@ -6,7 +6,7 @@
 import type { Millis } from '../../../base/machine.js'
 import type { DataPlane } from './requests/data-plane.js'
 import type { VersionedStore } from './store/versioned-store.js'
-import type { NodeSight } from './cluster-view.js'
+import type { ClusterView } from './cluster-view.js'
 import type { Rpc, Service } from '../../../base/rpc.js'
 import type { Hash } from './digester.js'
 import type { Storage } from '../../../base/storage.js'
@@ -39,15 +39,15 @@ export const HINT_FLUSH_DELAY_MS: Millis = 100
 const RECOVERY_POLL_INTERVAL_MS: Millis = 1000
 
 export interface RowServicesDeps {
-  readonly sight: NodeSight
+  readonly cluster: ClusterView
   /** The underlying store, which does not repair corrupt rows. */
-  readonly stored: Storage
-  readonly versions: VersionedStore
-  /** Replaces `versions` for the cleanup of rows that other nodes now own. */
-  readonly cleanupStore?: RangeCleanerDeps['versions']
+  readonly rawStorage: Storage
+  readonly store: VersionedStore
+  /** Replaces `store` for the cleanup of rows that other nodes now own. */
+  readonly cleanupStore?: RangeCleanerDeps['store']
   readonly journal: StreamingJournal
   readonly hints: Hints
-  readonly misses: MissedLog
+  readonly missedLog: MissedLog
   readonly rpc: Rpc
   readonly settings: RangeStreamerSettings
   readonly time: ServiceClock
@@ -59,18 +59,18 @@ export interface RowServicesDeps {
   readonly sessionId: number
   readonly repairTimes?: RepairTimes
   /** Returns the total size of the rows in bytes. */
-  readonly size: () => number
-  readonly command: (command: NodeCommand) => void
-  readonly say: (level: 'info' | 'warn', text: string) => void
+  readonly getStoredBytes: () => number
+  readonly sendCommand: (command: NodeCommand) => void
+  readonly log: (level: 'info' | 'warn', text: string) => void
   /** Reports a finding to `murmur doctor`. */
-  readonly tell: (finding: Finding) => void
+  readonly reportFinding: (finding: Finding) => void
   /**
    * Called once if the disk is found to be stale, for example restored from a backup, with the time
    * that repair must reach.
    */
-  readonly onEarlier: (earlier: Millis) => void
-  /** The time passed to `onEarlier` in a previous run. */
-  readonly earlier?: Millis | undefined
+  readonly onStaleDisk: (repairTarget: Millis) => void
+  /** The time passed to `onStaleDisk` in a previous run. */
+  readonly staleRepairTarget?: Millis | undefined
 }
 
 export class RowServices {
@@ -93,29 +93,37 @@ export class RowServices {
   private recoveryStop = new StopSignal()
 
   constructor(deps: RowServicesDeps) {
-    const { sight, stored, versions, hints, misses, rpc, settings, time } = deps
-    const { command, say, tell } = deps
+    const { cluster, rawStorage, store, hints, missedLog, rpc, settings, time } = deps
+    const { sendCommand, log, reportFinding } = deps
     this.deps = deps
     const isBusy = (): boolean => this.keyValue.isBusy
     const storage = new SelfRepairingStorage(
-      stored,
-      (key) => this.keyValue.mender.restore(key),
+      rawStorage,
+      (key) => this.keyValue.corruptRows.restore(key),
       deps.hash,
     )
-    const pace = new AdaptiveRateLimiter(settings.rate, time, isBusy)
+    const rateLimiter = new AdaptiveRateLimiter(settings.rate, time, isBusy)
     const hash = deps.hash && { hash: deps.hash }
-    const common = { storage, versions, rpc, sight, pace, time, ...hash }
+    const common = {
+      storage,
+      store,
+      rpc,
+      cluster,
+      rateLimiter,
+      time,
+      ...hash,
+    }
     this.storage = storage
-    this.outboundLimiter = pace
+    this.outboundLimiter = rateLimiter
     this.keyValue = new KeyValue({
       ...common,
       ...(deps.plane && { plane: deps.plane }),
-      storage: stored,
-      command,
-      misses,
+      storage: rawStorage,
+      sendCommand,
+      missedLog,
       hints,
-      warn: (text) => say('warn', text),
-      dispute: (key) => this.repairer.dispute(key),
+      warn: (text) => log('warn', text),
+      onDeletionDisputed: (key) => this.repairer.onDeletionDisputed(key),
     })
     this.streamer = new RangeStreamer({
       ...common,
@@ -124,59 +132,63 @@ export class RowServices {
       isBusy,
       hasLostRows: () => this.catchUp.hasLostRows,
       onMoveStreamed: (move) => {
-        say('info', `Streaming for range movement ${move} is complete on this node.`)
-        command({ kind: 'copied', move })
+        log('info', `Streaming for range movement ${move} is complete on this node.`)
+        sendCommand({ kind: 'copied', move })
       },
     })
     this.cleaner = new RangeCleaner({
       ...common,
-      versions: deps.cleanupStore ?? versions,
+      store: deps.cleanupStore ?? store,
       isSnapshotActive: () => this.snapshots.isBeingRead,
       onCleaned: (epoch) =>
-        command({ kind: 'publish', key: CLEANED_METADATA_KEY, value: encodeNumberMetadata(epoch) }),
+        sendCommand({
+          kind: 'publish',
+          key: CLEANED_METADATA_KEY,
+          value: encodeNumberMetadata(epoch),
+        }),
     })
-    const answers = (this.repairReplica = new RepairReplica({
+    const responder = (this.repairReplica = new RepairReplica({
       ...common,
       sessionId: deps.sessionId,
-      reportFinding: tell,
+      reportFinding,
       onStaleDisk: () => {
-        const earlier = this.catchUp.markStale()
-        if (earlier !== undefined) deps.onEarlier(earlier)
+        const repairTarget = this.catchUp.markStale()
+        if (repairTarget !== undefined) deps.onStaleDisk(repairTarget)
       },
     }))
     this.repairer = new Repairer({
       ...common,
       ...(deps.repairTimes && { times: deps.repairTimes }),
-      answers,
-      size: deps.size,
+      responder,
+      getStoredBytes: deps.getStoredBytes,
       isBusy,
     })
     this.hintReplayer = new HintReplayer({
       ...common,
       hints,
       deliverRow: (hostId, key) => this.keyValue.deliverHintedRow(hostId, key),
-      onCaughtUp: (hostId) => misses.onCaughtUp(hostId),
+      onCaughtUp: (hostId) => missedLog.onCaughtUp(hostId),
       onHintsChecked: () => this.catchUp.pollIfMissingOwnWrites(),
     })
     this.catchUp = new CatchUp({
       ...common,
-      staleRepairTarget: deps.earlier,
+      staleRepairTarget: deps.staleRepairTarget,
       hints,
-      proving: this.repairer,
-      command,
+      repairer: this.repairer,
+      sendCommand,
       startHintReplay: () => this.hintReplayer.startPendingReplays(),
-      onCaughtUp: (hostId) => misses.onCaughtUp(hostId),
+      onCaughtUp: (hostId) => missedLog.onCaughtUp(hostId),
     })
-    this.repairNow = new RepairNow({ rpc, sight, proving: this.repairer })
+    this.repairNow = new RepairNow({ rpc, cluster, repairer: this.repairer })
     this.snapshots = new Snapshots(common)
     this.serve('copy', new StreamingSource(common))
-    this.serve('repair', new RepairService(answers))
+    this.serve('repair', new RepairService(responder))
     this.serve('hints', this.catchUp)
     this.serve('hasten', this.repairNow)
     this.serve('snapshot', this.snapshots)
     this.serve('kv', this.keyValue)
     rpc.serve(this.services)
-    hints.markHintsLost(misses.replicasWithLostHints)
+    hints.markHintsLost(missedLog.replicasWithLostHints)
   }
 
   /**
@@ -187,8 +199,8 @@ export class RowServices {
   }
 
   handleEvent(event: NodeEvent): void {
-    const { misses, sight } = this.deps
-    misses.handleEvent(event, sight.record)
+    const { missedLog, cluster } = this.deps
+    missedLog.handleEvent(event, cluster.record)
     if (event.kind === 'member.up' || event.kind === 'ring.changed') this.hintReplayer.retryNow()
     this.catchUp.handleEvent(event)
     if (event.kind === 'ring.copy') this.streamer.startMove(event)
@@ -207,8 +219,8 @@ export class RowServices {
    * @returns false if the node stops first, or loses rows again
    */
   async recoverLostRows(): Promise<boolean> {
-    const { versions, sight, time } = this.deps
-    const moves = sight.record?.moves ?? []
+    const { store, cluster, time } = this.deps
+    const moves = cluster.record?.moves ?? []
     this.recoveryStop.stop()
     const stop = (this.recoveryStop = new StopSignal())
     const waitFor = async (isDone: () => Promise<boolean>): Promise<void> => {
@@ -219,14 +231,17 @@ export class RowServices {
     this.catchUp.setRowsLost(true)
     this.repairReplica.leaveRounds()
     await waitFor(async () => {
-      await versions.bind([ALL_ROWS], ({ promise }) => ({ promise, floor: 0 }))
+      await store.updateWatermarks([ALL_ROWS], ({ writeBarrier }) => ({
+        writeBarrier,
+        purgeWatermark: 0,
+      }))
       return true
     })
-    this.repairer.hasten()
+    this.repairer.triggerRepair()
     await waitFor(async () => {
       await this.repairer.refreshWatermarks()
       const isRepaired = this.catchUp.repairedUpTo > 0 && !this.repairer.isOutdated
-      return isRepaired && !moves.some(({ id }) => sight.isUnderWay(id))
+      return isRepaired && !moves.some(({ id }) => cluster.isMoveInProgress(id))
     })
     if (!stop.isStopped) this.catchUp.setRowsLost(false)
     return !stop.isStopped

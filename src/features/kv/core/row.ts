@@ -77,16 +77,16 @@ export function isRowSized({ key, value }: Entry): boolean {
 
 /** Returns the ring token in a storage key, or undefined if it is not a row key. */
 export function decodeRowToken(key: Uint8Array): Token | undefined {
-  const end = key.indexOf(LABEL_TERMINATOR)
-  if (end < 1 || key.length < end + 1 + TOKEN_BYTES) return undefined
-  const view = new DataView(key.buffer, key.byteOffset + end + 1)
+  const terminator = key.indexOf(LABEL_TERMINATOR)
+  if (terminator < 1 || key.length < terminator + 1 + TOKEN_BYTES) return undefined
+  const view = new DataView(key.buffer, key.byteOffset + terminator + 1)
   return { hi: view.getInt32(0) ^ 0x80000000, lo: view.getUint32(4) }
 }
 
 /** Returns the keyspace label in a storage key, or undefined if it is not a row key. */
 export function decodeRowKeyspace(key: Uint8Array): string | undefined {
-  const end = key.indexOf(LABEL_TERMINATOR)
-  return end < 1 || end > MAX_LABEL_BYTES ? undefined : readUtf8(key, 0, end)
+  const terminator = key.indexOf(LABEL_TERMINATOR)
+  return terminator < 1 || terminator > MAX_LABEL_BYTES ? undefined : readUtf8(key, 0, terminator)
 }
 
 /** Returns the client's key from a row's storage key. */
@@ -150,19 +150,19 @@ function keyAfterKeyspace(keyspace: string): Uint8Array {
 }
 
 /**
- * Allocates a key with the keyspace label, the byte `end`, and `extraBytes` spare bytes. Avoids
- * `Writer`, which is ten times slower, because spans are built for every range request.
+ * Allocates a key with the keyspace label, the byte `terminator`, and `extraBytes` spare bytes.
+ * Avoids `Writer`, which is ten times slower, because spans are built for every range request.
  */
-function allocateKey(keyspace: string, end: number, extraBytes: number): Uint8Array {
+function allocateKey(keyspace: string, terminator: number, extraBytes: number): Uint8Array {
   const size = utf8Length(keyspace)
   const bytes = new Uint8Array(size + 1 + extraBytes)
   writeUtf8(keyspace, bytes, 0)
-  bytes[size] = end
+  bytes[size] = terminator
   return bytes
 }
 
-function writeToken(into: Uint8Array, at: number, { hi, lo }: Token): void {
-  const view = new DataView(into.buffer, into.byteOffset + at)
+function writeToken(bytes: Uint8Array, offset: number, { hi, lo }: Token): void {
+  const view = new DataView(bytes.buffer, bytes.byteOffset + offset)
   // Flipping the sign bit makes the bytes sort like signed tokens.
   view.setInt32(0, hi ^ 0x80000000)
   view.setUint32(4, lo)

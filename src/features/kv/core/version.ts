@@ -11,7 +11,7 @@ import { Reader, Writer } from '../../../base/bytes.js'
 import { flag, struct, text, type Codec, type Infer } from '../../../base/codec.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { MAX_LOCK_NAME_BYTES } from '../../../cluster/locks/lock.js'
-import { hostId as hostIdOf } from '../../../cluster/record/fields.js'
+import { hostId as hostIdCodec } from '../../../cluster/record/fields.js'
 
 /** Encodes a number of up to 53 bits in 7 bytes that sort numerically. */
 const sortableUint53: Codec<number> = {
@@ -39,9 +39,9 @@ const timestampCodec: Codec<RowTimestamp> = {
   write: (out, { millis, counter, hostId }) => {
     out.u48(millis)
     out.u16(counter)
-    hostIdOf.write(out, hostId)
+    hostIdCodec.write(out, hostId)
   },
-  read: (from) => ({ millis: from.u48(), counter: from.u16(), hostId: hostIdOf.read(from) }),
+  read: (from) => ({ millis: from.u48(), counter: from.u16(), hostId: hostIdCodec.read(from) }),
 }
 
 /**
@@ -55,7 +55,7 @@ export interface Fence {
   readonly token: number
 }
 
-/** The lock that guards a version of a row. */
+/** The lock that guards a version of a row. The field names are public API. */
 export const RowGuard = struct({
   token: sortableUint53,
   /**
@@ -84,14 +84,15 @@ export const FenceToken = struct({
 })
 export type FenceToken = Infer<typeof FenceToken>
 
-/** One version of a row. */
+/** One version of a row. The field names are public API. */
 export interface Version {
+  /** When the version was written. */
   readonly stamp: RowTimestamp
   /** null for a tombstone. */
   readonly value: Uint8Array | null
   /** Absent if no lock has ever guarded the row. */
   readonly guard?: RowGuard
-  /** Set if a higher token has been presented than the one under which the version was written. */
+  /** The highest presented token, if it exceeds the one under which the version was written. */
   readonly bid?: FenceToken
 }
 
@@ -151,7 +152,7 @@ export function decodeRowVersion(bytes: Uint8Array): Version | undefined {
   const format = from.u8()
   const isGuarded = format === GUARDED_FORMAT
   const token = isGuarded ? sortableUint53.read(from) : 0
-  const own = isGuarded && flag.read(from)
+  const isOwnWrite = isGuarded && flag.read(from)
   const stamp = timestampCodec.read(from)
   const flags = from.u8()
   if (format !== PLAIN_FORMAT && !isGuarded) return undefined
@@ -161,7 +162,8 @@ export function decodeRowVersion(bytes: Uint8Array): Version | undefined {
     return { stamp, value: deleted ? null : bytes.subarray(VERSION_HEADER_BYTES) }
   }
   const lock = isGuarded ? from.text(MAX_LOCK_NAME_BYTES) : ''
-  const bid = (flags & FLAG_HAS_PRESENTED_TOKEN) === 0 ? undefined : FenceToken.read(from)
+  const presentedToken =
+    (flags & FLAG_HAS_PRESENTED_TOKEN) === 0 ? undefined : FenceToken.read(from)
   if (
     from.failed ||
     flags > (FLAG_DELETED | FLAG_HAS_PRESENTED_TOKEN | FLAG_RELEASED) ||
@@ -171,8 +173,10 @@ export function decodeRowVersion(bytes: Uint8Array): Version | undefined {
   return {
     stamp,
     value: deleted ? null : bytes.subarray(bytes.length - from.left),
-    ...(isGuarded && { guard: { lock, token, own, free: (flags & FLAG_RELEASED) !== 0 } }),
-    ...(bid && { bid }),
+    ...(isGuarded && {
+      guard: { lock, token, own: isOwnWrite, free: (flags & FLAG_RELEASED) !== 0 },
+    }),
+    ...(presentedToken && { bid: presentedToken }),
   }
 }
 

@@ -41,12 +41,12 @@ const LARGE_ROW_COUNT = 66
  * @param keyBytes the longest key that the engine must accept
  */
 export function engineContract(
-  make: ContractFixtureFactory<Engine>,
+  createFixture: ContractFixtureFactory<Engine>,
   seed = 1,
   keyBytes = MAX_STORAGE_KEY_BYTES,
 ): readonly ContractCase[] {
   const define = (name: string, body: Parameters<typeof defineCase<Engine>>[2]): ContractCase =>
-    defineCase(make, name, body)
+    defineCase(createFixture, name, body)
   return [
     define('returns what was written, and nothing else', testReadAfterWrite),
     define('preserves arbitrary bytes in keys and values', (engine) =>
@@ -179,8 +179,8 @@ async function testManyRows(engine: Engine): Promise<void> {
   const span = { from: toBytes('0250'), to: toBytes('2250') }
   expectSame(await count(span), 2000, 'the rows in a key range')
   await engine.drop(span)
-  const left = keys.filter((key) => key < '0250' || key >= '2250')
-  expectSame(await readKeys(engine, ALL_KEYS), left, 'the remaining keys')
+  const remaining = keys.filter((key) => key < '0250' || key >= '2250')
+  expectSame(await readKeys(engine, ALL_KEYS), remaining, 'the remaining keys')
   await engine.drop(ALL_KEYS)
   expectSame(await count(ALL_KEYS), 0, 'rows after all were dropped')
 }
@@ -303,10 +303,10 @@ async function testDropRange(engine: Engine): Promise<void> {
   await engine.write(numberedKeys(20).map((key) => put(key, key)))
   await engine.drop({ from: toBytes('05'), to: toBytes('15') })
   await engine.drop({ from: toBytes('18'), to: toBytes('17') })
-  const left = numberedKeys(20).filter((key) => key < '05' || key >= '15')
-  expectSame(await readKeys(engine, ALL_KEYS), left, 'the remaining rows')
+  const remaining = numberedKeys(20).filter((key) => key < '05' || key >= '15')
+  expectSame(await readKeys(engine, ALL_KEYS), remaining, 'the remaining rows')
   await engine.drop({ from: toBytes('17'), to: null })
-  const fewer = left.filter((key) => key < '17')
+  const fewer = remaining.filter((key) => key < '17')
   expectSame(await readKeys(engine, ALL_KEYS), fewer, 'the remaining rows after a second drop')
 }
 

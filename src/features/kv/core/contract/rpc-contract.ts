@@ -33,35 +33,49 @@ const SHORT_TIMEOUT = { timeout: 150 }
 const EMPTY = new Uint8Array()
 
 /** Returns the contract tests that every `Rpc` must pass. */
-export function rpcContract(make: ContractFixtureFactory<RpcPair>): readonly ContractCase[] {
+export function rpcContract(
+  createFixture: ContractFixtureFactory<RpcPair>,
+): readonly ContractCase[] {
   return [
     defineCase(
-      make,
+      createFixture,
       'matches each of many concurrent requests with its response',
       testConcurrentRequests,
     ),
     defineCase(
-      make,
+      createFixture,
       'carries the largest and the smallest request and response intact',
       testMessageSizes,
     ),
-    defineCase(make, 'rejects with the error message of the server', testServerError),
-    defineCase(make, 'reports an unreachable server and a timeout', testUnreachableAndTimeout),
-    defineCase(make, 'streams chunks in order, concurrently with requests', testConcurrentStreams),
-    defineCase(make, 'applies backpressure to the producer of a stream', testBackpressure),
+    defineCase(createFixture, 'rejects with the error message of the server', testServerError),
     defineCase(
-      make,
+      createFixture,
+      'reports an unreachable server and a timeout',
+      testUnreachableAndTimeout,
+    ),
+    defineCase(
+      createFixture,
+      'streams chunks in order, concurrently with requests',
+      testConcurrentStreams,
+    ),
+    defineCase(createFixture, 'applies backpressure to the producer of a stream', testBackpressure),
+    defineCase(
+      createFixture,
       'notifies the producer when the client abandons a stream',
       testAbandonedStream,
     ),
-    defineCase(make, 'fails a stream with the error message of its producer', testProducerError),
     defineCase(
-      make,
+      createFixture,
+      'fails a stream with the error message of its producer',
+      testProducerError,
+    ),
+    defineCase(
+      createFixture,
       'resumes a stream after its last chunk when the connection is lost',
       testStreamResumption,
     ),
-    defineCase(make, 'reconnects after a lost connection', testReconnect),
-    defineCase(make, 'fails pending calls when it is closed', testClose),
+    defineCase(createFixture, 'reconnects after a lost connection', testReconnect),
+    defineCase(createFixture, 'fails pending calls when it is closed', testClose),
   ]
 }
 
@@ -72,10 +86,10 @@ async function testConcurrentRequests({
 }: RpcPair): Promise<void> {
   server.serve(createFakeService({ answer: (method, body) => [...body, method.length] }))
   const numbers = Array.from({ length: 50 }, (_, i) => i)
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     numbers.map((i) => client.ask(serverAddress, 'four', Uint8Array.of(i), LONG_TIMEOUT)),
   )
-  const [found, expected] = [answers.map((answer) => [...answer]), numbers.map((i) => [i, 4])]
+  const [found, expected] = [responses.map((response) => [...response]), numbers.map((i) => [i, 4])]
   expectSame(found, expected, 'the responses')
 }
 
@@ -87,9 +101,9 @@ async function testMessageSizes({
   server.serve(createFakeService({ answer: (_, body) => body }))
   for (const size of [0, 1, 65_535, 65_536, MAX_RPC_PAYLOAD_BYTES]) {
     const body = Uint8Array.from({ length: size }, (_, i) => (i * 31) % 251)
-    const answer = await client.ask(serverAddress, 'echo', body.slice(), LONG_TIMEOUT)
-    expectThat(answer.length === size, `a response of ${size} bytes`)
-    expectThat(compareBytes(answer, body) === 0, 'the same bytes')
+    const response = await client.ask(serverAddress, 'echo', body.slice(), LONG_TIMEOUT)
+    expectThat(response.length === size, `a response of ${size} bytes`)
+    expectThat(compareBytes(response, body) === 0, 'the same bytes')
   }
 }
 
@@ -139,17 +153,17 @@ async function testConcurrentStreams({
   there: serverAddress,
 }: RpcPair): Promise<void> {
   server.serve(
-    createFakeService({ answer: (_, body) => body, pieces: createNumberedChunks(200, 1000) }),
+    createFakeService({ answer: (_, body) => body, chunks: createNumberedChunks(200, 1000) }),
   )
-  const [pieces, other, answer] = await Promise.all([
+  const [chunks, other, response] = await Promise.all([
     collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
     collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
     client.ask(serverAddress, 'echo', Uint8Array.of(7), LONG_TIMEOUT),
   ])
   const expected = Array.from({ length: 200 }, (_, i) => i)
-  expectSame(pieces, expected, 'the chunks')
+  expectSame(chunks, expected, 'the chunks')
   expectSame(other, expected, 'the chunks of a second stream')
-  expectSame([...answer], [7], 'a response during the stream')
+  expectSame([...response], [7], 'a response during the stream')
 }
 
 async function testBackpressure({
@@ -159,7 +173,7 @@ async function testBackpressure({
 }: RpcPair): Promise<void> {
   const size = STREAM_WINDOW_BYTES / 16
   let produced = 0
-  server.serve(createFakeService({ pieces: createNumberedChunks(200, size, () => produced++) }))
+  server.serve(createFakeService({ chunks: createNumberedChunks(200, size, () => produced++) }))
   let consumed = 0
   for await (const { bytes } of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
     expectThat(bytes.length === size, 'an intact chunk')
@@ -177,10 +191,10 @@ async function testAbandonedStream({
   answerer: server,
   there: serverAddress,
 }: RpcPair): Promise<void> {
-  let left: () => void = () => undefined
-  const notified = new Promise<boolean>((resolve) => (left = () => resolve(true)))
-  const pieces = createNumberedChunks(1e9, 1000, undefined, () => left())
-  server.serve({ ...createFakeService({ pieces }), answer: () => new Promise(() => undefined) })
+  let onAbandoned: () => void = () => undefined
+  const notified = new Promise<boolean>((resolve) => (onAbandoned = () => resolve(true)))
+  const chunks = createNumberedChunks(1e9, 1000, undefined, () => onAbandoned())
+  server.serve({ ...createFakeService({ chunks }), answer: () => new Promise(() => undefined) })
   for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
     if (readChunkNumber(chunk) === 3) break
   }
@@ -197,7 +211,7 @@ async function testProducerError({
 }: RpcPair): Promise<void> {
   server.serve(
     createFakeService({
-      pieces: async function* (from) {
+      chunks: async function* (from) {
         yield* createNumberedChunks(3, 10)(from)
         throw new Error('the rest is lost')
       },
@@ -223,12 +237,12 @@ async function testStreamResumption({
   // The stream must exceed what the server and the socket buffers (10 MB on Linux) can hold, so
   // that each break loses data.
   const count = 300
-  const pieces = createNumberedChunks(count, 50_000)
+  const chunks = createNumberedChunks(count, 50_000)
   server.serve(
     createFakeService({
-      pieces: (from) => {
+      chunks: (from) => {
         startPositions.push(from)
-        return pieces(from)
+        return chunks(from)
       },
     }),
   )
@@ -257,8 +271,8 @@ async function testReconnect({
   await client.ask(serverAddress, 'echo', EMPTY, LONG_TIMEOUT)
   cut()
   await hanging
-  const answer = await client.ask(serverAddress, 'echo', Uint8Array.of(1), LONG_TIMEOUT)
-  expectSame([...answer], [1], 'the response after a lost connection')
+  const response = await client.ask(serverAddress, 'echo', Uint8Array.of(1), LONG_TIMEOUT)
+  expectSame([...response], [1], 'the response after a lost connection')
 }
 
 async function testClose({
@@ -267,7 +281,7 @@ async function testClose({
   there: serverAddress,
 }: RpcPair): Promise<void> {
   server.serve({
-    ...createFakeService({ pieces: createNumberedChunks(5, 10) }),
+    ...createFakeService({ chunks: createNumberedChunks(5, 10) }),
     answer: () => new Promise(() => 0),
   })
   const hanging = expectRpcError(client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT), 'closed')
@@ -293,16 +307,16 @@ async function expectRpcError(
 
 interface FakeHandlers {
   readonly answer?: (method: string, body: Uint8Array) => ArrayLike<number>
-  readonly pieces?: (from: number) => AsyncIterable<StreamChunk>
+  readonly chunks?: (from: number) => AsyncIterable<StreamChunk>
 }
 
-function createFakeService({ answer, pieces }: FakeHandlers): Service {
+function createFakeService({ answer, chunks }: FakeHandlers): Service {
   return {
     answer: async (method, body) =>
       Uint8Array.from(await Promise.resolve(answer?.(method, body) ?? [])),
     stream: (_method, _body, from) => {
       const start = from.length === 0 ? 0 : decodeUint32(from)
-      return pieces?.(start) ?? createNumberedChunks(0, 0)(0)
+      return chunks?.(start) ?? createNumberedChunks(0, 0)(0)
     },
   }
 }
@@ -328,9 +342,9 @@ function createNumberedChunks(
   }
 }
 
-async function collectChunkNumbers(pieces: AsyncIterable<StreamChunk>): Promise<number[]> {
+async function collectChunkNumbers(chunks: AsyncIterable<StreamChunk>): Promise<number[]> {
   const numbers: number[] = []
-  for await (const chunk of pieces) numbers.push(readChunkNumber(chunk))
+  for await (const chunk of chunks) numbers.push(readChunkNumber(chunk))
   return numbers
 }
 

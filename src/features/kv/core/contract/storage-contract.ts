@@ -20,20 +20,24 @@ import { applyRandomStep, engineContract, randomSpan } from './engine-contract.j
  * @param seed the seed of the randomised cases
  */
 export function storageContract(
-  make: ContractFixtureFactory<Storage>,
+  createFixture: ContractFixtureFactory<Storage>,
   seed = 1,
 ): readonly ContractCase[] {
   return [
-    ...engineContract(make, seed),
-    defineCase(make, `computes the same digests as a sorted array (seed ${seed})`, (storage) =>
-      testDigests(storage, Random.from(seed)),
+    ...engineContract(createFixture, seed),
+    defineCase(
+      createFixture,
+      `computes the same digests as a sorted array (seed ${seed})`,
+      (storage) => testDigests(storage, Random.from(seed)),
     ),
-    defineCase(make, 'returns many values in one call, if it implements `getEach`', (storage) =>
-      testGetEach(storage, Random.from(seed)),
+    defineCase(
+      createFixture,
+      'returns many values in one call, if it implements `getEach`',
+      (storage) => testGetEach(storage, Random.from(seed)),
     ),
-    defineCase(make, 'accepts an empty key', testEmptyKey),
-    defineCase(make, 'scans in bounded batches, none of them empty', testBoundedBatches),
-    defineCase(make, 'rejects calls after it is closed', testRejectsAfterClose),
+    defineCase(createFixture, 'accepts an empty key', testEmptyKey),
+    defineCase(createFixture, 'scans in bounded batches, none of them empty', testBoundedBatches),
+    defineCase(createFixture, 'rejects calls after it is closed', testRejectsAfterClose),
   ]
 }
 

@@ -17,26 +17,33 @@ import {
  * Returns the contract tests that every `Wal` must pass.
  * @param seed the seed of the randomised case
  */
-export function walContract(make: ContractFixtureFactory<Wal>, seed = 1): readonly ContractCase[] {
+export function walContract(
+  createFixture: ContractFixtureFactory<Wal>,
+  seed = 1,
+): readonly ContractCase[] {
   return [
-    defineCase(make, 'numbers records from 0 and returns them in order', testPositions),
-    defineCase(make, 'applies appends in call order', testAppendOrder),
+    defineCase(createFixture, 'numbers records from 0 and returns them in order', testPositions),
+    defineCase(createFixture, 'applies appends in call order', testAppendOrder),
     defineCase(
-      make,
+      createFixture,
       'accepts an empty record, the largest record and an empty append',
       testRecordSizes,
     ),
-    defineCase(make, 'discards trimmed records, and never trims past its end', testTrim),
+    defineCase(createFixture, 'discards trimmed records, and never trims past its end', testTrim),
     defineCase(
-      make,
+      createFixture,
       'reads only the records that were durable when the read started',
       testReadDuringAppend,
     ),
-    defineCase(make, 'rejects calls after it is closed', testRejectsAfterClose),
-    defineCase(make, 'never reuses a position after it is reopened', async (wal, { reopen }) => {
-      if (reopen !== undefined) await testReopen(wal, reopen)
-    }),
-    defineCase(make, `behaves like an array (seed ${seed})`, (wal, { reopen }) =>
+    defineCase(createFixture, 'rejects calls after it is closed', testRejectsAfterClose),
+    defineCase(
+      createFixture,
+      'never reuses a position after it is reopened',
+      async (wal, { reopen }) => {
+        if (reopen !== undefined) await testReopen(wal, reopen)
+      },
+    ),
+    defineCase(createFixture, `behaves like an array (seed ${seed})`, (wal, { reopen }) =>
       testAgainstOracle(wal, reopen, Random.from(seed)),
     ),
   ]

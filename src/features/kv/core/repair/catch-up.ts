@@ -1,5 +1,5 @@
 /**
- * Publishes whether this replica is up to date. Coordinators contact replicas that are behind last.
+ * Publishes whether this replica has caught up. Coordinators contact replicas that are behind last.
  *
  * After a start, the node is behind until every live member confirms that it has no hints for it. A
  * member that comes up is polled too, because it may have considered this node down. A member is
@@ -12,7 +12,7 @@
  */
 import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../../../base/codec.js'
 import type { Millis } from '../../../../base/machine.js'
-import type { NodeSight } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
 import {
   RpcError,
   UNKNOWN_SERVICE_CODE,
@@ -20,7 +20,7 @@ import {
   type Rpc,
   type Service,
 } from '../../../../base/rpc.js'
-import { hostId as hostIdOf } from '../../../../cluster/record/fields.js'
+import { hostId as hostIdCodec } from '../../../../cluster/record/fields.js'
 import {
   encodeCaughtUpGeneration,
   CAUGHT_UP_METADATA_KEY,
@@ -49,10 +49,17 @@ const MAX_CONCURRENT_POLLS = 16
 export interface CatchUpDeps {
   readonly rpc: Pick<Rpc, 'ask'>
   readonly hints: Hints
-  readonly proving: Pick<RepairControl, 'proofs'>
-  readonly sight: Pick<
-    NodeSight,
-    'self' | 'record' | 'trusted' | 'isPresent' | 'addressOf' | 'keepsRows' | 'time' | 'said'
+  readonly repairer: Pick<RepairControl, 'progress'>
+  readonly cluster: Pick<
+    ClusterView,
+    | 'self'
+    | 'record'
+    | 'trusted'
+    | 'isPresent'
+    | 'addressOf'
+    | 'storesRows'
+    | 'time'
+    | 'getMetadata'
   >
   readonly time: WorkerClock
   /**
@@ -60,7 +67,7 @@ export interface CatchUpDeps {
    * milliseconds.
    */
   readonly staleRepairTarget?: Millis | undefined
-  readonly command: (command: NodeCommand) => void
+  readonly sendCommand: (command: NodeCommand) => void
   /** Starts replaying this node's hints to other nodes. */
   readonly startHintReplay: () => void
   /** Called when this node knows of no more writes that a replica has missed. */
@@ -77,8 +84,9 @@ export class CatchUp implements Pick<Service, 'answer'> {
    */
   private readonly confirmedNoHints = new Map<HostId, boolean>()
   private generation = 0
-  private health = 0
-  private isCurrent = false
+  /** Lifeguard's local health score; higher is worse. */
+  private localHealthScore = 0
+  private isCaughtUp = false
   private isPolling = false
   private readonly time: WorkerClock
   private readonly startedAt: Millis
@@ -86,14 +94,13 @@ export class CatchUp implements Pick<Service, 'answer'> {
    * Set if the disk was found to be stale: the time that repair must reach, in epoch milliseconds.
    */
   private staleRepairTarget: Millis | undefined
-  /** Whether the disk has lost rows that have not been restored yet. */
-  hasLostRows = false
+  private areRowsLost = false
 
-  constructor(parts: CatchUpDeps) {
-    this.deps = parts
-    this.time = parts.time
+  constructor(deps: CatchUpDeps) {
+    this.deps = deps
+    this.time = deps.time
     this.startedAt = this.time.now()
-    this.staleRepairTarget = parts.staleRepairTarget
+    this.staleRepairTarget = deps.staleRepairTarget
   }
 
   handleEvent(event: NodeEvent): void {
@@ -101,14 +108,14 @@ export class CatchUp implements Pick<Service, 'answer'> {
       case 'gossip.started':
       case 'self.reborn':
         this.generation = event.self.generation
-        this.isCurrent = false
+        this.isCaughtUp = false
         this.confirmedNoHints.clear()
         break
       case 'health.changed': {
         // While this node was unhealthy, other nodes may have considered it down and stored hints
         // for it.
-        const isWorse = event.score > this.health
-        this.health = event.score
+        const isWorse = event.score > this.localHealthScore
+        this.localHealthScore = event.score
         if (!isWorse) return
         this.confirmedNoHints.clear()
         break
@@ -129,7 +136,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
       default:
         return
     }
-    if (!this.isPolling && this.generation > 0) void this.pollUntilCurrent()
+    if (!this.isPolling && this.generation > 0) void this.pollUntilCaughtUp()
   }
 
   /**
@@ -139,17 +146,22 @@ export class CatchUp implements Pick<Service, 'answer'> {
    */
   markStale(): Millis | undefined {
     if (this.staleRepairTarget !== undefined) return undefined
-    this.staleRepairTarget = this.deps.sight.time(this.startedAt) - REPAIR_LAG_MS
-    this.publishFreshness(false)
-    if (!this.isPolling) void this.pollUntilCurrent()
+    this.staleRepairTarget = this.deps.cluster.time(this.startedAt) - REPAIR_LAG_MS
+    this.publishCaughtUp(false)
+    if (!this.isPolling) void this.pollUntilCaughtUp()
     return this.staleRepairTarget
+  }
+
+  /** Whether the disk has lost rows that have not been restored yet. */
+  get hasLostRows(): boolean {
+    return this.areRowsLost
   }
 
   /** Records that the disk has lost rows, or that they have been restored. */
   setRowsLost(hasLost: boolean): void {
-    this.hasLostRows = hasLost
-    if (hasLost) this.publishFreshness(false)
-    if (!this.isPolling && this.generation > 0) void this.pollUntilCurrent()
+    this.areRowsLost = hasLost
+    if (hasLost) this.publishCaughtUp(false)
+    if (!this.isPolling && this.generation > 0) void this.pollUntilCaughtUp()
   }
 
   /** Responds with whether this node has hints for the requester. */
@@ -163,18 +175,18 @@ export class CatchUp implements Pick<Service, 'answer'> {
   /** Starts polling if this node has hints for itself. */
   pollIfMissingOwnWrites(): void {
     if (!this.isPolling && this.generation > 0 && this.isMissingOwnWrites)
-      void this.pollUntilCurrent()
+      void this.pollUntilCaughtUp()
   }
 
   private async checkPendingHints({
     hostId,
-    provedTo,
+    repairedUpTo,
   }: Infer<typeof CatchUpRequest>): Promise<boolean> {
     const { hints, startHintReplay, onCaughtUp } = this.deps
-    await hints.markRepaired(hostId, provedTo)
+    await hints.markRepaired(hostId, repairedUpTo)
     startHintReplay()
-    const { count, more } = hints.getPending(hostId)
-    const hasPending = count > 0 || more > 0
+    const { count, lastUnhintedMissAt } = hints.getPending(hostId)
+    const hasPending = count > 0 || lastUnhintedMissAt > 0
     if (!hasPending) onCaughtUp(hostId)
     return hasPending
   }
@@ -183,17 +195,17 @@ export class CatchUp implements Pick<Service, 'answer'> {
     this.shutdown.stop()
   }
 
-  private async pollUntilCurrent(): Promise<void> {
+  private async pollUntilCaughtUp(): Promise<void> {
     this.isPolling = true
     for (
       let unconfirmed = this.unconfirmedMembers;
       !this.shutdown.isStopped;
       unconfirmed = this.unconfirmedMembers
     ) {
-      const { sight } = this.deps
+      const { cluster } = this.deps
       // This node becomes `trusted` only after it has heard from a quorum of voters. Before that,
       // it does not know which members are up.
-      const isKnown = sight.record !== undefined && sight.trusted
+      const isKnown = cluster.record !== undefined && cluster.trusted
       if (isKnown && unconfirmed.length === 0 && !this.needsFullRepair) break
       const hasHints: (boolean | undefined)[] = []
       for (let from = 0; from < unconfirmed.length; from += MAX_CONCURRENT_POLLS)
@@ -206,22 +218,22 @@ export class CatchUp implements Pick<Service, 'answer'> {
         if (hasHints[i] === false && this.confirmedNoHints.has(hostId))
           this.confirmedNoHints.set(hostId, true)
       })
-      if (hasHints.includes(true)) this.publishFreshness(false)
+      if (hasHints.includes(true)) this.publishCaughtUp(false)
       if (!isKnown || this.unconfirmedMembers.length > 0 || this.needsFullRepair)
         await this.time.sleep(POLL_INTERVAL_MS, this.shutdown)
     }
     this.isPolling = false
-    if (!this.shutdown.isStopped) this.publishFreshness(true)
+    if (!this.shutdown.isStopped) this.publishCaughtUp(true)
   }
 
   /** Live members that store rows and have not confirmed that they have no hints for this node. */
   private get unconfirmedMembers(): readonly HostId[] {
-    const { sight } = this.deps
-    const others = (sight.record?.members ?? [])
+    const { cluster } = this.deps
+    const others = (cluster.record?.members ?? [])
       .map(({ hostId }) => hostId)
-      .filter((hostId) => hostId !== sight.self && this.confirmedNoHints.get(hostId) !== true)
-      .filter((hostId) => sight.isPresent(hostId) && sight.keepsRows(hostId))
-    return this.isMissingOwnWrites ? [...others, sight.self] : others
+      .filter((hostId) => hostId !== cluster.self && this.confirmedNoHints.get(hostId) !== true)
+      .filter((hostId) => cluster.isPresent(hostId) && cluster.storesRows(hostId))
+    return this.isMissingOwnWrites ? [...others, cluster.self] : others
   }
 
   /**
@@ -229,11 +241,11 @@ export class CatchUp implements Pick<Service, 'answer'> {
    * hints. Only polling that member clears the report.
    */
   private reportsUnhintedMisses(member: HostId): boolean {
-    const { sight } = this.deps
+    const { cluster } = this.deps
     const { hints } = decodeRepairMetadata(
-      sight.said(REPAIR_METADATA_KEY).get(member) ?? new Uint8Array(),
+      cluster.getMetadata(REPAIR_METADATA_KEY).get(member) ?? new Uint8Array(),
     )
-    return hints.some(({ hostId, more }) => hostId === sight.self && more > 0)
+    return hints.some(({ hostId, more }) => hostId === cluster.self && more > 0)
   }
 
   /**
@@ -241,20 +253,20 @@ export class CatchUp implements Pick<Service, 'answer'> {
    * full.
    */
   private get isMissingOwnWrites(): boolean {
-    const { hints, sight } = this.deps
-    const { count, more } = hints.getPending(sight.self)
-    return count > 0 || more > 0
+    const { hints, cluster } = this.deps
+    const { count, lastUnhintedMissAt } = hints.getPending(cluster.self)
+    return count > 0 || lastUnhintedMissAt > 0
   }
 
   /** Returns whether a member has hints for this node, or undefined if it does not respond. */
   private async pollMember(hostId: HostId): Promise<boolean | undefined> {
-    const { rpc, sight } = this.deps
-    if (hostId === sight.self)
-      return this.checkPendingHints({ hostId, provedTo: this.repairedUpTo })
-    const address = sight.addressOf(hostId)
+    const { rpc, cluster } = this.deps
+    if (hostId === cluster.self)
+      return this.checkPendingHints({ hostId, repairedUpTo: this.repairedUpTo })
+    const address = cluster.addressOf(hostId)
     if (address === undefined) return undefined
     this.confirmedNoHints.set(hostId, false)
-    const request = { hostId: sight.self, provedTo: this.repairedUpTo }
+    const request = { hostId: cluster.self, repairedUpTo: this.repairedUpTo }
     return rpc
       .ask(address, PENDING_HINTS_METHOD, encodeToBytes(CatchUpRequest, request, 32), CALL_OPTIONS)
       .then(
@@ -268,34 +280,34 @@ export class CatchUp implements Pick<Service, 'answer'> {
   /** Whether the disk is stale or has lost rows, and has not been fully repaired yet. */
   private get needsFullRepair(): boolean {
     return (
-      this.hasLostRows ||
+      this.areRowsLost ||
       (this.staleRepairTarget !== undefined && this.repairedUpTo < this.staleRepairTarget)
     )
   }
 
   /** This node has all rows written before this time. */
   get repairedUpTo(): Millis {
-    const { proving, sight, time } = this.deps
-    const { proofs } = proving
-    if (proofs.length > 0) return Math.min(...proofs.map(({ upTo }) => upTo ?? 0))
+    const { repairer, cluster, time } = this.deps
+    const { progress } = repairer
+    if (progress.length > 0) return Math.min(...progress.map(({ upTo }) => upTo ?? 0))
     // A node that owns no range, and is not about to get one, lacks nothing. No repair round would
     // ever confirm that.
-    const { record, self } = sight
+    const { record, self } = cluster
     const ownsNothing =
       record?.moves.length === 0 && computeRepairSegments(record, self, 1).length === 0
-    return ownsNothing ? Math.floor(sight.time(time.now())) : 0
+    return ownsNothing ? Math.floor(cluster.time(time.now())) : 0
   }
 
-  private publishFreshness(isCurrent: boolean): void {
-    if (isCurrent === this.isCurrent) return
-    this.isCurrent = isCurrent
-    const value = isCurrent ? encodeCaughtUpGeneration(this.generation) : null
-    this.deps.command({ kind: 'publish', key: CAUGHT_UP_METADATA_KEY, value })
+  private publishCaughtUp(isCaughtUp: boolean): void {
+    if (isCaughtUp === this.isCaughtUp) return
+    this.isCaughtUp = isCaughtUp
+    const value = isCaughtUp ? encodeCaughtUpGeneration(this.generation) : null
+    this.deps.sendCommand({ kind: 'publish', key: CAUGHT_UP_METADATA_KEY, value })
   }
 }
 
 /** Identifies the node that polls for its hints, and the time up to which it has been repaired. */
-const CatchUpRequest = struct({ hostId: hostIdOf, provedTo: varint })
+const CatchUpRequest = struct({ hostId: hostIdCodec, repairedUpTo: varint })
 
 /** Returns undefined if the request is malformed. */
 export function decodeCatchUpRequest(body: Uint8Array): Infer<typeof CatchUpRequest> | undefined {

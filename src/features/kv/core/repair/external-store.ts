@@ -8,7 +8,7 @@ import {
   CAUGHT_UP_METADATA_KEY,
   encodeCaughtUpGeneration,
 } from '../../../../cluster/reports/caught-up-metadata.js'
-import { NodeSight } from '../cluster-view.js'
+import { ClusterView } from '../cluster-view.js'
 import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
 import {
   CLEANED_METADATA_KEY,
@@ -19,7 +19,7 @@ import type { RepairSegment } from './segment.js'
 import { StoreReplica, type StoreReplicaDeps } from './store-replica.js'
 
 /** A cluster view in which a node counts as down while its external store is not connected. */
-export class ExternalStoreView extends NodeSight {
+export class ExternalStoreView extends ClusterView {
   /**
    * The session ID of each connected store, by node (see `EXTERNAL_STORE_METADATA_KEY`); bounded by
    * the members.
@@ -35,9 +35,9 @@ export class ExternalStoreView extends NodeSight {
   }
 }
 
-interface ExternalStoreDeps extends Pick<StoreReplicaDeps, 'wall' | 'after'> {
-  readonly sight: ExternalStoreView
-  readonly command: (command: NodeCommand) => void
+interface ExternalStoreDeps extends Pick<StoreReplicaDeps, 'wallTime' | 'after'> {
+  readonly cluster: ExternalStoreView
+  readonly sendCommand: (command: NodeCommand) => void
   /** Returns all ranges that this node owns, divided into repair segments. */
   readonly segments: () => readonly RepairSegment[]
   /** Called when a node's store has reconnected and may be missing writes. */
@@ -48,14 +48,14 @@ export class ExternalStore {
   readonly replica: StoreReplica
   private readonly deps: ExternalStoreDeps
   private generation = 0
-  private isCurrent = false
+  private isCaughtUp = false
 
-  constructor(parts: ExternalStoreDeps) {
-    this.deps = parts
+  constructor(deps: ExternalStoreDeps) {
+    this.deps = deps
     this.replica = new StoreReplica({
-      ...parts,
+      ...deps,
       onSessionChange: (sessionId) => this.handleSessionChange(sessionId),
-      onCompared: () => this.publishIfCurrent(),
+      onCompared: () => this.publishIfCaughtUp(),
       onCleaned: (epoch) => this.publish(CLEANED_METADATA_KEY, encodeNumberMetadata(epoch)),
     })
   }
@@ -65,7 +65,7 @@ export class ExternalStore {
       case 'gossip.started':
       case 'self.reborn':
         this.generation = event.self.generation
-        this.isCurrent = false
+        this.isCaughtUp = false
         break
       case 'member.up':
       case 'member.down':
@@ -82,7 +82,7 @@ export class ExternalStore {
    * The store has reconnected or disconnected, so withdraw the metadata of its previous session.
    */
   private handleSessionChange(sessionId: number): void {
-    this.isCurrent = false
+    this.isCaughtUp = false
     for (const key of [CLEANED_METADATA_KEY, CAUGHT_UP_METADATA_KEY]) this.publish(key, null)
     this.publish(
       EXTERNAL_STORE_METADATA_KEY,
@@ -92,27 +92,27 @@ export class ExternalStore {
   }
 
   private refreshSessions(): void {
-    const { sight, onReconnected } = this.deps
-    const before = sight.sessionIds
-    sight.sessionIds = new Map(
-      [...sight.said(EXTERNAL_STORE_METADATA_KEY)].map(([hostId, value]) => [
+    const { cluster, onReconnected } = this.deps
+    const before = cluster.sessionIds
+    cluster.sessionIds = new Map(
+      [...cluster.getMetadata(EXTERNAL_STORE_METADATA_KEY)].map(([hostId, value]) => [
         hostId,
         decodeNumberMetadata(value),
       ]),
     )
-    for (const [hostId, sessionId] of sight.sessionIds)
+    for (const [hostId, sessionId] of cluster.sessionIds)
       if (sessionId !== before.get(hostId)) onReconnected(hostId)
   }
 
-  private publishIfCurrent(): void {
+  private publishIfCaughtUp(): void {
     const segments = this.deps.segments()
-    if (this.isCurrent || segments.length === 0 || !this.replica.isCurrent(segments)) return
-    this.isCurrent = true
+    if (this.isCaughtUp || segments.length === 0 || !this.replica.isCaughtUp(segments)) return
+    this.isCaughtUp = true
     this.publish(CAUGHT_UP_METADATA_KEY, encodeCaughtUpGeneration(this.generation))
   }
 
   private publish(key: string, value: Uint8Array | null): void {
-    this.deps.command({ kind: 'publish', key, value })
+    this.deps.sendCommand({ kind: 'publish', key, value })
   }
 }
 

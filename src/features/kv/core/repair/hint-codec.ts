@@ -10,7 +10,7 @@ import { Writer } from '../../../../base/bytes.js'
 import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../../../base/codec.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { Entry, Span } from '../../../../base/storage.js'
-import { hostId as hostIdOf } from '../../../../cluster/record/fields.js'
+import { hostId as hostIdCodec } from '../../../../cluster/record/fields.js'
 
 /**
  * A hint's key is `!h`, the replica's host ID, and then either the row's storage key or
@@ -39,7 +39,7 @@ const TotalsCodec = struct({
    * When the replica last missed a write for which no hint could be stored, in epoch milliseconds;
    * 0 if never.
    */
-  more: varint,
+  lastUnhintedMissAt: varint,
 })
 
 /** The totals of the hints for one replica. */
@@ -85,16 +85,16 @@ export function getHintSpan(hostId: HostId): Span {
 
 export const HINT_TOTALS_SPAN: Span = { from: TOTALS_PREFIX, to: Uint8Array.of(0x21, 0x6a) }
 
-export function encodeHintTotals({ hostId, count, bytes, more }: HintTotals): Entry {
+export function encodeHintTotals({ hostId, count, bytes, lastUnhintedMissAt }: HintTotals): Entry {
   return {
     key: buildKey(TOTALS_PREFIX, hostId),
-    value: encodeToBytes(TotalsCodec, { count, bytes, more }, MAX_TOTALS_BYTES),
+    value: encodeToBytes(TotalsCodec, { count, bytes, lastUnhintedMissAt }, MAX_TOTALS_BYTES),
   }
 }
 
 /** Returns the host ID in the key of a totals entry, or undefined if it is malformed. */
 export function decodeHintTotalsHost(key: Uint8Array): HostId | undefined {
-  return decodePrefix(hostIdOf, key.subarray(TOTALS_PREFIX.length))
+  return decodePrefix(hostIdCodec, key.subarray(TOTALS_PREFIX.length))
 }
 
 /** Returns undefined if the entry is malformed. */
@@ -109,7 +109,7 @@ const EMPTY = new Uint8Array()
 function buildKey(prefix: Uint8Array, hostId: HostId, ...rest: readonly Uint8Array[]): Uint8Array {
   const out = new Writer(rest.reduce((sum, { length }) => sum + length, HINT_KEY_HEADER_BYTES))
   out.raw(prefix)
-  hostIdOf.write(out, hostId)
+  hostIdCodec.write(out, hostId)
   for (const part of rest) out.raw(part)
   return out.take()
 }

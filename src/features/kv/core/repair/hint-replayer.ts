@@ -3,7 +3,7 @@
  * rate-limited to leave capacity for clients. A row that cannot be delivered, because another
  * replica of its range is still down, is retried later and does not block the rows after it.
  */
-import type { NodeSight } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
 import { findRingMember } from '../../../../cluster/record/record.js'
 import type { Hints } from './hints.js'
 import type { HostId } from '../../../../gossip/identity.js'
@@ -12,8 +12,8 @@ import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
 
 export interface HintReplayerDeps {
   readonly hints: Hints
-  readonly sight: Pick<NodeSight, 'isPresent' | 'record'>
-  readonly pace: Pick<AdaptiveRateLimiter, 'acquire'>
+  readonly cluster: Pick<ClusterView, 'isPresent' | 'record'>
+  readonly rateLimiter: Pick<AdaptiveRateLimiter, 'acquire'>
   readonly time: WorkerClock
   /**
    * Delivers a row to a replica.
@@ -57,9 +57,9 @@ export class HintReplayer {
   /** Interrupts the current pauses. */
   private pauseInterrupt = new StopSignal()
 
-  constructor(parts: HintReplayerDeps) {
-    this.deps = parts
-    parts.hints.onWritten = () => this.startPendingReplays()
+  constructor(deps: HintReplayerDeps) {
+    this.deps = deps
+    deps.hints.onWritten = () => this.startPendingReplays()
   }
 
   /**
@@ -67,13 +67,13 @@ export class HintReplayer {
    * hints are stored.
    */
   startPendingReplays(): void {
-    const { hints, sight } = this.deps
-    const { record } = sight
+    const { hints, cluster } = this.deps
+    const { record } = cluster
     if (record === undefined || this.shutdown.isStopped) return
     this.deps.onHintsChecked?.()
     for (const { hostId } of hints.all)
       if (findRingMember(record, hostId) === undefined) void hints.forget(hostId)
-      else if (sight.isPresent(hostId) && !this.running.has(hostId)) {
+      else if (cluster.isPresent(hostId) && !this.running.has(hostId)) {
         this.running.add(hostId)
         void this.replay(hostId).finally(() => this.running.delete(hostId))
       }
@@ -92,10 +92,10 @@ export class HintReplayer {
   }
 
   private async replay(hostId: HostId): Promise<void> {
-    const { hints, sight, onCaughtUp, time } = this.deps
+    const { hints, cluster, onCaughtUp, time } = this.deps
     let pause = INITIAL_PAUSE_MS
     let { pauseInterrupt } = this
-    while (hints.getPending(hostId).count > 0 && sight.isPresent(hostId)) {
+    while (hints.getPending(hostId).count > 0 && cluster.isPresent(hostId)) {
       await time.sleep(pause, pauseInterrupt)
       if (this.shutdown.isStopped) return
       // Captured before the pass, so that an event during the pass cancels the following pause.
@@ -106,8 +106,8 @@ export class HintReplayer {
       pause =
         delivered > 0 ? INITIAL_PAUSE_MS : Math.max(Math.min(2 * pause, MAX_PAUSE_MS), backoffMs)
     }
-    const { count, more } = hints.getPending(hostId)
-    if (count === 0 && more === 0 && !this.shutdown.isStopped) onCaughtUp(hostId)
+    const { count, lastUnhintedMissAt } = hints.getPending(hostId)
+    if (count === 0 && lastUnhintedMissAt === 0 && !this.shutdown.isStopped) onCaughtUp(hostId)
   }
 
   /**
@@ -115,10 +115,10 @@ export class HintReplayer {
    * @returns the number of rows delivered
    */
   private async runPass(hostId: HostId): Promise<number> {
-    const { hints, sight } = this.deps
+    const { hints, cluster } = this.deps
     let count = 0
     let keys = await hints.readBatch(hostId)
-    while (keys.length > 0 && sight.isPresent(hostId) && !this.shutdown.isStopped) {
+    while (keys.length > 0 && cluster.isPresent(hostId) && !this.shutdown.isStopped) {
       const delivered = await this.deliverRows(hostId, keys)
       await hints.markDelivered(hostId, delivered)
       count += delivered.length
@@ -132,12 +132,18 @@ export class HintReplayer {
    * @returns the keys of the rows that it now has
    */
   private async deliverRows(hostId: HostId, keys: readonly Uint8Array[]): Promise<Uint8Array[]> {
-    const { pace, deliverRow, sight } = this.deps
+    const { rateLimiter, deliverRow, cluster } = this.deps
     const delivered: Uint8Array[] = []
-    for (let from = 0; from < keys.length && sight.isPresent(hostId); from += MAX_CONCURRENT_ROWS) {
+    for (
+      let from = 0;
+      from < keys.length && cluster.isPresent(hostId);
+      from += MAX_CONCURRENT_ROWS
+    ) {
       if (this.shutdown.isStopped) break
       const batch = keys.slice(from, from + MAX_CONCURRENT_ROWS)
-      await pace.acquire(batch.reduce((sum, key) => sum + key.length + ESTIMATED_VALUE_BYTES, 0))
+      await rateLimiter.acquire(
+        batch.reduce((sum, key) => sum + key.length + ESTIMATED_VALUE_BYTES, 0),
+      )
       const succeeded = await Promise.all(batch.map((key) => deliverRow(hostId, key)))
       delivered.push(...batch.filter((_, i) => succeeded[i]))
       this.deliveredRows += succeeded.filter(Boolean).length

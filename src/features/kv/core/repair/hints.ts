@@ -131,7 +131,7 @@ export class Hints {
       bytes += countKeyBytes(keys.map((hint) => decodeHintedRowKey(hint) ?? EMPTY))
       rest = spanAfter(rest, at(keys, keys.length - 1).key)
     }
-    return { hostId, count, bytes, more: this.options.time() }
+    return { hostId, count, bytes, lastUnhintedMissAt: this.options.time() }
   }
 
   /** The totals of the flushed hints, sorted by host ID. */
@@ -140,11 +140,14 @@ export class Hints {
   }
 
   /** Returns a replica's totals, including hints not yet flushed. */
-  getPending(hostId: HostId): Pick<HintTotals, 'count' | 'more'> {
-    const { count, more } = this.getTotals(hostId)
-    const fresh = [...this.buffered.values()].filter((hint) => hint.hostId === hostId)
+  getPending(hostId: HostId): Pick<HintTotals, 'count' | 'lastUnhintedMissAt'> {
+    const { count, lastUnhintedMissAt } = this.getTotals(hostId)
+    const newHints = [...this.buffered.values()].filter((hint) => hint.hostId === hostId)
     const hasOverflowed = this.overflows.has(hostId)
-    return { count: count + fresh.length, more: hasOverflowed ? this.options.time() : more }
+    return {
+      count: count + newHints.length,
+      lastUnhintedMissAt: hasOverflowed ? this.options.time() : lastUnhintedMissAt,
+    }
   }
 
   get isFlushed(): boolean {
@@ -184,16 +187,16 @@ export class Hints {
     const all = getHintSpan(hostId)
     let rest = after === undefined ? all : spanAfter(all, this.toEntry({ hostId, key: after }).key)
     for (;;) {
-      const found = await this.readFirstHints(rest)
+      const stored = await this.readFirstHints(rest)
       const replaying = new Map<string, Uint8Array>()
-      const keys = found.flatMap((hint) => {
+      const keys = stored.flatMap((hint) => {
         const key = decodeHintedRowKey(hint)
         if (key === undefined) return []
         replaying.set(toHintId({ hostId, key }), hint.key)
         return [key]
       })
       this.replaying.set(hostId, replaying)
-      const [first] = found
+      const [first] = stored
       const isMiscounted = rest === all && first === undefined && this.getTotals(hostId).count > 0
       if (isMiscounted) await this.enqueue(() => this.correctTotals(hostId))
       if (keys.length > 0 || first === undefined) return keys
@@ -207,17 +210,21 @@ export class Hints {
    * hints but kept later totals.
    */
   private async correctTotals(hostId: HostId): Promise<void> {
-    const found = await this.countStoredHints(hostId)
+    const stored = await this.countStoredHints(hostId)
     const { count, bytes } = this.getTotals(hostId)
-    if (found.count !== count || found.bytes > bytes) await this.commit([found], [])
+    if (stored.count !== count || stored.bytes > bytes) await this.commit([stored], [])
   }
 
   /** Deletes a hint whose row key is unreadable, and records an unhinted miss instead. */
   private dropCorruptHint(hostId: HostId, key: Uint8Array): Promise<void> {
     return this.enqueue(() => {
       const totals = this.getTotals(hostId)
-      const left = { ...totals, count: Math.max(0, totals.count - 1), more: this.options.time() }
-      return this.commit([left], [{ key, value: null }])
+      const updated = {
+        ...totals,
+        count: Math.max(0, totals.count - 1),
+        lastUnhintedMissAt: this.options.time(),
+      }
+      return this.commit([updated], [{ key, value: null }])
     })
   }
 
@@ -238,12 +245,12 @@ export class Hints {
       const existing = this.getTotals(hostId)
       if (existing.count < deliveredKeys.length || existing.bytes < countKeyBytes(deliveredKeys))
         await this.correctTotals(hostId)
-      const { count, bytes, more } = this.getTotals(hostId)
-      const left = {
+      const { count, bytes, lastUnhintedMissAt } = this.getTotals(hostId)
+      const updated = {
         count: count - deliveredKeys.length,
         bytes: bytes - countKeyBytes(deliveredKeys),
       }
-      await this.commit([{ hostId, more, ...left }], changes)
+      await this.commit([{ hostId, lastUnhintedMissAt, ...updated }], changes)
     })
   }
 
@@ -261,10 +268,11 @@ export class Hints {
       const now = this.options.time()
       // A clock far in the future may have recorded a time that no repair round reaches. The miss
       // really happened before now.
-      const isWrong = isTooFarAhead({ millis: totals.more, counter: 0 }, now)
-      const more = isWrong ? now : totals.more
-      const left = more <= upTo ? 0 : more
-      if (left !== totals.more) await this.commit([{ ...totals, more: left }], [])
+      const isWrong = isTooFarAhead({ millis: totals.lastUnhintedMissAt, counter: 0 }, now)
+      const missedAt = isWrong ? now : totals.lastUnhintedMissAt
+      const updated = missedAt <= upTo ? 0 : missedAt
+      if (updated !== totals.lastUnhintedMissAt)
+        await this.commit([{ ...totals, lastUnhintedMissAt: updated }], [])
     })
   }
 
@@ -307,9 +315,9 @@ export class Hints {
     // recount.
     await this.storage.write([NO_OP_CHANGE])
     for (const hostId of this.needsRecount) {
-      const found = await this.countStoredHints(hostId).catch(() => undefined)
-      if (found === undefined) continue
-      this.cacheTotals({ ...found, more: this.getTotals(hostId).more })
+      const stored = await this.countStoredHints(hostId).catch(() => undefined)
+      if (stored === undefined) continue
+      this.cacheTotals({ ...stored, lastUnhintedMissAt: this.getTotals(hostId).lastUnhintedMissAt })
       this.needsRecount.delete(hostId)
     }
   }
@@ -334,19 +342,21 @@ export class Hints {
   private async flush(): Promise<void> {
     const { time, maxBytes = MAX_HINT_BYTES_PER_REPLICA } = this.options
     const hints = [...this.buffered.values()]
-    const fresh = await this.filterNew(hints)
+    const newHints = await this.filterNew(hints)
     const allTotals = new Map(hints.map(({ hostId }) => [hostId, this.getTotals(hostId)]))
     for (const hostId of this.overflows)
-      allTotals.set(hostId, { ...this.getTotals(hostId), more: time() })
+      allTotals.set(hostId, { ...this.getTotals(hostId), lastUnhintedMissAt: time() })
     this.overflows.clear()
     const changes: Change[] = []
-    for (const { hostId, key } of fresh) {
+    for (const { hostId, key } of newHints) {
       const totals = allTotals.get(hostId) ?? this.getTotals(hostId)
       const bytes = totals.bytes + key.length
       const isFull = bytes > maxBytes
       allTotals.set(
         hostId,
-        isFull ? { ...totals, more: time() } : { ...totals, bytes, count: totals.count + 1 },
+        isFull
+          ? { ...totals, lastUnhintedMissAt: time() }
+          : { ...totals, bytes, count: totals.count + 1 },
       )
       if (!isFull) changes.push(this.toEntry({ hostId, key }))
     }
@@ -360,13 +370,13 @@ export class Hints {
 
   /** Returns the hints that are not in the store yet. */
   private async filterNew(hints: readonly Hint[]): Promise<Hint[]> {
-    const fresh: Hint[] = []
+    const newHints: Hint[] = []
     for (let from = 0; from < hints.length; from += MAX_CONCURRENT_LOOKUPS) {
       const batch = hints.slice(from, from + MAX_CONCURRENT_LOOKUPS)
       const isNew = await Promise.all(batch.map((hint) => this.checkIsNewOrMarkLost(hint)))
-      fresh.push(...batch.filter((_, i) => isNew[i]))
+      newHints.push(...batch.filter((_, i) => isNew[i]))
     }
-    return fresh
+    return newHints
   }
 
   /**
@@ -412,10 +422,10 @@ export class Hints {
 
 const EMPTY = new Uint8Array()
 const ignoreError = (): void => undefined
-const ZERO_TOTALS = { count: 0, bytes: 0, more: 0 }
+const ZERO_TOTALS = { count: 0, bytes: 0, lastUnhintedMissAt: 0 }
 
-function isEmpty({ count, more }: HintTotals): boolean {
-  return count === 0 && more === 0
+function isEmpty({ count, lastUnhintedMissAt }: HintTotals): boolean {
+  return count === 0 && lastUnhintedMissAt === 0
 }
 
 function countKeyBytes(keys: readonly Uint8Array[]): number {

@@ -42,43 +42,42 @@ const positiveCount = checked(varint, (read) => read > 0 && read <= MAX_LIST_ITE
 /** The operation that the leader requests from a replica. */
 const RepairOperation = union({
   /**
-   * Raise the write barrier to the round's `promise` time, then return a sketch for each of `parts`
-   * buckets of the segment.
+   * Raise the write barrier to the round's `writeBarrier`, then return a sketch for each bucket of
+   * the segment.
    */
-  promise: { parts: positiveCount },
+  sketch: { buckets: positiveCount },
   /** Return an invertible Bloom filter of the rows in these ranges. */
   filter: { cells: positiveCount, ranges },
   /** Return a summary of each row in these ranges. */
-  outline: { ranges },
+  summarize: { ranges },
   /** Return these rows, as many as fit in one response. */
   fetch: { keys: list(key, MAX_LIST_ITEMS) },
   /** Merge these rows from other replicas. */
-  give: { entries },
+  merge: { entries },
   /**
    * Raise the purge watermark to the write barrier, because all replicas are identical up to that
    * time.
    */
-  raise: {},
+  raiseWatermark: {},
   /**
    * Reset the purge watermark. The replica lacks rows that a majority has, so its disk has lost
    * them.
    */
-  doubt: {},
+  resetWatermark: {},
 })
 export type RepairOperation = Infer<typeof RepairOperation>
 
 const RepairRoundRequest = struct({
   /** The epoch of the ring record that determines the replicas. */
   epoch: varint,
-  /** The leader. */
-  by: hostId,
+  leader: hostId,
   /** The replica. */
   to: hostId,
   /**
    * The session ID from the replica's first response in this round, or 0 before that. A replica
    * that has since restarted must drop out: see `findRoundRejection`.
    */
-  life: varint,
+  sessionId: varint,
   /** The label of the keyspace in the record. */
   keyspace: text(128),
   range,
@@ -86,17 +85,17 @@ const RepairRoundRequest = struct({
    * The write barrier that all replicas adopt, and the new purge watermark if the round succeeds.
    * At most `upTo`.
    */
-  promise: u48,
+  writeBarrier: u48,
   /** Rows with later timestamps are not compared, because their writes may still be in flight. */
   upTo: u48,
   /** The leader's purge watermark. Tombstones at or below it are not compared. */
-  floor: u48,
-  request: RepairOperation,
+  purgeWatermark: u48,
+  operation: RepairOperation,
 })
 export type RepairRoundRequest = Infer<typeof RepairRoundRequest>
 
 /** The fields shared by all requests of a round. */
-export type RepairRoundParams = Omit<RepairRoundRequest, 'to' | 'life' | 'request'>
+export type RepairRoundParams = Omit<RepairRoundRequest, 'to' | 'sessionId' | 'operation'>
 
 /** An empty bucket takes one byte, because most buckets are empty on a replica with few rows. */
 const sketch: Codec<BucketSketch> = {
@@ -112,14 +111,17 @@ const sketch: Codec<BucketSketch> = {
 
 /** A replica's response. The variants are in the same order as the operations. */
 const RepairResponse = union({
-  sketches: { life: varint, sketches: list(sketch, MAX_LIST_ITEMS) },
+  sketches: { sessionId: varint, sketches: list(sketch, MAX_LIST_ITEMS) },
   filter: { filter: blob(MAX_RING_MESSAGE_BYTES) },
-  outlines: { outlines: list(struct({ key, rank: blob(32), hash: raw(8) }), MAX_LIST_ITEMS) },
+  summaries: { summaries: list(struct({ key, rank: blob(32), hash: raw(8) }), MAX_LIST_ITEMS) },
   rows: { entries },
-  /** `gone` lists the keys that the replica rejected because it knows those rows to be deleted. */
-  taken: { gone: list(key, MAX_LIST_ITEMS) },
+  /**
+   * `deletedKeys` lists the keys that the replica rejected because it knows those rows to be
+   * deleted.
+   */
+  merged: { deletedKeys: list(key, MAX_LIST_ITEMS) },
   raised: {},
-  doubted: {},
+  reset: {},
 })
 export type RepairResponse = Infer<typeof RepairResponse>
 

@@ -1,6 +1,6 @@
 /** Implements `murmur repair now`, which makes all nodes repair a keyspace ahead of schedule. */
 import { encodeUtf8, readUtf8 } from '../../../../base/utf8.js'
-import type { NodeSight } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
 import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.js'
 import type { RepairControl } from '../../../../cluster/reports/repair-progress.js'
 import type { HostId } from '../../../../gossip/identity.js'
@@ -10,15 +10,15 @@ const CALL_OPTIONS = { timeout: 2000 }
 
 export interface RepairNowDeps {
   readonly rpc: Pick<Rpc, 'ask'>
-  readonly proving: Pick<RepairControl, 'hasten'>
-  readonly sight: Pick<NodeSight, 'self' | 'record' | 'isPresent' | 'addressOf' | 'keepsRows'>
+  readonly repairer: Pick<RepairControl, 'triggerRepair'>
+  readonly cluster: Pick<ClusterView, 'self' | 'record' | 'isPresent' | 'addressOf' | 'storesRows'>
 }
 
 export class RepairNow implements Pick<Service, 'answer'> {
   private readonly deps: RepairNowDeps
 
-  constructor(parts: RepairNowDeps) {
-    this.deps = parts
+  constructor(deps: RepairNowDeps) {
+    this.deps = deps
   }
 
   /**
@@ -29,16 +29,16 @@ export class RepairNow implements Pick<Service, 'answer'> {
    */
   async triggerRepair(
     keyspace?: string,
-  ): Promise<{ readonly told: readonly HostId[]; readonly silent: readonly HostId[] }> {
-    const { sight, proving } = this.deps
-    proving.hasten(keyspace)
-    const others = (sight.record?.members ?? [])
+  ): Promise<{ readonly notified: readonly HostId[]; readonly unreachable: readonly HostId[] }> {
+    const { cluster, repairer } = this.deps
+    repairer.triggerRepair(keyspace)
+    const others = (cluster.record?.members ?? [])
       .map(({ hostId }) => hostId)
-      .filter((hostId) => hostId !== sight.self && sight.keepsRows(hostId))
+      .filter((hostId) => hostId !== cluster.self && cluster.storesRows(hostId))
     const acknowledged = await Promise.all(others.map((hostId) => this.notify(hostId, keyspace)))
     return {
-      told: [sight.self, ...others.filter((_, i) => acknowledged[i])],
-      silent: others.filter((_, i) => acknowledged[i] === false),
+      notified: [cluster.self, ...others.filter((_, i) => acknowledged[i])],
+      unreachable: others.filter((_, i) => acknowledged[i] === false),
     }
   }
 
@@ -47,13 +47,13 @@ export class RepairNow implements Pick<Service, 'answer'> {
     const keyspace = readUtf8(body)
     if (keyspace === undefined)
       return Promise.reject(new Error('malformed keyspace name in a repair request'))
-    this.deps.proving.hasten(keyspace === '' ? undefined : keyspace)
+    this.deps.repairer.triggerRepair(keyspace === '' ? undefined : keyspace)
     return Promise.resolve(new Uint8Array())
   }
 
   private async notify(hostId: HostId, keyspace = ''): Promise<boolean> {
-    const { rpc, sight } = this.deps
-    const address = sight.isPresent(hostId) ? sight.addressOf(hostId) : undefined
+    const { rpc, cluster } = this.deps
+    const address = cluster.isPresent(hostId) ? cluster.addressOf(hostId) : undefined
     if (address === undefined) return false
     return rpc.ask(address, REPAIR_NOW_METHOD, encodeUtf8(keyspace), CALL_OPTIONS).then(
       () => true,

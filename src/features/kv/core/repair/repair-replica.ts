@@ -5,7 +5,7 @@
 import type { Millis } from '../../../../base/machine.js'
 import { rangeContains, type Range } from '../../../../ring/range.js'
 import type { VersionedStore } from '../store/versioned-store.js'
-import type { NodeSight } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
 import { decodeRowLocation, getRangeSpans } from '../row.js'
 import { countEntryBytes, type Entry, type Storage } from '../../../../base/storage.js'
 import {
@@ -48,10 +48,10 @@ const MAX_BARRIER_AHEAD_MS: Millis = 60_000
 export interface RepairReplicaDeps {
   /** Must repair corrupt rows as it reads them. */
   readonly storage: Storage
-  readonly versions: VersionedStore
-  readonly sight: Pick<NodeSight, 'self' | 'record' | 'trusted' | 'time'>
+  readonly store: VersionedStore
+  readonly cluster: Pick<ClusterView, 'self' | 'record' | 'trusted' | 'time'>
   /** Limits the rate of all reads on behalf of other nodes. */
-  readonly pace: AdaptiveRateLimiter
+  readonly rateLimiter: AdaptiveRateLimiter
   readonly time: WorkerClock
   /** Differs after each start, so that rounds begun before a restart are rejected. */
   readonly sessionId: number
@@ -72,9 +72,9 @@ export class RepairReplica implements RepairResponder {
   private readonly deps: RepairReplicaDeps
   private sessionId: number
 
-  constructor(parts: RepairReplicaDeps) {
-    this.deps = parts
-    this.sessionId = parts.sessionId
+  constructor(deps: RepairReplicaDeps) {
+    this.deps = deps
+    this.sessionId = deps.sessionId
   }
 
   /**
@@ -86,57 +86,60 @@ export class RepairReplica implements RepairResponder {
   }
 
   async handleRequest(round: RepairRoundRequest): Promise<RepairResponse | undefined> {
-    const { sight, time, reportFinding } = this.deps
-    const isAhead = round.promise > sight.time(time.now()) + MAX_BARRIER_AHEAD_MS
+    const { cluster, time, reportFinding } = this.deps
+    const isAhead = round.writeBarrier > cluster.time(time.now()) + MAX_BARRIER_AHEAD_MS
     if (isAhead || !this.isParticipating(round)) return undefined
     const response = await this.execute(round)
     // The ring record may have changed meanwhile, and the round proves nothing about replicas that
     // it did not include.
     if (!this.isParticipating(round)) return undefined
-    if (response.kind === 'doubted') reportFinding(ROWS_LOST_FINDING)
+    if (response.kind === 'reset') reportFinding(ROWS_LOST_FINDING)
     return response
   }
 
   private isParticipating(round: RepairRoundRequest): boolean {
-    return findRoundRejection(round, this.deps.sight, this.sessionId) === undefined
+    return findRoundRejection(round, this.deps.cluster, this.sessionId) === undefined
   }
 
   private async execute(round: RepairRoundRequest): Promise<RepairResponse> {
-    const { request, promise } = round
-    switch (request.kind) {
-      case 'promise':
+    const { operation, writeBarrier } = round
+    switch (operation.kind) {
+      case 'sketch':
         await this.raiseWriteBarrier(round)
         return {
           kind: 'sketches',
-          life: this.sessionId,
-          sketches: await this.sketchAndPurge(round, request.parts),
+          sessionId: this.sessionId,
+          sketches: await this.sketchAndPurge(round, operation.buckets),
         }
       case 'filter': {
-        const filter = new InvertibleBloomFilter(request.cells)
-        await this.scan(round, request.ranges, (entry) => addRowToFilter(filter, entry, round))
+        const filter = new InvertibleBloomFilter(operation.cells)
+        await this.scan(round, operation.ranges, (entry) => addRowToFilter(filter, entry, round))
         return { kind: 'filter', filter: filter.bytes }
       }
-      case 'outline': {
+      case 'summarize': {
         const summaries: RowSummary[] = []
-        await this.scan(round, request.ranges, (entry) => {
+        await this.scan(round, operation.ranges, (entry) => {
           const summary = summarizeRow(entry, round)
           if (summary !== undefined) summaries.push(summary)
         })
-        return { kind: 'outlines', outlines: summaries }
+        return { kind: 'summaries', summaries }
       }
       case 'fetch':
-        return { kind: 'rows', entries: await this.fetchRows(round, request.keys) }
-      case 'give':
-        return { kind: 'taken', gone: await this.mergeRows(round, request.entries) }
-      case 'raise':
-        await this.updateWatermarks(round, raiseWatermarksTo({ promise, floor: promise }))
+        return { kind: 'rows', entries: await this.fetchRows(round, operation.keys) }
+      case 'merge':
+        return { kind: 'merged', deletedKeys: await this.mergeRows(round, operation.entries) }
+      case 'raiseWatermark':
+        await this.updateWatermarks(
+          round,
+          raiseWatermarksTo({ writeBarrier, purgeWatermark: writeBarrier }),
+        )
         return { kind: 'raised' }
-      case 'doubt':
-        await this.updateWatermarks(round, ({ promise: current }) => ({
-          promise: current,
-          floor: 0,
+      case 'resetWatermark':
+        await this.updateWatermarks(round, ({ writeBarrier: current }) => ({
+          writeBarrier: current,
+          purgeWatermark: 0,
         }))
-        return { kind: 'doubted' }
+        return { kind: 'reset' }
     }
   }
 
@@ -149,44 +152,46 @@ export class RepairReplica implements RepairResponder {
     change: (current: RepairWatermarks) => RepairWatermarks,
   ): Promise<void> {
     const spans = getRangeSpans(round.keyspace, round.range)
-    return this.deps.versions.bind(spans, (current) =>
+    return this.deps.store.updateWatermarks(spans, (current) =>
       this.isParticipating(round) ? change(current) : current,
     )
   }
 
   /** Raises the write barrier, and reports a stale disk if the previous barrier reveals one. */
   private async raiseWriteBarrier(round: RepairRoundRequest): Promise<void> {
-    const { promise, floor } = round
+    const { writeBarrier, purgeWatermark } = round
     /** Bounded by the watermark spans in the segment. */
     const before: RepairWatermarks[] = []
     await this.updateWatermarks(round, (current) => {
       before.push(current)
-      return raiseWatermarksTo({ promise })(current)
+      return raiseWatermarksTo({ writeBarrier })(current)
     })
-    if (before.some((current) => indicatesStaleDisk(current, floor))) this.deps.onStaleDisk()
+    if (before.some((current) => indicatesStaleDisk(current, purgeWatermark)))
+      this.deps.onStaleDisk()
   }
 
   /** Sketches the segment's rows, and purges the tombstones that all replicas have received. */
   private async sketchAndPurge(
     round: RepairRoundRequest,
-    parts: number,
+    buckets: number,
   ): Promise<readonly BucketSketch[]> {
-    const { keyspace, range, floor } = round
+    const { keyspace, range, purgeWatermark } = round
     /** Tombstones at or below the purge watermark; bounded by the segment. */
     const purgeable: Entry[] = []
-    let marks = 0
-    const sketcher = new Sketcher(range, parts, round)
+    let remainingTombstones = 0
+    const sketcher = new Sketcher(range, buckets, round)
     await this.scan(round, [range], (entry) => {
       sketcher.add(entry)
       if (!isUnguardedTombstone(entry.value)) return
-      if (purgeIfBelowWatermark(entry.value, floor) !== entry.value) purgeable.push(entry)
-      else if (purgeIfBelowWatermark(entry.value, MAX_WATERMARK) !== entry.value) marks++
+      if (purgeIfBelowWatermark(entry.value, purgeWatermark) !== entry.value) purgeable.push(entry)
+      else if (purgeIfBelowWatermark(entry.value, MAX_WATERMARK) !== entry.value)
+        remainingTombstones++
     })
     for (let from = 0; from < purgeable.length; from += PURGE_BATCH_TOMBSTONES)
-      this.purgedTombstones += await this.deps.versions.settle(
+      this.purgedTombstones += await this.deps.store.purgeTombstones(
         purgeable.slice(from, from + PURGE_BATCH_TOMBSTONES),
       )
-    this.tombstones.add({ keyspace, range, tombstones: marks }, this.deps.sight)
+    this.tombstones.add({ keyspace, range, tombstones: remainingTombstones }, this.deps.cluster)
     return sketcher.finish()
   }
 
@@ -197,13 +202,13 @@ export class RepairReplica implements RepairResponder {
   private async scan(
     { keyspace }: RepairRoundRequest,
     ranges: readonly Range[],
-    each: (entry: Entry) => void,
+    visit: (entry: Entry) => void,
   ): Promise<void> {
-    const { storage, pace } = this.deps
+    const { storage, rateLimiter } = this.deps
     for (const span of ranges.flatMap((range) => getRangeSpans(keyspace, range)))
       for await (const batch of storage.scan(span)) {
-        await pace.acquire(countEntryBytes(batch))
-        await pace.forEachInSlices(batch, each)
+        await rateLimiter.acquire(countEntryBytes(batch))
+        await rateLimiter.forEachInSlices(batch, visit)
       }
   }
 
@@ -234,12 +239,12 @@ export class RepairReplica implements RepairResponder {
     rows: readonly Entry[],
   ): Promise<Uint8Array[]> {
     const inSegment = rows.filter(({ key }) => isInSegment(round, key))
-    const results = await Promise.all(inSegment.map((entry) => this.deps.versions.put(entry)))
+    const results = await Promise.all(inSegment.map((entry) => this.deps.store.put(entry)))
     return inSegment.flatMap(({ key }, i) => (results[i]?.kind === 'gone' ? [key] : []))
   }
 }
 
 function isInSegment({ keyspace, range }: RepairRoundRequest, key: Uint8Array): boolean {
-  const place = decodeRowLocation(key)
-  return place?.keyspace === keyspace && rangeContains(range, place.token)
+  const location = decodeRowLocation(key)
+  return location?.keyspace === keyspace && rangeContains(range, location.token)
 }

@@ -6,7 +6,7 @@
 import type { Address, Millis } from '../../../../base/machine.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { decodeRowLocation, getRangeSpans } from '../row.js'
-import type { NodeSight } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
 import type { Rpc } from '../../../../base/rpc.js'
 import { WatermarkMap } from '../store/repair-watermarks.js'
 import { CLEANED_METADATA_KEY, findMembersPendingCleanup } from './cleanup-metadata.js'
@@ -61,11 +61,13 @@ const DEFAULT_TIMES: RepairTimes = {
 }
 
 export interface RepairerDeps {
-  readonly sight: NodeSight
-  readonly versions: Pick<VersionedStore, 'boundsNow'>
+  readonly cluster: ClusterView
+  readonly store: Pick<VersionedStore, 'readWatermarks'>
   readonly rpc: Rpc
-  readonly answers: RepairResponder
-  readonly size: () => number
+  /** Handles the requests that this node sends to itself as a replica. */
+  readonly responder: RepairResponder
+  readonly getStoredBytes: () => number
+  /** Whether clients are being served, in which case repair pauses between rounds. */
   readonly isBusy: () => boolean
   readonly time: WorkerClock
   readonly times?: RepairTimes
@@ -73,7 +75,7 @@ export interface RepairerDeps {
 
 export class Repairer implements RepairControl {
   /** Totals since the start: rounds led, and rows sent to replicas that lacked them. */
-  readonly counts = { rounds: 0, given: 0 }
+  readonly counts = { rounds: 0, rowsSent: 0 }
   private readonly deps: RepairerDeps
   private readonly schedule: RepairSchedule
   private watermarks = WatermarkMap.fromEntries([])
@@ -90,7 +92,7 @@ export class Repairer implements RepairControl {
   private readonly time: WorkerClock
   private readonly times: RepairTimes
   private readonly shutdown = new StopSignal()
-  private working = false
+  private isRepairing = false
   /**
    * The pause after all due segments are done. It is shortened after a failed round, whose segment
    * is soon due again.
@@ -101,14 +103,14 @@ export class Repairer implements RepairControl {
   private graceUntil: Millis = 0
   private epoch = 0
 
-  constructor(parts: RepairerDeps) {
-    this.deps = parts
-    this.time = parts.time
-    this.times = parts.times ?? DEFAULT_TIMES
-    const { sight } = parts
+  constructor(deps: RepairerDeps) {
+    this.deps = deps
+    this.time = deps.time
+    this.times = deps.times ?? DEFAULT_TIMES
+    const { cluster } = deps
     this.schedule = new RepairSchedule({
-      self: sight.self,
-      isPresent: (hostId) => sight.isPresent(hostId),
+      self: cluster.self,
+      isPresent: (hostId) => cluster.isPresent(hostId),
       getPurgeWatermark: (segment) => this.getPurgeWatermark(segment),
     })
   }
@@ -128,34 +130,38 @@ export class Repairer implements RepairControl {
    * may omit ranges.
    */
   get isOutdated(): boolean {
-    return this.schedule.isOutdatedAt(this.deps.sight.epoch)
+    return this.schedule.isOutdatedAt(this.deps.cluster.epoch)
   }
 
-  get proofs(): readonly RepairProgress[] {
-    const { sight } = this.deps
+  /** How far each keyspace of this node has been repaired. */
+  get progress(): readonly RepairProgress[] {
+    const { cluster } = this.deps
     const labels = [...new Set(this.schedule.segments.map(({ keyspace }) => keyspace))].sort()
-    const isDown = (hostId: HostId): boolean => hostId !== sight.self && !sight.isPresent(hostId)
+    const isDown = (hostId: HostId): boolean =>
+      hostId !== cluster.self && !cluster.isPresent(hostId)
     const { membersPendingCleanup } = this
     const blockers = membersPendingCleanup.some(isDown)
       ? membersPendingCleanup.filter(isDown)
       : membersPendingCleanup
     return labels.map((keyspace) => {
-      const floors = this.schedule.segments
+      const purgeWatermarks = this.schedule.segments
         .filter((segment) => segment.keyspace === keyspace)
         .map((segment) => ({
-          floor: this.getPurgeWatermark(segment),
-          away: segment.replicas.filter(isDown),
+          watermark: this.getPurgeWatermark(segment),
+          downReplicas: segment.replicas.filter(isDown),
         }))
-      const least = Math.min(...floors.map(({ floor }) => floor))
-      const away = floors.flatMap((each) => (each.floor === least ? each.away : []))
-      const waitsFor = [...new Set([...away, ...blockers])].sort()
-      const since = this.unrepairedSince.get(keyspace) ?? sight.time(this.time.now())
-      const marks = this.deps.answers.tombstones.getTotal(keyspace)
-      return { keyspace, upTo: least === 0 ? null : least, since, marks, waitsFor }
+      const lowest = Math.min(...purgeWatermarks.map(({ watermark }) => watermark))
+      const downReplicas = purgeWatermarks.flatMap((each) =>
+        each.watermark === lowest ? each.downReplicas : [],
+      )
+      const waitsFor = [...new Set([...downReplicas, ...blockers])].sort()
+      const since = this.unrepairedSince.get(keyspace) ?? cluster.time(this.time.now())
+      const tombstones = this.deps.responder.tombstones.getTotal(keyspace)
+      return { keyspace, upTo: lowest === 0 ? null : lowest, since, marks: tombstones, waitsFor }
     })
   }
 
-  hasten(keyspace?: string, range?: Range): void {
+  triggerRepair(keyspace?: string, range?: Range): void {
     this.schedule.expedite(keyspace, range)
     this.idleUntil = 0
   }
@@ -164,10 +170,10 @@ export class Repairer implements RepairControl {
    * Schedules prompt repair of a row's segment, because another replica still has that row although
    * it was deleted.
    */
-  dispute(key: Uint8Array): void {
-    const place = decodeRowLocation(key)
-    if (place === undefined) return
-    this.schedule.dispute(place.keyspace, place.token)
+  onDeletionDisputed(key: Uint8Array): void {
+    const location = decodeRowLocation(key)
+    if (location === undefined) return
+    this.schedule.markDisputed(location.keyspace, location.token)
     this.idleUntil = 0
   }
 
@@ -200,11 +206,11 @@ export class Repairer implements RepairControl {
   }
 
   private checkLaggingReplicas(): void {
-    const { sight } = this.deps
+    const { cluster } = this.deps
     const now = this.time.now()
-    const behind = (sight.record?.members ?? [])
+    const behind = (cluster.record?.members ?? [])
       .map(({ hostId }) => hostId)
-      .filter((hostId) => sight.isPresent(hostId) && sight.isBehind(hostId))
+      .filter((hostId) => cluster.isPresent(hostId) && cluster.isBehind(hostId))
     const fresh = { since: now, wait: LAGGING_RETRY_DELAY_MS }
     this.lagging = new Map(behind.map((id) => [id, this.lagging.get(id) ?? { ...fresh }]))
     for (const [hostId, lag] of this.lagging) {
@@ -216,33 +222,35 @@ export class Repairer implements RepairControl {
 
   /** Members that may still have rows of ranges that they no longer own. */
   private get membersPendingCleanup(): readonly HostId[] {
-    const { sight } = this.deps
-    return sight.record === undefined
+    const { cluster } = this.deps
+    return cluster.record === undefined
       ? []
-      : findMembersPendingCleanup(sight.record, sight.said(CLEANED_METADATA_KEY))
+      : findMembersPendingCleanup(cluster.record, cluster.getMetadata(CLEANED_METADATA_KEY))
   }
 
   private getPurgeWatermark({ keyspace, range }: RepairSegment): Millis {
     return Math.min(
-      ...getRangeSpans(keyspace, range).map((span) => this.watermarks.least(span).floor),
+      ...getRangeSpans(keyspace, range).map(
+        (span) => this.watermarks.lowestIn(span).purgeWatermark,
+      ),
     )
   }
 
   /** Reloads the watermarks from the store, since rounds led by other nodes raise them too. */
   async refreshWatermarks(): Promise<void> {
     // Store failures are reported by `StorageHealth`.
-    this.watermarks = await this.deps.versions.boundsNow().catch(() => this.watermarks)
+    this.watermarks = await this.deps.store.readWatermarks().catch(() => this.watermarks)
   }
 
   private async repairDueSegments(): Promise<void> {
-    const { epoch } = this.deps.sight
+    const { epoch } = this.deps.cluster
     if (this.schedule.awaitsCleanup && this.membersPendingCleanup.length === 0) {
       this.schedule.onCleanupDone()
       this.idleUntil = 0
     }
     const isIdle = this.time.now() < this.idleUntil && epoch === this.epoch
-    if (this.working || isIdle || this.time.now() < this.graceUntil) return
-    this.working = true
+    if (this.isRepairing || isIdle || this.time.now() < this.graceUntil) return
+    this.isRepairing = true
     this.epoch = epoch
     this.idleUntil = this.time.now() + IDLE_PAUSE_MS
     this.idlePauseMs = IDLE_PAUSE_MS
@@ -259,13 +267,13 @@ export class Repairer implements RepairControl {
     } catch {
       // The store failed, which `StorageHealth` reports. A later poll retries.
     } finally {
-      this.working = false
+      this.isRepairing = false
       this.idleUntil = Math.min(this.idleUntil, this.time.now() + this.idlePauseMs)
     }
   }
 
   private trackUnrepairedKeyspaces(): void {
-    const now = this.deps.sight.time(this.time.now())
+    const now = this.deps.cluster.time(this.time.now())
     const unrepaired = this.schedule.segments.filter(
       (segment) => this.getPurgeWatermark(segment) === 0,
     )
@@ -275,26 +283,26 @@ export class Repairer implements RepairControl {
   }
 
   private async selectNextSegment(): Promise<RepairSegment | undefined> {
-    const { sight, versions, size } = this.deps
-    const { record } = sight
+    const { cluster, store, getStoredBytes } = this.deps
+    const { record } = cluster
     if (this.time.now() < this.graceUntil) this.idleUntil = 0
-    if (this.closed || this.idleUntil === 0 || !sight.trusted) return undefined
+    if (this.closed || this.idleUntil === 0 || !cluster.trusted) return undefined
     if (record === undefined || !hasFeature(record.features, 'repair')) return undefined
-    const now = sight.time(this.time.now())
-    this.schedule.updateRing(record, size() / TARGET_SEGMENT_BYTES, now)
-    this.watermarks = await versions.boundsNow()
+    const now = cluster.time(this.time.now())
+    this.schedule.updateRing(record, getStoredBytes() / TARGET_SEGMENT_BYTES, now)
+    this.watermarks = await store.readWatermarks()
     return this.schedule.takeNext(now)
   }
 
   private async leadRound(segment: RepairSegment): Promise<void> {
-    const { sight } = this.deps
-    const now = Math.floor(sight.time(this.time.now()))
+    const { cluster } = this.deps
+    const now = Math.floor(cluster.time(this.time.now()))
     const { keyspace, range } = segment
-    const round = { epoch: sight.epoch, by: sight.self, keyspace, range }
+    const round = { epoch: cluster.epoch, leader: cluster.self, keyspace, range }
     const times = {
-      promise: now - this.times.barrierLag,
+      writeBarrier: now - this.times.barrierLag,
       upTo: now,
-      floor: this.getPurgeWatermark(segment),
+      purgeWatermark: this.getPurgeWatermark(segment),
     }
     const steps = new RepairLeader({ ...round, ...times }, segment).run(
       () => this.membersPendingCleanup.length === 0,
@@ -305,11 +313,11 @@ export class Repairer implements RepairControl {
       step = steps.next(await Promise.all(step.value.map((request) => this.sendRequest(request))))
     const result = step.value
     this.counts.rounds++
-    this.counts.given += result.given
-    const isUp = (hostId: HostId): boolean => hostId === sight.self || sight.isPresent(hostId)
+    this.counts.rowsSent += result.rowsSent
+    const isUp = (hostId: HostId): boolean => hostId === cluster.self || cluster.isPresent(hostId)
     const allParticipated = result.compared.length === segment.replicas.length
     if (allParticipated) this.schedule.recordParticipation(segment.replicas, now)
-    const rejected = result.refused.filter(isUp)
+    const rejected = result.rejected.filter(isUp)
     // An external store sends no response at all while any replica is down. In that case the round
     // counts as failed only if a replica responded at first and then stopped.
     const hasStopped = (hostId: HostId): boolean =>
@@ -319,22 +327,22 @@ export class Repairer implements RepairControl {
       const isSlow = this.time.now() - startedAt >= REPLICA_TIMEOUT_MS / 2
       this.schedule.onRoundFailed(segment, now, isSlow ? [] : rejected)
     } else {
-      const isHeld = allParticipated && this.membersPendingCleanup.length > 0
+      const awaitsCleanup = allParticipated && this.membersPendingCleanup.length > 0
       this.schedule.onRoundEnded(
         segment,
-        { allParticipated, isEqual: result.equal, awaitsCleanup: isHeld },
+        { allParticipated, isEqual: result.isEqual, awaitsCleanup },
         now,
       )
     }
   }
 
   private async sendRequest(request: RepairRoundRequest): Promise<RepairResponse | undefined> {
-    const { sight, answers, rpc } = this.deps
+    const { cluster, responder, rpc } = this.deps
     if (this.closed) return undefined
-    if (request.to === sight.self) return answers.handleRequest(request).catch(() => undefined)
-    const address: Address | undefined = sight.addressOf(request.to)
+    if (request.to === cluster.self) return responder.handleRequest(request).catch(() => undefined)
+    const address: Address | undefined = cluster.addressOf(request.to)
     const body = encodeRepairRequest(request)
-    if (address === undefined || body === undefined || !sight.isPresent(request.to))
+    if (address === undefined || body === undefined || !cluster.isPresent(request.to))
       return undefined
     const bytes = await rpc
       .ask(address, REPAIR_METHOD, body, { timeout: REPLICA_TIMEOUT_MS })

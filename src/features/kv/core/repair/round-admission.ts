@@ -4,12 +4,12 @@
  * response, because its disk might then be stale and have lost the write barrier.
  */
 import { includesReplica, getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import { DISK_UNCONFIRMED_MESSAGE, type NodeSight } from '../cluster-view.js'
+import { DISK_UNCONFIRMED_MESSAGE, type ClusterView } from '../cluster-view.js'
 import { isRangeMoving } from './segment.js'
 import type { RepairRoundRequest } from './repair-messages.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
 
-export type RepairRoundView = Pick<NodeSight, 'self' | 'record' | 'trusted'>
+export type RepairRoundView = Pick<ClusterView, 'self' | 'record' | 'trusted'>
 
 /**
  * Checks whether this replica may serve a repair request.
@@ -17,7 +17,7 @@ export type RepairRoundView = Pick<NodeSight, 'self' | 'record' | 'trusted'>
  * @returns the reason for rejecting the request, or undefined if the replica takes part
  */
 export function findRoundRejection(
-  { epoch, by, to, keyspace, range, life }: RepairRoundRequest,
+  { epoch, leader, to, keyspace, range, sessionId }: RepairRoundRequest,
   { self, record, trusted }: RepairRoundView,
   localSessionId: number,
 ): string | undefined {
@@ -25,10 +25,13 @@ export function findRoundRejection(
   if (!trusted) return DISK_UNCONFIRMED_MESSAGE
   if (record?.epoch !== epoch) return `this node is at epoch ${record?.epoch ?? 0}`
   if (!hasFeature(record.features, 'repair')) return 'repair needs feature level 2'
-  if (life !== 0 && life !== localSessionId) return 'this node restarted during the repair round'
+  if (sessionId !== 0 && sessionId !== localSessionId)
+    return 'this node restarted during the repair round'
   if (isRangeMoving(record, keyspace, range)) return 'the range is moving'
-  const places = getReplicaPlan(record, { keyspace, token: range.right })
+  const replicaPlan = getReplicaPlan(record, { keyspace, token: range.right })
   const areReplicas =
-    places && includesReplica(places.reads, self) && includesReplica(places.reads, by)
+    replicaPlan &&
+    includesReplica(replicaPlan.reads, self) &&
+    includesReplica(replicaPlan.reads, leader)
   return areReplicas === true ? undefined : 'the two nodes are not both replicas of the range'
 }

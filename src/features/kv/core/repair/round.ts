@@ -43,11 +43,11 @@ export interface RepairRoundResult {
    * The replicas that did not respond to the first request, or failed to store rows. Neither
    * failure depends on the segment's size.
    */
-  readonly refused: readonly HostId[]
+  readonly rejected: readonly HostId[]
   /** Whether those replicas hold the same rows up to the time of the round. */
-  readonly equal: boolean
+  readonly isEqual: boolean
   /** The number of rows sent to replicas that lacked them. */
-  readonly given: number
+  readonly rowsSent: number
 }
 
 /** Each replica returns one sketch per bucket. */
@@ -77,19 +77,19 @@ interface MissingRow {
 /** A fetched row, with the replicas that lack it. */
 interface FetchedRow {
   readonly entry: Entry
-  readonly lack: MissingRow
+  readonly missing: MissingRow
 }
 
 /** A row that a replica knows to be deleted. */
 interface DeletionReport {
-  readonly by: HostId
+  readonly replica: HostId
   readonly key: Uint8Array
 }
 
 /** A row that the `holders` have, but that the replicas in `by` know to be deleted. */
 interface DisputedRow {
   readonly entry: Entry
-  readonly by: readonly HostId[]
+  readonly deletedOn: readonly HostId[]
   readonly holders: readonly HostId[]
 }
 
@@ -133,13 +133,13 @@ export class RepairLeader {
     const different = findDifferingBuckets(range, responses)
     for (const differences of groupIntoBatches(yield* this.narrowDifferences(different)))
       yield* this.syncRanges(differences)
-    const equal = this.disputedRows === 0
-    const refused = this.replicas.filter(
+    const isEqual = this.disputedRows === 0
+    const rejected = this.replicas.filter(
       (hostId) => !this.sessionIds.has(hostId) || this.failedToStore.has(hostId),
     )
-    const result = { compared: this.participants, refused, equal, given: this.rowsSent }
-    if (!equal || !this.allParticipating || !mayRaise()) return result
-    yield* this.requestFromReplicas(() => ({ kind: 'raise' }))
+    const result = { compared: this.participants, rejected, isEqual, rowsSent: this.rowsSent }
+    if (!isEqual || !this.allParticipating || !mayRaise()) return result
+    yield* this.requestFromReplicas(() => ({ kind: 'raiseWatermark' }))
     return result
   }
 
@@ -149,13 +149,13 @@ export class RepairLeader {
 
   private *requestSketches(): RoundStep<readonly FromReplica<readonly BucketSketch[]>[]> {
     const responses = yield* this.requestFromReplicas(() => ({
-      kind: 'promise',
-      parts: BUCKETS_PER_SEGMENT,
+      kind: 'sketch',
+      buckets: BUCKETS_PER_SEGMENT,
     }))
-    return responses.map(([by, response]) => {
-      if (response.kind !== 'sketches') return [by, []]
-      this.sessionIds.set(by, response.life)
-      return [by, response.sketches]
+    return responses.map(([replica, response]) => {
+      if (response.kind !== 'sketches') return [replica, []]
+      this.sessionIds.set(replica, response.sessionId)
+      return [replica, response.sketches]
     })
   }
 
@@ -206,21 +206,21 @@ export class RepairLeader {
   private *syncRanges(differences: readonly DifferingRange[]): RoundStep<void> {
     if (this.participants.length < 2) return
     const ranges = mergeAdjacentRanges(differences.map(({ range }) => range))
-    const responses = yield* this.requestFromReplicas(() => ({ kind: 'outline', ranges }))
+    const responses = yield* this.requestFromReplicas(() => ({ kind: 'summarize', ranges }))
     const missingRows = findMissingRows(
-      responses.map(([by, response]) => [
-        by,
-        response.kind === 'outlines' ? response.outlines : [],
+      responses.map(([replica, response]) => [
+        replica,
+        response.kind === 'summaries' ? response.summaries : [],
       ]),
-      this.round.by,
+      this.round.leader,
     )
-    for (const [by] of responses) {
-      const held = missingRows.filter(({ from }) => from === by)
-      for (let from = 0; from < held.length; from += MAX_KEYS_PER_FETCH) {
-        let left: readonly MissingRow[] = held.slice(from, from + MAX_KEYS_PER_FETCH)
+    for (const [replica] of responses) {
+      const rowsAtReplica = missingRows.filter(({ from }) => from === replica)
+      for (let from = 0; from < rowsAtReplica.length; from += MAX_KEYS_PER_FETCH) {
+        let remaining: readonly MissingRow[] = rowsAtReplica.slice(from, from + MAX_KEYS_PER_FETCH)
         // A response may contain fewer rows than requested, so fetch the rest with further
         // requests.
-        while (left.length > 0) left = yield* this.transferRows(by, left)
+        while (remaining.length > 0) remaining = yield* this.transferRows(replica, remaining)
       }
     }
   }
@@ -231,18 +231,18 @@ export class RepairLeader {
    * @returns the rows that did not fit in the response
    */
   private *transferRows(
-    by: HostId,
+    replica: HostId,
     missingRows: readonly MissingRow[],
   ): RoundStep<readonly MissingRow[]> {
     const keys = missingRows.map(({ key }) => key)
-    const entries = yield* this.fetchRows(by, keys)
+    const entries = yield* this.fetchRows(replica, keys)
     const last = entries.at(-1)
     if (last === undefined) return []
     // Rows missing from the response are tombstones that were purged since, which all replicas had
     // received.
     const rows = entries.flatMap((entry) => {
       const missing = missingRows.find(({ key }) => compareBytes(key, entry.key) === 0)
-      return missing === undefined ? [] : [{ entry, lack: missing }]
+      return missing === undefined ? [] : [{ entry, missing }]
     })
     yield* this.sendRows(rows)
     return missingRows.filter(({ key }) => compareBytes(key, last.key) > 0)
@@ -250,21 +250,22 @@ export class RepairLeader {
 
   private *sendRows(rows: readonly FetchedRow[]): RoundStep<void> {
     const entriesFor = (to: HostId): readonly Entry[] =>
-      rows.flatMap(({ entry, lack: missing }) => (missing.to.includes(to) ? [entry] : []))
+      rows.flatMap(({ entry, missing }) => (missing.to.includes(to) ? [entry] : []))
     const before = this.participants
     const responses = yield* this.requestFromReplicas((to) => {
       const entries = entriesFor(to)
-      return entries.length === 0 ? undefined : { kind: 'give', entries }
+      return entries.length === 0 ? undefined : { kind: 'merge', entries }
     })
     for (const hostId of before)
       if (!this.participants.includes(hostId)) this.failedToStore.add(hostId)
-    const gone = responses.flatMap(([by, response]) =>
-      response.kind === 'taken' ? response.gone.map((key) => ({ by, key })) : [],
+    const deletions = responses.flatMap(([replica, response]) =>
+      response.kind === 'merged' ? response.deletedKeys.map((key) => ({ replica, key })) : [],
     )
-    this.rowsSent += responses.reduce((sum, [to]) => sum + entriesFor(to).length, -gone.length)
-    this.disputedRows += gone.length
+    this.rowsSent += responses.reduce((sum, [to]) => sum + entriesFor(to).length, -deletions.length)
+    this.disputedRows += deletions.length
     // Disputes are decided by counting holders, so all replicas must be present.
-    if (gone.length > 0 && this.allParticipating) yield* this.resolveDeletionDisputes(rows, gone)
+    if (deletions.length > 0 && this.allParticipating)
+      yield* this.resolveDeletionDisputes(rows, deletions)
   }
 
   /**
@@ -274,25 +275,27 @@ export class RepairLeader {
    */
   private *resolveDeletionDisputes(
     rows: readonly FetchedRow[],
-    gone: readonly DeletionReport[],
+    deletions: readonly DeletionReport[],
   ): RoundStep<void> {
-    const disputed = rows.flatMap(({ entry, lack: missing }) => {
-      const by = gone.filter(({ key }) => compareBytes(key, entry.key) === 0).map((each) => each.by)
+    const disputed = rows.flatMap(({ entry, missing }) => {
+      const deletedOn = deletions
+        .filter(({ key }) => compareBytes(key, entry.key) === 0)
+        .map((each) => each.replica)
       const holders = this.participants.filter((hostId) => !missing.to.includes(hostId))
       const isOnMajority = holders.length >= majority(this.replicas.length)
-      return by.length === 0 || !missing.isOnlyVariant
+      return deletedOn.length === 0 || !missing.isOnlyVariant
         ? []
-        : [{ entry, by, holders, isHeld: isOnMajority }]
+        : [{ entry, deletedOn, holders, isOnMajority }]
     })
     // Replicas that lost rows reset their purge watermark, so that they accept the missing rows in
     // the next round.
-    const replicasWithLoss = disputed.flatMap(({ by, isHeld: isOnMajority }) =>
-      isOnMajority ? by : [],
+    const replicasWithLoss = disputed.flatMap(({ deletedOn, isOnMajority }) =>
+      isOnMajority ? deletedOn : [],
     )
     yield* this.requestFromReplicas((to) =>
-      replicasWithLoss.includes(to) ? { kind: 'doubt' } : undefined,
+      replicasWithLoss.includes(to) ? { kind: 'resetWatermark' } : undefined,
     )
-    const minorityRows = disputed.filter(({ isHeld: isOnMajority }) => !isOnMajority)
+    const minorityRows = disputed.filter(({ isOnMajority }) => !isOnMajority)
     const overwritten = yield* this.findOverwrittenKeys(minorityRows)
     // A replica that did not respond may have overwritten any of these rows.
     if (!this.allParticipating) return
@@ -303,7 +306,7 @@ export class RepairLeader {
           ? []
           : [{ key, value: toTombstone(value) }],
       )
-      return entries.length === 0 ? undefined : { kind: 'give', entries }
+      return entries.length === 0 ? undefined : { kind: 'merge', entries }
     })
   }
 
@@ -315,7 +318,9 @@ export class RepairLeader {
   private *findOverwrittenKeys(rows: readonly DisputedRow[]): RoundStep<ReadonlySet<string>> {
     const newer = new Set<string>()
     for (const hostId of this.participants) {
-      const unsure = rows.filter(({ by, holders }) => ![...by, ...holders].includes(hostId))
+      const unsure = rows.filter(
+        ({ deletedOn, holders }) => ![...deletedOn, ...holders].includes(hostId),
+      )
       for (let keys = unsure.map(({ entry }) => entry.key); keys.length > 0;) {
         const entries = yield* this.fetchRows(hostId, keys)
         for (const { key, value } of entries)
@@ -348,9 +353,9 @@ export class RepairLeader {
     requestFor: (to: HostId) => RepairOperation | undefined,
   ): RoundStep<readonly FromReplica<RepairResponse>[]> {
     const requests = this.participants.flatMap((to): RepairRoundRequest[] => {
-      const request = requestFor(to)
-      const life = this.sessionIds.get(to) ?? 0
-      return request === undefined ? [] : [{ ...this.round, to, life, request }]
+      const operation = requestFor(to)
+      const sessionId = this.sessionIds.get(to) ?? 0
+      return operation === undefined ? [] : [{ ...this.round, to, sessionId, operation }]
     })
     if (requests.length === 0) return []
     const replies = yield requests
@@ -397,11 +402,11 @@ function findDifferingBuckets(
  */
 function isBucketEqual(
   responses: readonly FromReplica<readonly BucketSketch[]>[],
-  part: number,
+  difference: number,
 ): boolean {
   let first: BucketSketch | undefined
   for (const [, sketches] of responses) {
-    const sketch = sketches[part]
+    const sketch = sketches[difference]
     first ??= sketch
     if (sketch === undefined || first === undefined || sketch === first) continue
     if (sketch.entries !== first.entries || !sameToken(sketch.hash, first.hash)) return false
@@ -418,11 +423,11 @@ function groupIntoBatches(
 ): readonly (readonly DifferingRange[])[] {
   const batches: DifferingRange[][] = []
   let rows = Infinity
-  for (const part of differences) {
-    rows += part.entries
+  for (const difference of differences) {
+    rows += difference.entries
     if (rows > MAX_SUMMARIES_PER_REQUEST) batches.push([])
-    if (rows > MAX_SUMMARIES_PER_REQUEST) rows = part.entries
-    at(batches, batches.length - 1).push(part)
+    if (rows > MAX_SUMMARIES_PER_REQUEST) rows = difference.entries
+    at(batches, batches.length - 1).push(difference)
   }
   return batches
 }
@@ -437,12 +442,12 @@ function findMissingRows(
   leader: HostId,
 ): readonly MissingRow[] {
   const rows = new Map<string, Map<HostId, RowSummary>>()
-  for (const [by, summaries] of responses)
+  for (const [replica, summaries] of responses)
     for (const summary of summaries) {
       const name = summary.key.join()
-      rows.set(name, (rows.get(name) ?? new Map<HostId, RowSummary>()).set(by, summary))
+      rows.set(name, (rows.get(name) ?? new Map<HostId, RowSummary>()).set(replica, summary))
     }
-  const all = responses.map(([by]) => by)
+  const all = responses.map(([replica]) => replica)
   const missingRows = [...rows.values()].flatMap((byReplica) => {
     const newest = [...byReplica.values()].reduce((a, b) =>
       compareBytes(b.rank, a.rank) > 0 ? b : a,
@@ -453,9 +458,9 @@ function findMissingRows(
     // Versions with the same timestamp may still differ, for example in a fencing token. Every
     // replica receives all of them and merges them.
     const different = new Map(
-      newestVersions.map(([by, summary]) => [summary.hash.join(), { by, outline: summary }]),
+      newestVersions.map(([replica, summary]) => [summary.hash.join(), { by: replica, summary }]),
     )
-    return [...different].flatMap(([hash, { by, outline: summary }]): MissingRow[] => {
+    return [...different].flatMap(([hash, { by, summary }]): MissingRow[] => {
       const has = (other: HostId): boolean => byReplica.get(other)?.hash.join() === hash
       const to = all.filter((other) => !has(other))
       const from = has(leader) ? leader : by

@@ -87,10 +87,10 @@ export class RepairSchedule {
   /** The last time passed to `updateRing`. */
   private now: Millis = 0
   /**
-   * The target number of segments when they were last computed (`cut`) and now (`latest`); at least
-   * 1.
+   * The target number of segments when they were last computed (`atLastSplit`) and now (`latest`);
+   * at least 1.
    */
-  private readonly sizes = { cut: 1, latest: 1 }
+  private readonly sizes = { atLastSplit: 1, latest: 1 }
   /** Bounded by the node's repair segments. */
   private states: readonly SegmentState[] = []
   /**
@@ -114,17 +114,17 @@ export class RepairSchedule {
 
   /**
    * Updates the clock, and recomputes the segments if the epoch has changed.
-   * @param size the approximate number of segments
+   * @param segmentCount the approximate number of segments
    */
-  updateRing(record: RingRecord, size: number, now: Millis): void {
+  updateRing(record: RingRecord, segmentCount: number, now: Millis): void {
     if (now < this.now) this.shiftDeadlinesBack(this.now - now)
     this.now = now
-    this.sizes.latest = Math.max(1, size)
+    this.sizes.latest = Math.max(1, segmentCount)
     if (record.epoch === this.epoch) return
-    this.sizes.cut = this.sizes.latest
+    this.sizes.atLastSplit = this.sizes.latest
     const before = new Map(this.states.map((state) => [toSegmentKey(state.segment), state]))
     this.epoch = record.epoch
-    this.states = computeRepairSegments(record, this.input.self, size).map((segment) => {
+    this.states = computeRepairSegments(record, this.input.self, segmentCount).map((segment) => {
       // New segments start as urgent, because replicas may lack writes after a restart or a range
       // movement.
       return { ...INITIAL_STATE, since: now, ...before.get(toSegmentKey(segment)), segment }
@@ -141,7 +141,7 @@ export class RepairSchedule {
    * the segment's next round even if it is not the first replica, because only it knows of the
    * dispute.
    */
-  dispute(keyspace: string, token: Token): void {
+  markDisputed(keyspace: string, token: Token): void {
     for (const state of this.states) {
       const { segment } = state
       if (segment.keyspace === keyspace && rangeContains(segment.range, token))
@@ -178,15 +178,15 @@ export class RepairSchedule {
    * @param now epoch milliseconds
    */
   takeNext(now: Millis): RepairSegment | undefined {
-    let best: { readonly turn: SegmentState; readonly floor: Millis } | undefined
+    let best: { readonly state: SegmentState; readonly watermark: Millis } | undefined
     for (const state of this.states) {
       if (state.notBefore > now || !this.shouldLead(state, now)) continue
       const watermark = this.input.getPurgeWatermark(state.segment)
       if (best !== undefined && !hasHigherPriority(state, watermark, best)) continue
-      best = { turn: state, floor: watermark }
+      best = { state, watermark }
     }
-    if (best !== undefined) best.turn.needsRerun = false
-    return best?.turn.segment
+    if (best !== undefined) best.state.needsRerun = false
+    return best?.state.segment
   }
   // ANCHOR_END: next
 
@@ -225,7 +225,7 @@ export class RepairSchedule {
     const { failedAt } = state
     state.failedAt = now
     state.notBefore = now + FAILURE_BACKOFF_STEP_MS * (1 + state.failures++)
-    const growth = Math.max(1, this.sizes.latest / this.sizes.cut)
+    const growth = Math.max(1, this.sizes.latest / this.sizes.atLastSplit)
     if (state.failures < 2 || 1 << state.halvings >= (1 << MAX_HALVINGS) * growth) return
     if (rejected.some((hostId) => (this.lastCompletedAt.get(hostId) ?? 0) < failedAt)) return
     const halves = splitRangeEvenly(segment.range, 2).map((range) => {
@@ -280,10 +280,10 @@ function markUrgent(state: SegmentState): void {
 function hasHigherPriority(
   state: SegmentState,
   watermark: Millis,
-  best: { readonly turn: SegmentState; readonly floor: Millis },
+  best: { readonly state: SegmentState; readonly watermark: Millis },
 ): boolean {
-  if (state.urgent !== best.turn.urgent) return state.urgent
-  return watermark < best.floor
+  if (state.urgent !== best.state.urgent) return state.urgent
+  return watermark < best.watermark
 }
 
 function toSegmentKey({ keyspace, range: { left, right }, replicas }: RepairSegment): string {

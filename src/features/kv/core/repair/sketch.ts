@@ -34,7 +34,7 @@ export interface ComparisonWindow {
    */
   readonly upTo: Millis
   /** The leader's purge watermark. Tombstones at or below it are excluded. */
-  readonly floor: Millis
+  readonly purgeWatermark: Millis
 }
 
 /** The number and combined hash of the rows in one bucket. */
@@ -163,10 +163,10 @@ const FENCED_RANK_BYTES = RANK_BYTES + 8
 /** Returns the row as it is compared, or undefined if it is excluded. */
 function getComparedVersion(
   { key, value }: Entry,
-  { upTo, floor }: ComparisonWindow,
+  { upTo, purgeWatermark }: ComparisonWindow,
 ): Entry | undefined {
   const ahead = decodeVersionMillis(value) - upTo
   if (ahead > 0 && ahead <= MAX_CLOCK_AHEAD_MS) return undefined
-  const remaining = purgeIfBelowWatermark(value, floor)
+  const remaining = purgeIfBelowWatermark(value, purgeWatermark)
   return remaining === null ? undefined : { key, value: remaining }
 }

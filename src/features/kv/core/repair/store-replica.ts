@@ -14,7 +14,7 @@ import {
   type RepairWatermarks,
 } from '../store/repair-watermarks.js'
 import { getRowRecoveryRequirements } from '../requests/consistency.js'
-import type { NodeSight } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
 import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
 import { getRangeSpans } from '../row.js'
 import { findRoundRejection } from './round-admission.js'
@@ -35,7 +35,7 @@ interface OrderScope {
   readonly upTo: Millis
 }
 
-/** An instruction for the external store. */
+/** An instruction for the external store. The kinds and fields are part of the HTTP API. */
 export type StoreRepairOrder =
   /**
    * Accept no new write with a timestamp up to `upTo`, and compare the segment with these replicas.
@@ -52,12 +52,12 @@ export type StoreRepairOrder =
   | ({ readonly kind: 'raise' } & OrderScope)
 
 export interface StoreReplicaDeps {
-  readonly sight: Pick<NodeSight, 'self' | 'dc' | 'record' | 'trusted'>
+  readonly cluster: Pick<ClusterView, 'self' | 'dc' | 'record' | 'trusted'>
   /**
    * Called with a new session ID when the store connects or reconnects, and with 0 when it
    * disconnects.
    */
-  readonly onSessionChange: (life: number) => void
+  readonly onSessionChange: (sessionId: number) => void
   readonly onCompared: () => void
   /**
    * Called when the store has handed over and deleted all rows that it does not own at this epoch.
@@ -66,16 +66,16 @@ export interface StoreReplicaDeps {
   /**
    * Returns this host's wall-clock time in epoch milliseconds. A session's ID is its start time.
    */
-  readonly wall: () => Millis
+  readonly wallTime: () => Millis
   readonly after: ScheduleTimer
 }
 
 /** Represents an external store in repair rounds, whichever node leads them. */
 export class StoreReplica {
   /** The last epoch for which the store has deleted all rows that it does not own; 0 if none. */
-  cleaned = 0
+  cleanedEpoch = 0
   /** The store's repair watermarks in its current session. */
-  bounds = WatermarkMap.fromEntries([])
+  watermarks = WatermarkMap.fromEntries([])
   private readonly deps: StoreReplicaDeps
   /** The store's connections; bounded by the API's listeners. */
   private readonly listeners = new Set<(order: StoreRepairOrder) => void>()
@@ -88,8 +88,8 @@ export class StoreReplica {
   /** Numbers the rounds, so that a late report is not attributed to another round. */
   private rounds = 0
 
-  constructor(parts: StoreReplicaDeps) {
-    this.deps = parts
+  constructor(deps: StoreReplicaDeps) {
+    this.deps = deps
   }
 
   get isConnected(): boolean {
@@ -121,7 +121,7 @@ export class StoreReplica {
 
   /** Handles the store's report that it has deleted all rows that it does not own at this epoch. */
   reportCleaned(epoch: number): void {
-    this.cleaned = epoch
+    this.cleanedEpoch = epoch
     this.deps.onCleaned(epoch)
   }
 
@@ -129,9 +129,11 @@ export class StoreReplica {
    * Whether the store has all acknowledged writes, because it has compared each of these segments
    * with enough replicas since it connected.
    */
-  isCurrent(segments: readonly RepairSegment[]): boolean {
+  isCaughtUp(segments: readonly RepairSegment[]): boolean {
     return segments.every(({ keyspace, range }) =>
-      getRangeSpans(keyspace, range).every((span) => this.bounds.least(span).promise > 0),
+      getRangeSpans(keyspace, range).every(
+        (span) => this.watermarks.lowestIn(span).writeBarrier > 0,
+      ),
     )
   }
 
@@ -145,24 +147,24 @@ export class StoreReplica {
     callback: (response?: RepairResponse) => void,
   ): void {
     const { sessionId } = this
-    const { request, keyspace, range, promise: upTo } = roundRequest
+    const { operation, keyspace, range, writeBarrier: upTo } = roundRequest
     const scope = { epoch: roundRequest.epoch, keyspace, range, upTo }
     if (!this.isParticipating(roundRequest, sessionId)) return callback()
-    if (request.kind === 'raise') {
+    if (operation.kind === 'raiseWatermark') {
       this.sendOrder({ kind: 'raise', ...scope })
-      this.raiseWatermarks(scope, { promise: upTo, floor: upTo })
+      this.raiseWatermarks(scope, { writeBarrier: upTo, purgeWatermark: upTo })
       return callback({ kind: 'raised' })
     }
-    if (request.kind !== 'promise') return callback()
+    if (operation.kind !== 'sketch') return callback()
     const { replicas, isEnough } = this.getPeerReplicas(scope)
     this.orderComparison(scope, replicas, (reached) => {
       if (reached === undefined || !this.isParticipating(roundRequest, sessionId)) return callback()
-      if (isEnough(reached)) this.raiseWatermarks(scope, { promise: upTo })
+      if (isEnough(reached)) this.raiseWatermarks(scope, { writeBarrier: upTo })
       this.deps.onCompared()
       // Unless the store reached all replicas, send no response, so that the purge watermark cannot
       // advance.
       const reachedAll = replicas.every((hostId) => reached.includes(hostId))
-      callback(reachedAll ? { kind: 'sketches', life: sessionId, sketches: [] } : undefined)
+      callback(reachedAll ? { kind: 'sketches', sessionId, sketches: [] } : undefined)
     })
   }
 
@@ -170,9 +172,9 @@ export class StoreReplica {
    * Whether the store may respond in a round. It must still be in the session in which the request
    * arrived.
    */
-  private isParticipating(roundRequest: RepairRoundRequest, life: number): boolean {
-    if (!this.isConnected || this.sessionId !== life) return false
-    return findRoundRejection(roundRequest, this.deps.sight, life) === undefined
+  private isParticipating(roundRequest: RepairRoundRequest, sessionId: number): boolean {
+    if (!this.isConnected || this.sessionId !== sessionId) return false
+    return findRoundRejection(roundRequest, this.deps.cluster, sessionId) === undefined
   }
 
   /**
@@ -180,14 +182,15 @@ export class StoreReplica {
    * acknowledged by a majority.
    */
   private getPeerReplicas({ keyspace, range }: OrderScope) {
-    const { self, dc, record } = this.deps.sight
-    const places = record && getReplicaPlan(record, { keyspace, token: range.right })
-    const replicas = (places?.reads.members ?? [])
+    const { self, dc, record } = this.deps.cluster
+    const replicaPlan = record && getReplicaPlan(record, { keyspace, token: range.right })
+    const replicas = (replicaPlan?.reads.members ?? [])
       .map(({ id }) => id)
       .filter((hostId) => hostId !== self)
-    const needs = places === undefined ? [] : getRowRecoveryRequirements(places.reads, self, dc)
+    const requirements =
+      replicaPlan === undefined ? [] : getRowRecoveryRequirements(replicaPlan.reads, self, dc)
     const isEnough = (reached: readonly HostId[]): boolean =>
-      needs.every(({ count, from }) => {
+      requirements.every(({ count, from }) => {
         const reachedPeers = from.filter((hostId) => reached.includes(hostId))
         // One replica fewer than after a disk loss, because the store still has the writes that it
         // acknowledged itself.
@@ -218,9 +221,12 @@ export class StoreReplica {
     this.sendOrder({ kind: 'promise', round, ...scope, replicas })
   }
 
-  private raiseWatermarks({ keyspace, range }: OrderScope, by: Partial<RepairWatermarks>): void {
+  private raiseWatermarks(
+    { keyspace, range }: OrderScope,
+    minimum: Partial<RepairWatermarks>,
+  ): void {
     for (const span of getRangeSpans(keyspace, range))
-      this.bounds = this.bounds.with(span, raiseWatermarksTo(by))
+      this.watermarks = this.watermarks.withUpdate(span, raiseWatermarksTo(minimum))
   }
 
   private sendOrder(order: StoreRepairOrder): void {
@@ -232,9 +238,9 @@ export class StoreReplica {
    * aborted.
    */
   private startSession(): void {
-    this.sessionId = Math.max(this.sessionId + 1, this.deps.wall())
-    this.bounds = WatermarkMap.fromEntries([])
-    this.cleaned = 0
+    this.sessionId = Math.max(this.sessionId + 1, this.deps.wallTime())
+    this.watermarks = WatermarkMap.fromEntries([])
+    this.cleanedEpoch = 0
     for (const end of [...this.pendingRounds.values()]) end()
     this.deps.onSessionChange(this.isConnected ? this.sessionId : 0)
   }

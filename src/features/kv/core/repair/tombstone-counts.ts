@@ -23,9 +23,9 @@ export class TombstoneCounts {
   add(count: TombstoneCount, { record, self }: RepairRoundView): void {
     const { keyspace, range } = count
     const others = this.counts.filter((other) => {
-      const place = { keyspace: other.keyspace, token: other.range.right }
-      const places = record && getReplicaPlan(record, place)
-      const isOwned = places !== undefined && includesReplica(places.reads, self)
+      const location = { keyspace: other.keyspace, token: other.range.right }
+      const replicaPlan = record && getReplicaPlan(record, location)
+      const isOwned = replicaPlan !== undefined && includesReplica(replicaPlan.reads, self)
       return isOwned && (other.keyspace !== keyspace || !rangesOverlap(other.range, range))
     })
     this.counts = [...others, count]

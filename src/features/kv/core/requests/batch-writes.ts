@@ -19,7 +19,7 @@ import { hasFeature } from '../../../../cluster/record/features.js'
 import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
 import type { RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import type { NodeSight } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
 import { decodeRowLocation, decodeVersionTimestamp } from '../row.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { DamagedRow, countEntryBytes, type Entry } from '../../../../base/storage.js'
@@ -43,13 +43,18 @@ export const BATCH_WRITE_METHOD = 'kv/batch'
 const MAX_REQUEST_BYTES = 512 * 1024
 
 export interface BatchWritesDeps {
-  readonly sight: Pick<NodeSight, 'record' | 'self' | 'dc' | 'isPresent' | 'addressOf'>
-  readonly versions: Pick<VersionedStore, 'putAll'>
+  readonly cluster: Pick<ClusterView, 'record' | 'self' | 'dc' | 'isPresent' | 'addressOf'>
+  readonly store: Pick<VersionedStore, 'putAll'>
   readonly rpc: Pick<Rpc, 'ask'>
   readonly time: Pick<ServiceClock, 'now' | 'after'>
   readonly plane: Pick<
     DataPlane<never>,
-    'keyOf' | 'stamped' | 'serves' | 'saw' | 'moment' | 'knowsMoments'
+    | 'getStorageKey'
+    | 'timestampWrite'
+    | 'canServe'
+    | 'observeTimestamp'
+    | 'latestTime'
+    | 'canQueryTimestamps'
   >
   /** Reads the latest timestamp from a row's replicas. Returns undefined if too few respond. */
   readonly readLatestTimestamp: (
@@ -78,8 +83,8 @@ export interface BatchWriteAttempt {
 export class BatchWrites {
   private readonly deps: BatchWritesDeps
 
-  constructor(parts: BatchWritesDeps) {
-    this.deps = parts
+  constructor(deps: BatchWritesDeps) {
+    this.deps = deps
   }
 
   /**
@@ -90,12 +95,12 @@ export class BatchWrites {
     puts: readonly PutRequest[],
     timeoutMs: Millis,
   ): Promise<readonly (BatchWriteAttempt | undefined)[]> {
-    const { record } = this.deps.sight
+    const { record } = this.deps.cluster
     const attempts = puts.map((): BatchWriteAttempt | undefined => undefined)
     if (record === undefined || !hasFeature(record.features, 'batchWrites')) return attempts
     // External stores do not report their latest timestamp, so each row needs its own read before
     // the write.
-    if (hasFeature(record.features, 'timestampReads') && !this.deps.plane.knowsMoments)
+    if (hasFeature(record.features, 'timestampReads') && !this.deps.plane.canQueryTimestamps)
       return attempts
     const deadline = this.deps.time.now() + timeoutMs
     const sending = this.groupByReplicas(puts, record).map(async (group) => {
@@ -115,19 +120,21 @@ export class BatchWrites {
     record: RingRecord,
     timeoutMs: Millis,
   ): Promise<readonly IndexedEntry[]> {
-    const { plane, readLatestTimestamp, time, sight } = this.deps
+    const { plane, readLatestTimestamp, time, cluster } = this.deps
     const [first] = writes
     if (first === undefined) return []
-    if (plane.knowsMoments) {
+    if (plane.canQueryTimestamps) {
       const latest = await readLatestTimestamp(first.key, first.put.level, timeoutMs)
       // If the ring record changed, the replicas that responded may cover only the first row.
-      if (sight.record !== record) return []
-      if (latest === undefined || !plane.saw(latest, time.now())) return []
+      if (cluster.record !== record) return []
+      if (latest === undefined || !plane.observeTimestamp(latest, time.now())) return []
     }
     const now = time.now()
-    return writes.flatMap(({ place, put, key }) => {
-      const entry = plane.saw(put.seen, now) ? plane.stamped(put, key, now) : undefined
-      return entry === undefined ? [] : [{ index: place, entry }]
+    return writes.flatMap(({ index, put, key }) => {
+      const entry = plane.observeTimestamp(put.seen, now)
+        ? plane.timestampWrite(put, key, now)
+        : undefined
+      return entry === undefined ? [] : [{ index, entry }]
     })
   }
 
@@ -136,7 +143,7 @@ export class BatchWrites {
     if (batch === undefined) throw new Error(`malformed ${BATCH_WRITE_METHOD} request`)
     const rejected = await this.applyBatch(batch)
     if (rejected === undefined) throw new Error('the outcome of the batch is unknown')
-    return encodeBatchReply({ moment: this.deps.plane.moment, refused: rejected })
+    return encodeBatchReply({ clockTime: this.deps.plane.latestTime, rejected })
   }
 
   /**
@@ -146,23 +153,23 @@ export class BatchWrites {
     puts: readonly PutRequest[],
     record: RingRecord,
   ): readonly ReplicaGroup[] {
-    const { plane, sight } = this.deps
+    const { plane, cluster } = this.deps
     /** Keyed by consistency level and replicas; null if a replica is down or there are too few. */
     const groups = new Map<string, ReplicaGroup | null>()
-    puts.forEach((put, place) => {
-      const key = plane.keyOf(put)
+    puts.forEach((put, index) => {
+      const key = plane.getStorageKey(put)
       const row =
         put.fence === undefined && put.again === undefined ? decodeRowLocation(key) : undefined
-      const [replicaSet, moving] = (row && getReplicaPlan(record, row)?.writes) ?? []
-      if (replicaSet === undefined || moving !== undefined) return
+      const [replicaSet, pendingSet] = (row && getReplicaPlan(record, row)?.writes) ?? []
+      if (replicaSet === undefined || pendingSet !== undefined) return
       const replicas = replicaSet.members.map(({ id }) => id).sort()
-      const name = `${put.level} ${replicas.join()}`
-      if (!groups.has(name)) {
-        const allUp = replicas.every((id) => sight.isPresent(id))
-        const isEnough = allUp && isLevelAchievable(put.level, replicaSet, sight.dc)
-        groups.set(name, isEnough ? { replicas, writes: [] } : null)
+      const groupKey = `${put.level} ${replicas.join()}`
+      if (!groups.has(groupKey)) {
+        const allUp = replicas.every((id) => cluster.isPresent(id))
+        const isEnough = allUp && isLevelAchievable(put.level, replicaSet, cluster.dc)
+        groups.set(groupKey, isEnough ? { replicas, writes: [] } : null)
       }
-      groups.get(name)?.writes.push({ place, put, key })
+      groups.get(groupKey)?.writes.push({ index, put, key })
     })
     return [...groups.values()].filter((group) => group !== null)
   }
@@ -189,7 +196,7 @@ export class BatchWrites {
       const entries = chunk.map((row) => row.entry)
       const rejected = await Promise.all(
         replicas.map((to) =>
-          this.sendBatch({ epoch, by: this.deps.sight.self, to, entries }, timeout),
+          this.sendBatch({ epoch, by: this.deps.cluster.self, to, entries }, timeout),
         ),
       )
       chunk.forEach(({ entry, index }, i) => {
@@ -208,10 +215,10 @@ export class BatchWrites {
     batch: WriteBatchRequest,
     timeout: Millis,
   ): Promise<ReadonlySet<number> | undefined> {
-    const { sight, rpc, plane, time, onReplicaAccepted } = this.deps
+    const { cluster, rpc, plane, time, onReplicaAccepted } = this.deps
     const { to, entries } = batch
-    if (to === sight.self) return withTimeout(this.applyBatch(batch), timeout, time.after)
-    const address = sight.addressOf(to)
+    if (to === cluster.self) return withTimeout(this.applyBatch(batch), timeout, time.after)
+    const address = cluster.addressOf(to)
     if (address === undefined) return undefined
     const response = rpc.ask(address, BATCH_WRITE_METHOD, encodeWriteBatch(batch), {
       timeout,
@@ -219,9 +226,9 @@ export class BatchWrites {
     })
     const reply = await response.then(decodeBatchReply, () => undefined)
     if (reply === undefined) return undefined
-    plane.saw(reply.moment, time.now())
-    if (reply.refused.size < entries.length) onReplicaAccepted(to)
-    return reply.refused
+    plane.observeTimestamp(reply.clockTime, time.now())
+    if (reply.rejected.size < entries.length) onReplicaAccepted(to)
+    return reply.rejected
   }
 
   /**
@@ -237,21 +244,21 @@ export class BatchWrites {
     to,
     entries,
   }: WriteBatchRequest): Promise<ReadonlySet<number> | undefined> {
-    const { versions, plane, time, sight } = this.deps
-    const { record } = sight
+    const { store, plane, time, cluster } = this.deps
+    const { record } = cluster
     const passesFence = (each: Entry): boolean =>
-      plane.serves({ epoch, by, to, ask: { kind: 'write', entry: each } })
+      plane.canServe({ epoch, by, to, ask: { kind: 'write', entry: each } })
     if (!entries.every(passesFence)) return new Set(entries.keys())
     // The coordinator assigns timestamps in order, so the last one is the highest.
     const last = entries.at(-1)
     const stamp = last && decodeVersionTimestamp(last.value)
-    if (stamp !== undefined) plane.saw(stamp, time.now())
+    if (stamp !== undefined) plane.observeTimestamp(stamp, time.now())
     // A corrupt row aborts the batch before any write. No results means that all rows are rejected.
-    const results = await versions
+    const results = await store
       .putAll(entries)
       .catch((error: unknown) => (error instanceof DamagedRow ? [] : undefined))
     // The fence needs rechecking only if the ring record has changed.
-    if (results === undefined || (sight.record !== record && !entries.every(passesFence)))
+    if (results === undefined || (cluster.record !== record && !entries.every(passesFence)))
       return undefined
     const rejected = new Set<number>()
     entries.forEach((_, i) => {
@@ -264,5 +271,5 @@ export class BatchWrites {
 
 interface ReplicaGroup {
   readonly replicas: readonly HostId[]
-  readonly writes: { readonly place: number; readonly put: PutRequest; readonly key: Uint8Array }[]
+  readonly writes: { readonly index: number; readonly put: PutRequest; readonly key: Uint8Array }[]
 }

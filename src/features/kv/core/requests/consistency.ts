@@ -55,15 +55,15 @@ export function getAckRequirements(
 }
 
 /**
- * Also requires a majority of all replicas, unless a requirement in `needs` already ranges over all
- * of them.
+ * Also requires a majority of all replicas, unless a requirement in `requirements` already ranges
+ * over all of them.
  */
 export function addGlobalQuorum(
-  needs: AckRequirement[],
+  requirements: AckRequirement[],
   { members }: ReplicaSet,
 ): AckRequirement[] {
-  const isGlobal = needs.some(({ from }) => from.length === members.length)
-  return isGlobal ? needs : [...needs, requireMajority(toHostIds(members))]
+  const isGlobal = requirements.some(({ from }) => from.length === members.length)
+  return isGlobal ? requirements : [...requirements, requireMajority(toHostIds(members))]
 }
 
 /**
@@ -156,14 +156,14 @@ export interface AckShortfall {
 /** Counts replica responses against the requirements of a consistency level. */
 export class AckTally {
   /** Bounded by the old and new replicas of one key. */
-  private readonly needs: readonly AckRequirement[]
+  private readonly requirements: readonly AckRequirement[]
   /** Bounded by the replicas of one key. */
   private readonly accepted = new Set<HostId>()
   /** Replicas that rejected the request or are down; bounded by the replicas of one key. */
   private readonly failed = new Set<HostId>()
 
-  constructor(needs: readonly AckRequirement[]) {
-    this.needs = needs
+  constructor(requirements: readonly AckRequirement[]) {
+    this.requirements = requirements
   }
 
   accept(hostId: HostId): void {
@@ -175,17 +175,17 @@ export class AckTally {
    * Records that a replica rejected the request or cannot respond. An earlier or later acceptance
    * takes precedence.
    */
-  refuse(hostId: HostId): void {
+  reject(hostId: HostId): void {
     if (!this.accepted.has(hostId)) this.failed.add(hostId)
   }
 
   /** Stops waiting, and counts all replicas that have not responded as failed. */
-  refuseRest(): void {
-    for (const { from } of this.needs) for (const hostId of from) this.refuse(hostId)
+  rejectPending(): void {
+    for (const { from } of this.requirements) for (const hostId of from) this.reject(hostId)
   }
 
   /** Replicas that rejected the request or are down, sorted by host ID. */
-  get refused(): readonly HostId[] {
+  get failedReplicas(): readonly HostId[] {
     return [...this.failed].sort()
   }
 
@@ -193,8 +193,8 @@ export class AckTally {
    * Whether every requirement is met. During a range movement, that includes both the old and the
    * new replica set.
    */
-  get met(): boolean {
-    return this.needs.every((need) => this.meets(need))
+  get isMet(): boolean {
+    return this.requirements.every((requirement) => this.meets(requirement))
   }
 
   meets({ count, from }: AckRequirement): boolean {
@@ -202,14 +202,14 @@ export class AckTally {
   }
 
   /** Whether some requirement can no longer be met. */
-  get hopeless(): boolean {
-    return this.needs.some(
+  get isImpossible(): boolean {
+    return this.requirements.some(
       ({ count, from }) => from.length - this.countAmong(from, this.failed) < count,
     )
   }
 
-  get short(): AckShortfall[] {
-    return this.needs
+  get shortfalls(): AckShortfall[] {
+    return this.requirements
       .map(({ count, from }) => ({
         needed: count,
         got: this.countAmong(from, this.accepted),

@@ -58,24 +58,24 @@ export interface ReplicaOperation {
   readonly level: ConsistencyLevel
   /** With LOCAL_QUORUM: a majority of all replicas must respond too. */
   readonly alsoGlobal?: true
-  readonly ask: ReplicaCommand
+  readonly command: ReplicaCommand
   /** For a read: the local row is corrupt, and is to be restored from the other replicas. */
-  readonly mends?: boolean
+  readonly restoresLocalRow?: boolean
   /**
-   * With `mends`: consider only writes acknowledged by a global majority, which includes all fenced
-   * writes.
+   * With `restoresLocalRow`: consider only writes acknowledged by a global majority, which includes
+   * all fenced writes.
    */
-  readonly ofMajority?: true
+  readonly globalQuorumOnly?: true
   /**
    * For a read that replays a hint: the replica that missed a write, and must end up with the
    * newest version.
    */
-  readonly fills?: HostId
+  readonly hintedReplica?: HostId
   /**
    * For a read or token presentation before a write. The result is not returned to a client, so no
    * read repair is needed, and a corrupt replica counts as having responded.
    */
-  readonly looks?: true
+  readonly isPreWrite?: true
 }
 
 /** The coordinator's view of the ring, which it rereads at every step. */
@@ -85,7 +85,7 @@ export interface RingReader {
   /** undefined before the node belongs to a cluster. */
   readonly record: RingRecord | undefined
   /** Overrides how a row's replicas are derived from the ring record. */
-  placesOf?(place: RowLocation): ReplicaPlan | undefined
+  placesOf?(location: RowLocation): ReplicaPlan | undefined
   isPresent(hostId: HostId): boolean
   /**
    * Whether a replica may be missing writes, so that reads contact it last. If absent, no replica
@@ -118,9 +118,10 @@ export type RowErrorCode =
   /** The cluster's feature level is too low for row fencing. */
   | 'level'
 
-/** A read or write that did not meet its consistency level. */
+/** A read or write that did not meet its consistency level. The field names are public API. */
 export interface RowOperationFailure {
   readonly kind: 'failed'
+  /** The error code. */
   readonly trouble: RowErrorCode
   /** The epoch of the last attempt's ring record; 0 if there was none. */
   readonly epoch: number
@@ -239,7 +240,7 @@ export class Coordinator {
    * @param response undefined if the replica was unreachable or the connection broke
    */
   handleResponse(
-    by: HostId,
+    replica: HostId,
     attempt: number,
     response: ReplicaResponse | undefined,
     now: Millis,
@@ -249,14 +250,14 @@ export class Coordinator {
       this.possiblyStoredCount--
     this.pendingWriteCount--
     if (this.finished || current === undefined || attempt !== this.attempts) return []
-    if (response === undefined) this.rejectionReasons.set(by, 'unreachable')
-    else if (response.kind === 'stale') this.handleStaleEpoch(response.epoch, by)
+    if (response === undefined) this.rejectionReasons.set(replica, 'unreachable')
+    else if (response.kind === 'stale') this.handleStaleEpoch(response.epoch, replica)
     else if (response.kind === 'refused')
-      this.rejectionReasons.set(by, describeRejection(response.why))
+      this.rejectionReasons.set(replica, describeRejection(response.why))
     else if (response.kind === 'guarded') this.handleFenceRejection(response.guard, current.hedgeAt)
     else if (response.kind === 'late')
       this.writeBarrier = Math.max(this.writeBarrier ?? 0, response.upTo)
-    this.send(current.attempt.handleResponse(by, response))
+    this.send(current.attempt.handleResponse(replica, response))
     return this.advance(now)
   }
 
@@ -272,7 +273,7 @@ export class Coordinator {
       this.send(current.attempt.hedge?.() ?? [])
     if (now >= this.fenceTimeoutAt) {
       this.fenceTimeoutAt = NEVER
-      current?.attempt.tally.refuseRest()
+      current?.attempt.tally.rejectPending()
     }
     return this.advance(now)
   }
@@ -286,10 +287,10 @@ export class Coordinator {
     const outdated = this.requiredEpoch > current.epoch
     if (outdated ? epoch >= this.requiredEpoch : !this.isPlanCurrent(current))
       this.startAttempt(now)
-    else if (tally.met)
+    else if (tally.isMet)
       this.finish({ ...current.attempt.success(), epoch: current.epoch, attempts: this.attempts })
-    else if (tally.hopeless && !outdated && !this.mayRetryWithLaterTimestamp)
-      this.giveUp('refused', current)
+    else if (tally.isImpossible && !outdated && !this.mayRetryWithLaterTimestamp)
+      this.failAttempt('refused', current)
     return this.drain()
   }
 
@@ -323,61 +324,66 @@ export class Coordinator {
     const attempt = this.createAttempt(replicaPlan, hedgeAt)
     this.current = { attempt, replicaPlan, epoch, hedgeAt }
     const requests = attempt.begin()
-    if (attempt.tally.hopeless) this.giveUp('unavailable', this.current)
+    if (attempt.tally.isImpossible) this.failAttempt('unavailable', this.current)
     else this.send(requests)
   }
 
   private createAttempt(replicaPlan: ReplicaPlan, hedgeAt: Millis): Attempt {
-    const { ask, level, looks = false, alsoGlobal = false } = this.operation
+    const { command, level, isPreWrite = false, alsoGlobal = false } = this.operation
     const { dc } = this.ring
     const { writes, reads } = replicaPlan
-    const getRequirements = (copies: ReplicaSet): AckRequirement[] => {
-      const needs = getAckRequirements(level, copies, dc)
-      return alsoGlobal ? addGlobalQuorum(needs, copies) : needs
+    const getRequirements = (replicaSet: ReplicaSet): AckRequirement[] => {
+      const requirements = getAckRequirements(level, replicaSet, dc)
+      return alsoGlobal ? addGlobalQuorum(requirements, replicaSet) : requirements
     }
     const createTargets = (order: readonly Member[]): AttemptTargets => ({
       order: order.map(({ id }) => id),
       isPresent: (hostId) => this.ring.isPresent(hostId),
       hedgeAt,
     })
-    if (ask.kind === 'moment' || (ask.kind === 'read' && looks))
-      return createQueryAttempt(ask, getRequirements(reads), createTargets(reads.members), looks)
-    if (ask.kind !== 'read') {
-      const needs = writes.flatMap(getRequirements)
+    if (command.kind === 'moment' || (command.kind === 'read' && isPreWrite))
+      return createQueryAttempt(
+        command,
+        getRequirements(reads),
+        createTargets(reads.members),
+        isPreWrite,
+      )
+    if (command.kind !== 'read') {
+      const requirements = writes.flatMap(getRequirements)
       const targets = createTargets(preferLocalDc(unionMembers(writes), dc))
-      return ask.kind === 'write'
-        ? createWriteAttempt(ask, needs, targets)
-        : createQueryAttempt(ask, needs, targets, looks)
+      return command.kind === 'write'
+        ? createWriteAttempt(command, requirements, targets)
+        : createQueryAttempt(command, requirements, targets, isPreWrite)
     }
-    if (this.operation.mends === true) {
+    if (this.operation.restoresLocalRow === true) {
       const { self } = this.ring
       const rest = reads.members.filter(({ id }) => id !== self)
-      const needs = getRowRecoveryRequirements(
+      const requirements = getRowRecoveryRequirements(
         reads,
         self,
-        this.operation.ofMajority ? undefined : dc,
+        this.operation.globalQuorumOnly ? undefined : dc,
       )
-      return new RestoreAttempt(ask, needs, createTargets(rest))
+      return new RestoreAttempt(command, requirements, createTargets(rest))
     }
-    const others = writes.filter((copies) => copies !== reads)
-    const { fills } = this.operation
-    const needs = {
+    const others = writes.filter((replicaSet) => replicaSet !== reads)
+    const { hintedReplica } = this.operation
+    const requirements = {
       readSet: [...getRequirements(reads), ...this.getHintReplayRequirements(reads)],
       movingSet: [
-        ...others.flatMap((copies) => getPendingSetRequirements(level, copies, dc)),
-        ...requireHintTarget(fills, others),
+        ...others.flatMap((replicaSet) => getPendingSetRequirements(level, replicaSet, dc)),
+        ...requireHintTarget(hintedReplica, others),
       ],
     }
     // A replica that keeps the range counts towards both the old and the new set. Reading those
     // first means that the read rarely has to push its version to other replicas.
     const staying = reads.members.filter(({ id }) =>
-      others.every((copies) => includesReplica(copies, id)),
+      others.every((replicaSet) => includesReplica(replicaSet, id)),
     )
     const leaving = reads.members.filter((member) => !staying.includes(member))
-    const near = preferLocalDc([...staying, ...leaving], dc)
+    const localFirst = preferLocalDc([...staying, ...leaving], dc)
     const isBehind = ({ id }: Member): boolean => this.ring.isBehind?.(id) ?? false
-    const order = moveToFront(near, (member) => !isBehind(member))
-    return new ReadAttempt(ask, needs, createTargets(order))
+    const order = moveToFront(localFirst, (member) => !isBehind(member))
+    return new ReadAttempt(command, requirements, createTargets(order))
   }
 
   /**
@@ -385,54 +391,66 @@ export class Coordinator {
    * write at ONE may exist on a single replica that a quorum could miss.
    */
   private getHintReplayRequirements({ members }: ReplicaSet): AckRequirement[] {
-    const { fills } = this.operation
-    if (fills === undefined) return []
-    const needed = members.filter(({ id }) => id === fills || this.ring.isPresent(id))
+    const { hintedReplica } = this.operation
+    if (hintedReplica === undefined) return []
+    const needed = members.filter(({ id }) => id === hintedReplica || this.ring.isPresent(id))
     return needed.map(({ id }) => ({ count: 1, from: [id] }))
   }
 
   private getCurrentPlan(): ReplicaPlan | undefined {
-    return findReplicaPlan(this.ring, getCommandKey(this.operation.ask))
+    return findReplicaPlan(this.ring, getCommandKey(this.operation.command))
   }
 
-  private handleStaleEpoch(epoch: number, by: HostId): void {
+  private handleStaleEpoch(epoch: number, replica: HostId): void {
     this.requiredEpoch = Math.max(this.requiredEpoch, epoch)
-    if ((this.ring.record?.epoch ?? 0) < epoch) this.effects.push({ kind: 'behind', epoch, by })
+    if ((this.ring.record?.epoch ?? 0) < epoch)
+      this.effects.push({ kind: 'behind', epoch, by: replica })
   }
 
   private send(requests: readonly ReplicaRequest[]): void {
     const { current, attempts, ring } = this
     if (current === undefined) return
     const { epoch } = current
-    const by = ring.self
+    const coordinator = ring.self
     const isLevel1 = !hasFeature(ring.record?.features ?? 0, 'rowFencing')
-    for (const { to, ask: wanted } of requests) {
-      if (wanted.kind === 'write' && wanted.repairs !== true) {
+    for (const { to, command: requested } of requests) {
+      if (requested.kind === 'write' && requested.repairs !== true) {
         this.possiblyStoredCount++
         this.pendingWriteCount++
       }
-      const ask = isLevel1 ? toLevel1Request(wanted) : wanted
-      this.effects.push({ kind: 'call', attempt: attempts, request: { epoch, by, to, ask } })
+      const command = isLevel1 ? toLevel1Request(requested) : requested
+      this.effects.push({
+        kind: 'call',
+        attempt: attempts,
+        request: { epoch, by: coordinator, to, ask: command },
+      })
     }
   }
 
-  private giveUp(trouble: RowErrorCode, current: ActiveAttempt): void {
-    if (trouble === 'refused' && this.rejectingFence !== undefined)
+  private failAttempt(errorCode: RowErrorCode, current: ActiveAttempt): void {
+    if (errorCode === 'refused' && this.rejectingFence !== undefined)
       return this.fail('guarded', current)
-    this.fail(current.attempt.isLost === true ? 'lost' : trouble, current)
+    this.fail(current.attempt.isLost === true ? 'lost' : errorCode, current)
   }
 
-  private fail(trouble: RowErrorCode, current?: ActiveAttempt): void {
+  private fail(errorCode: RowErrorCode, current?: ActiveAttempt): void {
     const epoch = current?.epoch ?? this.ring.record?.epoch ?? 0
-    const short = current?.attempt.tally.short ?? []
-    const said = [...this.rejectionReasons].sort().map(([hostId, why]) => `${hostId}: ${why}`)
+    const shortfalls = current?.attempt.tally.shortfalls ?? []
+    const reasons = [...this.rejectionReasons].sort().map(([hostId, why]) => `${hostId}: ${why}`)
     const { rejectingFence, writeBarrier, possiblyStoredCount } = this
-    const more = {
+    const details = {
       ...(rejectingFence && { guard: rejectingFence }),
       ...(writeBarrier !== undefined && { late: writeBarrier }),
       ...(possiblyStoredCount > 0 && { doubt: true as const }),
     }
-    this.finish({ kind: 'failed', trouble, epoch, short, said, ...more })
+    this.finish({
+      kind: 'failed',
+      trouble: errorCode,
+      epoch,
+      short: shortfalls,
+      said: reasons,
+      ...details,
+    })
   }
 
   /**
@@ -458,9 +476,9 @@ export class Coordinator {
 
 /** The current replicas of a row; undefined if the ring has no such keyspace. */
 export function findReplicaPlan(ring: RingReader, key: Uint8Array): ReplicaPlan | undefined {
-  const place = decodeRowLocation(key)
-  if (ring.record === undefined || place === undefined) return undefined
-  return ring.placesOf ? ring.placesOf(place) : getReplicaPlan(ring.record, place)
+  const location = decodeRowLocation(key)
+  if (ring.record === undefined || location === undefined) return undefined
+  return ring.placesOf ? ring.placesOf(location) : getReplicaPlan(ring.record, location)
 }
 
 /** Responses that prove that the replica did not store the write. */
@@ -474,9 +492,9 @@ const NOT_STORED_RESPONSES: ReadonlySet<ReplicaResponse['kind']> = new Set([
  * Converts a command for agents at feature level 1, which do not distinguish repairs from client
  * writes. They need not, because no row is fenced at that level.
  */
-function toLevel1Request(ask: ReplicaCommand): ReplicaCommand {
-  const isRepair = ask.kind === 'write' && ask.repairs === true
-  return isRepair ? { kind: 'write', entry: ask.entry } : ask
+function toLevel1Request(command: ReplicaCommand): ReplicaCommand {
+  const isRepair = command.kind === 'write' && command.repairs === true
+  return isRepair ? { kind: 'write', entry: command.entry } : command
 }
 
 /** Requires a hinted replica to hold the version, if it belongs to one of these replica sets. */
@@ -484,7 +502,8 @@ function requireHintTarget(
   hostId: HostId | undefined,
   sets: readonly ReplicaSet[],
 ): AckRequirement[] {
-  const isReplica = hostId !== undefined && sets.some((copies) => includesReplica(copies, hostId))
+  const isReplica =
+    hostId !== undefined && sets.some((replicaSet) => includesReplica(replicaSet, hostId))
   return isReplica ? [{ count: 1, from: [hostId] }] : []
 }
 
@@ -492,7 +511,8 @@ function unionMembers(sets: readonly ReplicaSet[]): readonly Member[] {
   const [first, ...others] = sets
   if (first !== undefined && others.length === 0) return first.members
   const members = new Map<HostId, Member>()
-  for (const copies of sets) for (const member of copies.members) members.set(member.id, member)
+  for (const replicaSet of sets)
+    for (const member of replicaSet.members) members.set(member.id, member)
   return [...members.values()]
 }
 
@@ -513,7 +533,7 @@ function moveToFront(
 
 interface ReplicaRequest {
   readonly to: HostId
-  readonly ask: ReplicaCommand
+  readonly command: ReplicaCommand
 }
 
 interface AttemptTargets {
@@ -564,7 +584,7 @@ interface Attempt {
    * Handles a response, and returns any follow-up requests.
    * @param response undefined if the replica did not respond
    */
-  handleResponse(by: HostId, response: ReplicaResponse | undefined): readonly ReplicaRequest[]
+  handleResponse(replica: HostId, response: ReplicaResponse | undefined): readonly ReplicaRequest[]
   /**
    * Called when the replicas contacted first are slow, so that the attempt can proceed without
    * them.
@@ -581,26 +601,26 @@ type ReadCommand = Extract<ReplicaCommand, { kind: 'read' }>
 
 /** Sends a write to all replicas, and counts those that have stored it durably. */
 function createWriteAttempt(
-  ask: WriteCommand,
-  needs: readonly AckRequirement[],
+  command: WriteCommand,
+  requirements: readonly AckRequirement[],
   targets: AttemptTargets,
 ): Attempt {
-  const tally = new AckTally(needs)
-  let isOpen = false
+  const tally = new AckTally(requirements)
+  let needsResend = false
   return {
     tally,
     wakeAt: NEVER,
-    begin: () => requestFromLiveReplicas(ask, targets, (hostId) => tally.refuse(hostId)),
-    handleResponse: (by, response) => {
-      isOpen ||= response?.kind === 'open'
-      if (response?.kind === 'written' || response?.kind === 'open') tally.accept(by)
-      else tally.refuse(by)
+    begin: () => requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId)),
+    handleResponse: (replica, response) => {
+      needsResend ||= response?.kind === 'open'
+      if (response?.kind === 'written' || response?.kind === 'open') tally.accept(replica)
+      else tally.reject(replica)
       return []
     },
     success: () =>
-      isOpen
+      needsResend
         ? { kind: 'open' }
-        : { kind: 'written', missed: tally.refused, version: ask.entry.value },
+        : { kind: 'written', missed: tally.failedReplicas, version: command.entry.value },
   }
 }
 
@@ -610,20 +630,20 @@ function createWriteAttempt(
  * lower tokens from then on.
  */
 function createQueryAttempt(
-  ask: QueryCommand,
-  needs: readonly AckRequirement[],
+  command: QueryCommand,
+  requirements: readonly AckRequirement[],
   targets: AttemptTargets,
   acceptsCorrupt: boolean,
 ): Attempt {
-  const tally = new AckTally(needs)
+  const tally = new AckTally(requirements)
   let newest: Uint8Array | null = null
   let latest = MIN_HLC_TIME
   let sawCorrupt = false
   return {
     tally,
     wakeAt: NEVER,
-    begin: () => requestFromLiveReplicas(ask, targets, (hostId) => tally.refuse(hostId)),
-    handleResponse: (by, response) => {
+    begin: () => requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId)),
+    handleResponse: (replica, response) => {
       if (response?.kind === 'moment') latest = maxHlcTime(latest, response.latest)
       if (response?.kind === 'row' && response.value !== null)
         newest = newest === null ? response.value : mergeVersions(newest, response.value)
@@ -633,12 +653,12 @@ function createQueryAttempt(
         response?.kind === 'refused' && response.why === ROW_CORRUPT_REASON && acceptsCorrupt
       sawCorrupt ||= isDamaged
       const hasResponded = isDamaged || response?.kind === 'row' || response?.kind === 'moment'
-      if (hasResponded) tally.accept(by)
-      else tally.refuse(by)
+      if (hasResponded) tally.accept(replica)
+      else tally.reject(replica)
       return []
     },
     success: () =>
-      ask.kind === 'moment'
+      command.kind === 'moment'
         ? { kind: 'moment', latest }
         : { kind: 'row', value: newest, repaired: [], ...(sawCorrupt && { isDamaged: true }) },
   }
@@ -649,13 +669,13 @@ function createQueryAttempt(
  * @param onDown called for each replica that is down
  */
 function requestFromLiveReplicas(
-  ask: ReplicaCommand,
+  command: ReplicaCommand,
   targets: AttemptTargets,
   onDown: (hostId: HostId) => void,
 ): readonly ReplicaRequest[] {
   const requests: ReplicaRequest[] = []
   for (const to of targets.order)
-    if (targets.isPresent(to)) requests.push({ to, ask })
+    if (targets.isPresent(to)) requests.push({ to, command })
     else onDown(to)
   return requests
 }
@@ -686,7 +706,7 @@ class ReadAttempt implements Attempt {
   tally: AckTally
   wakeAt: Millis
   private readonly command: ReadCommand
-  private readonly needs: ReadRequirements // bounded by the datacenters
+  private readonly requirements: ReadRequirements // bounded by the datacenters
   private readonly targets: AttemptTargets
   /** The newest version received so far. */
   private newest: Uint8Array | null = null
@@ -698,7 +718,7 @@ class ReadAttempt implements Attempt {
    * The newest version that each replica is known to hold, or null if it lacks the row; bounded by
    * the replicas.
    */
-  private readonly versions = new Map<HostId, Uint8Array | null>()
+  private readonly store = new Map<HostId, Uint8Array | null>()
   /**
    * The unacknowledged read repair sent to each replica; bounded by the replicas. At most one is in
    * flight per replica, so that an acknowledgement identifies the version.
@@ -715,14 +735,14 @@ class ReadAttempt implements Attempt {
    * Set once enough replicas have responded. From then on, only replicas that hold the newest
    * version count.
    */
-  private repairing = false
+  private isRepairing = false
 
-  constructor(ask: ReadCommand, needs: ReadRequirements, targets: AttemptTargets) {
-    this.command = ask
-    this.needs = needs
+  constructor(command: ReadCommand, requirements: ReadRequirements, targets: AttemptTargets) {
+    this.command = command
+    this.requirements = requirements
     this.targets = targets
     this.wakeAt = targets.hedgeAt
-    this.tally = new AckTally(needs.readSet)
+    this.tally = new AckTally(requirements.readSet)
   }
 
   success(): Success {
@@ -730,31 +750,34 @@ class ReadAttempt implements Attempt {
   }
 
   begin(): readonly ReplicaRequest[] {
-    const { needs, targets } = this
-    const movingReplicas = needs.movingSet.flatMap(({ from }) => from)
+    const { requirements, targets } = this
+    const movingReplicas = requirements.movingSet.flatMap(({ from }) => from)
     for (const hostId of [...targets.order, ...movingReplicas])
       if (!targets.isPresent(hostId)) this.failed.add(hostId)
     this.recount()
     const present = targets.order.filter((hostId) => targets.isPresent(hostId))
     const wanted = new Set(
-      needs.readSet.flatMap(({ count, from }) =>
+      requirements.readSet.flatMap(({ count, from }) =>
         present.filter((hostId) => from.includes(hostId)).slice(0, count),
       ),
     )
     return this.requestOnce(present.filter((hostId) => wanted.has(hostId)))
   }
 
-  handleResponse(by: HostId, response: ReplicaResponse | undefined): readonly ReplicaRequest[] {
+  handleResponse(
+    replica: HostId,
+    response: ReplicaResponse | undefined,
+  ): readonly ReplicaRequest[] {
     switch (response?.kind) {
       case 'row':
-        return this.recordVersion(by, response.value)
+        return this.recordVersion(replica, response.value)
       case 'written': {
-        const repair = this.repairs.get(by) ?? null
-        this.repairs.delete(by)
-        return this.recordVersion(by, repair)
+        const repair = this.repairs.get(replica) ?? null
+        this.repairs.delete(replica)
+        return this.recordVersion(replica, repair)
       }
       case 'gone':
-        return this.handleRepairRejected(by)
+        return this.handleRepairRejected(replica)
       case 'stale':
       case 'refused':
       case 'guarded':
@@ -762,7 +785,7 @@ class ReadAttempt implements Attempt {
       case 'open':
       case 'moment':
       case undefined:
-        return this.handleReplicaFailure(by)
+        return this.handleReplicaFailure(replica)
     }
   }
 
@@ -776,30 +799,32 @@ class ReadAttempt implements Attempt {
    * Records that a replica holds a version, which it either returned or acknowledged as a read
    * repair.
    */
-  private recordVersion(by: HostId, version: Uint8Array | null): readonly ReplicaRequest[] {
+  private recordVersion(replica: HostId, version: Uint8Array | null): readonly ReplicaRequest[] {
     // The response to the read may arrive after the acknowledgement of the repair, so keep the
     // newer version.
-    const knownVersion = this.versions.get(by) ?? null
-    this.versions.set(by, compareVersions(version, knownVersion) > 0 ? version : knownVersion)
+    const knownVersion = this.store.get(replica) ?? null
+    this.store.set(replica, compareVersions(version, knownVersion) > 0 ? version : knownVersion)
     if (compareVersions(version, this.newest) > 0) this.newest = version
-    if (this.isNewestResurrected) return this.deleteAgain()
+    if (this.isNewestResurrected) return this.deleteResurrectedRow()
     this.recount()
-    if (!this.repairing && !this.tally.met) return []
-    this.repairing = true
+    if (!this.isRepairing && !this.tally.isMet) return []
+    this.isRepairing = true
     this.recount()
     return this.sendReadRepairs()
   }
 
   /** Handles a replica that rejected a read repair because it knows the row to be deleted. */
-  private handleRepairRejected(by: HostId): readonly ReplicaRequest[] {
-    this.rejectedAsDeleted = this.repairs.get(by) ?? null
+  private handleRepairRejected(replica: HostId): readonly ReplicaRequest[] {
+    this.rejectedAsDeleted = this.repairs.get(replica) ?? null
     if (compareVersions(this.rejectedAsDeleted, this.newest) < 0) {
       // Another replica has returned a newer version meanwhile, so send that one instead.
-      this.repairs.delete(by)
+      this.repairs.delete(replica)
       return this.sendReadRepairs()
     }
-    this.failed.add(by)
-    return this.isNewestResurrected ? this.deleteAgain() : this.handleReplicaFailure(by)
+    this.failed.add(replica)
+    return this.isNewestResurrected
+      ? this.deleteResurrectedRow()
+      : this.handleReplicaFailure(replica)
   }
 
   /** Continues without a replica, and contacts all remaining replicas immediately. */
@@ -815,11 +840,11 @@ class ReadAttempt implements Attempt {
    * majority does, that replica's disk has lost the row instead.
    */
   private get isNewestResurrected(): boolean {
-    const { newest, rejectedAsDeleted, versions } = this
+    const { newest, rejectedAsDeleted, store } = this
     if (rejectedAsDeleted === null || compareVersions(rejectedAsDeleted, newest) !== 0) return false
     const { order } = this.targets
     const holders = order.filter((hostId) => {
-      const knownVersion = versions.get(hostId)
+      const knownVersion = store.get(hostId)
       return (
         knownVersion === undefined ||
         (knownVersion !== null && isSameWrite(knownVersion, rejectedAsDeleted))
@@ -832,13 +857,13 @@ class ReadAttempt implements Attempt {
    * Repairs the replicas with a tombstone that has the resurrected version's timestamp, and so
    * supersedes it.
    */
-  private deleteAgain(): readonly ReplicaRequest[] {
+  private deleteResurrectedRow(): readonly ReplicaRequest[] {
     if (this.newest !== null) this.newest = toTombstone(this.newest)
     this.rejectedAsDeleted = null
     // Replicas that rejected the version will accept its tombstone, so they count again.
-    for (const hostId of this.versions.keys())
+    for (const hostId of this.store.keys())
       if (this.failed.delete(hostId)) this.repairs.delete(hostId)
-    this.repairing = true
+    this.isRepairing = true
     this.recount()
     return this.sendReadRepairs()
   }
@@ -848,13 +873,15 @@ class ReadAttempt implements Attempt {
    * hold the newest version.
    */
   private recount(): void {
-    const { needs, repairing, newest } = this
+    const { requirements, isRepairing, newest } = this
     // If no replica has the row, no later read can return an older version.
-    const mustPersist = repairing && newest !== null
-    this.tally = new AckTally(mustPersist ? [...needs.readSet, ...needs.movingSet] : needs.readSet)
-    for (const [hostId, version] of this.versions)
-      if (!repairing || compareVersions(version, newest) === 0) this.tally.accept(hostId)
-    for (const hostId of this.failed) this.tally.refuse(hostId)
+    const mustPersist = isRepairing && newest !== null
+    this.tally = new AckTally(
+      mustPersist ? [...requirements.readSet, ...requirements.movingSet] : requirements.readSet,
+    )
+    for (const [hostId, version] of this.store)
+      if (!isRepairing || compareVersions(version, newest) === 0) this.tally.accept(hostId)
+    for (const hostId of this.failed) this.tally.reject(hostId)
   }
 
   /**
@@ -862,26 +889,28 @@ class ReadAttempt implements Attempt {
    * movement until enough of them hold it.
    */
   private sendReadRepairs(): ReplicaRequest[] {
-    const { newest, command, versions, repairs, failed, tally } = this
+    const { newest, command, store, repairs, failed, tally } = this
     if (newest === null) return []
-    const outdated = [...versions.keys()].filter(
-      (hostId) => compareVersions(versions.get(hostId) ?? null, newest) < 0,
+    const outdated = [...store.keys()].filter(
+      (hostId) => compareVersions(store.get(hostId) ?? null, newest) < 0,
     )
     for (const hostId of outdated) this.outdated.add(hostId)
-    const lacking = this.needs.movingSet.filter((need) => !tally.meets(need))
-    const unheard = lacking.flatMap(({ from }) =>
-      from.filter((hostId) => !versions.has(hostId) && !failed.has(hostId)),
+    const unmet = this.requirements.movingSet.filter((requirement) => !tally.meets(requirement))
+    const uncontacted = unmet.flatMap(({ from }) =>
+      from.filter((hostId) => !store.has(hostId) && !failed.has(hostId)),
     )
-    const idle = [...new Set([...outdated, ...unheard])].filter((hostId) => !repairs.has(hostId))
+    const idle = [...new Set([...outdated, ...uncontacted])].filter(
+      (hostId) => !repairs.has(hostId),
+    )
     for (const hostId of idle) repairs.set(hostId, newest)
     const entry = { key: command.key, value: newest }
-    return idle.map((to) => ({ to, ask: { kind: 'write', entry, repairs: true } }))
+    return idle.map((to) => ({ to, command: { kind: 'write', entry, repairs: true } }))
   }
 
   private requestOnce(hostIds: readonly HostId[]): ReplicaRequest[] {
-    const fresh = hostIds.filter((hostId) => !this.requested.has(hostId))
-    for (const hostId of fresh) this.requested.add(hostId)
-    return fresh.map((to) => ({ to, ask: this.command }))
+    const unrequested = hostIds.filter((hostId) => !this.requested.has(hostId))
+    for (const hostId of unrequested) this.requested.add(hostId)
+    return unrequested.map((to) => ({ to, command: this.command }))
   }
 }
 
@@ -894,7 +923,7 @@ class RestoreAttempt implements Attempt {
   tally: AckTally
   wakeAt: Millis
   private readonly command: ReadCommand
-  private readonly needs: readonly AckRequirement[] // at most two, see `getRowRecoveryRequirements`
+  private readonly requirements: readonly AckRequirement[] // at most two, see `getRowRecoveryRequirements`
   private readonly targets: AttemptTargets
   /**
    * The newest version received, with the highest presented token; null if no replica has returned
@@ -902,10 +931,10 @@ class RestoreAttempt implements Attempt {
    */
   private newest: Uint8Array | null = null
   /**
-   * The state of the row on each replica; `away` if the replica is down or did not respond. Bounded
-   * by the replicas.
+   * The state of the row on each replica; `unavailable` if the replica is down or did not respond.
+   * Bounded by the replicas.
    */
-  private readonly replicaStates = new Map<HostId, 'whole' | 'damaged' | 'away'>()
+  private readonly replicaStates = new Map<HostId, 'intact' | 'corrupt' | 'unavailable'>()
   /**
    * Whether the attempt still waits for more replicas than it needs, because they may have a newer
    * version.
@@ -913,17 +942,21 @@ class RestoreAttempt implements Attempt {
   private waitsForAll = true
 
   /** @param targets the other replicas */
-  constructor(ask: ReadCommand, needs: readonly AckRequirement[], targets: AttemptTargets) {
-    this.command = ask
-    this.needs = needs
+  constructor(
+    command: ReadCommand,
+    requirements: readonly AckRequirement[],
+    targets: AttemptTargets,
+  ) {
+    this.command = command
+    this.requirements = requirements
     this.targets = targets
     this.wakeAt = targets.hedgeAt
-    this.tally = new AckTally(needs)
+    this.tally = new AckTally(requirements)
   }
 
   get isLost(): boolean {
-    const isIntact = (hostId: HostId): boolean => this.replicaStates.get(hostId) !== 'damaged'
-    return this.needs.some(({ count, from }) => from.filter(isIntact).length < count)
+    const isIntact = (hostId: HostId): boolean => this.replicaStates.get(hostId) !== 'corrupt'
+    return this.requirements.some(({ count, from }) => from.filter(isIntact).length < count)
   }
 
   success(): Success {
@@ -932,21 +965,24 @@ class RestoreAttempt implements Attempt {
 
   begin(): readonly ReplicaRequest[] {
     const requests = requestFromLiveReplicas(this.command, this.targets, (hostId) =>
-      this.replicaStates.set(hostId, 'away'),
+      this.replicaStates.set(hostId, 'unavailable'),
     )
     this.recount()
     return requests
   }
 
-  handleResponse(by: HostId, response: ReplicaResponse | undefined): readonly ReplicaRequest[] {
+  handleResponse(
+    replica: HostId,
+    response: ReplicaResponse | undefined,
+  ): readonly ReplicaRequest[] {
     if (response?.kind === 'row') {
-      this.replicaStates.set(by, 'whole')
+      this.replicaStates.set(replica, 'intact')
       const { value } = response
       if (value !== null)
         this.newest = this.newest === null ? value : mergeVersions(this.newest, value)
     } else {
       const isDamaged = response?.kind === 'refused' && response.why === ROW_CORRUPT_REASON
-      this.replicaStates.set(by, isDamaged ? 'damaged' : 'away')
+      this.replicaStates.set(replica, isDamaged ? 'corrupt' : 'unavailable')
     }
     this.recount()
     return []
@@ -960,14 +996,14 @@ class RestoreAttempt implements Attempt {
   }
 
   private recount(): void {
-    const { needs, targets, replicaStates } = this
+    const { requirements, targets, replicaStates } = this
     const from = targets.order.filter(
-      (hostId) => (replicaStates.get(hostId) ?? 'whole') === 'whole',
+      (hostId) => (replicaStates.get(hostId) ?? 'intact') === 'intact',
     )
     const all = { count: from.length, from }
-    this.tally = new AckTally(this.waitsForAll ? [...needs, all] : needs)
-    for (const [hostId, copy] of replicaStates)
-      if (copy === 'whole') this.tally.accept(hostId)
-      else this.tally.refuse(hostId)
+    this.tally = new AckTally(this.waitsForAll ? [...requirements, all] : requirements)
+    for (const [hostId, state] of replicaStates)
+      if (state === 'intact') this.tally.accept(hostId)
+      else this.tally.reject(hostId)
   }
 }

@@ -11,7 +11,7 @@ import { DamagedRow, type Entry } from '../../../../base/storage.js'
 import { createFinding, type Finding } from '../../../../cluster/reports/finding.js'
 
 export interface CorruptRowRepairerDeps {
-  readonly versions: Pick<VersionedStore, 'replace'>
+  readonly store: Pick<VersionedStore, 'replace'>
   /** Reads a row from the other replicas. */
   readonly fetchFromReplicas: (key: Uint8Array) => Promise<RowOperationOutcome>
   readonly warn: (text: string) => void
@@ -31,26 +31,26 @@ interface CorruptRowState {
   /** In epoch milliseconds. */
   readonly detectedAt: number
   /**
-   * `lost` means that the other replicas cannot restore the row; `whole` that it is intact again.
+   * `lost` means that the other replicas cannot restore the row; `intact` that it is intact again.
    */
-  state: 'damaged' | 'lost' | 'whole'
+  state: 'corrupt' | 'lost' | 'intact'
 }
 
 export class CorruptRowRepairer {
   /**
    * The numbers of rows found corrupt since the start, repaired since, and currently unrecoverable.
    */
-  readonly counts = { damaged: 0, mended: 0, lost: 0 }
+  readonly counts = { corrupt: 0, repaired: 0, lost: 0 }
   /** Reports a finding to `murmur doctor`. */
   reportFinding: (finding: Finding) => void = () => undefined
   private readonly deps: CorruptRowRepairerDeps
   /** In-flight restores by key; bounded by the waiting callers. */
-  private readonly running = new Map<string, Promise<'mended' | 'lost'>>()
+  private readonly running = new Map<string, Promise<'restored' | 'lost'>>()
   /** By key; at most MAX_TRACKED_ROWS. */
   private readonly corruptRows = new Map<string, CorruptRowState>()
 
-  constructor(parts: CorruptRowRepairerDeps) {
-    this.deps = parts
+  constructor(deps: CorruptRowRepairerDeps) {
+    this.deps = deps
   }
 
   isRestoring(key: Uint8Array): boolean {
@@ -67,21 +67,21 @@ export class CorruptRowRepairer {
    * row.
    */
   isNewerThanCorruption(entry: Entry): boolean {
-    const found = this.corruptRows.get(entry.key.join())?.detectedAt
+    const detectedAt = this.corruptRows.get(entry.key.join())?.detectedAt
     const millis = decodeRowEntry(entry)?.stamp.millis
-    return found !== undefined && millis !== undefined && millis > found
+    return detectedAt !== undefined && millis !== undefined && millis > detectedAt
   }
 
   /**
    * Restores a row. Concurrent callers share one attempt.
    * @throws {DamagedRow} if too many other replicas are down
    */
-  restore(key: Uint8Array): Promise<'mended' | 'lost'> {
-    const name = key.join()
-    const inFlight = this.running.get(name)
+  restore(key: Uint8Array): Promise<'restored' | 'lost'> {
+    const rowId = key.join()
+    const inFlight = this.running.get(rowId)
     if (inFlight !== undefined) return inFlight
-    const restoring = this.runRestore(key, name).finally(() => this.running.delete(name))
-    this.running.set(name, restoring)
+    const restoring = this.runRestore(key, rowId).finally(() => this.running.delete(rowId))
+    this.running.set(rowId, restoring)
     return restoring
   }
 
@@ -91,23 +91,23 @@ export class CorruptRowRepairer {
     if (corruption !== undefined) this.markRepaired(key, corruption, 'and has been overwritten')
   }
 
-  private async runRestore(key: Uint8Array, name: string): Promise<'mended' | 'lost'> {
-    const isNew = !this.corruptRows.has(name)
-    const corruption = this.corruptRows.get(name) ?? {
+  private async runRestore(key: Uint8Array, rowId: string): Promise<'restored' | 'lost'> {
+    const isNew = !this.corruptRows.has(rowId)
+    const corruption = this.corruptRows.get(rowId) ?? {
       detectedAt: this.deps.time(),
-      state: 'damaged',
+      state: 'corrupt',
     }
-    if (isNew) this.counts.damaged++
-    if (isNew && this.corruptRows.size < MAX_TRACKED_ROWS) this.corruptRows.set(name, corruption)
+    if (isNew) this.counts.corrupt++
+    if (isNew && this.corruptRows.size < MAX_TRACKED_ROWS) this.corruptRows.set(rowId, corruption)
     const outcome = await this.deps.fetchFromReplicas(key)
     const value = getRestoredValue(outcome)
     if (value !== undefined) {
-      await this.deps.versions.replace(key, value)
+      await this.deps.store.replace(key, value)
       this.markRepaired(key, corruption, 'and has been restored from the other replicas')
-      return 'mended'
+      return 'restored'
     }
     if (outcome.kind === 'failed' && outcome.trouble === 'lost') {
-      if (corruption.state === 'damaged') {
+      if (corruption.state === 'corrupt') {
         corruption.state = 'lost'
         this.counts.lost++
         this.report(key, ROW_LOST_MESSAGE)
@@ -123,19 +123,19 @@ export class CorruptRowRepairer {
 
   /** Counts a row as repaired only once, even if a client overwrote it during the restore. */
   private markRepaired(key: Uint8Array, corruption: CorruptRowState, detail: string): void {
-    if (corruption.state === 'whole') return
-    this.counts.mended++
+    if (corruption.state === 'intact') return
+    this.counts.repaired++
     if (corruption.state === 'lost') this.counts.lost--
-    corruption.state = 'whole'
+    corruption.state = 'intact'
     this.corruptRows.delete(key.join())
     this.report(key, detail)
   }
 
   private report(key: Uint8Array, detail: string): void {
-    const { damaged, mended, lost } = this.counts
-    if (damaged <= MAX_LOGGED_ROWS)
+    const { corrupt, repaired, lost } = this.counts
+    if (corrupt <= MAX_LOGGED_ROWS)
       this.deps.warn(`Row ${describeRow(key)} was corrupt on disk ${detail}.`)
-    this.reportFinding(createFinding('rows.damaged', { corrupt: damaged, repaired: mended, lost }))
+    this.reportFinding(createFinding('rows.damaged', { corrupt, repaired, lost }))
   }
 }
 
@@ -155,6 +155,6 @@ function getRestoredValue(outcome: RowOperationOutcome): Uint8Array | null | und
 
 function describeRow(key: Uint8Array): string {
   const clientKey = decodeClientKey(key)
-  const name = JSON.stringify(readUtf8(clientKey) ?? bytesToHex(clientKey))
-  return `${name} in keyspace ${JSON.stringify(decodeRowKeyspace(key) ?? '')}`
+  const rowId = JSON.stringify(readUtf8(clientKey) ?? bytesToHex(clientKey))
+  return `${rowId} in keyspace ${JSON.stringify(decodeRowKeyspace(key) ?? '')}`
 }

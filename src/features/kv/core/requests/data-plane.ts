@@ -55,7 +55,9 @@ export type Serial = number
 
 /** An action that the data plane's host must perform. */
 export type PlaneEffect<Caller> =
-  /** Send a request to a replica, then report the result with `replied` or `lost`. */
+  /**
+   * Send a request to a replica, then report the result with `handleReply` or `handleCallFailure`.
+   */
   | {
       readonly kind: 'call'
       readonly call: Serial
@@ -156,15 +158,15 @@ interface PendingCall {
 /** The origin of a request to the local replica: another node, or a coordinator on this node. */
 type Requester<Caller> =
   | { readonly kind: 'caller'; readonly caller: Caller }
-  | { readonly kind: 'own'; readonly call: Serial }
+  | { readonly kind: 'local'; readonly call: Serial }
 
 /**
- * Coordinates reads and writes of rows, and serves other coordinators as a replica. @typeParam
- * Effect the effects that its host understands
+ * Coordinates reads and writes of rows, and serves other coordinators as a replica.
+ * @typeParam Effect the effects that its host understands
  */
-export abstract class Plane<Caller, Effect> {
+export abstract class DataPlaneBase<Caller, Effect> {
   private readonly ring: RingReader & RingAccess
-  private readonly wall: WallClock
+  private readonly wallClock: WallClock
   private readonly clock: HybridClock
   private readonly replica: Replica<Requester<Caller>>
   /** In-flight operations; bounded by the host, which starts them. */
@@ -182,9 +184,9 @@ export abstract class Plane<Caller, Effect> {
   /** Bounded by the effects of one step. */
   private effects: PlaneEffect<Caller>[] = []
 
-  constructor(ring: RingReader & RingAccess, wall: WallClock) {
+  constructor(ring: RingReader & RingAccess, wallClock: WallClock) {
     this.ring = ring
-    this.wall = wall
+    this.wallClock = wallClock
     this.clock = new HybridClock(ring.self)
     this.replica = new Replica(ring.self, ring)
   }
@@ -197,36 +199,36 @@ export abstract class Plane<Caller, Effect> {
   }
 
   /**
-   * Whether requests are waiting for a newer ring record. If so, the host must call `work` for each
+   * Whether requests are waiting for a newer ring record. If so, the host must call `tick` for each
    * new record.
    */
-  get waits(): boolean {
+  get hasHeldRequests(): boolean {
     return this.replica.hasHeldRequests
   }
 
   /** The latest time that the clock has issued or observed. */
-  get moment(): HlcTime {
-    return this.clock.moment
+  get latestTime(): HlcTime {
+    return this.clock.latest
   }
 
   /** Returns the current time of the clock that timestamps writes. */
-  present(now: Millis): HlcTime {
-    return this.clock.present(this.wall.at(now))
+  readClock(now: Millis): HlcTime {
+    return this.clock.now(this.wallClock.at(now))
   }
 
   /** The number of in-flight operations. */
-  get busy(): number {
+  get operationCount(): number {
     return this.operations.size
   }
 
   /** Whether all replicas can report their latest timestamp. */
-  get knowsMoments(): boolean {
+  get canQueryTimestamps(): boolean {
     const { ring } = this
     return ring.rule === undefined && hasFeature(ring.record?.features ?? 0, 'timestampReads')
   }
 
   /** Whether the local replica would pass a request to its store right now. */
-  serves(request: ReplicaRowRequest): boolean {
+  canServe(request: ReplicaRowRequest): boolean {
     return this.replica.canServe(request)
   }
 
@@ -234,15 +236,15 @@ export abstract class Plane<Caller, Effect> {
    * Advances the clock to a timestamp from a row or another node.
    * @returns false if the timestamp is too far ahead and was ignored
    */
-  saw(moment: HlcTime, now: Millis): boolean {
-    return this.clock.saw(moment, this.wall.at(now))
+  observeTimestamp(time: HlcTime, now: Millis): boolean {
+    return this.clock.observe(time, this.wallClock.at(now))
   }
 
   /**
    * Returns a row's storage key. A keyspace that is dropped and recreated gets a new label, so
    * operations never reach the rows of its predecessor.
    */
-  keyOf({ keyspace, key }: Pick<PutRequest, 'keyspace' | 'key'>): Uint8Array {
+  getStorageKey({ keyspace, key }: Pick<PutRequest, 'keyspace' | 'key'>): Uint8Array {
     const keyspaceRecord = this.ring.record?.keyspaces.find(({ name }) => name === keyspace)
     return encodeRowKey(
       keyspaceRecord === undefined ? keyspace : getKeyspaceLabel(keyspaceRecord),
@@ -256,14 +258,16 @@ export abstract class Plane<Caller, Effect> {
    * @param after a time that the timestamp must exceed, even if it is too far ahead for the clock
    *   to follow
    */
-  stamped(
+  timestampWrite(
     request: PutRequest,
     key: Uint8Array,
     now: Millis,
     after = MIN_HLC_TIME,
   ): Entry | undefined {
-    const wall = this.wall.at(now)
-    const stamp = this.clock.saw(after, wall) ? this.clock.next(wall) : this.clock.beyond(after)
+    const wallTime = this.wallClock.at(now)
+    const stamp = this.clock.observe(after, wallTime)
+      ? this.clock.next(wallTime)
+      : this.clock.timestampAfter(after)
     return stamp && encodePut(request, key, stamp)
   }
 
@@ -271,31 +275,31 @@ export abstract class Plane<Caller, Effect> {
 
   /**
    * Starts a write.
-   * @param tried the already timestamped write, if replicas may have stored it
+   * @param attemptedEntry the already timestamped write, if replicas may have stored it
    */
   put(
     request: PutRequest,
     deadline: Millis,
     now: Millis,
-    tried?: Entry,
+    attemptedEntry?: Entry,
   ): StartedRequest<Effect> | TooFarAhead {
     const { level, fence = null, seen, again } = request
     // "Too far ahead" guarantees that nothing was written, so it cannot be returned once the write
     // has been attempted.
-    const isAhead = !this.saw(seen, now) || !this.saw(again ?? seen, now)
-    if (isAhead && tried === undefined) return { kind: 'too far ahead' }
-    const key = tried?.key ?? this.keyOf(request)
-    const entry = tried ?? (again && encodePut(request, key, again))
-    const stamped: TimestampSource['timestampWrite'] = (after, isOfRow) =>
-      isOfRow || !isTooFarAhead(after, this.wall.at(this.now))
-        ? this.stamped(request, key, this.now, after)
+    const isAhead = !this.observeTimestamp(seen, now) || !this.observeTimestamp(again ?? seen, now)
+    if (isAhead && attemptedEntry === undefined) return { kind: 'too far ahead' }
+    const key = attemptedEntry?.key ?? this.getStorageKey(request)
+    const entry = attemptedEntry ?? (again && encodePut(request, key, again))
+    const timestampWrite: TimestampSource['timestampWrite'] = (after, isOfRow) =>
+      isOfRow || !isTooFarAhead(after, this.wallClock.at(this.now))
+        ? this.timestampWrite(request, key, this.now, after)
         : undefined
-    const stamps = { timestampWrite: stamped, next: () => this.nextTimestamp() }
+    const timestamps = { timestampWrite, next: () => this.nextTimestamp() }
     const target = createTarget(this.ring, level, key, fence)
     // A replica with an unconfirmed disk cannot report in time that it stored only the token, and
     // would miss the write. In that case a lock holder reads the row first.
-    const canSkipRowRead = this.knowsMoments && (fence === null || this.ring.trusted)
-    const steps = writeRowSteps(target, stamps, canSkipRowRead, entry, again !== undefined)
+    const canSkipRowRead = this.canQueryTimestamps && (fence === null || this.ring.trusted)
+    const steps = writeRowSteps(target, timestamps, canSkipRowRead, entry, again !== undefined)
     return this.startOperation(
       steps,
       { deadline, isWrite: true, ...(entry && { attemptedEntry: entry }) },
@@ -310,7 +314,7 @@ export abstract class Plane<Caller, Effect> {
     now: Millis,
   ): StartedRequest<Effect> {
     const { level, fence = null } = row
-    const target = createTarget(this.ring, level, this.keyOf(row), fence)
+    const target = createTarget(this.ring, level, this.getStorageKey(row), fence)
     const steps = readRowSteps(target, { next: () => this.nextTimestamp() })
     return this.startOperation(steps, { deadline, isWrite: false }, now, fence)
   }
@@ -319,30 +323,34 @@ export abstract class Plane<Caller, Effect> {
    * Starts an internal operation of this node. The result of a timestamp query applies to all rows
    * with the same replicas.
    */
-  ask(operation: ReplicaOperation, deadline: Millis, now: Millis): StartedRequest<Effect> {
+  startInternal(
+    operation: ReplicaOperation,
+    deadline: Millis,
+    now: Millis,
+  ): StartedRequest<Effect> {
     return this.startOperation(singleStep(operation), { deadline, isWrite: false }, now, null)
   }
 
   // ---- Requests and responses from other nodes ----
 
   /** Handles a request that another node sent to this replica. */
-  called(caller: Caller, request: ReplicaRowRequest, now: Millis): readonly Effect[] {
+  handleRequest(caller: Caller, request: ReplicaRowRequest, now: Millis): readonly Effect[] {
     this.now = now
     const stamp = getCommandTimestamp(request.ask)
-    if (stamp !== undefined) this.saw(stamp, now)
+    if (stamp !== undefined) this.observeTimestamp(stamp, now)
     this.applyReplicaEffects(this.replica.handleRequest({ kind: 'caller', caller }, request, now))
     return this.drain()
   }
 
-  replied(call: Serial, { answer, moment }: ReplicaReply, now: Millis): readonly Effect[] {
+  handleReply(call: Serial, { answer, moment }: ReplicaReply, now: Millis): readonly Effect[] {
     this.now = now
-    this.saw(moment, now)
+    this.observeTimestamp(moment, now)
     this.handleResponse(call, answer)
     return this.drain()
   }
 
   /** Reports that a call did not reach its replica, or that no response will arrive. */
-  lost(call: Serial, now: Millis): readonly Effect[] {
+  handleCallFailure(call: Serial, now: Millis): readonly Effect[] {
     this.now = now
     this.handleResponse(call, undefined)
     return this.drain()
@@ -356,7 +364,7 @@ export abstract class Plane<Caller, Effect> {
    * @param reason the reason for a failure, if more is known than a generic storage error
    * @param result the result of `VersionedStore.put`
    */
-  stored(
+  handleWriteResult(
     ticket: Ticket,
     ok: boolean,
     now: Millis,
@@ -368,7 +376,7 @@ export abstract class Plane<Caller, Effect> {
       result.kind === 'written' && result.instead
         ? decodeVersionTimestamp(result.instead)
         : undefined
-    const ahead = stamp && isTooFarAhead(stamp, this.wall.at(now)) ? stamp : undefined
+    const ahead = stamp && isTooFarAhead(stamp, this.wallClock.at(now)) ? stamp : undefined
     const { replica } = this
     this.applyReplicaEffects(
       ok ? replica.onWriteDone(ticket, result, ahead) : replica.onWriteFailed(ticket, reason),
@@ -380,21 +388,21 @@ export abstract class Plane<Caller, Effect> {
    * Reports the result of a store read or token presentation.
    * @param value null if the row does not exist; undefined if the store failed
    */
-  found(ticket: Ticket, value: StoreReadResult, now: Millis): readonly Effect[] {
+  handleReadResult(ticket: Ticket, value: StoreReadResult, now: Millis): readonly Effect[] {
     this.now = now
     this.applyReplicaEffects(this.replica.onReadDone(ticket, value))
     return this.drain()
   }
 
   /** Reports the store's latest timestamp. */
-  timed(ticket: Ticket, latest: HlcTime, now: Millis): readonly Effect[] {
+  handleLatestTimestamp(ticket: Ticket, latest: HlcTime, now: Millis): readonly Effect[] {
     this.now = now
     this.applyReplicaEffects(this.replica.onTimestampRead(ticket, latest))
     return this.drain()
   }
 
   /** Advances all operations. Call it after a ring change, or when `wakeAt` is due. */
-  work(now: Millis): readonly Effect[] {
+  tick(now: Millis): readonly Effect[] {
     this.now = now
     this.applyReplicaEffects(this.replica.tick(now))
     for (const [serial, { coordinator }] of [...this.operations])
@@ -406,10 +414,10 @@ export abstract class Plane<Caller, Effect> {
   }
 
   /** Translates effects into those that this plane's host understands. */
-  protected abstract given(effects: readonly PlaneEffect<Caller>[]): readonly Effect[]
+  protected abstract translateEffects(effects: readonly PlaneEffect<Caller>[]): readonly Effect[]
 
   private nextTimestamp(): RowTimestamp {
-    return this.clock.next(this.wall.at(this.now))
+    return this.clock.next(this.wallClock.at(this.now))
   }
 
   private startOperation(
@@ -448,38 +456,44 @@ export abstract class Plane<Caller, Effect> {
       })
       return
     }
-    const { ask } = next.value
+    const { command } = next.value
     const coordinator = new Coordinator(next.value, this.ring, client.deadline)
-    this.operations.set(operation, { steps, client, command: ask, coordinator, calls: [] })
+    this.operations.set(operation, { steps, client, command, coordinator, calls: [] })
     this.applyCoordinatorEffects(operation, coordinator.begin(this.now))
   }
 
-  private createFailure(trouble: RowErrorCode): RowOperationOutcome {
-    return { kind: 'failed', trouble, epoch: this.ring.record?.epoch ?? 0, short: [], said: [] }
+  private createFailure(errorCode: RowErrorCode): RowOperationOutcome {
+    return {
+      kind: 'failed',
+      trouble: errorCode,
+      epoch: this.ring.record?.epoch ?? 0,
+      short: [],
+      said: [],
+    }
   }
 
-  /** @param answer undefined if no response will arrive */
-  private handleResponse(call: Serial, answer: ReplicaResponse | undefined): void {
-    const found = this.calls.get(call)
+  /** @param response undefined if no response will arrive */
+  private handleResponse(call: Serial, response: ReplicaResponse | undefined): void {
+    const pendingCall = this.calls.get(call)
     this.calls.delete(call)
     // The operation may have moved on to another step, so a trailing response must not reach its
     // coordinator.
     const isTrailing = this.trailingCalls.delete(call)
-    if (found === undefined) return
-    const { attempt, operation, to, command } = found
+    if (pendingCall === undefined) return
+    const { attempt, operation, to, command } = pendingCall
     const coordinator = isTrailing ? undefined : this.operations.get(operation)?.coordinator
     if (coordinator !== undefined)
       this.applyCoordinatorEffects(
         operation,
-        coordinator.handleResponse(to, attempt, answer, this.now),
+        coordinator.handleResponse(to, attempt, response, this.now),
       )
-    else if (answer?.kind === 'open' && command.kind === 'write') {
+    else if (response?.kind === 'open' && command.kind === 'write') {
       // The other replicas accepted the write, so the lock now guards the row. Resend it to this
       // replica as a repair.
       const epoch = this.ring.record?.epoch ?? 0
       const repair = { kind: 'write', entry: command.entry, repairs: true } as const
       this.sendCall(operation, attempt, { epoch, by: this.ring.self, to, ask: repair })
-    } else if (answer?.kind !== 'written')
+    } else if (response?.kind !== 'written')
       this.effects.push({ kind: 'missed', by: to, key: getCommandKey(command) })
   }
 
@@ -519,21 +533,23 @@ export abstract class Plane<Caller, Effect> {
     else running.calls.push(call)
     if (to !== this.ring.self) this.effects.push({ kind: 'call', call, operation, to, request })
     else
-      this.applyReplicaEffects(this.replica.handleRequest({ kind: 'own', call }, request, this.now))
+      this.applyReplicaEffects(
+        this.replica.handleRequest({ kind: 'local', call }, request, this.now),
+      )
   }
 
   private applyReplicaEffects(effects: readonly ReplicaEffect<Requester<Caller>>[]): void {
     for (const effect of effects)
       if (effect.kind === 'write') {
         const { by, ...write } = effect
-        const operation = by.kind === 'own' ? this.calls.get(by.call)?.operation : undefined
+        const operation = by.kind === 'local' ? this.calls.get(by.call)?.operation : undefined
         this.effects.push(operation === undefined ? write : { ...write, operation })
       } else if (effect.kind !== 'reply') this.effects.push(effect)
-      else if (effect.to.kind === 'own') this.handleResponse(effect.to.call, effect.answer)
+      else if (effect.to.kind === 'local') this.handleResponse(effect.to.call, effect.answer)
       else {
         const { answer, to } = effect
         const ahead = answer.kind === 'written' ? answer.ahead : undefined
-        const reply = { answer, moment: ahead ?? this.clock.moment }
+        const reply = { answer, moment: ahead ?? this.clock.latest }
         this.effects.push({ kind: 'reply', to: to.caller, reply })
       }
   }
@@ -541,13 +557,15 @@ export abstract class Plane<Caller, Effect> {
   private drain(): readonly Effect[] {
     const { effects } = this
     this.effects = []
-    return this.given(effects)
+    return this.translateEffects(effects)
   }
 }
 
 /** The data plane of an agent, whose host supports all effects. */
-export class DataPlane<Caller> extends Plane<Caller, PlaneEffect<Caller>> {
-  protected given(effects: readonly PlaneEffect<Caller>[]): readonly PlaneEffect<Caller>[] {
+export class DataPlane<Caller> extends DataPlaneBase<Caller, PlaneEffect<Caller>> {
+  protected translateEffects(
+    effects: readonly PlaneEffect<Caller>[],
+  ): readonly PlaneEffect<Caller>[] {
     return effects
   }
 }
@@ -573,7 +591,7 @@ function encodePut({ value, fence }: PutRequest, key: Uint8Array, stamp: RowTime
 }
 
 /** Returns the timestamp in a command, which the clock must observe. */
-function getCommandTimestamp(ask: ReplicaCommand): RowTimestamp | undefined {
-  if (ask.kind === 'bid') return ask.bid.stamp
-  return ask.kind === 'write' ? decodeVersionTimestamp(ask.entry.value) : undefined
+function getCommandTimestamp(command: ReplicaCommand): RowTimestamp | undefined {
+  if (command.kind === 'bid') return command.bid.stamp
+  return command.kind === 'write' ? decodeVersionTimestamp(command.entry.value) : undefined
 }

@@ -50,11 +50,11 @@ export function checkEpochFence(
   // A timestamp query names no row, so any newer record may have changed the relevant replicas.
   if (request.ask.kind === 'moment')
     return request.epoch < newest.epoch ? { kind: 'stale', epoch: newest.epoch } : { kind: 'serve' }
-  const place = decodeRowLocation(getCommandKey(request.ask))
-  if (place === undefined) return { kind: 'refuse', why: 'the row key is malformed' }
-  if (hasPlanChangedSince(history, place, request.epoch))
+  const location = decodeRowLocation(getCommandKey(request.ask))
+  if (location === undefined) return { kind: 'refuse', why: 'the row key is malformed' }
+  if (hasPlanChangedSince(history, location, request.epoch))
     return { kind: 'stale', epoch: newest.epoch }
-  return isTargetReplica(request, getReplicaPlan(newest, place), self)
+  return isTargetReplica(request, getReplicaPlan(newest, location), self)
     ? { kind: 'serve' }
     : { kind: 'refuse', why: `this node is not a replica of the key at epoch ${newest.epoch}` }
 }
@@ -66,14 +66,14 @@ export function checkEpochFence(
  */
 export function hasPlanChangedSince(
   history: readonly RingRecord[],
-  place: RowLocation,
+  location: RowLocation,
   epoch: number,
 ): boolean {
   const last = history.findLastIndex((record) => record.epoch <= epoch)
   const recordAtEpoch = history[last]
   if (recordAtEpoch === undefined) return true
   const hasMoved = (later: RingRecord): boolean =>
-    !isSameReplicaPlan(getReplicaPlan(later, place), getReplicaPlan(recordAtEpoch, place))
+    !isSameReplicaPlan(getReplicaPlan(later, location), getReplicaPlan(recordAtEpoch, location))
   return history.slice(last + 1).some(hasMoved)
 }
 

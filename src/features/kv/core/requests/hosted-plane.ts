@@ -5,14 +5,14 @@
  */
 import type { Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import { compareHlcTimes, MAX_HLC_TIME, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
+import { compareHlcTimes, MAX_HLC_TIME, MIN_HLC_TIME } from '../hybrid-clock.js'
 import { decodeVersionTimestamp } from '../row.js'
-import { getWriterToken } from '../store/row-fence.js'
+import { getTokenToRecord } from '../store/row-fence.js'
 import type { RowTimestamp } from '../version.js'
 import type { Entry } from '../../../../base/storage.js'
 import type { RowOperationOutcome } from './coordinator.js'
 import {
-  Plane,
+  DataPlaneBase,
   toClientOutcome,
   type PlaneEffect,
   type PutRequest,
@@ -31,7 +31,7 @@ export type HostedEffect<Caller> =
   | Exclude<PlaneEffect<Caller>, { readonly kind: 'write' | 'done' | 'moment' }>
   /**
    * Merge the entry into the store like `VersionedStore.put`, with origin `copy` if `repairs` is
-   * set and `client` otherwise. Then call `stored`.
+   * set and `client` otherwise. Then call `handleWriteResult`.
    */
   | (Write & { readonly repairs?: true })
   | (Done & { readonly outcome: HostedOutcome })
@@ -55,7 +55,7 @@ export interface StampedEntry {
 }
 
 /** Coordinates reads and writes of rows, and serves other coordinators as a replica. */
-export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
+export class HostedPlane<Caller> extends DataPlaneBase<Caller, HostedEffect<Caller>> {
   /**
    * The entry whose timestamp was returned to the caller when each write started; at most one per
    * in-flight write.
@@ -65,7 +65,7 @@ export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
   /**
    * Starts a write.
    * @param previous the already timestamped write, if replicas may have stored it: the entry
-   *   itself, or the result of `stamped`
+   *   itself, or the result of `prepareWrite`
    */
   override put(
     request: PutRequest,
@@ -74,67 +74,73 @@ export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
     previous?: Entry | StampedEntry,
   ): HostedStartResult<Caller> {
     const put = { ...request }
-    if (!this.saw(request.seen, now)) return { kind: 'too far ahead' }
-    const tried = previous && 'entry' in previous ? previous.entry : previous
-    const entry = tried ?? super.stamped(put, this.keyOf(put), now)
+    if (!this.observeTimestamp(request.seen, now)) return { kind: 'too far ahead' }
+    const attemptedEntry = previous && 'entry' in previous ? previous.entry : previous
+    const entry = attemptedEntry ?? super.timestampWrite(put, this.getStorageKey(put), now)
     const stamp = request.again ?? (entry && decodeVersionTimestamp(entry.value))
     if (entry === undefined || stamp === undefined) return { kind: 'too far ahead' }
     this.initialEntries.set(put, entry)
-    const started = super.put(put, deadline, now, tried)
+    const started = super.put(put, deadline, now, attemptedEntry)
     return 'kind' in started ? started : { ...started, kind: 'begun', stamp }
   }
 
   /**
-   * Timestamps and encodes a write. Returns undefined if the client's timestamp is too far ahead.
+   * Timestamps and encodes a write without starting it. Returns undefined if the client's timestamp
+   * is too far ahead.
    */
-  override stamped(request: PutRequest, now: Millis): StampedEntry | undefined
-  override stamped(
+  prepareWrite(request: PutRequest, now: Millis): StampedEntry | undefined {
+    if (!this.observeTimestamp(request.seen, now)) return undefined
+    const entry = super.timestampWrite(request, this.getStorageKey(request), now)
+    const stamp = entry && decodeVersionTimestamp(entry.value)
+    return entry && stamp && { entry, stamp }
+  }
+
+  /** Keeps the timestamp that `put` returned to its caller, if that is later than `after`. */
+  override timestampWrite(
     request: PutRequest,
     key: Uint8Array,
     now: Millis,
-    after?: HlcTime,
-  ): Entry | undefined
-  override stamped(
-    request: PutRequest,
-    key: Uint8Array | Millis,
-    now: Millis = 0,
     after = MIN_HLC_TIME,
-  ): Entry | StampedEntry | undefined {
-    if (typeof key === 'number') {
-      const made = this.saw(request.seen, key)
-        ? super.stamped(request, this.keyOf(request), key)
-        : undefined
-      const stamp = made && decodeVersionTimestamp(made.value)
-      return made && stamp && { entry: made, stamp }
-    }
+  ): Entry | undefined {
     const entry = this.initialEntries.get(request)
     const stamp = entry && decodeVersionTimestamp(entry.value)
     const isLater = stamp !== undefined && compareHlcTimes(stamp, after) > 0
-    return isLater ? entry : super.stamped(request, key, now, after)
+    return isLater ? entry : super.timestampWrite(request, key, now, after)
   }
 
   /** Starts reading a row that is corrupt in the local store from the other replicas. */
-  mend(key: Uint8Array, deadline: Millis, now: Millis): StartedRequest<HostedEffect<Caller>> {
-    return this.ask({ level: 'QUORUM', ask: { kind: 'read', key }, mends: true }, deadline, now)
+  restoreRow(key: Uint8Array, deadline: Millis, now: Millis): StartedRequest<HostedEffect<Caller>> {
+    return this.startInternal(
+      { level: 'QUORUM', command: { kind: 'read', key }, restoresLocalRow: true },
+      deadline,
+      now,
+    )
   }
 
   /**
    * Starts delivering the newest version on any live replica to a replica that missed a write of
    * the row.
    */
-  fill(
+  deliverHintedRow(
     hostId: HostId,
     key: Uint8Array,
     deadline: Millis,
     now: Millis,
   ): StartedRequest<HostedEffect<Caller>> {
-    return this.ask({ level: 'QUORUM', ask: { kind: 'read', key }, fills: hostId }, deadline, now)
+    return this.startInternal(
+      { level: 'QUORUM', command: { kind: 'read', key }, hintedReplica: hostId },
+      deadline,
+      now,
+    )
   }
 
   /** Passes on the effects that the host supports, and handles the others here. */
-  protected given(effects: readonly PlaneEffect<Caller>[]): readonly HostedEffect<Caller>[] {
+  protected translateEffects(
+    effects: readonly PlaneEffect<Caller>[],
+  ): readonly HostedEffect<Caller>[] {
     return effects.flatMap((effect): readonly HostedEffect<Caller>[] => {
-      if (effect.kind === 'moment') return this.timed(effect.ticket, MAX_HLC_TIME, this.now)
+      if (effect.kind === 'moment')
+        return this.handleLatestTimestamp(effect.ticket, MAX_HLC_TIME, this.now)
       if (effect.kind === 'write') return [toHostEffect(effect)]
       if (effect.kind !== 'done') return [effect]
       const outcome = toClientOutcome(effect)
@@ -150,7 +156,8 @@ export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
  */
 function toHostEffect<Caller>(effect: Write): HostedEffect<Caller> {
   const { ticket, entry, origin } = effect
-  const bid = origin === 'holder' ? getWriterToken(entry.value) : undefined
-  if (bid !== undefined) return { kind: 'bid', ticket, key: entry.key, bid }
+  const presentedToken = origin === 'holder' ? getTokenToRecord(entry.value) : undefined
+  if (presentedToken !== undefined)
+    return { kind: 'bid', ticket, key: entry.key, bid: presentedToken }
   return origin === 'copy' ? { ...effect, repairs: true } : effect
 }

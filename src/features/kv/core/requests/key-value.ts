@@ -10,7 +10,7 @@ import type { PlaneEffect, PutRequest, Serial, StartedRequest } from './data-pla
 import { isTooFarAhead, MAX_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { isWriteAccepted } from './missed-write-tracker.js'
-import type { NodeSight } from '../cluster-view.js'
+import type { ClusterView } from '../cluster-view.js'
 import {
   decodeReplicaReply,
   decodeReplicaRequest,
@@ -81,24 +81,34 @@ const POLL_INTERVAL_MS: Millis = 50
 const STARTUP_GRACE_MS: Millis = 3000
 
 export interface KeyValueDeps {
-  readonly sight: NodeSight
+  readonly cluster: ClusterView
   readonly storage: Pick<Storage, 'get' | 'recent'>
-  readonly versions: Pick<
+  readonly store: Pick<
     VersionedStore,
-    'mend' | 'overwritten' | 'put' | 'putAll' | 'replace' | 'bid' | 'knowsGuards' | 'moment'
+    | 'restoreRow'
+    | 'onLostRowOverwritten'
+    | 'put'
+    | 'putAll'
+    | 'replace'
+    | 'presentToken'
+    | 'mayHaveFencedRows'
+    | 'getLatestTimestamp'
   >
   readonly rpc: Pick<Rpc, 'ask'>
   readonly time: ServiceClock
-  /** Overrides the default data plane, which is built on `sight`. */
+  /** Overrides the default data plane, which is built on `cluster`. */
   readonly plane?: DataPlane<ReplyCallback>
-  readonly command: (command: NodeCommand) => void
+  readonly sendCommand: (command: NodeCommand) => void
   /** Records which replicas accepted or missed writes. */
-  readonly misses: Pick<MissedLog, 'missedWhileDown' | 'missedWhileUp' | 'onWriteAccepted'>
+  readonly missedLog: Pick<
+    MissedLog,
+    'recordMissWhileDown' | 'recordMissWhileUp' | 'onWriteAccepted'
+  >
   /**
    * Called for a row that another replica still has, although this replica knows that it was
    * deleted.
    */
-  readonly dispute?: (key: Uint8Array) => void
+  readonly onDeletionDisputed?: (key: Uint8Array) => void
   /** Stores a hint for each row that a replica missed. */
   readonly hints?: { add(hostId: HostId, key: Uint8Array): void }
   readonly warn?: (text: string) => void
@@ -117,14 +127,13 @@ export type PutResult =
   | { readonly kind: 'busy' }
 
 export type GetResult =
-  | { readonly kind: 'ended'; readonly outcome: RowOperationOutcome }
-  | { readonly kind: 'busy' }
+  { readonly kind: 'ended'; readonly outcome: RowOperationOutcome } | { readonly kind: 'busy' }
 
 /** One replica's response to a direct read of a row. */
 export interface ReplicaReadResult {
   readonly hostId: HostId
   /** undefined if the replica did not respond in time. */
-  readonly answer: ReplicaResponse | undefined
+  readonly response: ReplicaResponse | undefined
 }
 
 /** Receives the encoded reply to another node's request. */
@@ -138,13 +147,13 @@ type WriteEffect = EffectOf<'write'>
 type EffectOf<Kind> = Extract<PlaneEffect<ReplyCallback>, { readonly kind: Kind }>
 
 export class KeyValue implements Pick<Service, 'answer'> {
-  readonly mender: CorruptRowRepairer
+  readonly corruptRows: CorruptRowRepairer
   private readonly deps: KeyValueDeps
   private readonly plane: DataPlane<ReplyCallback>
   private readonly batches: BatchWrites
   private readonly time: ServiceClock
   /** The completion callback of each in-flight operation; at most `MAX_IN_FLIGHT_OPERATIONS`. */
-  private readonly doneCallbacks = new Map<Serial, (ended: DoneEffect) => void>()
+  private readonly doneCallbacks = new Map<Serial, (done: DoneEffect) => void>()
   /**
    * The backpressure state of each client write, by operation; bounded by the in-flight operations.
    */
@@ -153,7 +162,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   /** Limits the in-flight write bytes per replica; bounded by the members that were written to. */
   private readonly writeSemaphores = new Map<HostId, ByteSemaphore>()
   /** The number of acknowledged writes that replicas have missed, counted once per replica. */
-  missed = 0
+  missedWrites = 0
   private lastRequestAt: Millis = -BUSY_WINDOW_MS
   private readonly startedAt: Millis
   private cancelTimer: () => void = () => undefined
@@ -162,35 +171,35 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private isTimerUpdateScheduled = false
   private closed = false
 
-  constructor(parts: KeyValueDeps) {
-    this.deps = parts
-    const { versions, sight, warn = () => undefined, time } = parts
+  constructor(deps: KeyValueDeps) {
+    this.deps = deps
+    const { store, cluster, warn = () => undefined, time } = deps
     this.time = time
     this.startedAt = time.now()
-    this.plane = parts.plane ?? new DataPlane(sight, { at: (now) => sight.time(now) })
+    this.plane = deps.plane ?? new DataPlane(cluster, { at: (now) => cluster.time(now) })
     this.timestampQueries = new RequestCoalescer(
       (request) => this.sendRequest(request, REPLICA_TIMEOUT_MS),
       time.after,
     )
     this.batches = new BatchWrites({
-      ...parts,
+      ...deps,
       plane: this.plane,
       readLatestTimestamp: (...request) => this.readLatestTimestamp(...request),
-      onReplicaAccepted: (hostId) => parts.misses.onWriteAccepted(hostId),
+      onReplicaAccepted: (hostId) => deps.missedLog.onWriteAccepted(hostId),
     })
-    this.mender = new CorruptRowRepairer({
-      versions,
+    this.corruptRows = new CorruptRowRepairer({
+      store,
       warn,
       fetchFromReplicas: (key) => this.fetchCorruptRow(key),
-      time: () => Math.max(this.plane.moment.millis, sight.time(time.now())),
+      time: () => Math.max(this.plane.latestTime.millis, cluster.time(time.now())),
     })
-    versions.mend = (key) => this.mender.restore(key)
-    versions.overwritten = (key) => this.mender.onOverwritten(key)
+    store.restoreRow = (key) => this.corruptRows.restore(key)
+    store.onLostRowOverwritten = (key) => this.corruptRows.onOverwritten(key)
   }
 
   /** The ring record with the current node names, for display. */
   get record(): RingRecord | undefined {
-    return this.deps.sight.namedRecord
+    return this.deps.cluster.namedRecord
   }
 
   /** Whether this node has recently served clients, as a coordinator or as a replica. */
@@ -203,50 +212,52 @@ export class KeyValue implements Pick<Service, 'answer'> {
    * itself, or the clock's time if `stamp` is too far ahead.
    */
   getSessionTimestamp(stamp: HlcTime): HlcTime {
-    const isAhead = isTooFarAhead(stamp, this.deps.sight.time(this.time.now()))
-    return isAhead ? this.present : stamp
+    const isAhead = isTooFarAhead(stamp, this.deps.cluster.time(this.time.now()))
+    return isAhead ? this.clockTime : stamp
   }
 
   /** The current time of the clock that timestamps writes. */
-  get present(): HlcTime {
-    return this.plane.present(this.time.now())
+  get clockTime(): HlcTime {
+    return this.plane.readClock(this.time.now())
   }
 
   /**
    * Writes or deletes a row.
-   * @param tried the already timestamped write, if replicas may have stored it
+   * @param attemptedEntry the already timestamped write, if replicas may have stored it
    */
-  async put(request: PutRequest, timeoutMs: Millis, tried?: Entry): Promise<PutResult> {
+  async put(request: PutRequest, timeoutMs: Millis, attemptedEntry?: Entry): Promise<PutResult> {
     if (this.isFull)
-      return tried === undefined ? { kind: 'busy' } : this.createOverloadResult(tried)
+      return attemptedEntry === undefined
+        ? { kind: 'busy' }
+        : this.createOverloadResult(attemptedEntry)
     const now = (this.lastRequestAt = this.time.now())
-    const started = this.plane.put(request, now + timeoutMs, now, tried)
+    const started = this.plane.put(request, now + timeoutMs, now, attemptedEntry)
     if ('kind' in started) return started
     const backpressure = new WriteBackpressure()
     this.backpressure.set(started.operation, backpressure)
-    const ended = await this.runOperation(started)
-    const { outcome } = ended
+    const done = await this.runOperation(started)
+    const { outcome } = done
     if (outcome.kind === 'written' && !backpressure.isDrained)
       await backpressure.waitUntilDrained(now + timeoutMs - this.time.now(), this.time.after)
     this.backpressure.delete(started.operation)
     if (this.shouldRetryDuringStartup(outcome, timeoutMs)) {
       await this.time.sleep(POLL_INTERVAL_MS)
-      return this.put(request, now + timeoutMs - this.time.now(), ended.tried)
+      return this.put(request, now + timeoutMs - this.time.now(), done.tried)
     }
-    const stamp = ended.tried && decodeVersionTimestamp(ended.tried.value)
-    return { kind: 'ended', outcome: toClientOutcome(ended), ...(stamp && { stamp }) }
+    const stamp = done.tried && decodeVersionTimestamp(done.tried.value)
+    return { kind: 'ended', outcome: toClientOutcome(done), ...(stamp && { stamp }) }
   }
 
   /** Writes many rows, in batches if possible and individually otherwise. */
   async putAll(puts: readonly PutRequest[], timeoutMs: Millis): Promise<readonly PutResult[]> {
     const startedAt = (this.lastRequestAt = this.time.now())
     const batchResults = await this.batches.write(puts, Math.min(BATCH_TIMEOUT_MS, timeoutMs / 2))
-    const left = timeoutMs - (this.time.now() - startedAt)
+    const remainingMs = timeoutMs - (this.time.now() - startedAt)
     return Promise.all(
       puts.map(async (put, i): Promise<PutResult> => {
-        const tried = batchResults[i]
-        if (tried?.isStored !== true) return this.put(put, left, tried?.entry)
-        const { entry, epoch } = tried
+        const attempt = batchResults[i]
+        if (attempt?.isStored !== true) return this.put(put, remainingMs, attempt?.entry)
+        const { entry, epoch } = attempt
         const version = entry.value
         const outcome: RowOperationOutcome = {
           kind: 'written',
@@ -269,9 +280,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
    * busy to continue.
    */
   private createOverloadResult({ value }: Entry): PutResult {
-    const said = [`${this.deps.sight.self}: too many operations in flight`]
+    const reasons = [`${this.deps.cluster.self}: too many operations in flight`]
     const epoch = this.record?.epoch ?? 0
-    const outcome = { kind: 'failed', trouble: 'refused', epoch, short: [], said } as const
+    const outcome = { kind: 'failed', trouble: 'refused', epoch, short: [], said: reasons } as const
     return {
       kind: 'ended',
       outcome,
@@ -289,8 +300,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
     timeoutMs: Millis,
   ): Promise<HlcTime | undefined> {
     const now = this.time.now()
-    const query = { level, ask: { kind: 'moment', key } } as const
-    const { outcome } = await this.runOperation(this.plane.ask(query, now + timeoutMs, now))
+    const query = { level, command: { kind: 'moment', key } } as const
+    const { outcome } = await this.runOperation(
+      this.plane.startInternal(query, now + timeoutMs, now),
+    )
     return outcome.kind === 'moment' ? outcome.latest : undefined
   }
 
@@ -318,19 +331,23 @@ export class KeyValue implements Pick<Service, 'answer'> {
     { keyspace, key }: Pick<PutRequest, 'keyspace' | 'key'>,
     timeoutMs: Millis,
   ): Promise<readonly ReplicaReadResult[] | undefined> {
-    const { record, self } = this.deps.sight
-    const known = record?.keyspaces.find(({ name }) => name === keyspace)
-    if (record === undefined || known === undefined) return undefined
-    const stored = encodeRowKey(getKeyspaceLabel(known), key)
-    const place = decodeRowLocation(stored)
-    const replicaSets = (place && getReplicaPlan(record, place)?.writes) ?? []
+    const { record, self } = this.deps.cluster
+    const keyspaceRecord = record?.keyspaces.find(({ name }) => name === keyspace)
+    if (record === undefined || keyspaceRecord === undefined) return undefined
+    const storageKey = encodeRowKey(getKeyspaceLabel(keyspaceRecord), key)
+    const location = decodeRowLocation(storageKey)
+    const replicaSets = (location && getReplicaPlan(record, location)?.writes) ?? []
     const replicaIds = new Set(replicaSets.flatMap(({ members }) => members.map(({ id }) => id)))
-    const head = { epoch: record.epoch, by: self, ask: { kind: 'read', key: stored } } as const
+    const request = {
+      epoch: record.epoch,
+      by: self,
+      ask: { kind: 'read', key: storageKey },
+    } as const
     return Promise.all(
       [...replicaIds].map(async (to) => {
-        const isUp = this.deps.sight.isPresent(to)
-        const reply = isUp ? await this.sendRequest({ ...head, to }, timeoutMs) : undefined
-        return { hostId: to, answer: reply?.answer }
+        const isUp = this.deps.cluster.isPresent(to)
+        const reply = isUp ? await this.sendRequest({ ...request, to }, timeoutMs) : undefined
+        return { hostId: to, response: reply?.answer }
       }),
     )
   }
@@ -342,9 +359,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
   async deliverHintedRow(hostId: HostId, key: Uint8Array): Promise<boolean> {
     if (this.isFull) return false
     const now = this.time.now()
-    const read = { level: 'QUORUM', ask: { kind: 'read', key }, fills: hostId } as const
+    const read = { level: 'QUORUM', command: { kind: 'read', key }, hintedReplica: hostId } as const
     return isHintResolved(
-      (await this.runOperation(this.plane.ask(read, now + HINT_DELIVERY_TIMEOUT_MS, now))).outcome,
+      (await this.runOperation(this.plane.startInternal(read, now + HINT_DELIVERY_TIMEOUT_MS, now)))
+        .outcome,
     )
   }
 
@@ -357,12 +375,14 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
     if (request === undefined) return Promise.reject(new Error(`malformed ${method} request`))
     const now = (this.lastRequestAt = this.time.now())
-    return new Promise((resolve) => this.performEffects(this.plane.called(resolve, request, now)))
+    return new Promise((resolve) =>
+      this.performEffects(this.plane.handleRequest(resolve, request, now)),
+    )
   }
 
   /** Advances waiting requests. Call it when the ring record may have changed. */
   tick(): void {
-    if (!this.closed) this.performEffects(this.plane.work(this.time.now()))
+    if (!this.closed) this.performEffects(this.plane.tick(this.time.now()))
   }
 
   close(): void {
@@ -384,7 +404,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   private get isFull(): boolean {
-    return this.closed || this.plane.busy >= MAX_IN_FLIGHT_OPERATIONS
+    return this.closed || this.plane.operationCount >= MAX_IN_FLIGHT_OPERATIONS
   }
 
   private runOperation({
@@ -420,7 +440,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
       case 'read': {
         const value = this.deps.storage.recent?.(effect.key)
         if (value === undefined) void this.read(effect.ticket, effect.key)
-        else this.performEffects(this.plane.found(effect.ticket, value, this.time.now()))
+        else this.performEffects(this.plane.handleReadResult(effect.ticket, value, this.time.now()))
         break
       }
       case 'bid':
@@ -430,10 +450,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
         this.reportLatestTimestamp(effect.ticket)
         break
       case 'behind':
-        this.deps.command(effect)
+        this.deps.sendCommand(effect)
         break
       case 'missed':
-        this.missed++
+        this.missedWrites++
         this.recordMissedWrite(effect.by, effect.key)
         break
       case 'done':
@@ -444,10 +464,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   /** Records that a replica missed an acknowledged write, and stores a hint. */
   private recordMissedWrite(hostId: HostId, key: Uint8Array): void {
-    const { sight, misses, hints } = this.deps
+    const { cluster, missedLog, hints } = this.deps
     const keyspace = decodeRowKeyspace(key) ?? ''
-    if (sight.isPresent(hostId)) misses.missedWhileUp(hostId, keyspace)
-    else misses.missedWhileDown(hostId, keyspace)
+    if (cluster.isPresent(hostId)) missedLog.recordMissWhileUp(hostId, keyspace)
+    else missedLog.recordMissWhileDown(hostId, keyspace)
     hints?.add(hostId, key)
   }
 
@@ -455,15 +475,15 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private recordWriteResult(
     hostId: HostId,
     key: Uint8Array,
-    answer: ReplicaResponse | undefined,
+    response: ReplicaResponse | undefined,
   ): void {
-    const accepted = isWriteAccepted(answer)
+    const accepted = isWriteAccepted(response)
     // During shutdown the store and connections are closed, so failures say nothing about the
     // replica.
     if (accepted === undefined || this.closed) return
-    const { misses, hints } = this.deps
-    if (accepted) return misses.onWriteAccepted(hostId)
-    misses.missedWhileDown(hostId, decodeRowKeyspace(key) ?? '')
+    const { missedLog, hints } = this.deps
+    if (accepted) return missedLog.onWriteAccepted(hostId)
+    missedLog.recordMissWhileDown(hostId, decodeRowKeyspace(key) ?? '')
     hints?.add(hostId, key)
   }
 
@@ -481,10 +501,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
    */
   private reportLatestTimestamp(ticket: Ticket): void {
     const report = (latest: HlcTime): void =>
-      this.performEffects(this.plane.timed(ticket, latest, this.time.now()))
-    const moment = this.deps.versions.moment()
-    if (moment instanceof Promise) void moment.then(report, () => report(MAX_HLC_TIME))
-    else report(moment)
+      this.performEffects(this.plane.handleLatestTimestamp(ticket, latest, this.time.now()))
+    const latest = this.deps.store.getLatestTimestamp()
+    if (latest instanceof Promise) void latest.then(report, () => report(MAX_HLC_TIME))
+    else report(latest)
   }
 
   private performCall(effect: CallEffect): void {
@@ -496,17 +516,17 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const backpressure = this.backpressure.get(operation)
     const bytes = estimateWriteMemory(request.ask)
     const semaphore = bytes === 0 ? undefined : this.getWriteSemaphore(to)
-    const ask = (): void => {
+    const send = (): void => {
       void this.sendRequest(request, REPLICA_TIMEOUT_MS).then((reply) => {
         semaphore?.release(bytes)
         this.handleReply(effect, reply)
       })
     }
-    if (semaphore === undefined || semaphore.tryAcquire(bytes)) return ask()
+    if (semaphore === undefined || semaphore.tryAcquire(bytes)) return send()
     backpressure?.begin()
     void semaphore.acquire(bytes).then((acquired) => {
       backpressure?.end()
-      if (acquired) ask()
+      if (acquired) send()
       // Waiting for capacity timed out, so the replica misses the write.
       else this.handleReply(effect, undefined)
     })
@@ -520,7 +540,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const { plane } = this
     const now = this.time.now()
     this.performEffects(
-      reply === undefined ? plane.lost(call, now) : plane.replied(call, reply, now),
+      reply === undefined
+        ? plane.handleCallFailure(call, now)
+        : plane.handleReply(call, reply, now),
     )
     if (ask.kind === 'write') this.recordWriteResult(to, ask.entry.key, reply?.answer)
   }
@@ -533,15 +555,15 @@ export class KeyValue implements Pick<Service, 'answer'> {
     request: ReplicaRowRequest,
     timeout: Millis,
   ): Promise<ReplicaReply | undefined> {
-    const { rpc, sight } = this.deps
+    const { rpc, cluster } = this.deps
     const body = encodeReplicaRequest(request)
-    if (request.to === sight.self)
+    if (request.to === cluster.self)
       return withTimeout(
         this.answer(REPLICA_REQUEST_METHOD, body).then(decodeReplicaReply),
         timeout,
         this.time.after,
       )
-    const address: Address | undefined = sight.addressOf(request.to)
+    const address: Address | undefined = cluster.addressOf(request.to)
     if (address === undefined) return Promise.resolve(undefined)
     return rpc
       .ask(address, REPLICA_REQUEST_METHOD, body, { timeout, lane: 'rows' })
@@ -555,15 +577,15 @@ export class KeyValue implements Pick<Service, 'answer'> {
     /** @param result undefined if the store failed */
     const complete = (result: WriteResult | undefined, reason?: string): void => {
       this.performEffects(
-        this.plane.stored(ticket, result !== undefined, this.time.now(), reason, result),
+        this.plane.handleWriteResult(ticket, result !== undefined, this.time.now(), reason, result),
       )
       backpressure?.end()
-      this.recordWriteResult(this.deps.sight.self, entry.key, result)
-      if (result?.kind === 'gone') this.deps.dispute?.(entry.key)
+      this.recordWriteResult(this.deps.cluster.self, entry.key, result)
+      if (result?.kind === 'gone') this.deps.onDeletionDisputed?.(entry.key)
     }
     const failed = (error: unknown): void =>
       complete(undefined, isDiskFull(error) ? 'disk is full' : undefined)
-    void this.deps.versions
+    void this.deps.store
       .put(entry, origin)
       .then(complete, (error: unknown) =>
         this.replaceCorruptRow(effect, error).then(complete, failed),
@@ -576,42 +598,45 @@ export class KeyValue implements Pick<Service, 'answer'> {
    */
   private async replaceCorruptRow(effect: WriteEffect, error: unknown): Promise<WriteResult> {
     const { entry } = effect
-    const { versions } = this.deps
-    if (!(error instanceof DamagedRow) || !this.mender.isNewerThanCorruption(entry)) throw error
+    const { store } = this.deps
+    if (!(error instanceof DamagedRow) || !this.corruptRows.isNewerThanCorruption(entry))
+      throw error
     // The corrupt row may have had a fencing token, in which case a newer timestamp does not
     // decide.
-    if (await versions.knowsGuards()) throw error
+    if (await store.mayHaveFencedRows()) throw error
     // The corrupt row may also have had a timestamp from a fast clock, which would hide this write
     // on replicas that are now down. The store's latest timestamp is queried only once all replicas
     // support it. Any earlier, the store would persist a bound that an older version would not
     // maintain.
-    const { millis } = this.plane.knowsMoments ? await versions.moment() : MAX_HLC_TIME
+    const { millis } = this.plane.canQueryTimestamps
+      ? await store.getLatestTimestamp()
+      : MAX_HLC_TIME
     if (
       millis < MAX_HLC_TIME.millis &&
       millis > decodeVersionMillis(entry.value) + REPLICA_TIMEOUT_MS
     )
       throw error
-    const result = await versions.replace(entry.key, entry.value, effect.origin)
-    if (result.kind === 'written') this.mender.onOverwritten(entry.key)
+    const result = await store.replace(entry.key, entry.value, effect.origin)
+    if (result.kind === 'written') this.corruptRows.onOverwritten(entry.key)
     return result
   }
 
   private async presentToken({ ticket, key, bid }: EffectOf<'bid'>): Promise<void> {
     const failed = (error: unknown): StoreReadResult =>
-      error instanceof DamagedRow && this.mender.isLost(key) ? 'damaged' : toReadFailure(error)
-    const existing = await this.deps.versions.bid(key, bid).catch(failed)
-    this.performEffects(this.plane.found(ticket, existing, this.time.now()))
+      error instanceof DamagedRow && this.corruptRows.isLost(key) ? 'damaged' : toReadFailure(error)
+    const existing = await this.deps.store.presentToken(key, bid).catch(failed)
+    this.performEffects(this.plane.handleReadResult(ticket, existing, this.time.now()))
   }
 
   private async read(ticket: Ticket, key: Uint8Array): Promise<void> {
     let value = await this.readLocal(key)
     // Do not wait for a restore that is already running: replicas on which the same row is corrupt
     // would deadlock.
-    if (value === 'damaged' && !this.mender.isRestoring(key)) {
-      const restoreResult = await this.mender.restore(key).catch(() => 'lost')
-      if (restoreResult === 'mended') value = await this.readLocal(key)
+    if (value === 'damaged' && !this.corruptRows.isRestoring(key)) {
+      const restoreResult = await this.corruptRows.restore(key).catch(() => 'lost')
+      if (restoreResult === 'restored') value = await this.readLocal(key)
     }
-    this.performEffects(this.plane.found(ticket, value, this.time.now()))
+    this.performEffects(this.plane.handleReadResult(ticket, value, this.time.now()))
   }
 
   private readLocal(key: Uint8Array): Promise<StoreReadResult> {
@@ -627,13 +652,17 @@ export class KeyValue implements Pick<Service, 'answer'> {
    */
   private async fetchCorruptRow(key: Uint8Array): Promise<RowOperationOutcome> {
     const until = this.time.now() + RESTORE_TIMEOUT_MS
-    const read = { level: 'QUORUM', ask: { kind: 'read', key }, mends: true } as const
+    const read = {
+      level: 'QUORUM',
+      command: { kind: 'read', key },
+      restoresLocalRow: true,
+    } as const
     const run = async (operation: ReplicaOperation): Promise<RowOperationOutcome> =>
-      (await this.runOperation(this.plane.ask(operation, until, this.time.now()))).outcome
+      (await this.runOperation(this.plane.startInternal(operation, until, this.time.now()))).outcome
     const first = await run(read)
     const isLost = first.kind === 'failed' && first.trouble === 'lost'
-    if (!isLost || !(await this.deps.versions.knowsGuards())) return first
-    const second = await run({ ...read, ofMajority: true })
+    if (!isLost || !(await this.deps.store.mayHaveFencedRows())) return first
+    const second = await run({ ...read, globalQuorumOnly: true })
     if (second.kind !== 'row') return second
     return isRestorableRemotely(second.value, this.record?.features ?? 0) ? second : first
   }
@@ -649,7 +678,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     this.isTimerUpdateScheduled = false
     const { plane, time } = this
     const now = time.now()
-    const at = Math.min(plane.wakeAt, plane.waits ? now + POLL_INTERVAL_MS : Infinity)
+    const at = Math.min(plane.wakeAt, plane.hasHeldRequests ? now + POLL_INTERVAL_MS : Infinity)
     // Keep an earlier timer. Firing early is harmless, and most operations finish long before their
     // deadline.
     const isSoonEnough = at < Infinity && this.timerAt <= at
@@ -701,9 +730,9 @@ class WriteBackpressure {
 }
 
 /** Returns the approximate memory of an in-flight write; 0 for other commands. */
-function estimateWriteMemory(ask: ReplicaCommand): number {
-  return ask.kind === 'write'
-    ? ask.entry.value.length + ask.entry.key.length + WRITE_OVERHEAD_BYTES
+function estimateWriteMemory(command: ReplicaCommand): number {
+  return command.kind === 'write'
+    ? command.entry.value.length + command.entry.key.length + WRITE_OVERHEAD_BYTES
     : 0
 }
 

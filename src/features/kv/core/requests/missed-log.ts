@@ -30,7 +30,7 @@ export interface MissedLogDeps {
   readonly write: (stored: StoredMisses) => Promise<void>
   readonly after: ScheduleTimer
   /** Returns the time in epoch milliseconds. */
-  readonly wall: () => number
+  readonly wallTime: () => number
 }
 
 export class MissedLog {
@@ -40,16 +40,16 @@ export class MissedLog {
    */
   readonly replicasWithLostHints: readonly HostId[]
   private readonly deps: MissedLogDeps
-  private readonly misses: MissedWriteTracker
-  private command: (command: NodeCommand) => void = () => undefined
+  private readonly tracker: MissedWriteTracker
+  private sendCommand: (sendCommand: NodeCommand) => void = () => undefined
   private writing: Promise<void> | undefined
   /** Whether the entries have changed since the current write began. */
   private isDirty = false
   private cancelRetry: () => void = () => undefined
 
-  constructor({ missed, stopped = false }: StoredMisses, parts: MissedLogDeps) {
-    this.deps = parts
-    this.misses = new MissedWriteTracker(missed)
+  constructor({ missed, stopped = false }: StoredMisses, deps: MissedLogDeps) {
+    this.deps = deps
+    this.tracker = new MissedWriteTracker(missed)
     this.replicasWithLostHints = stopped ? [] : [...new Set(missed.map(({ hostId }) => hostId))]
     // Clear the clean-shutdown flag on disk, because this process may lose hints again.
     if (stopped && missed.length > 0) this.store()
@@ -60,36 +60,38 @@ export class MissedLog {
     await this.writing
   }
 
-  connect(command: (command: NodeCommand) => void): void {
-    this.command = command
-    if (this.misses.all.length > 0) this.publish()
+  connect(sendCommand: (sendCommand: NodeCommand) => void): void {
+    this.sendCommand = sendCommand
+    if (this.tracker.all.length > 0) this.publish()
   }
 
-  missedWhileDown(hostId: HostId, keyspace: string): void {
-    if (this.misses.missedWhileDown(hostId, keyspace, this.deps.wall())) this.publishAndStore()
+  recordMissWhileDown(hostId: HostId, keyspace: string): void {
+    if (this.tracker.recordMissWhileDown(hostId, keyspace, this.deps.wallTime()))
+      this.publishAndStore()
   }
 
-  missedWhileUp(hostId: HostId, keyspace: string): void {
-    if (this.misses.missedWhileUp(hostId, keyspace, this.deps.wall())) this.publishAndStore()
+  recordMissWhileUp(hostId: HostId, keyspace: string): void {
+    if (this.tracker.recordMissWhileUp(hostId, keyspace, this.deps.wallTime()))
+      this.publishAndStore()
   }
 
   onWriteAccepted(hostId: HostId): void {
-    if (this.misses.onReplicaUp(hostId, this.deps.wall())) this.publishAndStore()
+    if (this.tracker.onReplicaUp(hostId, this.deps.wallTime())) this.publishAndStore()
   }
 
   onCaughtUp(hostId: HostId): void {
-    if (this.misses.onCaughtUp(hostId)) this.publishAndStore()
+    if (this.tracker.onCaughtUp(hostId)) this.publishAndStore()
   }
 
   handleEvent(event: NodeEvent, record: RingRecord | undefined): void {
-    if (this.misses.handleEvent(event, record, this.deps.wall())) this.publishAndStore()
+    if (this.tracker.handleEvent(event, record, this.deps.wallTime())) this.publishAndStore()
   }
 
   /** @param hintsFlushed whether all hints are on disk, so that a clean shutdown can be recorded */
   async close(hintsFlushed = false): Promise<void> {
     await this.writing
     this.cancelRetry()
-    const missed = this.misses.all
+    const missed = this.tracker.all
     if (hintsFlushed && missed.length > 0)
       await this.deps.write({ missed, stopped: true }).catch(() => undefined)
   }
@@ -105,15 +107,15 @@ export class MissedLog {
   }
 
   private publish(): void {
-    const value = encodeMissedWrites(this.misses.all)
-    this.command({ kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value })
+    const value = encodeMissedWrites(this.tracker.all)
+    this.sendCommand({ kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value })
   }
 
   private async write(): Promise<void> {
     this.cancelRetry()
     while (this.isDirty) {
       this.isDirty = false
-      const ok = await this.deps.write({ missed: this.misses.all }).then(
+      const ok = await this.deps.write({ missed: this.tracker.all }).then(
         () => true,
         () => false,
       )

@@ -47,10 +47,10 @@ export class MissedWriteTracker {
    * Records that a replica missed a write while it was down.
    * @returns whether an entry changed
    */
-  missedWhileDown(hostId: HostId, keyspace: string, now: number): boolean {
-    const found = this.entries.get(toEntryKey({ hostId, keyspace }))
-    const isAway = found !== undefined && found.since > 0
-    const since = isAway ? found.since : Math.min(now, this.downSince.get(hostId) ?? now)
+  recordMissWhileDown(hostId: HostId, keyspace: string, now: number): boolean {
+    const existing = this.entries.get(toEntryKey({ hostId, keyspace }))
+    const isStillDown = existing !== undefined && existing.since > 0
+    const since = isStillDown ? existing.since : Math.min(now, this.downSince.get(hostId) ?? now)
     return this.recordMiss(hostId, keyspace, since, since)
   }
 
@@ -60,7 +60,7 @@ export class MissedWriteTracker {
    *
    * @returns whether an entry changed
    */
-  missedWhileUp(hostId: HostId, keyspace: string, now: number): boolean {
+  recordMissWhileUp(hostId: HostId, keyspace: string, now: number): boolean {
     const since = this.entries.get(toEntryKey({ hostId, keyspace }))?.since ?? 0
     return this.recordMiss(hostId, keyspace, since, now)
   }
@@ -69,9 +69,9 @@ export class MissedWriteTracker {
   private recordMiss(hostId: HostId, keyspace: string, since: number, start: number): boolean {
     const key = toEntryKey({ hostId, keyspace })
     const epoch = this.record?.epoch ?? 0
-    const found = this.entries.get(key)
-    if (found?.epoch === epoch && found.since === since) return false
-    const { from = start, away = 0, hinted = found === undefined } = found ?? {}
+    const existing = this.entries.get(key)
+    if (existing?.epoch === epoch && existing.since === since) return false
+    const { from = start, away = 0, hinted = existing === undefined } = existing ?? {}
     this.entries.set(key, { hostId, keyspace, epoch, from, away, since, hinted })
     return true
   }
@@ -87,12 +87,12 @@ export class MissedWriteTracker {
   onReplicaUp(hostId: HostId, now: number): boolean {
     this.downSince.delete(hostId)
     if (this.entries.size === 0) return false
-    const away = this.all.filter((each) => each.hostId === hostId && each.since > 0)
-    for (const each of away) {
-      const length = Math.max(0, now - each.since)
-      this.entries.set(toEntryKey(each), { ...each, away: each.away + length, since: 0 })
+    const ongoing = this.all.filter((each) => each.hostId === hostId && each.since > 0)
+    for (const each of ongoing) {
+      const downtime = Math.max(0, now - each.since)
+      this.entries.set(toEntryKey(each), { ...each, away: each.away + downtime, since: 0 })
     }
-    return away.length > 0
+    return ongoing.length > 0
   }
 
   /**

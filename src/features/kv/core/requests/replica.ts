@@ -16,7 +16,7 @@ import { hasFeature } from '../../../../cluster/record/features.js'
 import type { RingRecord } from '../../../../cluster/record/record.js'
 import type { WriteOrigin, WriteResult } from '../store/write-rules.js'
 import { checkEpochFence, type EpochFenceDecision } from './epoch-fence.js'
-import { findRejectingFence, getWriteFence } from '../store/row-fence.js'
+import { findRejectingFence, getFenceToCheck } from '../store/row-fence.js'
 import type { HlcTime } from '../hybrid-clock.js'
 import {
   ROW_CORRUPT_REASON,
@@ -47,7 +47,10 @@ export interface RingAccess {
  */
 export type StoreReadResult = Uint8Array | null | 'damaged' | 'full' | undefined
 
-/** The host must merge the entry into the store like `VersionedStore.put`, then call `stored`. */
+/**
+ * The host must merge the entry into the store like `VersionedStore.put`, then call
+ * `handleWriteResult`.
+ */
 export interface StoreWrite {
   readonly kind: 'write'
   readonly ticket: Ticket
@@ -57,11 +60,11 @@ export interface StoreWrite {
 
 /** A store operation other than a write. */
 export type StoreQuery =
-  /** The host must read the row, then call `onReadDone`. */
+  /** The host must read the row, then call `handleReadResult`. */
   | { readonly kind: 'read'; readonly ticket: Ticket; readonly key: Uint8Array }
   /**
-   * The host must record the fencing token like `VersionedStore.bid`, then call `onReadDone` with
-   * the resulting row.
+   * The host must record the fencing token like `VersionedStore.bid`, then call `handleReadResult`
+   * with the resulting row.
    */
   | {
       readonly kind: 'bid'
@@ -69,7 +72,7 @@ export type StoreQuery =
       readonly key: Uint8Array
       readonly bid: FenceToken
     }
-  /** The host must read the store's latest timestamp, then call `onTimestampRead`. */
+  /** The host must read the store's latest timestamp, then call `handleLatestTimestamp`. */
   | { readonly kind: 'moment'; readonly ticket: Ticket }
 
 export type ReplicaEffect<Caller> =
@@ -172,10 +175,10 @@ export class Replica<Caller> {
 
   /**
    * Handles a failed store write.
-   * @param why the reason shown to the client
+   * @param reason the reason shown to the client
    */
-  onWriteFailed(ticket: Ticket, why = STORE_FAILED): readonly ReplicaEffect<Caller>[] {
-    return this.complete(ticket, createRejection(why))
+  onWriteFailed(ticket: Ticket, reason = STORE_FAILED): readonly ReplicaEffect<Caller>[] {
+    return this.complete(ticket, createRejection(reason))
   }
 
   onReadDone(ticket: Ticket, value: StoreReadResult): readonly ReplicaEffect<Caller>[] {
@@ -235,9 +238,9 @@ export class Replica<Caller> {
   }
 
   /** Returns the rejection if the row's fence blocks the request, and undefined otherwise. */
-  private checkRowFence(ticket: Ticket, held: Uint8Array): ReplicaResponse | undefined {
-    const ask = this.inStore.get(ticket)?.request.ask
-    const guard = ask && findFenceRejection(ask, held)
+  private checkRowFence(ticket: Ticket, stored: Uint8Array): ReplicaResponse | undefined {
+    const command = this.inStore.get(ticket)?.request.ask
+    const guard = command && findFenceRejection(command, stored)
     return guard && { kind: 'guarded', guard }
   }
 
@@ -246,18 +249,19 @@ export class Replica<Caller> {
    * later timestamp. Returns undefined if the stored version is merely newer. From feature level 4
    * that is always so, because coordinators read the latest timestamp first.
    */
-  private checkHiddenByFastClock(ticket: Ticket, held: Uint8Array): ReplicaResponse | undefined {
+  private checkHiddenByFastClock(ticket: Ticket, stored: Uint8Array): ReplicaResponse | undefined {
     const { request, admittedRecord } = this.inStore.get(ticket) ?? {}
-    const ask = request?.ask
-    if (ask?.kind !== 'write' || ask.repairs === true || hasGuardOrToken(held)) return undefined
-    const upTo = decodeVersionMillis(held)
-    const isNewer = upTo <= decodeVersionMillis(ask.entry.value) + MAX_WRITE_DURATION_MS
+    const command = request?.ask
+    if (command?.kind !== 'write' || command.repairs === true || hasGuardOrToken(stored))
+      return undefined
+    const upTo = decodeVersionMillis(stored)
+    const isNewer = upTo <= decodeVersionMillis(command.entry.value) + MAX_WRITE_DURATION_MS
     const level = admittedRecord?.features ?? 0
     const isCheckNeeded = hasFeature(level, 'repair') && !hasFeature(level, 'timestampReads')
     return isNewer || !isCheckNeeded ? undefined : { kind: 'late', upTo }
   }
 
-  private complete(ticket: Ticket, answer: ReplicaResponse): readonly ReplicaEffect<Caller>[] {
+  private complete(ticket: Ticket, response: ReplicaResponse): readonly ReplicaEffect<Caller>[] {
     const pending = this.inStore.get(ticket)
     if (pending === undefined) return []
     this.inStore.delete(ticket)
@@ -267,7 +271,7 @@ export class Replica<Caller> {
     const decision = isSameRecord ? SERVE : this.checkFence(pending.request)
     const isServed = decision.kind === 'serve' || decision.kind === 'behind'
     if (isServed && !this.ring.trusted) this.hold({ ...pending, isStored: true })
-    else this.reply(pending, isServed ? answer : toFenceResponse(decision))
+    else this.reply(pending, isServed ? response : toFenceResponse(decision))
     return this.drain()
   }
 
@@ -280,8 +284,8 @@ export class Replica<Caller> {
     this.effects.push({ kind: 'behind', epoch, by })
   }
 
-  private reply({ caller }: PendingRequest<Caller>, answer: ReplicaResponse): void {
-    this.effects.push({ kind: 'reply', to: caller, answer })
+  private reply({ caller }: PendingRequest<Caller>, response: ReplicaResponse): void {
+    this.effects.push({ kind: 'reply', to: caller, answer: response })
   }
 
   private drain(): readonly ReplicaEffect<Caller>[] {
@@ -295,14 +299,14 @@ const SERVE: EpochFenceDecision = { kind: 'serve' }
 
 /** Creates the store effect for a command. Avoids object spread, which would dominate the cost. */
 function createStoreEffect<Caller>(
-  ask: ReplicaCommand,
+  command: ReplicaCommand,
   ticket: Ticket,
   by: Caller,
 ): Extract<ReplicaEffect<Caller>, { readonly ticket: Ticket }> {
-  if (ask.kind === 'read') return { kind: 'read', ticket, key: ask.key }
-  if (ask.kind === 'bid') return { kind: 'bid', ticket, key: ask.key, bid: ask.bid }
-  if (ask.kind === 'moment') return { kind: 'moment', ticket }
-  return { kind: 'write', ticket, entry: ask.entry, origin: getWriteOrigin(ask), by }
+  if (command.kind === 'read') return { kind: 'read', ticket, key: command.key }
+  if (command.kind === 'bid') return { kind: 'bid', ticket, key: command.key, bid: command.bid }
+  if (command.kind === 'moment') return { kind: 'moment', ticket }
+  return { kind: 'write', ticket, entry: command.entry, origin: getWriteOrigin(command), by }
 }
 
 function getWriteOrigin({
@@ -321,14 +325,16 @@ const DISK_UNCONFIRMED_REASON =
   'a majority of the ring voters has not yet confirmed that its disk is current'
 
 /** Returns the row fence that rejects a command, if any. Reads and repairs always pass. */
-function findFenceRejection(ask: ReplicaCommand, held: Uint8Array): RowGuard | undefined {
-  if (ask.kind === 'bid') return findRejectingFence(held, ask.bid)
-  const bypassesFence = ask.kind !== 'write' || ask.repairs === true
-  return bypassesFence ? undefined : findRejectingFence(held, getWriteFence(ask.entry.value))
+function findFenceRejection(command: ReplicaCommand, stored: Uint8Array): RowGuard | undefined {
+  if (command.kind === 'bid') return findRejectingFence(stored, command.bid)
+  const bypassesFence = command.kind !== 'write' || command.repairs === true
+  return bypassesFence
+    ? undefined
+    : findRejectingFence(stored, getFenceToCheck(command.entry.value))
 }
 
-function createRejection(why: string): ReplicaResponse {
-  return { kind: 'refused', why }
+function createRejection(reason: string): ReplicaResponse {
+  return { kind: 'refused', why: reason }
 }
 
 function toFenceResponse(

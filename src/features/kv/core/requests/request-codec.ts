@@ -50,8 +50,8 @@ const NO_KEY = new Uint8Array()
 export const entryCodec = struct({ key, value: blob(MAX_STORAGE_VALUE_BYTES) })
 
 /**
- * Agents at feature level 1 know only `write` and `read`. Agents below level 4 do not know `follow`
- * and `moment`.
+ * Agents at feature level 1 know only `write` and `read`. Agents below level 4 do not know
+ * `holderWrite` and `moment`.
  */
 const wireCommand = union(
   {
@@ -59,26 +59,30 @@ const wireCommand = union(
     read: { key },
     repair: { entry: entryCodec },
     bid: { key, bid: FenceToken },
-    follow: { entry: entryCodec },
+    holderWrite: { entry: entryCodec },
     moment: {},
   },
   1,
 )
-const ask = mapCodec(
+const commandCodec = mapCodec(
   wireCommand,
   (value: ReplicaCommand) => {
     if (value.kind !== 'write') return value
     const { entry: row, repairs, follows } = value
     if (repairs === true) return { kind: 'repair', entry: row } as const
-    return follows === true ? ({ kind: 'follow', entry: row } as const) : value
+    return follows === true ? ({ kind: 'holderWrite', entry: row } as const) : value
   },
   (decoded): ReplicaCommand => {
     if (decoded.kind === 'repair') return { kind: 'write', entry: decoded.entry, repairs: true }
-    if (decoded.kind === 'follow') return { kind: 'write', entry: decoded.entry, follows: true }
+    if (decoded.kind === 'holderWrite')
+      return { kind: 'write', entry: decoded.entry, follows: true }
     return decoded.kind === 'moment' ? { kind: 'moment', key: NO_KEY } : decoded
   },
 )
-const RequestCodec = withHeader([VERSION], struct({ epoch: varint, by: hostId, to: hostId, ask }))
+const RequestCodec = withHeader(
+  [VERSION],
+  struct({ epoch: varint, by: hostId, to: hostId, ask: commandCodec }),
+)
 
 /**
  * Agents at feature level 1 know only the variants before `guarded`, and agents below level 4 only
@@ -99,7 +103,7 @@ const wireResponse = union(
   },
   1,
 )
-const answer = mapCodec(
+const responseCodec = mapCodec(
   wireResponse,
   (response: ReplicaResponse) => {
     if (response.kind !== 'row') return response
@@ -111,7 +115,7 @@ const answer = mapCodec(
 )
 const ReplyCodec = withHeader(
   [VERSION],
-  struct({ moment: struct({ millis: u48, counter: u16 }), answer }),
+  struct({ moment: struct({ millis: u48, counter: u16 }), answer: responseCodec }),
 )
 
 export const MAX_ROWS_PER_BATCH = 4096
@@ -125,8 +129,8 @@ const BatchCodec = withHeader(
 const BatchReplyCodec = withHeader(
   [VERSION],
   struct({
-    moment: struct({ millis: u48, counter: u16 }),
-    refused: mapCodec(
+    clockTime: struct({ millis: u48, counter: u16 }),
+    rejected: mapCodec(
       list(varint, MAX_ROWS_PER_BATCH),
       (indexes: ReadonlySet<number>) => [...indexes],
       (decoded) => new Set(decoded),
@@ -173,7 +177,7 @@ export function encodeBatchReply(reply: BatchReply): Uint8Array {
   return encodeToBytes(
     BatchReplyCodec,
     reply,
-    ESTIMATED_HEADER_BYTES + reply.refused.size * MAX_LENGTH_PREFIX_BYTES,
+    ESTIMATED_HEADER_BYTES + reply.rejected.size * MAX_LENGTH_PREFIX_BYTES,
   )
 }
 

@@ -1,4 +1,8 @@
-/** The requests that coordinators send to replicas, and their responses. */
+/**
+ * The requests that coordinators send to replicas, and their responses. Users of the library pass
+ * these objects between their transport and the data plane, so kinds and field names are public
+ * API.
+ */
 import type { Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { HlcTime } from '../hybrid-clock.js'
@@ -41,6 +45,7 @@ export interface ReplicaRowRequest {
   readonly by: HostId
   /** The intended replica. Another node may have taken over its address. */
   readonly to: HostId
+  /** What the replica is to do. */
   readonly ask: ReplicaCommand
 }
 
@@ -58,9 +63,9 @@ export interface WriteBatchRequest extends Omit<ReplicaRowRequest, 'ask'> {
 
 export interface BatchReply {
   /** The replica's clock time, for the coordinator's clock to follow. */
-  readonly moment: HlcTime
+  readonly clockTime: HlcTime
   /** The indexes of the rows that the replica rejected. */
-  readonly refused: ReadonlySet<number>
+  readonly rejected: ReadonlySet<number>
 }
 
 /** A replica's response to a command. */
@@ -116,6 +121,7 @@ export function describeRejection(reason: string): string {
 /** A response together with the replica's clock time, for the coordinator's clock to follow. */
 export interface ReplicaReply {
   readonly answer: ReplicaResponse
+  /** The replica's clock time. */
   readonly moment: HlcTime
 }
 

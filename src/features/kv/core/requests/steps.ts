@@ -62,10 +62,10 @@ export interface TimestampSource {
    * Encodes the client's write with a timestamp later than `after` and than anything that the clock
    * has observed.
    *
-   * @param isOfRow whether `after` comes from a version of this row. If not, and it is too far
-   *   ahead to follow, the result is undefined
+   * @param isFromThisRow whether `after` comes from a version of this row. If not, and it is too
+   *   far ahead to follow, the result is undefined
    */
-  timestampWrite(after: HlcTime, isOfRow: boolean): Entry | undefined
+  timestampWrite(after: HlcTime, isFromThisRow: boolean): Entry | undefined
   /** Returns a timestamp for presenting a fencing token. */
   next(): RowTimestamp
 }
@@ -141,7 +141,7 @@ export function* writeRowSteps(
   // minute newer. A retry therefore reads the row first.
   let needsFullRead = !canQueryTimestamps && isRetry && fence === null
   let isReady = canQueryTimestamps || (fence === null && !isRetry)
-  let follows = fence !== null
+  let isHolderWrite = fence !== null
   let hasPropagated = false
   const isLocal =
     target.fencesDatacenters === true && fence === null && target.level === 'LOCAL_QUORUM'
@@ -151,36 +151,36 @@ export function* writeRowSteps(
   let isEscalated = isLocal && entry !== undefined && hasGuardOrToken(entry.value)
   for (;;) {
     if (entry === undefined || !isReady) {
-      // With `looks` there is no read repair, so the result may not end up on a majority.
+      // With `isPreWrite` there is no read repair, so the result may not end up on a majority.
       const read = createOperation(target, { kind: 'read', key })
-      const found = yield* runStep(
+      const readResult = yield* runStep(
         target,
-        needsFullRead ? read : { ...read, looks: true },
+        needsFullRead ? read : { ...read, isPreWrite: true },
         isEscalated,
       )
-      if (found.kind !== 'row') {
-        if (!isRetryableRejection(found, fence)) return found
+      if (readResult.kind !== 'row') {
+        if (!isRetryableRejection(readResult, fence)) return readResult
         needsFullRead = false
         continue
       }
-      const current = decodeOutcomeVersion(found)
-      const rejection = findFenceFailure(found, fence)
+      const current = decodeOutcomeVersion(readResult)
+      const rejection = findFenceFailure(readResult, fence)
       if (rejection !== undefined) return rejection
       if (isLocal && !isEscalated && current?.guard !== undefined) {
         isEscalated = true
         continue
       }
-      const corruptBound = found.isDamaged === true ? latest : MIN_HLC_TIME
+      const corruptBound = readResult.isDamaged === true ? latest : MIN_HLC_TIME
       entry ??= timestamps.timestampWrite(
         maxHlcTime(current?.stamp ?? MIN_HLC_TIME, corruptBound),
         true,
       )
       if (entry === undefined) return TIMESTAMP_EXHAUSTED
       if (needsFullRead && current !== undefined && isSuperseded(entry, current))
-        return yield* completeSupersededWrite(target, entry, found)
+        return yield* completeSupersededWrite(target, entry, readResult)
       if (fence !== null && current?.guard?.lock !== fence.lock) {
-        const bid = { ...fence, stamp: timestamps.next() }
-        const presented = yield* presentFirstToken(target, bid, { looks: true })
+        const presentedToken = { ...fence, stamp: timestamps.next() }
+        const presented = yield* presentFirstToken(target, presentedToken, { isPreWrite: true })
         if (presented.kind !== 'row' && isRetryableRejection(presented, fence)) continue
         const laterRejection =
           presented.kind === 'row' ? findFenceFailure(presented, fence) : presented
@@ -188,52 +188,55 @@ export function* writeRowSteps(
       } else if (fence === null && current?.guard !== undefined)
         entry = withGuard(entry, current.guard)
       isReady = true
-      follows = false
+      isHolderWrite = false
     }
-    const ask = { kind: 'write', entry } as const
-    const write = createOperation(target, follows ? { ...ask, follows } : ask)
-    const sent = yield* runStep(target, write, isEscalated)
-    follows = false
-    if (sent.kind === 'open') {
+    const command = { kind: 'write', entry } as const
+    const write = createOperation(
+      target,
+      isHolderWrite ? { ...command, follows: isHolderWrite } : command,
+    )
+    const writeResult = yield* runStep(target, write, isEscalated)
+    isHolderWrite = false
+    if (writeResult.kind === 'open') {
       // A global quorum has the token now. If it is the row's first, every datacenter needs it.
       isReady = !isFencedAcrossDatacenters(target)
       continue
     }
-    if (sent.kind !== 'failed') return sent
-    const { late, doubt = false } = sent
+    if (writeResult.kind !== 'failed') return writeResult
+    const { late, doubt = false } = writeResult
     if (late !== undefined && !hasPropagated && doubt) {
       // A replica that was down while clocks were wrong lacks the others' write barrier, and may
       // have accepted the write. The timestamp must then stay. A read spreads the version to the
       // other replicas as a repair, after which they acknowledge the resent write.
       hasPropagated = true
-      const found = yield createReadAtAll(key)
-      if (found.kind !== 'row') yield createOperation(target, { kind: 'read', key })
+      const readResult = yield createReadAtAll(key)
+      if (readResult.kind !== 'row') yield createOperation(target, { kind: 'read', key })
       continue
     }
     if (late !== undefined && !hasPropagated) {
       // The timestamp is below the replicas' write barrier, so the write needs a later one.
       if (isRetry && fence === null) {
-        const found = yield createOperation(target, { kind: 'read', key })
-        if (found.kind !== 'row') {
-          if (!isRetryableRejection(found, fence)) return found
+        const readResult = yield createOperation(target, { kind: 'read', key })
+        if (readResult.kind !== 'row') {
+          if (!isRetryableRejection(readResult, fence)) return readResult
           continue
         }
-        const current = decodeOutcomeVersion(found)
+        const current = decodeOutcomeVersion(readResult)
         // The first attempt may have succeeded, and the tombstone of a later deletion may have been
         // purged since.
         if (current === undefined) return RETRY_TOO_LATE
         if (isSuperseded(entry, current))
-          return yield* completeSupersededWrite(target, entry, found)
+          return yield* completeSupersededWrite(target, entry, readResult)
       }
       entry = timestamps.timestampWrite({ ...MAX_HLC_TIME, millis: late }, true)
       if (entry === undefined) return TIMESTAMP_EXHAUSTED
       continue
     }
-    if (!isRetryableRejection(sent, fence)) return sent
+    if (!isRetryableRejection(writeResult, fence)) return writeResult
     // Some replica may have stored this write. Resent under a later holder's fence, it would
     // supersede what that holder has done since.
     if (doubt && fence === null && hasGuardOrToken(entry.value))
-      return { ...sent, trouble: 'refused' }
+      return { ...writeResult, trouble: 'refused' }
     isEscalated = isLocal
     isReady = false
     needsFullRead = false
@@ -246,26 +249,26 @@ export function* readRowSteps(
 ): RequestSteps {
   const { key, fence } = target
   for (;;) {
-    const found = yield createOperation(target, { kind: 'read', key })
-    if (fence === null || found.kind !== 'row') return found
-    const rejection = findFenceFailure(found, fence)
+    const readResult = yield createOperation(target, { kind: 'read', key })
+    if (fence === null || readResult.kind !== 'row') return readResult
+    const rejection = findFenceFailure(readResult, fence)
     if (rejection !== undefined) return rejection
-    if (isAlreadyFenced(found, decodeOutcomeVersion(found), fence)) return found
-    const bid = { ...fence, stamp: timestamps.next() }
-    const isFirst = decodeOutcomeVersion(found)?.guard === undefined
+    if (isAlreadyFenced(readResult, decodeOutcomeVersion(readResult), fence)) return readResult
+    const presentedToken = { ...fence, stamp: timestamps.next() }
+    const isFirst = decodeOutcomeVersion(readResult)?.guard === undefined
     const presented = isFirst
-      ? yield* presentFirstToken(target, bid)
-      : yield createOperation(target, { kind: 'bid', key, bid })
+      ? yield* presentFirstToken(target, presentedToken)
+      : yield createOperation(target, { kind: 'bid', key, bid: presentedToken })
     if (presented.kind === 'row') {
       const laterRejection = findFenceFailure(presented, fence)
       if (laterRejection !== undefined || presented.value === null)
         return laterRejection ?? presented
       // Merge both results: the token presentation may have missed a tombstone that was purged
       // after the read found it.
-      const newest = mergeVersions(presented.value, found.value ?? presented.value)
+      const newest = mergeVersions(presented.value, readResult.value ?? presented.value)
       const current = decodeRowVersion(newest)
       if (current === undefined) return presented
-      if (isMissedByRead(current, decodeOutcomeVersion(found))) {
+      if (isMissedByRead(current, decodeOutcomeVersion(readResult))) {
         // A stale disk may have resurrected this value. If so, replicas reject it as a repair, and
         // a read that includes that disk deletes it.
         const entry = { key, value: newest }
@@ -275,7 +278,7 @@ export function* readRowSteps(
         if (readAllResult.kind === 'row') continue
         return repairResult
       }
-      const value = rewriteUnderToken(current, bid)
+      const value = rewriteUnderToken(current, presentedToken)
       const rewriteResult = yield createOperation(target, { kind: 'write', entry: { key, value } })
       if (rewriteResult.kind === 'written') return { ...presented, value }
       if (!isRetryableRejection(rewriteResult, fence)) return rewriteResult
@@ -288,12 +291,12 @@ export function* singleStep(step: ReplicaOperation): RequestSteps {
   return yield step
 }
 
-function createOperation({ level, fence }: RowTarget, ask: ReplicaCommand): ReplicaOperation {
-  return { level: fence === null ? level : levelWithFence(level), ask }
+function createOperation({ level, fence }: RowTarget, command: ReplicaCommand): ReplicaOperation {
+  return { level: fence === null ? level : levelWithFence(level), command }
 }
 
 function createReadAtAll(key: Uint8Array): ReplicaOperation {
-  return { level: 'ALL', ask: { kind: 'read', key } }
+  return { level: 'ALL', command: { kind: 'read', key } }
 }
 
 // ---- Fenced rows ----
@@ -301,10 +304,13 @@ function createReadAtAll(key: Uint8Array): ReplicaOperation {
 /** Presents a token for a row that has no guarded version yet. */
 function* presentFirstToken(
   target: RowTarget,
-  bid: FenceToken,
-  options: Pick<ReplicaOperation, 'looks'> = {},
+  presentedToken: FenceToken,
+  options: Pick<ReplicaOperation, 'isPreWrite'> = {},
 ): RequestSteps {
-  const step = { ...createOperation(target, { kind: 'bid', key: target.key, bid }), ...options }
+  const step = {
+    ...createOperation(target, { kind: 'bid', key: target.key, bid: presentedToken }),
+    ...options,
+  }
   if (target.fencesDatacenters !== true || step.level !== 'QUORUM') return yield step
   return explainFailure(target, yield { ...step, level: 'EACH_QUORUM' }, 'first-token')
 }
@@ -339,10 +345,10 @@ function decodeOutcomeVersion(outcome: RowOperationOutcome): Version | undefined
  * lock, or presents no token for a released row.
  */
 function findFenceFailure(
-  found: RowOperationOutcome,
+  readResult: RowOperationOutcome,
   fence: Fence | null,
 ): RowOperationOutcome | undefined {
-  const value = found.kind === 'row' ? found.value : null
+  const value = readResult.kind === 'row' ? readResult.value : null
   const guard = value === null ? undefined : findRejectingFence(value, fence ?? undefined)
   if (guard === undefined || (fence === null && guard.free)) return undefined
   return { kind: 'failed', trouble: 'guarded', epoch: 0, short: [], said: [], guard }
@@ -384,12 +390,12 @@ function isSuperseded({ value }: Entry, current: Version): boolean {
 function* completeSupersededWrite(
   target: RowTarget,
   { key, value: version }: Entry,
-  found: RowOutcome,
+  readResult: RowOutcome,
 ): RequestSteps {
-  const { value, attempts, epoch } = found
+  const { value, attempts, epoch } = readResult
   const entry = { key, value: value ?? version }
-  const sent = yield createOperation(target, { kind: 'write', entry, repairs: true })
-  const missed = sent.kind === 'written' ? sent.missed : []
+  const writeResult = yield createOperation(target, { kind: 'write', entry, repairs: true })
+  const missed = writeResult.kind === 'written' ? writeResult.missed : []
   return { kind: 'written', missed, attempts, epoch, version }
 }
 
@@ -406,12 +412,15 @@ function withGuard({ key, value }: Entry, guard: RowGuard): Entry {
  * Re-encodes the version that a lock holder found, so that it can be written back under the
  * holder's token.
  */
-function rewriteUnderToken({ value, stamp, guard }: Version, bid: FenceToken): Uint8Array {
-  const { lock, token } = bid
+function rewriteUnderToken(
+  { value, stamp, guard }: Version,
+  presentedToken: FenceToken,
+): Uint8Array {
+  const { lock, token } = presentedToken
   if (guard?.own === true && guard.token === token) return encodeRowVersion({ value, stamp, guard })
   return encodeRowVersion({
     value,
-    stamp: bid.stamp,
+    stamp: presentedToken.stamp,
     guard: { lock, token, own: false, free: false },
   })
 }

@@ -25,7 +25,7 @@ export class LatestTimestampTracker {
    * At least as late as every timestamp written since the start and, once the bound is known,
    * before the start too.
    */
-  private seen: HlcTime = MIN_HLC_TIME
+  private latestObserved: HlcTime = MIN_HLC_TIME
   /**
    * All stored timestamps are below this time. Undefined while the store may contain rows that have
    * not been observed.
@@ -34,7 +34,7 @@ export class LatestTimestampTracker {
 
   /** Undefined until the bound is known. */
   get latest(): HlcTime | undefined {
-    return this.bound === undefined ? undefined : this.seen
+    return this.bound === undefined ? undefined : this.latestObserved
   }
 
   /** @param value the stored bound, or undefined if there is none */
@@ -44,7 +44,7 @@ export class LatestTimestampTracker {
   }
 
   observe(time: HlcTime): void {
-    this.seen = maxHlcTime(this.seen, time)
+    this.latestObserved = maxHlcTime(this.latestObserved, time)
   }
 
   /** Records that every row in the store has been observed. */
@@ -60,8 +60,8 @@ export class LatestTimestampTracker {
     for (const { key, value } of changes)
       if (value !== null && (key[0] ?? 0) >= MIN_ROW_KEY_BYTE)
         this.observe(decodeVersionTime(value))
-    if (this.bound === undefined || this.seen.millis < this.bound) return undefined
-    const bound = Math.min(this.seen.millis + BOUND_HEADROOM_MS, MAX_HLC_TIME.millis)
+    if (this.bound === undefined || this.latestObserved.millis < this.bound) return undefined
+    const bound = Math.min(this.latestObserved.millis + BOUND_HEADROOM_MS, MAX_HLC_TIME.millis)
     return { key: TIMESTAMP_BOUND_KEY, value: encodeToBytes(StoredBound, bound, STORED_BYTES) }
   }
 

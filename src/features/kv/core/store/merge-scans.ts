@@ -56,17 +56,17 @@ export async function* mergeScans(
     for (const cursor of cursors) insertSorted(queue, cursor)
     for (let entry = queue.at(-1)?.entry; entry !== undefined; entry = queue.at(-1)?.entry) {
       const { key } = entry
-      const holders: Cursor[] = []
+      const cursorsAtKey: Cursor[] = []
       for (let next = queue.at(-1); next?.entry !== undefined; next = queue.at(-1)) {
         if (compareBytes(next.entry.key, key) !== 0) break
         entry = { key, value: mergeVersions(entry.value, next.entry.value) }
-        holders.push(next)
+        cursorsAtKey.push(next)
         queue.pop()
       }
       yield entry
-      for (const holder of holders) {
-        if (!holder.step()) await holder.fetch()
-        insertSorted(queue, holder)
+      for (const cursor of cursorsAtKey) {
+        if (!cursor.step()) await cursor.fetch()
+        insertSorted(queue, cursor)
       }
     }
   } finally {

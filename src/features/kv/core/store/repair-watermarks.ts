@@ -1,6 +1,6 @@
 /**
  * Repair watermarks: two times that a replica keeps for each key range, and that repair rounds
- * raise. They are the write barrier (`promise`) and the purge watermark (`floor`). All replicas
+ * raise. They are the write barrier and the purge watermark. All replicas
  * were once identical up to the purge watermark, so a row that a replica lacks below it was
  * deleted. Tombstones can therefore be purged without a grace period like Cassandra's
  * gc_grace_seconds.
@@ -33,26 +33,26 @@ export const RepairWatermarks = struct({
    * The write barrier: the replica accepts no new client write with a timestamp at or below this
    * time.
    */
-  promise: u48,
+  writeBarrier: u48,
   /**
    * The purge watermark: all replicas held the same rows up to this time, so a row that a replica
    * lacks was deleted.
    */
-  floor: u48,
+  purgeWatermark: u48,
 })
 export type RepairWatermarks = Infer<typeof RepairWatermarks>
 
-export const NO_WATERMARKS: RepairWatermarks = { promise: 0, floor: 0 }
+export const NO_WATERMARKS: RepairWatermarks = { writeBarrier: 0, purgeWatermark: 0 }
 
 /** The watermarks that apply from one key up to the key of the next step. */
 interface Step {
   readonly from: Uint8Array
-  readonly bounds: RepairWatermarks
+  readonly watermarks: RepairWatermarks
 }
 
 /** A key range with its watermarks. */
 export interface WatermarkSpan extends Span {
-  readonly bounds: RepairWatermarks
+  readonly watermarks: RepairWatermarks
 }
 
 /** `!r`. Each step is stored under this prefix followed by its first key. */
@@ -90,74 +90,86 @@ export class WatermarkMap {
 
   /** Returns the watermarks in effect just before the step with this index. */
   private getBeforeStep(next: number): RepairWatermarks {
-    return next === 0 ? NO_WATERMARKS : (this.steps[next - 1]?.bounds ?? NO_WATERMARKS)
+    return next === 0 ? NO_WATERMARKS : (this.steps[next - 1]?.watermarks ?? NO_WATERMARKS)
   }
 
   /** Divides a span into contiguous ranges of constant watermarks, in key order. */
-  within({ from, to }: Span): readonly WatermarkSpan[] {
+  splitSpan({ from, to }: Span): readonly WatermarkSpan[] {
     const first = this.countStepsBefore(from, true)
     const last = to === null ? this.steps.length : this.countStepsBefore(to, false)
-    const parts: WatermarkSpan[] = []
-    let part: Step = { from, bounds: this.getBeforeStep(first) }
+    const spans: WatermarkSpan[] = []
+    let part: Step = { from, watermarks: this.getBeforeStep(first) }
     for (let i = first; i < last; i++) {
       const next = assertDefined(this.steps[i], 'a step')
-      parts.push({ from: part.from, bounds: part.bounds, to: next.from })
+      spans.push({ from: part.from, watermarks: part.watermarks, to: next.from })
       part = next
     }
-    parts.push({ from: part.from, bounds: part.bounds, to })
-    return parts
+    spans.push({ from: part.from, watermarks: part.watermarks, to })
+    return spans
   }
 
-  get latest(): Millis {
-    return this.steps.reduce((latest, { bounds }) => Math.max(latest, bounds.promise), 0)
+  /** The highest write barrier of any key. */
+  get highestBarrier(): Millis {
+    return this.steps.reduce(
+      (latest, { watermarks }) => Math.max(latest, watermarks.writeBarrier),
+      0,
+    )
   }
 
   /**
    * Returns the lowest write barrier and purge watermark in a span, both of which hold for all of
    * it.
    */
-  least(span: Span): RepairWatermarks {
-    let [promise, floor] = [Infinity, Infinity]
-    for (const { bounds } of this.within(span)) {
-      promise = Math.min(promise, bounds.promise)
-      floor = Math.min(floor, bounds.floor)
+  lowestIn(span: Span): RepairWatermarks {
+    let [writeBarrier, purgeWatermark] = [Infinity, Infinity]
+    for (const { watermarks } of this.splitSpan(span)) {
+      writeBarrier = Math.min(writeBarrier, watermarks.writeBarrier)
+      purgeWatermark = Math.min(purgeWatermark, watermarks.purgeWatermark)
     }
-    return { promise, floor }
+    return { writeBarrier, purgeWatermark }
   }
 
   /**
    * Returns a map that has, for each key, the lower write barrier and the lower purge watermark of
    * the two maps.
    */
-  lowered(other: WatermarkMap): WatermarkMap {
-    const isEqual = ({ from, bounds }: Step, i: number): boolean => {
+  minWith(other: WatermarkMap): WatermarkMap {
+    const isEqual = ({ from, watermarks }: Step, i: number): boolean => {
       const step = other.steps[i]
       return (
-        step !== undefined && isSame(step.bounds, bounds) && compareBytes(step.from, from) === 0
+        step !== undefined &&
+        isSame(step.watermarks, watermarks) &&
+        compareBytes(step.from, from) === 0
       )
     }
     if (other.steps.length === this.steps.length && this.steps.every(isEqual)) return this
     const all = [...this.steps, ...other.steps].sort((a, b) => compareBytes(a.from, b.from))
     const steps = all.map(({ from }): Step => {
       const [a, b] = [this.at(from), other.at(from)]
-      const promise = Math.min(a.promise, b.promise)
-      return { from, bounds: { promise, floor: Math.min(a.floor, b.floor) } }
+      const writeBarrier = Math.min(a.writeBarrier, b.writeBarrier)
+      return {
+        from,
+        watermarks: { writeBarrier, purgeWatermark: Math.min(a.purgeWatermark, b.purgeWatermark) },
+      }
     })
     return new WatermarkMap(
-      steps.filter(({ bounds }, i) => !isSame(steps[i - 1]?.bounds ?? NO_WATERMARKS, bounds)),
+      steps.filter(
+        ({ watermarks }, i) => !isSame(steps[i - 1]?.watermarks ?? NO_WATERMARKS, watermarks),
+      ),
     )
   }
 
-  with(span: Span, change: (current: RepairWatermarks) => RepairWatermarks): WatermarkMap {
+  /** Returns a copy of this map in which `change` is applied to the watermarks of a span. */
+  withUpdate(span: Span, change: (current: RepairWatermarks) => RepairWatermarks): WatermarkMap {
     const { from, to } = span
-    const inner = this.within(span).map((part) => {
-      return { from: part.from, bounds: change(part.bounds) }
+    const inner = this.splitSpan(span).map((part) => {
+      return { from: part.from, watermarks: change(part.watermarks) }
     })
     const following = to === null ? [] : this.steps.slice(this.countStepsBefore(to, true))
-    const rest = to === null ? [] : [{ from: to, bounds: this.at(to) }, ...following]
+    const rest = to === null ? [] : [{ from: to, watermarks: this.at(to) }, ...following]
     const steps: Step[] = this.steps.slice(0, this.countStepsBefore(from, false))
     for (const step of [...inner, ...rest])
-      if (!isSame(steps.at(-1)?.bounds ?? NO_WATERMARKS, step.bounds)) steps.push(step)
+      if (!isSame(steps.at(-1)?.watermarks ?? NO_WATERMARKS, step.watermarks)) steps.push(step)
     return new WatermarkMap(steps)
   }
 
@@ -173,9 +185,9 @@ export class WatermarkMap {
       .filter(({ from }) => !added.some((step) => compareBytes(step.from, from) === 0))
     return [
       ...removed.map(({ from }) => ({ key: encodeStepKey(from), value: null })),
-      ...added.map(({ from, bounds }) => ({
+      ...added.map(({ from, watermarks }) => ({
         key: encodeStepKey(from),
-        value: encodeWatermarks(bounds),
+        value: encodeWatermarks(watermarks),
       })),
     ]
   }
@@ -194,12 +206,12 @@ export class WatermarkMap {
  * barrier.
  */
 export function raiseWatermarksTo(
-  by: Partial<RepairWatermarks>,
+  minimum: Partial<RepairWatermarks>,
 ): (current: RepairWatermarks) => RepairWatermarks {
-  const { promise = 0, floor = 0 } = by
+  const { writeBarrier = 0, purgeWatermark = 0 } = minimum
   return (current) => ({
-    promise: Math.max(current.promise, promise),
-    floor: Math.max(current.floor, floor),
+    writeBarrier: Math.max(current.writeBarrier, writeBarrier),
+    purgeWatermark: Math.max(current.purgeWatermark, purgeWatermark),
   })
 }
 
@@ -209,14 +221,17 @@ export function raiseWatermarksTo(
  * a lower barrier here means lost state. A barrier of 0 proves nothing: the range may be new on
  * this node, or its watermarks may have been corrupt.
  *
- * @param floor the purge watermark of another replica of the range
+ * @param peerPurgeWatermark the purge watermark of another replica of the range
  */
-export function indicatesStaleDisk({ promise }: RepairWatermarks, floor: Millis): boolean {
-  return promise > 0 && promise < floor
+export function indicatesStaleDisk(
+  { writeBarrier }: RepairWatermarks,
+  peerPurgeWatermark: Millis,
+): boolean {
+  return writeBarrier > 0 && writeBarrier < peerPurgeWatermark
 }
 
 function isSame(a: RepairWatermarks, b: RepairWatermarks): boolean {
-  return a.promise === b.promise && a.floor === b.floor
+  return a.writeBarrier === b.writeBarrier && a.purgeWatermark === b.purgeWatermark
 }
 
 function encodeStepKey(from: Uint8Array): Uint8Array {
@@ -226,12 +241,12 @@ function encodeStepKey(from: Uint8Array): Uint8Array {
   return key
 }
 
-function encodeWatermarks(bounds: RepairWatermarks): Uint8Array {
-  return encodeToBytes(StoredWatermarks, bounds, STORED_BYTES)
+function encodeWatermarks(watermarks: RepairWatermarks): Uint8Array {
+  return encodeToBytes(StoredWatermarks, watermarks, STORED_BYTES)
 }
 
 /** Returns undefined if the entry is malformed. */
 export function decodeWatermarkStep({ key, value }: Entry): Step | undefined {
-  const bounds = decodePrefix(StoredWatermarks, value)
-  return bounds && { from: key.slice(PREFIX.length), bounds }
+  const watermarks = decodePrefix(StoredWatermarks, value)
+  return watermarks && { from: key.slice(PREFIX.length), watermarks }
 }

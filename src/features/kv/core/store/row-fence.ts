@@ -6,7 +6,9 @@
  * later holder's, however it is streamed or repaired.
  *
  * A `Fence` is a lock and a token, as a client sends them. A `FenceToken` adds the time at which
- * the token was presented. A `RowGuard` is the fence under which a stored version was written.
+ * the token was presented. A `RowGuard` is the fence under which a stored version was written. Its
+ * `own` flag is false if the lock holder only rewrote an existing value under its token, and its
+ * `free` flag is true once the holder has released the row by deleting it.
  */
 import { compareBytes } from '../../../../base/byte-order.js'
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
@@ -45,9 +47,9 @@ export function levelWithFence(level: ConsistencyLevel): ConsistencyLevel {
  */
 export function mergeVersions(a: Uint8Array, b: Uint8Array): Uint8Array {
   const isFirst = compareBytes(a, b) >= 0
-  const [high, low] = isFirst ? [a, b] : [b, a]
-  const bid = getPresentedToken(low)
-  return bid === undefined ? high : withPresentedToken(high, bid)
+  const [newer, older] = isFirst ? [a, b] : [b, a]
+  const presentedToken = getPresentedToken(older)
+  return presentedToken === undefined ? newer : withPresentedToken(newer, presentedToken)
 }
 
 /** Returns the presented token recorded in an encoded version, if any. */
@@ -60,11 +62,14 @@ export function getPresentedToken(value: Uint8Array): FenceToken | undefined {
  *
  * @param stored the stored version; null if the row does not exist
  */
-export function withPresentedToken(stored: Uint8Array | null, bid: FenceToken): Uint8Array {
-  if (stored === null) return encodeRowVersion({ ...NEVER_WRITTEN, bid })
+export function withPresentedToken(
+  stored: Uint8Array | null,
+  presentedToken: FenceToken,
+): Uint8Array {
+  if (stored === null) return encodeRowVersion({ ...NEVER_WRITTEN, bid: presentedToken })
   const version = decodeRowVersion(stored)
-  if (version === undefined || !isHigherToken(bid, version)) return stored
-  return encodeRowVersion({ ...version, bid })
+  if (version === undefined || !isHigherToken(presentedToken, version)) return stored
+  return encodeRowVersion({ ...version, bid: presentedToken })
 }
 
 /** Whether two encoded versions are the same write, ignoring tokens presented since. */
@@ -109,9 +114,12 @@ export function findRejectingFence(
     return isRace ? undefined : guard
   }
   if (presented.token !== guard.token) return presented.token < guard.token ? guard : undefined
-  const bid = version?.bid ?? version
+  const lastPresented = version?.bid ?? version
   const isSuperseded =
-    'stamp' in presented && !guard.own && bid && compareTimestamps(presented.stamp, bid.stamp) < 0
+    'stamp' in presented &&
+    !guard.own &&
+    lastPresented &&
+    compareTimestamps(presented.stamp, lastPresented.stamp) < 0
   return isSuperseded === true ? guard : undefined
 }
 
@@ -120,7 +128,7 @@ export function findRejectingFence(
  * existing value under its token (`own` is false), the result includes the timestamp at which the
  * holder presented its token, so that a later presentation of the same token rejects the write.
  */
-export function getWriteFence(value: Uint8Array): Fence | FenceToken | undefined {
+export function getFenceToCheck(value: Uint8Array): Fence | FenceToken | undefined {
   if (!hasGuardOrToken(value)) return undefined
   const { guard, stamp } = decodeRowVersion(value) ?? {}
   if (guard === undefined || stamp === undefined) return undefined
@@ -132,7 +140,7 @@ export function getWriteFence(value: Uint8Array): Fence | FenceToken | undefined
  * Returns the token under which a version was written, to be recorded before the version is
  * accepted. Returns undefined if the version is not fenced.
  */
-export function getWriterToken(value: Uint8Array): FenceToken | undefined {
+export function getTokenToRecord(value: Uint8Array): FenceToken | undefined {
   const { guard, stamp } = decodeRowVersion(value) ?? {}
   return guard && stamp && { lock: guard.lock, token: guard.token, stamp }
 }
@@ -146,12 +154,15 @@ export function getEffectiveFence({ guard, bid }: Version): RowGuard | undefined
  * Whether a presented token is higher than the version's. Tokens of other locks are ignored on a
  * guarded row.
  */
-function isHigherToken(bid: FenceToken, { guard, stamp, bid: previous }: Version): boolean {
-  if ((guard?.lock ?? bid.lock) !== bid.lock) return false
-  if (previous !== undefined) return compareFenceTokens(bid, previous) > 0
+function isHigherToken(
+  presentedToken: FenceToken,
+  { guard, stamp, bid: previous }: Version,
+): boolean {
+  if ((guard?.lock ?? presentedToken.lock) !== presentedToken.lock) return false
+  if (previous !== undefined) return compareFenceTokens(presentedToken, previous) > 0
   if (guard === undefined) return true
-  if (bid.token !== guard.token) return bid.token > guard.token
-  return !guard.own && compareTimestamps(bid.stamp, stamp) > 0
+  if (presentedToken.token !== guard.token) return presentedToken.token > guard.token
+  return !guard.own && compareTimestamps(presentedToken.stamp, stamp) > 0
 }
 
 function compareFenceTokens(a: FenceToken, b: FenceToken): number {

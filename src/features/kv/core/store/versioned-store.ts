@@ -126,7 +126,7 @@ interface BatchFailure {
  * `lost` if too many replicas are corrupt to recover the row, in which case the next write replaces
  * it.
  */
-export type RestoreRow = (key: Uint8Array) => Promise<'mended' | 'lost'>
+export type RestoreRow = (key: Uint8Array) => Promise<'restored' | 'lost'>
 
 /**
  * Beyond this limit the oldest key is forgotten. Its next write then queries the replicas again,
@@ -139,14 +139,14 @@ export class VersionedStore {
   /**
    * Restores a corrupt row that a write needs; only that write waits. If absent, the write fails.
    */
-  mend: RestoreRow | undefined
+  restoreRow: RestoreRow | undefined
   /** Called for each unrecoverable row that has been overwritten. */
-  overwritten: ((key: Uint8Array) => void) | undefined
+  onLostRowOverwritten: ((key: Uint8Array) => void) | undefined
   private readonly storage: Storage
-  private readonly gather: (() => Promise<unknown>) | undefined
+  private readonly awaitMoreWrites: (() => Promise<unknown>) | undefined
   /** Tasks not yet assigned to a batch; bounded by the waiting callers. */
   private readonly lanes: Record<Task['lane'], QueuedTask[]> = { rows: [], ranges: [] }
-  private writing = false
+  private isCommitting = false
   /** Whether `HAS_FENCED_ROWS_MARKER` is known to be in the store. */
   private hasFencedRows = false
   /** Undefined until loaded from the store. */
@@ -156,17 +156,17 @@ export class VersionedStore {
    * then the watermarks are reloaded on every use.
    */
   private areWatermarksInDoubt = false
-  private readonly latest = new LatestTimestampTracker()
+  private readonly timestamps = new LatestTimestampTracker()
   private isScanningTimestamps = false
   /** The in-flight load of the watermarks. */
   private loading: Promise<WatermarkMap> | undefined
   /** Keys of corrupt rows that no replica could restore; bounded by `MAX_TRACKED_LOST_ROWS`. */
   private readonly lostKeys = new Set<string>()
 
-  /** @param gather waits briefly for more rows, so that they share a batch */
-  constructor(storage: Storage, gather?: () => Promise<unknown>) {
+  /** @param awaitMoreWrites waits briefly for more rows, so that they share a batch */
+  constructor(storage: Storage, awaitMoreWrites?: () => Promise<unknown>) {
     this.storage = storage
-    this.gather = gather
+    this.awaitMoreWrites = awaitMoreWrites
   }
 
   /**
@@ -175,7 +175,7 @@ export class VersionedStore {
    */
   merge(entries: readonly Entry[]): Promise<void> {
     const changes: Task['changes'] = () =>
-      this.computeMergeChanges((each) => this.visitByLookup(entries, each))
+      this.computeMergeChanges((visit) => this.visitByLookup(entries, visit))
     return this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(entries), changes })
   }
 
@@ -201,8 +201,8 @@ export class VersionedStore {
       return toChanges(key, decision)
     }
     const changes: Task['changes'] = () => {
-      const recent = this.storage.recent?.(key)
-      return recent === undefined ? this.readStored(key).then(decide) : decide(recent ?? undefined)
+      const cached = this.storage.recent?.(key)
+      return cached === undefined ? this.readStored(key).then(decide) : decide(cached ?? undefined)
     }
     const task: Task = { lane: 'rows', bytes: key.length + value.length, changes }
     return new Promise((resolve, fail) => {
@@ -235,7 +235,7 @@ export class VersionedStore {
     return result
   }
 
-  boundsNow(): Promise<WatermarkMap> {
+  readWatermarks(): Promise<WatermarkMap> {
     return this.ensureWatermarksLoaded()
   }
 
@@ -244,13 +244,13 @@ export class VersionedStore {
    * `MAX_HLC_TIME` while that is unknown, as with a store from an older version, which is then
    * scanned once in the background.
    */
-  moment(): HlcTime | Promise<HlcTime> {
-    const { latest } = this.latest
+  getLatestTimestamp(): HlcTime | Promise<HlcTime> {
+    const { latest } = this.timestamps
     if (latest !== undefined) return latest
     return this.ensureWatermarksLoaded().then(() => {
-      if (this.latest.latest === undefined && !this.isScanningTimestamps)
+      if (this.timestamps.latest === undefined && !this.isScanningTimestamps)
         void this.scanAllTimestamps()
-      return this.latest.latest ?? MAX_HLC_TIME
+      return this.timestamps.latest ?? MAX_HLC_TIME
     })
   }
 
@@ -258,14 +258,14 @@ export class VersionedStore {
    * Updates the repair watermarks of some spans. When this resolves, every row checked against the
    * old watermarks is durable, and all queued and later rows are checked against the new ones.
    */
-  bind(
+  updateWatermarks(
     spans: readonly Span[],
     change: (current: RepairWatermarks) => RepairWatermarks,
   ): Promise<void> {
     let next: WatermarkMap | undefined
     const changes = async (): Promise<readonly Change[]> => {
       const current = await this.ensureWatermarksLoaded()
-      next = spans.reduce((map, span) => map.with(span, change), current)
+      next = spans.reduce((map, span) => map.withUpdate(span, change), current)
       return next.changesFrom(current)
     }
     const stored = (): void => {
@@ -284,7 +284,7 @@ export class VersionedStore {
    * Whether any row in this store has ever been fenced, in which case a corrupt row may have had a
    * fencing token.
    */
-  async knowsGuards(): Promise<boolean> {
+  async mayHaveFencedRows(): Promise<boolean> {
     try {
       this.hasFencedRows ||= (await this.storage.get(HAS_FENCED_ROWS_MARKER.key)) !== undefined
       return this.hasFencedRows
@@ -302,7 +302,7 @@ export class VersionedStore {
    *
    * @returns the stored version afterwards
    */
-  async bid(key: Uint8Array, bid: FenceToken): Promise<Uint8Array> {
+  async presentToken(key: Uint8Array, presentedToken: FenceToken): Promise<Uint8Array> {
     let value: Uint8Array = EMPTY
     let stored: Uint8Array | undefined
     const changes = async (): Promise<readonly Change[]> => {
@@ -313,8 +313,9 @@ export class VersionedStore {
     // the same batch.
     const applyToken: FinalUpdate['value'] = (pending) => {
       const current = pending === undefined ? stored : (pending.value ?? undefined)
-      const isRejected = current !== undefined && findRejectingFence(current, bid) !== undefined
-      value = isRejected ? current : withPresentedToken(current ?? null, bid)
+      const isRejected =
+        current !== undefined && findRejectingFence(current, presentedToken) !== undefined
+      value = isRejected ? current : withPresentedToken(current ?? null, presentedToken)
       return value === current ? undefined : value
     }
     const last = { key, value: applyToken }
@@ -335,10 +336,10 @@ export class VersionedStore {
    * @param fromFormerOwner whether the entries come from a former owner. They then do not replace
    *   unrecoverable rows, which may have been written or deleted since
    */
-  mergeRun(entries: readonly Entry[], fromFormerOwner = false): Promise<void> {
+  mergeSorted(entries: readonly Entry[], fromFormerOwner = false): Promise<void> {
     if (entries.length === 0) return Promise.resolve()
     const changes = async (): Promise<readonly Change[]> => {
-      const all = await this.computeMergeChanges((each) => this.visitSorted(entries, each))
+      const all = await this.computeMergeChanges((visit) => this.visitSorted(entries, visit))
       const skipLost = fromFormerOwner && this.lostKeys.size > 0
       return skipLost ? all.filter(({ key }) => !this.lostKeys.has(key.join())) : all
     }
@@ -359,7 +360,7 @@ export class VersionedStore {
   ): Promise<WriteResult> {
     let result: WriteResult = { kind: 'written' }
     const changes = async (): Promise<readonly Change[]> => {
-      const bounds = this.getWatermarks(key)
+      const watermarks = this.getWatermarks(key)
       let current: Uint8Array | undefined
       let isCorrupt = false
       try {
@@ -373,7 +374,7 @@ export class VersionedStore {
         isCorrupt = true
       }
       const isLost = isCorrupt && origin === 'holder'
-      const decision = isLost ? HOLDER_OF_LOST_ROW : decideWrite(value, current, bounds, origin)
+      const decision = isLost ? HOLDER_OF_LOST_ROW : decideWrite(value, current, watermarks, origin)
       result = decision.result
       return toChanges(key, decision)
     }
@@ -410,14 +411,14 @@ export class VersionedStore {
    *
    * @returns the number purged
    */
-  async settle(tombstones: readonly Entry[]): Promise<number> {
+  async purgeTombstones(tombstones: readonly Entry[]): Promise<number> {
     let purges: Change[] = []
     const changes = async (): Promise<readonly Change[]> => {
       // Use lookups, because a scan would read all the rows between the tombstones.
       purges = []
       await this.visitByLookup(tombstones, (tombstone, current) => {
         const { key, value } = tombstone
-        const left = purgeIfBelowWatermark(value, this.getWatermarks(key).floor)
+        const left = purgeIfBelowWatermark(value, this.getWatermarks(key).purgeWatermark)
         if (isUnchanged(tombstone, current) && left !== value) purges.push({ key, value: left })
       })
       return purges
@@ -432,10 +433,10 @@ export class VersionedStore {
    *
    * @param entries at least one, in key order
    */
-  async holds(entries: readonly Entry[]): Promise<boolean> {
+  async containsAll(entries: readonly Entry[]): Promise<boolean> {
     await this.ensureWatermarksLoaded()
-    const lacking = await this.computeMergeChanges((each) => this.visitSorted(entries, each))
-    return lacking.length === 0
+    const missing = await this.computeMergeChanges((visit) => this.visitSorted(entries, visit))
+    return missing.length === 0
   }
 
   /**
@@ -446,12 +447,20 @@ export class VersionedStore {
     return this.enqueue(task).catch((error: unknown) => this.restoreAndRetry(task, error))
   }
 
-  /** @param last the error with which the task failed */
-  private async restoreAndRetry(task: Task, last: unknown, before?: Uint8Array): Promise<void> {
-    const isNew = last instanceof DamagedRow && (!before || compareBytes(before, last.key) !== 0)
-    if (this.mend === undefined || !isNew) throw last
-    if ((await this.mend(last.key)) === 'lost') this.markLost(last.key)
-    await this.enqueue(task).catch((error: unknown) => this.restoreAndRetry(task, error, last.key))
+  /** @param failure the error with which the task failed */
+  private async restoreAndRetry(
+    task: Task,
+    failure: unknown,
+    previousKey?: Uint8Array,
+  ): Promise<void> {
+    const isNew =
+      failure instanceof DamagedRow &&
+      (!previousKey || compareBytes(previousKey, failure.key) !== 0)
+    if (this.restoreRow === undefined || !isNew) throw failure
+    if ((await this.restoreRow(failure.key)) === 'lost') this.markLost(failure.key)
+    await this.enqueue(task).catch((error: unknown) =>
+      this.restoreAndRetry(task, error, failure.key),
+    )
   }
 
   private async writeFencedRowsMarker(): Promise<void> {
@@ -469,7 +478,7 @@ export class VersionedStore {
    * one since, and a write must not replace it without being checked against that token.
    */
   private async retryRestore(entries: readonly Entry[]): Promise<void> {
-    for (const { key } of entries) if (this.lostKeys.has(key.join())) await this.mend?.(key)
+    for (const { key } of entries) if (this.lostKeys.has(key.join())) await this.restoreRow?.(key)
   }
 
   private markLost(key: Uint8Array): void {
@@ -481,8 +490,8 @@ export class VersionedStore {
 
   /** Returns the stored version of a row, or undefined if it is absent or unrecoverable. */
   private async readStored(key: Uint8Array): Promise<Uint8Array | undefined> {
-    const recent = this.storage.recent?.(key)
-    if (recent !== undefined) return recent ?? undefined
+    const cached = this.storage.recent?.(key)
+    if (cached !== undefined) return cached ?? undefined
     try {
       return await this.storage.get(key)
     } catch (error) {
@@ -497,19 +506,19 @@ export class VersionedStore {
 
   private add(queued: QueuedTask): void {
     this.lanes[queued.task.lane].push(queued)
-    if (!this.writing) void this.runCommitLoop()
+    if (!this.isCommitting) void this.runCommitLoop()
   }
 
   private async runCommitLoop(): Promise<void> {
     const { rows, ranges } = this.lanes
-    this.writing = true
+    this.isCommitting = true
     while (rows.length + ranges.length > 0) {
       if (ranges.length > 0) await this.commitWithBisection(takeBatch(ranges))
       if (rows.length === 0) continue
-      if (this.gather !== undefined) await this.gather()
+      if (this.awaitMoreWrites !== undefined) await this.awaitMoreWrites()
       await this.commitWithBisection(takeBatch(rows))
     }
-    this.writing = false
+    this.isCommitting = false
   }
 
   /**
@@ -517,10 +526,10 @@ export class VersionedStore {
    * row, such as an oversized key. The batch is then bisected until only the offending tasks fail.
    */
   private async commitWithBisection(group: readonly QueuedTask[]): Promise<void> {
-    const parts = [group]
+    const batches = [group]
     let failures = 0
-    for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
-      const failed = await this.commitBatch(part)
+    for (let batch = batches.pop(); batch !== undefined; batch = batches.pop()) {
+      const failed = await this.commitBatch(batch)
       if (failed === undefined) {
         failures = 0
         continue
@@ -532,7 +541,7 @@ export class VersionedStore {
         failures < MAX_CONSECUTIVE_FAILURES &&
         mayBeSingleRowFailure(this.storage, error)
       )
-        parts.push(tasks.slice(half), tasks.slice(0, half))
+        batches.push(tasks.slice(half), tasks.slice(0, half))
       else {
         failures++
         for (const { reject } of tasks) reject(error)
@@ -558,16 +567,17 @@ export class VersionedStore {
       for (const { task } of tasks)
         if (task.finalUpdate !== undefined) applyFinalUpdate(changes, task.finalUpdate)
       const isFirst = !this.hasFencedRows && changes.some(isGuarded)
-      const latest = this.latest.prepareWrite(changes)
+      const latest = this.timestamps.prepareWrite(changes)
       if (isFirst && !changes.includes(HAS_FENCED_ROWS_MARKER))
         changes.unshift(HAS_FENCED_ROWS_MARKER)
       if (latest !== undefined) changes.unshift(latest)
       if (changes.length > 0) await this.storage.write(changes)
       this.hasFencedRows ||= isFirst
-      if (latest !== undefined) this.latest.commitBound(latest)
+      if (latest !== undefined) this.timestamps.commitBound(latest)
       // Overwritten rows are no longer lost, so any new corruption is restored normally.
       if (this.lostKeys.size > 0)
-        for (const { key } of changes) if (this.lostKeys.delete(key.join())) this.overwritten?.(key)
+        for (const { key } of changes)
+          if (this.lostKeys.delete(key.join())) this.onLostRowOverwritten?.(key)
     } catch (error) {
       this.areWatermarksInDoubt ||= tasks.some(({ task }) => task.onStored !== undefined)
       return { tasks, error }
@@ -658,14 +668,14 @@ export class VersionedStore {
       return undefined
     })
     // On a reload after a failed write, the bound in memory is at least as late as the stored one.
-    if (this.watermarks === undefined) this.latest.loadBound(latest)
+    if (this.watermarks === undefined) this.timestamps.loadBound(latest)
     return this.setWatermarks(WatermarkMap.fromEntries(entries))
   }
 
-  private setWatermarks(bounds: WatermarkMap): WatermarkMap {
-    this.latest.observe({ millis: bounds.latest, counter: MAX_HLC_TIME.counter })
-    this.watermarks = bounds
-    return bounds
+  private setWatermarks(watermarks: WatermarkMap): WatermarkMap {
+    this.timestamps.observe({ millis: watermarks.highestBarrier, counter: MAX_HLC_TIME.counter })
+    this.watermarks = watermarks
+    return watermarks
   }
 
   /**
@@ -677,7 +687,7 @@ export class VersionedStore {
     try {
       let rest: Span | undefined = ALL_ROWS
       while (rest !== undefined) rest = await this.scanTimestamps(rest)
-      this.latest.markAllObserved()
+      this.timestamps.markAllObserved()
       // This empty batch persists the timestamp bound.
       await this.flush()
     } catch {
@@ -691,11 +701,11 @@ export class VersionedStore {
   private async scanTimestamps(span: Span): Promise<Span | undefined> {
     try {
       for await (const batch of this.storage.scan(span))
-        for (const { value } of batch) this.latest.observe(decodeVersionTime(value))
+        for (const { value } of batch) this.timestamps.observe(decodeVersionTime(value))
       return undefined
     } catch (error) {
-      if (!(error instanceof DamagedRow) || this.mend === undefined) throw error
-      await this.mend(error.key)
+      if (!(error instanceof DamagedRow) || this.restoreRow === undefined) throw error
+      await this.restoreRow(error.key)
       return spanAfter(span, error.key)
     }
   }
@@ -706,7 +716,7 @@ export class VersionedStore {
    * @param visitAll calls its visitor with each entry and its stored version
    */
   private async computeMergeChanges(
-    visitAll: (each: EntryVisitor) => Promise<void>,
+    visitAll: (visit: EntryVisitor) => Promise<void>,
   ): Promise<readonly Change[]> {
     const changes: (readonly Change[])[] = []
     await visitAll(({ key, value }, current, index) => {
@@ -720,19 +730,19 @@ export class VersionedStore {
    *
    * @param entries at least one, in key order
    */
-  private async visitSorted(entries: readonly Entry[], each: EntryVisitor): Promise<void> {
+  private async visitSorted(entries: readonly Entry[], visit: EntryVisitor): Promise<void> {
     try {
-      if (entries.length > MAX_CONCURRENT_LOOKUPS && (await this.tryVisitByScan(entries, each)))
+      if (entries.length > MAX_CONCURRENT_LOOKUPS && (await this.tryVisitByScan(entries, visit)))
         return
     } catch (error) {
       if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
     }
     // Lookups also work around a corrupt row that merely lies between these entries.
-    await this.visitByLookup(entries, each)
+    await this.visitByLookup(entries, visit)
   }
 
   /** Visits each entry with its stored version, using point lookups. */
-  private async visitByLookup(entries: readonly Entry[], each: EntryVisitor): Promise<void> {
+  private async visitByLookup(entries: readonly Entry[], visit: EntryVisitor): Promise<void> {
     let size = MAX_CONCURRENT_LOOKUPS
     for (let from = 0; from < entries.length;) {
       const chunk = entries.slice(from, from + size)
@@ -740,7 +750,7 @@ export class VersionedStore {
       let bytes = 0
       chunk.forEach((entry, i) => {
         bytes += current[i]?.length ?? 0
-        each(entry, current[i], from + i)
+        visit(entry, current[i], from + i)
       })
       from += chunk.length
       size =
@@ -777,21 +787,21 @@ export class VersionedStore {
    *
    * @returns false if it gave up because of too many unrelated rows
    */
-  private async tryVisitByScan(entries: readonly Entry[], each: EntryVisitor): Promise<boolean> {
-    let left = Math.max(MAX_SKIPPED_PER_ENTRY * entries.length, MIN_SKIP_BUDGET)
+  private async tryVisitByScan(entries: readonly Entry[], visit: EntryVisitor): Promise<boolean> {
+    let skipBudget = Math.max(MAX_SKIPPED_PER_ENTRY * entries.length, MIN_SKIP_BUDGET)
     const from = at(entries, 0).key
     const to = successorKey(at(entries, entries.length - 1).key)
     let index = 0
     for await (const batch of this.storage.scan({ from, to })) {
       for (const { key, value } of batch) {
         for (; compareBytes(at(entries, index).key, key) < 0; index++)
-          each(at(entries, index), undefined, index)
-        if (compareBytes(at(entries, index).key, key) !== 0) left--
-        else each(at(entries, index), value, index++)
+          visit(at(entries, index), undefined, index)
+        if (compareBytes(at(entries, index).key, key) !== 0) skipBudget--
+        else visit(at(entries, index), value, index++)
       }
-      if (left < 0) return false
+      if (skipBudget < 0) return false
     }
-    entries.slice(index).forEach((entry, i) => each(entry, undefined, index + i))
+    entries.slice(index).forEach((entry, i) => visit(entry, undefined, index + i))
     return true
   }
 }
@@ -799,8 +809,8 @@ export class VersionedStore {
 /** Removes the tasks of the next batch from a lane. */
 function takeBatch(lane: QueuedTask[]): readonly QueuedTask[] {
   const size = countItemsThatFit(lane, MAX_GROUP_COMMIT_BYTES, ({ task }) => task.bytes)
-  const alone = lane.findIndex(({ task }, i) => task.isExclusive === true || i >= size)
-  return lane.splice(0, alone < 0 ? size : Math.max(1, alone))
+  const firstExcluded = lane.findIndex(({ task }, i) => task.isExclusive === true || i >= size)
+  return lane.splice(0, firstExcluded < 0 ? size : Math.max(1, firstExcluded))
 }
 
 /**

@@ -17,11 +17,11 @@ import { compareBytes } from '../../../../base/byte-order.js'
 import type { Millis } from '../../../../base/machine.js'
 import {
   getPresentedToken,
-  getWriterToken,
+  getTokenToRecord,
   isWritten,
   mergeVersions,
   findRejectingFence,
-  getWriteFence,
+  getFenceToCheck,
   withPresentedToken,
 } from './row-fence.js'
 import {
@@ -91,17 +91,17 @@ export function decideWrite(
   if (
     stored !== undefined &&
     origin !== 'copy' &&
-    findRejectingFence(stored, getWriteFence(value)) !== undefined
+    findRejectingFence(stored, getFenceToCheck(value)) !== undefined
   )
     return { result: { kind: 'written', instead: stored } }
   if (origin === 'holder' && (stored === undefined || !isUnderLock(stored)))
-    return { result: { kind: 'open' }, ...recordTokenOnly(getWriterToken(value), stored) }
+    return { result: { kind: 'open' }, ...recordTokenOnly(getTokenToRecord(value), stored) }
   // The newer of the two versions, with the highest token presented for the row.
   const merged = stored === undefined ? value : mergeVersions(stored, value)
   const isOlder = stored !== undefined && compareBytes(stored, value) > 0
   const accepted: WriteResult = { kind: 'written', ...(isOlder && { instead: stored }) }
   if (compareVersions(merged, stored ?? null) === 0) return { result: accepted }
-  const limit = origin === 'copy' ? watermarks.floor : watermarks.promise
+  const limit = origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier
   if (isOlder || limit === 0 || getWatermarkTime(value) > limit)
     return { result: accepted, value: merged }
   if (origin !== 'copy') return { result: { kind: 'late', upTo: limit } }
@@ -118,10 +118,10 @@ export function decideWrite(
 
 /** Records a presented token, leaving the row's value unchanged. */
 function recordTokenOnly(
-  bid: FenceToken | undefined,
+  presentedToken: FenceToken | undefined,
   stored: Uint8Array | undefined,
 ): Pick<WriteDecision, 'value'> {
-  const remainder = bid && withPresentedToken(stored ?? null, bid)
+  const remainder = presentedToken && withPresentedToken(stored ?? null, presentedToken)
   return remainder === stored || remainder === undefined ? {} : { value: remainder }
 }
 
@@ -157,14 +157,16 @@ export function getWatermarkTime(value: Uint8Array): Millis {
 
 /** Returns what remains after a deleted row is purged: its presented token, or null. */
 export function getPurgeRemainder(value: Uint8Array): Uint8Array | null {
-  const bid = getPresentedToken(value)
-  if (bid === undefined) return null
-  const remainder = withPresentedToken(null, bid)
+  const presentedToken = getPresentedToken(value)
+  if (presentedToken === undefined) return null
+  const remainder = withPresentedToken(null, presentedToken)
   return compareBytes(remainder, value) === 0 ? value : remainder
 }
 
 /** Returns the stored version, with the presented token of a version that is itself rejected. */
 function withTokenFrom(value: Uint8Array, stored: Uint8Array | undefined): Uint8Array | null {
-  const bid = getPresentedToken(value)
-  return bid === undefined ? (stored ?? null) : withPresentedToken(stored ?? null, bid)
+  const presentedToken = getPresentedToken(value)
+  return presentedToken === undefined
+    ? (stored ?? null)
+    : withPresentedToken(stored ?? null, presentedToken)
 }

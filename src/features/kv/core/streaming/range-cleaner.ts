@@ -55,8 +55,8 @@ const COMPACTION_CHUNK_BYTES = 32 * 1024 * 1024
  */
 const MIN_COMPACTION_BYTES = 4 * 1024 * 1024
 
-export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'versions'> {
-  readonly versions: Pick<VersionedStore, 'bind' | 'boundsNow' | 'flush' | 'remove'>
+export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'> {
+  readonly store: Pick<VersionedStore, 'updateWatermarks' | 'readWatermarks' | 'flush' | 'remove'>
   readonly rpc: Rpc
   readonly time: WorkerClock
   /**
@@ -72,7 +72,7 @@ type DropEvent = Extract<RingEvent, { kind: 'ring.drop' }>
 
 export class RangeCleaner {
   /** Rows deleted and rows handed over since the start. */
-  readonly counts = { dropped: 0, handed: 0 }
+  readonly counts = { dropped: 0, handedOver: 0 }
   /** The last epoch for which cleanup completed; 0 if none has. */
   cleanedEpoch = 0
   private readonly deps: RangeCleanerDeps
@@ -80,8 +80,8 @@ export class RangeCleaner {
   /** Tail of the queue of cleanups, which run one at a time. */
   private work: Promise<void> = Promise.resolve()
 
-  constructor(parts: RangeCleanerDeps) {
-    this.deps = parts
+  constructor(deps: RangeCleanerDeps) {
+    this.deps = deps
   }
 
   enqueue(drop: DropEvent): void {
@@ -94,11 +94,11 @@ export class RangeCleaner {
   }
 
   private async clean({ epoch, spares, keyspaces }: DropEvent): Promise<void> {
-    const { sight, time } = this.deps
-    const mayContinue = (): boolean => sight.epoch === epoch && !this.shutdown.isStopped
+    const { cluster, time } = this.deps
+    const mayContinue = (): boolean => cluster.epoch === epoch && !this.shutdown.isStopped
     // A write that this node accepted as a replica may not have reached the disk yet. Without a
     // flush it would escape the cleanup.
-    if (spares.length > 0) await this.deps.versions.flush()
+    if (spares.length > 0) await this.deps.store.flush()
     let remaining: readonly ObsoleteRange[] = spares
     for (let isClean = false; !isClean && mayContinue();) {
       const failed: ObsoleteRange[] = []
@@ -141,7 +141,9 @@ export class RangeCleaner {
     if (!mayContinue()) return
     // Clear the repair watermarks first. A purge watermark left without its rows would imply that
     // they had all been deleted.
-    await this.deps.versions.bind([span], (current) => (mayContinue() ? NO_WATERMARKS : current))
+    await this.deps.store.updateWatermarks([span], (current) =>
+      mayContinue() ? NO_WATERMARKS : current,
+    )
     for (let rest: Span | undefined = span; rest !== undefined;)
       rest = await this.clearChunk(rest, owners, mayContinue)
   }
@@ -164,11 +166,11 @@ export class RangeCleaner {
         if (last === undefined || !mayContinue()) return undefined
         if (this.deps.isSnapshotActive?.() === true)
           throw new Error('a snapshot is still reading these rows')
-        await this.deps.pace.acquire(countEntryBytes(batch))
+        await this.deps.rateLimiter.acquire(countEntryBytes(batch))
         const next = spanAfter(span, last.key).from
         for (const owner of owners)
           await this.handOver({ from, to: next }, batch, owner, mayContinue)
-        if (await this.deps.versions.remove(batch, mayContinue)) this.counts.dropped += batch.length
+        if (await this.deps.store.remove(batch, mayContinue)) this.counts.dropped += batch.length
         from = next
         bytes += countEntryBytes(batch)
         if (bytes >= COMPACTION_CHUNK_BYTES) break
@@ -189,15 +191,15 @@ export class RangeCleaner {
     owner: HostId,
     mayContinue: () => boolean,
   ): Promise<void> {
-    const address = this.deps.sight.addressOf(owner)
+    const address = this.deps.cluster.addressOf(owner)
     if (address === undefined) throw new Error('the address of a new replica is unknown')
     const { rpc } = this.deps
     const call = (method: string, body: Uint8Array): Promise<Uint8Array> =>
-      rpc.ask(address, method, encodeAddressedRequest({ of: owner, body }), CALL_OPTIONS)
-    const most = countEntryBytes(batch)
-    if (most > MAX_UNCOMPARED_BYTES) {
+      rpc.ask(address, method, encodeAddressedRequest({ recipient: owner, body }), CALL_OPTIONS)
+    const maxBytes = countEntryBytes(batch)
+    if (maxBytes > MAX_UNCOMPARED_BYTES) {
       const ownerDigest = decodeSpanDigest(
-        await call(SPAN_DIGEST_METHOD, encodeDigestRequest({ ...span, most })),
+        await call(SPAN_DIGEST_METHOD, encodeDigestRequest({ ...span, maxBytes })),
       )
       if (
         ownerDigest !== undefined &&
@@ -206,7 +208,7 @@ export class RangeCleaner {
         return
     }
     const rows = encodeRowBatch(batch)
-    const { epoch, self } = this.deps.sight
+    const { epoch, self } = this.deps.cluster
     // The ring record, and so the owners, may have changed while the digests were compared.
     if (!mayContinue()) return
     await call(HANDOVER_METHOD, encodeHandover({ epoch, by: self, rows })).catch(
@@ -216,7 +218,7 @@ export class RangeCleaner {
         return call(LEGACY_HANDOVER_METHOD, rows)
       },
     )
-    this.counts.handed += batch.length
+    this.counts.handedOver += batch.length
   }
 
   /**
@@ -230,8 +232,8 @@ export class RangeCleaner {
   ): Promise<boolean> {
     try {
       // A keyspace may have watermarks but no rows.
-      const parts = (await this.deps.versions.boundsNow()).within(ALL_ROWS)
-      for (const keyspace of new Set(parts.flatMap(({ from }) => decodeRowKeyspace(from) ?? [])))
+      const spans = (await this.deps.store.readWatermarks()).splitSpan(ALL_ROWS)
+      for (const keyspace of new Set(spans.flatMap(({ from }) => decodeRowKeyspace(from) ?? [])))
         if (!knownKeyspaces.has(keyspace))
           await this.clearSpan(getKeyspaceSpan(keyspace), [], mayContinue)
       for (let rest: Span | undefined = ALL_ROWS; rest !== undefined && mayContinue();) {

@@ -60,7 +60,7 @@ import type { StreamingJournal, SpanTransfer } from './streaming-journal.js'
 
 interface TransferDeps {
   readonly storage: Storage
-  readonly versions: VersionedStore
+  readonly store: VersionedStore
   readonly rpc: Rpc
   readonly journal: StreamingJournal
 }
@@ -77,7 +77,7 @@ export interface RangeStreamerSettings {
 }
 
 export interface RangeStreamerDeps extends TransferDeps {
-  readonly sight: StreamingView
+  readonly cluster: StreamingView
   readonly settings: RangeStreamerSettings
   /** Whether client requests are being served, in which case streaming backs off. */
   readonly isBusy?: () => boolean
@@ -146,7 +146,7 @@ export class RangeStreamer {
     if (this.shutdown.isStopped) return
     if (done.every(Boolean)) this.deps.onMoveStreamed(move)
     await this.deps.journal
-      .forgetFinishedMoves((each) => this.deps.sight.isUnderWay(each))
+      .forgetFinishedMoves((each) => this.deps.cluster.isMoveInProgress(each))
       // If the journal cannot be pruned now, that happens after the next movement.
       .catch(() => undefined)
   }
@@ -166,19 +166,19 @@ export class RangeStreamer {
   }
 
   private createTransfer(move: string, epoch: number, task: RangeStreamTask): RangeTransfer {
-    const paces = (source: HostId): readonly AdaptiveRateLimiter[] => [
+    const rateLimiters = (source: HostId): readonly AdaptiveRateLimiter[] => [
       this.rateLimiter,
       this.getLinkLimiter(source),
     ]
-    return new RangeTransfer(move, epoch, task, { ...this.deps, paces, stop: this.shutdown })
+    return new RangeTransfer(move, epoch, task, { ...this.deps, rateLimiters, stop: this.shutdown })
   }
 
   private getLinkLimiter(source: HostId): AdaptiveRateLimiter {
     const current = this.linkLimiters.get(source)
     if (current !== undefined) return current
-    const pace = this.createLimiter(this.deps.settings.linkRate)
-    this.linkLimiters.set(source, pace)
-    return pace
+    const rateLimiter = this.createLimiter(this.deps.settings.linkRate)
+    this.linkLimiters.set(source, rateLimiter)
+    return rateLimiter
   }
 
   private createLimiter(rate: number): AdaptiveRateLimiter {
@@ -201,18 +201,18 @@ export class RangeStreamer {
 }
 
 function computeProgress(
-  { move, transfers, startedAt, initialFraction: before }: MoveJob,
+  { move, transfers, startedAt, initialFraction }: MoveJob,
   now: Millis,
 ): StreamProgress {
   const fraction = computeDoneFraction(transfers)
   const bytes = transfers.reduce((sum, transfer) => sum + transfer.bytes, 0)
-  const gained = fraction - before
+  const gained = fraction - initialFraction
   const bytesLeft = gained > 0 ? Math.round((bytes * (1 - fraction)) / gained) : null
   const seconds = (now - startedAt) / 1000
   // Deduplicate, because several ranges often wait for the same reason.
   const causes = new Map(
     transfers.flatMap(({ waitReason }) =>
-      waitReason ? [[waitReason.why, waitReason.cause] as const] : [],
+      waitReason ? [[waitReason.description, waitReason.cause] as const] : [],
     ),
   )
   return {
@@ -239,12 +239,12 @@ function computeDoneFraction(transfers: readonly RangeTransfer[]): number {
 const MAX_SOURCE_TIMEOUT_MS = 240_000
 
 interface RangeTransferDeps extends RangeStreamerDeps {
-  readonly paces: (source: HostId) => readonly AdaptiveRateLimiter[]
+  readonly rateLimiters: (source: HostId) => readonly AdaptiveRateLimiter[]
   readonly stop: StopSignal
 }
 
 interface WaitReason {
-  readonly why: string
+  readonly description: string
   readonly cause: StreamStallCause
 }
 
@@ -275,7 +275,7 @@ class RangeTransfer {
     // A source that was fully streamed before a restart still counts, even if it is down now.
     const isStreamed = (source: HostId): boolean =>
       this.spans.every(
-        (_, i) => deps.journal.getProgress(this.identifyTransfer(i, source))?.kind === 'end',
+        (_, i) => deps.journal.getProgress(this.identifyTransfer(i, source))?.kind === 'complete',
       )
     const { source, others } = task
     for (const each of source === null ? others : [source, ...others])
@@ -304,38 +304,38 @@ class RangeTransfer {
    *   before the next attempt
    */
   async run(): Promise<boolean | Millis> {
-    const { sight, stop } = this.deps
+    const { cluster, stop } = this.deps
     while (this.isMoveActive() && !stop.isStopped) {
-      const next = this.sources.next(sight)
-      if (next.kind === 'copied') {
+      const next = this.sources.next(cluster)
+      if (next.kind === 'complete') {
         this.isComplete = true
         return true
       }
-      if (next.kind === 'from' && (await this.streamFrom(next.hostId))) continue
-      if (next.kind === 'waits')
-        this.waitReason = { why: `${this.formatNames(next.for)} to come back`, cause: '' }
+      if (next.kind === 'stream' && (await this.streamFrom(next.hostId))) continue
+      if (next.kind === 'wait')
+        this.waitReason = { description: `${this.formatNames(next.for)} to come back`, cause: '' }
       return this.sources.recordFailure()
     }
     return false
   }
 
   private async streamFrom(source: HostId): Promise<boolean> {
-    const address = this.deps.sight.addressOf(source)
+    const address = this.deps.cluster.addressOf(source)
     if (address === undefined) {
-      this.waitReason = { why: `the address of ${this.formatNames([source])}`, cause: '' }
+      this.waitReason = { description: `the address of ${this.formatNames([source])}`, cause: '' }
       return false
     }
     try {
       this.sourceFraction = 0
       for (const [i, span] of this.spans.entries()) {
         const request = this.createRequest(span, source)
-        const bounds = await fetchWatermarks(address, request, this.deps.rpc)
-        await this.adoptWatermarks(bounds, false)
+        const watermarks = await fetchWatermarks(address, request, this.deps.rpc)
+        await this.adoptWatermarks(watermarks, false)
         // A refill streams a range that this node already owns. It must not delete local rows,
         // because the source may have lost some.
-        const gone = this.task.refills === true ? [] : bounds
-        const onComplete = (): Promise<void> => this.adoptWatermarks(bounds, true)
-        const deps = { ...this.createSpanDeps(source), bounds: gone, onComplete }
+        const deletionWatermarks = this.task.refills === true ? [] : watermarks
+        const onComplete = (): Promise<void> => this.adoptWatermarks(watermarks, true)
+        const deps = { ...this.createSpanDeps(source), watermarks: deletionWatermarks, onComplete }
         await streamSpan(address, request, this.identifyTransfer(i, source), deps)
       }
       this.sources.markCompleted(source)
@@ -358,30 +358,30 @@ class RangeTransfer {
    * would make the next transfer of the range discard them.
    */
   private async adoptWatermarks(
-    bounds: readonly WatermarkSpan[],
+    watermarks: readonly WatermarkSpan[],
     isComplete: boolean,
   ): Promise<void> {
-    for (const each of bounds) {
+    for (const each of watermarks) {
       const change = (current: RepairWatermarks): RepairWatermarks =>
         createWatermarkAdoption(
-          each.bounds,
+          each.watermarks,
           isComplete && this.deps.hasLostRows?.() !== true,
         )(current)
-      await this.deps.versions.bind([each], (current) =>
+      await this.deps.store.updateWatermarks([each], (current) =>
         this.isMoveActive() ? change(current) : current,
       )
     }
   }
 
-  private readonly isMoveActive = (): boolean => this.deps.sight.isUnderWay(this.move)
+  private readonly isMoveActive = (): boolean => this.deps.cluster.isMoveInProgress(this.move)
 
-  private createRequest(span: Span, of: HostId) {
-    return { of, move: this.move, epoch: this.epoch, ...span }
+  private createRequest(span: Span, source: HostId) {
+    return { source, move: this.move, epoch: this.epoch, ...span }
   }
 
   private identifyTransfer(span: number, source: HostId): SpanTransfer {
-    const part = `${this.task.keyspace} ${formatRange(this.task.range)} ${span}`
-    return { move: this.move, part, source }
+    const spanId = `${this.task.keyspace} ${formatRange(this.task.range)} ${span}`
+    return { move: this.move, spanId, source }
   }
 
   private createSpanDeps(source: HostId): SpanTransferDeps {
@@ -391,7 +391,7 @@ class RangeTransfer {
       this.sourceFraction = Math.max(this.sourceFraction, this.fractionAt(key))
     }
     const { deps, isMoveActive, timeoutMs } = this
-    return { ...deps, timeoutMs, paces: deps.paces(source), isMoveActive, onRows }
+    return { ...deps, timeoutMs, rateLimiters: deps.rateLimiters(source), isMoveActive, onRows }
   }
 
   private fractionAt(key: Uint8Array): number {
@@ -406,15 +406,16 @@ class RangeTransfer {
 
   private toWaitReason(error: unknown, source: HostId): WaitReason {
     if (error instanceof StorageError)
-      return { why: `${error.message} ${error.next}`, cause: classifyStorageError(error) }
+      return { description: `${error.message} ${error.next}`, cause: classifyStorageError(error) }
     const name = this.formatNames([source])
-    if (!(error instanceof RpcError)) return { why: `${name}: ${errorMessage(error)}`, cause: '' }
+    if (!(error instanceof RpcError))
+      return { description: `${name}: ${errorMessage(error)}`, cause: '' }
     const cause = CAUSE_BY_ERROR_CODE[error.code] ?? ''
-    return { why: `${name}: ${error.trouble}, ${error.message}`, cause }
+    return { description: `${name}: ${error.trouble}, ${error.message}`, cause }
   }
 
   private formatNames(hostIds: readonly HostId[]): string {
-    return hostIds.map((hostId) => this.deps.sight.nameOf(hostId)).join(', ')
+    return hostIds.map((hostId) => this.deps.cluster.nameOf(hostId)).join(', ')
   }
 }
 
@@ -457,14 +458,14 @@ export class SourceSelector {
   }
 
   /** Returns the next step. If the keyspace has been dropped, the range counts as complete. */
-  next(sight: Pick<StreamingView, 'isDown' | 'givesRows' | 'isKept'>): NextSource {
+  next(cluster: Pick<StreamingView, 'isDown' | 'canServeRows' | 'hasKeyspace'>): NextSource {
     const { task, done } = this
-    if (!sight.isKept(task.keyspace)) return { kind: 'copied' }
-    const next = selectNextSource(task, done, (hostId) => !sight.givesRows(hostId))
+    if (!cluster.hasKeyspace(task.keyspace)) return { kind: 'complete' }
+    const next = selectNextSource(task, done, (hostId) => !cluster.canServeRows(hostId))
     // As a last resort, try replicas whose disk is stale or failing. Their rejection explains what
     // the transfer is waiting for.
-    return next.kind === 'waits'
-      ? selectNextSource(task, done, (hostId) => sight.isDown(hostId))
+    return next.kind === 'wait'
+      ? selectNextSource(task, done, (hostId) => cluster.isDown(hostId))
       : next
   }
 
@@ -491,9 +492,9 @@ export class SourceSelector {
  * have missed a write.
  */
 type NextSource =
-  | { readonly kind: 'copied' }
-  | { readonly kind: 'from'; readonly hostId: HostId }
-  | { readonly kind: 'waits'; readonly for: readonly HostId[] }
+  | { readonly kind: 'complete' }
+  | { readonly kind: 'stream'; readonly hostId: HostId }
+  | { readonly kind: 'wait'; readonly for: readonly HostId[] }
 
 /**
  * Chooses the next source for a range.
@@ -506,17 +507,17 @@ export function selectNextSource(
   isDown: (hostId: HostId) => boolean,
 ): NextSource {
   const { source, others, quorums } = task
-  if (source !== null && done.has(source)) return { kind: 'copied' }
-  if (source !== null && !isDown(source)) return { kind: 'from', hostId: source }
-  const lacking = quorums.filter(
+  if (source !== null && done.has(source)) return { kind: 'complete' }
+  if (source !== null && !isDown(source)) return { kind: 'stream', hostId: source }
+  const unmet = quorums.filter(
     ({ of, needed }) => of.filter((hostId) => done.has(hostId)).length < needed,
   )
-  if (lacking.length === 0) return { kind: 'copied' }
-  const wanted = new Set(lacking.flatMap(({ of }) => of))
-  const left = others.filter((hostId) => wanted.has(hostId) && !done.has(hostId))
-  const next = left.find((hostId) => !isDown(hostId))
-  if (next !== undefined) return { kind: 'from', hostId: next }
-  return { kind: 'waits', for: source === null ? left : [source, ...left] }
+  if (unmet.length === 0) return { kind: 'complete' }
+  const wanted = new Set(unmet.flatMap(({ of }) => of))
+  const candidates = others.filter((hostId) => wanted.has(hostId) && !done.has(hostId))
+  const next = candidates.find((hostId) => !isDown(hostId))
+  if (next !== undefined) return { kind: 'stream', hostId: next }
+  return { kind: 'wait', for: source === null ? candidates : [source, ...candidates] }
 }
 
 // ---- A span from one source ----
@@ -540,9 +541,9 @@ export interface SpanTransferDeps extends TransferDeps {
    * The source's repair watermarks. Rows below its purge watermark that the source lacks were
    * deleted.
    */
-  readonly bounds?: readonly WatermarkSpan[]
+  readonly watermarks?: readonly WatermarkSpan[]
   /** The node's and the link's rate limiters. Both apply. */
-  readonly paces: readonly AdaptiveRateLimiter[]
+  readonly rateLimiters: readonly AdaptiveRateLimiter[]
   /** How long the source may be silent. Defaults to `SOURCE_TIMEOUT_MS`. */
   readonly timeoutMs?: Millis
   /**
@@ -570,14 +571,14 @@ export async function streamSpan(
   deps: SpanTransferDeps,
 ): Promise<void> {
   const reached = deps.journal.getProgress(transferId)
-  if (reached?.kind === 'end') return
+  if (reached?.kind === 'complete') return
   const rest = reached === undefined ? request : { ...request, ...spanAfter(request, reached.key) }
   await fetchAll(from, rest, deps, (key) =>
-    deps.journal.recordProgress(transferId, { kind: 'key', key }),
+    deps.journal.recordProgress(transferId, { kind: 'checkpoint', key }),
   )
   await verifyDigests(from, request, deps)
   await deps.onComplete?.()
-  await deps.journal.recordProgress(transferId, { kind: 'end' })
+  await deps.journal.recordProgress(transferId, { kind: 'complete' })
 }
 
 /**
@@ -590,16 +591,19 @@ async function fetchWatermarks(
   request: StreamingRequest,
   rpc: Rpc,
 ): Promise<readonly WatermarkSpan[]> {
-  const body = encodeAddressedRequest({ of: request.of, body: encodeStreamingRequest(request) })
+  const body = encodeAddressedRequest({
+    recipient: request.source,
+    body: encodeStreamingRequest(request),
+  })
   const bytes = await rpc
     .ask(from, WATERMARKS_METHOD, body, { timeout: SOURCE_TIMEOUT_MS })
     .catch((error: unknown) => {
       if (isUnknownMethodError(error)) return new Uint8Array()
       throw error
     })
-  const bounds = decodeWatermarkSpans(bytes)
-  if (bounds === undefined) throw new Error('the source sent malformed repair watermarks')
-  return bounds
+  const watermarks = decodeWatermarkSpans(bytes)
+  if (watermarks === undefined) throw new Error('the source sent malformed repair watermarks')
+  return watermarks
 }
 
 interface PendingWrite {
@@ -618,9 +622,9 @@ async function fetchAll(
   deps: SpanTransferDeps,
   checkpoint: (key: Uint8Array) => Promise<void>,
 ): Promise<void> {
-  const { versions, onRows } = deps
+  const { store, onRows } = deps
   /** In key order. A failed write stays at the head, so that no checkpoint passes it. */
-  const writing: PendingWrite[] = []
+  const pendingWrites: PendingWrite[] = []
   let bytesSinceCheckpoint = 0
   let last: Uint8Array | undefined
   const writeCheckpoint = async (): Promise<void> => {
@@ -629,12 +633,12 @@ async function fetchAll(
   }
   const awaitWrites = async (maxPending: number): Promise<void> => {
     for (
-      let [oldest] = writing;
-      oldest !== undefined && writing.length > maxPending;
-      [oldest] = writing
+      let [oldest] = pendingWrites;
+      oldest !== undefined && pendingWrites.length > maxPending;
+      [oldest] = pendingWrites
     ) {
       await oldest.done
-      writing.shift()
+      pendingWrites.shift()
       bytesSinceCheckpoint += oldest.bytes
       last = oldest.key
       if (bytesSinceCheckpoint >= CHECKPOINT_INTERVAL_BYTES) await writeCheckpoint()
@@ -643,11 +647,11 @@ async function fetchAll(
   try {
     for await (const { bytes, position } of readChunks(from, STREAM_ROWS_METHOD, request, deps)) {
       await throttle(bytes, deps)
-      const done = versions.mergeRun(decodeRowsOrThrow(bytes))
+      const done = store.mergeSorted(decodeRowsOrThrow(bytes))
       // The error is thrown when the write is awaited later. Until then it must not count as
       // unhandled.
       done.catch(() => undefined)
-      writing.push({ done, bytes: bytes.length, key: position })
+      pendingWrites.push({ done, bytes: bytes.length, key: position })
       onRows(bytes.length, position)
       await awaitWrites(MAX_PENDING_WRITES)
     }
@@ -659,7 +663,7 @@ async function fetchAll(
     throw error
   } finally {
     // After an error, await the other writes too, so that none outlives this function.
-    await Promise.allSettled(writing.map(({ done }) => done))
+    await Promise.allSettled(pendingWrites.map(({ done }) => done))
   }
 }
 
@@ -670,7 +674,7 @@ async function* readChunks(
   request: StreamingRequest,
   { rpc, timeoutMs: timeout = SOURCE_TIMEOUT_MS }: SpanTransferDeps,
 ): AsyncGenerator<StreamChunk, void> {
-  const body = encodeStreamingRequest({ ...request, isPatient: true })
+  const body = encodeStreamingRequest({ ...request, acceptsKeepalives: true })
   for await (const chunk of rpc.open(from, method, body, { timeout }))
     if (chunk.bytes.length > 0) yield chunk
 }
@@ -682,9 +686,9 @@ async function* readChunks(
  */
 async function throttle(
   bytes: Uint8Array,
-  { paces, isMoveActive }: SpanTransferDeps,
+  { rateLimiters, isMoveActive }: SpanTransferDeps,
 ): Promise<void> {
-  for (const pace of paces) await pace.acquire(bytes.length)
+  for (const rateLimiter of rateLimiters) await rateLimiter.acquire(bytes.length)
   if (!isMoveActive()) throw new Error('the range movement has ended')
 }
 
@@ -715,7 +719,7 @@ async function refetchBatch(
   request: StreamingRequest,
   deps: SpanTransferDeps,
 ): Promise<void> {
-  const { versions } = deps
+  const { store } = deps
   /**
    * The keys of the source's rows, excluding entries that hold only a fencing token; bounded by one
    * batch.
@@ -725,8 +729,8 @@ async function refetchBatch(
     await throttle(bytes, deps)
     const rows = decodeRowsOrThrow(bytes)
     for (const { key, value } of rows) if (getWatermarkTime(value) > 0) fromSource.add(key.join())
-    await versions.mergeRun(rows)
-    if (await versions.holds(rows)) continue
+    await store.mergeSorted(rows)
+    if (await store.containsAll(rows)) continue
     const message = 'The store is missing rows that it reported as written.'
     throw new StorageError(
       'damaged',
@@ -744,13 +748,13 @@ async function refetchBatch(
 async function removePurgedRows(
   span: Span,
   fromSource: ReadonlySet<string>,
-  { storage, versions, bounds = [] }: SpanTransferDeps,
+  { storage, store, watermarks = [] }: SpanTransferDeps,
 ): Promise<void> {
-  if (bounds.every((each) => each.bounds.floor === 0)) return
+  if (watermarks.every((each) => each.watermarks.purgeWatermark === 0)) return
   for await (const batch of storage.scan(span)) {
     const extra = batch.filter(({ key }) => !fromSource.has(key.join()))
-    const gone = findPurgedRows(extra, bounds)
-    if (gone.length > 0) await versions.remove(gone, () => true)
+    const purged = findPurgedRows(extra, watermarks)
+    if (purged.length > 0) await store.remove(purged, () => true)
   }
 }
 
@@ -770,10 +774,10 @@ function decodeRowsOrThrow(bytes: Uint8Array): Entry[] {
  * @param isComplete whether all rows of the source have been streamed
  */
 export function createWatermarkAdoption(
-  bounds: RepairWatermarks,
+  watermarks: RepairWatermarks,
   isComplete: boolean,
 ): (current: RepairWatermarks) => RepairWatermarks {
-  return raiseWatermarksTo(isComplete ? bounds : { promise: bounds.promise })
+  return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })
 }
 
 /**
@@ -797,8 +801,8 @@ export function findPurgedRows(
 }
 
 function findPurgeWatermark(key: Uint8Array, source: readonly WatermarkSpan[]): number {
-  const part = source.find(({ from, to }) => {
+  const span = source.find(({ from, to }) => {
     return compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0)
   })
-  return part?.bounds.floor ?? 0
+  return span?.watermarks.purgeWatermark ?? 0
 }

@@ -35,8 +35,9 @@ export class SnapshotSource {
   async *batches(): AsyncGenerator<readonly Entry[], void> {
     let purgedSpans: readonly PurgedSpan[] = []
     for await (const chunk of this.chunks) {
-      purgedSpans = [...purgedSpans, ...chunk.floors]
-      if (chunk.damaged.length > 0) this.corruptKeys = [...this.corruptKeys, ...chunk.damaged]
+      purgedSpans = [...purgedSpans, ...chunk.purgedSpans]
+      if (chunk.corruptKeys.length > 0)
+        this.corruptKeys = [...this.corruptKeys, ...chunk.corruptKeys]
       if (chunk.rows.length === 0) continue
       this.rows = chunk.rows
       this.purgedSpans = purgedSpans
@@ -74,7 +75,7 @@ export class SnapshotSource {
     const next = partitionPoint(this.purgedSpans, ({ from }) => compareBytes(from, key) <= 0)
     const found = this.purgedSpans[next - 1]
     if (found === undefined || (found.to !== null && compareBytes(key, found.to) >= 0)) return 0
-    return found.floor
+    return found.purgeWatermark
   }
 
   /** Forgets the corrupt keys up to and including `key`. */

@@ -5,7 +5,7 @@
  */
 import { majority, type RingRecord } from '../../../../cluster/record/record.js'
 import { mergeScans } from '../store/merge-scans.js'
-import { DISK_UNCONFIRMED_MESSAGE, type NodeSight } from '../cluster-view.js'
+import { DISK_UNCONFIRMED_MESSAGE, type ClusterView } from '../cluster-view.js'
 import { ALL_ROWS, decodeRowKeyspace, decodeRowLocation } from '../row.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { getWatermarkTime } from '../store/write-rules.js'
@@ -52,23 +52,23 @@ const CHUNKED_FORMAT_FLAG = Uint8Array.of(1)
 
 export interface SnapshotsDeps {
   readonly storage: Storage
-  readonly versions: Pick<VersionedStore, 'boundsNow'>
+  readonly store: Pick<VersionedStore, 'readWatermarks'>
   readonly rpc: Rpc
-  readonly sight: NodeSight
+  readonly cluster: ClusterView
   /** Limits the rate of all rows that this node streams out. */
-  readonly pace: AdaptiveRateLimiter
+  readonly rateLimiter: AdaptiveRateLimiter
 }
 
-/** Which members can supply rows for a snapshot (`there`), and which cannot (`away`). */
+/** Which members can supply rows for a snapshot (`readable`), and which cannot (`unreadable`). */
 export interface SnapshotCoverage {
-  readonly there: readonly HostId[]
-  readonly away: readonly HostId[]
+  readonly readable: readonly HostId[]
+  readonly unreadable: readonly HostId[]
   /** Keyspaces that may be missing rows, because too many of their replicas are unavailable. */
-  readonly short: readonly string[]
+  readonly incompleteKeyspaces: readonly string[]
 }
 
 /** Sent while waiting for the rate limiter, so that the reader does not time out. */
-const KEEPALIVE: SnapshotChunk = { floors: [], damaged: [], rows: [] }
+const KEEPALIVE: SnapshotChunk = { purgedSpans: [], corruptKeys: [], rows: [] }
 
 /** Called with the label of a keyspace from which a row may be missing. */
 type OnPartialKeyspace = (keyspace: string) => void
@@ -80,8 +80,8 @@ export class Snapshots implements Pick<Service, 'stream'> {
   /** The number of snapshots currently reading this node's rows. */
   private readers = 0
 
-  constructor(parts: SnapshotsDeps) {
-    this.deps = parts
+  constructor(deps: SnapshotsDeps) {
+    this.deps = deps
   }
 
   /** Whether the rows of this node are being read for a snapshot. */
@@ -98,19 +98,19 @@ export class Snapshots implements Pick<Service, 'stream'> {
     body: Uint8Array,
     from: Uint8Array,
   ): AsyncGenerator<StreamChunk, void> {
-    const { sight } = this.deps
+    const { cluster } = this.deps
     if (method !== METHOD) throw unknownStreamError(method)
-    if (decodeAddressedRequest(body)?.of !== sight.self)
+    if (decodeAddressedRequest(body)?.recipient !== cluster.self)
       throw new Error('the request is addressed to another node')
     if (from.length > 0)
       throw new Error('the connection was lost, and a snapshot cannot be resumed')
-    if (!sight.trusted) throw new Error(DISK_UNCONFIRMED_MESSAGE)
+    if (!cluster.trusted) throw new Error(DISK_UNCONFIRMED_MESSAGE)
     const isChunkedFormat = decodeAddressedRequest(body)?.body[0] === CHUNKED_FORMAT_FLAG[0]
     let position: Uint8Array = ALL_ROWS.from
     for await (const chunk of this.readLocal()) {
-      position = chunk.damaged[0] ?? chunk.rows.at(-1)?.key ?? successorKey(position)
+      position = chunk.corruptKeys[0] ?? chunk.rows.at(-1)?.key ?? successorKey(position)
       if (isChunkedFormat) yield { position, bytes: encodeSnapshotChunk(chunk) }
-      else if (chunk.damaged.length > 0) throw new Error('a row on this node is corrupt')
+      else if (chunk.corruptKeys.length > 0) throw new Error('a row on this node is corrupt')
       else if (chunk.rows.length > 0) yield { position, bytes: encodeRowBatch(chunk.rows) }
     }
   }
@@ -118,28 +118,28 @@ export class Snapshots implements Pick<Service, 'stream'> {
   /**
    * Yields the newest version of each row on the given members, including tombstones.
    *
-   * @param partial called with the keyspace of each row that too few members can read. If absent,
+   * @param onPartial called with the keyspace of each row that too few members can read. If absent,
    *   such a row is an error
    * @throws {Error} if a member's stream fails, or a row is unreadable and `partial` is absent
    */
   async *mergeRows(
     hostIds: readonly HostId[],
-    partial?: OnPartialKeyspace,
+    onPartial?: OnPartialKeyspace,
   ): AsyncGenerator<Entry, void> {
-    const { self } = this.deps.sight
+    const { self } = this.deps.cluster
     const sources = new Map(
       hostIds.map((hostId) => {
-        const parts = hostId === self ? this.readLocal() : this.readRemote(hostId)
-        return [hostId, new SnapshotSource(parts)] as const
+        const chunks = hostId === self ? this.readLocal() : this.readRemote(hostId)
+        return [hostId, new SnapshotSource(chunks)] as const
       }),
     )
     const all = [...sources.values()]
     for await (const entry of mergeScans(all.map((source) => source.batches()))) {
-      this.checkCorruptRows(sources, partial, entry.key)
+      this.checkCorruptRows(sources, onPartial, entry.key)
       if (!this.isPurged(entry, sources)) yield entry
       for (const source of all) source.advancePast(entry.key)
     }
-    this.checkCorruptRows(sources, partial)
+    this.checkCorruptRows(sources, onPartial)
   }
 
   /**
@@ -149,21 +149,29 @@ export class Snapshots implements Pick<Service, 'stream'> {
    *   without a quorum
    */
   checkCoverage(record: RingRecord, partial: boolean): SnapshotCoverage {
-    const { sight } = this.deps
+    const { cluster } = this.deps
     const ids = record.members.map(({ hostId }) => hostId)
-    const there = ids.filter((hostId) =>
-      hostId === sight.self ? sight.trusted || partial : sight.givesRows(hostId),
+    const readable = ids.filter((hostId) =>
+      hostId === cluster.self ? cluster.trusted || partial : cluster.canServeRows(hostId),
     )
-    const away = new Set(ids.filter((hostId) => !there.includes(hostId)))
-    const short = record.keyspaces.filter(({ replication }) => {
+    const unreadable = new Set(ids.filter((hostId) => !readable.includes(hostId)))
+    const incomplete = record.keyspaces.filter(({ replication }) => {
       const placement = getPlacement(getTokenRing(record), replication)
-      let least = placement.width
-      forEachUnderReplicatedRange(placement, away, (_, left) => (least = Math.min(least, left)))
+      let fewestReplicas = placement.width
+      forEachUnderReplicatedRange(
+        placement,
+        unreadable,
+        (_, left) => (fewestReplicas = Math.min(fewestReplicas, left)),
+      )
       // Each write is on a majority of the replicas, so the remaining replicas must intersect every
       // majority.
-      return least + majority(placement.width) <= placement.width
+      return fewestReplicas + majority(placement.width) <= placement.width
     })
-    return { there, away: [...away], short: short.map(({ name }) => name) }
+    return {
+      readable,
+      unreadable: [...unreadable],
+      incompleteKeyspaces: incomplete.map(({ name }) => name),
+    }
   }
 
   /**
@@ -171,31 +179,35 @@ export class Snapshots implements Pick<Service, 'stream'> {
    * @throws {Error} if too few replicas of a row are intact to rule out a missing write, unless
    *   `partial` is given
    */
-  private checkCorruptRows(sources: Sources, partial?: OnPartialKeyspace, upTo?: Uint8Array): void {
+  private checkCorruptRows(
+    sources: Sources,
+    onPartial?: OnPartialKeyspace,
+    lastKey?: Uint8Array,
+  ): void {
     for (const [hostId, source] of sources)
-      for (const key of source.getCorruptKeysUpTo(upTo)) {
+      for (const key of source.getCorruptKeysUpTo(lastKey)) {
         const replicas = this.findReplicas(key)
         const intact = replicas.filter((id) => sources.get(id)?.isCorrupt(key) === false)
         if (intact.length + majority(replicas.length) > replicas.length) continue
         const keyspace = decodeRowKeyspace(key) ?? ''
-        if (partial === undefined)
+        if (onPartial === undefined)
           throw new Error(
-            `a row in keyspace ${keyspace} is corrupt on ${this.deps.sight.nameOf(hostId)}, and too few other replicas have it; use --partial to save the remaining rows`,
+            `a row in keyspace ${keyspace} is corrupt on ${this.deps.cluster.nameOf(hostId)}, and too few other replicas have it; use --partial to save the remaining rows`,
           )
-        partial(keyspace)
+        onPartial(keyspace)
       }
   }
 
   /**
    * Whether a row was deleted and its tombstone purged, so that the members that still have the row
-   * merely missed the deletion. See `Bounds`.
+   * merely missed the deletion. See `RepairWatermarks`.
    */
   private isPurged({ key, value }: Entry, sources: Sources): boolean {
-    const place = getWatermarkTime(value)
+    const writtenAt = getWatermarkTime(value)
     const replicas = this.findReplicas(key)
     const replicaSources = replicas.flatMap((hostId) => sources.get(hostId) ?? [])
     const isKnownDeleted = replicaSources.some(
-      (source) => !source.has(key) && source.getPurgeWatermark(key) >= place,
+      (source) => !source.has(key) && source.getPurgeWatermark(key) >= writtenAt,
     )
     // If a majority has the row, the replica without it has lost it.
     return (
@@ -205,10 +217,10 @@ export class Snapshots implements Pick<Service, 'stream'> {
   }
 
   private findReplicas(key: Uint8Array): readonly HostId[] {
-    const { record } = this.deps.sight
-    const place = decodeRowLocation(key)
-    const places = record && place && getReplicaPlan(record, place)
-    return places?.reads.members.map(({ id }) => id) ?? []
+    const { record } = this.deps.cluster
+    const location = decodeRowLocation(key)
+    const replicaPlan = record && location && getReplicaPlan(record, location)
+    return replicaPlan?.reads.members.map(({ id }) => id) ?? []
   }
 
   private async *readLocal(): AsyncGenerator<SnapshotChunk, void> {
@@ -225,16 +237,22 @@ export class Snapshots implements Pick<Service, 'stream'> {
    * until each row was read.
    */
   private async *scanChunks(): AsyncGenerator<SnapshotChunk, void> {
-    const { storage, versions, pace } = this.deps
-    let floors = await versions.boundsNow()
+    const { storage, store, rateLimiter } = this.deps
+    let watermarks = await store.readWatermarks()
     let { from } = ALL_ROWS
-    const upTo = async (to: Uint8Array | null): Promise<readonly PurgedSpan[]> => {
+    const readWatermarksUpTo = async (to: Uint8Array | null): Promise<readonly PurgedSpan[]> => {
       // Take the minimum, because a range given away during the scan has lost both its rows and its
       // watermark.
-      floors = floors.lowered(await versions.boundsNow())
-      const parts = floors.within({ from, to }).filter(({ bounds }) => bounds.floor > 0)
+      watermarks = watermarks.minWith(await store.readWatermarks())
+      const spans = watermarks
+        .splitSpan({ from, to })
+        .filter(({ watermarks }) => watermarks.purgeWatermark > 0)
       from = to ?? from
-      return parts.map((chunk) => ({ from: chunk.from, to: chunk.to, floor: chunk.bounds.floor }))
+      return spans.map((chunk) => ({
+        from: chunk.from,
+        to: chunk.to,
+        purgeWatermark: chunk.watermarks.purgeWatermark,
+      }))
     }
     for (let rest: Span | undefined = ALL_ROWS; rest !== undefined;) {
       const span: Span = rest
@@ -243,24 +261,32 @@ export class Snapshots implements Pick<Service, 'stream'> {
         for await (const batch of storage.scan(span)) {
           const last = batch.at(-1)
           if (last === undefined) continue
-          yield* pace.acquireWithKeepalives(countEntryBytes(batch), KEEPALIVE)
-          yield { floors: await upTo(successorKey(last.key)), damaged: [], rows: batch }
+          yield* rateLimiter.acquireWithKeepalives(countEntryBytes(batch), KEEPALIVE)
+          yield {
+            purgedSpans: await readWatermarksUpTo(successorKey(last.key)),
+            corruptKeys: [],
+            rows: batch,
+          }
         }
       } catch (error) {
         if (!(error instanceof DamagedRow)) throw error
         rest = spanAfter(ALL_ROWS, error.key)
-        yield { floors: await upTo(rest.from), damaged: [error.key], rows: [] }
+        yield {
+          purgedSpans: await readWatermarksUpTo(rest.from),
+          corruptKeys: [error.key],
+          rows: [],
+        }
       }
     }
-    yield { floors: await upTo(null), damaged: [], rows: [] }
+    yield { purgedSpans: await readWatermarksUpTo(null), corruptKeys: [], rows: [] }
   }
 
   private async *readRemote(hostId: HostId): AsyncGenerator<SnapshotChunk, void> {
-    const { rpc, sight } = this.deps
-    const address = sight.addressOf(hostId)
-    const name = sight.nameOf(hostId)
+    const { rpc, cluster } = this.deps
+    const address = cluster.addressOf(hostId)
+    const name = cluster.nameOf(hostId)
     if (address === undefined) throw new Error(`the address of ${name} is unknown`)
-    const body = encodeAddressedRequest({ of: hostId, body: CHUNKED_FORMAT_FLAG })
+    const body = encodeAddressedRequest({ recipient: hostId, body: CHUNKED_FORMAT_FLAG })
     try {
       for await (const { bytes } of rpc.open(address, METHOD, body, STREAM_OPTIONS)) {
         const chunk = decodeSnapshotChunk(bytes)

@@ -29,21 +29,24 @@ const host = text(MAX_HOST_ID_BYTES)
 const key = blob(MAX_STORAGE_KEY_BYTES)
 const span = { from: key, to: nullable(key) }
 
-const request = { of: host, move: text(128), epoch: varint, ...span }
+const request = { source: host, move: text(128), epoch: varint, ...span }
 const Request = struct(request)
 /** Older sources ignore the trailing flag. */
-const RequestWithKeepalive = struct({ ...request, isPatient: flag })
+const RequestWithKeepalive = struct({ ...request, acceptsKeepalives: flag })
 
 /** Requests a span from a source, on behalf of a range movement. */
 export interface StreamingRequest extends Infer<typeof Request> {
   /** Whether the requester accepts empty chunks as keepalives. Defaults to false. */
-  readonly isPatient?: boolean
+  readonly acceptsKeepalives?: boolean
 }
 
-export function encodeStreamingRequest({ isPatient, ...fields }: StreamingRequest): Uint8Array {
+export function encodeStreamingRequest({
+  acceptsKeepalives,
+  ...fields
+}: StreamingRequest): Uint8Array {
   const size = MAX_HEADER_BYTES + countSpanBytes(fields)
-  if (isPatient === undefined) return encodeToBytes(Request, fields, size)
-  return encodeToBytes(RequestWithKeepalive, { ...fields, isPatient }, size)
+  if (acceptsKeepalives === undefined) return encodeToBytes(Request, fields, size)
+  return encodeToBytes(RequestWithKeepalive, { ...fields, acceptsKeepalives }, size)
 }
 
 export function decodeStreamingRequest(bytes: Uint8Array): StreamingRequest | undefined {
@@ -54,7 +57,7 @@ export function decodeStreamingRequest(bytes: Uint8Array): StreamingRequest | un
  * Wraps a request with the host ID of the intended node, because another node may have taken over
  * its address.
  */
-const AddressedRequest = struct({ of: host, body: remainingBytes })
+const AddressedRequest = struct({ recipient: host, body: remainingBytes })
 export type AddressedRequest = Infer<typeof AddressedRequest>
 
 export function encodeAddressedRequest(addressed: AddressedRequest): Uint8Array {
@@ -69,8 +72,8 @@ export function decodeAddressedRequest(bytes: Uint8Array): AddressedRequest | un
 const HandoverRequest = struct({ epoch: varint, by: host, rows: remainingBytes })
 export type HandoverRequest = Infer<typeof HandoverRequest>
 
-export function encodeHandover(handed: HandoverRequest): Uint8Array {
-  return encodeToBytes(HandoverRequest, handed, MAX_HEADER_BYTES + handed.rows.length)
+export function encodeHandover(handover: HandoverRequest): Uint8Array {
+  return encodeToBytes(HandoverRequest, handover, MAX_HEADER_BYTES + handover.rows.length)
 }
 
 export function decodeHandover(bytes: Uint8Array): HandoverRequest | undefined {
@@ -79,21 +82,21 @@ export function decodeHandover(bytes: Uint8Array): HandoverRequest | undefined {
 
 const SpanCodec = struct(span)
 /** Older agents ignore the trailing limit. */
-const LimitedSpanCodec = struct({ ...span, most: varint })
+const LimitedSpanCodec = struct({ ...span, maxBytes: varint })
 
 export interface DigestRequest extends Span {
   /**
    * The responder may stop after this many bytes of keys and values, since its digest must then
    * differ. If absent, it reads the whole span.
    */
-  readonly most?: number
+  readonly maxBytes?: number
 }
 
-export function encodeDigestRequest({ most, ...of }: DigestRequest): Uint8Array {
-  const size = MAX_HEADER_BYTES + countSpanBytes(of)
-  return most === undefined
-    ? encodeToBytes(SpanCodec, of, size)
-    : encodeToBytes(LimitedSpanCodec, { ...of, most }, size)
+export function encodeDigestRequest({ maxBytes, ...span }: DigestRequest): Uint8Array {
+  const size = MAX_HEADER_BYTES + countSpanBytes(span)
+  return maxBytes === undefined
+    ? encodeToBytes(SpanCodec, span, size)
+    : encodeToBytes(LimitedSpanCodec, { ...span, maxBytes }, size)
 }
 
 export function decodeDigestRequest(bytes: Uint8Array): DigestRequest | undefined {
@@ -110,7 +113,7 @@ export function decodeSpanDigest(bytes: Uint8Array): Digest | undefined {
   return decodePrefix(DigestCodec, bytes)
 }
 
-const WatermarkSpanCodec = struct({ ...span, bounds: RepairWatermarks })
+const WatermarkSpanCodec = struct({ ...span, watermarks: RepairWatermarks })
 
 /** Encodes the repair watermarks of consecutive spans. */
 export function encodeWatermarkSpans(all: readonly WatermarkSpan[]): Uint8Array {
@@ -135,15 +138,15 @@ export interface SnapshotChunk {
    * The sender's purge watermarks for the keys since the previous chunk. A row that the sender
    * lacks, with a timestamp up to the watermark, was deleted.
    */
-  readonly floors: readonly PurgedSpan[]
+  readonly purgedSpans: readonly PurgedSpan[]
   /** The storage keys of corrupt rows on the sender. */
-  readonly damaged: readonly Uint8Array[]
+  readonly corruptKeys: readonly Uint8Array[]
   readonly rows: readonly Entry[]
 }
 
 export interface PurgedSpan extends Span {
   /** The purge watermark, in epoch milliseconds. */
-  readonly floor: number
+  readonly purgeWatermark: number
 }
 
 /**
@@ -155,27 +158,33 @@ const MAX_PURGED_SPANS = 10_000
 const SnapshotChunkCodec = withHeader(
   [0],
   struct({
-    floors: list(struct({ ...span, floor: u48 }), MAX_PURGED_SPANS),
-    damaged: list(key, 1),
+    purgedSpans: list(struct({ ...span, purgeWatermark: u48 }), MAX_PURGED_SPANS),
+    corruptKeys: list(key, 1),
     rows: remainingBytes,
   }),
 )
 
-export function encodeSnapshotChunk({ floors, damaged, rows }: SnapshotChunk): Uint8Array {
-  const sizes = floors.map((each) => countSpanBytes(each) + 16)
+export function encodeSnapshotChunk({ purgedSpans, corruptKeys, rows }: SnapshotChunk): Uint8Array {
+  const sizes = purgedSpans.map((each) => countSpanBytes(each) + 16)
   let bytesLeft = MAX_PURGED_SPANS_BYTES
-  const some = floors.slice(0, MAX_PURGED_SPANS).filter((_, i) => (bytesLeft -= sizes[i] ?? 0) >= 0)
+  const included = purgedSpans
+    .slice(0, MAX_PURGED_SPANS)
+    .filter((_, i) => (bytesLeft -= sizes[i] ?? 0) >= 0)
   const bytes = encodeRowBatch(rows)
-  const keys = damaged.reduce((sum, { length }) => sum + length, 0)
-  const most = MAX_HEADER_BYTES + MAX_PURGED_SPANS_BYTES + keys + bytes.length
-  return encodeToBytes(SnapshotChunkCodec, { floors: some, damaged, rows: bytes }, most)
+  const keys = corruptKeys.reduce((sum, { length }) => sum + length, 0)
+  const maxBytes = MAX_HEADER_BYTES + MAX_PURGED_SPANS_BYTES + keys + bytes.length
+  return encodeToBytes(
+    SnapshotChunkCodec,
+    { purgedSpans: included, corruptKeys, rows: bytes },
+    maxBytes,
+  )
 }
 
 export function decodeSnapshotChunk(bytes: Uint8Array): SnapshotChunk | undefined {
   const chunk =
     bytes[0] === 0
       ? decodePrefix(SnapshotChunkCodec, bytes)
-      : { floors: [], damaged: [], rows: bytes }
+      : { purgedSpans: [], corruptKeys: [], rows: bytes }
   const rows = chunk && decodeRowBatch(chunk.rows)
   return chunk && rows && { ...chunk, rows }
 }

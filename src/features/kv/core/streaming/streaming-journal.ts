@@ -18,29 +18,28 @@ import type { Wal } from '../wal.js'
 export interface SpanTransfer {
   readonly move: string
   /** Identifies the span by keyspace, range, and index among the range's spans. */
-  readonly part: string
+  readonly spanId: string
   /** The host id of the source. */
   readonly source: string
 }
 
 /** How far a span has been transferred: up to a key, or completely. */
 export type TransferProgress =
-  | { readonly kind: 'key'; readonly key: Uint8Array }
-  | { readonly kind: 'end' }
+  { readonly kind: 'checkpoint'; readonly key: Uint8Array } | { readonly kind: 'complete' }
 
 /** A longer log is compacted to the last record of each transfer. */
 const MAX_JOURNAL_RECORDS = 10_000
 const MAX_NAME_BYTES = 256
 
 const name = text(MAX_NAME_BYTES)
-const transferFields = { move: name, part: name, source: name }
+const transferFields = { move: name, spanId: name, source: name }
 const JournalRecord = union({
-  over: { move: name },
-  end: transferFields,
-  key: { ...transferFields, key: remainingBytes },
+  moveEnded: { move: name },
+  complete: transferFields,
+  checkpoint: { ...transferFields, key: remainingBytes },
 })
 type JournalRecord = Infer<typeof JournalRecord>
-type ProgressRecord = Exclude<JournalRecord, { kind: 'over' }>
+type ProgressRecord = Exclude<JournalRecord, { kind: 'moveEnded' }>
 
 export class StreamingJournal {
   private readonly wal: Wal
@@ -63,19 +62,19 @@ export class StreamingJournal {
   }
 
   /** Returns undefined if the transfer has no recorded progress. */
-  getProgress(of: SpanTransfer): TransferProgress | undefined {
-    return this.transfers.get(toTransferKey(of))
+  getProgress(transfer: SpanTransfer): TransferProgress | undefined {
+    return this.transfers.get(toTransferKey(transfer))
   }
 
   /** Resolves when the progress is durable. */
-  async recordProgress(of: SpanTransfer, progress: TransferProgress): Promise<void> {
-    await this.write({ ...of, ...progress })
+  async recordProgress(transfer: SpanTransfer, progress: TransferProgress): Promise<void> {
+    await this.write({ ...transfer, ...progress })
   }
 
   /** Forgets finished movements, and trims or compacts the log. */
   async forgetFinishedMoves(isInProgress: (move: string) => boolean): Promise<void> {
     for (const move of new Set([...this.transfers.values()].map((each) => each.move)))
-      if (!isInProgress(move)) await this.write({ kind: 'over', move })
+      if (!isInProgress(move)) await this.write({ kind: 'moveEnded', move })
     if (this.transfers.size === 0) await this.wal.trim(this.wal.next)
     else if (this.wal.next - this.wal.first > MAX_JOURNAL_RECORDS) await this.compact()
   }
@@ -91,15 +90,15 @@ export class StreamingJournal {
   }
 
   private apply(entry: JournalRecord): void {
-    if (entry.kind !== 'over') this.transfers.set(toTransferKey(entry), entry)
+    if (entry.kind !== 'moveEnded') this.transfers.set(toTransferKey(entry), entry)
     else
-      for (const [of, { move }] of this.transfers)
-        if (move === entry.move) this.transfers.delete(of)
+      for (const [transferKey, { move }] of this.transfers)
+        if (move === entry.move) this.transfers.delete(transferKey)
   }
 }
 
-function toTransferKey({ move, part, source }: SpanTransfer): string {
-  return `${move} ${part} ${source}`
+function toTransferKey({ move, spanId, source }: SpanTransfer): string {
+  return `${move} ${spanId} ${source}`
 }
 
 export function encodeJournalRecord(entry: JournalRecord): Uint8Array {

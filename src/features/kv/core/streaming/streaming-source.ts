@@ -59,18 +59,18 @@ const KEEPALIVE = new Uint8Array()
 
 export interface StreamingSourceDeps {
   readonly storage: Storage
-  readonly versions: VersionedStore
-  readonly sight: StreamingView
+  readonly store: VersionedStore
+  readonly cluster: StreamingView
   /** Limits the rate of all rows that this node streams out. */
-  readonly pace: AdaptiveRateLimiter
+  readonly rateLimiter: AdaptiveRateLimiter
   readonly hash?: () => Hash
 }
 
 export class StreamingSource implements Service {
   private readonly deps: StreamingSourceDeps
 
-  constructor(parts: StreamingSourceDeps) {
-    this.deps = parts
+  constructor(deps: StreamingSourceDeps) {
+    this.deps = deps
   }
 
   stream(method: string, body: Uint8Array, from: Uint8Array): AsyncIterable<StreamChunk> {
@@ -84,9 +84,9 @@ export class StreamingSource implements Service {
   answer(method: string, bytes: Uint8Array): Promise<Uint8Array> {
     const request = decodeAddressedRequest(bytes)
     if (request === undefined) return Promise.reject(new Error('malformed request'))
-    const { of, body } = request
-    if (of !== this.deps.sight.self)
-      return Promise.reject(new Error(`the request is addressed to another node (${of})`))
+    const { recipient, body } = request
+    if (recipient !== this.deps.cluster.self)
+      return Promise.reject(new Error(`the request is addressed to another node (${recipient})`))
     if (method === SPAN_DIGEST_METHOD) return this.handleDigest(body).catch(toMismatchDigest)
     if (method === HANDOVER_METHOD) return this.handleHandover(body)
     if (method === WATERMARKS_METHOD) return this.handleWatermarks(body)
@@ -102,18 +102,18 @@ export class StreamingSource implements Service {
   ): AsyncGenerator<StreamChunk, void, undefined> {
     const span = this.validateRequest(body)
     const rest = from.length === 0 ? span : spanAfter(span, from)
-    const { storage, pace } = this.deps
+    const { storage, rateLimiter } = this.deps
     let position = from
     for await (const batch of storage.scan(rest)) {
       const last = batch[batch.length - 1]
       if (last === undefined) continue
       const bytes = encodeBatch(batch)
       // Charge the size of the rows even when sending digests, because the disk has to read them.
-      const waiting = pace.acquireWithKeepalives(countEntryBytes(batch), {
+      const waiting = rateLimiter.acquireWithKeepalives(countEntryBytes(batch), {
         position,
         bytes: KEEPALIVE,
       })
-      if (span.isPatient === true) yield* waiting
+      if (span.acceptsKeepalives === true) yield* waiting
       else await drainIterator(waiting)
       this.validateRequest(body)
       position = last.key
@@ -128,7 +128,7 @@ export class StreamingSource implements Service {
   private validateRequest(body: Uint8Array): StreamingRequest {
     const request = decodeStreamingRequest(body)
     if (request === undefined) throw new Error('malformed streaming request')
-    const rejection = findStreamingRejection(request, this.deps.sight)
+    const rejection = findStreamingRejection(request, this.deps.cluster)
     if (rejection !== undefined) throw new Error(rejection)
     return request
   }
@@ -137,12 +137,12 @@ export class StreamingSource implements Service {
     const request = decodeDigestRequest(body)
     if (request === undefined) throw new Error('malformed key range')
     const { storage, hash } = this.deps
-    if (request.most === undefined) return encodeSpanDigest(await storage.digest(request))
+    if (request.maxBytes === undefined) return encodeSpanDigest(await storage.digest(request))
     const digester = new Digester(hash?.())
     let bytes = 0
     for await (const batch of storage.scan(request)) {
       bytes += countEntryBytes(batch)
-      if (bytes > request.most) return encodeSpanDigest({ entries: 0, bytes, hash: '' })
+      if (bytes > request.maxBytes) return encodeSpanDigest({ entries: 0, bytes, hash: '' })
       for (const entry of batch) digester.add(entry)
     }
     return encodeSpanDigest(digester.digest())
@@ -150,7 +150,7 @@ export class StreamingSource implements Service {
 
   private async handleWatermarks(body: Uint8Array): Promise<Uint8Array> {
     const span = this.validateRequest(body)
-    return encodeWatermarkSpans((await this.deps.versions.boundsNow()).within(span))
+    return encodeWatermarkSpans((await this.deps.store.readWatermarks()).splitSpan(span))
   }
 
   private async handleHandover(body: Uint8Array): Promise<Uint8Array> {
@@ -163,7 +163,7 @@ export class StreamingSource implements Service {
     const entries = decodeRowBatch(body)
     if (entries === undefined) throw new Error('malformed rows')
     this.checkHandoverFence(entries, origin)
-    await this.deps.versions.mergeRun(entries, true)
+    await this.deps.store.mergeSorted(entries, true)
     // If the range moved during the write, its new replica may lack these rows. Failing makes the
     // sender resend them.
     this.checkHandoverFence(entries, origin)
@@ -171,7 +171,7 @@ export class StreamingSource implements Service {
   }
 
   private checkHandoverFence(entries: readonly Entry[], origin?: HandoverOrigin): void {
-    const rejection = this.deps.sight.objectionToRows(entries, origin)
+    const rejection = this.deps.cluster.findHandoverRejection(entries, origin)
     if (rejection !== undefined) throw new Error(rejection)
   }
 }
@@ -194,14 +194,14 @@ function toMismatchDigest(error: unknown): Uint8Array {
  *   allowed
  */
 export function findStreamingRejection(
-  { of, move, epoch }: Pick<StreamingRequest, 'of' | 'move' | 'epoch'>,
-  node: Pick<StreamingView, 'self' | 'epoch' | 'trusted' | 'isUnderWay'>,
+  { source, move, epoch }: Pick<StreamingRequest, 'source' | 'move' | 'epoch'>,
+  node: Pick<StreamingView, 'self' | 'epoch' | 'trusted' | 'isMoveInProgress'>,
 ): string | undefined {
   // Another node, without the rows, may have taken over the source's address.
-  if (of !== node.self) return `this node is not the streaming source (${of})`
+  if (source !== node.self) return `this node is not the streaming source (${source})`
   if (!node.trusted) return DISK_UNCONFIRMED_MESSAGE
   if (node.epoch < epoch) return `this node is still at epoch ${node.epoch}`
-  return node.isUnderWay(move)
+  return node.isMoveInProgress(move)
     ? undefined
     : `range movement ${move} is not in progress on this node`
 }

@@ -8,10 +8,11 @@ import type { Entry } from '../../src/base/storage.js'
 import type { RowTimestamp } from '../../src/features/kv/core/version.js'
 
 /**
- * A write whose `tried` callback receives the timestamp of each attempt before any replica does.
+ * A write whose `onAttempt` callback receives the timestamp of each attempt before any replica
+ * does.
  */
 export interface ObservedPut extends PutRequest {
-  readonly tried?: (stamp: RowTimestamp) => void
+  readonly onAttempt?: (stamp: RowTimestamp) => void
 }
 
 type Tail<All extends readonly unknown[]> = All extends [unknown, ...infer Rest] ? Rest : never
@@ -20,22 +21,22 @@ export class ObservedDataPlane extends DataPlane<ReplyCallback> {
   /** Called when a replica rejects a request because it has a newer ring record. */
   onStale: () => void = () => undefined
 
-  override stamped(
-    what: ObservedPut,
-    ...how: Tail<Parameters<DataPlane<ReplyCallback>['stamped']>>
+  override timestampWrite(
+    request: ObservedPut,
+    ...rest: Tail<Parameters<DataPlane<ReplyCallback>['timestampWrite']>>
   ): Entry | undefined {
-    const entry = super.stamped(what, ...how)
+    const entry = super.timestampWrite(request, ...rest)
     const stamp = entry && decodeVersionTimestamp(entry.value)
-    if (stamp !== undefined) what.tried?.(stamp)
+    if (stamp !== undefined) request.onAttempt?.(stamp)
     return entry
   }
 
-  override replied(
+  override handleReply(
     call: number,
     reply: ReplicaReply,
     now: Millis,
-  ): ReturnType<DataPlane<ReplyCallback>['replied']> {
+  ): ReturnType<DataPlane<ReplyCallback>['handleReply']> {
     if (reply.answer.kind === 'stale') this.onStale()
-    return super.replied(call, reply, now)
+    return super.handleReply(call, reply, now)
   }
 }

@@ -9,7 +9,7 @@ type TimerCallback = (step: NodeEffects, now: Millis) => void
 
 interface Timer {
   readonly at: Millis
-  readonly act: TimerCallback
+  readonly callback: TimerCallback
 }
 
 export class TimerQueue {
@@ -19,9 +19,9 @@ export class TimerQueue {
   next: Millis = NEVER
 
   /** @returns a function that cancels the timer */
-  add(time: Millis, act: TimerCallback): () => void {
+  add(time: Millis, callback: TimerCallback): () => void {
     const { timers } = this
-    const due = { at: time, act }
+    const due = { at: time, callback }
     const index = partitionPoint(timers, (other) => other.at > time)
     timers.splice(index, 0, due)
     this.next = Math.min(this.next, time)
@@ -38,7 +38,7 @@ export class TimerQueue {
     const left = timers.findLastIndex((due) => due.at > now) + 1
     const due = timers.splice(left)
     this.next = timers.at(-1)?.at ?? NEVER
-    return due.reverse().map(({ act }) => act)
+    return due.reverse().map(({ callback }) => callback)
   }
 
   private remove(due: Timer): void {

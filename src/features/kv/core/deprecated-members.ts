@@ -1,0 +1,318 @@
+/**
+ * The classes that the package exports. Each adds the member names of earlier releases to an
+ * internal class, so that existing callers keep working. No other module uses these names.
+ */
+import type { ConsistencyLevel } from '../../../base/consistency-level.js'
+import type { Millis, Ticket } from '../../../base/machine.js'
+import type { Entry, Span } from '../../../base/storage.js'
+import type { HostId } from '../../../gossip/identity.js'
+import { ClusterView, type HandoverOrigin } from './cluster-view.js'
+import { HybridClock, type HlcTime } from './hybrid-clock.js'
+import type { PutRequest, Serial, StartedRequest } from './requests/data-plane.js'
+import { HostedPlane, type HostedEffect, type StampedEntry } from './requests/hosted-plane.js'
+import type { StoreReadResult } from './requests/replica.js'
+import type { ReplicaCommand, ReplicaReply, ReplicaRowRequest } from './requests/request.js'
+import type { RepairWatermarks, WatermarkMap } from './store/repair-watermarks.js'
+import { VersionedStore } from './store/versioned-store.js'
+import type { WriteResult } from './store/write-rules.js'
+import type { FenceToken, RowTimestamp } from './version.js'
+
+/** A data plane's read-only view of the cluster, backed by a node. */
+export class PublicClusterView extends ClusterView {
+  /** @deprecated Use `storesRows`. */
+  keepsRows(hostId: HostId): boolean {
+    return this.storesRows(hostId)
+  }
+
+  /** @deprecated Use `canServeRows`. */
+  givesRows(hostId: HostId): boolean {
+    return this.canServeRows(hostId)
+  }
+
+  /** @deprecated Use `isMoveInProgress`. */
+  isUnderWay(move: string): boolean {
+    return this.isMoveInProgress(move)
+  }
+
+  /** @deprecated Use `hasKeyspace`. */
+  isKept(keyspace: string): boolean {
+    return this.hasKeyspace(keyspace)
+  }
+
+  /** @deprecated Use `getMetadata`. */
+  said(key: string): ReadonlyMap<HostId, Uint8Array> {
+    return this.getMetadata(key)
+  }
+
+  /** @deprecated Use `findHandoverRejection`. */
+  objectionToRows(entries: readonly Entry[], origin?: HandoverOrigin): string | undefined {
+    return this.findHandoverRejection(entries, origin)
+  }
+}
+
+/** Issues timestamps later than every timestamp that this node has issued or observed. */
+export class PublicHybridClock extends HybridClock {
+  /** @deprecated Use `now`. */
+  present(wallTime: Millis): HlcTime {
+    return this.now(wallTime)
+  }
+
+  /** @deprecated Use `timestampAfter`. */
+  beyond(time: HlcTime): RowTimestamp | undefined {
+    return this.timestampAfter(time)
+  }
+
+  /** @deprecated Use `observe`. */
+  saw(time: HlcTime, wallTime: Millis): boolean {
+    return this.observe(time, wallTime)
+  }
+
+  /** @deprecated Use `latest`. */
+  get moment(): HlcTime {
+    return this.latest
+  }
+}
+
+/** `RepairWatermarks` under the field names of earlier releases. */
+interface LegacyWatermarks {
+  readonly promise: Millis
+  readonly floor: Millis
+}
+
+/** The queries of a `WatermarkMap` under the names of earlier releases. */
+interface LegacyWatermarkMap {
+  readonly latest: Millis
+  at(key: Uint8Array): LegacyWatermarks
+  least(span: Span): LegacyWatermarks
+  within(span: Span): readonly (Span & { readonly bounds: LegacyWatermarks })[]
+}
+
+type LegacyRestoreRow = (key: Uint8Array) => Promise<'mended' | 'lost'>
+
+/** Writes rows to a store so that the newer version wins and deleted rows are not resurrected. */
+export class PublicVersionedStore extends VersionedStore {
+  private legacyRestoreRow: LegacyRestoreRow | undefined
+
+  /** @deprecated Use `getLatestTimestamp`. */
+  moment(): HlcTime | Promise<HlcTime> {
+    return this.getLatestTimestamp()
+  }
+
+  /** @deprecated Use `mayHaveFencedRows`. */
+  knowsGuards(): Promise<boolean> {
+    return this.mayHaveFencedRows()
+  }
+
+  /** @deprecated Use `presentToken`. */
+  bid(key: Uint8Array, token: FenceToken): Promise<Uint8Array> {
+    return this.presentToken(key, token)
+  }
+
+  /** @deprecated Use `mergeSorted`. */
+  mergeRun(entries: readonly Entry[], fromFormerOwner?: boolean): Promise<void> {
+    return this.mergeSorted(entries, fromFormerOwner)
+  }
+
+  /** @deprecated Use `purgeTombstones`. */
+  settle(tombstones: readonly Entry[]): Promise<number> {
+    return this.purgeTombstones(tombstones)
+  }
+
+  /** @deprecated Use `containsAll`. */
+  holds(entries: readonly Entry[]): Promise<boolean> {
+    return this.containsAll(entries)
+  }
+
+  /** @deprecated Use `restoreRow`. */
+  get mend(): LegacyRestoreRow | undefined {
+    return this.legacyRestoreRow
+  }
+
+  set mend(restore: LegacyRestoreRow | undefined) {
+    this.legacyRestoreRow = restore
+    this.restoreRow =
+      restore && (async (key) => ((await restore(key)) === 'lost' ? 'lost' : 'restored'))
+  }
+
+  /** @deprecated Use `onLostRowOverwritten`. */
+  get overwritten(): VersionedStore['onLostRowOverwritten'] {
+    return this.onLostRowOverwritten
+  }
+
+  set overwritten(listener: VersionedStore['onLostRowOverwritten']) {
+    this.onLostRowOverwritten = listener
+  }
+
+  /** @deprecated Use `readWatermarks`. */
+  async boundsNow(): Promise<LegacyWatermarkMap> {
+    return toLegacyMap(await this.readWatermarks())
+  }
+
+  /** @deprecated Use `updateWatermarks`. */
+  bind(
+    spans: readonly Span[],
+    change: (current: LegacyWatermarks) => LegacyWatermarks,
+  ): Promise<void> {
+    return this.updateWatermarks(spans, (current) => {
+      const { promise, floor } = change(toLegacyWatermarks(current))
+      return { writeBarrier: promise, purgeWatermark: floor }
+    })
+  }
+}
+
+function toLegacyWatermarks({ writeBarrier, purgeWatermark }: RepairWatermarks): LegacyWatermarks {
+  return { promise: writeBarrier, floor: purgeWatermark }
+}
+
+function toLegacyMap(map: WatermarkMap): LegacyWatermarkMap {
+  return {
+    latest: map.highestBarrier,
+    at: (key) => toLegacyWatermarks(map.at(key)),
+    least: (span) => toLegacyWatermarks(map.lowestIn(span)),
+    within: (span) =>
+      map.splitSpan(span).map(({ from, to, watermarks }) => {
+        return { from, to, bounds: toLegacyWatermarks(watermarks) }
+      }),
+  }
+}
+
+/** A `ReplicaOperation` under the field names of earlier releases. */
+interface LegacyOperation {
+  readonly level: ConsistencyLevel
+  readonly ask: ReplicaCommand
+  readonly mends?: boolean
+  readonly ofMajority?: true
+  readonly fills?: HostId
+  readonly looks?: true
+}
+
+type Effects<Caller> = readonly HostedEffect<Caller>[]
+
+/** Coordinates reads and writes of rows, and serves other coordinators as a replica. */
+export class PublicDataPlane<Caller> extends HostedPlane<Caller> {
+  /** @deprecated Use `readClock`. */
+  present(now: Millis): HlcTime {
+    return this.readClock(now)
+  }
+
+  /** @deprecated Use `canServe`. */
+  serves(request: ReplicaRowRequest): boolean {
+    return this.canServe(request)
+  }
+
+  /** @deprecated Use `observeTimestamp`. */
+  saw(time: HlcTime, now: Millis): boolean {
+    return this.observeTimestamp(time, now)
+  }
+
+  /** @deprecated Use `getStorageKey`. */
+  keyOf(row: Pick<PutRequest, 'keyspace' | 'key'>): Uint8Array {
+    return this.getStorageKey(row)
+  }
+
+  /** @deprecated Use `handleRequest`. */
+  called(caller: Caller, request: ReplicaRowRequest, now: Millis): Effects<Caller> {
+    return this.handleRequest(caller, request, now)
+  }
+
+  /** @deprecated Use `handleReply`. */
+  replied(call: Serial, reply: ReplicaReply, now: Millis): Effects<Caller> {
+    return this.handleReply(call, reply, now)
+  }
+
+  /** @deprecated Use `handleCallFailure`. */
+  lost(call: Serial, now: Millis): Effects<Caller> {
+    return this.handleCallFailure(call, now)
+  }
+
+  /** @deprecated Use `handleWriteResult`. */
+  stored(
+    ticket: Ticket,
+    ok: boolean,
+    now: Millis,
+    reason?: string,
+    result?: WriteResult,
+  ): Effects<Caller> {
+    return this.handleWriteResult(ticket, ok, now, reason, result)
+  }
+
+  /** @deprecated Use `handleReadResult`. */
+  found(ticket: Ticket, value: StoreReadResult, now: Millis): Effects<Caller> {
+    return this.handleReadResult(ticket, value, now)
+  }
+
+  /** @deprecated Use `handleLatestTimestamp`. */
+  timed(ticket: Ticket, latest: HlcTime, now: Millis): Effects<Caller> {
+    return this.handleLatestTimestamp(ticket, latest, now)
+  }
+
+  /** @deprecated Use `tick`. */
+  work(now: Millis): Effects<Caller> {
+    return this.tick(now)
+  }
+
+  /** @deprecated Use `restoreRow`. */
+  mend(key: Uint8Array, deadline: Millis, now: Millis): StartedRequest<HostedEffect<Caller>> {
+    return this.restoreRow(key, deadline, now)
+  }
+
+  /** @deprecated Use `deliverHintedRow`. */
+  fill(
+    hostId: HostId,
+    key: Uint8Array,
+    deadline: Millis,
+    now: Millis,
+  ): StartedRequest<HostedEffect<Caller>> {
+    return this.deliverHintedRow(hostId, key, deadline, now)
+  }
+
+  /** @deprecated Use `hasHeldRequests`. */
+  get waits(): boolean {
+    return this.hasHeldRequests
+  }
+
+  /** @deprecated Use `latestTime`. */
+  get moment(): HlcTime {
+    return this.latestTime
+  }
+
+  /** @deprecated Use `operationCount`. */
+  get busy(): number {
+    return this.operationCount
+  }
+
+  /** @deprecated Use `canQueryTimestamps`. */
+  get knowsMoments(): boolean {
+    return this.canQueryTimestamps
+  }
+
+  /** @deprecated Use `prepareWrite`. */
+  stamped(request: PutRequest, now: Millis): StampedEntry | undefined
+  /** @deprecated Use `timestampWrite`. */
+  stamped(request: PutRequest, key: Uint8Array, now: Millis, after?: HlcTime): Entry | undefined
+  stamped(
+    request: PutRequest,
+    keyOrNow: Uint8Array | Millis,
+    now: Millis = 0,
+    after?: HlcTime,
+  ): Entry | StampedEntry | undefined {
+    return typeof keyOrNow === 'number'
+      ? this.prepareWrite(request, keyOrNow)
+      : this.timestampWrite(request, keyOrNow, now, after)
+  }
+
+  /** @deprecated Use `startInternal`. */
+  ask(
+    { level, ask, mends, ofMajority, fills, looks }: LegacyOperation,
+    deadline: Millis,
+    now: Millis,
+  ): StartedRequest<HostedEffect<Caller>> {
+    const options = {
+      ...(mends === true && { restoresLocalRow: mends }),
+      ...(ofMajority && { globalQuorumOnly: ofMajority }),
+      ...(fills !== undefined && { hintedReplica: fills }),
+      ...(looks && { isPreWrite: looks }),
+    }
+    return this.startInternal({ level, command: ask, ...options }, deadline, now)
+  }
+}
