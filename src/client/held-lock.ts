@@ -31,6 +31,7 @@ const UNLIMITED_WAIT_MS = 1e12
 /** Agents store only this much of a note, and reject a URL with a very long one. */
 const MAX_NOTE_BYTES = 200
 
+/** Options of `Client.lock`. */
 export interface ClientLockOptions {
   /** Milliseconds to wait for the lock, or 0 to try once. The default is to wait forever. */
   readonly wait?: number | undefined

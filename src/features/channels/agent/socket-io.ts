@@ -24,6 +24,7 @@ interface Namespace {
   readonly name: string
 }
 
+/** Options of `createAdapter`. */
 export interface SocketAdapterOptions extends ClusterAdapterOptions {
   /** The channel name. Each socket.io server in an application needs its own. */
   readonly channel?: string
