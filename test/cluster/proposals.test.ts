@@ -12,7 +12,7 @@ import {
   type ChangeRequest,
   type RingChange,
 } from '../../src/cluster/change-request.js'
-import { Peers, type Membership } from '../../src/cluster/peers.js'
+import { Peers, type GossipMembers } from '../../src/cluster/peers.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import type { RingMessageBody } from '../../src/cluster/changes/message.js'
 import {
@@ -65,7 +65,7 @@ function createVoter(
   outbox: RingOutbox,
 ) {
   const state = (hostId: string) => (hostId === hostIdFor('n4') ? 'down' : 'alive')
-  const membership: Membership = {
+  const membership: GossipMembers = {
     member: (hostId) => ({ identity: createIdentity(hostId), state: state(hostId), since: 0 }),
     state,
     getMetadata: () => [],

@@ -10,7 +10,7 @@ import { RingBootstrap } from '../../src/cluster/changes/bootstrap.js'
 import { proposalFitsInFrame } from '../../src/cluster/changes/message.js'
 import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { collectAcksWithinLimit } from '../../src/cluster/changes/acks.js'
-import { Peers, type Membership } from '../../src/cluster/peers.js'
+import { Peers, type GossipMembers } from '../../src/cluster/peers.js'
 import { isWorthRebalancing } from '../../src/cluster/changes/rules.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_BANNED_NODES } from '../../src/cluster/plan/stages.js'
@@ -51,7 +51,7 @@ function setUpBootstrap(tokens: number) {
     }
   }
   restart(tokens)
-  const membership: Membership = {
+  const membership: GossipMembers = {
     member: (hostId) => {
       const identity = identities.get(hostId)
       return identity && { identity, state: 'alive', since: 0 }

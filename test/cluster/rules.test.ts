@@ -7,7 +7,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import { createAutoReplaceExemption } from '../../src/cluster/changes/cancel-requests.js'
 import { ChangeRequests } from '../../src/cluster/changes/requests.js'
 import { AutomaticRules } from '../../src/cluster/changes/rules.js'
-import { Peers, type MemberEntry, type Membership } from '../../src/cluster/peers.js'
+import { Peers, type MemberEntry, type GossipMembers } from '../../src/cluster/peers.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
@@ -48,7 +48,7 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
   const hostId = hostIdFor(name)
   const all = [createMemberEntry(name), ...others]
   const member = (id: string) => all.find(({ identity }) => identity.hostId === id)
-  const membership: Membership = {
+  const membership: GossipMembers = {
     member,
     state: (id) => member(id)?.state,
     getMetadata: () => [],
