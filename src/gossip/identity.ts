@@ -51,6 +51,17 @@ export const DEFAULT_CLUSTER_NAME = 'murmuration'
 /** The default datacenter and rack. */
 export const DEFAULT_LOCATION = { dc: 'dc1', rack: 'rack1' } as const
 
+/** The token fields in the identity of a gossip-only member. An agent has at least one token. */
+export const GOSSIP_ONLY_TOKENS = { tokenCount: 0, tokenDigest: 0 } as const
+
+/**
+ * Whether a member takes part in gossip only, as one from `createMembership` does. It never joins a
+ * ring, and its host ID ends with its process.
+ */
+export function isGossipOnly({ tokenCount }: Pick<Identity, 'tokenCount'>): boolean {
+  return tokenCount === GOSSIP_ONLY_TOKENS.tokenCount
+}
+
 export function createIdentity(
   fields: Omit<Identity, 'tag' | 'hostTag'>,
   words = hostIdWords(fields.hostId),

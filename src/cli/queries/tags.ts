@@ -3,7 +3,7 @@
  * all nodes.
  */
 import { escapeDeep, escapeText } from '../../base/escape-text.js'
-import { TAG_METADATA_PREFIX } from '../../cluster/reports/status.js'
+import { TAG_KEY_PATTERN, TAG_METADATA_PREFIX } from '../../gossip/tags.js'
 import { callAgent, shortUrl } from '../client/api.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure, usageError } from '../failure.js'
@@ -12,9 +12,6 @@ import { formatTags } from '../layout/status.js'
 import { formatTable } from '../layout/table.js'
 import { resolveTargetUrl } from '../client/target.js'
 import type { QueryOptions } from '../query-command.js'
-
-/** A metadata key has at most 64 bytes, including the prefix that marks it as a tag. */
-const TAG_KEY_PATTERN = /^[\w.-]{1,60}$/
 
 /**
  * Sets tags on the contacted agent.

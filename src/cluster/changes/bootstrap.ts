@@ -5,7 +5,7 @@
  * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
-import type { HostId } from '../../gossip/identity.js'
+import { isGossipOnly, type HostId } from '../../gossip/identity.js'
 import {
   encodeBootstrapVote,
   MAX_REJECTED_BOOTSTRAPS,
@@ -287,7 +287,8 @@ export class RingBootstrap {
   }
 
   private listPresentNodes(): HostId[] {
-    return [...this.peers.present()].map(({ hostId }) => hostId)
+    const agents = [...this.peers.present()].filter((identity) => !isGossipOnly(identity))
+    return agents.map(({ hostId }) => hostId)
   }
 
   private isReadyToBootstrap(hostId: HostId): boolean {

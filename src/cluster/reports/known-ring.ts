@@ -4,6 +4,7 @@
  * metadata see the same ring. A node that is down keeps its tokens in it; a node that left or was
  * removed has none.
  */
+import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { TokenAssignment } from '../../ring/member.js'
@@ -32,7 +33,7 @@ function buildProvisionalRing(view: GossipView): KnownRing {
   const claims: TokenAssignment[] = []
   const missingTokens: HostId[] = []
   let tokens = 0
-  for (const member of view.members) {
+  for (const member of withoutGossipOnly(view).members) {
     if (member.gone !== null) continue
     const claim = decodePublishedTokens(member)
     const fits = claims.length < MAX_RING_MEMBERS && tokens + member.tokenCount <= MAX_RING_TOKENS

@@ -2,6 +2,7 @@
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { EPHEMERAL_METADATA_KEY } from '../ring-metadata.js'
@@ -96,9 +97,10 @@ export function checkMissingRing(view: GossipView, ring: RingView): Finding[] {
 
 /** The finding `ring.none`, for an agent that knows of no ring. */
 export function explainMissingRing(
-  view: Pick<GossipView, 'members' | 'seeds'>,
+  gossipView: Pick<GossipView, 'members' | 'seeds'>,
   { bootstrap }: Pick<RingView, 'bootstrap'>,
 ): Finding {
+  const view = withoutGossipOnly(gossipView)
   // An unresponsive seed may have a ring, and a second ring would never merge with it.
   const seed = view.seeds.find(({ state }) => state === 'trying')
   const silentSeed = seed && {

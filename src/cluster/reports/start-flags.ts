@@ -5,6 +5,7 @@
 import { formatSteps, type AdvisedStep } from '../../base/advice.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
+import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
 import { getStoreKinds } from '../changes/streaming-metadata.js'
@@ -46,7 +47,9 @@ export function addClusterFlags(
   view: GossipView,
 ): readonly AdvisedStep[] {
   if (!steps.some(isStartAgentStep)) return steps
-  const live = view.members.filter(({ liveness, gone }) => liveness === 'up' && gone === null)
+  const live = withoutGossipOnly(view).members.filter(
+    ({ liveness, gone }) => liveness === 'up' && gone === null,
+  )
   const self = live.find((member) => member.self)
   const known = [...(self ? [self] : []), ...live.filter((member) => !member.self)]
   const hasKeys = self !== undefined && findEncryptionState(self.facts).keys.length > 0

@@ -3,8 +3,9 @@
  * provides the members with their states and tokens.
  */
 import { at } from '../../base/assert.js'
-import { readUtf8 } from '../../base/utf8.js'
+import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
+import { decodeTags } from '../../gossip/tags.js'
 import type { GossipView, Liveness, MemberView } from '../../gossip/view.js'
 import { getOwnership } from '../../ring/ownership.js'
 import { getPlacement } from '../../ring/placement.js'
@@ -88,10 +89,11 @@ export interface ClusterStatus {
  *   ranges.
  */
 export function createClusterStatus(
-  view: GossipView,
+  gossipView: GossipView,
   keyspace?: Keyspace,
   ring?: RingView,
 ): ClusterStatus {
+  const view = withoutGossipOnly(gossipView)
   const current = ring?.current ?? undefined
   const waitingFor = view.members.flatMap((member) => listGossipWaits(view, member))
   if (ring !== undefined && current !== undefined)
@@ -125,7 +127,7 @@ function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
   return differs ? [{ name, hostId, for: 'the same view of the members' }] : []
 }
 
-/** Returns the status of every member, including its ownership fraction. */
+/** Returns the status of every agent, including its ownership fraction. */
 export function listNodeStatuses(
   view: GossipView,
   { ring, held: current }: KnownRing,
@@ -141,7 +143,7 @@ export function listNodeStatuses(
   const gossiped = new Set(view.members.map(({ hostId }) => hostId))
   const others = current?.record.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
   const all = [
-    ...view.members,
+    ...withoutGossipOnly(view).members,
     ...others.map((member) => ({ ...member, ...UNSEEN_MEMBER_DEFAULTS })),
   ]
   all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
@@ -168,7 +170,7 @@ function createNodeStatus(
     load: member.gone === null ? getMemberLoad(member) : null,
     tokens: record === undefined ? member.tokenCount : (placed?.tokens.length ?? 0),
     owns: owns.get(member.hostId) ?? (record === undefined ? null : 0),
-    tags: decodeTags(member),
+    tags: decodeTags(member.facts),
     build: findBuild(member),
     ...summarizeServices(member),
   }
@@ -212,18 +214,3 @@ type StatusMember = Pick<
   MemberView,
   keyof typeof UNSEEN_MEMBER_DEFAULTS | (keyof Identity & keyof RecordMember)
 >
-
-/**
- * The prefix of the metadata keys that hold tags: an operator's labels for a node, such as its
- * role.
- */
-export const TAG_METADATA_PREFIX = 'tag.'
-
-/** Returns the tags of a node, sorted by name. A value that is not valid UTF-8 becomes ''. */
-function decodeTags({ facts }: Pick<MemberView, 'facts'>): Readonly<Record<string, string>> {
-  const tags = facts.filter(({ key }) => key.startsWith(TAG_METADATA_PREFIX))
-  const entries = tags.map(({ key, value }): [string, string] => {
-    return [key.slice(TAG_METADATA_PREFIX.length), readUtf8(value) ?? '']
-  })
-  return Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)))
-}

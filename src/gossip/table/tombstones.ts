@@ -4,7 +4,7 @@
  * hash serves as the acknowledgement, so no extra packets are needed. Bans are never dropped.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
-import type { InstanceId } from '../identity.js'
+import { isGossipOnly, type InstanceId } from '../identity.js'
 import type { MemberStore } from './member-store.js'
 import { SELF, type MemberTable, type MemberIndex } from './members.js'
 import type { MissingMembers } from './missing-members.js'
@@ -66,6 +66,26 @@ export class TombstoneCollector {
   }
 
   /**
+   * Returns the gossip-only members that have been down for the minimum age, if a scan is due. The
+   * caller marks them as left. Their host IDs never return, so they would otherwise fill the table
+   * and block the collection of every tombstone.
+   */
+  listAbandoned(now: Millis): MemberIndex[] {
+    const abandoned: MemberIndex[] = []
+    if (now < this.nextAt) return abandoned
+    for (let index: MemberIndex = SELF + 1; index < this.members.end; index++)
+      if (this.isFailedGossipOnly(index) && now >= this.members.since(index) + this.minAge)
+        abandoned.push(index)
+    return abandoned
+  }
+
+  private isFailedGossipOnly(index: MemberIndex): boolean {
+    const { members } = this
+    if (!members.has(index) || members.state(index) !== 'down') return false
+    return isGossipOnly(members.identity(index))
+  }
+
+  /**
    * Retires the tombstones that have reached the minimum age, and returns those that may be dropped
    * now.
    */
@@ -74,6 +94,8 @@ export class TombstoneCollector {
     this.nextAt = now + this.scanInterval
     const dropped: MemberIndex[] = []
     for (let index: MemberIndex = SELF + 1; index < this.members.end; index++) {
+      // All nodes abandon a member at the same moment, so that their tables stay equal.
+      if (this.isFailedGossipOnly(index)) this.scheduleRetirement(this.members.since(index), now)
       if (!this.members.has(index) || this.members.state(index) !== 'left')
         this.revisions.delete(index)
       else if (this.checkTombstone(index, now)) dropped.push(index)

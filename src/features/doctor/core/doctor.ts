@@ -1,6 +1,7 @@
 /** Finds everything that blocks or endangers the ring. The text of findings is in `findings/`. */
 import { createAdvice, manualStep, type Advice, type AdvisedStep } from '../../../base/advice.js'
 import { groupBy } from '../../../base/group-by.js'
+import { withoutGossipOnly } from '../../../gossip/gossip-only.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
 import { previewChange } from '../../../cluster/changes/preview.js'
 import { formatChangeLabel } from '../../../cluster/change-request.js'
@@ -47,7 +48,8 @@ const HOUR_MS = 3_600_000
  *
  * @param now epoch milliseconds
  */
-export function diagnose(view: GossipView, ring: RingView, now: number): Finding<string>[] {
+export function diagnose(gossipView: GossipView, ring: RingView, now: number): Finding<string>[] {
+  const view = withoutGossipOnly(gossipView)
   const record = ring.current?.record
   const outage = record && assessOutage(record, view, ring)
   const selfReported = view.members.flatMap((member) =>
@@ -67,8 +69,9 @@ export function diagnose(view: GossipView, ring: RingView, now: number): Finding
     ...(record && outage
       ? checkRing(view, ring, { record, away: outage }, now)
       : checkWithoutRing(view, ring)),
-    ...checkClocks(view),
-    ...checkEncryption(view, record && outage && { record, away: outage }),
+    // Clocks and keys also concern gossip-only members.
+    ...checkClocks(gossipView),
+    ...checkEncryption(gossipView, record && outage && { record, away: outage }),
     ...selfReported.filter(({ code }) => code !== 'locks.resting'),
     // All lock voters report the same grace period.
     ...selfReported.filter(({ code }) => code === 'locks.resting').slice(0, 1),

@@ -5,6 +5,7 @@
 import type { AdvisedStep } from '../../../base/advice.js'
 import { formatList } from '../../../base/format-list.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../../base/message.js'
+import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
 import type { RecordMember } from '../../../cluster/record/record.js'
@@ -62,7 +63,10 @@ export function checkEncryptionRollout(
   const inRing = new Set(ring.map(({ hostId }) => hostId))
   const seenHosts = new Set(members.map(({ hostId }) => hostId))
   const all = [
-    ...members.filter(({ gone, hostId }) => gone === null || inRing.has(hostId)).map(describeNode),
+    ...members
+      .filter((member) => !isFailedGossipOnly(member))
+      .filter(({ gone, hostId }) => gone === null || inRing.has(hostId))
+      .map(describeNode),
     ...ring
       .filter(({ hostId }) => !seenHosts.has(hostId))
       .map(({ hostId, name }) => describeNode({ hostId, name, liveness: 'down', facts: [] })),

@@ -9,6 +9,7 @@
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import type { Millis } from '../../../base/machine.js'
+import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
 import { findEncryptionState } from '../../../cluster/reports/encryption-metadata.js'
@@ -107,7 +108,9 @@ export function computeRotationStep(
   { members, self }: Pick<GossipView, 'members' | 'self'>,
   ring: readonly HostId[] | undefined,
 ): KeyRotationStep {
-  const peers = members.filter(({ gone, hostId }) => gone === null && hostId !== self)
+  const peers = members.filter(
+    (member) => member.gone === null && member.hostId !== self && !isFailedGossipOnly(member),
+  )
   // Ignore an offer with the primary key's ID. IDs are unique in a keyring, and the primary may be
   // the only key that peers share.
   const offered = peers
