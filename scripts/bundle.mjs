@@ -11,6 +11,7 @@ const AGENT_ENTRY = 'src/cli/agent-main.ts'
 const AGENT_FILE = 'murmur-agent'
 const COMMANDS_ENTRY = 'src/cli/run.ts'
 const COMMANDS_FILE = 'murmur-commands'
+const GOSSIP_ENTRY = 'src/entry/gossip.ts'
 const SHEBANG = '#!/usr/bin/env node'
 
 /**
@@ -107,6 +108,24 @@ export function commandsOptions(threads) {
   return {
     ...bundleOptions(COMMANDS_ENTRY),
     entryPoints: { [COMMANDS_FILE]: COMMANDS_ENTRY, ...threads },
+  }
+}
+
+/**
+ * Bundles the entry point `/gossip`, which is for processes that need little else. Loading its
+ * modules one by one takes several times the CPU time, and more memory. Encryption stays a separate
+ * chunk.
+ *
+ * @returns {import('esbuild').BuildOptions & { write: false }}
+ */
+export function gossipEntryOptions() {
+  return {
+    ...bundleOptions(GOSSIP_ENTRY),
+    entryPoints: { gossip: GOSSIP_ENTRY },
+    outdir: 'dist/entry',
+    sourcemap: false,
+    banner: {},
+    plugins: [],
   }
 }
 

@@ -7,6 +7,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { gossipEntryOptions } from './bundle.mjs'
 import { readCommit } from './commit.mjs'
 import { dist, listFiles, writeAtomically } from './files.mjs'
 import { runTool } from './run.mjs'
@@ -14,6 +15,7 @@ import { runTool } from './run.mjs'
 /** @returns {Promise<boolean>} whether the build succeeded */
 export async function buildLibrary() {
   if (!(await emitModules())) return false
+  await bundleGossipEntry()
   await documentSettings()
   embedCommit()
   return true
@@ -46,6 +48,14 @@ function relocateImports(code) {
   return code
     .replace(/((?:from |import\()['"](?:\.\.\/)+)src\//g, '$1')
     .replace(/((?:from |import\()['"](?:\.\.\/)+)\.\.\/simulations\//g, '$1simulations/')
+}
+
+/** Replaces the emitted module of `/gossip` with a bundle. */
+async function bundleGossipEntry() {
+  const esbuild = await import('esbuild')
+  const { outputFiles } = await esbuild.build(gossipEntryOptions())
+  rmSync(join(dist, 'entry/chunks'), { recursive: true, force: true })
+  for (const { path, text } of outputFiles) writeAtomically(path, text)
 }
 
 /** Defines MURMUR_COMMIT in the library, as esbuild does in the CLI bundle. */

@@ -4,7 +4,7 @@ import { build } from 'esbuild'
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { agentOptions, bundleOptions } from '../scripts/bundle.mjs'
+import { agentOptions, bundleOptions, gossipEntryOptions } from '../scripts/bundle.mjs'
 import { readCommit } from '../scripts/commit.mjs'
 import { manifest } from '../scripts/node-version.mjs'
 import { TEST_TIMEOUT_MS } from './until.js'
@@ -93,4 +93,13 @@ describe('the bundle', () => {
     expect(existsSync('dist/index.js')).toBe(true)
     expect(existsSync('dist/index.d.ts')).toBe(true)
   })
+})
+
+test('the bundle of /gossip imports no package, file system or HTTP module', async () => {
+  const { metafile } = await build({ ...gossipEntryOptions(), metafile: true })
+  const imports = Object.values(metafile.outputs).flatMap((output) => output.imports)
+  const builtins = imports.filter(({ external }) => external).map(({ path }) => path)
+  expect(builtins).toContain('node:dgram')
+  expect(builtins.filter((name) => /^node:(fs|http)/.test(name))).toEqual([])
+  expect(Object.keys(metafile.inputs).filter((path) => !path.startsWith('src/'))).toEqual([])
 })

@@ -128,13 +128,14 @@ const IMPORTS =
   'export type Used = [typeof configurationOf, LockError, Agent, AgentEvent, Announcement]\n'
 
 /** Documentation pages whose first TypeScript example must compile. */
-const PAGES = ['README.md', 'docs/clients.md', 'docs/library.md']
+const PAGES = ['README.md', 'docs/clients.md', 'docs/library.md', 'docs/membership.md']
 
 function readFirstExample(page: string): string {
   const text = /```ts\n(.*?)```/s.exec(readFileSync(page, 'utf8'))?.[1] ?? ''
   return text
     .replaceAll("'murmuration-cluster'", "'../dist/index.js'")
     .replaceAll("'murmuration-cluster/client'", "'../dist/client/index.js'")
+    .replaceAll("'murmuration-cluster/gossip'", "'../dist/entry/gossip.js'")
 }
 
 const virtualPath = (name: string): string =>

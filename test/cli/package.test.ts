@@ -24,7 +24,8 @@ const PackageLock = v.object({
 const Manifest = v.object({ dependencies: v.record(v.string(), v.string()) })
 
 /** What `tsc` writes to dist/. */
-const LIBRARY_FILES = /^(\.library|index\..*|agent|base|client|cluster|entry|gossip|ring)$/
+const LIBRARY_FILES =
+  /^(\.library|index\..*|agent|base|client|cluster|entry|gossip|membership|ring)$/
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 const folder = mkdtempSync(join(tmpdir(), 'murmur-package-'))

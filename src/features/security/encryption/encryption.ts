@@ -31,6 +31,7 @@ import type { Log } from '../../../agent/events/log.js'
 import { isLivePeer } from '../../../agent/health/readiness.js'
 import { KeyringCipher } from './keyring-cipher.js'
 import { KeyRotation } from './key-rotation.js'
+import { renewSessionOnResume } from './session-renewal.js'
 import { KeyringWatch, openKeyring, writeKeyring } from '../../../agent/disk/keyring-file.js'
 import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
 import {
@@ -91,20 +92,6 @@ const MAX_REPORTED_PEERS = 3
  */
 const NEXT_KEY_METADATA_KEY = 'encryption.next'
 
-/**
- * The ciphers of all agents in this process. They share one signal listener, because Node warns
- * about more than ten.
- */
-const activeCiphers = new Set<KeyringCipher>()
-
-/**
- * A process that is restored from a memory snapshot receives SIGCONT. New sessions then prevent
- * nonce reuse.
- */
-function renewAllSessions(): void {
-  for (const shield of activeCiphers) shield.renewSession()
-}
-
 export class Encryption {
   readonly shield: KeyringCipher
   private readonly settings: EncryptionSettings
@@ -113,6 +100,7 @@ export class Encryption {
     this.reportRejections(rejections),
   )
   private readonly watch: KeyringWatch
+  private readonly stopSessionRenewal: () => void
   private keyring: Keyring
   /**
    * A keyring from the file that is not applied yet, because it would cut this agent off from its
@@ -144,8 +132,7 @@ export class Encryption {
       onRead: (read) => this.handleKeyringRead(read),
       onError: (error) => this.handleKeyringError(error),
     })
-    if (activeCiphers.size === 0) process.on('SIGCONT', renewAllSessions)
-    activeCiphers.add(this.shield)
+    this.stopSessionRenewal = renewSessionOnResume(this.shield)
   }
 
   /** @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable or keyring.damaged */
@@ -220,8 +207,7 @@ export class Encryption {
 
   close(): void {
     this.closed = true
-    activeCiphers.delete(this.shield)
-    if (activeCiphers.size === 0) process.off('SIGCONT', renewAllSessions)
+    this.stopSessionRenewal()
     this.watch.close()
     this.exchange?.close()
     this.rejections.close()

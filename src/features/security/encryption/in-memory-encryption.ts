@@ -1,0 +1,85 @@
+/**
+ * Encryption for a gossip-only member, whose keyring exists only in memory. The member gossips its
+ * key labels and follows the agents' online key rotation, so it neither blocks a rotation nor is cut
+ * off by one.
+ */
+import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
+import {
+  ENCRYPTION_METADATA_KEY,
+  formatEncryptionState,
+} from '../../../cluster/reports/encryption-metadata.js'
+import type {
+  MemberEncryption,
+  MemberEncryptionHost,
+} from '../../../membership/running-membership.js'
+import { KeyRotation } from './key-rotation.js'
+import { KeyringCipher } from './keyring-cipher.js'
+import { renewSessionOnResume } from './session-renewal.js'
+import {
+  REJECTION_DESCRIPTIONS,
+  TrafficRejections,
+  type PeerRejections,
+} from './traffic-rejections.js'
+
+export class InMemoryEncryption implements MemberEncryption {
+  readonly cipher: KeyringCipher
+  private readonly mode: Mode
+  private readonly rejections = new TrafficRejections((report) => this.warnOfRejections(report))
+  private readonly stopSessionRenewal: () => void
+  private keyring: Keyring
+  private host: MemberEncryptionHost | undefined
+  private rotation: KeyRotation | undefined
+
+  constructor(cluster: string, keyring: Keyring) {
+    this.keyring = keyring
+    this.mode = keyring.mode ?? 'require'
+    this.cipher = new KeyringCipher(cluster, keyring, this.mode, this.rejections)
+    this.stopSessionRenewal = renewSessionOnResume(this.cipher)
+  }
+
+  start(host: MemberEncryptionHost): void {
+    this.host = host
+    this.publishKeyLabels()
+    this.rotation = new KeyRotation({
+      keyring: () => this.keyring,
+      view: host.view,
+      publish: host.publish,
+      // Without the ring's member list, this member takes a step only after an agent has.
+      ring: () => undefined,
+      write: (keys) => {
+        this.setKeys(keys)
+        return Promise.resolve()
+      },
+    })
+  }
+
+  handleMemberChange(): void {
+    this.rotation?.scheduleStep()
+  }
+
+  close(): void {
+    this.stopSessionRenewal()
+    this.rotation?.close()
+    this.rejections.close()
+  }
+
+  private setKeys(keys: Keyring['keys']): void {
+    this.keyring = { ...this.keyring, keys }
+    this.cipher.setKeyring(this.keyring, this.mode)
+    this.publishKeyLabels()
+  }
+
+  private publishKeyLabels(): void {
+    const state = { mode: this.mode, keys: this.keyring.keys.map(formatKeyLabel) }
+    this.host?.publish(ENCRYPTION_METADATA_KEY, Buffer.from(formatEncryptionState(state)))
+  }
+
+  private warnOfRejections(report: readonly PeerRejections[]): void {
+    for (const { from, why } of report) {
+      // Harmless: a member that took over a dead member's address probes that address.
+      if (why === 'reflected') continue
+      const message = `Rejected traffic from ${from}: ${REJECTION_DESCRIPTIONS[why]}.`
+      this.host?.warn({ code: 'traffic.rejected', message })
+    }
+  }
+}

@@ -1,0 +1,25 @@
+/**
+ * Starts new encryption sessions when the process receives SIGCONT. A process that is restored from
+ * a memory snapshot receives that signal, and would otherwise reuse nonces.
+ */
+import type { KeyringCipher } from './keyring-cipher.js'
+
+/**
+ * The ciphers in this process. They share one signal listener, because Node warns about more than
+ * ten.
+ */
+const activeCiphers = new Set<KeyringCipher>()
+
+/** @returns a function that ends the renewal */
+export function renewSessionOnResume(cipher: KeyringCipher): () => void {
+  if (activeCiphers.size === 0) process.on('SIGCONT', renewAllSessions)
+  activeCiphers.add(cipher)
+  return () => {
+    activeCiphers.delete(cipher)
+    if (activeCiphers.size === 0) process.off('SIGCONT', renewAllSessions)
+  }
+}
+
+function renewAllSessions(): void {
+  for (const cipher of activeCiphers) cipher.renewSession()
+}

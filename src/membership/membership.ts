@@ -1,0 +1,57 @@
+/** The public interface of a gossip-only member. `running-membership.ts` implements it. */
+import type { EventEmitter } from 'node:events'
+import type { MembershipError } from './error.js'
+import type { ClusterMember } from './member-list.js'
+import type { MemberMetadata } from './metadata.js'
+import type { MembershipWarning } from './warnings.js'
+
+/**
+ * The events of a `Membership`, with their arguments. Member events are about other members only.
+ * When one is emitted, `members()` already reflects it.
+ */
+export interface MembershipEvents {
+  /** A member is new, or has recovered from a failure. Its metadata may follow in an update. */
+  join: [member: ClusterMember]
+  /** A member's metadata changed, or an agent restarted with another name or address. */
+  update: [member: ClusterMember, previous: ClusterMember]
+  /** A member left on purpose, or an operator removed it. */
+  leave: [member: ClusterMember]
+  /** A member crashed or became unreachable, or an agent was drained. */
+  failure: [member: ClusterMember]
+  warning: [warning: MembershipWarning]
+  /** The cluster has rejected this member permanently, and the member has stopped. */
+  error: [error: MembershipError]
+}
+
+/** This process's membership in a cluster. Disposing of it calls `leave`. */
+export interface Membership extends EventEmitter<MembershipEvents>, AsyncDisposable {
+  /** The local member. */
+  readonly self: ClusterMember
+  /**
+   * Resolves once another member is known, or at once if there is no seed other than this member.
+   * Rejects if the member stops first. Seeds are retried without a time limit.
+   */
+  readonly joined: Promise<void>
+  /**
+   * Returns the live members, starting with the local one. A suspected member counts as live until
+   * it is declared failed. Empty after this member has stopped.
+   */
+  members(): ClusterMember[]
+  /**
+   * Replaces the local member's metadata. Each key is gossiped separately, so others may see a
+   * change of several keys as several updates.
+   *
+   * @throws {MembershipError} if the metadata is invalid or too large, which changes nothing
+   */
+  setMetadata(metadata: MemberMetadata): void
+  /**
+   * Contacts further seeds. The latest 64 are kept.
+   *
+   * @throws {MembershipError} if an address is invalid
+   */
+  addSeeds(seeds: readonly string[]): void
+  /** Announces that this member leaves, then stops it. Takes `gossip.leaveTimeout` (0.4 s). */
+  leave(): Promise<void>
+  /** Closes the sockets without an announcement, so the other members see a failure. */
+  stop(): void
+}

@@ -1,0 +1,132 @@
+/** The options of `createMembership`, and their validation. */
+import { validateAddress, validateName, validateSeed } from '../agent/configuration/validators.js'
+import type { Keyring } from '../agent/keys/keyring.js'
+import { findClosestName } from '../base/closest-name.js'
+import { describeValue } from '../base/describe-value.js'
+import { isPlainObject } from './plain-object.js'
+import { resolveSettings } from '../base/settings.js'
+import type { SettingDeclarations, SettingOverrides, SettingValues } from '../base/settings.js'
+import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../gossip/identity.js'
+import { createGossipSettings, gossipSettings } from '../gossip/settings.js'
+import type { GossipSettings, Profile } from '../gossip/settings.js'
+import { MembershipError } from './error.js'
+import type { MemberMetadata } from './metadata.js'
+
+/** The options of `createMembership`. */
+export interface MembershipOptions {
+  /** HOST:PORT to listen on, for both UDP and TCP. Port 0 picks a free port. */
+  readonly bind: string
+  /**
+   * HOST:PORT of members or agents to contact, retried until they respond. A DNS name expands to
+   * all its addresses, and `srv:_NAME._udp.DOMAIN` looks up SRV records.
+   */
+  readonly seeds?: readonly string[] | undefined
+  /**
+   * Encrypts and authenticates all traffic. Either 32 random bytes, the same as 64 hexadecimal
+   * digits, or the contents of an agent's keyring file.
+   */
+  readonly key?: Uint8Array | string | undefined
+  /** An agent's join token, which supplies the cluster name, the key and some seeds. */
+  readonly join?: string | undefined
+  /** A display name. Defaults to the advertised address. */
+  readonly name?: string | undefined
+  /** The initial metadata. See `Membership.setMetadata`. */
+  readonly metadata?: MemberMetadata | undefined
+  /** HOST:PORT at which others reach this member, if that differs from `bind`, as behind NAT. */
+  readonly advertise?: string | undefined
+  /** Members with different cluster names never merge. Defaults to `murmuration`. */
+  readonly cluster?: string | undefined
+  /** This member's datacenter. Defaults to `dc1`. */
+  readonly dc?: string | undefined
+  /** This member's rack. Defaults to `rack1`. */
+  readonly rack?: string | undefined
+  /** The preset for failure detection. Defaults to `lan`. */
+  readonly profile?: Profile | undefined
+  /** Overrides single settings of the profile, such as `probePeriod`. */
+  readonly gossip?: SettingOverrides<typeof gossipSettings> | undefined
+}
+
+/** The options that have the same meaning and validation as the agent's settings. */
+const nodeOptions = {
+  bind: declareText('HOST:PORT', '', validateAddress),
+  advertise: declareText('HOST:PORT', '', validateAddress),
+  seeds: { kind: 'list', shape: 'HOST:PORT', default: [], problem: validateSeed, why: '' },
+  name: declareText('NAME', '', validateName),
+  cluster: declareText('NAME', DEFAULT_CLUSTER_NAME, validateName),
+  dc: declareText('NAME', DEFAULT_LOCATION.dc, validateName),
+  rack: declareText('NAME', DEFAULT_LOCATION.rack, validateName),
+  profile: { kind: 'choice', choices: ['lan', 'calm', 'wan'], default: 'lan', why: '' },
+} as const satisfies SettingDeclarations
+
+const OPTION_NAMES = [...Object.keys(nodeOptions), 'key', 'join', 'metadata', 'gossip']
+
+/** Valid options with their defaults. `advertise` and `name` are '' if they were not given. */
+export interface ResolvedOptions extends SettingValues<typeof nodeOptions> {
+  readonly settings: GossipSettings
+  readonly keyring: Keyring | undefined
+}
+
+/**
+ * Validates every option except `metadata`, and applies the defaults.
+ *
+ * @throws {MembershipError} options.invalid
+ */
+export async function resolveOptions(options: MembershipOptions): Promise<ResolvedOptions> {
+  if (!isPlainObject(options))
+    throw createOptionsError(`expected an object, not ${describeValue(options)}`)
+  const known = Object.entries(options).filter(([name]) => Object.hasOwn(nodeOptions, name))
+  const { values, problems } = resolveSettings(nodeOptions, Object.fromEntries(known))
+  const messages = [
+    ...Object.keys(options).flatMap(checkOptionName),
+    ...checkBindIsGiven(options),
+    ...problems.map(({ says }) => says),
+    ...checkGossipOverrides(options.gossip),
+  ]
+  if (messages.length > 0) throw createOptionsError(messages.join('; '))
+
+  const settings = createGossipSettings(values.profile, options.gossip)
+  if (options.key === undefined && options.join === undefined)
+    return { ...values, settings, keyring: undefined }
+
+  // Imported on demand, so that a member without a key never loads the cryptographic code.
+  const { resolveCredentials } = await import('./credentials.js')
+  const credentials = resolveCredentials(options)
+  if (typeof credentials === 'string') throw createOptionsError(credentials)
+  const { keyring, cluster = values.cluster, seeds = [] } = credentials
+  return { ...values, settings, keyring, cluster, seeds: [...values.seeds, ...seeds] }
+}
+
+/** @throws {MembershipError} options.invalid */
+export function resolveSeeds(seeds: readonly string[]): readonly string[] {
+  const { values, problems } = resolveSettings({ seeds: nodeOptions.seeds }, { seeds })
+  if (problems.length > 0) throw createOptionsError(problems.map(({ says }) => says).join('; '))
+  return values.seeds
+}
+
+function checkOptionName(name: string): string[] {
+  if (OPTION_NAMES.includes(name)) return []
+  const suggestion = findClosestName(name, OPTION_NAMES)
+  return [`${name}: unknown option${suggestion ? `, did you mean ${suggestion}?` : ''}`]
+}
+
+function checkBindIsGiven({ bind }: { readonly bind?: unknown }): string[] {
+  return bind === undefined ? ['bind: is required, such as 0.0.0.0:7946'] : []
+}
+
+function checkGossipOverrides(overrides: unknown = {}): string[] {
+  if (!isPlainObject(overrides))
+    return [`gossip: expected an object, not ${describeValue(overrides)}`]
+  return resolveSettings(gossipSettings, overrides).problems.map(({ says }) => `gossip.${says}`)
+}
+
+function createOptionsError(problem: string): MembershipError {
+  return new MembershipError('options.invalid', `Invalid membership options: ${problem}`)
+}
+
+function declareText(
+  shape: string,
+  defaultValue: string,
+  problem: (value: string) => string | undefined,
+) {
+  return { kind: 'text', shape, default: defaultValue, problem, why: '' } as const
+}

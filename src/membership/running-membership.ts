@@ -1,0 +1,216 @@
+/**
+ * Runs the gossip state machine on the agent's driver and sockets, without a ring, a disk or an API.
+ * The member has no tokens, which tells agents that it will never join their ring.
+ */
+import { randomUUID } from 'node:crypto'
+import { EventEmitter } from 'node:events'
+import { Driver } from '../agent/driver.js'
+import { watchWallClock } from '../agent/health/wall-clock-watch.js'
+import { SeedLookup, systemResolver } from '../agent/net/seeds.js'
+import type { AgentTransport } from '../agent/net/transport.js'
+import { readBothClocks } from '../agent/system/clock.js'
+import { deferred, within } from '../agent/system/deferred.js'
+import { createSystemRandom } from '../agent/system/entropy.js'
+import { assertDefined } from '../base/assert.js'
+import type { Address, Millis } from '../base/machine.js'
+import type { GossipCommand } from '../gossip/command.js'
+import type { GossipEvent } from '../gossip/event.js'
+import { Gossip } from '../gossip/gossip.js'
+import { GOSSIP_ONLY_TOKENS, type HostId } from '../gossip/identity.js'
+import type { GossipSettings } from '../gossip/settings.js'
+import type { GossipView } from '../gossip/view.js'
+import { MembershipError } from './error.js'
+import { MemberList, type ClusterMember } from './member-list.js'
+import type { Membership, MembershipEvents } from './membership.js'
+import { planMetadataUpdates, type MemberMetadata } from './metadata.js'
+import { resolveSeeds, type ResolvedOptions } from './options.js'
+import { toWarning, type MembershipWarning } from './warnings.js'
+
+/** How much longer than `leaveTimeout` a leave may take before the member stops anyway. */
+const LEAVE_GRACE_MS: Millis = 1000
+
+/** What encryption needs from the running member. */
+export interface MemberEncryptionHost {
+  readonly publish: (key: string, value: Uint8Array | null) => void
+  readonly view: () => GossipView
+  readonly warn: (warning: MembershipWarning) => void
+}
+
+/** Encrypts the traffic of a member's transport. */
+export interface MemberEncryption {
+  start(host: MemberEncryptionHost): void
+  /** Called when any member's state or metadata has changed. */
+  handleMemberChange(): void
+  close(): void
+}
+
+interface RunningMembershipDeps {
+  readonly options: ResolvedOptions
+  /** The advertised address. */
+  readonly address: Address
+  readonly transport: AgentTransport
+  readonly encryption: MemberEncryption | undefined
+}
+
+export class RunningMembership extends EventEmitter<MembershipEvents> implements Membership {
+  private readonly hostId: HostId = randomUUID()
+  private readonly settings: GossipSettings
+  private readonly transport: AgentTransport
+  private readonly encryption: MemberEncryption | undefined
+  private readonly gossip: Gossip
+  private readonly driver: Driver<GossipCommand, GossipEvent>
+  private readonly seeds: SeedLookup
+  private readonly memberList: MemberList
+  private readonly stopClockWatch: () => void
+  private readonly hasJoined = deferred<undefined>()
+  /** Resolved when the leave has been announced, or the member has stopped. */
+  private readonly hasLeft = deferred<undefined>()
+  private phase: 'running' | 'leaving' | 'stopped' = 'running'
+  readonly joined: Promise<void> = this.hasJoined.promise
+
+  constructor(deps: RunningMembershipDeps) {
+    super()
+    const { options, address, transport, encryption } = deps
+    const { settings, cluster, dc, rack } = options
+    this.settings = settings
+    this.transport = transport
+    this.encryption = encryption
+
+    const name = options.name === '' ? address : options.name
+    const identity = { cluster, hostId: this.hostId, name, address, dc, rack }
+    const { wall, now } = readBothClocks()
+    const environment = { settings, restored: null, wall, random: createSystemRandom() }
+    this.gossip = new Gossip({ ...identity, ...GOSSIP_ONLY_TOKENS, ...environment }, now)
+    this.driver = new Driver(this.gossip, {
+      send: (to, bytes) => transport.datagrams.send(to, bytes),
+      stream: (to, bytes, hold) => transport.streams.send(to, bytes, hold),
+      // Nothing needs to be stored, because this host ID is never used again.
+      persist: (ticket) => queueMicrotask(() => this.driver.stored(ticket, true)),
+      event: (event) => this.handleEvent(event),
+    })
+    this.memberList = new MemberList(this.gossip)
+    this.memberList.refresh(this.hostId)
+    this.seeds = this.createSeedLookup(deps)
+    this.stopClockWatch = watchWallClock((time) => {
+      this.driver.command({ kind: 'clock', wall: time })
+    })
+  }
+
+  /** Starts gossiping. No event is emitted before the caller has had a chance to add listeners. */
+  start(hasSeeds: boolean): void {
+    this.encryption?.start({
+      publish: (key, value) => this.driver.command({ kind: 'publish', key, value }),
+      view: () => this.gossip.view(readBothClocks().now),
+      warn: (warning) => this.warn(warning),
+    })
+    this.transport.setReceiver(this.driver)
+    this.driver.command({ kind: 'seeds', addresses: [], unresolved: hasSeeds })
+    this.driver.command({ kind: 'start' })
+    if (hasSeeds) void this.seeds.start()
+    else this.hasJoined.resolve(undefined)
+  }
+
+  get self(): ClusterMember {
+    return assertDefined(this.memberList.get(this.hostId), 'the local member')
+  }
+
+  members(): ClusterMember[] {
+    return this.phase === 'stopped' ? [] : this.memberList.toArray()
+  }
+
+  setMetadata(metadata: MemberMetadata): void {
+    this.throwIfNotRunning()
+    const current = this.gossip.getMetadata(this.hostId)
+    for (const update of planMetadataUpdates(current, metadata, this.settings.factQuota))
+      this.driver.command({ kind: 'publish', ...update })
+    this.memberList.refresh(this.hostId)
+  }
+
+  addSeeds(seeds: readonly string[]): void {
+    this.throwIfNotRunning()
+    void this.seeds.add(resolveSeeds(seeds))
+  }
+
+  async leave(): Promise<void> {
+    if (this.phase === 'running') {
+      this.phase = 'leaving'
+      this.seeds.stop()
+      this.driver.command({ kind: 'leave' })
+    }
+    await within(this.hasLeft.promise, this.settings.leaveWait + LEAVE_GRACE_MS)
+    this.stop()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.leave()
+  }
+
+  stop(): void {
+    if (this.phase === 'stopped') return
+    this.phase = 'stopped'
+    this.seeds.stop()
+    this.stopClockWatch()
+    this.driver.stop()
+    this.transport.close()
+    this.encryption?.close()
+    this.hasLeft.resolve(undefined)
+    this.hasJoined.reject(
+      new MembershipError('member.stopped', 'The member stopped before it had joined.'),
+    )
+  }
+
+  private throwIfNotRunning(): void {
+    if (this.phase !== 'running')
+      throw new MembershipError('member.stopped', 'This member has left or stopped.')
+  }
+
+  private handleEvent(event: GossipEvent): void {
+    if ('member' in event) this.refreshMember(event.member.hostId)
+    const warning = toWarning(event)
+    if (warning !== undefined) this.warn(warning)
+    if (event.kind === 'self.left') this.hasLeft.resolve(undefined)
+    if (event.kind === 'self.banned') this.fail(`it was ${event.as}`)
+    if (event.kind === 'identity.conflict') this.fail(`${event.address} uses the same host ID`)
+  }
+
+  private refreshMember(hostId: HostId): void {
+    this.encryption?.handleMemberChange()
+    if (hostId === this.hostId) return
+    const change = this.memberList.refresh(hostId)
+    if (change === undefined) return
+    this.hasJoined.resolve(undefined)
+    // Listeners run after the current step, so that one that throws cannot disturb the protocol.
+    process.nextTick(() => {
+      if (this.phase === 'stopped') return
+      if (change.kind === 'update') this.emit(change.kind, change.member, change.previous)
+      else this.emit(change.kind, change.member)
+    })
+  }
+
+  /** Emits a warning. The delay lets the application subscribe to those from startup. */
+  warn(warning: MembershipWarning): void {
+    setImmediate(() => this.emit('warning', warning))
+  }
+
+  private fail(reason: string): void {
+    const message = `The cluster has rejected this member: ${reason}. Create a new membership.`
+    this.stop()
+    process.nextTick(() => this.emit('error', new MembershipError('member.rejected', message)))
+  }
+
+  private createSeedLookup({ options, address, transport }: RunningMembershipDeps): SeedLookup {
+    return new SeedLookup({
+      seeds: options.seeds,
+      resolver: systemResolver,
+      isSelf: (seed, isNamed) => seed === address || transport.isOwnAddress(seed, isNamed),
+      canSendTo: (seed) => transport.datagrams.canSendTo(seed),
+      onAddresses: (others, { self, unresolved }) => {
+        const addresses = self ? [...others, address] : others
+        this.driver.command({ kind: 'seeds', addresses, unresolved })
+        if (others.length === 0 && !unresolved) this.hasJoined.resolve(undefined)
+      },
+      onProblem: (seed, problem) =>
+        this.warn({ code: 'seed.unresolvable', message: `Seed ${seed}: ${problem}. Retrying.` }),
+    })
+  }
+}

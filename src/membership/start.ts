@@ -1,0 +1,51 @@
+/** Validates the options, binds the sockets and starts a gossip-only member. */
+import type { Keyring } from '../agent/keys/keyring.js'
+import { resolveAdvertisedAddress, splitValidAddress } from '../agent/net/advertised-address.js'
+import { systemResolver } from '../agent/net/seeds.js'
+import { bindSockets } from '../agent/net/sockets.js'
+import type { TransportCipher } from '../agent/net/transport-cipher.js'
+import { AgentTransport } from '../agent/net/transport.js'
+import { NO_METADATA } from '../gossip/wire/metadata-set.js'
+import { renderWithOptions, toMembershipError } from './error.js'
+import type { Membership } from './membership.js'
+import { planMetadataUpdates } from './metadata.js'
+import { resolveOptions, type MembershipOptions } from './options.js'
+import { RunningMembership, type MemberEncryption } from './running-membership.js'
+
+/** Loads the encryption feature. Called only if the member has a key. */
+type OpenEncryption = (
+  cluster: string,
+  keyring: Keyring,
+) => Promise<MemberEncryption & { readonly cipher: TransportCipher }>
+
+/** @throws {MembershipError} if the member cannot start. Nothing is left open in that case. */
+export async function startMembership(
+  given: MembershipOptions,
+  openEncryption: OpenEncryption,
+): Promise<Membership> {
+  const options = await resolveOptions(given)
+  const { metadata = {} } = given
+  // Rejects invalid metadata before anything is opened.
+  planMetadataUpdates(NO_METADATA, metadata, options.settings.factQuota)
+
+  const encryption = options.keyring && (await openEncryption(options.cluster, options.keyring))
+  let transport: AgentTransport | undefined
+  try {
+    const sockets = await bindSockets(...splitValidAddress(options.bind))
+    transport = new AgentTransport(sockets)
+    if (encryption !== undefined) transport.setCipher(encryption.cipher)
+    const notices: string[] = []
+    const address = await resolveAdvertisedAddress(options, sockets, systemResolver, (text) =>
+      notices.push(renderWithOptions(text)),
+    )
+    const membership = new RunningMembership({ options, address, transport, encryption })
+    membership.setMetadata(metadata)
+    membership.start(options.seeds.length > 0)
+    for (const message of notices) membership.warn({ code: 'address.ambiguous', message })
+    return membership
+  } catch (error) {
+    transport?.close()
+    encryption?.close()
+    throw toMembershipError(error)
+  }
+}
