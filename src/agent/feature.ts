@@ -36,10 +36,10 @@ export interface Feature<State extends FeatureState = FeatureState> {
   /** Creates the feature's components. A feature has `listen` or `open`, but not both. */
   open?(host: Host): State | Promise<State>
   /**
-   * Creates route handlers, once the API gets a request that the kernel cannot handle. If no feature
-   * that is on has the route, features that are off are asked too, so that they can explain why.
+   * Creates route handlers, on the API's first request. If no feature that is on has a requested
+   * route, the features that are off are imported and asked too, so that they can explain why.
    */
-  routes?(sources: AgentSources, throughput: Throughput): readonly RouteSet[] | Promise<RouteSet[]>
+  routes?(sources: AgentSources, throughput: Throughput): readonly RouteSet[]
   /** Returns findings for the doctor. They are listed before those of earlier features. */
   findings?(sources: AgentSources, context: DiagnosisContext): readonly Finding<string>[]
   /** Returns what `murmur explain` shows about a member in addition to its gossip history. */

@@ -156,7 +156,7 @@ async function runStartupSteps(
         if (opened.restored !== null || !hasEngineIdFile(withStoredNames.dataDir))
           await rm(path, { recursive: true, force: true })
       })
-    // The directory is removed while it is still locked, so no other process can have written to it.
+    // Removed while it is still locked, so that no other process can have written to it.
     if (opened.wasCreated) removeOnFailure(withStoredNames.dataDir)
     // Register for local discovery only after locking the data directory. Otherwise other agents
     // could wait for one that never starts to bootstrap the ring.

@@ -12,29 +12,29 @@ export class RouteTable {
   private readonly handlers: Partial<Record<Route, AnyHandler>> = {}
   /** Bounded by the features. */
   private readonly sets: RouteSet[] = []
-  private enabledLoaded: Promise<void> | undefined
   private disabledLoaded: Promise<void> | undefined
 
   /** @param access undefined if authentication is disabled */
   constructor(sources: AgentSources, access: AccessControl | undefined) {
     this.sources = sources
     this.add(createKernelRoutes(sources, this.throughput, access))
+    this.addFeatures(sources.features.enabled)
   }
 
-  /** Returns the route's handler if it is loaded already. */
+  /** Returns the route's handler, unless it belongs to a feature that has not been imported. */
   find(route: Route): AnyHandler | undefined {
     return this.handlers[route]
   }
 
   /**
-   * Loads the handlers of the features that are on and, if none of them has the route, of those
-   * that are off. Returns undefined if this build lacks the route's feature.
+   * Like `find`, but first imports the features that are off. Returns undefined if this build lacks
+   * the route's feature.
    */
   async load(route: Route): Promise<AnyHandler | undefined> {
-    const { features } = this.sources
-    await (this.enabledLoaded ??= this.addFeatures(features.enabled))
-    if (this.find(route) === undefined)
-      await (this.disabledLoaded ??= features.loadDisabled().then((off) => this.addFeatures(off)))
+    this.disabledLoaded ??= this.sources.features
+      .loadDisabled()
+      .then((off) => this.addFeatures(off))
+    await this.disabledLoaded
     return this.find(route)
   }
 
@@ -43,9 +43,9 @@ export class RouteTable {
     for (const set of this.sets) set.close?.()
   }
 
-  private async addFeatures(features: readonly Feature[]): Promise<void> {
+  private addFeatures(features: readonly Feature[]): void {
     for (const feature of features)
-      for (const set of (await feature.routes?.(this.sources, this.throughput)) ?? []) this.add(set)
+      for (const set of feature.routes?.(this.sources, this.throughput) ?? []) this.add(set)
   }
 
   private add(set: RouteSet): void {

@@ -7,6 +7,8 @@ import { splitValidAddress } from '../../agent/net/advertised-address.js'
 import { msg, setting } from '../../base/message.js'
 import { feature as locksFeature } from '../locks/index.js'
 import { feature as servicesFeature } from '../services/index.js'
+import { readPrimaryTerms } from './agent/consul-store.js'
+import { serveDatabaseHistories, serveDatabaseHistory } from './agent/database-history.js'
 import type { ConsulListener, ConsulSources } from './agent/listener.js'
 
 interface ConsulState extends FeatureState {
@@ -39,14 +41,12 @@ export const feature: Feature<ConsulState> = {
   },
 
   // The history is stored by the lock voters, so an agent can serve it without the listener.
-  async routes(sources) {
-    const { readPrimaryTerms } = await import('./agent/consul-store.js')
-    const history = await import('./agent/database-history.js')
+  routes(sources) {
     const { locks } = sources.features.get(locksFeature)
     const withTerms = { ...sources, primaries: () => readPrimaryTerms(locks) }
     const handlers: Partial<Handlers> = {
-      'GET /v1/databases': () => history.serveDatabaseHistories(withTerms),
-      'GET /v1/databases/:name': ({ names }) => history.serveDatabaseHistory(names.name, withTerms),
+      'GET /v1/databases': () => serveDatabaseHistories(withTerms),
+      'GET /v1/databases/:name': ({ names }) => serveDatabaseHistory(names.name, withTerms),
     }
     return [{ handlers }]
   },

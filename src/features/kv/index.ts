@@ -4,6 +4,7 @@ import { STORE_KIND_METADATA_KEY } from '../../cluster/changes/streaming-metadat
 import { isLockEvent } from '../../cluster/locks/lock-event.js'
 import type { AgentDataPlane } from './agent/agent-data-plane.js'
 import type { RowStores } from './agent/kv-sources.js'
+import { createKvRoutes } from './agent/routes.js'
 
 interface KvState extends FeatureState {
   readonly stores: RowStores
@@ -30,8 +31,7 @@ export const feature: Feature<KvState> = {
     }
   },
 
-  async routes(sources, throughput) {
-    const { createKvRoutes } = await import('./agent/routes.js')
+  routes(sources, throughput) {
     return createKvRoutes({ ...sources, ...sources.features.find(feature)?.stores }, throughput)
   },
 }

@@ -8,6 +8,8 @@ import { hasFeature } from '../../cluster/record/features.js'
 import { createFinding } from '../../cluster/reports/finding.js'
 import { collectSelfReportedFindings } from '../../cluster/reports/findings-metadata.js'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
+import { createLockHandlers } from './agent/lock-clients.js'
+import { createLockReportHandlers } from './agent/lock-reports.js'
 import { AgentLocks, type Lock, type LockOptions } from './agent/locks.js'
 import { ReleaseOnExit } from './agent/release-on-exit.js'
 
@@ -57,10 +59,8 @@ const MAX_LISTED_LOCKS = 10
 export const feature: Feature<LocksState> = {
   open: openLocks,
 
-  async routes(sources) {
+  routes(sources) {
     const { locks } = sources.features.get(feature)
-    const { createLockHandlers } = await import('./agent/lock-clients.js')
-    const { createLockReportHandlers } = await import('./agent/lock-reports.js')
     return [createLockHandlers(locks, sources), createLockReportHandlers(locks)]
   },
 
