@@ -466,7 +466,7 @@ export class RunningAgent implements AgentCore, Host {
     access?.begin(findings)
     const listeners = [
       ...transport.listeners,
-      ...(api?.posts ?? []),
+      ...(api?.listeners ?? []),
       ...features.states.flatMap((state) => state.listeners ?? []),
     ]
     const stopWatchdog = startListenerWatchdog(listeners, {
@@ -580,7 +580,7 @@ export class RunningAgent implements AgentCore, Host {
         void this.connectivity.handleRefutation(this.hostId)
         break
       case 'node.stalled':
-        this.pauseReporter.heard(event.millis)
+        this.pauseReporter.recordPause(event.millis)
         break
       case 'seed.silent':
         void this.connectivity.diagnoseSilentSeed(event.address)

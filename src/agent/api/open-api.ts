@@ -25,8 +25,8 @@ export async function openConfiguredApi(
   } catch (error) {
     if (configuration.apiElse === '' || !(error instanceof OperatorError)) throw error
     const opened = await openApiAtAddress(configuration.apiElse, startup, security)
-    const place = opened ? `The API listens on ${opened.address}` : 'The API is disabled'
-    const next = msg`${place}; to change that, set ${setting('api')} or MURMUR_AGENT_API.`
+    const outcome = opened ? `The API listens on ${opened.address}` : 'The API is disabled'
+    const next = msg`${outcome}; to change that, set ${setting('api')} or MURMUR_AGENT_API.`
     logMessage(
       log,
       'info',
@@ -46,10 +46,10 @@ async function openApiAtAddress(
   const { apiHosts, apiOpen, apiCert, apiKey } = configuration
   // An agent without a configured address uses the next free port if the default is taken.
   const isChosen = isExplicitlySet(configuration.origins, 'api') && configuration.apiElse === ''
-  const isFree =
+  const mayChangePort =
     usesDefaultBind(configuration) && !isChosen && api === coreAgentSettings.api.default
-  const place = api === 'off' ? undefined : parseApiAddress(api)
-  if (place === undefined) return undefined
+  const listenAddress = api === 'off' ? undefined : parseApiAddress(api)
+  if (listenAddress === undefined) return undefined
   const usesTls = apiCert !== '' || apiKey !== ''
   const certificate = usesTls ? await security?.openCertificate(startup) : undefined
   const sources = host.then((agent) => agent.sources)
@@ -57,12 +57,12 @@ async function openApiAtAddress(
   // non-browser clients may use any host name, for backward compatibility.
   const anyName = access !== undefined || !apiOpen
   try {
-    const options = { names: apiHosts, anyName, isFree, access, certificate }
+    const options = { names: apiHosts, anyName, mayChangePort, access, certificate }
     const open = (at: ApiListenAddress): Promise<Api> => openApi(at, sources, options)
     const opened =
-      'port' in place && isFree
-        ? await withFreePort(place.port, (port) => open({ ...place, port }))
-        : await open(place)
+      'port' in listenAddress && mayChangePort
+        ? await withFreePort(listenAddress.port, (port) => open({ ...listenAddress, port }))
+        : await open(listenAddress)
     if (access && !certificate && isBeyondLoopback(opened.address))
       logMessage(log, 'warn', msg`The API at ${opened.address} ${PLAIN_HTTP_API_WARNING}`)
     return opened

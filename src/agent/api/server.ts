@@ -23,7 +23,7 @@ export interface Api {
   /** HOST:PORT, or `unix:PATH`. */
   readonly address: Address
   /** Two for `localhost` (IPv4 and IPv6), otherwise one. */
-  readonly posts: readonly ListeningAddress[]
+  readonly listeners: readonly ListeningAddress[]
   readonly certificate: Certificate | undefined
   /**
    * Rejects new requests, and resolves when those in flight have finished or timed out. Streams
@@ -52,7 +52,7 @@ export interface ApiOptions {
    * Whether the caller tries another port if this one is taken, even by another `node:cluster`
    * worker.
    */
-  readonly isFree?: boolean
+  readonly mayChangePort?: boolean
 }
 
 /**
@@ -62,25 +62,25 @@ export interface ApiOptions {
  * @throws {OperatorError} if the address cannot be bound
  */
 export async function openApi(
-  place: ApiListenAddress,
+  listenAddress: ApiListenAddress,
   sources: Promise<AgentSources>,
   options: ApiOptions = {},
 ): Promise<Api> {
-  const { names = [], anyName = false, isFree = false, access, certificate } = options
-  if ('path' in place) {
+  const { names = [], anyName = false, mayChangePort = false, access, certificate } = options
+  if ('path' in listenAddress) {
     certificate?.close()
     // Browsers cannot reach a Unix socket, so host names need no check.
     const apiServer = new ApiServer(sources, undefined, { access })
     const server = apiServer.addServer()
-    await listenAtPath(server, place.path, 'api')
-    const listeners = [createUnixListener(server, place.path, 'api')]
+    await listenAtPath(server, listenAddress.path, 'api')
+    const listeners = [createUnixListener(server, listenAddress.path, 'api')]
     return createApiHandle(apiServer, {
-      address: `unix:${place.path}`,
-      posts: listeners,
+      address: `unix:${listenAddress.path}`,
+      listeners,
       certificate: undefined,
     })
   }
-  const { host, port } = place
+  const { host, port } = listenAddress
   const numeric = await resolveHost(host, 'api')
   const localHostname = hostname()
   const known = [...names, host, localHostname, localHostname.split('.')[0] ?? localHostname]
@@ -88,7 +88,7 @@ export async function openApi(
   const hosts = { boundToLoopback, names: known, anyName }
   const apiServer = new ApiServer(sources, hosts, { access, certificate })
   const server = apiServer.addServer()
-  const bound = await listenTcp(server, numeric, port, 'api', isFree || port === 0)
+  const bound = await listenTcp(server, numeric, port, 'api', mayChangePort || port === 0)
   // `localhost` also listens on ::1. A failure is ignored, because the host may lack IPv6.
   const listeners = [describeListener(server, numeric, bound)]
   if (host.toLowerCase() === 'localhost' && numeric !== '::1') {
@@ -100,13 +100,13 @@ export async function openApi(
   }
   return createApiHandle(apiServer, {
     address: joinAddress(numeric, bound),
-    posts: listeners,
+    listeners,
     certificate,
   })
 }
 
-function createApiHandle(apiServer: ApiServer, place: Omit<Api, 'drain' | 'close'>): Api {
-  return { ...place, drain: () => apiServer.drain(), close: () => apiServer.close() }
+function createApiHandle(apiServer: ApiServer, details: Omit<Api, 'drain' | 'close'>): Api {
+  return { ...details, drain: () => apiServer.drain(), close: () => apiServer.close() }
 }
 
 function describeListener(server: WebServer, host: string, port: number): ListeningAddress {

@@ -38,7 +38,7 @@ export function createPauseReporter(findings: FindingReporter, now: () => Millis
   }
 
   return {
-    heard: (millis: Millis): void => {
+    recordPause: (millis: Millis): void => {
       if (millis < MIN_PAUSE_MS) return
       pauses = [...getRecentPauses(), { at: now(), millis }]
       if (timer === undefined) updateFinding()

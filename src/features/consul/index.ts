@@ -37,7 +37,7 @@ export const feature: Feature<ConsulState> = {
         msg`Bind it to 127.0.0.1 and point each Patroni at its local agent, or set
           ${setting('tokensFile')}.`,
       )
-    return { listener, listeners: listener.posts }
+    return { listener, listeners: listener.listeners }
   },
 
   // The history is stored by the lock voters, so an agent can serve it without the listener.

@@ -27,7 +27,7 @@ test('three long pauses in five minutes raise node.stalled, which updates once a
   )
   const stall = (millis: number): void => {
     jest.advanceTimersByTime(5000)
-    stalls.heard(millis)
+    stalls.recordPause(millis)
   }
   for (const millis of [900, 1500, 300, 1600, 900]) stall(millis)
   expect(reports).toEqual([])

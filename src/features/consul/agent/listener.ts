@@ -37,7 +37,7 @@ import { findUnwritableDatabases } from './unwritable.js'
 
 export interface ConsulListener {
   readonly address: Address
-  readonly posts: readonly ListeningAddress[]
+  readonly listeners: readonly ListeningAddress[]
   /**
    * Findings about databases that accept no writes. Empty before the first request.
    * @param outage why the store is unavailable
@@ -154,7 +154,7 @@ export async function openConsul(
   }
   return {
     address,
-    posts: [listeningAddress],
+    listeners: [listeningAddress],
     findUnwritableDatabases: (outage) =>
       registry === undefined
         ? []
