@@ -86,7 +86,7 @@ test('a client that disconnects during startup gets no lock and does not delay s
 test('shutdown waits for a chunked response to finish', async () => {
   const moment = { millis: 1, counter: 0 }
   const kv = {
-    present: moment,
+    clockTime: moment,
     get: async () => {
       await sleep(150)
       return { kind: 'done', outcome: { kind: 'row', value: null } }

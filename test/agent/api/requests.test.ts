@@ -73,7 +73,7 @@ beforeEach(async () => {
         return Promise.all(rows.map(() => busy))
       },
       get: () => (recordAction('get'), busy),
-      present: { millis: 1, counter: 0 },
+      clockTime: { millis: 1, counter: 0 },
     },
   }
   api = await openApi(
