@@ -101,12 +101,12 @@ const healthPath = v.pipe(
 )
 
 const serviceFields = v.strictObject({
-  /** Must be a valid DNS label, because services are discovered by name. */
+  /** Must be usable in a DNS name, because services are discovered by name. */
   name: v.pipe(
     v.string(),
     v.regex(
-      /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i,
-      'expected at most 63 letters, digits and hyphens',
+      /^(?!.*\.\.)\w([\w.-]{0,61}\w)?$/,
+      'expected at most 63 letters, digits, hyphens, underscores and dots',
     ),
   ),
   port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),

@@ -19,11 +19,11 @@ import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
   canPublishServices,
-  decodeUnhealthyServices,
+  decodeServiceHealth,
   SERVICES_METADATA_KEY,
   encodeServices,
   UNHEALTHY_SERVICES_METADATA_KEY,
-  encodeUnhealthyServices,
+  encodeServiceHealth,
 } from '../../src/cluster/reports/service-metadata.js'
 import {
   applyChanges,
@@ -181,7 +181,7 @@ test('stopping is unsafe if the node has the last healthy one of several service
         {
           key: UNHEALTHY_SERVICES_METADATA_KEY,
           version: 1,
-          value: encodeUnhealthyServices(unwell),
+          value: encodeServiceHealth({ unhealthy: unwell }),
         },
       ].flatMap(({ value, ...fact }) => (value === null ? [] : [{ ...fact, value }]))
       const stopped = state === 'drained' && ({ liveness: 'down', gone: 'left' } as const)
@@ -208,7 +208,7 @@ test('a replica whose database service is not up counts as unavailable, unless i
         {
           key: UNHEALTHY_SERVICES_METADATA_KEY,
           version: 1,
-          value: encodeUnhealthyServices(unwell),
+          value: encodeServiceHealth({ unhealthy: unwell }),
         },
         { key: STORE_KIND_METADATA_KEY, version: 1, value: Buffer.from(storeKind) },
       ].flatMap(({ value, ...fact }) => (value === null ? [] : [{ ...fact, value }]))
@@ -274,10 +274,10 @@ test('the health metadata fits even if the maximum number of services fail with 
   })
   expect(canPublishServices(services)).toBe(true)
   const words = 'w'.repeat(200)
-  const metadata = encodeUnhealthyServices(
-    services.map(({ id }) => ({ id, state: 'failing', words })),
-  )
-  expect(decodeUnhealthyServices(metadata ?? new Uint8Array())).toHaveLength(104)
+  const metadata = encodeServiceHealth({
+    unhealthy: services.map(({ id }) => ({ id, state: 'failing', words })),
+  })
+  expect(decodeServiceHealth(metadata ?? new Uint8Array()).unhealthy).toHaveLength(104)
 })
 
 test('stopping is unsafe while another lock voter has a stale disk, even if it still votes on the ring', () => {

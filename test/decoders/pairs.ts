@@ -181,7 +181,7 @@ const metadataFormats: readonly Format[] = [
   format('proofs', fc.record({ proofs: fc.tuple(proof), hints: fc.tuple(fc.record({ hostId, count, more: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => nonEmptyOrUndefined(decodeRepairMetadata(bytes).proofs), cuts: true }), // prettier-ignore
   format('findings', fc.tuple(finding), { write: encodeFindings, read: (bytes) => nonEmptyOrUndefined(decodeFindings(bytes)), cuts: true }), // prettier-ignore
   format('services', fc.tuple(service), { write: services.encodeServices, read: (bytes) => nonEmptyOrUndefined(services.decodeServices(bytes)), cuts: true }), // prettier-ignore
-  format('services that are not up', fc.tuple(unwell), { write: services.encodeUnhealthyServices, read: (bytes) => nonEmptyOrUndefined(services.decodeUnhealthyServices(bytes)), cuts: true }), // prettier-ignore
+  format('services that are not up', fc.tuple(unwell), { write: (unhealthy) => services.encodeServiceHealth({ unhealthy }), read: (bytes) => nonEmptyOrUndefined(services.decodeServiceHealth(bytes).unhealthy), cuts: true }), // prettier-ignore
   format('missed writes', fc.tuple(missed), { write: encodeMissedWrites, read: (bytes) => nonEmptyOrUndefined(decodeMissedWrites(bytes)), cuts: true }), // prettier-ignore
 ]
 

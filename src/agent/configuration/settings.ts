@@ -2,6 +2,7 @@
  * The single declaration of every agent setting. Flags, environment variables, configuration file
  * keys and `--help` are all generated from it.
  */
+import { isIP } from 'node:net'
 import { command } from '../../base/message.js'
 import { splitAddress } from '../../base/address.js'
 import type { SettingDeclarations, Setting } from '../../base/settings.js'
@@ -60,6 +61,17 @@ export const coreAgentSettings = {
     why:
       'Services to register for service discovery, such as web:8080. Health checks and tags can ' +
       'follow the port: see docs/services.md.',
+  },
+  checkNetworks: {
+    kind: 'list',
+    single: true,
+    shape: 'CIDR',
+    default: [],
+    rare: true,
+    problem: validateNetwork,
+    why:
+      'Networks that HTTP checks registered through an API may reach besides this host, such as ' +
+      'a container bridge.',
   },
   seeds: {
     kind: 'list',
@@ -547,4 +559,12 @@ function hasSameKinds<D extends SettingDeclarations>(
   marked: Readonly<Record<string, Setting>>,
 ): marked is D {
   return Object.entries(table).every(([key, setting]) => marked[key]?.kind === setting.kind)
+}
+
+function validateNetwork(value: string): string | undefined {
+  const [, address = '', prefix] = /^([^/%]+)\/(\d{1,3})$/.exec(value) ?? []
+  const version = isIP(address)
+  return version !== 0 && Number(prefix) <= (version === 4 ? 32 : 128)
+    ? undefined
+    : `${JSON.stringify(value)} is not a network; expected one such as 172.17.0.0/16`
 }

@@ -12,6 +12,7 @@ import { groupBy } from '../../base/group-by.js'
 import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.js'
 import type { ServiceInstance } from '../../cluster/reports/service-metadata.js'
 import { Catalogue } from './agent/catalogue.js'
+import { CheckTargets } from './agent/check-targets.js'
 import { PersistedServices } from './agent/persisted-services.js'
 import type { ServedService } from './agent/served-service.js'
 import { createServiceHandlers } from './agent/service-handlers.js'
@@ -60,8 +61,8 @@ export const feature: Feature<ServicesState> = {
     const { all } = features.get(feature).services.known
     report(
       'services',
-      [...groupBy(all, ({ name, state }) => `${name} ${state}`)].map(([key, instances]) => {
-        const [service = '', state = ''] = key.split(' ')
+      [...groupBy(all, ({ name, state }) => `${state} ${name}`)].map(([, instances]) => {
+        const { name: service = '', state = '' } = instances[0] ?? {}
         return [{ service: escapeText(service), state }, instances.length]
       }),
     )
@@ -83,6 +84,7 @@ function openServices(host: Host): ServicesState {
     quota: () => configuration.gossip.factQuota,
     isUp: (name) => catalogue.getInstances(name).some(({ state }) => state === 'up'),
     findings,
+    checkTargets: new CheckTargets(configuration.checkNetworks),
   })
   scope.defer(() => host.storageScope.spawn(() => local.close()))
   return {

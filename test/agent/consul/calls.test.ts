@@ -275,7 +275,7 @@ test('unknown sessions and invalid TTLs give the same errors as Consul', async (
 })
 
 test.each([
-  ['GET', 'catalog/nodes'],
+  ['GET', 'coordinate/nodes'],
   ['PUT', 'txn'],
   ['PUT', 'kv/a?release=x'],
   ['GET', 'kv/a?keys'],
@@ -347,15 +347,20 @@ test('with a tokens file, each route requires a token with the right role', asyn
   expect(await statusWith({}, 'agent/self')).toBe(403)
   expect(await statusWith({ 'x-consul-token': read.token }, 'agent/self')).toBe(200)
   expect(await statusWith({ 'x-consul-token': rows.token }, 'agent/self')).toBe(200)
-  const putWithEachRole = (path: string): Promise<number[]> =>
+  const putWithEachRole = (path: string, userAgent = 'curl'): Promise<number[]> =>
     Promise.all(
       [read, rows, operate].map(async ({ token }) => {
-        const asked = { method: 'PUT', headers: { 'x-consul-token': token }, body: '{}' }
+        const asked = {
+          method: 'PUT',
+          headers: { 'x-consul-token': token, 'user-agent': userAgent },
+          body: '{}',
+        }
         return (await fetch(`http://${listener.address}/v1/agent/${path}`, asked)).status
       }),
     )
   // Patroni needs only the rows role to deregister.
-  expect(await putWithEachRole('service/deregister/web')).toEqual([403, 200, 200])
+  expect(await putWithEachRole('service/deregister/web', 'Patroni/4')).toEqual([403, 200, 200])
+  expect(await putWithEachRole('service/deregister/web')).toEqual([403, 403, 200])
   expect(await putWithEachRole('check/pass/service:web')).toEqual([403, 403, 404])
   access.close()
   await rm(folder, { recursive: true })

@@ -243,7 +243,7 @@ class PatroniSimulation implements PatroniOutcome {
     return handleConsulCall(
       { method, path, query, body, signal },
       registry,
-      noServices,
+      { ...noServices, warn: () => undefined },
       () => undefined,
     )
   }

@@ -101,7 +101,7 @@ test('a killed service disappears from DNS, is reported, and returns when restar
   await until(isFound)
   const { evidence } = await new Client({ agents: n2?.api ?? '' }).explain('n1')
   expect(evidence.at(-1)?.detail).toBe(
-    `web:${port} is failing: nothing is listening on port ${port}`,
+    `web:${port} is failing: nothing is listening on TCP port ${port}`,
   )
   const next = await startServer(port)
   await until(() => serviceStates(n2, 'web')?.[0] === 'up')
@@ -122,8 +122,8 @@ test('a service is up once its HTTP check passes, and can be drained and removed
   await until(() => serviceStates(n2, 'shop')?.[0] === 'starting')
   status = 200
   await until(() => serviceStates(n2, 'shop')?.[0] === 'up')
-  // The name cannot resolve, and the service is rejected before any check is sent.
-  const far = { name: 'far', port: 80, host: 'far.invalid', http: '/' }
+  // The resolver rejects a name with an empty label without sending a query.
+  const far = { name: 'far', port: 80, host: 'far..invalid', http: '/' }
   await expect(client.addService('far', far)).rejects.toMatchObject({ code: 'services.elsewhere' })
   await client.sayHealth('shop', 'draining')
   await until(() => serviceStates(n2, 'shop')?.[0] === 'draining')

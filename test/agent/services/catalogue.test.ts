@@ -13,7 +13,7 @@ import {
   SERVICES_METADATA_KEY,
   encodeServices,
   UNHEALTHY_SERVICES_METADATA_KEY,
-  encodeUnhealthyServices,
+  encodeServiceHealth,
 } from '../../../src/cluster/reports/service-metadata.js'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
@@ -38,12 +38,12 @@ function createFixture() {
   }
   const publish = (name: string, key: string, value: Uint8Array | null): void =>
     world.tell(world.host(name), { kind: 'publish', key, value })
-  /** Runs the cluster, then returns the new events and the increase of the catalogue version. */
+  /** Runs the cluster, then returns the new events and whether the services' index grew. */
   const runAndCollect = async () => {
-    const { version } = catalogue
+    const index = catalogue.getIndex('services')
     world.run(2000)
     await turn()
-    return [events.splice(0).sort(), catalogue.version - version]
+    return [events.splice(0).sort(), catalogue.getIndex('services') > index]
   }
   return { world, node, publish, news: runAndCollect }
 }
@@ -52,29 +52,29 @@ test('each change of a service or its node emits exactly one event', async () =>
   const { world, publish, news: runAndCollect } = createFixture()
   for (const name of ['n1', 'n2', 'n3', 'n4'])
     publish(name, SERVICES_METADATA_KEY, encodeServices([WEB]))
-  expect(await runAndCollect()).toEqual([[1, 2, 3, 4].map((i) => `n${i} service.up`), 1])
+  expect(await runAndCollect()).toEqual([[1, 2, 3, 4].map((i) => `n${i} service.up`), true])
   publish('n2', 'other', Uint8Array.of(1))
   publish('n3', SERVICES_METADATA_KEY, encodeServices([{ ...WEB, tags: ['new'] }]))
-  expect(await runAndCollect()).toEqual([[], 1])
+  expect(await runAndCollect()).toEqual([[], true])
   publish(
     'n2',
     UNHEALTHY_SERVICES_METADATA_KEY,
-    encodeUnhealthyServices([{ id: 'web', state: 'failing', words: '' }]),
+    encodeServiceHealth({ unhealthy: [{ id: 'web', state: 'failing', words: '' }] }),
   )
-  expect(await runAndCollect()).toEqual([['n2 failing'], 1])
+  expect(await runAndCollect()).toEqual([['n2 failing'], true])
   publish('n2', UNHEALTHY_SERVICES_METADATA_KEY, null)
-  expect(await runAndCollect()).toEqual([['n2 service.up'], 1])
+  expect(await runAndCollect()).toEqual([['n2 service.up'], true])
   // The node state changes while its metadata stays the same.
   world.tell(world.host('n2'), { kind: 'drain' })
-  expect(await runAndCollect()).toEqual([['n2 down'], 1])
+  expect(await runAndCollect()).toEqual([['n2 down'], true])
   // The metadata changes while the node state stays the same.
   world.crash(world.host('n3'))
   world.start(world.host('n3'), [world.host('n1').address])
-  expect(await runAndCollect()).toEqual([['n3 gone'], 1])
+  expect(await runAndCollect()).toEqual([['n3 gone'], true])
   world.tell(world.host('n4'), { kind: 'leave' })
-  expect(await runAndCollect()).toEqual([['n4 gone'], 1])
+  expect(await runAndCollect()).toEqual([['n4 gone'], true])
   world.start(world.add('n5'), [world.host('n1').address])
-  expect(await runAndCollect()).toEqual([[], 0])
+  expect(await runAndCollect()).toEqual([[], false])
 })
 
 test('a change of one member does not reread the others', async () => {

@@ -1,15 +1,30 @@
 /** Service sources for a fake agent that has no services. */
 import type { ServiceSources } from '../../../src/features/services/agent/services.js'
 
+const self = { name: 'n1', hostId: 'h1', address: '127.0.0.1:7946', dc: 'dc1', rack: 'r1' }
+
 export const noServices: ServiceSources = {
   known: {
-    ...{ all: [], version: 1, self: { node: 'n1', dc: 'dc1', dcs: ['dc1', 'dc2'] } },
+    all: [],
+    nodes: [{ ...self, isDown: false, isSelf: true, maintenance: undefined }],
+    self: { node: 'n1', dc: 'dc1', dcs: ['dc1', 'dc2'] },
     warmedUp: Promise.resolve(),
-    ...{
-      getNodeHost: () => undefined,
-      getInstances: () => [],
-      waitForChange: () => Promise.resolve(),
-    },
+    getIndex: () => 1,
+    getNodeHost: () => undefined,
+    getInstances: () => [],
+    waitForChange: () => Promise.resolve(),
   },
-  own: { add: () => undefined, remove: () => false, reportStatus: () => false },
+  own: {
+    add: () => undefined,
+    remove: () => false,
+    verifyCheckTargets: () => Promise.resolve(),
+    getApiRegistration: () => undefined,
+    findServiceOfCheck: () => undefined,
+    removeCheck: () => undefined,
+    reportStatus: () => false,
+    reportResult: () => false,
+    startMaintenance: () => false,
+    setNodeMaintenance: () => undefined,
+    flush: () => Promise.resolve(),
+  },
 }

@@ -8,14 +8,17 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { CheckTargets } from '../../../src/features/services/agent/check-targets.js'
 import { PersistedServices } from '../../../src/features/services/agent/persisted-services.js'
 import {
   decodeServices,
-  decodeUnhealthyServices,
+  decodeServiceHealth,
 } from '../../../src/cluster/reports/service-metadata.js'
+import { DEFAULT_CHECK_POLICY } from '../../../src/features/services/agent/registration.js'
 import { LocalServices } from '../../../src/features/services/agent/services.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
 import { until } from '../../until.js'
+import { createHostNetwork, FOREIGN_ADDRESS } from './host-network.js'
 
 const published: { key: string; value: Uint8Array | null }[] = []
 let server: Server
@@ -33,6 +36,7 @@ beforeEach(async () => {
     publish: (key, value) => void published.push({ key, value }),
     quota: () => 65_536,
     isUp: () => isUpElsewhere,
+    checkTargets: new CheckTargets([], createHostNetwork()),
     findings: { report: (found) => (finding = found), clear: () => (finding = undefined) },
   })
   server = createServer()
@@ -51,7 +55,9 @@ function lastPublished(key: string): Uint8Array {
   return published.findLast((each) => each.key === key)?.value ?? new Uint8Array()
 }
 const unhealthyServices = () =>
-  decodeUnhealthyServices(lastPublished('services.unwell')).map(({ id, state }) => `${id} ${state}`)
+  decodeServiceHealth(lastPublished('services.unwell')).unhealthy.map(
+    ({ id, state }) => `${id} ${state}`,
+  )
 
 test('an oversized service ID is rejected without affecting other services', () => {
   expect(() => services.add('x'.repeat(256), { name: 'web', port })).toThrow('256 bytes')
@@ -125,8 +131,9 @@ test('a command check that cannot be spawned fails without crashing the agent', 
   services.add('web', { name: 'web', port, command: 'no\0command' })
   await until(
     () =>
-      decodeUnhealthyServices(lastPublished('services.unwell'))[0]?.words.includes('null bytes') ===
-      true,
+      decodeServiceHealth(lastPublished('services.unwell')).unhealthy[0]?.words.includes(
+        'null bytes',
+      ) === true,
   )
 })
 
@@ -193,7 +200,8 @@ test('a command check completes although it leaves a background process', async 
   services.add('web', { name: 'web', port, command: 'setsid sleep 3 & echo done; exit 2' })
   await until(
     () =>
-      decodeUnhealthyServices(lastPublished('services.unwell'))[0]?.words === 'exit code 2 done',
+      decodeServiceHealth(lastPublished('services.unwell')).unhealthy[0]?.words ===
+      'exit code 2 done',
   )
   services.remove('web')
   expect(lastPublished('services')).toHaveLength(0)
@@ -202,8 +210,11 @@ test('a command check completes although it leaves a background process', async 
 test('a restored service whose address is no longer local is kept but not checked', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-kept-'))
   const path = join(folder, 'services.json')
-  // This test's own server, spelled so that it is not recognized as a local address.
-  const web = { name: 'web', host: '127.1', port, http: '/health' }
+  // This test's own server, at an address that the test's network counts as another host.
+  server.close()
+  server = createServer()
+  await once(server.listen(port, FOREIGN_ADDRESS), 'listening')
+  const web = { name: 'web', host: FOREIGN_ADDRESS, port, http: '/health' }
   writeFileSync(path, JSON.stringify([['web', web]]))
   let received = ''
   server.on('connection', (socket) => socket.on('data', (bytes) => (received += String(bytes))))
@@ -212,8 +223,8 @@ test('a restored service whose address is no longer local is kept but not checke
   expect(warn).not.toHaveBeenCalled()
   await until(
     () =>
-      decodeUnhealthyServices(lastPublished('services.unwell'))[0]?.words.includes(
-        'no longer an address',
+      decodeServiceHealth(lastPublished('services.unwell')).unhealthy[0]?.words.includes(
+        'is not allowed',
       ) === true,
   )
   await services.close()
@@ -231,9 +242,9 @@ test('an unreadable services file gives a warning', () => {
   const directory = mkdtempSync(join(tmpdir(), 'murmur-services-'))
   const warnings: string[] = []
   const store = new PersistedServices(directory, (text) => void warnings.push(text))
-  expect([store.load(), warnings]).toEqual([[], []])
+  expect([store.services.load(), warnings]).toEqual([[], []])
   mkdirSync(join(directory, 'services.json'))
-  store.load()
+  store.services.load()
   rmSync(directory, { recursive: true })
   expect(warnings).toEqual([expect.stringContaining('services.json: EISDIR')])
 })
@@ -267,11 +278,11 @@ test('a failed write of the services file is retried at the next registration', 
   services.restore(store, () => undefined)
   mkdirSync(path)
   services.add('web', { name: 'web', port })
-  await store.lastWrite
+  await store.flush()
   rmSync(path, { recursive: true })
   services.add('web', { name: 'web', port })
-  await store.lastWrite
-  const ids = new PersistedServices(directory, () => undefined).load().map(([id]) => id)
+  await store.flush()
+  const ids = new PersistedServices(directory, () => undefined).services.load().map(([id]) => id)
   rmSync(directory, { recursive: true })
   expect(ids).toEqual(['web'])
 })
@@ -290,4 +301,21 @@ test('draining survives a changed check, but not a new process or port', async (
   services.reportStatus('db', 'draining', '')
   services.add('db', { ...db, port: port + 1 })
   expect(unhealthyServices()).toEqual(['db starting'])
+})
+
+test('only the check that has a deregistration time deregisters its service', () => {
+  jest.useFakeTimers()
+  const probe = { type: 'ttl', ttlMs: 3_600_000 } as const
+  const check = { ...DEFAULT_CHECK_POLICY, name: '', notes: '', probe }
+  const checks = [
+    { ...check, id: 'ready' },
+    { ...check, id: 'alive', initialStatus: 'passing' as const, deregisterAfterMs: 60_000 },
+  ]
+  services.add('db', { name: 'db', port, checks })
+  jest.advanceTimersByTime(70_000)
+  services.reportResult('db', { status: 'critical', output: '' }, 'alive')
+  jest.advanceTimersByTime(59_000)
+  expect(unhealthyServices()).toEqual(['db starting'])
+  jest.advanceTimersByTime(2000)
+  expect(decodeServices(lastPublished('services'))).toEqual([])
 })

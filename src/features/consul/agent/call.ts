@@ -3,6 +3,10 @@ import { tryParseJson } from '../../../base/json.js'
 import type { Millis } from '../../../base/machine.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import { decodePathSegment } from '../../../agent/api/request-validation.js'
+import { tryParseGoDuration } from './duration.js'
+
+/** The same minimum as in Consul. */
+export const MIN_SESSION_TTL_MS: Millis = 10_000
 
 /** A request to Consul's API. */
 export interface ConsulCall {
@@ -36,6 +40,11 @@ export function jsonResponse(value: unknown): HttpResponse {
   return new HttpResponse(200, JSON.stringify(value))
 }
 
+/** Indents the JSON if the request has the parameter `pretty`. */
+export function formatJson({ query }: ConsulCall, value: unknown): string {
+  return query.has('pretty') ? `${JSON.stringify(value, null, 4)}\n` : JSON.stringify(value)
+}
+
 /** The response headers of an endpoint that supports blocking queries. */
 export function blockingQueryHeaders(index: number): Readonly<Record<string, string>> {
   return {
@@ -56,8 +65,8 @@ export function unsupportedError(what: string): ConsulError {
   return new ConsulError(501, message)
 }
 
-/** Accepted on every request. `dc` does not affect the key store, which all datacenters share. */
-const COMMON_PARAMETERS = ['token', 'dc']
+/** Accepted on every key and session request. All datacenters share one key store. */
+const COMMON_PARAMETERS = ['token', 'dc', 'pretty']
 
 /** Rejects unknown parameters, because ignoring one would change the meaning of the request. */
 export function checkQuery({ method, path, query }: ConsulCall, known: readonly string[]): void {
@@ -74,13 +83,6 @@ export function parseNumberParameter(query: URLSearchParams, name: string): numb
   return Number(text)
 }
 
-/** Parses a boolean in the spellings that Go accepts. */
-export function parseFlagParameter(query: URLSearchParams, name: string): boolean {
-  const text = query.get(name) ?? ''
-  if (/^(1|t|true|0|f|false)$/i.test(text)) return /^[1t]/i.test(text)
-  throw new ConsulError(400, `Invalid ${name}: expected ${name}=true or ${name}=false`)
-}
-
 /**
  * Returns the fields of an object or JSON body with lowercase names and without nulls, because
  * Consul ignores case and null values.
@@ -92,17 +94,12 @@ export function normalizeFields(input: unknown): Readonly<Record<string, unknown
   return Object.fromEntries(nonNull.map(([name, value]) => [name.toLowerCase(), value]))
 }
 
-const MS_PER_UNIT: Readonly<Record<string, Millis>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
-
-/** Converts a Go duration, such as 9.8s or 1m30s, to milliseconds. */
+/** @throws {ConsulError} if the text is not a Go duration */
 export function parseGoDuration(text: string): Millis {
-  if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text))
-    throw new ConsulError(
-      400,
-      `Invalid duration ${JSON.stringify(text)}: expected a value such as 10s`,
-    )
-  return [...text.matchAll(/([\d.]+)([a-z]+)/g)].reduce(
-    (sum, [, number, unit = '']) => sum + Number(number) * (MS_PER_UNIT[unit] ?? 0),
-    0,
+  const duration = tryParseGoDuration(text)
+  if (duration !== undefined) return duration
+  throw new ConsulError(
+    400,
+    `Invalid duration ${JSON.stringify(text)}: expected a value such as 10s`,
   )
 }

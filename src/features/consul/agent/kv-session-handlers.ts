@@ -12,7 +12,9 @@ import { HttpResponse } from '../../../agent/api/http-response.js'
 import {
   checkQuery,
   blockingQueryHeaders,
+  formatJson,
   jsonResponse,
+  MIN_SESSION_TTL_MS,
   normalizeFields,
   parseNumberParameter,
   textResponse,
@@ -20,7 +22,9 @@ import {
   parseGoDuration,
 } from './call.js'
 import { ConsulError, unsupportedError, type ConsulCall } from './call.js'
-import { handleCatalogueCall, type CatalogueSources } from './catalogue-handlers.js'
+import { handleDiscoveryCall } from './discovery.js'
+import { NANOS_PER_MS } from './duration.js'
+import type { DiscoverySources } from './route.js'
 import {
   createSession,
   deleteKey,
@@ -32,11 +36,8 @@ import {
 } from './document.js'
 import { StoreUnavailableError, type ConsulStore } from './consul-store.js'
 
-/** The same TTL limits as in Consul. */
-const MIN_SESSION_TTL_MS: Millis = 10_000
+/** The same maximum as in Consul. */
 const MAX_SESSION_TTL_MS: Millis = 86_400_000
-/** Go serializes durations in nanoseconds. */
-const NANOS_PER_MS = 1_000_000
 /**
  * LockDelay, for which Consul blocks an ended session's keys, is not implemented. Only a negligible
  * value is accepted, such as the 0.001s that Patroni requests.
@@ -53,11 +54,11 @@ const MAX_BLOCKING_WAIT_MS: Millis = 50_000
 export async function handleConsulCall(
   call: ConsulCall,
   registry: ConsulStore,
-  services: CatalogueSources,
+  services: DiscoverySources,
   record: () => RingRecord | undefined,
 ) {
   try {
-    return (await handleCatalogueCall(call, services)) ?? (await dispatch(call, registry, services))
+    return (await handleDiscoveryCall(call, services)) ?? (await dispatch(call, registry))
   } catch (error) {
     if (error instanceof ConsulError) return textResponse(error.status, error.message)
     if (error instanceof StoreUnavailableError)
@@ -66,11 +67,7 @@ export async function handleConsulCall(
   }
 }
 
-function dispatch(
-  call: ConsulCall,
-  registry: ConsulStore,
-  { known }: CatalogueSources,
-): Promise<HttpResponse> | HttpResponse {
+function dispatch(call: ConsulCall, registry: ConsulStore): Promise<HttpResponse> | HttpResponse {
   const { method, path } = call
   const methodAndPath = `${method} ${path}`
   if (path.startsWith('/v1/kv/')) {
@@ -82,16 +79,6 @@ function dispatch(
   if (methodAndPath === 'PUT /v1/session/create') return handleCreateSession(call, registry)
   if (methodAndPath.startsWith('PUT /v1/session/renew/'))
     return handleRenewSession(call, decodePathSuffix(path, '/v1/session/renew/'), registry)
-  if (methodAndPath === 'GET /v1/agent/self') {
-    const { dc: Datacenter, node: NodeName } = known.self
-    return jsonResponse({
-      Config: { Datacenter, NodeName, SessionTTLMin: MIN_SESSION_TTL_MS * NANOS_PER_MS },
-    })
-  }
-  // Pretend success if the token may not register services: Patroni treats any rejection as an
-  // outage.
-  if (/^PUT \/v1\/agent\/service\/(register|deregister\/.+)$/.test(methodAndPath))
-    return jsonResponse('')
   throw unsupportedError(methodAndPath)
 }
 
@@ -114,7 +101,7 @@ async function handleGetKeys(
   const headers = blockingQueryHeaders(getQueryIndex(document, key, recurse))
   if (found.length === 0) return new HttpResponse(404, '', headers)
   const entries = found.map(([name, entry]) => toConsulEntry(name, entry))
-  return new HttpResponse(200, entries, headers)
+  return new HttpResponse(200, formatJson(call, entries), headers)
 }
 
 /**

@@ -15,7 +15,7 @@ import { HttpResponse, sendResponse } from '../../../agent/api/http-response.js'
 import type { AccessControl } from '../../../agent/api/api-security.js'
 import { readBody } from '../../../agent/api/body.js'
 import { checkHostAndOrigin } from '../../../agent/api/origin-check.js'
-import { ConnectionGate } from '../../../agent/api/connection-gate.js'
+import { API_IDLE_TIMEOUT_MS, ConnectionGate } from '../../../agent/api/connection-gate.js'
 import { closePort, closeServer, createServer } from '../../../agent/api/web-server.js'
 import { machineClock, wallTime } from '../../../agent/system/clock.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
@@ -30,7 +30,8 @@ import type { ServiceSources } from '../../services/agent/services.js'
 import { isBoundTo, type ListeningAddress } from '../../../agent/net/listening-address.js'
 import { listenTcp, resolveHost } from '../../../agent/net/sockets.js'
 import { handleConsulCall } from './kv-session-handlers.js'
-import { isServiceUpdate } from './catalogue-handlers.js'
+import { MAX_BLOCKING_WAIT_MS } from './catalogue-routes.js'
+import { isServiceUpdate } from './discovery.js'
 import { ConsulStore } from './consul-store.js'
 import { checkStoreCapacity } from './capacity.js'
 import { findUnwritableDatabases } from './unwritable.js'
@@ -68,6 +69,7 @@ const SETTING = 'consul'
  * Matches the request with which Patroni reads all keys of its database. Captures the key prefix.
  */
 const DATABASE_READ_PATTERN = /^\/v1\/kv\/([\w./-]+\/)\?(?:.*&)?recurse/
+const REGISTRATION_PATTERN = /^PUT \/v1\/agent\/service\/(register$|deregister\/)/
 /** Limit on the databases that are remembered from such requests. */
 const MAX_REQUESTED_FOLDERS = 64
 
@@ -106,10 +108,16 @@ export async function openConsul(
     copyTokenToAuthorization(request, url)
     const grant = access?.grantShownBy(request)
     const mayRegister = access === undefined || grant?.roles.includes('operate') === true
+    // Patroni treats any rejection as an outage, so its registrations are admitted with the role
+    // `rows`, and then ignored with a warning.
+    const isIgnored =
+      !mayRegister &&
+      isFromPatroni(request) &&
+      REGISTRATION_PATTERN.test(`${method} ${url.pathname}`)
     const authorization = access?.admit(
       request,
       response,
-      getRequiredRole(method, url.pathname, mayRegister),
+      isIgnored ? 'rows' : getRequiredRole(method, url.pathname),
     )
     if (authorization instanceof HttpResponse)
       return new HttpResponse(403, `Permission denied: ${getBodyText(authorization)}`)
@@ -120,13 +128,19 @@ export async function openConsul(
     const [, folder] = DATABASE_READ_PATTERN.exec(target) ?? []
     if (folder !== undefined && requestedFolders.size < MAX_REQUESTED_FOLDERS)
       requestedFolders.add(folder)
-    if (!mayRegister && !hasWarned && isServiceUpdate(method, url.pathname)) {
+    const warn = (message: string): void => agent.log.say('warn', message)
+    if (isIgnored) {
+      if (!hasWarned)
+        warn(
+          `Ignoring service registrations from ${grant?.name}: its API token lacks the role operate.`,
+        )
       hasWarned = true
-      agent.log.say(
-        'warn',
-        `Ignoring service registrations from ${grant?.name}: its API token lacks the role operate.`,
-      )
+      return new HttpResponse(200, '')
     }
+    // A blocking query is silent for longer than the idle timeout. Node restores that timeout for
+    // the connection's next request.
+    if (url.searchParams.has('index'))
+      request.socket.setTimeout(MAX_BLOCKING_WAIT_MS + API_IDLE_TIMEOUT_MS)
     const disconnected = new AbortController()
     response.once('close', () => {
       if (!response.writableFinished) disconnected.abort()
@@ -134,7 +148,7 @@ export async function openConsul(
     return handleConsulCall(
       { method, path: url.pathname, query: url.searchParams, body, signal: disconnected.signal },
       registry,
-      { known: agent.services.known, own: mayRegister ? agent.services.own : undefined },
+      { ...agent.services, warn },
       () => agent.record()?.record,
     )
   }
@@ -178,19 +192,19 @@ export async function openConsul(
  * With Debian's python3-consul, Patroni deregisters services by GET, so that is treated as PUT.
  * Other GET requests must not change state, because any web page can trigger them.
  */
-function getEffectiveMethod({ method = '', url = '', headers }: IncomingMessage): string {
-  const isPatroni = headers['user-agent']?.startsWith('Patroni/') === true
-  return isPatroni && url.startsWith('/v1/agent/service/deregister/') ? 'PUT' : method
+function getEffectiveMethod(request: IncomingMessage): string {
+  const { method = '', url = '' } = request
+  return isFromPatroni(request) && url.startsWith('/v1/agent/service/deregister/') ? 'PUT' : method
 }
 
-/** @param mayRegister whether the client has the role `operate` */
-function getRequiredRole(method: string, path: string, mayRegister: boolean): Role {
+function isFromPatroni({ headers }: IncomingMessage): boolean {
+  return headers['user-agent']?.startsWith('Patroni/') === true
+}
+
+function getRequiredRole(method: string, path: string): Role {
   // Reading the catalogue needs only `read`. Patroni's keys need `rows`.
   if (method === 'GET' && !path.startsWith('/v1/kv/')) return 'read'
-  // Patroni treats any rejection as an outage, so its registrations are admitted with `rows` and
-  // then ignored.
-  const isIgnoredRegistration = !mayRegister && /^\/v1\/agent\/service\/(de)?register/.test(path)
-  return isServiceUpdate(method, path) && !isIgnoredRegistration ? 'operate' : 'rows'
+  return isServiceUpdate(method, path) ? 'operate' : 'rows'
 }
 
 /**

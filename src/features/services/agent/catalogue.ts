@@ -5,25 +5,31 @@
 import { EventEmitter, once } from 'node:events'
 import { joinAddress, splitAddress } from '../../../base/address.js'
 import { groupBy } from '../../../base/group-by.js'
-import type { Millis } from '../../../base/machine.js'
+import type { Address, Millis } from '../../../base/machine.js'
 import {
   SERVICES_METADATA_KEY,
+  getMemberHealth,
   listClusterServices,
   listMemberServices,
   UNHEALTHY_SERVICES_METADATA_KEY,
+  type DetailedServiceInstance,
   type ServiceInstance,
 } from '../../../cluster/reports/service-metadata.js'
 import { anySignal } from '../../../client/any-signal.js'
 import type { Node } from '../../../cluster/node.js'
+import type { HostId } from '../../../gossip/identity.js'
 import type { MemberState } from '../../../gossip/precedence.js'
 import { buildHostView } from '../../../gossip/build-view.js'
 import { NO_METADATA, type MetadataSet } from '../../../gossip/wire/metadata-set.js'
+import { CatalogueIndexes, type IndexScope } from './catalogue-indexes.js'
 import type { EventDetails } from '../../../agent/events/events.js'
 import type { EventPayload } from '../../../agent/events/event-types.js'
 import { monotonic, wallTime } from '../../../agent/system/clock.js'
 
 /** Time after startup for gossip to deliver the peers' services. */
 const WARM_UP_MS: Millis = 1000
+/** The events that change the list of nodes, or which of them are down. */
+const LIVENESS_EVENTS = ['member.up', 'member.down', 'member.left', 'member.removed']
 
 interface CatalogueDeps {
   sleep(delayMs: Millis): Promise<unknown>
@@ -35,12 +41,27 @@ interface CatalogueDeps {
   ): void
 }
 
+/** A member that has not left or been removed. */
+export interface CatalogueNode {
+  readonly name: string
+  readonly hostId: HostId
+  /** The gossip address. */
+  readonly address: Address
+  readonly dc: string
+  readonly rack: string
+  readonly isDown: boolean
+  readonly isSelf: boolean
+  /** The reason, if the node is in maintenance mode. */
+  readonly maintenance: string | undefined
+}
+
 /** The catalogue for one state of the member table. */
 interface CatalogueSnapshot {
   readonly digest: number
-  readonly all: readonly ServiceInstance[]
+  readonly all: readonly DetailedServiceInstance[]
+  readonly nodes: readonly CatalogueNode[]
   /** Keyed by lowercase service name. */
-  readonly byName: ReadonlyMap<string, readonly ServiceInstance[]>
+  readonly byName: ReadonlyMap<string, readonly DetailedServiceInstance[]>
   /**
    * Each node's host, by lowercase name. '' for a node that is down, and for a parent domain such
    * as `eu` of `db.eu`.
@@ -62,14 +83,13 @@ export class Catalogue {
     facts: MetadataSet
     state: MemberState
     services: CatalogueSnapshot['all']
+    maintenance: string | undefined
   }[] = []
   private serviceCount = 0
   private emitTimer: NodeJS.Immediate | undefined
-  /**
-   * The index for blocking queries, incremented on each change. It starts from the current time, so
-   * that runs do not share values.
-   */
-  version: number = Math.floor(wallTime() / 1000)
+  /** The indexes for blocking queries. They start from the time, so that runs do not share values. */
+  private readonly indexes = new CatalogueIndexes(Math.floor(wallTime() / 1000))
+  private isClosed = false
   private readonly changes = new EventEmitter().setMaxListeners(0)
   /**
    * Queries wait for this. Otherwise a load balancer would treat services that gossip has not
@@ -82,14 +102,28 @@ export class Catalogue {
     this.warmedUp = deps.sleep(WARM_UP_MS)
   }
 
-  /** Resolves on the next change, on timeout, or when the signal aborts. */
-  async waitForChange(timeoutMs: Millis, signal: AbortSignal): Promise<void> {
-    const abortSignal = anySignal([signal, AbortSignal.timeout(timeoutMs)])
-    await once(this.changes, 'change', { signal: abortSignal }).catch(() => undefined)
+  /** Returns a number that grows whenever something in the scope changes. */
+  getIndex(scope: IndexScope): number {
+    return this.indexes.get(scope)
   }
 
-  get all(): readonly ServiceInstance[] {
+  /** Resolves on the next change in the scope, on timeout or close, or when the signal aborts. */
+  async waitForChange(scope: IndexScope, timeoutMs: Millis, signal: AbortSignal): Promise<void> {
+    const index = this.getIndex(scope)
+    const timeout = new AbortController()
+    const timer = setTimeout(() => timeout.abort(), timeoutMs).unref()
+    const ended = anySignal([signal, timeout.signal])
+    while (this.getIndex(scope) === index && !ended.aborted && !this.isClosed)
+      await once(this.changes, 'change', { signal: ended }).catch(() => undefined)
+    clearTimeout(timer)
+  }
+
+  get all(): readonly DetailedServiceInstance[] {
     return this.getSnapshot().all
+  }
+
+  get nodes(): readonly CatalogueNode[] {
+    return this.getSnapshot().nodes
   }
 
   get self(): CatalogueSnapshot['self'] {
@@ -97,7 +131,7 @@ export class Catalogue {
   }
 
   /** @param name the service name, in any case */
-  getInstances(name: string): readonly ServiceInstance[] {
+  getInstances(name: string): readonly DetailedServiceInstance[] {
     return this.getSnapshot().byName.get(name.toLowerCase()) ?? []
   }
 
@@ -113,11 +147,16 @@ export class Catalogue {
         ? Array.isArray(keys) &&
           (keys.includes(SERVICES_METADATA_KEY) || keys.includes(UNHEALTHY_SERVICES_METADATA_KEY))
         : event.startsWith('member.') && this.serviceCount > 0
+    if (LIVENESS_EVENTS.includes(event)) {
+      this.indexes.recordNodeChange()
+      this.changes.emit('change')
+    }
     // Coalesce the member events of one tick.
     if (affectsServices) this.emitTimer ??= setImmediate(() => this.emitChanges())
   }
 
   close(): void {
+    this.isClosed = true
     clearImmediate(this.emitTimer)
     this.changes.emit('change')
   }
@@ -140,7 +179,17 @@ export class Catalogue {
     const self = { node: name, dc, dcs: [...new Set([dc, ...members.map((each) => each.dc)])] }
     const all = listClusterServices(view)
     const named = groupBy(all, (each) => each.name.toLowerCase())
-    return (this.snapshot = { digest, all, byName: named, hosts, self })
+    const nodes = members.map((member) => ({
+      name: member.name,
+      hostId: member.hostId,
+      address: member.address,
+      dc: member.dc,
+      rack: member.rack,
+      isDown: member.liveness === 'down',
+      isSelf: member.self,
+      maintenance: getMemberHealth(member).nodeMaintenance,
+    }))
+    return (this.snapshot = { digest, all, nodes, byName: named, hosts, self })
   }
 
   private emitChanges(): void {
@@ -154,14 +203,16 @@ export class Catalogue {
       const facts = table.has(index) ? table.facts(index) : NO_METADATA
       const state = table.state(index)
       if (previous?.facts === facts && previous.state === state) continue
-      const services = facts === NO_METADATA ? [] : listMemberServices(buildHostView(table, index))
-      this.lastEmitted[index] = { facts, state, services }
+      const member = facts === NO_METADATA ? undefined : buildHostView(table, index)
+      const services = member ? listMemberServices(member) : []
+      const maintenance = member && getMemberHealth(member).nodeMaintenance
+      if (maintenance !== previous?.maintenance) this.indexes.recordNodeChange()
+      this.lastEmitted[index] = { facts, state, services, maintenance }
       before.push(...(previous?.services ?? []))
       after.push(...services)
     }
     this.serviceCount += after.length - before.length
-    if (JSON.stringify(before) === JSON.stringify(after)) return
-    this.version++
+    this.indexes.recordServiceChanges(before, after)
     this.changes.emit('change')
     const [oldInstances, all] = [indexByInstance(before), indexByInstance(after)]
     for (const [key, instance] of all)

@@ -1,5 +1,5 @@
 /**
- * Monitors a remote server through an idle TCP connection, whose close is the first sign that the
+ * Monitors a server through an idle TCP connection, whose close is the first sign that the
  * server died. Many servers close idle connections, so a close counts as a failure only if
  * reconnecting fails.
  */
@@ -7,27 +7,37 @@ import { connect, type Socket } from 'node:net'
 import type { Millis } from '../../../base/machine.js'
 import { errorMessage } from '../../../base/error-details.js'
 
-/** Delay after a failed connection attempt. */
-const RETRY_DELAY_MS: Millis = 500
 /** If the server closes a connection within this time, the next one is delayed by as much. */
 const SHORT_LIVED_MS: Millis = 1000
 const CONNECT_TIMEOUT_MS: Millis = 2000
 /** TCP keepalive detects a host that lost power, which sends no FIN or RST. */
 const TCP_KEEPALIVE_MS: Millis = 5000
 
+export interface ConnectionMonitorOptions {
+  readonly host: string
+  readonly port: number
+  /** Delay after a failed connection attempt. */
+  readonly retryDelayMs: Millis
+  /** Receives the result of each connection attempt: undefined, or the reason why it failed. */
+  onResult(failure: string | undefined): void
+}
+
+/**
+ * Whether the socket is connected to itself. That happens when the kernel chooses a closed local
+ * destination port as the source port.
+ */
+export function isSelfConnection(socket: Socket): boolean {
+  return socket.localPort === socket.remotePort && socket.localAddress === socket.remoteAddress
+}
+
 export class ConnectionMonitor {
-  private readonly host: string
-  private readonly port: number
-  /** Receives the result of each connection attempt, with the reason if it failed. */
-  private readonly onStatus: (isOpen: boolean, reason: string) => void
+  private readonly options: ConnectionMonitorOptions
   private socket: Socket | undefined
   private timer: NodeJS.Timeout | undefined
   private closed = false
 
-  constructor(host: string, port: number, onStatus: (isOpen: boolean, reason: string) => void) {
-    this.host = host
-    this.port = port
-    this.onStatus = onStatus
+  constructor(options: ConnectionMonitorOptions) {
+    this.options = options
     this.connect()
   }
 
@@ -40,27 +50,33 @@ export class ConnectionMonitor {
   private connect(): void {
     let openedAt: number | undefined
     let reason = `connection timed out after ${CONNECT_TIMEOUT_MS / 1000} s`
+    const { host, port, retryDelayMs } = this.options
     const socket = connect({
-      ...{ host: this.host, port: this.port, timeout: CONNECT_TIMEOUT_MS },
-      ...{ keepAlive: true, keepAliveInitialDelay: TCP_KEEPALIVE_MS },
+      host,
+      port,
+      timeout: CONNECT_TIMEOUT_MS,
+      keepAlive: true,
+      keepAliveInitialDelay: TCP_KEEPALIVE_MS,
     })
     this.socket = socket
     socket.unref()
     // Discard any greeting from the server. Unread data would hide the close.
     socket.resume()
     socket.on('connect', () => {
+      if (isSelfConnection(socket)) return void socket.destroy(new Error('nothing is listening'))
       socket.setTimeout(0)
       openedAt = performance.now()
-      this.onStatus(true, '')
+      this.options.onResult(undefined)
     })
     socket.on('timeout', () => socket.destroy())
     socket.on('error', (error) => (reason = errorMessage(error)))
     socket.on('close', () => {
       if (this.closed) return
-      if (openedAt === undefined) this.onStatus(false, reason)
       const wasShortLived = openedAt !== undefined && performance.now() - openedAt < SHORT_LIVED_MS
-      const delayMs = openedAt === undefined ? RETRY_DELAY_MS : wasShortLived ? SHORT_LIVED_MS : 0
+      const delayMs = openedAt === undefined ? retryDelayMs : wasShortLived ? SHORT_LIVED_MS : 0
       this.timer = setTimeout(() => this.connect(), delayMs).unref()
+      // Called last, because the callback may close this monitor.
+      if (openedAt === undefined) this.options.onResult(reason)
     })
   }
 }

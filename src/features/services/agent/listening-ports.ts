@@ -3,7 +3,7 @@
  * invisible to the server. MySQL and PostgreSQL would log such a connection or count it as an
  * error.
  */
-import { closeSync, openSync, readSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, readSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
 import { formatIpv6 } from '../../../base/address.js'
 import type { Millis } from '../../../base/machine.js'
@@ -153,6 +153,21 @@ export function parseListeningSockets(tables: string): PortTable {
     found.set(at, (found.get(at) ?? new Map<string, string>()).set(socket, parseProcAddress(host)))
   }
   return found
+}
+
+/** Whether a UDP socket is bound to the port. The tables are read on each call. */
+export function isUdpPortBound(port: number): boolean {
+  return ['udp', 'udp6'].some((name) => {
+    try {
+      const sockets = readFileSync(`${PROC_NET_DIR}/${name}`, 'latin1').matchAll(
+        SOCKET_LINE_PATTERN,
+      )
+      return [...sockets].some(([, , hexPort = '']) => Number.parseInt(hexPort, 16) === port)
+    } catch {
+      // The table is missing if the kernel has no IPv6.
+      return false
+    }
+  })
 }
 
 export function getListenAddresses(listeners: PortTable, port: number): readonly string[] {

@@ -2,6 +2,7 @@
 import { joinAddress } from '../../../base/address.js'
 import { formatList } from '../../../base/format-list.js'
 import { command, msg } from '../../../base/message.js'
+import type { ServiceInstance } from '../../../cluster/reports/service-metadata.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
@@ -38,15 +39,12 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
           (tag === undefined || each.tags.includes(tag)),
       )
       return {
-        services: found.map(({ host, port, texts, ...service }) => ({
-          ...service,
-          address: joinAddress(host, port),
-          texts: Object.fromEntries(texts),
-        })),
+        services: found.map(toServiceEntry),
       }
     },
-    'PUT /v1/services/:id': ({ names: { id }, body }) => {
+    'PUT /v1/services/:id': async ({ names: { id }, body }) => {
       try {
+        await services.own.verifyCheckTargets(body)
         services.own.add(id, body)
         return new HttpResponse(204)
       } catch (error) {
@@ -63,4 +61,11 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
     'PUT /v1/services/:id/health': ({ names: { id }, body: { state, words } }) =>
       respondIfFound(services.own.reportStatus(id, state, words), id),
   }
+}
+
+function toServiceEntry(instance: ServiceInstance) {
+  const { id, name, tags, state, words, node, hostId, dc, rack } = instance
+  const address = joinAddress(instance.host, instance.port)
+  const texts = Object.fromEntries(instance.texts)
+  return { id, name, tags, state, words, node, hostId, dc, rack, address, texts }
 }

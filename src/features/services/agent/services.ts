@@ -4,11 +4,9 @@
  */
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isDeepStrictEqual } from 'node:util'
 import { createFinding } from '../../../cluster/reports/finding.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
-import { msg, setting as agentSetting } from '../../../base/message.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { utf8Length } from '../../../base/utf8.js'
 import {
@@ -19,26 +17,24 @@ import {
   encodeServices,
   MAX_SERVICE_TEXT_BYTES,
   UNHEALTHY_SERVICES_METADATA_KEY,
-  encodeUnhealthyServices,
+  type PublishedService,
   type UnhealthyService,
 } from '../../../cluster/reports/service-metadata.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.js'
-import type { ServiceSetting } from '../../../agent/configuration/service-setting.js'
 import { OperatorError } from '../../../agent/failure.js'
 import type { FindingReporter } from '../../../agent/health/local-findings.js'
 import { isLocalAddress } from '../../../agent/net/advertised-address.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Catalogue } from './catalogue.js'
+import type { CheckResult } from './check-state.js'
+import type { CheckTargets } from './check-targets.js'
+import { HealthPublisher } from './health-publisher.js'
+import { listChecks, toPublishedService, type ServiceRegistration } from './registration.js'
 import type { PersistedServices } from './persisted-services.js'
 import { ListeningPorts, type PortTable } from './listening-ports.js'
 import { WatchedService, type ReportedStatus } from './watched-service.js'
 
 const PORT_POLL_INTERVAL_MS: Millis = 100
-/**
- * The backoff for health updates that change only a check's output. Some outputs contain the time,
- * and each update is gossiped to all nodes.
- */
-const [MIN_OUTPUT_UPDATE_MS, MAX_OUTPUT_UPDATE_MS]: readonly [Millis, Millis] = [250, 60_000]
 /**
  * A service that is still starting after this time is reported, for example a database that does
  * not come up after a reboot.
@@ -56,146 +52,128 @@ export interface LocalServicesDeps {
   /** Whether any instance of the service is up in the cluster. */
   isUp(name: string): boolean
   readonly findings: FindingReporter
+  /** Restricts the HTTP checks that API clients register. */
+  readonly checkTargets: CheckTargets
 }
 
 /** What request handlers need: the cluster's service catalogue, and this agent's own services. */
 export interface ServiceSources {
-  readonly known: Pick<
-    Catalogue,
-    'all' | 'getInstances' | 'self' | 'getNodeHost' | 'version' | 'waitForChange' | 'warmedUp'
-  >
-  readonly own: Pick<LocalServices, 'add' | 'remove' | 'reportStatus'>
+  readonly known: Omit<Catalogue, 'handleMemberEvent' | 'close'>
+  readonly own: Omit<LocalServices, 'restore' | 'drain' | 'close'>
 }
 
 export class LocalServices {
   private readonly deps: LocalServicesDeps
   /** By ID. Bounded by `MAX_SERVICES`. */
   private readonly watched = new Map<string, WatchedService>()
+  /** The reason for each service in maintenance, by ID. It may be registered only later. */
+  private readonly maintenance = new Map<string, string>()
+  /** The reason, if the whole node is in maintenance. */
+  private nodeMaintenance: string | undefined
   private readonly ports = new ListeningPorts()
   /** The port table that was last applied to all services. */
   private lastPortTable: PortTable | undefined
   private timer: NodeJS.Timeout | undefined
   /** Set when all services are draining. Resolves once peers have had time to learn that. */
   private drained: Promise<void> | undefined
-  /** The health last published, as JSON with and without the checks' output. */
-  private published = { whole: '[]', states: '[]' }
-  /** The earliest time for an update that changes only output, and the current backoff. */
-  private outputBackoff = { from: 0, pause: MIN_OUTPUT_UPDATE_MS }
+  private readonly health = new HealthPublisher((value) =>
+    this.deps.publish(UNHEALTHY_SERVICES_METADATA_KEY, value),
+  )
   /** Undefined for an ephemeral agent. */
   private persisted: PersistedServices | undefined
-  /** As last published, including output. Bounded by `MAX_SERVICES`. */
-  private unhealthy: readonly UnhealthyService[] = []
   private closed = false
 
-  constructor(host: LocalServicesDeps) {
-    this.deps = host
+  constructor(deps: LocalServicesDeps) {
+    this.deps = deps
   }
 
   /**
-   * Restores the API registrations of an earlier run, unless the settings now define the same IDs,
-   * and persists later ones.
+   * Restores maintenance mode and the API registrations of an earlier run, unless the settings now
+   * define the same IDs, and persists later changes.
    */
   restore(persisted: PersistedServices, warn: (text: string) => void): void {
-    for (const [id, setting] of persisted.load())
+    const { node, services } = persisted.maintenance.load()
+    this.nodeMaintenance = node
+    for (const [id, reason] of services) this.maintenance.set(id, reason)
+    for (const [id, registration] of persisted.services.load())
       try {
-        // Skip the check for a local host: the address may arrive later, for example through
-        // keepalived.
-        if (!this.watched.has(id)) this.register(id, setting, false)
+        if (!this.watched.has(id)) this.add(id, registration)
       } catch (error) {
         warn(`Cannot restore the registration of service ${id}: ${errorMessage(error)}`)
       }
     this.persisted = persisted
+    this.publishHealth()
     this.persist()
   }
 
   /**
-   * Registers a service, replacing any with the same ID.
+   * Lets an API handler reject an HTTP check that could never run. Each run is restricted too,
+   * because addresses can change.
    *
-   * @param isTrusted whether it comes from the settings or the embedding application. API clients may
-   *   not set up HTTP checks of other hosts.
-   * @throws {OperatorError} if the service is not allowed or exceeds the limits
+   * @throws {OperatorError} if a check's host is not allowed
    */
-  add(id: string, setting: ServiceSetting, isTrusted = false): void {
-    if (this.closed) return
-    const serviceHost = this.getServiceHost(setting)
-    if ((setting.http ?? setting.https) !== undefined && !isTrusted && !isLocalAddress(serviceHost))
-      throw new OperatorError(
-        'services.elsewhere',
-        `An HTTP check of another host (${serviceHost}) can only be configured at startup.`,
-        msg`Register the service with the agent on its own host, or start this agent with
-          ${agentSetting('service')}.`,
-      )
-    this.register(id, setting, isTrusted)
-  }
-
-  private getServiceHost({ host = '' }: ServiceSetting): string {
-    return host || (splitAddress(this.deps.address())?.host ?? '127.0.0.1')
-  }
-
-  private register(id: string, setting: ServiceSetting, isTrusted: boolean): void {
-    const before = this.watched.get(id)
-    const { name, port, host = '', tags = [], texts = {} } = setting
-    const service = { id, name, host, port, tags, texts: Object.entries(texts) }
-    const others = [...this.watched.values()].flatMap((each) =>
-      each === before ? [] : [each.service],
-    )
-    if (utf8Length(id) > MAX_SERVICE_TEXT_BYTES)
-      throw new OperatorError(
-        'services.id',
-        `The ID of service ${name} has ${utf8Length(id)} bytes; the limit is ${MAX_SERVICE_TEXT_BYTES}.`,
-        'Use a shorter ID.',
-      )
-    if (!canPublishServices([...others, service], this.metadataBudget))
-      throw new OperatorError(
-        'services.full',
-        `Cannot register service ${id}: the limit per agent is ` +
-          `${MAX_SERVICES} services and ${this.metadataBudget / 1024} KiB.`,
-        'Shorten the tags and metadata of services, or deregister unused ones.',
-      )
-    if (
-      before !== undefined &&
-      isDeepStrictEqual(getMonitoringOptions(before.setting), getMonitoringOptions(setting))
-    ) {
-      // Monitoring is unchanged, so keep the health state. A database that only changes its role
-      // stays up.
-      before.service = service
-      before.setting = setting
-      before.isRegisteredByApi = !isTrusted
-      // Restart the deregistration timer, because the service's next process may register before it
-      // listens.
-      if (setting.forget !== undefined) before.unhealthySince = undefined
-      return this.publishServices()
+  async verifyCheckTargets(registration: ServiceRegistration): Promise<void> {
+    for (const { probe } of listChecks(registration, this.getServiceHost(registration))) {
+      if (probe.type !== 'http') continue
+      if (URL.canParse(probe.url)) await this.deps.checkTargets.resolve(new URL(probe.url))
+      else
+        throw new OperatorError(
+          'services.elsewhere',
+          `The URL of the HTTP check (${probe.url}) is invalid.`,
+          "Correct the service's host.",
+        )
     }
-    const serviceHost = this.getServiceHost(setting)
-    // A drain survives a change of checks, which Patroni makes for each role, and ends with the
+  }
+
+  /**
+   * Registers a service, replacing any with the same ID. A named check that belongs to another
+   * service moves to this one.
+   *
+   * @param isTrusted whether it comes from the settings or the embedding application. Then it is
+   *   not persisted, and its HTTP checks may reach any host.
+   * @throws {OperatorError} if the service exceeds the limits
+   */
+  add(id: string, registration: ServiceRegistration, isTrusted = false): void {
+    if (this.closed) return
+    this.checkLimits(id, registration)
+    for (const check of registration.checks ?? [])
+      if (this.findServiceOfCheck(check.id) !== id) this.removeCheck(check.id)
+    const host = this.getServiceHost(registration)
+    let watched = this.watched.get(id)
+    // A drain survives a change of checks, which Patroni makes for each role, but ends with the
     // process.
-    if (before?.isDrainingAt(serviceHost, port))
-      this.applyPortTable(this.ports.pollUncached(monotonic()))
-    const drains = before?.isDrainingAt(serviceHost, port) === true
-    before?.close()
-    // The port table has only IP addresses, not host names.
-    const listeners =
-      isLocalAddress(serviceHost) && isIP(serviceHost) !== 0
-        ? this.ports.poll(monotonic())
-        : undefined
-    const usesPortTable = listeners !== undefined
-    const watched = new WatchedService(service, setting, serviceHost, usesPortTable, () =>
-      this.publishHealth(),
-    )
+    if (watched?.isDraining) this.refreshPortTable()
+    if (!watched?.isAt(host, registration.port)) {
+      // The port table has only IP addresses, not host names.
+      const isLocal = isLocalAddress(host) && isIP(host) !== 0
+      const portTable = isLocal ? this.refreshPortTable() : undefined
+      watched?.close()
+      watched = new WatchedService(id, registration, {
+        host,
+        portTable,
+        targets: this.deps.checkTargets,
+        onChange: () => this.publishHealth(),
+      })
+      this.watched.set(id, watched)
+    }
     watched.isRegisteredByApi = !isTrusted
-    this.watched.set(id, watched)
-    if (drains) watched.reportStatus('draining', '')
-    if (listeners !== undefined) watched.applyPortTable(listeners)
-    // Publish the health first, so that peers never see the new service as up too early.
-    this.publishHealth()
+    // This publishes the health first, so that peers never see a new service as up too early.
+    watched.configure(registration)
     this.publishServices()
     this.timer ??= setInterval(() => this.poll(), PORT_POLL_INTERVAL_MS).unref()
+  }
+
+  /** Returns a service's registration, unless it is from the settings or the application. */
+  getApiRegistration(id: string): ServiceRegistration | undefined {
+    const watched = this.watched.get(id)
+    return watched?.isRegisteredByApi ? watched.registration : undefined
   }
 
   /** @returns whether the service existed */
   remove(id: string): boolean {
     this.watched.get(id)?.close()
-    const wasThere = this.watched.delete(id)
+    const existed = this.watched.delete(id)
+    this.maintenance.delete(id)
     if (this.watched.size === 0) {
       clearInterval(this.timer)
       this.timer = undefined
@@ -203,30 +181,89 @@ export class LocalServices {
     }
     this.publishServices()
     this.publishHealth()
-    return wasThere
+    return existed
+  }
+
+  /** Returns the ID of the service that has a named check. */
+  findServiceOfCheck(checkId: string): string | undefined {
+    return [...this.watched.values()].find(({ registration }) =>
+      registration.checks?.some(({ id }) => id === checkId),
+    )?.id
+  }
+
+  /** Removes a named check, if it exists. */
+  removeCheck(checkId: string): void {
+    const id = this.findServiceOfCheck(checkId)
+    const registration = id === undefined ? undefined : this.getApiRegistration(id)
+    if (id === undefined || registration === undefined) return
+    this.add(id, { ...registration, checks: registration.checks?.filter((c) => c.id !== checkId) })
   }
 
   /**
-   * Applies a status from the service or an operator.
+   * Applies a status from the service or an operator. `resumed` also ends maintenance mode.
    * @returns whether the service exists
    */
-  reportStatus(id: string, status: ReportedStatus, words: string): boolean {
+  reportStatus(id: string, status: ReportedStatus, output: string): boolean {
+    if (status === 'up' || status === 'failing')
+      return this.reportResult(id, { status: status === 'up' ? 'passing' : 'critical', output })
     const watched = this.watched.get(id)
     if (watched === undefined) return false
-    // Refresh the port table first, so that the status applies to the current process. If that
-    // process were noticed later, it would count as a restart and clear the status.
-    const isEnd =
-      status === 'draining' || (status === 'failing' && watched.observeStatus() === undefined)
-    if (isEnd && !this.closed) this.applyPortTable(this.ports.pollUncached(monotonic()))
-    watched.reportStatus(status, words)
+    if (status === 'draining') this.refreshPortTable()
+    else if (this.maintenance.delete(id)) this.persist()
+    watched.isDraining = status === 'draining'
+    this.publishHealth()
     return true
+  }
+
+  /**
+   * Applies a service's report about itself.
+   *
+   * @param checkId the TTL check to update; by default, all of them
+   * @returns whether the service exists
+   */
+  reportResult(id: string, result: CheckResult, checkId?: string): boolean {
+    const watched = this.watched.get(id)
+    if (watched === undefined) return false
+    if (result.status === 'critical' && watched.observeStatus() === undefined)
+      this.refreshPortTable()
+    watched.report(result, checkId)
+    return true
+  }
+
+  /**
+   * Takes a service out of rotation until it is resumed. Unlike a drain, this outlasts restarts of
+   * the service and the agent.
+   *
+   * @returns whether the service exists
+   */
+  startMaintenance(id: string, reason: string): boolean {
+    if (!this.watched.has(id)) return false
+    if (this.maintenance.size >= MAX_SERVICES)
+      for (const other of this.maintenance.keys())
+        if (!this.watched.has(other)) this.maintenance.delete(other)
+    this.maintenance.set(id, reason)
+    this.publishHealth()
+    this.persist()
+    return true
+  }
+
+  /** Takes all services out of rotation, or ends that if `reason` is undefined. */
+  setNodeMaintenance(reason: string | undefined): void {
+    this.nodeMaintenance = reason
+    this.publishHealth()
+    this.persist()
+  }
+
+  /** Resolves once all changes so far are on disk, or have been reported as failed. */
+  async flush(): Promise<void> {
+    await this.persisted?.flush()
   }
 
   /** Marks all services as draining. Resolves once peers have had time to learn that. */
   drain(): Promise<void> {
     if (this.drained !== undefined) return this.drained
     const isAnyUp = [...this.watched.values()].some(
-      (watched) => watched.observeStatus() === undefined,
+      (watched) => this.observeStatus(watched) === undefined,
     )
     this.drained = isAnyUp ? sleep(SERVICE_DRAIN_DELAY_MS) : Promise.resolve()
     this.publishHealth()
@@ -241,7 +278,28 @@ export class LocalServices {
     for (const watched of this.watched.values()) watched.close()
     // Retries an earlier failed write.
     this.persist()
-    await this.persisted?.lastWrite
+    await this.flush()
+  }
+
+  private getServiceHost({ host = '' }: ServiceRegistration): string {
+    return host || (splitAddress(this.deps.address())?.host ?? '127.0.0.1')
+  }
+
+  private checkLimits(id: string, registration: ServiceRegistration): void {
+    if (utf8Length(id) > MAX_SERVICE_TEXT_BYTES)
+      throw new OperatorError(
+        'services.id',
+        `The ID of service ${registration.name} has ${utf8Length(id)} bytes; the limit is ${MAX_SERVICE_TEXT_BYTES}.`,
+        'Use a shorter ID.',
+      )
+    const others = this.listPublishedServices().filter((service) => service.id !== id)
+    if (!canPublishServices([...others, toPublishedService(id, registration)], this.metadataBudget))
+      throw new OperatorError(
+        'services.full',
+        `Cannot register service ${id}: the limit per agent is ` +
+          `${MAX_SERVICES} services and ${this.metadataBudget / 1024} KiB.`,
+        'Shorten the tags and metadata of services, or deregister unused ones.',
+      )
   }
 
   /**
@@ -252,63 +310,72 @@ export class LocalServices {
     return Math.min(MAX_METADATA_VALUE_BYTES, Math.floor(this.deps.quota() / 1024) * 512)
   }
 
-  private applyPortTable(listeners: PortTable | undefined): void {
-    if (listeners === this.lastPortTable) return
-    this.lastPortTable = listeners
-    for (const watched of this.watched.values()) if (listeners) watched.applyPortTable(listeners)
+  /**
+   * Rereads the port table, so that a status applies to the current process. If that process were
+   * noticed later, it would count as a restart and clear the status.
+   */
+  private refreshPortTable(): PortTable | undefined {
+    if (!this.closed) this.applyPortTable(this.ports.pollUncached(monotonic()))
+    return this.lastPortTable
+  }
+
+  private applyPortTable(table: PortTable | undefined): void {
+    if (table === this.lastPortTable) return
+    this.lastPortTable = table
+    if (table) for (const watched of this.watched.values()) watched.applyPortTable(table)
   }
 
   private poll(): void {
     const now = monotonic()
     this.applyPortTable(this.ports.poll(now))
-    if (this.published.whole === '[]') return
-    for (const [id, watched] of this.watched)
-      if (watched.getUnhealthyDuration(now) > (watched.setting.forget ?? Infinity) * 1000)
-        this.remove(id)
+    if (this.health.published.unhealthy.length === 0 && !this.health.hasPendingOutput) return
+    for (const [id, watched] of this.watched) if (watched.isExpired(now)) this.remove(id)
     // A flapping service becomes up by the passage of time alone.
     this.publishHealth()
-    this.updateFinding(now)
   }
 
   private persist(): void {
-    const registeredByApi = [...this.watched].filter(
-      ([, { isRegisteredByApi }]) => isRegisteredByApi,
+    const registeredByApi = [...this.watched.values()].filter((each) => each.isRegisteredByApi)
+    this.persisted?.services.save(
+      registeredByApi.map(({ id, registration }) => [id, withoutInitialStatus(registration)]),
     )
-    this.persisted?.save(registeredByApi.map(([id, { setting }]) => [id, setting]))
+    this.persisted?.maintenance.save({
+      node: this.nodeMaintenance,
+      services: [...this.maintenance],
+    })
+  }
+
+  private listPublishedServices(): PublishedService[] {
+    return [...this.watched.values()].map(({ id, registration }) =>
+      toPublishedService(id, registration),
+    )
   }
 
   private publishServices(): void {
-    this.deps.publish(
-      SERVICES_METADATA_KEY,
-      encodeServices([...this.watched.values()].map(({ service }) => service)),
-    )
+    this.deps.publish(SERVICES_METADATA_KEY, encodeServices(this.listPublishedServices()))
     this.persist()
+  }
+
+  /** @returns the status to publish, or undefined while the service is up */
+  private observeStatus(watched: WatchedService): UnhealthyService | undefined {
+    const draining = { id: watched.id, state: 'draining' } as const
+    const reason = this.maintenance.get(watched.id)
+    if (reason !== undefined) return { ...draining, words: reason, isInMaintenance: true }
+    if (this.nodeMaintenance !== undefined) return { ...draining, words: this.nodeMaintenance }
+    // While the agent stops, new and restarted services are draining too.
+    return this.drained === undefined ? watched.observeStatus() : { ...draining, words: '' }
   }
 
   private publishHealth(): void {
     if (this.closed) return
-    // While the agent stops, new and restarted services are draining too.
-    const isDrainingAll = this.drained !== undefined
-    const unwell = [...this.watched.values()].flatMap((watched): UnhealthyService | [] =>
-      isDrainingAll
-        ? { id: watched.service.id, state: 'draining', words: '' }
-        : (watched.observeStatus() ?? []),
-    )
-    const whole = JSON.stringify(unwell)
-    if (whole === this.published.whole) return
-    const states = JSON.stringify(unwell.map(({ id, state }) => [id, state]))
     const now = monotonic()
-    const isSame = states === this.published.states
-    if (isSame && now < this.outputBackoff.from) return
-    const pause = isSame
-      ? Math.min(2 * this.outputBackoff.pause, MAX_OUTPUT_UPDATE_MS)
-      : MIN_OUTPUT_UPDATE_MS
-    this.outputBackoff = { from: now + pause, pause }
-    this.published = { whole, states }
-    const maxChars = this.metadataBudget / unwell.length
-    const brief = unwell.map((each) => ({ ...each, words: each.words.slice(0, maxChars) }))
-    this.deps.publish(UNHEALTHY_SERVICES_METADATA_KEY, encodeUnhealthyServices(brief))
-    this.unhealthy = unwell
+    const services = [...this.watched.values()]
+    const health = {
+      unhealthy: services.flatMap((watched) => this.observeStatus(watched) ?? []),
+      checks: services.flatMap((watched) => watched.listCheckReports()),
+      nodeMaintenance: this.nodeMaintenance,
+    }
+    this.health.update(health, this.metadataBudget, now)
     this.updateFinding(now)
   }
 
@@ -317,11 +384,11 @@ export class LocalServices {
    * urgent.
    */
   private updateFinding(now: Millis): void {
-    const failing = this.unhealthy.flatMap(({ id, state, words }) => {
+    const failing = this.health.published.unhealthy.flatMap(({ id, state, words }) => {
       const watched = this.watched.get(id)
       if (watched === undefined || state === 'draining') return []
       if (state === 'starting' && watched.getUnhealthyDuration(now) < STARTUP_GRACE_MS) return []
-      return { id, name: watched.service.name, words }
+      return { id, name: watched.registration.name, words }
     })
     if (failing.length === 0) return this.deps.findings.clear('service.failing')
     const unavailableNames = [...new Set(failing.map(({ name }) => name))].filter(
@@ -337,21 +404,14 @@ export class LocalServices {
   }
 }
 
-function truncateOutput(words: string): string {
-  if (words.length <= MAX_FINDING_OUTPUT_CHARS) return words
+function truncateOutput(output: string): string {
+  if (output.length <= MAX_FINDING_OUTPUT_CHARS) return output
   // The cut may have split a surrogate pair.
-  return `${words.slice(0, MAX_FINDING_OUTPUT_CHARS).replace(/\p{Cs}$/u, '')}…`
+  return `${output.slice(0, MAX_FINDING_OUTPUT_CHARS).replace(/\p{Cs}$/u, '')}…`
 }
 
-/** Returns the settings that determine how a service is monitored. */
-function getMonitoringOptions({
-  port,
-  host,
-  http,
-  https,
-  command,
-  heartbeat,
-  every,
-}: ServiceSetting): unknown {
-  return { port, host, http, https, command, heartbeat, every }
+/** After a restart of the agent, a check's initial status would hide a failure reported since. */
+function withoutInitialStatus(registration: ServiceRegistration): ServiceRegistration {
+  const checks = registration.checks?.map((check) => ({ ...check, initialStatus: undefined }))
+  return { ...registration, checks }
 }

@@ -1,216 +1,195 @@
-/** Monitors one service through its port, its health checks and its own reports. */
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { Millis } from '../../../base/machine.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type {
-  PublishedService,
-  UnhealthyService,
-} from '../../../cluster/reports/service-metadata.js'
-import type { ServiceSetting } from '../../../agent/configuration/service-setting.js'
-import { isLocalAddress } from '../../../agent/net/advertised-address.js'
+/** Monitors one service at one address through its port, its health checks and its own reports. */
+import { isDeepStrictEqual } from 'node:util'
 import { monotonic } from '../../../agent/system/clock.js'
-import type { CheckResult } from './check.js'
-import { ConnectionMonitor } from './connection-monitor.js'
-import { getListenAddresses, findListeningSockets, type PortTable } from './listening-ports.js'
-import { ServiceHealth, type CheckKind } from './service-health.js'
-
-const FAILED_CHECK_RETRY_MS: Millis = 500
-const CHECK_TIMEOUT_MS: Millis = 5000
-
-type Check = (signal: AbortSignal) => Promise<CheckResult>
+import type { Millis } from '../../../base/machine.js'
+import type { CheckReport, UnhealthyService } from '../../../cluster/reports/service-metadata.js'
+import type { CheckResult } from './check-state.js'
+import type { CheckTargets } from './check-targets.js'
+import { HealthCheck } from './health-check.js'
+import type { PortTable } from './listening-ports.js'
+import { PortMonitor } from './port-monitor.js'
+import { listChecks, type CheckDefinition, type ServiceRegistration } from './registration.js'
+import { ServiceHealth } from './service-health.js'
 
 /** A status that a service or an operator can report. `resumed` cancels `draining`. */
 export type ReportedStatus = 'up' | 'failing' | 'draining' | 'resumed'
 
+interface WatchedServiceDeps {
+  /** The host at which the service is reached. */
+  readonly host: string
+  /** The current port table, or undefined if it does not cover that host. */
+  readonly portTable: PortTable | undefined
+  /** Restricts the HTTP checks of a service that was registered through the API. */
+  readonly targets: CheckTargets
+  /** Called when the service's state may have changed. */
+  onChange(): void
+}
+
 export class WatchedService {
-  /** May be replaced while monitoring continues, if only its tags or metadata change. */
-  service: PublishedService
-  setting: ServiceSetting
+  readonly id: string
+  registration: ServiceRegistration
   /** False for services from the settings or the embedding application. */
   isRegisteredByApi = false
-  private readonly usesPortTable: boolean
-  /**
-   * When `observeStatus` first saw the service unhealthy; undefined while it is healthy. Set it to
-   * undefined to restart the count.
-   */
-  unhealthySince: Millis | undefined
-  private readonly health: ServiceHealth
-  private readonly host: string
-  /** Called when the service's state may have changed. */
-  private readonly onChange: () => void
-  private readonly monitor: ConnectionMonitor | undefined
-  /** Bounded: one per kind. */
-  private readonly checks: readonly (readonly [CheckKind, Check])[]
-  /** Cancels the running checks. Undefined while the port is closed, when no checks run. */
-  private checksController: AbortController | undefined
-  private portMessage: string | undefined
-  /**
-   * The inodes of the sockets that listen on the service's port. Bounded by the operating system.
-   */
-  private sockets: readonly string[] = []
-  private heartbeat: NodeJS.Timeout | undefined
+  /** A draining service gets no requests until it is resumed or restarted. */
+  isDraining = false
+  private readonly deps: WatchedServiceDeps
+  private readonly port: PortMonitor
+  /** Bounded by the size of the gossiped definitions. */
+  private checks: readonly HealthCheck[] = []
+  /** The failure that a service without a TTL check has reported about itself. */
+  private reportedFailure: string | undefined
+  private health = new ServiceHealth()
+  /** When the service became unhealthy or was last registered; undefined while it is healthy. */
+  private unhealthySince: Millis | undefined = monotonic()
 
-  /**
-   * @param host the host at which the service is reached
-   * @param usesPortTable whether the caller supplies port tables through `applyPortTable`.
-   *   Otherwise an idle connection monitors the port, unless the service has a command or heartbeat
-   *   check.
-   */
-  constructor(
-    service: PublishedService,
-    setting: ServiceSetting,
-    host: string,
-    usesPortTable: boolean,
-    onChange: () => void,
-  ) {
-    this.service = service
-    this.setting = setting
-    this.host = host
-    this.onChange = onChange
-    this.usesPortTable = usesPortTable
-    const { http, https, command, heartbeat } = setting
-    const path = https ?? http
-    this.checks = [
-      ...(path === undefined
-        ? []
-        : [['http', this.createHttpCheck(https ? 'https' : 'http', path)] as const]),
-      ...(command === undefined ? [] : [['command', this.createCommandCheck(command)] as const]),
-    ]
-    this.health = new ServiceHealth([
-      ...this.checks.map(([kind]) => kind),
-      ...(heartbeat === undefined ? [] : (['own'] as const)),
-    ])
-    if (usesPortTable) return
-    // Do not connect: MySQL blocks a host that repeatedly connects without a handshake.
-    if (command !== undefined || heartbeat !== undefined) this.setPortState(true, '')
-    else
-      this.monitor = new ConnectionMonitor(host, service.port, (isOpen, words) =>
-        this.setPortState(isOpen, words),
-      )
+  /** Monitoring starts with the first call of `configure`. */
+  constructor(id: string, registration: ServiceRegistration, deps: WatchedServiceDeps) {
+    this.id = id
+    this.registration = registration
+    this.deps = deps
+    this.port = new PortMonitor(deps.host, registration.port, deps.portTable, {
+      onChange: (previous) => this.handlePortChange(previous),
+      onNewProcess: (isReplacement) => this.handleNewProcess(isReplacement),
+    })
+  }
+
+  isAt(host: string, port: number): boolean {
+    return host === this.deps.host && port === this.registration.port
   }
 
   /**
-   * Samples the service's health, and starts or resets `unhealthySince`.
-   * @returns the status to publish, or undefined while the service is up
+   * Applies a registration for the same address. Unchanged checks keep their state, so a database
+   * that only changes its tags stays up.
    */
+  configure(registration: ServiceRegistration): void {
+    this.registration = registration
+    const previous = this.checks
+    this.checks = listChecks(registration, this.deps.host).map(
+      (definition) =>
+        previous.find((check) => isSameCheck(check.definition, definition)) ??
+        new HealthCheck(definition, {
+          getTargets: () => (this.isRegisteredByApi ? this.deps.targets : undefined),
+          onResult: () => this.updateHealth(),
+        }),
+    )
+    const added = this.checks.filter((check) => !previous.includes(check))
+    const removed = previous.filter((check) => !this.checks.includes(check))
+    for (const check of removed) check.stop()
+    if (this.port.problem === undefined) for (const check of added) check.startPolling()
+    if (added.length + removed.length > 0) {
+      // Waiting for the first result of a new check is not an outage.
+      this.health = new ServiceHealth()
+      this.reportedFailure = undefined
+    }
+    // The service's next process may register before it listens, and must not be deregistered.
+    if (this.unhealthySince !== undefined && registration.forget !== undefined)
+      this.unhealthySince = monotonic()
+    for (const { state } of this.checks) state.restartExpiry(monotonic())
+    const types = this.checks.map(({ definition }) => definition.probe.type)
+    this.port.setCoverage({
+      hasChecks: types.length > 0,
+      replacesConnections: types.includes('command') || types.includes('ttl'),
+    })
+    this.updateHealth()
+  }
+
+  /** @returns the status to publish, or undefined while the service is up */
   observeStatus(): UnhealthyService | undefined {
-    const now = monotonic()
-    const { state, words } = this.health.observeStatus(now)
-    this.unhealthySince = this.health.isHealthy ? undefined : (this.unhealthySince ?? now)
-    return state === 'up' ? undefined : { id: this.service.id, state, words }
+    if (this.isDraining) return { id: this.id, state: 'draining', words: '' }
+    const { state, reason } = this.health.observeStatus(monotonic())
+    return state === 'up' ? undefined : { id: this.id, state, words: reason }
   }
 
-  /** Whether this service is draining and has the given host and port. */
-  isDrainingAt(host: string, port: number): boolean {
-    return this.health.isDraining && host === this.host && port === this.service.port
+  /**
+   * Returns the state of the named checks. The output of a passing probe is omitted, because it
+   * often changes with every run.
+   */
+  listCheckReports(): CheckReport[] {
+    return this.checks.flatMap(({ definition: { id }, state: { status, output }, isTtl }) =>
+      id === undefined || (status === 'passing' && !(isTtl && output))
+        ? []
+        : { id, status, output },
+    )
   }
 
-  /** How long the service has been unhealthy, as observed by `observeStatus`. */
   getUnhealthyDuration(now: Millis): Millis {
     return now - (this.unhealthySince ?? now)
   }
 
-  /**
-   * Updates the port's state from the table. If all its sockets are new, the service has restarted.
-   */
-  applyPortTable(listeners: PortTable): void {
-    if (!this.usesPortTable) return
-    const { host, sockets } = this
-    const { port } = this.service
-    const currentSockets = findListeningSockets(listeners, host, port)
-    const isOpen = currentSockets.length > 0
-    this.sockets = currentSockets
-    if (isOpen && this.checksController && !sockets.some((each) => currentSockets.includes(each))) {
-      this.health.handleRestart(monotonic())
-      this.startChecks()
-      this.onChange()
-    }
-    const otherAddresses = isOpen ? [] : getListenAddresses(listeners, port)
-    this.setPortState(
-      isOpen,
-      otherAddresses.length === 0
-        ? `nothing is listening on port ${port}`
-        : `listening only on ${otherAddresses.join(' and ')}, not on its advertised address`,
+  /** Whether the service has been unhealthy for so long that it is to be deregistered. */
+  isExpired(now: Millis): boolean {
+    const { forget = Infinity } = this.registration
+    return (
+      this.getUnhealthyDuration(now) > forget * 1000 ||
+      this.checks.some(({ state }) => state.isExpired(now))
     )
   }
 
-  /** Applies a status from the service or an operator. */
-  reportStatus(status: ReportedStatus, words: string): void {
-    if (status === 'draining' || status === 'resumed')
-      this.health.setDraining(status === 'draining')
-    else this.health.recordCheck('own', status === 'up', words, monotonic())
-    const { heartbeat } = this.setting
-    if (heartbeat !== undefined && status === 'up') {
-      clearTimeout(this.heartbeat)
-      const onMissedHeartbeat = (): void =>
-        this.reportStatus('failing', `no heartbeat for ${heartbeat} s`)
-      this.heartbeat = setTimeout(onMissedHeartbeat, heartbeat * 1000).unref()
-    }
-    this.onChange()
+  applyPortTable(table: PortTable): void {
+    this.port.applyPortTable(table)
+  }
+
+  /**
+   * Records the service's report about itself.
+   * @param checkId the TTL check to update; by default, all of them
+   */
+  report(result: CheckResult, checkId?: string): void {
+    const checks = this.checks.filter(
+      ({ isTtl, definition }) => isTtl && (checkId === undefined || definition.id === checkId),
+    )
+    for (const check of checks) check.report(result)
+    if (checks.length > 0) return
+    this.reportedFailure = result.status === 'critical' ? result.output : undefined
+    this.updateHealth()
   }
 
   close(): void {
-    this.monitor?.close()
-    this.checksController?.abort()
-    clearTimeout(this.heartbeat)
+    this.port.close()
+    for (const check of this.checks) check.stop()
   }
 
-  private setPortState(isOpen: boolean, words: string): void {
-    if (isOpen === (this.checksController !== undefined) && (isOpen || words === this.portMessage))
-      return
-    this.portMessage = words
-    this.health.setPortState(isOpen, words, monotonic())
-    if (isOpen) this.startChecks()
-    else {
-      this.checksController?.abort()
-      this.checksController = undefined
+  private updateHealth(): void {
+    const now = monotonic()
+    const failed = this.checks.filter(({ state }) => state.status === 'critical')
+    const output = failed.find(({ state }) => state.output !== '')?.state.output
+    const checkProblem = failed.length > 0 ? (output ?? 'no passing check result yet') : undefined
+    this.health.update(this.port.problem ?? this.reportedFailure ?? checkProblem, now)
+    this.unhealthySince = this.health.isHealthy ? undefined : (this.unhealthySince ?? now)
+    this.deps.onChange()
+  }
+
+  /** Checks are polled only while the port is no obstacle. */
+  private handlePortChange(previous: string | undefined): void {
+    const { problem } = this.port
+    if (problem === undefined) {
+      for (const check of this.checks) check.startPolling()
+    } else if (previous === undefined) {
+      this.reportedFailure = undefined
+      for (const check of this.checks) {
+        check.stop()
+        check.state.reset('', monotonic())
+      }
     }
-    this.onChange()
+    this.updateHealth()
   }
 
-  /** Starts checking the current process, and discards pending results for a previous one. */
-  private startChecks(): void {
-    this.checksController?.abort()
-    this.checksController = new AbortController()
-    for (const [kind, check] of this.checks)
-      void this.runCheckLoop(kind, check, this.checksController.signal)
-  }
-
-  private async runCheckLoop(kind: CheckKind, check: Check, signal: AbortSignal): Promise<void> {
-    // A check that cannot start, for example without free file descriptors, counts as failed and
-    // must not crash the agent.
-    const { ok, output } = await check(signal).catch((error: unknown) => {
-      return { ok: false, output: errorMessage(error) }
-    })
-    if (signal.aborted) return
-    this.health.recordCheck(kind, ok, output, monotonic())
-    this.onChange()
-    const pause = ok ? (this.setting.every ?? 5) * 1000 : FAILED_CHECK_RETRY_MS
-    sleep(pause, undefined, { signal, ref: false }).then(
-      () => void this.runCheckLoop(kind, check, signal),
-      () => undefined,
-    )
-  }
-
-  /** The check module is imported lazily, because most services have no check. */
-  private createHttpCheck(scheme: 'http' | 'https', path: string): Check {
-    const host = this.host.includes(':') ? `[${this.host}]` : this.host
-    const portAndPath = path.startsWith(':') ? path : `:${this.service.port}${path}`
-    return async (signal) => {
-      const { checkHttp } = await import('./check.js')
-      // API clients may not trigger requests to other hosts, and the address may have moved since
-      // registration.
-      if (this.isRegisteredByApi && !isLocalAddress(this.host))
-        return {
-          ok: false,
-          output: `HTTP check skipped: ${this.host} is no longer an address of this host`,
-        }
-      return checkHttp(`${scheme}://${host}${portAndPath}`, CHECK_TIMEOUT_MS, signal)
+  /** The drain and the results of the previous process do not apply to the new one. */
+  private handleNewProcess(isReplacement: boolean): void {
+    this.isDraining = false
+    if (isReplacement) {
+      this.reportedFailure = undefined
+      // A passing heartbeat is kept, because it may already be from the new process.
+      for (const { isTtl, state } of this.checks) if (!isTtl) state.reset('', monotonic())
     }
+    if (this.port.problem === undefined) for (const check of this.checks) check.startPolling()
+    this.updateHealth()
   }
+}
 
-  private createCommandCheck(command: string): Check {
-    return async (signal) =>
-      (await import('./check.js')).checkCommand(command, CHECK_TIMEOUT_MS, signal)
-  }
+/** The initial status matters only to a new check. */
+function isSameCheck(a: CheckDefinition, b: CheckDefinition): boolean {
+  // A round trip through JSON drops undefined fields, as storing the definition does.
+  const normalize = (check: CheckDefinition): unknown =>
+    JSON.parse(JSON.stringify({ ...check, initialStatus: undefined }))
+  return isDeepStrictEqual(normalize(a), normalize(b))
 }

@@ -1,0 +1,191 @@
+/** Consul's `catalog` and `health` routes, which cover the whole cluster and can block. */
+import { HttpResponse } from '../../../agent/api/http-response.js'
+import { groupBy } from '../../../base/group-by.js'
+import type { Millis } from '../../../base/machine.js'
+import type { DetailedServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { IndexScope } from '../../services/agent/catalogue-indexes.js'
+import type { CatalogueNode } from '../../services/agent/catalogue.js'
+import { blockingQueryHeaders, ConsulError, formatJson } from './call.js'
+import { QUERY_PARAMETERS } from './fields.js'
+import {
+  aggregateStatus,
+  renderCatalogEntry,
+  renderNode,
+  renderNodeChecks,
+  renderService,
+  renderServiceChecks,
+  type ConsulCheck,
+} from './responses.js'
+import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.js'
+
+/** The same limits for blocking queries as in Consul. */
+export const MAX_BLOCKING_WAIT_MS: Millis = 600_000
+const DEFAULT_BLOCKING_WAIT_MS: Millis = 300_000
+
+const CHECK_STATES = ['any', 'passing', 'warning', 'critical', 'unknown']
+
+/** A node, and those of its instances that match the query. */
+interface NodeEntry {
+  readonly node: CatalogueNode
+  readonly instances: readonly DetailedServiceInstance[]
+}
+
+export const CATALOGUE_ROUTES: DiscoveryRoutes = {
+  'catalog/datacenters': blockingQuery('everything', (_entries, { known }) => known.self.dcs),
+  'catalog/nodes': blockingQuery('everything', (entries) =>
+    entries.map(({ node }) => renderNode(node)),
+  ),
+  'catalog/node/NODE': blockingQuery('everything', (entries, { argument }) => {
+    const entry = findNode(entries, argument)
+    if (entry === undefined) return null
+    const services = entry.instances.map((each) => [each.id, renderService(each)] as const)
+    return { Node: renderNode(entry.node), Services: Object.fromEntries(services) }
+  }),
+  'catalog/node-services/NODE': blockingQuery('everything', (entries, { argument }) => {
+    const entry = findNode(entries, argument)
+    return entry
+      ? { Node: renderNode(entry.node), Services: entry.instances.map(renderService) }
+      : null
+  }),
+  'catalog/services': blockingQuery('services', (entries) => {
+    const byName = groupBy(
+      entries.flatMap(({ instances }) => instances),
+      ({ name }) => name,
+    )
+    return Object.fromEntries(
+      [...byName].map(([name, instances]) => [
+        name,
+        [...new Set(instances.flatMap(({ tags }) => tags))],
+      ]),
+    )
+  }),
+  'catalog/service/NAME': blockingQuery('service', (entries) =>
+    entries.flatMap(({ node, instances }) =>
+      instances.map((each) => renderCatalogEntry(node, each)),
+    ),
+  ),
+  'health/service/NAME': blockingQuery('service', (entries) =>
+    entries.flatMap(({ node, instances }) =>
+      instances.map((instance) => ({
+        Node: renderNode(node),
+        Service: renderService(instance),
+        Checks: renderChecks({ node, instances: [instance] }),
+      })),
+    ),
+  ),
+  'health/checks/NAME': blockingQuery('service', (entries) =>
+    entries.flatMap(({ node, instances }) =>
+      instances.flatMap((each) => renderServiceChecks(node, each)),
+    ),
+  ),
+  'health/node/NODE': blockingQuery('everything', (entries, { argument }) => {
+    const entry = findNode(entries, argument)
+    return entry ? renderChecks(entry) : []
+  }),
+  'health/state/STATE': blockingQuery('everything', (entries, { argument: state }) => {
+    if (!CHECK_STATES.includes(state))
+      throw new ConsulError(400, `Invalid state: expected one of ${CHECK_STATES.join(', ')}`)
+    return entries.flatMap(renderChecks).filter(({ Status }) => state === 'any' || Status === state)
+  }),
+}
+
+/**
+ * Creates a route that waits for a change if the client already has the current index.
+ * @param dependsOn `service` means the one that the path names
+ */
+function blockingQuery(
+  dependsOn: 'service' | 'services' | 'everything',
+  render: (entries: readonly NodeEntry[], request: DiscoveryRequest) => unknown,
+): DiscoveryRoute {
+  const handle = async (request: DiscoveryRequest): Promise<HttpResponse> => {
+    const { call, argument, known, getParameter } = request
+    await known.warmedUp
+    const dc = getParameter(QUERY_PARAMETERS.dc)
+    if (dc && !known.self.dcs.includes(dc))
+      throw new ConsulError(
+        500,
+        `No path to datacenter ${dc}. Known datacenters: ${known.self.dcs.join(', ')}`,
+      )
+    const scope: IndexScope = dependsOn === 'service' ? { service: argument } : dependsOn
+    // An index issued by another agent is not comparable, so any other gets an immediate response.
+    if (getParameter(QUERY_PARAMETERS.index) === known.getIndex(scope)) {
+      const waitMs = Math.ceil(getParameter(QUERY_PARAMETERS.wait) ?? 0) || DEFAULT_BLOCKING_WAIT_MS
+      await known.waitForChange(scope, Math.min(waitMs, MAX_BLOCKING_WAIT_MS), call.signal)
+    }
+    const entries =
+      dependsOn === 'service'
+        ? selectEntries(request, known.getInstances(argument))
+        : selectEntries(request, known.all)
+    const body = formatJson(call, render(entries, request))
+    return new HttpResponse(200, body, blockingQueryHeaders(known.getIndex(scope)))
+  }
+  return { parameters: ['index', 'wait', 'tag', 'passing', 'near'], handle }
+}
+
+/**
+ * Applies the query's filters. The order is stable, because Traefik matches the instances in
+ * successive responses by position.
+ */
+function selectEntries(
+  { call, known, getParameter }: DiscoveryRequest,
+  instances: readonly DetailedServiceInstance[],
+): NodeEntry[] {
+  const dc = getParameter(QUERY_PARAMETERS.dc)
+  const tags = call.query.getAll('tag').filter((tag) => tag !== '')
+  const onlyPassing = getParameter(QUERY_PARAMETERS.passing) === true
+  const matches = (node: CatalogueNode, instance: DetailedServiceInstance): boolean =>
+    tags.every((tag) => instance.tags.some((each) => equalsIgnoreCase(each, tag))) &&
+    (!onlyPassing || aggregateStatus(renderChecks({ node, instances: [instance] })) === 'passing')
+  const byHost = groupBy(instances, ({ hostId }) => hostId)
+  return sortNodes(known.nodes, getParameter(QUERY_PARAMETERS.near))
+    .filter((node) => !dc || node.dc === dc)
+    .map((node) => ({
+      node,
+      instances: (byHost.get(node.hostId) ?? [])
+        .filter((instance) => matches(node, instance))
+        .sort((a, b) => compareText(a.id, b.id)),
+    }))
+}
+
+/**
+ * Sorts by name or, if `near` names a node, by distance from it. Nodes at the same distance start
+ * after that node's name, so that clients on different nodes prefer different instances.
+ */
+function sortNodes(nodes: readonly CatalogueNode[], near: string | undefined): CatalogueNode[] {
+  const sorted = [...nodes].sort(
+    (a, b) => compareText(a.name, b.name) || compareText(a.hostId, b.hostId),
+  )
+  const position = sorted.findIndex(({ name, isSelf }) =>
+    near === '_agent' ? isSelf : name === near,
+  )
+  const origin = sorted[position]
+  if (origin === undefined) return sorted
+  const getDistance = ({ dc, rack }: CatalogueNode): number =>
+    dc !== origin.dc ? 2 : rack !== origin.rack ? 1 : 0
+  const rotated = [...sorted.slice(position), ...sorted.slice(0, position)]
+  return rotated.sort((a, b) => getDistance(a) - getDistance(b))
+}
+
+/** Finds a node by name or ID. A live node takes precedence over a down one with the same name. */
+function findNode(entries: readonly NodeEntry[], nameOrId: string): NodeEntry | undefined {
+  const found = entries.filter(
+    ({ node }) => equalsIgnoreCase(node.name, nameOrId) || node.hostId === nameOrId,
+  )
+  return found.find(({ node }) => !node.isDown) ?? found[0]
+}
+
+function renderChecks({ node, instances }: NodeEntry): ConsulCheck[] {
+  return [
+    ...renderNodeChecks(node),
+    ...instances.flatMap((each) => renderServiceChecks(node, each)),
+  ]
+}
+
+function compareText(a: string, b: string): number {
+  return a < b ? -1 : Number(a > b)
+}
+
+/** Consul matches names and tags case-insensitively. */
+function equalsIgnoreCase(a: string, b: string): boolean {
+  return a.toLowerCase() === b.toLowerCase()
+}

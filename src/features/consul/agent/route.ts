@@ -1,0 +1,27 @@
+/** The types that the service discovery routes of the Consul-compatible API share. */
+import type { HttpResponse } from '../../../agent/api/http-response.js'
+import type { ServiceSources } from '../../services/agent/services.js'
+import type { ConsulCall } from './call.js'
+import type { FieldValues } from './field-reader.js'
+import type { QueryParameter } from './fields.js'
+
+export interface DiscoverySources extends ServiceSources {
+  warn(message: string): void
+}
+
+export interface DiscoveryRequest extends DiscoverySources {
+  readonly call: ConsulCall
+  /** The decoded rest of the path, such as a service's name or ID. */
+  readonly argument: string
+  readonly getParameter: FieldValues
+}
+
+export interface DiscoveryRoute {
+  /** The supported query parameters that apply, apart from those common to all routes. */
+  readonly parameters: readonly QueryParameter[]
+  /** @throws {ConsulError} */
+  handle(request: DiscoveryRequest): HttpResponse | Promise<HttpResponse>
+}
+
+/** Routes by their path below `/v1/`. A final segment in capitals stands for the argument. */
+export type DiscoveryRoutes = Readonly<Record<string, DiscoveryRoute>>

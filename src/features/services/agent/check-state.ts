@@ -1,0 +1,68 @@
+/** The status of one health check, derived from its consecutive results. */
+import type { Millis } from '../../../base/machine.js'
+import type { CheckStatus } from '../../../cluster/reports/service-metadata.js'
+import type { CheckPolicy } from './registration.js'
+
+export interface CheckResult {
+  readonly status: CheckStatus
+  /** The start of the check's output, on one line. */
+  readonly output: string
+}
+
+export class CheckState {
+  status: CheckStatus
+  output = ''
+  private readonly policy: CheckPolicy
+  /** The first result takes effect regardless of the thresholds. */
+  private hasResult = false
+  private successes = 0
+  private failures = 0
+  private criticalSince: Millis
+
+  constructor(policy: CheckPolicy, now: Millis) {
+    this.policy = policy
+    this.status = policy.initialStatus ?? 'critical'
+    this.criticalSince = now
+  }
+
+  record({ status, output }: CheckResult, now: Millis): void {
+    const hasFailed = status === 'critical'
+    this.failures = hasFailed ? this.failures + 1 : 0
+    this.successes = hasFailed ? 0 : this.successes + 1
+    const next = this.hasResult ? this.applyThresholds(status) : status
+    this.hasResult = true
+    if (next !== undefined) this.setStatus(next, output, now)
+  }
+
+  /** Discards all results, because they describe a process that has ended. */
+  reset(output: string, now: Millis): void {
+    this.hasResult = false
+    this.successes = 0
+    this.failures = 0
+    this.setStatus('critical', output, now)
+  }
+
+  /** Whether the check has been critical for so long that its service is to be deregistered. */
+  isExpired(now: Millis): boolean {
+    const { deregisterAfterMs = Infinity } = this.policy
+    return this.status === 'critical' && now - this.criticalSince > deregisterAfterMs
+  }
+
+  restartExpiry(now: Millis): void {
+    this.criticalSince = now
+  }
+
+  /** @returns undefined if the status must not change yet */
+  private applyThresholds(result: CheckStatus): CheckStatus | undefined {
+    const { successesBeforePassing, failuresBeforeWarning, failuresBeforeCritical } = this.policy
+    if (result !== 'critical') return this.successes >= successesBeforePassing ? result : undefined
+    if (this.status === 'critical' || this.failures >= failuresBeforeCritical) return 'critical'
+    return this.failures >= failuresBeforeWarning ? 'warning' : undefined
+  }
+
+  private setStatus(status: CheckStatus, output: string, now: Millis): void {
+    if (this.status !== 'critical') this.criticalSince = now
+    this.status = status
+    this.output = output
+  }
+}

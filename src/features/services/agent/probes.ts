@@ -1,0 +1,250 @@
+/** Runs one HTTP, TCP or command health check, with limits on time and output. */
+import { spawn } from 'node:child_process'
+import type { LookupAddress } from 'node:dns'
+import { once } from 'node:events'
+import { request as requestHttp, type IncomingMessage } from 'node:http'
+import { request as requestHttps, type RequestOptions } from 'node:https'
+import { connect } from 'node:net'
+import { joinAddress } from '../../../base/address.js'
+import type { Millis } from '../../../base/machine.js'
+import { errorMessage } from '../../../base/error-details.js'
+import type { CheckResult } from './check-state.js'
+import type { CheckTargets } from './check-targets.js'
+import { isSelfConnection } from './connection-monitor.js'
+import type { HttpProbe, TcpProbe } from './registration.js'
+
+export interface ProbeOptions {
+  readonly timeoutMs: Millis
+  /** Cancels the check. */
+  readonly signal: AbortSignal
+  /** Restricts the hosts that an HTTP check may reach. Undefined allows all. */
+  readonly targets?: CheckTargets | undefined
+}
+
+/** Further output is read and discarded, or the check would block on a full pipe. */
+const MAX_OUTPUT_CHARS = 1024
+/** Reading stops here, because the response may be endless. */
+const MAX_RESPONSE_BYTES = 1024 * 1024
+const MAX_REDIRECTS = 10
+const REDIRECT_STATUSES = [301, 302, 303, 307, 308]
+/** These redirects repeat the method and body. The others are followed with GET. */
+const METHOD_PRESERVING_STATUSES = [307, 308]
+/** Not forwarded in a redirect to another host. */
+const HOST_BOUND_HEADERS = ['authorization', 'cookie', 'host']
+const TOO_MANY_REQUESTS = 429
+
+/** Sends the request. 2xx passes, and 429 is a warning, because the service is only busy. */
+export function checkHttp(probe: HttpProbe, options: ProbeOptions): Promise<CheckResult> {
+  // The output is gossiped, so it must not contain the URL's password.
+  const label = `${probe.method} ${probe.url.replace(/^(\w+:\/\/)[^/?#]*@/, '$1')}`
+  return runWithTimeout(label, options, async (signal) => {
+    if (!URL.canParse(probe.url)) throw new Error('invalid URL')
+    let request = probe
+    for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
+      const addresses = await options.targets?.resolve(new URL(request.url))
+      const response = await sendRequest(request, addresses, signal)
+      const { statusCode = 0, headers } = response
+      const isRedirect = REDIRECT_STATUSES.includes(statusCode)
+      if (probe.onRedirect !== 'follow' || !isRedirect || headers.location === undefined) {
+        const output = `${statusCode} ${await readResponseStart(response)}`
+        return { status: toCheckStatus(statusCode, probe), output }
+      }
+      response.destroy()
+      request = followRedirect(request, statusCode, headers.location)
+    }
+    throw new Error(`more than ${MAX_REDIRECTS} redirects`)
+  })
+}
+
+function toCheckStatus(statusCode: number, { onRedirect }: HttpProbe): CheckResult['status'] {
+  if (statusCode === TOO_MANY_REQUESTS) return 'warning'
+  const firstFailure = onRedirect === 'pass' ? 400 : 300
+  return statusCode >= 200 && statusCode < firstFailure ? 'passing' : 'critical'
+}
+
+function followRedirect(request: HttpProbe, statusCode: number, location: string): HttpProbe {
+  const url = new URL(location, request.url)
+  const isSameHost = url.hostname === new URL(request.url).hostname
+  const preservesMethod = METHOD_PRESERVING_STATUSES.includes(statusCode)
+  return {
+    ...request,
+    url: url.href,
+    method: preservesMethod || request.method === 'HEAD' ? request.method : 'GET',
+    body: preservesMethod ? request.body : '',
+    headers: request.headers.filter(
+      ([name]) => isSameHost || !HOST_BOUND_HEADERS.includes(name.toLowerCase()),
+    ),
+  }
+}
+
+/** @param addresses used instead of resolving the URL's host */
+function sendRequest(
+  { url, method, headers, body, verifiesCertificate, serverName }: HttpProbe,
+  addresses: LookupAddress[] | undefined,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  const options: RequestOptions = {
+    method,
+    signal,
+    agent: false,
+    rejectUnauthorized: verifiesCertificate,
+    headers: {
+      'user-agent': 'murmur-check',
+      connection: 'close',
+      ...Object.fromEntries(
+        headers.map(([name, values]) => [name, values.length === 1 ? values[0] : values]),
+      ),
+      ...(body !== '' && { 'content-length': Buffer.byteLength(body) }),
+    },
+    ...(serverName !== undefined && { servername: serverName }),
+  }
+  const [first] = addresses ?? []
+  if (addresses !== undefined && first !== undefined)
+    options.lookup = (_host, { all }, done) =>
+      done(null, all ? addresses : first.address, first.family)
+  const target = new URL(url)
+  return new Promise((resolve, reject) => {
+    const request = (target.protocol === 'https:' ? requestHttps : requestHttp)(target, options)
+    // Without a listener for these events, Node closes the connection and reports nothing.
+    for (const event of ['upgrade', 'connect'])
+      request.on(event, ({ statusCode, socket }: IncomingMessage) => {
+        socket.destroy()
+        reject(new Error(String(statusCode)))
+      })
+    request.on('error', reject).on('response', resolve).end(body)
+  })
+}
+
+function readResponseStart(response: IncomingMessage): Promise<string> {
+  const collector = createOutputCollector()
+  let size = 0
+  response.on('data', (chunk: Buffer) => {
+    collector.add(chunk)
+    size += chunk.length
+    if (size > MAX_RESPONSE_BYTES) response.destroy()
+  })
+  // The status code decides, even if the body is cut off.
+  response.on('error', () => undefined)
+  return new Promise((resolve) => response.on('close', () => resolve(collector.toLine())))
+}
+
+/** Passes if the port accepts a connection. */
+export function checkTcp({ host, port }: TcpProbe, options: ProbeOptions): Promise<CheckResult> {
+  return runWithTimeout(`TCP ${joinAddress(host, port)}`, options, async (signal) => {
+    const socket = connect({ host, port })
+    try {
+      await once(socket, 'connect', { signal })
+      if (isSelfConnection(socket)) throw new Error('nothing is listening')
+      return { status: 'passing', output: 'connected' }
+    } finally {
+      socket.destroy()
+    }
+  })
+}
+
+/**
+ * Runs a network check, and converts errors and timeouts to a critical result.
+ * @param label the prefix of the output
+ */
+function runWithTimeout(
+  label: string,
+  { timeoutMs, signal }: ProbeOptions,
+  check: (signal: AbortSignal) => Promise<CheckResult>,
+): Promise<CheckResult> {
+  return new Promise((resolve) => {
+    const controller = new AbortController()
+    const finish = ({ status, output }: CheckResult): void =>
+      resolve({ status, output: `${label}: ${output}`.trim() })
+    const cancelTimeout = onTimeoutOrAbort(signal, timeoutMs, () => {
+      finish({ status: 'critical', output: `timed out after ${timeoutMs / 1000} s` })
+      controller.abort()
+    })
+    check(controller.signal)
+      .finally(cancelTimeout)
+      .then(finish, (error: unknown) => finish({ status: 'critical', output: errorMessage(error) }))
+  })
+}
+
+/** As in Nagios: 0 is OK, and 1 is a warning with which the service still works. */
+const PASSING_EXIT_CODES: readonly (number | null)[] = [0, 1]
+
+/** Runs a shell command, and kills any processes that it leaves behind. */
+export function checkCommand(
+  command: string,
+  { timeoutMs, signal }: ProbeOptions,
+): Promise<CheckResult> {
+  return new Promise((resolve) => {
+    // A separate process group, so that its descendants can be killed too.
+    const child = spawn('/bin/sh', ['-c', command], {
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
+    child.on('error', (error) => resolve({ status: 'critical', output: errorMessage(error) }))
+    // Spawning failed, and the `error` event follows.
+    if (child.pid === undefined) return
+    const group = -child.pid
+    const collector = createOutputCollector()
+    child.stdout.on('data', collector.add)
+    child.stderr.on('data', collector.add)
+    let hasTimedOut = false
+    const killGroup = (): void => {
+      try {
+        process.kill(group, 'SIGKILL')
+      } catch {
+        // The whole group has already exited.
+      }
+    }
+    const cancelTimeout = onTimeoutOrAbort(signal, timeoutMs, (isTimeout) => {
+      hasTimedOut = isTimeout
+      killGroup()
+    })
+    child.on('exit', (code, killed) => {
+      cancelTimeout()
+      killGroup()
+      const why = hasTimedOut
+        ? `timed out after ${timeoutMs / 1000} s`
+        : (killed ?? `exit code ${code}`)
+      // Let the last output be read first.
+      setImmediate(() => {
+        // A descendant in another process group could keep the pipes open forever.
+        child.stdout.destroy()
+        child.stderr.destroy()
+        resolve({
+          status: !hasTimedOut && PASSING_EXIT_CODES.includes(code) ? 'passing' : 'critical',
+          output: `${why} ${collector.toLine()}`.trim(),
+        })
+      })
+    })
+  })
+}
+
+/**
+ * Calls `onEnd` on timeout or abort.
+ * @returns a function that cancels both
+ */
+function onTimeoutOrAbort(
+  signal: AbortSignal,
+  timeoutMs: Millis,
+  onEnd: (hasTimedOut: boolean) => void,
+): () => void {
+  const timer = setTimeout(() => onEnd(true), timeoutMs)
+  const abort = (): void => onEnd(false)
+  if (signal.aborted) abort()
+  signal.addEventListener('abort', abort, { once: true })
+  return () => {
+    clearTimeout(timer)
+    signal.removeEventListener('abort', abort)
+  }
+}
+
+/** Collects the start of a chunked output. */
+function createOutputCollector() {
+  let text = ''
+  return {
+    add: (chunk: Buffer): void => {
+      if (text.length < MAX_OUTPUT_CHARS) text += chunk.toString('utf8', 0, MAX_OUTPUT_CHARS)
+    },
+    /** Returns one line, without terminal control characters. */
+    toLine: () => text.replace(/[\p{Cc}\p{Zl}\p{Zp}\s]+/gu, ' ').trim(),
+  }
+}

@@ -1,0 +1,17 @@
+/** A fake view of the network, in which one loopback address plays another host. */
+import { isIP } from 'node:net'
+import type { HostNetwork } from '../../../src/features/services/agent/check-targets.js'
+
+export const FOREIGN_ADDRESS = '127.0.0.9'
+
+/** @param hosts the addresses of each name; other names do not resolve */
+export function createHostNetwork(hosts: Readonly<Record<string, string[]>> = {}): HostNetwork {
+  return {
+    lookup: (host) => {
+      const addresses = isIP(host) === 0 ? hosts[host] : [host]
+      if (addresses === undefined) return Promise.reject(new Error(`${host} not found`))
+      return Promise.resolve(addresses.map((address) => ({ address, family: isIP(address) })))
+    },
+    isLocalAddress: (address) => address !== FOREIGN_ADDRESS,
+  }
+}
