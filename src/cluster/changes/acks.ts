@@ -7,7 +7,8 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Peers } from '../peers.js'
-import { getLockHandoverId, sortByRank, getStaleLockVoterAckId } from '../plan/committee.js'
+import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
+import { sortByRank } from '../plan/member-rank.js'
 import { getAffectedReplicas } from '../plan/affected-ranges.js'
 import type { PlannerInputs } from '../plan/plan.js'
 import type { RecordDigest } from '../record/digest.js'

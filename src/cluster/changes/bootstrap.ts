@@ -14,7 +14,7 @@ import {
 } from '../durable-ring.js'
 import { createJoiningNode, type JoiningNode } from '../change-request.js'
 import type { Peers } from '../peers.js'
-import { rankHash } from '../plan/committee.js'
+import { rankHash } from '../plan/member-rank.js'
 import { checkFirstRecordSize, createFirstRecord } from '../plan/first-record.js'
 import type { OperationRejection } from '../plan/step.js'
 import type { RecordMember } from '../record/record.js'

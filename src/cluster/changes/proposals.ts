@@ -31,7 +31,7 @@ import { findPolicyObjection } from './rules.js'
 import { findChangesBlockedByAbsence, addRecoveryAdvice } from './preview.js'
 import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from './acks.js'
 import type { Peers } from '../peers.js'
-import { rankHash } from '../plan/committee.js'
+import { rankHash } from '../plan/member-rank.js'
 import {
   getPlan,
   type BlockedChange,

@@ -31,7 +31,7 @@ import {
 import { WORK_STOP_MS } from '../locks/timing.js'
 import type { Peers } from '../peers.js'
 import { getTokenRing } from '../plan/layout.js'
-import { sortByRank } from '../plan/committee.js'
+import { sortByRank } from '../plan/member-rank.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
 import { planRebalanceMove, computeRebalancePass } from '../plan/rebalancing.js'
 import { getJoiningHosts, cannotCompleteWithout } from '../plan/stages.js'

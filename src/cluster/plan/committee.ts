@@ -8,8 +8,7 @@
  * voters that had the registers is gone, all registers are reset. A lock voter that reports a stale
  * disk counts as gone.
  */
-import { scramble } from '../../base/random.js'
-import { hostIdWords, type HostId } from '../../gossip/identity.js'
+import type { HostId } from '../../gossip/identity.js'
 import {
   isEligibleVoter,
   type RecordMember,
@@ -27,6 +26,7 @@ import {
   type AckLookup,
   type PlanStep,
 } from './step.js'
+import { sortByRank } from './member-rank.js'
 import { hasFeature } from '../record/features.js'
 import type { PlanReason } from '../record/reason.js'
 
@@ -104,20 +104,6 @@ export function selectAcrossRacks(
 
 function getRackKey({ dc, rack }: RecordMember): string {
   return JSON.stringify([dc, rack])
-}
-
-/** Sorts members by `rankHash`, lowest first. */
-export function sortByRank(members: readonly RecordMember[], seed: string): RecordMember[] {
-  const ranked = members.map((member) => ({ member, rank: rankHash(member.hostId, seed) }))
-  return ranked.sort((a, b) => a.rank - b.rank).map(({ member }) => member)
-}
-
-/**
- * Returns a node's 32-bit rank under a digest. All nodes compute the same order without
- * communicating, and each record gives a different order.
- */
-export function rankHash(hostId: HostId, seed: string): number {
-  return [parseInt(seed.slice(0, 8) || '0', 16), ...hostIdWords(hostId)].reduce(scramble)
 }
 
 // ---- Lock voters ----

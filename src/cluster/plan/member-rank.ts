@@ -1,0 +1,18 @@
+/** A pseudo-random order of members on which all nodes agree. */
+import { scramble } from '../../base/random.js'
+import { hostIdWords, type HostId } from '../../gossip/identity.js'
+import type { RecordMember } from '../record/record.js'
+
+/** Sorts members by `rankHash`, lowest first. */
+export function sortByRank(members: readonly RecordMember[], seed: string): RecordMember[] {
+  const ranked = members.map((member) => ({ member, rank: rankHash(member.hostId, seed) }))
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ member }) => member)
+}
+
+/**
+ * Returns a node's 32-bit rank under a digest. All nodes compute the same order without
+ * communicating, and each record gives a different order.
+ */
+export function rankHash(hostId: HostId, seed: string): number {
+  return [parseInt(seed.slice(0, 8) || '0', 16), ...hostIdWords(hostId)].reduce(scramble)
+}
