@@ -141,7 +141,8 @@ export function drawRingScenario(seed: number): RingScenario {
 }
 
 function drawNodes(random: Random, founders: number): PlannedNode[] {
-  const datacenters = random.pick([1, 1, 1, 2])
+  const hasSeveralDatacenters = random.pick([false, false, false, true])
+  const datacenters = hasSeveralDatacenters ? random.fork('datacenters').pick([2, 3]) : 1
   const racks = random.pick([1, 1, 2, 3])
   return Array.from({ length: NODE_COUNT }, (_, index) => ({
     name: `n${index + 1}`,

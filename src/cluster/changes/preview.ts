@@ -25,6 +25,7 @@ import {
   indexAcks,
   EMPTY_PLANNER_INPUTS,
   getPlan,
+  withDownMembers,
   type BlockedChange,
   type PlannerResult,
 } from '../plan/plan.js'
@@ -86,7 +87,8 @@ export function previewChange(
     createChangeRequest(author, epoch, 0, each),
   )
   const intents = [...requests].sort((a, b) => (a.id < b.id ? -1 : 1))
-  const next = getPlan(current, { ...EMPTY_PLANNER_INPUTS, intents })
+  const inputs = withDownMembers({ ...EMPTY_PLANNER_INPUTS, intents }, current.record, isAbsent)
+  const next = getPlan(current, inputs)
   const [stranded] = findChangesBlockedByAbsence(current.record, next, isAbsent, isNonVoting)
   if (stranded !== undefined) return toWaitingResult(stranded)
   const taken = next.kind === 'next' ? next.taken : []

@@ -31,9 +31,11 @@ import { findPolicyObjection } from './rules.js'
 import { findChangesBlockedByAbsence, addRecoveryAdvice } from './preview.js'
 import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from './acks.js'
 import type { Peers } from '../peers.js'
+import { canImproveVoters } from '../plan/committee.js'
 import { rankHash } from '../plan/member-rank.js'
 import {
   getPlan,
+  withDownMembers,
   type BlockedChange,
   type PlannerInputs,
   type PlannerResult,
@@ -200,9 +202,19 @@ export class Proposals {
     this.recheckAt = now + RECHECK_INTERVAL_MS
     const intents = this.deps.requests.refreshPending(current.record, now)
     this.blocked = []
-    const { acks, without } = collectAcksWithinLimit(current, this.deps.peers, localAcks)
-    if (intents.length + acks.copied.length === 0 && !hasMovesInFlight(current.record))
-      return this.tickIdle(current, localAcks, mayPropose, now)
+    const { peers } = this.deps
+    const { acks: received, without } = collectAcksWithinLimit(current, peers, localAcks)
+    const hasWork =
+      intents.length + received.copied.length > 0 ||
+      hasMovesInFlight(current.record) ||
+      canImproveVoters(current.record)
+    if (!hasWork) return this.tickIdle(current, localAcks, mayPropose, now)
+    const acks = withDownMembers(
+      received,
+      current.record,
+      (hostId) =>
+        hostId !== localAcks.hostId && (!peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)),
+    )
     const agreement = this.measureAgreement(current, localAcks, intents)
     if (agreement.fingerprint !== this.agreementFingerprint)
       [this.agreementFingerprint, this.stableSince] = [agreement.fingerprint, now]

@@ -79,7 +79,9 @@ function buildRecoveredRecord(
   // Lost lock voters may still be running and granting locks among themselves, so the survivors
   // reset the lock state.
   const { record } =
-    withoutMoves.locks === null ? { record: left } : resetLockVoters(left, epoch, current.digest)
+    withoutMoves.locks === null
+      ? { record: left }
+      : resetLockVoters(left, epoch, { seed: current.digest })
   const recovered = {
     ...record,
     epoch,

@@ -31,6 +31,7 @@ import {
 import { WORK_STOP_MS } from '../locks/timing.js'
 import type { Peers } from '../peers.js'
 import { getTokenRing } from '../plan/layout.js'
+import { MAX_MEMBERS_WITHOUT_COMMITTEE } from '../plan/committee.js'
 import { sortByRank } from '../plan/member-rank.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
 import { planRebalanceMove, computeRebalancePass } from '../plan/rebalancing.js'
@@ -271,9 +272,13 @@ export class AutomaticRules {
 
   // ---- Rules on voters ----
 
-  /** Replaces committee members that have been absent for `silentFor`. */
+  /**
+   * Replaces committee members that have been absent for `silentFor`. A small cluster has a
+   * committee only to balance its datacenters, which a replacement would undo.
+   */
   private planCommitteeRepair(context: RuleContext): readonly ChangeRequest[] {
     const { record, now } = context
+    if (record.members.length <= MAX_MEMBERS_WITHOUT_COMMITTEE) return []
     const { downtime } = this.deps.peers
     const down = record.committee.filter((hostId) =>
       this.pollDowntime(downtime.absentFor(hostId, now), this.settings.silentFor, now),

@@ -1,12 +1,16 @@
 /**
- * Chooses the ring voters and the lock voters. Beyond fifty members, the record names a committee
- * of nine ring voters, spread over racks. Candidates are ranked by the parent record's digest, so
- * every node chooses the same ones. A voter stays on the committee until it leaves or is replaced.
+ * Chooses the ring voters and the lock voters. All members are ring voters, unless the record names
+ * a committee of at most nine: beyond fifty members, or if one of three or more datacenters would
+ * hold too many votes. Candidates are ranked by the parent record's digest, so every node chooses
+ * the same ones.
  *
- * The one, three or five lock voters are chosen in the same way. New lock voters copy the registers
- * from the previous set (the handover), and the set does not change meanwhile. If a majority of the
- * voters that had the registers is gone, all registers are reset. A lock voter that reports a stale
- * disk counts as gone.
+ * From feature level 5 on, `voter-placement.ts` selects the voters. Below it they are spread over
+ * racks only, regardless of which members are up, and stay until they leave or are replaced.
+ *
+ * There are one, three or five lock voters. New lock voters copy the registers from the previous
+ * set (the handover), and the set does not change meanwhile. If a majority of the voters that had
+ * the registers is gone, all registers are reset. A lock voter that reports a stale disk counts as
+ * gone.
  */
 import type { HostId } from '../../gossip/identity.js'
 import {
@@ -27,6 +31,7 @@ import {
   type PlanStep,
 } from './step.js'
 import { sortByRank } from './member-rank.js'
+import { placeVoters, spansThreeDatacenters, survivesDatacenterLoss } from './voter-placement.js'
 import { hasFeature } from '../record/features.js'
 import type { PlanReason } from '../record/reason.js'
 
@@ -34,18 +39,63 @@ import type { PlanReason } from '../record/reason.js'
 export const MAX_MEMBERS_WITHOUT_COMMITTEE = 50
 /** Ring voters in a larger cluster. A majority survives the loss of four. */
 export const COMMITTEE_SIZE = 9
+const MAX_LOCK_VOTERS = 5
+
+/** What the choice of voters depends on, besides the record. */
+export interface VoterContext {
+  /** The parent record's digest, which breaks ties between candidates. */
+  readonly seed: string
+  /** Whether the proposer sees the member as down. By default all members count as up. */
+  readonly isDown?: (hostId: HostId) => boolean
+}
+
+const isNeverDown = (): boolean => false
 
 /**
- * Returns the record with a full committee if the cluster is large enough to need one, and without
- * one otherwise.
+ * Returns the record with a committee if the cluster needs one, and without one otherwise. Returns
+ * the same object if nothing changes.
  *
- * @param seed the parent record's digest
  * @param excluded members to exclude from the committee
  */
 export function updateCommittee(
   record: RingRecord,
-  seed: string,
+  context: VoterContext,
   excluded: readonly HostId[] = [],
+): RingRecord {
+  if (!hasFeature(record.features, 'voterPlacement'))
+    return fillCommitteeAcrossRacks(record, context.seed, excluded)
+  const committee = placeCommittee(record, context, excluded)
+  return committee.join() === record.committee.join() ? record : { ...record, committee }
+}
+
+function placeCommittee(
+  record: RingRecord,
+  { seed, isDown = isNeverDown }: VoterContext,
+  excluded: readonly HostId[],
+): readonly HostId[] {
+  const eligible = record.members.filter(isEligibleVoter)
+  const canAllVote =
+    eligible.length <= MAX_MEMBERS_WITHOUT_COMMITTEE &&
+    (!spansThreeDatacenters(eligible) || survivesDatacenterLoss(eligible))
+  // An existing committee stays while most members are down, or the ring would lose its quorum.
+  const areMostUp =
+    eligible.filter(({ hostId }) => !isDown(hostId)).length >= majority(eligible.length)
+  if (canAllVote && (record.committee.length === 0 || areMostUp)) return []
+  const candidates = eligible.filter(({ hostId }) => !excluded.includes(hostId))
+  return placeVoters({
+    candidates,
+    incumbents: record.committee,
+    maxVoters: COMMITTEE_SIZE,
+    isDown,
+    seed,
+  })
+}
+
+/** The choice of the committee below feature level 5. */
+function fillCommitteeAcrossRacks(
+  record: RingRecord,
+  seed: string,
+  excluded: readonly HostId[],
 ): RingRecord {
   const candidates = record.members.filter(isEligibleVoter)
   if (candidates.length <= MAX_MEMBERS_WITHOUT_COMMITTEE) {
@@ -64,14 +114,31 @@ export function updateCommittee(
 export function planVoterReplacement(
   record: RingRecord,
   hostIds: readonly HostId[],
-  seed: string,
+  context: VoterContext,
 ): RequestDecision {
   const incumbents = hostIds.filter((hostId) => record.committee.includes(hostId))
   if (incumbents.length === 0) return noEffect({ code: 'ring-voters.not-voters' })
-  const next = updateCommittee(record, seed, incumbents)
+  const next = updateCommittee(record, context, incumbents)
   if (next.committee.length < record.committee.length)
     return deferChange({ code: 'wait.no-voter-candidates' })
   return acceptChange(next, { code: 'ring-voters.replaced', count: incumbents.length })
+}
+
+const improvableCache = new WeakMap<RingRecord, boolean>()
+
+/**
+ * Whether the voters would change if all members were up. The proposer then plans again whenever a
+ * member comes back, even though no request is pending.
+ */
+export function canImproveVoters(record: RingRecord): boolean {
+  const context = { seed: '' }
+  const canImprove =
+    improvableCache.get(record) ??
+    (hasFeature(record.features, 'voterPlacement') &&
+      (updateCommittee(record, context) !== record ||
+        planLockVoters(record, record.epoch + 1, context) !== undefined))
+  improvableCache.set(record, canImprove)
+  return canImprove
 }
 
 /**
@@ -82,7 +149,7 @@ export function planVoterReplacement(
  * @param size the total number of voters, including those in `kept`
  * @param seed a digest that breaks ties between candidates
  */
-export function selectAcrossRacks(
+function selectAcrossRacks(
   kept: readonly RecordMember[],
   others: readonly RecordMember[],
   size: number,
@@ -112,13 +179,12 @@ function getRackKey({ dc, rack }: RecordMember): string {
  * Returns the step that changes the lock voters, or undefined if they stay the same.
  *
  * @param epoch the epoch of the record being planned
- * @param seed the parent record's digest
  * @param acks includes the reports of lock voters with stale disks
  */
 export function planLockVoters(
   record: RingRecord,
   epoch: number,
-  seed: string,
+  context: VoterContext,
   acks?: Pick<AckLookup, 'hasStreamed'>,
 ): PlanStep | undefined {
   const { locks } = record
@@ -132,13 +198,13 @@ export function planLockVoters(
   const healthy = all.filter((hostId) => !hasStaleDisk(hostId))
   const candidates = healthy.length > 0 ? healthy : all
   if (locks === null || hasLostLockQuorum(locks, (hostId) => isPermanentlyGone(record, hostId)))
-    return resetLockVoters(record, epoch, seed, candidates)
+    return resetLockVoters(record, epoch, context, candidates)
   if (
     hasLostLockQuorum(locks, (hostId) => isPermanentlyGone(record, hostId) || hasStaleDisk(hostId))
   )
-    return resetLockVoters(record, epoch, seed, candidates, 'stale-disks')
+    return resetLockVoters(record, epoch, context, candidates, 'stale-disks')
   if (locks.before.length > 0) return undefined
-  const voters = selectLockVoters(record, candidates, locks.voters, seed)
+  const voters = selectLockVoters(record, candidates, locks.voters, context)
   if (voters.join() === locks.voters.join()) return undefined
   const next = { ...locks, since: epoch, voters, before: locks.voters }
   const reason = { code: 'lock-voters.changing', voters: listNodeNames(record, voters) } as const
@@ -151,12 +217,12 @@ export function planLockVoters(
 export function resetLockVoters(
   record: RingRecord,
   epoch: number,
-  seed: string,
+  context: VoterContext,
   candidates = listEligibleLockVoters(record),
   cause: 'removed' | 'stale-disks' = 'removed',
 ): PlanStep {
   const { locks } = record
-  const voters = selectLockVoters(record, candidates, locks?.voters ?? [], seed)
+  const voters = selectLockVoters(record, candidates, locks?.voters ?? [], context)
   const resets = locks === null ? 0 : locks.resets + 1
   const next = { since: epoch, voters, before: [], began: epoch, resets }
   const names = listNodeNames(record, voters)
@@ -257,10 +323,12 @@ function selectLockVoters(
   record: RingRecord,
   hostIds: readonly HostId[],
   incumbents: readonly HostId[],
-  seed: string,
-): HostId[] {
-  const size = hostIds.length < 3 ? 1 : hostIds.length < 5 ? 3 : 5
+  { seed, isDown = isNeverDown }: VoterContext,
+): readonly HostId[] {
   const candidates = hostIds.flatMap((hostId) => findRingMember(record, hostId) ?? [])
+  if (hasFeature(record.features, 'voterPlacement'))
+    return placeVoters({ candidates, incumbents, maxVoters: MAX_LOCK_VOTERS, isDown, seed })
+  const size = hostIds.length < 3 ? 1 : hostIds.length < 5 ? 3 : MAX_LOCK_VOTERS
   const kept = candidates.filter(({ hostId }) => incumbents.includes(hostId))
   const others = candidates.filter((member) => !kept.includes(member))
   const taken =

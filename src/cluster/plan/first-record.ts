@@ -54,9 +54,9 @@ export function createFirstRecord(
   }))
   // All bootstrapping nodes must be able to read the record, so the oldest version sets the level.
   const features = Math.min(...founders.map((node) => node.features))
-  const withCommittee = updateCommittee({ ...empty, members, features }, NO_DIGEST)
+  const withCommittee = updateCommittee({ ...empty, members, features }, { seed: NO_DIGEST })
   const record =
-    planLockVoters(withCommittee, withCommittee.epoch, NO_DIGEST)?.record ?? withCommittee
+    planLockVoters(withCommittee, withCommittee.epoch, { seed: NO_DIGEST })?.record ?? withCommittee
   const reason = { code: 'cluster.bootstrapped', nodes: members.length } as const
   return assertDefined(
     encodeRecord(withReasons(record, [{ outcome: 'done', reason }])),

@@ -79,6 +79,8 @@ export const FEATURE_LEVELS = {
   findingEvidence: 5,
   /** The planner rejects a request that a later request has superseded. */
   staleRequestRejection: 5,
+  /** Voters are spread over datacenters first, and only members that are up become voters. */
+  voterPlacement: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

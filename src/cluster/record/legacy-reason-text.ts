@@ -20,6 +20,7 @@ export function encodeLegacyReason(
   { outcome, reason }: RecordedReason,
 ): string {
   assert(reason.code !== 'request.superseded', 'only level 5 rejects superseded requests')
+  assert(reason.code !== 'ring-voters.changed', 'only level 5 records a change of ring voters')
   const sentence = outcome === 'done' ? render(reason) : `${outcome}: ${render(reason)}`
   if (sentence.length <= MAX_SENTENCE_LENGTH) return sentence
   return truncateWithEllipsis(record, sentence, MAX_SENTENCE_LENGTH - 3)
@@ -37,7 +38,7 @@ export function decodeLegacyReason(sentence: string): {
 }
 
 /** The codes that the planner produces at levels 1 to 4. */
-type LegacyCode = Exclude<ReasonCode, 'request.superseded'>
+type LegacyCode = Exclude<ReasonCode, 'request.superseded' | 'ring-voters.changed'>
 
 function render<C extends LegacyCode>(reason: PlanReason<C> & { readonly code: C }): string {
   return TEXTS[reason.code](reason)

@@ -129,6 +129,7 @@ const TEXTS: ReasonTexts = {
   'level.already-reported': ({ node }) => `${node} has already reported this feature level`,
   'level.not-member': ({ hostId }) => `no ring member has the host ID ${hostId}`,
 
+  'ring-voters.changed': ({ voters }) => `ring voters are now ${voters.join(', ')}`,
   'ring-voters.replaced': (it) => `${pluralize(it.count, 'ring voter')} replaced`,
   'ring-voters.not-voters': () => 'none of these nodes is a ring voter',
   'lock-voters.chosen': ({ voters }) => `lock voters are ${voters.join(', ')}`,

@@ -116,6 +116,7 @@ const REASON_VALUES = {
   'level.already-reported': { node: 'string' },
   'level.not-member': { hostId: 'string' },
 
+  'ring-voters.changed': { voters: 'names' },
   'ring-voters.replaced': { count: 'number' },
   'ring-voters.not-voters': {},
   'lock-voters.chosen': { voters: 'names' },

@@ -1,0 +1,115 @@
+/**
+ * Spreads voters over datacenters, and within each datacenter over racks. Ring voters and lock
+ * voters are both placed here from feature level 5 on.
+ *
+ * With three or more datacenters, the voters are few enough that the loss of any one datacenter
+ * leaves a majority. For example, datacenters of 3, 2 and 2 members get 2, 2 and 1 of five voters.
+ * Datacenters of 5, 1 and 1 members get one voter each, because three of five would be in the first.
+ *
+ * Only a member that is up becomes a voter. A voter that is down keeps its vote, and voters change
+ * only if that strictly improves the spread, so members that restart cause no reconfiguration.
+ */
+import { groupBy } from '../../base/group-by.js'
+import type { HostId } from '../../gossip/identity.js'
+import { majority, type RecordMember } from '../record/record.js'
+import { sortByRank } from './member-rank.js'
+
+export interface PlacementRequest {
+  /** The members that may vote, whether or not they are up. */
+  readonly candidates: readonly RecordMember[]
+  /** The current voters, which may include members that are no longer candidates. */
+  readonly incumbents: readonly HostId[]
+  /** An odd number. */
+  readonly maxVoters: number
+  readonly isDown: (hostId: HostId) => boolean
+  /** A record digest, which breaks ties between candidates. */
+  readonly seed: string
+}
+
+/** Returns the voters, sorted by host ID: the incumbents, unless they must or should change. */
+export function placeVoters(request: PlacementRequest): readonly HostId[] {
+  const { candidates, incumbents, isDown } = request
+  const current = candidates.filter(({ hostId }) => incumbents.includes(hostId))
+  const mayStay = current.length > 0 && current.length === incumbents.length
+  const live = candidates.filter(({ hostId }) => !isDown(hostId))
+  const best = selectVoters([...new Set([...current, ...live])], request)
+  const hasLiveMajority =
+    best.filter(({ hostId }) => !isDown(hostId)).length >= majority(best.length)
+  if (mayStay && !(hasLiveMajority && isBetterSpread(best, current))) return incumbents
+  const chosen = hasLiveMajority ? best : selectVoters(live.length > 0 ? live : candidates, request)
+  return chosen.map(({ hostId }) => hostId).sort()
+}
+
+/** Whether a majority of these voters remains after the loss of any one datacenter. */
+export function survivesDatacenterLoss(voters: readonly RecordMember[]): boolean {
+  const largest = Math.max(...countBy(voters, ({ dc }) => dc))
+  return voters.length - largest >= majority(voters.length)
+}
+
+/** Whether some choice of voters among these members survives the loss of any one datacenter. */
+export function spansThreeDatacenters(members: readonly RecordMember[]): boolean {
+  return new Set(members.map(({ dc }) => dc)).size >= 3
+}
+
+/** Selects the largest odd number of voters that survives a datacenter's loss, if any does. */
+function selectVoters(pool: readonly RecordMember[], request: PlacementRequest): RecordMember[] {
+  const voters = pickEvenly(pool, request)
+  const canSurvive = spansThreeDatacenters(voters)
+  while (
+    voters.length > 1 &&
+    (voters.length % 2 === 0 || (canSurvive && !survivesDatacenterLoss(voters)))
+  )
+    voters.pop()
+  return voters
+}
+
+/**
+ * Picks up to `maxVoters` members, each from the datacenter and then the rack with the fewest
+ * picks so far. Every prefix of the result is therefore spread as evenly as possible too. Ties go to
+ * members that are up, then to incumbents.
+ */
+function pickEvenly(
+  pool: readonly RecordMember[],
+  { incumbents, maxVoters, isDown, seed }: PlacementRequest,
+): RecordMember[] {
+  const getPreference = ({ hostId }: RecordMember): number =>
+    isDown(hostId) ? 2 : incumbents.includes(hostId) ? 0 : 1
+  const remaining = sortByRank(pool, seed).sort((a, b) => getPreference(a) - getPreference(b))
+  const picked: RecordMember[] = []
+  const getCrowding = ({ dc, rack }: RecordMember): number => {
+    const inDatacenter = picked.filter((voter) => voter.dc === dc)
+    const inRack = inDatacenter.filter((voter) => voter.rack === rack)
+    return inDatacenter.length * maxVoters + inRack.length
+  }
+  while (picked.length < maxVoters && remaining.length > 0) {
+    const crowding = remaining.map(getCrowding)
+    const lowest = crowding.reduce((a, b) => Math.min(a, b))
+    picked.push(...remaining.splice(crowding.indexOf(lowest), 1))
+  }
+  return picked
+}
+
+/**
+ * Compares by survival of a datacenter's loss, then by the number of voters, then by the spread over
+ * datacenters and over racks. This is a strict order, so repeated placement cannot oscillate.
+ */
+function isBetterSpread(a: readonly RecordMember[], b: readonly RecordMember[]): boolean {
+  const sumOfSquares = (counts: readonly number[]): number =>
+    counts.reduce((sum, n) => sum + n * n, 0)
+  const computeCosts = (voters: readonly RecordMember[]): number[] => [
+    survivesDatacenterLoss(voters) ? 0 : 1,
+    -voters.length,
+    sumOfSquares(countBy(voters, ({ dc }) => dc)),
+    sumOfSquares(countBy(voters, ({ dc, rack }) => JSON.stringify([dc, rack]))),
+  ]
+  const costsOfB = computeCosts(b)
+  const differences = computeCosts(a).map((cost, i) => cost - (costsOfB[i] ?? 0))
+  return (differences.find((difference) => difference !== 0) ?? 0) < 0
+}
+
+function countBy(
+  members: readonly RecordMember[],
+  getKey: (member: RecordMember) => string,
+): number[] {
+  return [...groupBy(members, getKey).values()].map((group) => group.length)
+}

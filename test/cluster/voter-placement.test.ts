@@ -1,0 +1,183 @@
+/** Checks the placement of voters for every small topology, and as the planner applies it. */
+import { describe, expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
+import { placeVoters } from '../../src/cluster/plan/voter-placement.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { getRingVoters, majority, type RecordMember } from '../../src/cluster/record/record.js'
+import {
+  applyChanges,
+  createAllAcks,
+  createJoiningNode,
+  hostIdFor,
+  planChanges,
+} from './fixture.js'
+
+const LEVEL = FEATURE_LEVELS.voterPlacement
+
+/** Returns node specs such as `n4@dc2/rack1`, with `sizes[i]` nodes in datacenter i + 1. */
+function listNodeSpecs(sizes: readonly number[], racks = 1): string[] {
+  return sizes
+    .flatMap((size, dc) =>
+      Array.from({ length: size }, (_, i) => `dc${dc + 1}/rack${(i % racks) + 1}`),
+    )
+    .map((location, i) => `n${i + 1}@${location}`)
+}
+
+function createMembers(sizes: readonly number[], racks: number): RecordMember[] {
+  return listNodeSpecs(sizes, racks).map((spec) => ({
+    ...createJoiningNode(spec),
+    weight: 1000,
+    state: 'normal',
+    tokens: [],
+  }))
+}
+
+/** Returns the number of voters in each datacenter that has any, largest first. */
+function countByDatacenter(members: readonly RecordMember[], voters: readonly string[]): number[] {
+  const dcs = members.filter(({ hostId }) => voters.includes(hostId)).map(({ dc }) => dc)
+  return [...new Set(dcs)]
+    .map((dc) => dcs.filter((each) => each === dc).length)
+    .sort((a, b) => b - a)
+}
+
+function survivesAnyDatacenter([largest = 0, ...others]: readonly number[]): boolean {
+  const remaining = others.reduce((sum, count) => sum + count, 0)
+  return remaining >= majority(largest + remaining)
+}
+
+describe('placeVoters', () => {
+  const placements = fc
+    .record({
+      sizes: fc.array(fc.integer({ min: 1, max: 7 }), { minLength: 1, maxLength: 4 }),
+      racks: fc.integer({ min: 1, max: 3 }),
+    })
+    .chain(({ sizes, racks }) => {
+      const candidates = createMembers(sizes, racks)
+      const hostIds = candidates.map(({ hostId }) => hostId)
+      return fc.record({
+        candidates: fc.constant(candidates),
+        incumbents: fc.subarray(hostIds, { maxLength: Math.min(5, hostIds.length) }),
+        down: fc.subarray(hostIds, { maxLength: hostIds.length - 1 }),
+        maxVoters: fc.constantFrom(5, 9),
+        seed: fc.nat().map((value) => value.toString(16)),
+      })
+    })
+
+  test('with three or more datacenters that are up, the loss of any one leaves a majority', () => {
+    fc.assert(
+      fc.property(placements, (request) => {
+        fc.pre(new Set(request.candidates.map(({ dc }) => dc)).size >= 3)
+        const voters = placeVoters({ ...request, isDown: () => false })
+        expect(survivesAnyDatacenter(countByDatacenter(request.candidates, voters))).toBe(true)
+      }),
+    )
+  })
+
+  test('a new set of voters has a live majority, and adds no member that is down', () => {
+    fc.assert(
+      fc.property(placements, ({ down, ...request }) => {
+        const voters = placeVoters({ ...request, isDown: (hostId) => down.includes(hostId) })
+        fc.pre(voters !== request.incumbents)
+        const live = voters.filter((hostId) => !down.includes(hostId))
+        expect(live.length).toBeGreaterThanOrEqual(majority(voters.length))
+        expect([...live, ...request.incumbents]).toEqual(expect.arrayContaining([...voters]))
+      }),
+    )
+  })
+
+  test('voters that were placed with all members up stay, whichever members go down', () => {
+    fc.assert(
+      fc.property(placements, ({ down, ...request }) => {
+        const incumbents = placeVoters({ ...request, isDown: () => false })
+        const isDown = (hostId: string): boolean => down.includes(hostId)
+        expect(placeVoters({ ...request, incumbents, isDown, seed: 'f00d' })).toBe(incumbents)
+      }),
+    )
+  })
+
+  test('voters within a datacenter are spread over its racks', () => {
+    const candidates = createMembers([9, 9], 3)
+    const voters = placeVoters({
+      candidates,
+      incumbents: [],
+      maxVoters: 5,
+      isDown: () => false,
+      seed: '',
+    })
+    const racks = candidates
+      .filter(({ hostId }) => voters.includes(hostId))
+      .map(({ dc, rack }) => dc + rack)
+    expect(new Set(racks).size).toBe(5)
+  })
+})
+
+describe('the planner', () => {
+  const createNode = (spec: string) => createJoiningNode(spec, 1, LEVEL)
+
+  /** Commits records until nothing is left to do, while the members in `down` are down. */
+  function planToCompletion(ring: EncodedRecord, down: readonly string[] = []): EncodedRecord {
+    const acks = withDownMembers(createAllAcks(ring), ring.record, (hostId) =>
+      down.includes(hostId),
+    )
+    if (planChanges(ring, [], acks).kind === 'nothing') return ring
+    return planToCompletion(applyChanges(ring, [], acks), down)
+  }
+
+  function join(ring: EncodedRecord, spec: string, down: readonly string[] = []): EncodedRecord {
+    const inputs = withDownMembers(EMPTY_PLANNER_INPUTS, ring.record, (hostId) =>
+      down.includes(hostId),
+    )
+    return planToCompletion(
+      applyChanges(ring, [{ kind: 'join', who: createNode(spec) }], inputs),
+      down,
+    )
+  }
+
+  function countVoters({ record }: EncodedRecord) {
+    const ringVoters = getRingVoters(record).map(({ hostId }) => hostId)
+    return {
+      ring: countByDatacenter(record.members, ringVoters),
+      locks: countByDatacenter(record.members, record.locks?.voters ?? []),
+    }
+  }
+
+  test.each([
+    { sizes: [3, 2, 2], ring: [3, 2, 2], locks: [2, 2, 1] },
+    { sizes: [3, 3, 1], ring: [3, 3, 1], locks: [2, 2, 1] },
+    { sizes: [4, 3, 1], ring: [3, 3, 1], locks: [2, 2, 1] },
+    { sizes: [5, 1, 1], ring: [1, 1, 1], locks: [1, 1, 1] },
+    { sizes: [6, 3], ring: [6, 3], locks: [3, 2] },
+    { sizes: [51, 3, 3], ring: [3, 3, 3], locks: [2, 2, 1] },
+  ])(
+    'moves the voters as datacenters of $sizes members are added in turn',
+    ({ sizes, ...voters }) => {
+      const specs = listNodeSpecs(sizes)
+      const founded = createFirstRecord(specs.slice(0, sizes[0]).map(createNode), 0)
+      const grown = specs.slice(sizes[0]).reduce((ring, spec) => join(ring, spec), founded)
+      expect(countVoters(grown)).toEqual(voters)
+      expect(countVoters(createFirstRecord(specs.map(createNode), 0))).toEqual(voters)
+    },
+  )
+
+  test('chooses a committee from the members that are up, and moves it when the rest return', () => {
+    const specs = listNodeSpecs([26, 24], 6)
+    const secondDatacenter = specs.slice(26).map((spec) => createNode(spec).hostId)
+    const founded = createFirstRecord(specs.map(createNode), 0)
+    const grown = join(founded, 'n51@dc1/rack1', secondDatacenter)
+    expect(countVoters(grown).ring).toEqual([9])
+    expect(countVoters(planToCompletion(grown)).ring).toEqual([5, 4])
+  })
+
+  test('lets all members vote again once the third datacenter has left', () => {
+    const founded = createFirstRecord(listNodeSpecs([4, 1, 1]).map(createNode), 0)
+    const leave = { kind: 'leave', hostId: hostIdFor('n6'), force: false } as const
+    const shrunk = planToCompletion(applyChanges(founded, [leave]))
+    expect([countVoters(founded).ring, countVoters(shrunk).ring]).toEqual([
+      [1, 1, 1],
+      [4, 1],
+    ])
+  })
+})
