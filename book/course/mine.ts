@@ -1,6 +1,6 @@
 /**
- * `npm run mine`: the reader's own cluster manager in `mine/`, begun, judged, compared and run. What
- * beginners get wrong without any check noticing is named first.
+ * `npm run mine`: creates, checks, compares and runs the reader's cluster manager in `mine/`.
+ * Before the checks, it reports type errors and sources of nondeterminism.
  */
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -26,25 +26,27 @@ import { reportOf, SEED } from './report.js'
 import { unseeded } from './seeded.js'
 import { chapters, mine, ours, shownFor } from './subjects.js'
 
-const HELP = `npm run mine -- start            mine/, with a first part that answers "hello"
-npm run mine -- CHAPTER          the checks up to this chapter on mine/, with --only those of this chapter;
-                                 --show draws a failing run
-npm run mine -- compare CHAPTER  yours, the book's and the shipped node, side by side
-npm run mine -- draw CHAPTER     the figure of the chapter, from a run of your own code: mine/CHAPTER.svg
-npm run mine -- take CHAPTER     the book's solution for the files that mine/ lacks; nothing is overwritten
+const HELP = `npm run mine -- start            create mine/, with one example module
+npm run mine -- start CHAPTER    add the chapter's TypeScript skeleton to mine/
+npm run mine -- CHAPTER          run the checks up to this chapter; --only skips earlier chapters,
+                                 and --show draws the messages before each failure
+npm run mine -- compare CHAPTER  check your node, the book's solution and the reference side by side
+npm run mine -- draw CHAPTER     draw the chapter's figure from your code, as mine/CHAPTER.svg
+npm run mine -- take CHAPTER     copy the book's solution for each file that mine/ lacks
 npm run mine -- start CHAPTER --in go
-                                 the skeleton of one of chapters 17 to 20 in go or rust; take has --in too
+                                 add the skeleton of one of chapters 17 to 20 in go or rust;
+                                 take accepts --in too
 npm run mine -- start CHAPTER --run COMMAND...
-                                 the part of chapter 12 or of 17 to 20 is this program in mine/, in any language
-npm run mine -- renew            for a mine/ of the earlier form: the book's files from chapter 23 on,
-                                 and yours in mine/earlier/
-npm run mine -- up 5             five real processes of your own node, which take commands
-npm run mine -- lines            what the lines of the shipped program are for
+                                 use a program in any language for chapter 12 or 17 to 20
+npm run mine -- renew            move files of the legacy layout (chapter 23 on) to mine/earlier/,
+                                 and replace them with the book's solution
+npm run mine -- up 5             run your node as five real processes, which accept commands
+npm run mine -- lines            count the lines of the reference implementation by purpose
 `
-const EARLIER = `mine/ballot.ts has the form of an earlier edition, and is checked as it is.
-To write further chapters by today's text: npm run mine -- renew`
+const LEGACY_LAYOUT_MESSAGE = `mine/ballot.ts uses the layout of an earlier edition, and is checked as it is.
+To continue with the current text, run: npm run mine -- renew`
 const APPENDIX = 'book/src/appendix/languages.md'
-/** What `mine/` begins with, and where it stands. */
+/** The initial files of `mine/`, and their sources in `start/`. */
 const START = [
   ['node.ts', 'node.ts'],
   ['hello.ts', 'hello.ts'],
@@ -53,161 +55,194 @@ const START = [
 const FOLDER = fileURLToPath(new URL('../../mine/', import.meta.url))
 const HERE = fileURLToPath(new URL('.', import.meta.url))
 
-class WrongCall extends Error {}
+class UsageError extends Error {}
 
-const say = (text: string): void => {
+const print = (text: string): void => {
   process.stdout.write(`${text}\n`)
 }
 
-// Whoever wants only the first lines, as `head` does, closes the pipe behind them.
+// A consumer such as `head` may close the pipe early.
 process.stdout.on('error', () => process.exit())
 try {
-  process.exitCode = await called(process.argv.slice(2))
+  process.exitCode = await runCommand(process.argv.slice(2))
 } catch (thrown) {
-  if (!(thrown instanceof WrongCall || thrown instanceof Mistake)) throw thrown
+  if (!(thrown instanceof UsageError || thrown instanceof Mistake)) throw thrown
   process.stderr.write(`${thrown.message}\n`)
-  process.exitCode = thrown instanceof WrongCall ? 2 : 1
+  process.exitCode = thrown instanceof UsageError ? 2 : 1
 }
 
-async function called(words: readonly string[]): Promise<number> {
+async function runCommand(words: readonly string[]): Promise<number> {
   const [what = 'help', number] = words
   const show = words.includes('--show')
   const as = (words.includes('--as') ? words[words.indexOf('--as') + 1] : undefined) ?? 'mine'
   if (what === 'start' && words.includes('--run'))
-    return beginWith(words.slice(words.indexOf('--run') + 1).join(' '), await chapterCalled(number))
-  const language = languageIn(words)
-  if (what === 'start') return language ? beginIn(language, await chapterCalled(number)) : begin()
+    return startWithProgram(
+      words.slice(words.indexOf('--run') + 1).join(' '),
+      await findChapter(number),
+    )
+  const language = parseLanguage(words)
+  if (what === 'start' && language) return startInLanguage(language, await findChapter(number))
+  if (what === 'start')
+    return number === undefined ? createFolder() : startInTypeScript(await findChapter(number))
   if (what === 'lines') {
-    for (const line of linesByPurpose()) say(line)
+    for (const line of linesByPurpose()) print(line)
     return 0
   }
-  if (what === 'take') return take(await chapterCalled(number), language)
-  if (what === 'draw') return draw(await chapterCalled(number))
+  if (what === 'take') return take(await findChapter(number), language)
+  if (what === 'draw') return draw(await findChapter(number))
   if (what === 'renew') return renew()
   if (what === 'up') return up(Number(number ?? 5), as)
-  if (what === 'compare') return compare(await chapterCalled(number))
+  if (what === 'compare') return compare(await findChapter(number))
   if (/^[\d.]+$/.test(what))
-    return check(await chapterCalled(what), { show, as, only: words.includes('--only') })
-  say(HELP)
+    return check(await findChapter(what), { show, as, only: words.includes('--only') })
+  print(HELP)
   return what === 'help' ? 0 : 2
 }
 
-async function chapterCalled(number: string | undefined): Promise<Chapter> {
+async function findChapter(number: string | undefined): Promise<Chapter> {
   const all = await chapters()
   const found = all.find((chapter) => String(chapter.number) === number)
   if (found !== undefined) return found
   const there = all.map((chapter) => `${chapter.number} ${chapter.title}`).join('\n  ')
-  throw new WrongCall(`Say which chapter:\n  ${there}`)
+  throw new UsageError(`Specify one of these chapters:\n  ${there}`)
 }
 
-function languageIn(words: readonly string[]): Language | undefined {
-  const said = /(?:^| )--in(?:[ =](\S*)|$)/.exec(words.join(' '))
-  if (said === null) return undefined
-  const found = LANGUAGES.find(({ name }) => name === said[1]?.toLowerCase())
+function parseLanguage(words: readonly string[]): Language | undefined {
+  const match = /(?:^| )--in(?:[ =](\S*)|$)/.exec(words.join(' '))
+  if (match === null) return undefined
+  const found = LANGUAGES.find(({ name }) => name === match[1]?.toLowerCase())
   if (found !== undefined) return found
-  throw new WrongCall(`Say --in go or --in rust. For any other language, see ${APPENDIX}.`)
+  throw new UsageError(`Use --in go or --in rust. For any other language, see ${APPENDIX}.`)
 }
 
-function begin(): number {
-  if (has('node')) throw new WrongCall('mine/ is there already: go on in it.')
+function createFolder(): number {
+  if (hasFile('node'))
+    throw new UsageError('mine/ already exists. To begin a chapter: npm run mine -- start CHAPTER')
   mkdirSync(FOLDER, { recursive: true })
   for (const [name, from] of START)
-    writeFileSync(join(FOLDER, name), forReader(readFileSync(join(HERE, 'start', from), 'utf8')))
-  say('mine/ is ready: node.ts says of which parts your node is made. Chapter 12 adds the first.')
+    writeFileSync(
+      join(FOLDER, name),
+      adaptForReader(readFileSync(join(HERE, 'start', from), 'utf8')),
+    )
+  print('Created mine/. mine/node.ts lists the modules of your node.')
   return 0
 }
 
-function beginIn(language: Language, chapter: Chapter): Promise<number> {
-  if (!isWrittenIn(language, chapter.file))
-    throw new WrongCall(`Chapters 17 to 20 have skeletons in ${language.name}: see ${APPENDIX}.`)
-  return beginProgram(chapter, () => giveIn(language, 'skeleton', chapter), language)
-}
-
-function beginWith(run: string, chapter: Chapter): Promise<number> {
-  if (run.trim() === '')
-    throw new WrongCall(`Say what to run: npm run mine -- start 12 --run python3 heartbeat.py`)
-  if (!BY_LINES.includes(chapter.number))
-    throw new WrongCall(`The parts of chapters 12 and 17 to 20 may be programs: see ${APPENDIX}.`)
-  return beginProgram(chapter, () => {
-    writeFileSync(join(FOLDER, `${chapter.file}.ts`), standIn(chapter, { folder: 'mine', run }))
-    say(`mine/${chapter.file}.ts names the program \`${run}\`, which runs in mine/.`)
+function startInTypeScript(chapter: Chapter): Promise<number> {
+  const { file } = chapter
+  if (hasEarlierForm() && chapter.number >= 23) throw new UsageError(LEGACY_LAYOUT_MESSAGE)
+  return startChapter(chapter, () => {
+    writeFileSync(join(FOLDER, `${file}.ts`), readSkeleton(chapter))
+    print(`mine/${file}.ts is the book's skeleton.`)
   })
 }
 
-async function beginProgram(
+function readSkeleton({ file }: Chapter): string {
+  return adaptForReader(readFileSync(join(HERE, 'skeleton', `${file}.ts`), 'utf8'))
+}
+
+/** Whether a chapter's skeleton imports, wraps or is given the code of an earlier chapter. */
+function dependsOn(chapter: Chapter, earlier: Chapter): boolean {
+  if (readSkeleton(chapter).includes(`'./${earlier.file}.js'`)) return true
+  const { part } = chapter
+  if (part === undefined || earlier.part === undefined) return false
+  const { name } = earlier.part
+  return name === part.name || (part.above ?? part.line).includes(`, ${name})`)
+}
+
+function startInLanguage(language: Language, chapter: Chapter): Promise<number> {
+  if (!isWrittenIn(language, chapter.file))
+    throw new UsageError(`Chapters 17 to 20 have skeletons in ${language.name}: see ${APPENDIX}.`)
+  return startChapter(chapter, () => copyProgram(language, 'skeleton', chapter), language)
+}
+
+function startWithProgram(run: string, chapter: Chapter): Promise<number> {
+  if (run.trim() === '')
+    throw new UsageError(`Specify a command: npm run mine -- start 12 --run python3 heartbeat.py`)
+  if (!BY_LINES.includes(chapter.number))
+    throw new UsageError(`Only chapters 12 and 17 to 20 support --run: see ${APPENDIX}.`)
+  return startChapter(chapter, () => {
+    writeFileSync(join(FOLDER, `${chapter.file}.ts`), standIn(chapter, { folder: 'mine', run }))
+    print(`mine/${chapter.file}.ts names the program \`${run}\`, which runs in mine/.`)
+  })
+}
+
+async function startChapter(
   chapter: Chapter,
   give: () => void,
   language?: Language,
 ): Promise<number> {
-  const { number, file, part } = chapter
-  if (has(file))
-    throw new WrongCall(
-      `mine/${file}.ts is there already: go on with it, or move it out of mine/ and ask again.`,
+  const { number, file } = chapter
+  if (hasFile(file))
+    throw new UsageError(
+      `mine/${file}.ts already exists. To start over, move it out of mine/ first.`,
     )
-  const all = await chaptersOfMine()
-  const inner = all.find(
-    (each) => each.number < number && each.part?.name === part?.name && !has(each.file),
+  const all = await loadReaderChapters()
+  const missing = all.findLast(
+    (each) => each.number < number && !hasFile(each.file) && dependsOn(chapter, each),
   )
-  if (inner !== undefined) {
-    const taking = `npm run mine -- take ${inner.number}${language ? ` --in ${language.name}` : ''}`
-    throw new WrongCall(
-      `Chapter ${number} is written around chapter ${inner.number}. Write that first, or: ${taking}`,
+  if (missing !== undefined) {
+    const taking = `npm run mine -- take ${missing.number}${language ? ` --in ${language.name}` : ''}`
+    throw new UsageError(
+      `Chapter ${number} builds on chapter ${missing.number}. Complete that first, or run: ${taking}`,
     )
   }
-  if (!has('node')) begin()
+  if (!hasFile('node')) createFolder()
   give()
-  use(chapter, all)
-  say(`Write its steps, and check them: npm run mine -- ${number}`)
+  registerModule(chapter, all)
+  print(`Follow the steps of the chapter, then run: npm run mine -- ${number}`)
   return 0
 }
 
-/** The program, and the file by which `node.ts` knows it. */
-function giveIn(language: Language, stand: Stand, chapter: Chapter): void {
+/** Copies the program, and writes the stub that `node.ts` imports. */
+function copyProgram(language: Language, stand: Stand, chapter: Chapter): void {
   const { name, place, commands } = language
   const { file } = chapter
   const isNew = layOut(language, stand, file, join(FOLDER, name))
   const recipe = { folder: `mine/${name}`, ...commands(file) }
   writeFileSync(join(FOLDER, `${file}.ts`), standIn(chapter, recipe))
   const what = isNew ? `is the book's ${stand}` : 'is left as it was'
-  say(`mine/${name}/${place(file)} ${what}, and mine/${file}.ts names it.`)
+  print(`mine/${name}/${place(file)} ${what}, and mine/${file}.ts names it.`)
 }
 
-function use(chapter: Chapter, all: readonly Chapter[]): void {
+function registerModule(chapter: Chapter, all: readonly Chapter[]): void {
   const { file, part } = chapter
-  const text = nodeText()
+  const text = readNodeFile()
   if (part === undefined || !isLacking(text, chapter, all)) return
   writeFileSync(join(FOLDER, 'node.ts'), withPart(text, file, part))
-  say(`mine/node.ts has the part \`${part.line}\` now.`)
+  print(`mine/node.ts now contains \`${part.line}\`.`)
 }
 
-function has(file: string): boolean {
+function hasFile(file: string): boolean {
   return existsSync(join(FOLDER, `${file}.ts`))
 }
 
-/** What stands in `book/course/` reaches what is given from there. */
-function forReader(text: string): string {
+/** Adapts a file of `book/course/` to `mine/`: fixes its imports and removes the book's anchors. */
+function adaptForReader(text: string): string {
   return text
+    .replace(/^ *\/\/ ANCHOR(_END)?: .*\n/gm, '')
     .replaceAll("'../given/", "'../book/course/given/")
     .replaceAll("'../solution/", "'./")
     .replaceAll("'../../../src/", "'../src/")
 }
 
-/** @param language of the chapters that have a solution in it */
+/** @param language applies to the chapters that have a solution in it */
 async function take(last: Chapter, language?: Language): Promise<number> {
-  if (!has('node')) begin()
-  const all = await chaptersOfMine()
+  if (!hasFile('node')) createFolder()
+  const all = await loadReaderChapters()
   const earlier = hasEarlierForm() ? FILES : []
   for (const chapter of all) {
     const { number, file } = chapter
     if (number > last.number) break
     const path = join(FOLDER, `${file}.ts`)
-    if (language && isWrittenIn(language, file) && !has(file)) giveIn(language, 'solution', chapter)
-    if (!has(file)) {
+    if (language && isWrittenIn(language, file) && !hasFile(file))
+      copyProgram(language, 'solution', chapter)
+    if (!hasFile(file)) {
       const folder = earlier.includes(file) ? 'earlier' : 'solution'
-      writeFileSync(path, forReader(readFileSync(join(HERE, folder, `${file}.ts`), 'utf8')))
-      say(`mine/${file}.ts is the book's.`)
+      writeFileSync(path, adaptForReader(readFileSync(join(HERE, folder, `${file}.ts`), 'utf8')))
+      print(`mine/${file}.ts is the book's.`)
     }
-    use(chapter, all)
+    registerModule(chapter, all)
   }
   return 0
 }
@@ -217,26 +252,28 @@ function hasEarlierForm(): boolean {
   return existsSync(path) && isEarlier(readFileSync(path, 'utf8'))
 }
 
-/** With the lines that the reader's `node.ts` has for them. */
-async function chaptersOfMine(): Promise<readonly Chapter[]> {
+/** Returns the chapters in the layout that the reader's `node.ts` uses. */
+async function loadReaderChapters(): Promise<readonly Chapter[]> {
   return hasEarlierForm() ? inEarlierForm(await chapters()) : chapters()
 }
 
-/** Puts the files of the earlier form aside, and takes the book's up to the last of them. */
+/** Moves the files of the legacy layout aside, and replaces them with the book's solution. */
 async function renew(): Promise<number> {
-  if (!hasEarlierForm()) throw new WrongCall('mine/ has nothing of the earlier form.')
+  if (!hasEarlierForm()) throw new UsageError('mine/ already uses the current layout.')
   const aside = join(FOLDER, 'earlier')
-  if (existsSync(aside)) throw new WrongCall('mine/earlier/ is there already: move it away first.')
-  const gone = (await chaptersOfMine()).filter(({ file }) => FILES.includes(file) && has(file))
+  if (existsSync(aside)) throw new UsageError('mine/earlier/ already exists. Move it away first.')
+  const gone = (await loadReaderChapters()).filter(
+    ({ file }) => FILES.includes(file) && hasFile(file),
+  )
   mkdirSync(aside)
-  writeFileSync(join(aside, 'node.ts'), nodeText())
-  writeFileSync(join(FOLDER, 'node.ts'), withoutParts(nodeText(), gone))
+  writeFileSync(join(aside, 'node.ts'), readNodeFile())
+  writeFileSync(join(FOLDER, 'node.ts'), withoutParts(readNodeFile(), gone))
   for (const { file } of gone) renameSync(join(FOLDER, `${file}.ts`), join(aside, `${file}.ts`))
-  say(`${gone.map(({ file }) => `${file}.ts`).join(', ')} are in mine/earlier/ now.`)
-  return take(await chapterCalled(String(gone.at(-1)?.number)))
+  print(`${gone.map(({ file }) => `${file}.ts`).join(', ')} are in mine/earlier/ now.`)
+  return take(await findChapter(String(gone.at(-1)?.number)))
 }
 
-function nodeText(): string {
+function readNodeFile(): string {
   return readFileSync(join(FOLDER, 'node.ts'), 'utf8')
 }
 
@@ -244,46 +281,47 @@ async function check(
   last: Chapter,
   { show, as, only }: { show: boolean; as: string; only: boolean },
 ): Promise<number> {
-  if (as === 'mine' && last.number >= 23 && hasEarlierForm()) say(EARLIER)
+  if (as === 'mine' && last.number >= 23 && hasEarlierForm()) print(LEGACY_LAYOUT_MESSAGE)
   if (as === 'mine' && !(await isReady())) return 1
-  const goesOn = hintAtLoops()
-  // Of the book's code only this chapter is news; the reader may have left out some before.
-  const all = as === 'mine' ? await chaptersOfMine() : await chapters()
+  const reportProgress = startStallWarning()
+  // For the book's solution, check only this chapter. The reader may have skipped some.
+  const all = as === 'mine' ? await loadReaderChapters() : await chapters()
   const until = all.filter(({ number }) => number <= last.number)
-  const begun = as === 'mine' && !only ? begunOf(until) : until.slice(-1)
-  if (as === 'mine') for (const line of unusedIn(nodeText(), begun, all)) say(line)
-  const whose = as === 'mine' ? await mine() : await shownFor(last)
-  const differs = recipes.length > 0 ? unseeded(whose) : undefined
+  const begun = as === 'mine' && !only ? selectStarted(until) : until.slice(-1)
+  if (as === 'mine') for (const line of unusedIn(readNodeFile(), begun, all)) print(line)
+  const subject = as === 'mine' ? await mine() : await shownFor(last)
+  const differs = recipes.length > 0 ? unseeded(subject) : undefined
   if (differs !== undefined) {
-    say(differs)
+    print(differs)
     return 1
   }
-  const { failures } = await reportOf(last, begun, whose, {
+  const { failures } = await reportOf(last, begun, subject, {
     show,
     say: (line) => {
-      say(line)
-      goesOn()
+      print(line)
+      reportProgress()
     },
   })
   return failures === 0 ? 0 : 1
 }
 
-/** The chapters whose file is in `mine/`, and the one that is asked for; names the others. */
-function begunOf(until: readonly Chapter[]): readonly Chapter[] {
+/** Returns the requested chapter and those with a file in `mine/`, and reports the others. */
+function selectStarted(until: readonly Chapter[]): readonly Chapter[] {
   return until.filter(({ number, title, file }) => {
-    if (number === until.at(-1)?.number || has(file)) return true
-    say(`${number} ${title} (left out: there is no mine/${file}.ts)`)
+    if (number === until.at(-1)?.number || hasFile(file)) return true
+    print(`${number} ${title} (skipped: there is no mine/${file}.ts)`)
     return false
   })
 }
 
 /**
- * A loop that never ends stops all else in its thread, so another one speaks after a minute without news.
- *
- * @returns to be called when there is news
+ * Prints a hint after a minute without output. It uses a worker thread, because an endless loop
+ * blocks the main one.
+ * @returns a function to call whenever there is output
  */
-function hintAtLoops(): () => void {
-  const hint = 'Nothing new for a minute: does a loop in mine/ never end? Ctrl-C stops it.\n'
+function startStallWarning(): () => void {
+  const hint =
+    'No progress for a minute. Is there an endless loop in mine/? Press Ctrl-C to stop.\n'
   const wait = `
     const speak = () => require('fs').writeSync(2, ${JSON.stringify(hint)})
     let timer = setTimeout(speak, 60_000)
@@ -293,22 +331,22 @@ function hintAtLoops(): () => void {
     })`
   const worker = new Worker(wait, { eval: true, execArgv: [] })
   worker.unref()
-  return () => worker.postMessage('news')
+  return () => worker.postMessage('progress')
 }
 
 async function compare(chapter: Chapter): Promise<number> {
-  if (has('node') && !(await isBuilt())) return 1
+  if (hasFile('node') && !(await isBuilt())) return 1
   const subjects: [string, Subject][] = [
-    ...(has('node') ? [['yours', await mine()] as [string, Subject]] : []),
+    ...(hasFile('node') ? [['yours', await mine()] as [string, Subject]] : []),
     ["the book's", await shownFor(chapter)],
-    ['the shipped one', ours],
+    ['the reference', ours],
   ]
   for (const one of chapter.checks) {
-    say(one.promise)
+    print(one.promise)
     for (const [name, subject] of subjects) {
       if (subject === ours && !one.shipped) continue
       const [judged] = await judge(subject, [one], SEED)
-      say(
+      print(
         `  ${name.padEnd(16)}${judged?.verdict.ok === true ? 'ok    ' : 'FAIL  '}${judged?.verdict.saw ?? ''}`,
       )
     }
@@ -319,40 +357,40 @@ async function compare(chapter: Chapter): Promise<number> {
 async function draw(chapter: Chapter): Promise<number> {
   if (!(await isReady())) return 1
   const { number, file } = chapter
-  if (!has(file)) throw new WrongCall(`There is no mine/${file}.ts yet.`)
+  if (!hasFile(file)) throw new UsageError(`There is no mine/${file}.ts yet.`)
   writeFileSync(join(FOLDER, `${number}.svg`), await figureOf(chapter, await mine()))
-  say(`mine/${number}.svg is written. Any browser opens it.`)
+  print(`mine/${number}.svg is written. Open it in a browser.`)
   return 0
 }
 
 async function isReady(): Promise<boolean> {
-  return isSound() && isBuilt()
+  return passesStaticChecks() && isBuilt()
 }
 
-/** The parts that are programs: loading the reader's files names them. */
+/** Builds the modules that are external programs. Loading the reader's files registers them. */
 async function isBuilt(): Promise<boolean> {
   await mine()
   for (const recipe of recipes) {
-    const lack = built(recipe)
-    if (lack === undefined) continue
-    say(lack)
+    const problem = built(recipe)
+    if (problem === undefined) continue
+    print(problem)
     return false
   }
   return true
 }
 
-/** tsx runs what the types forbid, and a clock of one's own makes every run another. */
-function isSound(): boolean {
-  if (!has('node')) throw new WrongCall('There is no mine/ yet: npm run mine -- start')
+/** Type-checks `mine/`, which tsx does not do, and rejects real clocks and unseeded randomness. */
+function passesStaticChecks(): boolean {
+  if (!hasFile('node')) throw new UsageError('There is no mine/ yet: npm run mine -- start')
   const tsc = fileURLToPath(
     new URL('../../node_modules/typescript-native/bin/tsc', import.meta.url),
   )
   const typed = spawnSync(process.execPath, [tsc, '-p', FOLDER], { stdio: 'inherit' })
   if (typed.status !== 0) {
-    say('The types do not fit, so nothing was run.')
+    print('The checks did not run because of the type errors above.')
     return false
   }
-  const strange = readdirSync(FOLDER).flatMap((name) => {
+  const nondeterministic = readdirSync(FOLDER).flatMap((name) => {
     const lines = name.endsWith('.ts') ? readFileSync(join(FOLDER, name), 'utf8').split('\n') : []
     return lines.flatMap((line, i) => {
       const found =
@@ -360,23 +398,23 @@ function isSound(): boolean {
       return found === null ? [] : [`mine/${name}:${i + 1}: ${found[0]}`]
     })
   })
-  for (const where of strange)
-    say(`${where} makes every run another: use \`random\`, \`now\` and \`wakeAt\`.`)
-  return strange.length === 0
+  for (const where of nondeterministic)
+    print(`${where} makes runs irreproducible: use \`random\`, \`now\` and \`wakeAt\`.`)
+  return nondeterministic.length === 0
 }
 
 /** Real processes on loopback, until Ctrl-C or until all have ended. */
 async function up(count: number, as: string): Promise<number> {
   if (!(count >= 1 && count <= 20))
-    throw new WrongCall('Say how many, from 1 to 20: npm run mine -- up 5')
+    throw new UsageError('Specify from 1 to 20 nodes: npm run mine -- up 5')
   if (as === 'mine' && !(await isReady())) return 1
   const folder = mkdtempSync(join(tmpdir(), 'mine-'))
   writeFileSync(join(folder, 'key'), randomBytes(32), { mode: 0o600 })
   const processes = new Processes(count, as, folder)
   const typed = createInterface({ input: process.stdin })
-  typed.on('line', (line) => say(processes.obey(line)))
-  say(
-    'Type a node, a part and a command, as in `n1 operator status`, or `kill n3`; Ctrl-C ends all.',
+  typed.on('line', (line) => print(processes.obey(line)))
+  print(
+    'Type a node, a module and a command, as in `n1 operator status`, or `kill n3`; Ctrl-C stops all nodes.',
   )
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => processes.end())
   await processes.ended
