@@ -1,69 +1,66 @@
-/** What a chapter of Parts II and III is made of; each has a file of its own in `chapters/`. */
+/** The definition of an exercise chapter. Each chapter has a file in `chapters/`. */
 import type { Millis } from '../../src/base/machine.js'
 import type { MakeCluster } from './given/cluster.js'
 import type { Part, Parts, Start } from './given/node.js'
 
-/** Whose code is judged: the reader's, the book's, a skeleton, one with a mistake, the shipped one. */
+/** The code under test: the reader's, the book's solution, a skeleton, or the reference. */
 export interface Subject {
   readonly cluster: MakeCluster
   /**
-   * What a file of the reader exports, of chapters that write functions and no part. The check says
-   * what it takes it for: `file('precedence') as typeof solution`.
+   * Returns the exports of one of the reader's files. The check supplies their type:
+   * `file('precedence') as typeof solution`.
    */
   readonly file: (name: string) => unknown
 }
 
 export interface Verdict {
   readonly ok: boolean
-  /** What was measured, in a few words: `the last after 8.0 s`. */
+  /** The observed result in a few words, such as `the last after 8.0 s`. */
   readonly saw: string
-  /** When it went wrong, and at which node: `--show` draws the messages before that. */
+  /** When and where the failure occurred. `--show` draws the messages before it. */
   readonly at?: Millis
   readonly node?: string
 }
 
-/** `Answer` is a promise where the reader's code answers by promises: a log, a disk, a socket. */
+/** `Answer` is a promise if the reader's code is asynchronous, as a log or a socket is. */
 export interface Check<Answer = Verdict> {
-  /** A sentence of what must hold, with its bound. */
+  /** The property that must hold, with its limit. It serves as the check's title. */
   readonly promise: string
-  /** Asked when it does not: the question that leads on, not the answer. */
+  /** A hint, shown on failure. It is a question, and does not give the solution away. */
   readonly question: string
-  /**
-   * The chapter whose part makes it hold, where it is a later one: until then it may fail, and the
-   * reader is told so.
-   */
+  /** The later chapter that makes this check pass. Until then a failure is expected. */
   readonly until?: number
-  /** Whether the shipped node is held to it too. */
+  /** Whether the check also runs against the reference implementation. */
   readonly shipped: boolean
-  /** Takes seconds: of the tests only the soak runs it. */
+  /** Slow checks run only in the soak tests, and for readers. */
   readonly isSlow?: boolean
   run(subject: Subject, seed: number): Answer
 }
 
 export type AnyCheck = Check<Verdict | Promise<Verdict>>
 
-/** A mistake that others have made. The check that is named must convict it. */
+/** A common bug, which the named check must detect. */
 export interface Planted<File = unknown> {
   readonly bug: string
-  /** The beginning of the promise that it breaks. */
+  /** A prefix of the title of the check that must fail. */
   readonly breaks: string
-  /** Takes seconds to convict: only the soak does. */
+  /** Slow bugs are tried only in the soak tests. */
   readonly isSlow?: boolean
-  /** The chapter's file with the mistake in it. */
+  /** Returns the chapter's file with the bug in it. */
   plant(file: File): unknown
 }
 
 export interface ChapterPart<File = unknown> {
-  /** Messages carry it. An earlier part of the same name gives way, and its checks still hold. */
+  /** Routes messages. It replaces an earlier module of this name, whose checks still apply. */
   readonly name: string
-  /** An earlier part that it takes the place of. */
+  /** An earlier module that this one replaces. */
   readonly instead?: string
   /** The line that the reader adds to the list in `mine/node.ts`, such as `swim: new Swim(start)`. */
   readonly line: string
-  /** A line above that list, where later parts are given this one. */
+  /** A declaration above that list, if later modules depend on this one. */
   readonly above?: string
   make(file: File, start: Start, parts: Parts): Part
-  /** An earlier part that is given this one from now on: its name, which is that of its file, and its line. */
+  /** An earlier module that now depends on this one: its name, and its old and new lines. */
   readonly heldBy?: {
     readonly name: string
     readonly was: string
@@ -84,7 +81,7 @@ export interface Chapter<File = unknown> {
   readonly planted: readonly Planted<File>[]
 }
 
-/** Ties a chapter to the types of its solution. */
+/** Type-checks a chapter against the exports of its solution. */
 export function chapterOf<File>(chapter: Chapter<File>): Chapter {
   return chapter
 }

@@ -1,11 +1,11 @@
-/** Holds a log of the reader's to the cases that the shipped one has to pass. */
+/** Runs the reference's WAL contract tests against the reader's log. */
 import type { ContractFixtureFactory } from '../../src/features/kv/core/contract/case.js'
 import { walContract } from '../../src/features/kv/core/contract/wal-contract.js'
 import type { Verdict } from './chapter.js'
 import type { Wal } from './given/log.js'
 import { answerOf } from './waiting.js'
 
-/** @param isTried by the name of a case */
+/** @param isTried selects test cases by name */
 export async function keepsContract(
   make: ContractFixtureFactory<Wal>,
   seed: number,

@@ -1,14 +1,14 @@
-/** A failing run as a diagram of messages: a column a node, a line a message, the last ones first. */
+/** Draws the last messages of a failing run as a sequence diagram, with a column per node. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Message } from './given/cluster.js'
 
 const LINES = 24
 const COLUMNS_MAX = 7
 const WIDTH = 12
-/** Characters of a message that are shown. */
+/** The most characters shown of one message. */
 const LONGEST = 60
 
-/** @param node whose messages are shown, and those of the nodes that it speaks with */
+/** @param node show only the messages from and to this node */
 export function diagram(messages: readonly Message[], at: Millis, node?: string): string[] {
   const before = messages.filter((message) => message.at <= at)
   const near = before.filter(({ from, to }) => node === undefined || from === node || to === node)
@@ -30,7 +30,7 @@ function lineOf({ at, from, to, text }: Message, columns: readonly string[]): st
   const [start, end] = [columns.indexOf(from) * WIDTH, columns.indexOf(to) * WIDTH]
   const [left, right] = [Math.min(start, end), Math.max(start, end)]
   const room = Math.max(0, right - left - 4)
-  // Words that do not fit stand behind the arrow, in one piece.
+  // Text that does not fit on the arrow follows it.
   const words = text.length > room ? '' : text
   const line = `${words}${'─'.repeat(room - words.length)}`
   const arrow = start < end ? `●─${line}─▶` : `◀─${line}─●`

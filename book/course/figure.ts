@@ -1,4 +1,4 @@
-/** The figure of each chapter of Parts II and III, drawn from a run of somebody's code. */
+/** Draws the figure of an exercise chapter from a run of the given code. */
 import { assertDefined } from '../../src/base/assert.js'
 import type { Chapter, Subject } from './chapter.js'
 import { ofDesign } from './figures/design.js'
@@ -10,7 +10,7 @@ import { SEED } from './report.js'
 
 const FIGURES = { ...ofDesign, ...ofMembers, ...ofRing, ...ofRows, ...ofRunning }
 
-/** As SVG. The book shows that of its own node as it is after the chapter. */
+/** Returns SVG. The book shows the figure for its solution as of that chapter. */
 export async function figureOf({ number }: Chapter, subject: Subject): Promise<string> {
   return assertDefined(FIGURES[number], `the figure of chapter ${number}`)(subject, SEED)
 }

@@ -1,4 +1,4 @@
-/** Holds somebody's code to the checks of a chapter. */
+/** Runs the checks of a chapter against an implementation. */
 import type { AnyCheck, Subject, Verdict } from './chapter.js'
 import { Mistake } from './given/cluster.js'
 
@@ -24,16 +24,15 @@ async function verdictOf(subject: Subject, check: AnyCheck, seed: number): Promi
     if (thrown instanceof Mistake) return { ok: false, saw: thrown.message }
     const error = thrown instanceof Error ? thrown : new Error(String(thrown))
     const place = /\/mine\/[\w.-]+:\d+/.exec(error.stack ?? '')?.[0].slice(1)
-    // The question of the check may lead elsewhere.
-    const where = place === undefined ? '' : ` at ${place}: begin there`
+    // Point to the exception, because the check's hint may be about something else.
+    const where = place === undefined ? '' : ` at ${place}; start there`
     return { ok: false, saw: `it threw "${error.message}"${where}` }
   }
 }
 
 /**
- * As the reader sees it: what holds, what does not, and the question that leads on.
- *
- * @param written the numbers of the chapters whose code is judged
+ * Formats a result for the reader, with the check's hint if it failed.
+ * @param written the numbers of the chapters whose code is being checked
  */
 export function linesOf(judged: Judged, written: ReadonlySet<number>): string[] {
   const { check, verdict } = judged
@@ -41,10 +40,10 @@ export function linesOf(judged: Judged, written: ReadonlySet<number>): string[] 
   if (verdict.ok) return [`  ok    ${line}`]
   return isFailure(judged, written)
     ? [`  FAIL  ${line}`, `        ${check.question}`]
-    : [`  later ${line}`, `        (chapter ${check.until} mends it)`]
+    : [`  later ${line}`, `        (chapter ${check.until} fixes this)`]
 }
 
-/** What a chapter mends that is not written yet is no failure. */
+/** A check that a later chapter fixes is not a failure until that chapter is written. */
 export function isFailure(
   { check: { until }, verdict }: Judged,
   written: ReadonlySet<number>,

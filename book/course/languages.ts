@@ -1,4 +1,4 @@
-/** Other languages in `mine/`: which files a chapter has there, and how they become a program. */
+/** Go and Rust in `mine/`: the files of each chapter, and how to build and run them. */
 import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -7,15 +7,15 @@ import type { Chapter } from './chapter.js'
 import type { Recipe } from './given/program.js'
 import { classOf } from './node-text.js'
 
-/** The chapters whose part may be a program: later parts call each other's functions. */
+/** The chapters whose module may be an external program. Later modules call each other. */
 export const BY_LINES = [12, 17, 18, 19, 20]
 
 export interface Language {
-  /** Of its folder too, here and in `mine/`. */
+  /** Also the name of its folder, here and in `mine/`. */
   readonly name: string
-  /** What all parts stand on. */
+  /** The support files that all modules need. */
   readonly given: readonly string[]
-  /** The file of a part in `skeleton/` and `solution/`, and in the reader's folder. */
+  /** A module's path in `skeleton/` and `solution/`, and its path in the reader's folder. */
   readonly source: (file: string) => string
   readonly place: (file: string) => string
   readonly commands: (file: string) => Pick<Required<Recipe>, 'build' | 'run'>
@@ -52,7 +52,7 @@ export function isWrittenIn({ name, source }: Language, file: string): boolean {
   return existsSync(join(HERE, name, 'solution', source(file)))
 }
 
-/** Copies a part and what it stands on, and overwrites nothing. @returns whether the part was lacking */
+/** Copies a module and the support files without overwriting. Returns whether it was new. */
 export function layOut(language: Language, stand: Stand, file: string, folder: string): boolean {
   const { name, given, source, place } = language
   const path = join(folder, place(file))
@@ -63,10 +63,10 @@ export function layOut(language: Language, stand: Stand, file: string, folder: s
   return isNew
 }
 
-/** The file of a chapter in `mine/`, where its part is a program. */
+/** Returns the TypeScript stub in `mine/` that runs an external program as a module. */
 export function standIn({ part }: Chapter, recipe: Recipe): string {
   const fields = Object.entries(recipe).map(([key, value]) => `  ${key}: ${JSON.stringify(value)},`)
-  return `/** This part is a program: see the appendix "Parts in other languages". */
+  return `/** This module is an external program: see the appendix "Modules in other languages". */
 import { program } from '../book/course/given/program.js'
 
 export const ${classOf(assertDefined(part, 'a part'))} = program({

@@ -1,27 +1,28 @@
-/** `npm run mine -- lines`: what the lines of the shipped program are for, counted now. */
+/** `npm run mine -- lines`: counts the lines of the reference implementation by purpose. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const SOURCES = fileURLToPath(new URL('../../src/', import.meta.url))
 
-/** By the beginning of the path; the first that fits counts. */
+/** Path prefixes. The first match applies. */
 const PURPOSES = [
-  ['gossip/', 'who is there, and who is up (chapters 14, 17 to 20)'],
-  ['ring/', 'who keeps which key (21, 22)'],
-  ['features/kv/core/contract/', 'contracts that others can run (13)'],
-  ['features/kv/', 'rows, quorums, fences and repair (25, 26, 28)'],
-  ['cluster/reports/', 'telling an operator what is wrong (34)'],
-  ['cluster/', 'one next ring, and how to get there (15, 23, 24, 27)'],
-  ['agent/api/', 'answering clients and operators over HTTP (32, 33)'],
-  ['features/recording/', 'recording what happened, to replay it'],
-  ['agent/', 'sockets, disks and settings of a real process (30)'],
-  ['features/', 'optional features: locks, services, security, the dashboard'],
+  ['gossip/', 'membership and failure detection (chapters 14, 17 to 20)'],
+  ['ring/', 'consistent hashing and token allocation (21, 22)'],
+  ['features/kv/', 'quorum reads and writes, streaming and repair (13, 25, 26, 28)'],
+  ['cluster/locks/', 'leases and fencing tokens (29, 29.1)'],
+  ['features/locks/', 'leases and fencing tokens (29, 29.1)'],
+  ['cluster/reports/', 'status and diagnosis (34)'],
+  ['features/doctor/', 'status and diagnosis (34)'],
+  ['cluster/', 'consensus on the ring, and topology changes (15, 23, 24, 27)'],
+  ['agent/api/', 'the HTTP API (32, 33)'],
+  ['agent/', 'sockets, disks and configuration (30)'],
   ['cli/', 'the command line'],
-  ['', 'tools that all of it uses (12)'],
+  ['features/', 'other features, such as service discovery and the dashboard'],
+  ['', 'shared utilities and the client library (12)'],
 ] as const
 
-/** The most first, and the sum at the end. */
+/** Returns the counts in descending order, followed by the total. */
 export function linesByPurpose(): string[] {
   const sums = new Map<string, number>()
   for (const name of readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })) {
@@ -33,7 +34,7 @@ export function linesByPurpose(): string[] {
   }
   const all = [...sums.values()].reduce((sum, lines) => sum + lines, 0)
   const sorted = [...sums].sort(([, a], [, b]) => b - a)
-  return [...sorted, ['in all', all] as const].map(
+  return [...sorted, ['total', all] as const].map(
     ([purpose, lines]) => `${String(lines).padStart(7)}  ${purpose}`,
   )
 }

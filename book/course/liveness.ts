@@ -1,12 +1,16 @@
-/** What every design of chapters 12 to 20 must hold that says who is alive. */
+/** The checks that all failure detectors of chapters 12 to 20 share. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Check, Verdict } from './chapter.js'
 import type { Cluster } from './given/cluster.js'
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
-/** When each survivor first called it down after a time; Infinity where it never did. */
-function heardOf({ told, names, addressOf }: Cluster, dead: string, from: number): number[] {
+/** When each survivor first declared the node down after `from`; Infinity if it never did. */
+function findDetectionTimes(
+  { told, names, addressOf }: Cluster,
+  dead: string,
+  from: number,
+): number[] {
   const peer = addressOf(dead)
   const survivors = names.filter((name) => name !== dead)
   return survivors.map((by) => {
@@ -18,19 +22,19 @@ function heardOf({ told, names, addressOf }: Cluster, dead: string, from: number
   })
 }
 
-/** How often a node called it down that was never told up between, and who; undefined where all said it once. */
-function repeatedBy(
+/** Finds a node that declared `dead` down twice without an `up` event in between. */
+function findRepeatedDown(
   { told, addressOf }: Cluster,
   dead: string,
 ): { readonly by: string; readonly at: Millis; readonly times: number } | undefined {
   const peer = addressOf(dead)
-  const said = told.filter(
+  const events = told.filter(
     ({ event }) => (event.kind === 'up' || event.kind === 'down') && event.peer === peer,
   )
   const last = new Map<string, string>()
-  for (const { at, by, event } of said) {
+  for (const { at, by, event } of events) {
     if (event.kind === 'down' && last.get(by) === 'down') {
-      const times = said.filter((each) => each.by === by && each.event.kind === 'down').length
+      const times = events.filter((each) => each.by === by && each.event.kind === 'down').length
       return { by, at, times }
     }
     last.set(by, event.kind)
@@ -39,45 +43,45 @@ function repeatedBy(
 }
 
 export const findsDeath: Check = {
-  promise: 'all hear of a death within 15 s',
-  question: 'What does a node do when somebody it hears from falls silent?',
+  promise: 'every node detects a crash within 15 s',
+  question: 'What does a node do when a peer stops responding?',
   shipped: true,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed)
     nodes.run(30_000)
     nodes.fault({ kind: 'crash', nodes: ['n7'] })
     nodes.run(20_000)
-    const last = Math.max(...heardOf(nodes, 'n7', 30_000)) - 30_000
-    const saw = last === Infinity ? 'some never did' : `the last after ${seconds(last)}`
+    const last = Math.max(...findDetectionTimes(nodes, 'n7', 30_000)) - 30_000
+    const saw = last === Infinity ? 'some never do' : `the last after ${seconds(last)}`
     if (last > 15_000) return { ok: false, saw, at: 50_000, node: 'n7' }
-    const repeated = repeatedBy(nodes, 'n7')
+    const repeated = findRepeatedDown(nodes, 'n7')
     if (repeated === undefined) return { ok: true, saw }
     const { by, at, times } = repeated
-    return { ok: false, saw: `${by} told \`down\` ${times} times, not once`, at, node: by }
+    return { ok: false, saw: `${by} emitted \`down\` ${times} times instead of once`, at, node: by }
   },
 }
 
 export const falseAlarms: Check = {
-  promise: 'one message in ten is lost, and nobody alive is called down for a minute',
-  question: 'One lost message is no death. Who else could have asked it?',
+  promise: 'with 10 % message loss, no live node is declared down for a minute',
+  question: 'A lost message is not a crash. Which other nodes could probe the peer?',
   shipped: true,
   run: ({ cluster }, seed): Verdict => {
     const nodes = cluster(20, seed, { link: { loss: 0.1 } })
     nodes.run(60_000)
     const wrong = nodes.told.filter(({ event }) => event.kind === 'down')
     const [first] = wrong
-    if (nodes.bytes() === 0) return { ok: false, saw: 'nobody, but nothing was sent either' }
-    if (first === undefined) return { ok: true, saw: 'nobody' }
+    if (nodes.bytes() === 0) return { ok: false, saw: 'no messages were sent' }
+    if (first === undefined) return { ok: true, saw: 'no false positives' }
     const { event, by, at } = first
     const whom = nodes.names.find((name) => 'peer' in event && nodes.addressOf(name) === event.peer)
-    const saw = `${wrong.length} times, first ${whom ?? 'nobody'} by ${by} at ${seconds(at)}`
+    const saw = `${wrong.length} false positives, first ${whom ?? 'an unknown node'} by ${by} at ${seconds(at)}`
     return { ok: false, saw, at: first.at, node: first.by }
   },
 }
 
 export const price: Check = {
-  promise: 'in a cluster of 64 a node sends at most twice what it sends in one of 8',
-  question: 'To how many others does each node speak in a second? To how many must it?',
+  promise: 'a node sends at most twice as much in a cluster of 64 as in one of 8',
+  question: 'How many peers does each node contact per second? How many does it need to?',
   shipped: true,
   isSlow: true,
   run: ({ cluster }, seed) => {
@@ -90,14 +94,14 @@ export const price: Check = {
     }
     const [few, many] = [cost(8), cost(64)]
     if (few === 0) return { ok: false, saw: 'nothing was sent' }
-    const saw = `${few.toFixed(0)} and ${many.toFixed(0)} bytes a second`
+    const saw = `${few.toFixed(0)} and ${many.toFixed(0)} bytes per second`
     return { ok: many <= 2 * few, saw }
   },
 }
 
 export const returns: Check = {
-  promise: 'who stood still for 12 s is believed up again by all',
-  question: 'A node is heard again that was called dead. Who tells those who believed it?',
+  promise: 'a node that paused for 12 s is marked up again everywhere',
+  question: 'A node that was declared dead responds again. How do the others learn of that?',
   shipped: true,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed)
@@ -105,22 +109,22 @@ export const returns: Check = {
     nodes.fault({ kind: 'stall', nodes: ['n4'], span: 12_000 })
     nodes.run(60_000)
     const peer = nodes.addressOf('n4')
-    const said = nodes.told.filter(
+    const events = nodes.told.filter(
       ({ at, event }) => at >= 10_000 && 'peer' in event && event.peer === peer,
     )
-    const last = new Map(said.map(({ by, event }) => [by, event.kind]))
+    const last = new Map(events.map(({ by, event }) => [by, event.kind]))
     const wrong = [...last].filter(([by, kind]) => by !== 'n4' && kind === 'down')
-    const noticed = said.length > 0 ? '' : '; nobody noticed that it stood still'
+    const noticed = events.length > 0 ? '' : '; no node noticed the pause'
     return {
-      ok: wrong.length === 0 && said.length > 0,
-      saw: `${wrong.length} still call it down${noticed}`,
+      ok: wrong.length === 0 && events.length > 0,
+      saw: `${wrong.length} still have it down${noticed}`,
     }
   },
 }
 
 export const agreesWithItself: Check = {
-  promise: 'the same seed is the same run',
-  question: 'What in your node is drawn or timed by something other than `random` and `now`?',
+  promise: 'the same seed gives the same run',
+  question: 'Does your node use randomness or time that does not come from `random` and `now`?',
   shipped: true,
   run: ({ cluster }, seed) => {
     const once = (): string => {

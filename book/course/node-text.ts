@@ -1,9 +1,9 @@
-/** What `mine/node.ts` says of the reader's parts, read and changed as text. */
+/** Reads and edits the list of modules in `mine/node.ts`, as text. */
 import type { Chapter } from './chapter.js'
 
 type ItsPart = NonNullable<Chapter['part']>
 
-/** Whether it makes neither the part of a chapter nor a later one that has taken its place. */
+/** Whether the text constructs neither the chapter's module nor a later replacement of it. */
 export function isLacking(text: string, chapter: Chapter, all: readonly Chapter[]): boolean {
   return (
     !isUsed(text, chapter) &&
@@ -14,7 +14,7 @@ export function isLacking(text: string, chapter: Chapter, all: readonly Chapter[
   )
 }
 
-/** The same with one more part: its import, and its line in the place of the part that it replaces. */
+/** Adds a module's import and its line, and removes the line of the module that it replaces. */
 export function withPart(text: string, file: string, part: ItsPart): string {
   const { line, above, heldBy, instead = part.name } = part
   const kept = text.split('\n').filter((each) => !each.trim().startsWith(`${instead}: `))
@@ -28,7 +28,7 @@ export function withPart(text: string, file: string, part: ItsPart): string {
   return heldBy === undefined ? whole : whole.replace(heldBy.was, heldBy.is)
 }
 
-/** The same without the parts of these chapters: their imports, and their lines. */
+/** Removes the imports and lines of these chapters' modules. */
 export function withoutParts(text: string, gone: readonly Chapter[]): string {
   const isOf = (line: string, { file, part }: Chapter): boolean =>
     part !== undefined &&
@@ -39,7 +39,7 @@ export function withoutParts(text: string, gone: readonly Chapter[]): string {
   return kept.join('\n')
 }
 
-/** Says which parts are written and not made: the checks would wonder at their silence. */
+/** Warns of modules that are written but not constructed, whose checks would fail obscurely. */
 export function unusedIn(
   text: string,
   begun: readonly Chapter[],
@@ -58,12 +58,12 @@ export function unusedIn(
   })
 }
 
-/** An import alone does nothing. */
+/** Whether the module is constructed, and not merely imported. */
 function isUsed(text: string, { part }: Chapter): boolean {
   return part !== undefined && text.includes(`new ${classOf(part)}(`)
 }
 
-/** Whether the part of one of these chapters takes the place of this one's. */
+/** Whether a module of one of the chapters in `by` replaces this chapter's module. */
 function isReplaced({ number, part }: Chapter, by: readonly Chapter[]): boolean {
   const later = by.filter((each) => each.number > number)
   return later.some((each) => part && [each.part?.name, each.part?.instead].includes(part.name))

@@ -1,11 +1,11 @@
-/** What the checks up to a chapter say of somebody's code, as the reader sees it. */
+/** Runs the checks up to a chapter, and formats the report for the reader. */
 import type { Chapter, Subject } from './chapter.js'
 import { diagram } from './diagram.js'
 import type { Cluster, MakeCluster, Message } from './given/cluster.js'
 import { namesIn } from './given/ring.js'
 import { isFailure, judge, linesOf, type Judged } from './judge.js'
 
-/** Of every run that is shown: the same figures on every machine. */
+/** The seed of every run in the book, so that all readers see the same numbers. */
 export const SEED = 7
 
 export interface Report {
@@ -16,9 +16,9 @@ export interface Report {
 export interface How {
   /** Draws the messages before each failure. */
   readonly show?: boolean
-  /** Verdicts on this subject by promise: chapters share checks. */
+  /** Cached results by check title, because chapters share checks. */
   readonly known?: Map<string, readonly Judged[]> | undefined
-  /** Is given each line as soon as it is known: all checks together take up to a minute. */
+  /** Receives each line immediately, because all checks together take up to a minute. */
   readonly say?: (line: string) => void
 }
 
@@ -53,18 +53,14 @@ export async function reportOf(
   return { lines, failures }
 }
 
-/** Chapters whose part was replaced since are not asked again. */
+/** Omits the chapters whose module a later chapter has replaced. */
 function checkedFor(last: Chapter, all: readonly Chapter[]): readonly Chapter[] {
   const until = all.filter(({ number }) => number <= last.number)
   const replaced = new Set(until.map(({ part }) => part?.instead))
   return until.filter(({ part }) => part === undefined || !replaced.has(part.name))
 }
 
-/**
- * Its messages, with the names of nodes instead of their addresses.
- *
- * @param part whose messages are wanted: those of others would hide them
- */
+/** Returns the messages of one module, with node names in place of addresses. */
 function named(cluster: Cluster | undefined, part = ''): Message[] {
   if (cluster === undefined) return []
   const names = new Map(cluster.names.map((name) => [cluster.addressOf(name), name]))
@@ -77,7 +73,7 @@ function named(cluster: Cluster | undefined, part = ''): Message[] {
     .map((message) => ({ ...message, text: readable(message.text) }))
 }
 
-/** Keeps the last cluster that a check made. */
+/** Records the last cluster that a check created. */
 function watching(subject: Subject): { subject: Subject; last: () => Cluster | undefined } {
   let last: Cluster | undefined
   const cluster: MakeCluster = (...how) => (last = subject.cluster(...how))

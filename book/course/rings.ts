@@ -1,8 +1,8 @@
-/** What clusters of ballots go through, for the judge of chapter 16 and the accused of chapter 23. */
+/** Fault scenarios for Paxos, used by the checks of chapters 16 and 23. */
 import { Random } from '../../src/base/random.js'
 import type { Cluster, MakeCluster } from './given/cluster.js'
 
-/** Every message takes about as long, so that a story can cut a wire between two rounds. */
+/** A nearly constant delay lets a scenario cut a link between two rounds. */
 const NEARLY_STEADY = { delay: { kind: 'uniform', from: 9, to: 11 } } as const
 
 function ringOf(nodes: Cluster, random: Random): string {
@@ -11,7 +11,7 @@ function ringOf(nodes: Cluster, random: Random): string {
   return names.map((name) => nodes.addressOf(name)).join(',')
 }
 
-/** Five nodes want several rings, while they restart and lose sight of each other. */
+/** Five nodes propose rings under random restarts and partitions. */
 export function trouble(cluster: MakeCluster, seed: number): Cluster {
   const random = Random.from(seed)
   const nodes = cluster(5, seed, { link: { loss: 0.2 } })
@@ -27,8 +27,8 @@ export function trouble(cluster: MakeCluster, seed: number): Cluster {
 }
 
 /**
- * n1 wants a ring and is cut off at some moment of its ballot; a voter restarts; then n3 wants
- * another. Chance alone would take thousands of runs to tell this.
+ * n1 proposes a ring and is partitioned during its ballot. An acceptor restarts, and n3 proposes
+ * another ring. Random faults would need thousands of runs to produce this sequence.
  */
 export function story(cluster: MakeCluster, seed: number): Cluster {
   const random = Random.from(seed)
@@ -44,7 +44,7 @@ export function story(cluster: MakeCluster, seed: number): Cluster {
   return nodes
 }
 
-/** All want another ring in the same moment, so several ballots are under way at once. */
+/** All nodes propose different rings at once, so that their ballots compete. */
 export function race(cluster: MakeCluster, seed: number): Cluster {
   const random = Random.from(seed)
   const nodes = cluster(5, seed)
@@ -54,8 +54,8 @@ export function race(cluster: MakeCluster, seed: number): Cluster {
 }
 
 /**
- * n1 wants a ring, and its disk hangs. Only n2 hears what was chosen. n1 restarts before its own vote is
- * written, wants another ring, and hears the answers of n3 a second time.
+ * n1 proposes a ring while its disk hangs, and only n2 learns the result. n1 restarts before its
+ * own vote is durable, proposes another ring, and receives duplicates of the replies of n3.
  */
 export function reborn(cluster: MakeCluster, seed: number): Cluster {
   const random = Random.from(seed)
@@ -72,7 +72,10 @@ export function reborn(cluster: MakeCluster, seed: number): Cluster {
   return nodes
 }
 
-/** What n2 answers to n1 comes late. Meanwhile n3 has its ring chosen, and is cut off before n2 hears so. */
+/**
+ * The replies of n2 to n1 are delayed. Meanwhile the ring of n3 is chosen, and n3 is partitioned
+ * before n2 learns of that.
+ */
 export function late(cluster: MakeCluster, seed: number): Cluster {
   const random = Random.from(seed)
   const nodes = cluster(3, seed)
@@ -89,8 +92,8 @@ export function late(cluster: MakeCluster, seed: number): Cluster {
 }
 
 /**
- * n1 alone accepts its own ring, and then n2 and n3 choose another, which only n3 hears. When n1 asks again,
- * the two promises name two rings, in either order.
+ * Only n1 accepts its own ring. Then n2 and n3 choose another, which only n3 learns. When n1
+ * retries, its two promises report different rings, in either order.
  */
 export function twoAccepted(cluster: MakeCluster, seed: number): Cluster {
   const random = Random.from(seed)

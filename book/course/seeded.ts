@@ -1,13 +1,13 @@
-/** Whether a node keeps to its seed. Of a program in any language only two runs can show it. */
+/** Checks that a node is deterministic by running it twice, which works for any language. */
 import type { Subject } from './chapter.js'
 import type { Message } from './given/cluster.js'
 import { endPrograms } from './given/program.js'
 import { SEED } from './report.js'
 
-/** @returns what the reader is told where two runs differ */
+/** @returns a message for the reader if the two runs differ */
 export function unseeded({ cluster }: Subject): string | undefined {
   const once = (): readonly Message[] => {
-    // In some languages the order of a hash map is drawn once for a process.
+    // Some languages randomize the iteration order of hash maps per process.
     endPrograms()
     const nodes = cluster(6, SEED, { link: { loss: 0.1 } })
     for (const name of nodes.names) nodes.ask(name, 'facts', 'publish', 'zone', name)
@@ -19,17 +19,17 @@ export function unseeded({ cluster }: Subject): string | undefined {
   try {
     runs = [once(), once()]
   } catch {
-    // The checks meet the same, and say more about it.
+    // The checks hit the same error, and report it in more detail.
     return undefined
   }
   const [one = [], other = []] = runs.sort((a, b) => b.length - a.length)
-  const place = one.findIndex((message, i) => said(message) !== said(other[i]))
+  const place = one.findIndex((message, i) => formatMessage(message) !== formatMessage(other[i]))
   const [a, b = a] = [one[place], other[place]]
   if (a === undefined || b === undefined) return undefined
   const [part] = (a.at <= b.at ? a : b).text.split(' ')
-  return `Two runs with one seed differ, first in a message of the part \`${part}\`. Draw only from the seed, take the time only from \`now\`, keep nothing in globals, and sort what comes out of a hash map.`
+  return `Two runs with one seed differ, first in a message of the module \`${part}\`. Use only seeded randomness and \`now\`, avoid global state, and sort the keys of a hash map before iterating.`
 }
 
-function said(message: Message | undefined): string {
+function formatMessage(message: Message | undefined): string {
   return message === undefined ? '' : `${message.at} ${message.from} ${message.to} ${message.text}`
 }

@@ -1,4 +1,4 @@
-/** Whose code the checks judge, put together from one file a chapter. */
+/** Assembles the implementations that the checks run against, from one file per chapter. */
 import { readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Chapter, Planted, Subject } from './chapter.js'
@@ -13,7 +13,7 @@ export interface Written extends Subject {
   readonly partsOf: (start: Start) => Parts
 }
 
-/** By number. */
+/** Returns all chapters in order. */
 export async function chapters(): Promise<readonly Chapter[]> {
   const names = readdirSync(fileURLToPath(new URL('chapters', import.meta.url)))
   const numbers = names.map((name) => parseFloat(name)).sort((a, b) => a - b)
@@ -27,7 +27,7 @@ export async function solution(upTo: number): Promise<Written> {
   return writtenBy(all, await filesOf(all, 'solution'))
 }
 
-/** The book's complete node; where a later part takes the place of a chapter's, the node as it was then. */
+/** The complete solution, or the solution as of this chapter if its module is later replaced. */
 export async function shownFor({ number, part }: Chapter): Promise<Written> {
   const isReplaced = (await chapters()).some(
     (later) => later.part?.instead !== undefined && later.part.instead === part?.name,
@@ -35,7 +35,7 @@ export async function shownFor({ number, part }: Chapter): Promise<Written> {
   return solution(isReplaced ? number : Infinity)
 }
 
-/** The solution of all chapters before, and what the reader begins this one with. */
+/** The solutions of all earlier chapters, with the skeleton of this one. */
 export async function skeleton(of: number): Promise<Written> {
   const all = (await chapters()).filter(({ number }) => number <= of)
   const before = await filesOf(all.slice(0, -1), 'solution')
@@ -50,7 +50,7 @@ export async function planted(of: number, bug: Planted): Promise<Written> {
   return writtenBy(all, files.set(last, bug.plant(files.get(last))))
 }
 
-/** The book's solution as a `mine/` of the earlier form has it. */
+/** The book's solution in the legacy layout of `mine/`. */
 export async function earlier(upTo: number): Promise<Written> {
   const all = inEarlierForm(await chapters()).filter(({ number }) => number <= upTo)
   const files = new Map(await filesOf(all, 'solution'))
@@ -58,7 +58,7 @@ export async function earlier(upTo: number): Promise<Written> {
   return writtenBy(all, files)
 }
 
-/** What the reader has written: `mine/node.ts` says of which parts the node is made. */
+/** Loads the reader's code. `mine/node.ts` lists the modules of the node. */
 export async function mine(): Promise<Written> {
   const folder = new URL('../../mine/', import.meta.url)
   const names = readdirSync(folder).filter((name) => name.endsWith('.ts'))
@@ -71,7 +71,7 @@ export async function mine(): Promise<Written> {
 export const ours: Subject = {
   cluster: shipped,
   file: () => {
-    throw new Error('the shipped node has other files')
+    throw new Error('the reference implementation has no course files')
   },
 }
 

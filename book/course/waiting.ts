@@ -1,16 +1,16 @@
-/** For checks of code that answers by promises: one that is never kept must not hang the runner. */
+/** A timeout for the reader's asynchronous code, so that a pending promise cannot hang a check. */
 import { Mistake } from './given/cluster.js'
 
-/** Longer than an honest answer takes on a slow machine. */
-const PATIENCE = 3000
+/** Long enough for correct code on a slow machine. */
+const TIMEOUT_MS = 3000
 
-/** @throws {Mistake} where nothing came of it */
+/** @throws {Mistake} if the promise does not settle in time */
 export async function answerOf<T>(promise: Promise<T>, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => {
-      reject(new Mistake(`${what}: no answer after ${PATIENCE / 1000} s`))
-    }, PATIENCE)
+      reject(new Mistake(`${what}: no answer after ${TIMEOUT_MS / 1000} s`))
+    }, TIMEOUT_MS)
   })
   try {
     return await Promise.race([promise, late])

@@ -89,7 +89,7 @@ describe('an external program used as a course part', () => {
     ['leaves a space bare', 'echo tell fact a k two words', /`tell fact OF KEY VALUE`.*%20/],
     ['leaves a % bare', 'echo tell answer 90%', /write the sign itself as %25/],
     ['sends at its start', 'printf "send b x\\ndone 1\\n"', /answer `done 0`, and do it when/],
-    ['asks an inner part that is none', 'echo inner due 1', /Give it an inner part/],
+    ['asks an inner part that is none', 'echo inner due 1', /Give it an inner module/],
     ['writes lines for ever', 'exec yes send b x', /10000 lines without `done`/],
     ['writes one line for ever', 'exec cat /dev/zero', /a line without an end/],
   ] as const
@@ -172,7 +172,7 @@ describe('an external program used as a course part', () => {
       )
     }
     expect(unseeded(saying('same'))).toBeUndefined()
-    expect(unseeded(saying('$$'))).toMatch(/first in a message of the part `swim`/)
+    expect(unseeded(saying('$$'))).toMatch(/first in a message of the module `swim`/)
   })
 })
 
@@ -350,10 +350,10 @@ for (const language of LANGUAGES) {
       expect(mine(`start 19 --in ${name}`)).toContain(`take 18 --in ${name}\nstatus 2`)
       expect(mine(`take 18 --in ${name}`)).toContain(`mine/${name}/${place('swim')} is the book's`)
       expect(mine(`start 19 --in ${name}`)).toContain('npm run mine -- 19\nstatus 0')
-      expect(mine('19 --only')).toMatch(/FAIL {2}all hear of a death[^]*status 1/)
+      expect(mine('19 --only')).toMatch(/FAIL {2}every node detects a crash[^]*status 1/)
       const own = join(top, 'mine', name, place('doubt'))
       writeFileSync(own, 'no program')
-      expect(mine('19 --only')).toContain('mend what it says above.\nstatus 1')
+      expect(mine('19 --only')).toContain('fix the errors above.\nstatus 1')
       rmSync(join(top, 'mine/doubt.ts'))
       expect(mine(`take 20 --in ${name}`)).toContain(`${place('doubt')} is left as it was`)
       cpSync(join('book/course', name, 'solution', language.source('doubt')), own)

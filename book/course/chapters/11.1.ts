@@ -1,4 +1,4 @@
-/** Two customers: the reader chooses a design for each, and the parts of later chapters run it. */
+/** Chapter 11.1: runs the reader's design for each workload on the modules of later chapters. */
 import type { Millis } from '../../../src/base/machine.js'
 import { chapterOf, type Check } from '../chapter.js'
 import { firstRing } from '../given/agreed.js'
@@ -14,8 +14,8 @@ type Writes = Design['writes']
 const SEATS = 20
 const NODES = 10
 
-/** Three nodes. Where one leads, it is n1. */
-function begun(writes: Writes, seed: number): Cluster {
+/** Starts three nodes. If the design has a leader, it is n1. */
+function startCluster(writes: Writes, seed: number): Cluster {
   const nodes = clusterOf((start) =>
     writes === 'leader' ? { log: new Replica(start) } : { rows: new Rows(start) },
   )(3, seed)
@@ -24,9 +24,9 @@ function begun(writes: Writes, seed: number): Cluster {
   return nodes
 }
 
-/** When writes were done, of one each 50 ms for five seconds. n1 dies after the first second. */
+/** Writes every 50 ms for five seconds, crashes n1 after one, and returns the completion times. */
 export function throughDeath(writes: Writes, seed: number): Millis[] {
-  const nodes = begun(writes, seed)
+  const nodes = startCluster(writes, seed)
   const from = nodes.now
   for (let n = 0; n < 100; n++) {
     if (n === 20) nodes.fault({ kind: 'crash', nodes: ['n1'] })
@@ -47,9 +47,9 @@ function longestPause(writes: Writes, seed: number): number {
   return Math.round(Math.max(...times.slice(1).map((at, i) => at - (times[i] ?? 0))))
 }
 
-/** Two buyers want each seat in the same moment. Each looks whether it is free, and takes it if so. */
+/** Two buyers request each seat at once. Each reads the seat, and takes it if it is free. */
 function soldTwice(writes: Writes, seed: number): number {
-  const nodes = begun(writes, seed)
+  const nodes = startCluster(writes, seed)
   let twice = 0
   for (let seat = 0; seat < SEATS; seat++) {
     const from = nodes.told.length
@@ -63,7 +63,7 @@ function soldTwice(writes: Writes, seed: number): number {
       if (event.kind === 'read' && event.value === '')
         nodes.ask(by, 'rows', 'write', `take-${seat}`, `seat-${seat}`, by)
     nodes.run(200)
-    // By a log the seat goes to the first entry that wants it. Each node finds that out for itself.
+    // With a log, the first entry for a seat wins. Each node determines that independently.
     const firsts = nodes.names.flatMap((name) => {
       const event = told().find(({ by, event }) => by === name && event.kind === 'entry')?.event
       return event?.kind === 'entry' ? [event.command] : []
@@ -74,7 +74,7 @@ function soldTwice(writes: Writes, seed: number): number {
   return twice
 }
 
-/** Who has each of these keys, where 10,000 keys that were numbered as they came lie level on ten nodes. */
+/** Returns the owners of consecutive keys, if 10,000 such keys are spread evenly over ten nodes. */
 function ownersOf(keys: Design['keys'], from: number, count: number): string[] {
   const names = Array.from({ length: NODES }, (_, i) => `n${i + 1}`)
   const ring = ringOf(firstRing(names).members)
@@ -111,7 +111,7 @@ function need<Field extends keyof Design>(
       const choice = (file('choices') as typeof solution)[of]?.[field]
       if (choice === undefined) return { ok: false, saw: 'nothing is chosen yet' }
       const found = measure(choice, seed)
-      return { ok: found <= most, saw: `with \`${choice}\` ${found} ${unit}` }
+      return { ok: found <= most, saw: `with \`${choice}\`, ${found} ${unit}` }
     },
   }
 }
@@ -122,23 +122,29 @@ export const chapter = chapterOf<typeof solution>({
   file: 'choices',
   checks: [
     need(
-      'the shop: a node dies, and writes pause for at most 500 ms',
-      'Whom do all writes wait for, and how long until somebody misses it?',
+      'the shop: when a node crashes, writes pause for at most 500 ms',
+      'Which node do all writes depend on, and how long does it take to replace it?',
       { of: 'shop', field: 'writes', most: 500, unit: 'ms', measure: longestPause },
     ),
     need(
       'the shop: the busiest of ten nodes gets at most 20 % of the new baskets',
-      'Each new basket has the next number. Where do such keys lie?',
+      'Basket IDs are sequential. Which nodes store the newest ones?',
       { of: 'shop', field: 'keys', most: 20, unit: '%', measure: busiest },
     ),
     need(
       'the theatre: two buyers want each seat, and none is sold twice',
-      'Both have read that the seat is free. Who tells one of them that it was second?',
-      { of: 'theatre', field: 'writes', most: 0, unit: `of ${SEATS} are`, measure: soldTwice },
+      'Both buyers read that the seat is free. What decides which of them came second?',
+      {
+        of: 'theatre',
+        field: 'writes',
+        most: 0,
+        unit: `of ${SEATS} sold twice`,
+        measure: soldTwice,
+      },
     ),
     need(
-      'the theatre: the 400 seats of an evening lie on at most two nodes',
-      'Their keys follow each other. What does a hash do to neighbours?',
+      'the theatre: the 400 seats of an evening are on at most two nodes',
+      'Their keys are adjacent. What does hashing do to adjacent keys?',
       {
         of: 'theatre',
         field: 'keys',
@@ -151,7 +157,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'the shop has a leader',
-      breaks: 'the shop: a node dies',
+      breaks: 'the shop: when a node crashes',
       plant: (file) => ({ ...file, shop: file.theatre }),
     },
     {

@@ -1,4 +1,4 @@
-/** Promises: six numbers of the reader, to which three designs are held. */
+/** Chapter 11: measures three designs against the reader's six objectives. */
 import type * as solution from '../solution/promises.js'
 import { chapterOf, type Check, type Subject } from '../chapter.js'
 import { clusterOf, type Cluster, type MakeCluster } from '../given/cluster.js'
@@ -24,7 +24,7 @@ const SEED = 7
 const NODES = 20
 const nodes = Array.from({ length: NODES }, (_, i) => ({ id: `n${i + 1}`, dc: 'dc1', rack: 'r1' }))
 
-/** Who knows the names of the members and nothing else can only hash them. */
+/** A design that knows only the members' names can only hash them to tokens. */
 const hashed = (): Ring =>
   Ring.of(
     nodes.map((node) => ({
@@ -49,10 +49,10 @@ export const designs: readonly Design[] = [
     ring: hashed,
   },
   { name: 'SWIM', cluster: clusterOf((start) => ({ swim: new Swim(start) })), ring: hashed },
-  { name: 'the shipped node', cluster: shipped, ring: chosen },
+  { name: 'reference', cluster: shipped, ring: chosen },
 ]
 
-/** Seconds from a time until the last of the others has said it; Infinity if one never did. */
+/** Seconds from `from` until the last other node emitted the event; Infinity if one never did. */
 function secondsUntilAll(cluster: Cluster, kind: 'up' | 'down', of: string, from: number): number {
   const peer = cluster.addressOf(of)
   const last = new Map<string, { kind: string; at: number }>()
@@ -103,7 +103,7 @@ const measures: Readonly<Record<Name, (design: Design) => number>> = {
   balance: ({ ring }) => getImbalance(getPlacement(ring(), simpleStrategy(3))),
 }
 
-/** Measured once, in one run for all readers: the same numbers get the same answer. */
+/** Caches the measurements, which do not depend on the reader's code. */
 const known = new Map<string, number>()
 
 function measured(design: Design, name: Name): number {
@@ -119,10 +119,10 @@ const promisesOf = ({ file }: Subject): solution.Promises =>
 const shown = (value: number, digits: number): string =>
   value === Infinity ? 'never' : value.toFixed(digits)
 
-function kept(name: Name, what: string, digits: number): Check {
+function createObjectiveCheck(name: Name, what: string, digits: number): Check {
   return {
     promise: `${name} (${what})`,
-    question: 'Who could keep this promise? Would you rather have none at all?',
+    question: 'No design meets this objective. Does the application really need it?',
     shipped: false,
     isSlow: name !== 'balance',
     run: (subject) => {
@@ -131,7 +131,7 @@ function kept(name: Name, what: string, digits: number): Check {
       const values = designs.map((design) => measured(design, name))
       const row = designs.map((design, i) => {
         const value = values[i] ?? Infinity
-        return `${design.name} ${shown(value, digits)}${value <= most ? '' : ' (breaks it)'}`
+        return `${design.name} ${shown(value, digits)}${value <= most ? '' : ' (missed)'}`
       })
       return {
         ok: values.some((value) => value <= most),
@@ -141,9 +141,9 @@ function kept(name: Name, what: string, digits: number): Check {
   }
 }
 
-const telling: Check = {
-  promise: 'together they tell designs apart, for one keeps all six and one does not',
-  question: 'A promise that everybody keeps says nothing, and one that nobody keeps helps nobody.',
+const separatesDesigns: Check = {
+  promise: 'the objectives separate the designs, so that one meets all six and another does not',
+  question: 'Objectives that every design meets, or that none meets, cannot guide a choice.',
   shipped: false,
   isSlow: true,
   run: (subject) => {
@@ -163,13 +163,13 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Requirements and SLOs',
   file: 'promises',
   checks: [
-    kept('notice', 'seconds until all have heard of a death', 1),
-    kept('alarms', 'living nodes called down in a bad minute', 0),
-    kept('back', 'seconds until one that stood still is believed again', 1),
-    kept('bytes', 'sent by a node in a second, in a cluster of 64', 0),
-    kept('growth', 'the same over that in a cluster of 8', 1),
-    kept('balance', 'data of the fullest node over the mean', 2),
-    telling,
+    createObjectiveCheck('notice', 'seconds until every node has detected a crash', 1),
+    createObjectiveCheck('alarms', 'false positives per minute at 10 % loss', 0),
+    createObjectiveCheck('back', 'seconds until a paused node is marked up again', 1),
+    createObjectiveCheck('bytes', 'per second and node, in a cluster of 64', 0),
+    createObjectiveCheck('growth', 'traffic at 64 nodes relative to 8 nodes', 1),
+    createObjectiveCheck('balance', 'data on the fullest node relative to the mean', 2),
+    separatesDesigns,
   ],
   planted: [
     {
@@ -178,13 +178,13 @@ export const chapter = chapterOf<typeof solution>({
       plant: ({ promises }) => ({ promises: { ...promises, balance: 1 } }),
     },
     {
-      bug: 'a death is to be known at once',
+      bug: 'a crash must be detected instantly',
       breaks: 'notice',
       plant: ({ promises }) => ({ promises: { ...promises, notice: 0 } }),
     },
     {
-      bug: 'everything is good enough',
-      breaks: 'together they tell designs apart',
+      bug: 'every objective is trivially met',
+      breaks: 'the objectives separate',
       plant: () => ({
         promises: { notice: 1e6, alarms: 1e6, back: 1e6, bytes: 1e6, growth: 1e6, balance: 1e6 },
       }),

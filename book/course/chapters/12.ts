@@ -1,4 +1,4 @@
-/** A node without a socket: heartbeats, which do well in a small cluster of good wires. */
+/** Chapter 12: all-to-all heartbeats, which suffice for a small cluster on a reliable network. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/heartbeat.js'
 import { chapterOf } from '../chapter.js'
@@ -23,8 +23,8 @@ export const chapter = chapterOf<typeof solution>({
   ],
   planted: [
     {
-      bug: 'who is silent is called down every second',
-      breaks: 'all hear of a death',
+      bug: 'a silent peer is reported down every second',
+      breaks: 'every node detects a crash',
       plant: ({ Heartbeat }) => ({
         Heartbeat: class extends Heartbeat {
           private readonly silent = new Set<Address>()
@@ -43,8 +43,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'who was called down is never called up again',
-      breaks: 'who stood still',
+      bug: 'a peer that was down is never marked up again',
+      breaks: 'a node that paused',
       plant: ({ Heartbeat }) => ({
         Heartbeat: class extends Heartbeat {
           override receive(...[from, words, now]: Parameters<Part['receive']>): void {

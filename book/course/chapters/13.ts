@@ -1,4 +1,4 @@
-/** Doors: what the data ask of a log, and an operator of a node. */
+/** Chapter 13: the contract of a write-ahead log, and the admin API. */
 import * as v from 'valibot'
 import type * as solution from '../solution/doors.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
@@ -8,28 +8,28 @@ import { StorageError } from '../given/log.js'
 import type { Told } from '../given/node.js'
 import { answerOf } from '../waiting.js'
 
-/** Most records that a case of the contract reads, and some. */
-const MOST_READ = 10_000
+/** More records than any contract test reads. */
+const MAX_RECORDS_READ = 10_000
 
 /**
- * Names two mistakes that no case can name: a `read` that follows its own writer never ends, and no timer of this
- * process would fire; and an error that is thrown at once reaches nobody who waits for a promise.
+ * Wraps the log to report two bugs that the contract tests cannot: a `read` that never ends and
+ * would block all timers, and an error that is thrown synchronously instead of rejecting.
  */
 function watched({ Log }: typeof solution): Pick<typeof solution, 'Log'> {
   return {
     Log: class extends Log {
       override append(records: readonly Uint8Array[]): Promise<number> {
-        return promised('append', () => super.append(records))
+        return expectPromise('append', () => super.append(records))
       }
 
       override trim(before: number): Promise<void> {
-        return promised('trim', () => super.trim(before))
+        return expectPromise('trim', () => super.trim(before))
       }
 
       override async *read(from: number): ReturnType<solution.Log['read']> {
         let count = 0
         for await (const logged of super.read(from)) {
-          if (++count > MOST_READ) throw new Error('`read` does not end')
+          if (++count > MAX_RECORDS_READ) throw new Error('`read` does not end')
           yield logged
         }
       }
@@ -37,18 +37,18 @@ function watched({ Log }: typeof solution): Pick<typeof solution, 'Log'> {
   }
 }
 
-function promised<T>(what: string, call: () => Promise<T>): Promise<T> {
+function expectPromise<T>(what: string, call: () => Promise<T>): Promise<T> {
   try {
     return call()
   } catch (thrown) {
     const text = thrown instanceof Error ? thrown.message : String(thrown)
-    throw new Error(`\`${what}\` throws "${text}" at once, and returns no promise that is rejected`)
+    throw new Error(`\`${what}\` throws "${text}" instead of returning a rejected promise`)
   }
 }
 
-const likeTheShipped: Check<Promise<Verdict>> = {
-  promise: 'the log keeps the contract of the shipped one',
-  question: 'Read the name of the case: what does a user of the log count on there?',
+const passesContract: Check<Promise<Verdict>> = {
+  promise: 'the log passes the WAL contract tests',
+  question: 'Read the name of the failing case. What does a caller of the log rely on there?',
   shipped: false,
   run: async ({ file }, seed) => {
     const { Log } = watched(file('doors') as typeof solution)
@@ -56,15 +56,15 @@ const likeTheShipped: Check<Promise<Verdict>> = {
       const subject = await Promise.resolve(new Log())
       return { subject, end: () => subject.close() }
     }
-    // A log in memory has nothing to open again.
+    // An in-memory log cannot be reopened.
     return keepsContract(make, seed, (name) => !name.includes('reopened'))
   },
 }
 
-const takesOver: Check<Promise<Verdict>> = {
-  promise: 'a log that begins with the records of an earlier one goes on at their positions',
+const continuesPositions: Check<Promise<Verdict>> = {
+  promise: 'a log that starts with recovered records continues at their positions',
   question:
-    'Chapter 30 gives it what a file holds. Where do those records stand, and where the next?',
+    'Chapter 30 passes in records from a file. What are their positions, and which is next?',
   shipped: false,
   run: async ({ file }) => {
     const { Log } = file('doors') as typeof solution
@@ -73,7 +73,7 @@ const takesOver: Check<Promise<Verdict>> = {
     const found: string[] = []
     for await (const logged of log.read(8)) found.push(`${logged.position}:${logged.record.join()}`)
     const isRight = log.first === 7 && position === 9 && found.join(' ') === '8:2 9:3'
-    const saw = `the next stands at ${position}, and from 8 on there are ${found.join(' ') || 'none'}`
+    const saw = `appended at ${position}, and reading from 8 gives ${found.join(' ') || 'none'}`
     return { ok: isRight, saw }
   },
 }
@@ -89,14 +89,14 @@ const Answer = v.pipe(
   ]),
 )
 
-interface Asked {
-  /** Undefined where it is no JSON of the form that was agreed, or not one answer. */
+interface Response {
+  /** Undefined unless there was exactly one response, in the expected JSON format. */
   readonly answer: v.InferOutput<typeof Answer> | undefined
-  readonly said: string
+  readonly raw: string
 }
 
-/** What a node answers to an operator. */
-function asked(nodes: Cluster, name: string, question: string): Asked {
+/** Sends an admin command to a node, and returns its response. */
+function sendCommand(nodes: Cluster, name: string, question: string): Response {
   const before = nodes.told.length
   nodes.ask(name, 'operator', question)
   const isAnswer = (told: Told): told is Extract<Told, { kind: 'answer' }> => told.kind === 'answer'
@@ -108,12 +108,12 @@ function asked(nodes: Cluster, name: string, question: string): Asked {
     .map(({ text }) => text)
   const parsed = v.safeParse(Answer, texts[0])
   const answer = parsed.success && texts.length === 1 ? parsed.output : undefined
-  return { answer, said: texts.join(' and then ') || 'nothing' }
+  return { answer, raw: texts.join(' and then ') || 'nothing' }
 }
 
-const tellsStatus: Check = {
-  promise: 'each node answers `status` with all members, and says who is down',
-  question: 'Which part of the node knows it, and how does the operator’s part hear of it?',
+const reportsStatus: Check = {
+  promise: 'each node answers `status` with all members, and their states',
+  question: 'Which module knows who is down, and how does the operator module learn of it?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(5, seed)
@@ -126,24 +126,24 @@ const tellsStatus: Check = {
     const text = JSON.stringify({ members: wanted })
     const living = nodes.names.filter((name) => name !== 'n4')
     const wrong = living
-      .map((name) => ({ name, ...asked(nodes, name, 'status') }))
+      .map((name) => ({ name, ...sendCommand(nodes, name, 'status') }))
       .filter(({ answer }) => JSON.stringify(answer) !== text)
     const saw = `${4 - wrong.length} of 4 are right`
     const [first] = wrong
     if (first === undefined) return { ok: true, saw }
-    return { ok: false, saw: `${saw}; ${first.name} answers ${first.said}, and right is ${text}` }
+    return { ok: false, saw: `${saw}; ${first.name} answers ${first.raw}, expected ${text}` }
   },
 }
 
-const refuses: Check = {
-  promise: 'a question that no node knows is answered with an error',
-  question: 'A script asks with a typing error. How long does it wait for its answer?',
+const rejectsUnknownCommand: Check = {
+  promise: 'an unknown command gets an error response',
+  question: 'A script sends a misspelled command. How long does it wait for the response?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(1, seed)
-    const { answer, said } = asked(nodes, 'n1', 'statsu')
+    const { answer, raw } = sendCommand(nodes, 'n1', 'statsu')
     const saw =
-      answer === undefined ? `no answer of the agreed form, but ${said}` : JSON.stringify(answer)
+      answer === undefined ? `expected one JSON response, got ${raw}` : JSON.stringify(answer)
     return { ok: answer !== undefined && 'error' in answer, saw }
   },
 }
@@ -157,11 +157,11 @@ export const chapter = chapterOf<typeof solution>({
     line: 'operator: new Operator(start)',
     make: ({ Operator }, start) => new Operator(start),
   },
-  checks: [likeTheShipped, takesOver, tellsStatus, refuses],
+  checks: [passesContract, continuesPositions, reportsStatus, rejectsUnknownCommand],
   planted: [
     {
       bug: 'a log that was trimmed counts from 0 again',
-      breaks: 'the log keeps',
+      breaks: 'the log passes',
       plant: (file) => ({
         ...file,
         Log: class extends file.Log {
@@ -173,8 +173,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a closed log throws at once, and rejects no promise',
-      breaks: 'the log keeps',
+      bug: 'a closed log throws instead of rejecting',
+      breaks: 'the log passes',
       plant: (file) => ({
         ...file,
         Log: class extends file.Log {
@@ -194,7 +194,7 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a question is answered twice',
+      bug: 'a command gets two responses',
       breaks: 'each node answers',
       plant: (file) => ({
         ...file,
@@ -207,13 +207,13 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'an operator hears of deaths from nobody',
+      bug: 'the operator module ignores failure events',
       breaks: 'each node answers',
       plant: (file) => ({
         ...file,
         Operator: class extends file.Operator {
           override noticed(): void {
-            // Whoever was there at the start stays up.
+            // Every member stays up.
           }
         },
       }),

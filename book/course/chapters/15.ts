@@ -1,4 +1,4 @@
-/** While it moves: the stages of a move as a table, and all quorums that could miss each other. */
+/** Chapter 15: checks quorum intersection exhaustively for the reader's stages of a range move. */
 import { assertDefined } from '../../../src/base/assert.js'
 import { getReplicaPlan } from '../../../src/cluster/plan/replica-plan.js'
 import {
@@ -17,7 +17,7 @@ import { isWritten as byMajorities } from '../solution/stages.js'
 
 type Table = Pick<typeof solution, 'stages' | 'isWritten'>
 
-/** One letter a node: the old replicas, and the new ones. */
+/** The old and the new replicas of each move, one letter per node. */
 const MOVES = [
   ['A B C', 'A B D'],
   ['A B C', 'D E F'],
@@ -38,20 +38,20 @@ function subsetsOf(nodes: readonly string[]): ReadonlySet<string>[] {
 }
 
 /**
- * Whether what was written in one stage can be read in another. Whoever is more than one stage
- * behind is refused, so nobody reads in such a stage unless the move was cancelled.
+ * Whether a read in one stage must find a write of another without the help of streaming. Replicas
+ * reject requests that are more than one stage behind.
  */
 function mayMeet(stages: readonly solution.Stage[], write: number, read: number): boolean {
-  // What was written before the copying began was copied.
+  // Streaming delivers everything that was written before it began.
   return read >= write - 1 && !stages.some(({ copies }, i) => copies && write < i && i < read)
 }
 
 function neverWritten({ name }: solution.Stage): string {
-  return `in "${name}" no write ever succeeds, though all nodes have it`
+  return `in "${name}" no write ever succeeds, even if all nodes have it`
 }
 
-/** Tries all quorums. @returns how many pairs there were, or two that miss each other */
-function tried(
+/** Tries all quorums. Returns the number of pairs, or describes a pair that is disjoint. */
+function checkQuorumPairs(
   { stages, isWritten }: Table,
   meets: (write: number, read: number) => boolean,
 ): number | string {
@@ -78,8 +78,8 @@ function tried(
   return pairs
 }
 
-/** What the shipped node does with a key, while n4 takes the place of n3. */
-function shippedTable(): Table {
+/** Derives the reference's stages by replacing n3 with n4, and following one key. */
+function deriveReferenceStages(): Table {
   const [n1, n2, n3, n4] = ['1', '2', '3', '4'].map((i) => ({
     hostId: `00000000-0000-0000-0000-00000000000${i}`,
     name: `n${i}`,
@@ -89,11 +89,11 @@ function shippedTable(): Table {
     tokens: 8,
     features: 1,
   })) as [JoiningNode, JoiningNode, JoiningNode, JoiningNode]
-  const after = (held: EncodedRecord, ...wishes: readonly RingChange[]): EncodedRecord => {
+  const after = (held: EncodedRecord, ...changes: readonly RingChange[]): EncodedRecord => {
     const { epoch, moves } = held.record
     const hosts = [n1, n2, n3, n4].map(({ hostId }) => hostId)
     const made = computePlan(held, {
-      intents: wishes.map((wish) => createChangeRequest(n1.hostId, epoch, 0, wish)),
+      intents: changes.map((wish) => createChangeRequest(n1.hostId, epoch, 0, wish)),
       applied: hosts.map((hostId) => [hostId, epoch]),
       copied: moves.flatMap(({ id }) => hosts.map((hostId) => [id, hostId] as const)),
     })
@@ -132,37 +132,37 @@ function shippedTable(): Table {
 }
 
 const noneMissed: Check = {
-  promise: 'no read misses a write, though nodes may be one stage apart',
-  question: 'Which of the two nodes could have known of the other?',
+  promise: 'no read misses a write, even if nodes are one stage apart',
+  question: 'Which replicas does the writer use in its stage, and which does the reader use?',
   shipped: false,
   run: ({ file }) => {
     const table = file('stages') as typeof solution
-    const [found, theirs] = [table, shippedTable()].map((each) =>
-      tried(each, (write, read) => mayMeet(each.stages, write, read)),
+    const [found, theirs] = [table, deriveReferenceStages()].map((each) =>
+      checkQuorumPairs(each, (write, read) => mayMeet(each.stages, write, read)),
     )
     if (typeof found !== 'number') return { ok: false, saw: found ?? '' }
-    // A check that convicts the shipped stages is wrong itself, or they are.
-    const saw = `${found} pairs of quorums (the shipped stages stand ${theirs ?? 0})`
+    // If the reference's stages fail, then either they or this check have a bug.
+    const saw = `${found} pairs of quorums (the reference passes ${theirs ?? 0})`
     return { ok: found > 0 && typeof theirs === 'number', saw }
   },
 }
 
-const mayTurnBack: Check = {
+const isCancellable: Check = {
   promise: 'a move may be cancelled in every stage but the last',
-  question: 'What was written since the move began: do the old replicas have it?',
+  question: 'Do the old replicas have everything that was written since the move began?',
   shipped: false,
   run: ({ file }) => {
     const table = file('stages') as typeof solution
     const last = table.stages.length - 1
-    const found = tried(table, (write, read) => read < write && write < last)
+    const found = checkQuorumPairs(table, (write, read) => read < write && write < last)
     if (typeof found !== 'number') return { ok: false, saw: found }
     return { ok: found > 0, saw: `${found} pairs of quorums` }
   },
 }
 
-const oneMayDie: Check = {
-  promise: 'in every stage one dead node of three or more stops no write',
-  question: 'Whose answer does a write wait for that it could do without?',
+const toleratesFailure: Check = {
+  promise: 'with three or more replicas, writes survive one failure in every stage',
+  question: 'Does a write wait for an acknowledgement that it does not need?',
   shipped: false,
   run: ({ file }) => {
     const { stages, isWritten } = file('stages') as typeof solution
@@ -177,13 +177,13 @@ const oneMayDie: Check = {
             return { ok: false, saw: neverWritten(stage) }
           return { ok: false, saw: `in "${stage.name}" nothing can be written without ${dead}` }
         }
-    return { ok: count > 0, saw: `${count} deaths` }
+    return { ok: count > 0, saw: `${count} failures` }
   },
 }
 
 const fromOldToNew: Check = {
-  promise: 'it begins with the old replicas alone and ends with the new ones alone',
-  question: 'Who is written and read before anything moves, and who when all is done?',
+  promise: 'the first stage uses only the old replicas, and the last only the new ones',
+  question: 'Which replicas serve writes and reads before the move, and which after it?',
   shipped: false,
   run: ({ file }) => {
     const { stages } = file('stages') as typeof solution
@@ -203,7 +203,7 @@ export const chapter = chapterOf<typeof solution>({
   number: 15,
   title: 'Moving a range safely',
   file: 'stages',
-  checks: [fromOldToNew, noneMissed, mayTurnBack, oneMayDie],
+  checks: [fromOldToNew, noneMissed, isCancellable, toleratesFailure],
   planted: [
     {
       bug: 'the range moves in one step',
@@ -234,7 +234,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a write waits for all new replicas',
-      breaks: 'in every stage one dead node',
+      breaks: 'with three or more replicas',
       plant: ({ stages, isWritten }) => ({
         stages,
         isWritten: (

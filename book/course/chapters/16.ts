@@ -1,4 +1,4 @@
-/** The judge: a check that must acquit a sound ballot and convict three that are not. */
+/** Chapter 16: the reader's checker must pass a correct Paxos, and detect three planted bugs. */
 import type * as solution from '../solution/judge.js'
 import { chapterOf, type Check } from '../chapter.js'
 import { clusterOf } from '../given/cluster.js'
@@ -7,16 +7,16 @@ import { story, trouble } from '../rings.js'
 import { Ballot } from '../solution/ballot.js'
 import { judge as truth } from '../solution/judge.js'
 
-const SOUND = { stories: 40, long: 8 }
-/** Runs to try for as many as GUILTY in which two rings came to be. */
+const CORRECT_RUNS = { stories: 40, long: 8 }
+/** The most runs to try in order to find VIOLATIONS runs that violate the invariant. */
 const RUNS = 150
-const GUILTY = 5
+const VIOLATIONS = 5
 
 type Make = new (start: Start) => Part
 type Received = Parameters<Part['receive']>
 
-const clusterWith = (Accused: Make): ReturnType<typeof clusterOf> =>
-  clusterOf((start) => ({ ballot: new Accused(start) }))
+const clusterWith = (Module: Make): ReturnType<typeof clusterOf> =>
+  clusterOf((start) => ({ ballot: new Module(start) }))
 
 export class Forgetful extends Ballot {
   protected override keep(then: () => void): void {
@@ -24,15 +24,15 @@ export class Forgetful extends Ballot {
   }
 }
 
-/** Goes on with its own wish, whatever its voters have accepted before. */
-class Headstrong extends Ballot {
+/** Proposes its own value, ignoring what the acceptors have already accepted. */
+class IgnoresAccepted extends Ballot {
   override receive(...[from, words, now]: Received): void {
     const [word = '', epoch = '', ballot = ''] = words
     super.receive(from, word === 'promise' ? [word, epoch, ballot] : words, now)
   }
 }
 
-class Double extends Ballot {
+class CountsItselfTwice extends Ballot {
   override receive(...[from, words, now]: Received): void {
     super.receive(from, words, now)
     const isVote = words[0] === 'promise' || words[0] === 'accepted'
@@ -40,50 +40,53 @@ class Double extends Ballot {
   }
 }
 
-const acquits: Check = {
-  promise: 'it acquits the ballot of chapter 23, and counts its epochs',
-  question: 'Five nodes tell the same ring of one epoch. How many epochs is that?',
+const passesCorrectRuns: Check = {
+  promise: 'it passes correct runs, and counts their epochs',
+  question: 'Five nodes report the same ring for one epoch. How many epochs is that?',
   shipped: false,
   run: ({ file }, seed) => {
     const { judge } = file('judge') as typeof solution
     const cluster = clusterWith(Ballot)
     let seen = 0
-    for (let run = 0; run < SOUND.stories + SOUND.long; run++) {
-      const { told } = (run < SOUND.long ? trouble : story)(cluster, seed * 1000 + run)
+    for (let run = 0; run < CORRECT_RUNS.stories + CORRECT_RUNS.long; run++) {
+      const { told } = (run < CORRECT_RUNS.long ? trouble : story)(cluster, seed * 1000 + run)
       const { epochs, wrong } = judge(told)
       const there = truth(told).epochs
       if (wrong !== undefined)
-        return { ok: false, saw: `run ${run}: it says "${wrong.saw}", and nobody disagreed` }
+        return { ok: false, saw: `run ${run}: it reports "${wrong.saw}", but all nodes agreed` }
       if (epochs !== there)
-        return { ok: false, saw: `run ${run}: it counts ${epochs} epochs, and there were ${there}` }
+        return { ok: false, saw: `run ${run}: it counts ${epochs} epochs instead of ${there}` }
       seen += epochs
     }
-    return { ok: seen > 0, saw: `${SOUND.stories + SOUND.long} runs, ${seen} epochs` }
+    return { ok: seen > 0, saw: `${CORRECT_RUNS.stories + CORRECT_RUNS.long} runs, ${seen} epochs` }
   },
 }
 
-function convicts(whom: string, Accused: Make, question: string): Check {
+function createDetectionCheck(bug: string, Module: Make, question: string): Check {
   return {
-    promise: `it convicts ${whom}`,
+    promise: `it detects ${bug}`,
     question,
     shipped: false,
     run: ({ file }, seed) => {
       const { judge } = file('judge') as typeof solution
-      const cluster = clusterWith(Accused)
-      let guilty = 0
+      const cluster = clusterWith(Module)
+      let violations = 0
       let run = 0
-      for (; run < RUNS && guilty < GUILTY; run++) {
+      for (; run < RUNS && violations < VIOLATIONS; run++) {
         const { told } = story(cluster, seed * 1000 + run)
         const [said, there] = [judge(told).wrong, truth(told).wrong]
-        if (there !== undefined) guilty++
+        if (there !== undefined) violations++
         if ((said === undefined) === (there === undefined)) continue
         const saw =
           there === undefined
-            ? `it says "${said?.saw ?? ''}", and nobody disagreed`
-            : `it acquits, but ${there.saw}`
+            ? `it reports "${said?.saw ?? ''}", but all nodes agreed`
+            : `it reports nothing, but ${there.saw}`
         return { ok: false, saw: `run ${run}: ${saw}` }
       }
-      return { ok: guilty === GUILTY, saw: `in ${guilty} of ${run} runs, and rightly` }
+      return {
+        ok: violations === VIOLATIONS,
+        saw: `in ${violations} of ${run} runs, with no false reports`,
+      }
     },
   }
 }
@@ -93,27 +96,27 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Invariant checking',
   file: 'judge',
   checks: [
-    acquits,
-    convicts(
-      'a voter that forgets its vote',
+    passesCorrectRuns,
+    createDetectionCheck(
+      'an acceptor that forgets its vote',
       Forgetful,
-      'Two nodes tell different rings of one epoch. Do you compare one with the other?',
+      'Two nodes report different rings for one epoch. Do you compare across nodes?',
     ),
-    convicts(
+    createDetectionCheck(
       'a proposer that ignores what was accepted',
-      Headstrong,
+      IgnoresAccepted,
       'Does a later epoch hide what was wrong in an earlier one?',
     ),
-    convicts(
+    createDetectionCheck(
       'a node that counts itself twice',
-      Double,
-      'Is the second ring of an epoch forgotten, or held against the first?',
+      CountsItselfTwice,
+      'Is the second ring of an epoch compared with the first, or does it replace it?',
     ),
   ],
   planted: [
     {
       bug: 'a node is compared only with itself',
-      breaks: 'it convicts a voter that forgets',
+      breaks: 'it detects an acceptor that forgets',
       plant: ({ judge }) => ({
         judge: (told: readonly solution.Heard[]): solution.Finding => {
           const { epochs } = judge(told)
@@ -126,7 +129,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'only the last ring of each node is looked at',
-      breaks: 'it acquits',
+      breaks: 'it passes correct runs',
       plant: ({ judge }) => ({
         judge: (told: readonly solution.Heard[]): solution.Finding => {
           const rings = told.filter(({ event }) => event.kind === 'ring')

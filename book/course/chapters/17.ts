@@ -1,4 +1,4 @@
-/** Tell one other: facts that reach all by rumors, and a repair for whoever missed them. */
+/** Chapter 17: rumors spread node metadata, and anti-entropy delivers what they missed. */
 import type * as solution from '../solution/facts.js'
 import { chapterOf, type Check } from '../chapter.js'
 import type { Cluster } from '../given/cluster.js'
@@ -6,8 +6,8 @@ import { hashOf } from '../solution/facts.js'
 
 const ROUND = 1000
 
-/** What each node was told of a key, in order, by its name. */
-function heardOf(
+/** The values of a key that each node emitted, in order, by node name. */
+function listUpdates(
   { told, names }: Cluster,
   key: string,
 ): Map<string, { at: number; value: string }[]> {
@@ -17,12 +17,12 @@ function heardOf(
   return heard
 }
 
-/** With spaces and slashes, as people write. */
+/** Contains spaces and a slash, to test escaping. */
 const VALUE = '90 % of disk /var'
 
 const spreads: Check = {
-  promise: 'one of 20 has news, and all know it within 10 rounds',
-  question: 'Who heard it last round: does it tell others too? Does who is told answer with news?',
+  promise: 'an update reaches all 20 nodes within 10 rounds',
+  question: 'Does a node forward what it has learned? Does it reply with its own rumors?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed)
@@ -30,22 +30,22 @@ const spreads: Check = {
     nodes.run(30 * ROUND)
     nodes.ask('n5', 'facts', 'publish', 'load', VALUE)
     nodes.run(20 * ROUND)
-    const first = [...heardOf(nodes, 'load')].map(([name, [one]]) => ({ name, ...one }))
+    const first = [...listUpdates(nodes, 'load')].map(([name, [one]]) => ({ name, ...one }))
     const missing = first.filter(({ at }) => at === undefined)
     if (missing.length > 0)
-      return { ok: false, saw: `${missing.length} never did`, node: missing[0]?.name ?? 'n5' }
+      return { ok: false, saw: `${missing.length} never get it`, node: missing[0]?.name ?? 'n5' }
     const odd = first.find(({ value }) => value !== VALUE)
     if (odd !== undefined)
-      return { ok: false, saw: `${odd.name} took "${VALUE}" for "${odd.value}"`, node: odd.name }
+      return { ok: false, saw: `${odd.name} received "${VALUE}" as "${odd.value}"`, node: odd.name }
     const last = Math.max(...first.map(({ at }) => at ?? Infinity)) / ROUND - 30
     return { ok: last <= 10, saw: `the last after ${last.toFixed(1)} rounds` }
   },
 }
 
-/** Between any two nodes messages pass in one direction only, so no question has an answer. */
-const passesOn: Check = {
-  promise: 'no answer ever arrives, and still at least 15 of 20 hear the news',
-  question: 'A node was told something new. Whom does it tell, without being asked?',
+/** Every link works in one direction only, so no reply arrives. */
+const forwardsRumors: Check = {
+  promise: 'with all replies lost, an update still reaches 15 of 20 nodes',
+  question: 'A node has learned a new fact. Does it push that fact to others?',
   shipped: false,
   isSlow: true,
   run: ({ cluster }, seed) => {
@@ -53,23 +53,23 @@ const passesOn: Check = {
     nodes.run(10 * ROUND)
     for (const [i, name] of nodes.names.entries()) {
       const before = Array.from({ length: 10 }, (_, j) => nodes.names[(i + 10 + j) % 20] ?? name)
-      // Of two that face each other, the first half speaks.
+      // Between nodes that are ten apart, only the one in the first half can send.
       const to = i < 10 ? before.slice(1) : before
       nodes.fault({ kind: 'cut', from: [name], to, span: 40 * ROUND })
     }
     nodes.ask('n5', 'facts', 'publish', 'load', VALUE)
     nodes.run(30 * ROUND)
-    const heard = [...heardOf(nodes, 'load').values()].filter(({ length }) => length > 0).length
-    return { ok: heard >= 15, saw: `${heard} do`, at: nodes.now, node: 'n5' }
+    const heard = [...listUpdates(nodes, 'load').values()].filter(({ length }) => length > 0).length
+    return { ok: heard >= 15, saw: `it reaches ${heard}`, at: nodes.now, node: 'n5' }
   },
 }
 
-/** Other parts publish facts too. */
+/** The keys of this check. Other modules publish facts too. */
 const KEYS = ['zone', 'load']
 
 const repairs: Check = {
-  promise: 'who was cut off for a minute knows all 40 facts 20 s later',
-  question: 'The rumors died down while it was away. How can two nodes find out what one lacks?',
+  promise: 'a node that was partitioned for a minute has all 40 facts 20 s later',
+  question: 'The rumors expired during the partition. How can two nodes find what one lacks?',
   shipped: false,
   isSlow: true,
   run: ({ cluster }, seed) => {
@@ -85,13 +85,13 @@ const repairs: Check = {
         known.get(by)?.add(`${event.of} ${event.key}`)
     const counts = [...known].map(([name, { size }]) => ({ name, size }))
     const { name, size } = counts.reduce((least, each) => (each.size < least.size ? each : least))
-    return { ok: size === 40, saw: `${name} knows the fewest: ${size}`, at: nodes.now, node: name }
+    return { ok: size === 40, saw: `the minimum is ${size}, on ${name}`, at: nodes.now, node: name }
   },
 }
 
 const keepsOrder: Check = {
-  promise: 'messages are lost, repeated and late, and nobody takes an old value after a newer one',
-  question: 'A message that was sent first may come last. What in it says which is newer?',
+  promise: 'with lost, duplicated and late messages, no value replaces a newer one',
+  question: 'Messages can be reordered. Which field shows which value is newer?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const link = { loss: 0.1, repeated: 0.5, late: 0.1, lateMax: 8 * ROUND }
@@ -102,7 +102,7 @@ const keepsOrder: Check = {
     }
     nodes.run(20 * ROUND)
     let taken = 0
-    for (const [name, heard] of heardOf(nodes, 'load')) {
+    for (const [name, heard] of listUpdates(nodes, 'load')) {
       const back = heard.findIndex(({ value }, i) => Number(value) < Number(heard[i - 1]?.value))
       const [before, after] = [heard[back - 1], heard[back]]
       if (before !== undefined && after !== undefined)
@@ -120,13 +120,13 @@ const keepsOrder: Check = {
         }
       taken += heard.length
     }
-    return { ok: taken > 24, saw: `${taken} values taken, all in order` }
+    return { ok: taken > 24, saw: `${taken} updates applied, all in order` }
   },
 }
 
-const rests: Check = {
-  promise: 'when nothing is new, 40 facts cost at most twice what one costs',
-  question: 'What do you send to somebody who knows all that you know?',
+const isCheapAtRest: Check = {
+  promise: 'at rest, 40 facts cost at most twice the traffic of one',
+  question: 'What do you send to a peer that already has all of your facts?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const cost = (facts: number): number => {
@@ -140,8 +140,9 @@ const rests: Check = {
       return sent.reduce((sum, { text }) => sum + text.length, 0) / 10 / 30
     }
     const [one, many] = [cost(1), cost(40)]
-    if (one === 0) return { ok: false, saw: 'no bytes at all, so nobody finds out what it missed' }
-    const saw = `${one.toFixed(0)} and ${many.toFixed(0)} bytes a second and node`
+    if (one === 0)
+      return { ok: false, saw: 'nothing is sent, so a missed update is never detected' }
+    const saw = `${one.toFixed(0)} and ${many.toFixed(0)} bytes per second and node`
     return { ok: many <= 2 * one, saw }
   },
 }
@@ -155,11 +156,11 @@ export const chapter = chapterOf<typeof solution>({
     line: 'facts: new Facts(start)',
     make: ({ Facts }, start) => new Facts(start),
   },
-  checks: [spreads, passesOn, repairs, keepsOrder, rests],
+  checks: [spreads, forwardsRumors, repairs, keepsOrder, isCheapAtRest],
   planted: [
     {
-      bug: 'who is told tells nobody',
-      breaks: 'no answer ever arrives',
+      bug: 'rumors are not forwarded',
+      breaks: 'with all replies lost',
       plant: ({ Facts }) => ({
         Facts: class extends Facts {
           override receive(from: string, words: readonly string[]): void {
@@ -172,12 +173,12 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a value is sent as it was written',
-      breaks: 'one of 20 has news',
+      bug: 'values are not escaped',
+      breaks: 'an update reaches all 20',
       plant: ({ Facts }) => ({
         Facts: class extends Facts {
-          protected override itemOf(name: string): string {
-            const [owner, key, version, value = ''] = super.itemOf(name).split('/')
+          protected override encodeFact(name: string): string {
+            const [owner, key, version, value = ''] = super.encodeFact(name).split('/')
             return [owner, key, version, decodeURIComponent(value)].join('/')
           }
         },
@@ -185,7 +186,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'tables are never compared',
-      breaks: 'who was cut off',
+      breaks: 'a node that was partitioned',
       plant: ({ Facts }) => ({
         Facts: class extends Facts {
           override receive(from: string, words: readonly string[]): void {
@@ -195,8 +196,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'tables are compared only by those that have news',
-      breaks: 'who was cut off',
+      bug: 'only nodes with rumors run anti-entropy',
+      breaks: 'a node that was partitioned',
       plant: ({ Facts }) => ({
         Facts: class extends Facts {
           override receive(from: string, words: readonly string[]): void {
@@ -207,7 +208,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'the digest depends on the order in which facts came',
-      breaks: 'when nothing is new',
+      breaks: 'at rest',
       plant: ({ Facts }) => ({
         Facts: class extends Facts {
           protected override digest(): string {
@@ -217,8 +218,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'an answer is answered',
-      breaks: 'when nothing is new',
+      bug: 'a reply triggers another reply',
+      breaks: 'at rest',
       isSlow: true,
       plant: ({ Facts }) => ({
         Facts: class extends Facts {

@@ -1,13 +1,13 @@
-/** One ping a second: SWIM, under which the red checks of chapter 12 turn green. */
+/** Chapter 18: SWIM, which passes the two checks that heartbeats fail in chapter 12. */
 import type { Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/swim.js'
 import { chapterOf, type Check } from '../chapter.js'
 import type { Part } from '../given/node.js'
 import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.js'
 
-const growsTogether: Check = {
-  promise: 'a cluster that was cut in two for 20 s is one again 30 s later',
-  question: 'Both halves call the other dead. Who tells the dead, so that they can object?',
+const healsPartition: Check = {
+  promise: 'a partition of 20 s heals within 30 s',
+  question: 'Each side has declared the other dead. How do those nodes learn of it, and refute it?',
   shipped: true,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed)
@@ -22,8 +22,8 @@ const growsTogether: Check = {
       if (event.kind === 'down') verdicts++
     }
     const still = [...last.values()].filter((kind) => kind === 'down').length
-    if (verdicts === 0) return { ok: false, saw: 'neither half noticed that the other was silent' }
-    const saw = `${still} of ${verdicts} verdicts still stand`
+    if (verdicts === 0) return { ok: false, saw: 'neither side detected the partition' }
+    const saw = `${still} of ${verdicts} down verdicts remain`
     return { ok: still === 0, saw, at: 60_000 }
   },
 }
@@ -38,11 +38,11 @@ export const chapter = chapterOf<typeof solution>({
     line: 'swim: new Swim(start)',
     make: ({ Swim }, start) => new Swim(start),
   },
-  checks: [findsDeath, falseAlarms, price, returns, growsTogether, agreesWithItself],
+  checks: [findsDeath, falseAlarms, price, returns, healsPartition, agreesWithItself],
   planted: [
     {
-      bug: 'who is called dead does not object',
-      breaks: 'a cluster that was cut in two',
+      bug: 'a node that is declared dead does not refute it',
+      breaks: 'a partition of 20 s',
       plant: ({ Swim }) => ({
         Swim: class extends Swim {
           override receive(...[from, words, now]: Parameters<Part['receive']>): void {
@@ -57,22 +57,22 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'the dead are asked no more',
-      breaks: 'a cluster that was cut in two',
+      bug: 'dead members are no longer probed',
+      breaks: 'a partition of 20 s',
       plant: ({ Swim }) => ({
         Swim: class extends Swim {
           override due(now: Millis): void {
-            this.without(() => super.due(now))
+            this.withoutDeadMembers(() => super.due(now))
           }
 
           override receive(...[from, words, now]: Parameters<Part['receive']>): void {
-            this.without(() => super.receive(from, words, now))
+            this.withoutDeadMembers(() => super.receive(from, words, now))
           }
 
-          private without(work: () => void): void {
+          private withoutDeadMembers(work: () => void): void {
             const { send } = this
             this.send = (to, ...words) => {
-              if ((this.belief.get(to) ?? 0) % 3 !== 2) send(to, ...words)
+              if ((this.states.get(to) ?? 0) % 3 !== 2) send(to, ...words)
             }
             work()
             this.send = send
@@ -81,8 +81,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'of several deadlines only the next ping wakes it',
-      breaks: 'one message in ten is lost',
+      bug: 'only the next probe sets the deadline',
+      breaks: 'with 10 % message loss',
       plant: ({ Swim }) => ({
         Swim: class extends Swim {
           override due(now: Millis): void {
@@ -93,8 +93,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a relay does not pass the answer on',
-      breaks: 'one message in ten is lost',
+      bug: 'indirect probes are ignored',
+      breaks: 'with 10 % message loss',
       plant: ({ Swim }) => ({
         Swim: class extends Swim {
           override receive(...[from, words, now]: Parameters<Part['receive']>): void {

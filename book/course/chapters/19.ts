@@ -1,4 +1,4 @@
-/** Is it them, or me? Self-doubt around the SWIM of chapter 18. */
+/** Chapter 19: local health around the SWIM detector of chapter 18. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type * as solution from '../solution/doubt.js'
@@ -9,9 +9,9 @@ import { Swim } from '../solution/swim.js'
 
 const STOPPED = ['n3', 'n4']
 
-const blamesNobody: Check = {
-  promise: 'two of 20 are deaf and dumb for 8 s of every 10, and no healthy node is called down',
-  question: 'It heard nothing from anybody. Did 19 others die at once, or is it the one?',
+const toleratesIsolation: Check = {
+  promise: 'two of 20 nodes are isolated for 8 s of every 10, and no healthy node is declared down',
+  question: 'A node receives nothing at all. Did 19 others crash at once, or is it isolated?',
   shipped: true,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed)
@@ -21,29 +21,29 @@ const blamesNobody: Check = {
     nodes.run(30_000)
     nodes.fault({ kind: 'crash', nodes: ['n9'] })
     nodes.run(40_000)
-    const [sick, dead] = [STOPPED.map(nodes.addressOf), nodes.addressOf('n9')]
+    const [isolated, dead] = [STOPPED.map(nodes.addressOf), nodes.addressOf('n9')]
     const verdicts = nodes.told.flatMap(({ at, by, event }) =>
-      event.kind === 'down' && !sick.includes(event.peer) ? [{ at, by, peer: event.peer }] : [],
+      event.kind === 'down' && !isolated.includes(event.peer) ? [{ at, by, peer: event.peer }] : [],
     )
     const wrong = verdicts.filter(({ peer, at }) => peer !== dead || at < 50_000)
     const right = new Set(verdicts.filter(({ peer }) => peer === dead).map(({ by }) => by))
     const [first] = wrong
     if (first !== undefined) {
-      const saw = `${wrong.length} times, the first by ${first.by} at ${(first.at / 1000).toFixed(1)} s`
+      const saw = `${wrong.length} false positives, the first by ${first.by} at ${(first.at / 1000).toFixed(1)} s`
       return { ok: false, saw, at: first.at, node: first.by }
     }
     if (right.size < 17)
       return {
         ok: false,
-        saw: `nobody, but of 19 only ${right.size} noticed a real death meanwhile`,
+        saw: `no false positives, but only ${right.size} of 19 detected a real crash`,
       }
-    return { ok: true, saw: `nobody, and ${right.size} noticed a death meanwhile` }
+    return { ok: true, saw: `no false positives, and ${right.size} detected a real crash` }
   },
 }
 
 const lastOfThree: Check = {
-  promise: 'two of three die, and the last one says so within a minute',
-  question: 'It hears nothing, and doubts itself. For how long may it?',
+  promise: 'two of three nodes crash, and the survivor detects both within a minute',
+  question: 'The survivor assumes that it is isolated. When does it stop assuming that?',
   shipped: true,
   run: ({ cluster }, seed) => {
     const nodes = cluster(3, seed)
@@ -52,12 +52,12 @@ const lastOfThree: Check = {
     nodes.run(60_000)
     const downs = nodes.told.filter(({ by, event }) => by === 'n1' && event.kind === 'down')
     const last = ((downs.at(-1)?.at ?? Infinity) - 10_000) / 1000
-    const saw = downs.length < 2 ? `it knows of ${downs.length}` : `after ${last.toFixed(1)} s`
+    const saw = downs.length < 2 ? `it detects ${downs.length}` : `after ${last.toFixed(1)} s`
     return { ok: downs.length === 2, saw, at: 70_000, node: 'n1' }
   },
 }
 
-/** An inner part that calls down who was silent for 5 s by its clock. */
+/** A minimal detector: declares a peer down after 5 s of silence on its own clock. */
 class Listener extends Part {
   private readonly heard = new Map<Address, Millis>()
 
@@ -78,22 +78,24 @@ class Listener extends Part {
 }
 
 const [EARLY, LATE, DEAD] = ['n2', 'n3', 'n4'] as const
-const [SILENCE, END, OBJECTION] = [20_000, 28_000, 31_000]
+const [SILENCE, END, REFUTATION] = [20_000, 28_000, 31_000]
 
-/** Who speaks at a time: nobody in the silence, and of the others one after it and one 3 s later. */
-function speakersAt(now: Millis): readonly Address[] {
+/**
+ * The peers that send at a given time. After the silence one resumes at once, and one 3 s later.
+ */
+function listSenders(now: Millis): readonly Address[] {
   if (now <= SILENCE) return [EARLY, LATE, DEAD]
   if (now < END) return []
-  return now < OBJECTION ? [EARLY] : [LATE, EARLY]
+  return now < REFUTATION ? [EARLY] : [LATE, EARLY]
 }
 
 /**
- * Drives the part by itself: in a cluster most objections come within a second, and luck would decide whether the
- * check notices that the clock does not wait for them.
+ * Drives the module without a cluster. In a cluster most refutations arrive within a second, so a
+ * missing grace period would be detected only by luck.
  */
-const awaitsObjections: Check = {
-  promise: 'a node hears nobody for 8 s, and does not call down who objects 3 s after that',
-  question: 'The first message ends the silence. When may the clock of the inner part go on?',
+const awaitsRefutations: Check = {
+  promise: 'after 8 s of isolation, a node waits 3 s for refutations',
+  question: 'The first message ends the silence. When may the inner clock resume?',
   shipped: false,
   run: ({ file }, seed) => {
     const { Doubt } = file('doubt') as typeof solution
@@ -106,20 +108,20 @@ const awaitsObjections: Check = {
       if (told.kind === 'down') downs.set(told.peer, now)
     }
     for (; now < 60_000; now += 20) {
-      const speakers = speakersAt(now)
-      // One message each half second, in turn.
-      const from = now % 500 === 0 ? speakers[(now / 500) % speakers.length] : undefined
+      const senders = listSenders(now)
+      // One message every 500 ms, round-robin.
+      const from = now % 500 === 0 ? senders[(now / 500) % senders.length] : undefined
       if (from !== undefined) doubt.receive(from, [], now)
       if (now >= doubt.wakeAt) doubt.due(now)
     }
     const wrong = downs.get(EARLY) ?? downs.get(LATE)
     if (wrong !== undefined) {
       const when = `${Math.abs(wrong - END) / 1000} s ${wrong < END ? 'before' : 'after'} the end of the silence`
-      return { ok: false, saw: `it did, ${when}` }
+      return { ok: false, saw: `it declared a live node down ${when}` }
     }
     if (!downs.has(DEAD))
-      return { ok: false, saw: 'it did not, but nor did it call down who never spoke again' }
-    return { ok: true, saw: 'it did not' }
+      return { ok: false, saw: 'it never detected the node that really crashed' }
+    return { ok: true, saw: 'no false positives' }
   },
 }
 
@@ -132,39 +134,47 @@ export const chapter = chapterOf<typeof solution>({
     line: 'swim: new Doubt(start, new Swim(start))',
     make: ({ Doubt }, start) => new Doubt(start, new Swim(start)),
   },
-  checks: [findsDeath, blamesNobody, awaitsObjections, lastOfThree, falseAlarms, returns, price],
+  checks: [
+    findsDeath,
+    toleratesIsolation,
+    awaitsRefutations,
+    lastOfThree,
+    falseAlarms,
+    returns,
+    price,
+  ],
   planted: [
     {
-      bug: 'after a silence the clock goes on at once',
-      breaks: 'a node hears nobody for 8 s',
+      bug: 'the clock resumes without a grace period',
+      breaks: 'after 8 s of isolation',
       plant: ({ Doubt }) => ({
         Doubt: class extends Doubt {
           override receive(...[from, words, now]: Parameters<Part['receive']>): void {
-            const isStrange = this.doubted(now) > 0
+            const wasIsolated = this.isolatedTime(now) > 0
             super.receive(from, words, now)
-            if (isStrange) this.lost -= 3000
-            this.plan()
+            if (wasIsolated) this.stoppedTime -= 3000
+            this.schedule()
           }
         },
       }),
     },
     {
-      bug: 'a deadline of the inner clock is taken for one of this',
-      breaks: 'two of 20 are deaf',
+      bug: 'the inner deadline is not converted to real time',
+      breaks: 'two of 20 nodes are isolated',
       plant: ({ Doubt }) => ({
         Doubt: class extends Doubt {
-          protected override plan(): void {
+          protected override schedule(): void {
             this.wakeAt = this.inner.wakeAt
           }
         },
       }),
     },
     {
-      bug: 'no silence is put down to this node',
-      breaks: 'two of 20 are deaf',
+      bug: 'isolation is never assumed',
+      breaks: 'two of 20 nodes are isolated',
       plant: ({ Doubt }) => ({
         Doubt: class extends Doubt {
-          protected override doubted(): number {
+          protected override isolatedTime(): number {
             return 0
           }
         },

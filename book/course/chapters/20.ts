@@ -1,4 +1,4 @@
-/** Coming, going, coming back: seeds, lives, and the memory of those that left. */
+/** Chapter 20: seeds, generations, and tombstones for members that left. */
 import type * as solution from '../solution/members.js'
 import { chapterOf, type Check } from '../chapter.js'
 import type { Cluster } from '../given/cluster.js'
@@ -7,7 +7,7 @@ import { Facts } from '../solution/facts.js'
 
 const SEEDS = { seeds: 2 }
 
-/** Whom a node lists, by name. */
+/** Returns the names of the members that a node lists. */
 export function listOf(nodes: Cluster, name: string): string[] {
   const from = nodes.told.length
   nodes.ask(name, 'facts', 'list')
@@ -18,8 +18,8 @@ export function listOf(nodes: Cluster, name: string): string[] {
 }
 
 const joins: Check = {
-  promise: 'twenty start by two seeds, and each lists all twenty within 15 s',
-  question: 'A node knows two others. From whom can it hear of the rest, and who hears of it?',
+  promise: 'twenty nodes start with two seeds, and each lists all twenty within 15 s',
+  question: 'A node knows only the seeds. How does it discover the rest, and they it?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed, SEEDS)
@@ -35,9 +35,8 @@ const joins: Check = {
 }
 
 const withoutSeeds: Check = {
-  promise: 'then both seeds end, and news still reaches the other eighteen',
-  question:
-    'To whom does a node tell facts: to those that it was given, or to all of whom it has heard?',
+  promise: 'after both seeds crash, an update still reaches the other eighteen',
+  question: 'Does a node gossip only with its seeds, or with every member that it has discovered?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed, SEEDS)
@@ -50,13 +49,14 @@ const withoutSeeds: Check = {
         event.kind === 'fact' && event.key === 'load' ? [by] : [],
       ),
     )
-    return { ok: heard.size === 18, saw: `${heard.size} hear it`, at: nodes.now, node: 'n20' }
+    return { ok: heard.size === 18, saw: `it reaches ${heard.size}`, at: nodes.now, node: 'n20' }
   },
 }
 
 const restarts: Check = {
-  promise: 'ten restart one after the other, and all believe what each says in its new life',
-  question: 'A new process counts its versions from 1 again. How do others know that it is newer?',
+  promise: 'after a rolling restart of ten nodes, all have the newest facts',
+  question:
+    'A restarted node counts versions from 1 again. How do others know that they are newer?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(10, seed, SEEDS)
@@ -65,7 +65,7 @@ const restarts: Check = {
     for (const name of nodes.names) release(name, 'old')
     nodes.run(15_000)
     for (const name of nodes.names) {
-      // The first of two restarts ends before its slow disk has written anything.
+      // The first restart is cut short before the slow disk has written anything.
       nodes.fault({ kind: 'writes', nodes: [name], most: 4000, span: 500 })
       nodes.fault({ kind: 'restart', nodes: [name], disk: 'kept' })
       release(name, 'never kept')
@@ -85,7 +85,7 @@ const restarts: Check = {
     if (wrong !== undefined) {
       const [by = '', of = ''] = wrong[0].split(' ')
       const whose = nodes.names.find((name) => nodes.addressOf(name) === of) ?? of
-      const saw = `${right} of 100 are right; ${by} believes "${wrong[1]}" of ${whose}, which says "new"`
+      const saw = `${right} of 100 are right; ${by} has "${wrong[1]}" for ${whose} instead of "new"`
       return { ok: false, saw, at: nodes.now, node: by }
     }
     const listed = Math.min(...nodes.names.map((name) => listOf(nodes, name).length))
@@ -95,15 +95,16 @@ const restarts: Check = {
 }
 
 const staysAway: Check = {
-  promise: 'one leaves while another is cut off, and 20 s after the cut nobody lists it',
-  question: 'One node still says that it is here. What must the others remember to know better?',
+  promise: 'a node leaves while another is partitioned, and does not reappear afterwards',
+  question:
+    'One node still gossips that it is alive. What must the others remember to reject that?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(10, seed, SEEDS)
     nodes.run(15_000)
     const before = listOf(nodes, 'n10').includes('n9')
     nodes.fault({ kind: 'partition', sides: [['n10']], span: 60_000 })
-    // What else it said may be heard after its goodbye.
+    // This update may arrive after the leave.
     nodes.ask('n9', 'facts', 'publish', 'load', 'low')
     nodes.ask('n9', 'facts', 'leave')
     nodes.run(10_000)
@@ -117,7 +118,7 @@ const staysAway: Check = {
         if ((name !== 'n10' || second > 20) && listOf(nodes, name).includes('n9')) wrong.add(name)
     }
     const left = Math.min(...others.map((name) => listOf(nodes, name).length))
-    const saw = wrong.size > 0 ? `${[...wrong].join(', ')} did` : `nobody, and each lists ${left}`
+    const saw = wrong.size > 0 ? `${[...wrong].join(', ')} listed it` : `each lists ${left} members`
     return { ok: before && wrong.size === 0 && left === 9, saw, at: nodes.now, node: 'n10' }
   },
 }
@@ -134,31 +135,31 @@ export const chapter = chapterOf<typeof solution>({
   checks: [joins, withoutSeeds, restarts, staysAway],
   planted: [
     {
-      bug: 'others hear of a life before it is on the disk',
-      breaks: 'ten restart',
+      bug: 'a generation is announced before it is durable',
+      breaks: 'after a rolling restart',
       plant: ({ Members }) => ({
         Members: class extends Members {
-          constructor(...[start, factsOf]: ConstructorParameters<typeof Members>) {
-            super(start, factsOf)
+          constructor(...[start, createGossip]: ConstructorParameters<typeof Members>) {
+            super(start, createGossip)
             this.begin(start.now)
           }
         },
       }),
     },
     {
-      bug: 'facts are told to a copy of the list of peers',
-      breaks: 'then both seeds end',
+      bug: 'the gossip module gets a copy of the peer list',
+      breaks: 'after both seeds crash',
       plant: ({ Members }) => ({
         Members: class extends Members {
-          constructor(...[start, factsOf]: ConstructorParameters<typeof Members>) {
-            super(start, (own) => factsOf({ ...own, peers: [...own.peers] }))
+          constructor(...[start, createGossip]: ConstructorParameters<typeof Members>) {
+            super(start, (own) => createGossip({ ...own, peers: [...own.peers] }))
           }
         },
       }),
     },
     {
-      bug: 'who has left is forgotten',
-      breaks: 'one leaves while another',
+      bug: 'no tombstone is kept',
+      breaks: 'a node leaves while',
       plant: ({ Members }) => ({
         Members: class extends Members {
           protected override learn(told: Told): void {
@@ -169,12 +170,12 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'each life is the first',
-      breaks: 'ten restart',
+      bug: 'the generation is not restored',
+      breaks: 'after a rolling restart',
       plant: ({ Members }) => ({
         Members: class extends Members {
-          constructor(...[start, factsOf]: ConstructorParameters<typeof Members>) {
-            super({ ...start, disk: new Map() }, factsOf)
+          constructor(...[start, createGossip]: ConstructorParameters<typeof Members>) {
+            super({ ...start, disk: new Map() }, createGossip)
           }
         },
       }),

@@ -1,4 +1,4 @@
-/** Who keeps this key: a ring of one's own, held to the shipped one on random topologies. */
+/** Chapter 21: compares the reader's ring with the reference on random topologies. */
 import type * as solution from '../solution/ring.js'
 import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.js'
 import { Mistake } from '../given/cluster.js'
@@ -14,10 +14,10 @@ const PER_TOPOLOGY = KEYS / TOPOLOGIES
 
 const written = ({ file }: Subject): typeof solution => file('ring') as typeof solution
 
-/** The same place on the shipped ring, whose tokens are signed and of 64 bits. */
+/** Converts a position to the reference's signed 64-bit tokens. */
 const shippedToken = (token: number): Token => ({ hi: token - 0x80000000, lo: 0 })
 
-/** The reader's ring as the shipped one, which says who keeps what. */
+/** Builds the reference's ring from the reader's members. */
 export function shippedRing(members: readonly solution.Member[]): Ring {
   const claims = members.map(({ name, rack, tokens }) => ({
     id: name,
@@ -30,7 +30,7 @@ export function shippedRing(members: readonly solution.Member[]): Ring {
 
 const keyOf = (i: number): string => `user-${i}`
 
-/** Some nodes in some racks; now and then two claim the same token. */
+/** Generates a random topology, in which two nodes often have the same token. */
 function membersOf(random: Random, racks: number): solution.Member[] {
   const count = random.int(12) + 1
   const members = Array.from({ length: count }, (_, i) => ({
@@ -44,20 +44,18 @@ function membersOf(random: Random, racks: number): solution.Member[] {
   return members
 }
 
-/** The same ring; a walk on it that never ends is named, since nothing could stop it. */
+/** Wraps the ring to detect an endless walk, which nothing else could interrupt. */
 function counting(ring: solution.Post[], steps: { left: number }): solution.Post[] {
   return new Proxy(ring, {
     get: (posts, key) => {
       if (steps.left-- === 0)
-        throw new Mistake(
-          '`replicasOf` walks round for ever: there may be fewer nodes than copies.',
-        )
+        throw new Mistake('`replicasOf` never ends: there may be fewer nodes than replicas.')
       return Reflect.get(posts, key) as unknown
     },
   })
 }
 
-/** The first key whose replicas are others than on the shipped ring. */
+/** Fails at the first key whose replicas differ from the reference's. */
 function compared(subject: Subject, seed: number, racks: number, mostCopies: number): Verdict {
   const { tokenOf, ringOf, replicasOf } = written(subject)
   const random = Random.from(seed)
@@ -69,7 +67,7 @@ function compared(subject: Subject, seed: number, racks: number, mostCopies: num
     const steps = { left: 0 }
     const watched = counting(ring, steps)
     for (let i = 0; i < PER_TOPOLOGY; i++) {
-      // Some keys lie on a token itself.
+      // Some keys hash exactly to a token.
       const isOnToken = i % 10 === 9
       const key = keyOf(topology * PER_TOPOLOGY + i)
       const place = isOnToken ? random.pick(random.pick(members).tokens) : tokenOf(key)
@@ -82,11 +80,11 @@ function compared(subject: Subject, seed: number, racks: number, mostCopies: num
           .join(' '),
       ]
       if (mine === wanted) continue
-      const where = isOnToken ? `a key that lies on the token ${place}` : key
-      const size = `nodes ${members.length}, copies ${copies}`
+      const where = isOnToken ? `a key exactly at the token ${place}` : key
+      const size = `nodes ${members.length}, replication factor ${copies}`
       return {
         ok: false,
-        saw: `${where} is kept by ${mine === '' ? 'nobody' : mine}, on the shipped ring by ${wanted} (${size})`,
+        saw: `${where} maps to ${mine === '' ? 'no node' : mine}, but in the reference to ${wanted} (${size})`,
       }
     }
   }
@@ -95,7 +93,7 @@ function compared(subject: Subject, seed: number, racks: number, mostCopies: num
 
 const even: Check = {
   promise: 'no tenth of the ring has more than 12 % of the keys',
-  question: 'Two keys differ in their last letter alone. How far apart are their tokens?',
+  question: 'Two keys differ only in their last character. How far apart are their tokens?',
   shipped: false,
   run: (subject) => {
     const { tokenOf } = written(subject)
@@ -104,7 +102,7 @@ const even: Check = {
       const token = tokenOf(keyOf(i))
       const tenth = Math.floor((token / 2 ** 32) * 10)
       if (!Number.isInteger(token) || tenths[tenth] === undefined)
-        return { ok: false, saw: `${token} is no whole number from 0 to 2^32 - 1` }
+        return { ok: false, saw: `${token} is not an integer from 0 to 2^32 - 1` }
       tenths[tenth]++
     }
     const most = (100 * Math.max(...tenths)) / KEYS
@@ -113,16 +111,16 @@ const even: Check = {
 }
 
 const owners: Check = {
-  promise: 'each key has the same owner as on the shipped ring',
-  question: 'Which token comes first, clockwise, from the place of the key?',
+  promise: 'each key has the same owner as in the reference',
+  question: 'Which token comes first, clockwise, from the position of the key?',
   shipped: false,
   isSlow: true,
   run: (subject, seed) => compared(subject, seed, 1, 1),
 }
 
 const replicas: Check = {
-  promise: 'each key has the same replicas over racks',
-  question: 'A whole rack loses its power. Which copies of the key are left?',
+  promise: 'each key has the same replicas across racks as in the reference',
+  question: 'A whole rack loses power. Which replicas of the key remain?',
   shipped: false,
   run: (subject, seed) => compared(subject, seed, 5, 5),
 }
@@ -134,7 +132,7 @@ export const chapter = chapterOf<typeof solution>({
   checks: [even, owners, replicas],
   planted: [
     {
-      bug: 'tokens are sorted as texts',
+      bug: 'tokens are sorted as strings',
       breaks: 'each key has the same owner',
       plant: (file) => ({
         ...file,
@@ -173,7 +171,7 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'racks are not looked at',
+      bug: 'racks are ignored',
       breaks: 'each key has the same replicas',
       plant: (file) => ({
         ...file,

@@ -1,4 +1,4 @@
-/** Where the eleventh goes: tokens that level a ring, for as little data moved as there must be. */
+/** Chapter 22: token allocation and rebalancing that move as little data as possible. */
 import type * as solution from '../solution/balance.js'
 import type { Member } from '../solution/ring.js'
 import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.js'
@@ -14,26 +14,26 @@ import { shippedRing } from './21.js'
 
 const JOINS = 12
 const LEAVES = 4
-/** Who leaves is drawn so often. */
+/** How many random sets of leaving nodes are tried. */
 const DRAWS = 10
 
 const written = ({ file }: Subject): typeof solution => file('balance') as typeof solution
 
-/** The fullest over the mean, of so many copies. */
-const fullest = (ring: Ring, copies = 1): number =>
+/** The imbalance at a replication factor: the fullest node's share divided by the mean. */
+const imbalanceOf = (ring: Ring, copies = 1): number =>
   getImbalance(getPlacement(ring, simpleStrategy(copies)))
 
 const shown = (ratio: number): string => ratio.toFixed(2)
 
-/** All that nodes have more than before: nobody can copy less. */
+/** The total ownership that nodes gained, which is a lower bound on the data moved. */
 function gained(before: Placement, after: Placement): number {
   const had = getOwnership(before).effective
   const has = getOwnership(after).effective
   return has.reduce((sum, share, i) => sum + Math.max(0, share - (had[i] ?? 0)), 0)
 }
 
-/** One after the other; a text says what is wrong with the tokens of one. */
-function grown({ tokensFor }: typeof solution): readonly Member[][] | string {
+/** Returns the ring after each join, or an error message if a node's tokens are invalid. */
+function joinAll({ tokensFor }: typeof solution): readonly Member[][] | string {
   const rings: Member[][] = [[]]
   for (let i = 1; i <= JOINS; i++) {
     const before = rings.at(-1) ?? []
@@ -45,15 +45,15 @@ function grown({ tokensFor }: typeof solution): readonly Member[][] | string {
     if (tokens.length === 0) return `n${i} gets no tokens`
     if (tokens.length > 16) return `n${i} gets ${tokens.length} tokens, more than 16`
     if (wrong !== undefined)
-      return `n${i} gets the token ${wrong}, which ${taken.has(wrong) ? 'is taken' : 'is no place on the ring'}`
+      return `n${i} gets the token ${wrong}, which ${taken.has(wrong) ? 'is taken' : 'is not a position on the ring'}`
     rings.push([...before, { name: `n${i}`, rack: 'r1', tokens }])
   }
   return rings.slice(1)
 }
 
-/** The shipped ring after as many joins, for comparison; made once. */
+/** The reference's ring after the same joins, computed once. */
 let theirs: Ring | undefined
-function shippedGrown(): Ring {
+function getReferenceRing(): Ring {
   if (theirs !== undefined) return theirs
   let ring = Ring.of([])
   for (let i = 1; i <= JOINS; i++) {
@@ -64,34 +64,34 @@ function shippedGrown(): Ring {
 }
 
 const joins: Check = {
-  promise: 'twelve join, and the fullest never has more than 1.1 times the mean',
-  question: 'From whom should a newcomer take, and how much?',
+  promise: 'twelve nodes join, and the imbalance never exceeds 1.1',
+  question: 'From which nodes should a joining node take data, and how much?',
   shipped: false,
   run: (subject) => {
-    const rings = grown(written(subject))
+    const rings = joinAll(written(subject))
     if (typeof rings === 'string') return { ok: false, saw: rings }
-    const ratios = rings.map((members) => fullest(shippedRing(members)))
+    const ratios = rings.map((members) => imbalanceOf(shippedRing(members)))
     const worst = Math.max(...ratios)
     const last = shippedRing(rings.at(-1) ?? [])
-    const copies = `${shown(fullest(last, 3))} with three copies of all, the shipped ring ${shown(fullest(shippedGrown(), 3))}`
+    const copies = `${shown(imbalanceOf(last, 3))} with three replicas, and in the reference ${shown(imbalanceOf(getReferenceRing(), 3))}`
     const when = worst > 1.1 ? ` when n${ratios.indexOf(worst) + 1} has joined` : ''
     return { ok: worst <= 1.1, saw: `${shown(worst)} at most${when}; ${copies}` }
   },
 }
 
-interface Levelled {
+interface RebalanceResult {
   readonly before: number
   readonly after: number
-  /** Data that was copied, and the least that had to be, as shares of the ring. */
+  /** The data moved, and its lower bound, as fractions of the ring. */
   readonly moved: number
   readonly least: number
   readonly theirs: number
 }
 
-/** Four of twelve leave, and the rest is levelled: in each of some draws. */
-function levelled(subject: Subject, seed: number): Levelled[] | string {
+/** Removes four random nodes of twelve and rebalances, once per draw. */
+function runRebalances(subject: Subject, seed: number): RebalanceResult[] | string {
   const file = written(subject)
-  const rings = grown(file)
+  const rings = joinAll(file)
   if (typeof rings === 'string') return rings
   const random = Random.from(seed)
   const all = rings.at(-1) ?? []
@@ -111,15 +111,15 @@ function levelled(subject: Subject, seed: number): Levelled[] | string {
   })
 }
 
-const worstOf = (all: readonly Levelled[], which: 'before' | 'after' | 'theirs'): number =>
+const worstOf = (all: readonly RebalanceResult[], which: 'before' | 'after' | 'theirs'): number =>
   Math.max(...all.map((each) => each[which]))
 
 const leaves: Check = {
-  promise: 'four leave, and the fullest of the others is brought to 1.1 times the mean',
-  question: 'Who got the ranges of those who left? Who stands beside them and has less?',
+  promise: 'four nodes leave, and rebalancing brings the imbalance down to 1.1',
+  question: 'Which nodes inherited the ranges? Which of their neighbours are below the mean?',
   shipped: false,
   run: (subject, seed): Verdict => {
-    const all = levelled(subject, seed)
+    const all = runRebalances(subject, seed)
     if (typeof all === 'string') return { ok: false, saw: all }
     const [before, after, plan] = [
       worstOf(all, 'before'),
@@ -128,17 +128,17 @@ const leaves: Check = {
     ]
     return {
       ok: after <= 1.1,
-      saw: `from ${shown(before)} to ${shown(after)}, by the shipped plan to ${shown(plan)}`,
+      saw: `from ${shown(before)} to ${shown(after)}, and in the reference to ${shown(plan)}`,
     }
   },
 }
 
 const moves: Check = {
-  promise: 'levelling copies at most 1.3 times the least possible',
-  question: 'Which nodes get data that they pass on, or that they had no need of?',
+  promise: 'rebalancing moves at most 1.3 times the minimum',
+  question: 'Does a node receive more than it lacks, and then pass it on?',
   shipped: false,
   run: (subject, seed): Verdict => {
-    const all = levelled(subject, seed)
+    const all = runRebalances(subject, seed)
     if (typeof all === 'string') return { ok: false, saw: all }
     const moved = all.reduce((sum, each) => sum + each.moved, 0)
     const least = all.reduce((sum, each) => sum + each.least, 0)
@@ -155,8 +155,8 @@ export const chapter = chapterOf<typeof solution>({
   checks: [joins, leaves, moves],
   planted: [
     {
-      bug: 'behind the last place comes no first one',
-      breaks: 'twelve join',
+      bug: 'tokens do not wrap around',
+      breaks: 'twelve nodes join',
       plant: (file) => ({
         ...file,
         tokensFor: (members: readonly Member[]) =>
@@ -164,8 +164,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'tokens are no whole numbers',
-      breaks: 'twelve join',
+      bug: 'tokens are not integers',
+      breaks: 'twelve nodes join',
       plant: (file) => ({
         ...file,
         tokensFor: (members: readonly Member[]) =>
@@ -173,8 +173,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a newcomer takes whole ranges',
-      breaks: 'twelve join',
+      bug: 'a joining node takes whole ranges',
+      breaks: 'twelve nodes join',
       plant: (file) => ({
         ...file,
         tokensFor: (members: readonly Member[]) =>
@@ -184,8 +184,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'tokens are drawn by chance',
-      breaks: 'twelve join',
+      bug: 'tokens are random',
+      breaks: 'twelve nodes join',
       plant: (file) => ({
         ...file,
         tokensFor: (members: readonly Member[]) => {
@@ -195,8 +195,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'after a leave all tokens are dealt anew',
-      breaks: 'levelling copies',
+      bug: 'all tokens are reallocated after a leave',
+      breaks: 'rebalancing moves',
       plant: (file) => ({
         ...file,
         level: (members: readonly Member[]) =>

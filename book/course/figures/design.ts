@@ -16,27 +16,27 @@ export const ofDesign: Figures = {
     const { promises } = file('promises') as { promises: Promises }
     const sizes = [8, 16, 32, 64]
     return curves(
-      'What a node sends in each design, by the size of the cluster',
-      ['nodes', 'bytes a second'],
+      'Traffic per node in each design, by cluster size',
+      ['nodes', 'bytes per second'],
       [
         ...designs.map(({ name, cluster }) => ({
           name,
           points: sizes.map((count) => [count, bytes(cluster, seed, count)] as const),
         })),
-        { name: 'promised', points: sizes.map((count) => [count, promises.bytes] as const) },
+        { name: 'objective', points: sizes.map((count) => [count, promises.bytes] as const) },
       ],
     )
   },
 
   11.1: (_, seed) =>
     curves(
-      'Writes that are done, with a leader and without, while a node dies',
-      ['seconds', 'writes done'],
+      'Completed writes with and without a leader, while a node crashes',
+      ['seconds', 'completed writes'],
       [
         counted('no leader', throughDeath('none', seed), 0, 5000),
         counted('n1 leads', throughDeath('leader', seed), 0, 5000),
       ],
-      [{ x: 1, label: 'n1 dies' }],
+      [{ x: 1, label: 'n1 crashes' }],
     ),
 
   12: ({ cluster }, seed) => {
@@ -46,7 +46,7 @@ export const ofDesign: Figures = {
     nodes.run(13_000)
     const peer = nodes.addressOf('n6')
     return lanes({
-      title: 'What five nodes believe of n6, which stands still for nine seconds',
+      title: 'The state of n6 as five nodes see it, while it pauses for nine seconds',
       states: ['up', 'down'],
       lanes: nodes.names
         .slice(0, 5)
@@ -59,8 +59,8 @@ export const ofDesign: Figures = {
       to: 16,
       axis: 'seconds',
       marks: [
-        { x: 3, label: 'n6 stops' },
-        { x: 12, label: 'goes on' },
+        { x: 3, label: 'n6 pauses' },
+        { x: 12, label: 'resumes' },
       ],
     })
   },
@@ -79,14 +79,14 @@ export const ofDesign: Figures = {
     const after: [string, Turn[]][] = []
     for (const [name, call] of Object.entries(calls)) {
       await call()
-      const turns: Turn[] = [{ at: 0, state: 'forgotten' }]
+      const turns: Turn[] = [{ at: 0, state: 'trimmed' }]
       for await (const { position } of log.read(log.first))
-        turns.push({ at: position, state: 'kept', label: String(position) })
+        turns.push({ at: position, state: 'retained', label: String(position) })
       after.push([name, [...turns, { at: log.next, state: undefined }]])
     }
     return lanes({
       title: 'The positions of a log after each of five calls',
-      states: ['kept', 'forgotten'],
+      states: ['retained', 'trimmed'],
       lanes: after,
       to: 6,
       axis: [],
@@ -114,8 +114,7 @@ export const ofDesign: Figures = {
       [d, c, b, a],
     ]
     return lanes({
-      title:
-        'Four nodes hear the same four rumors in different orders, and end with the same belief',
+      title: 'Four nodes receive the same four updates in different orders, and converge',
       states: ['alive', 'down', 'left', 'suspect'],
       lanes: orders.map((order, node) => {
         let table: precedence.Table = new Map()
@@ -130,7 +129,7 @@ export const ofDesign: Figures = {
         return [`n${node + 1}`, turns]
       }),
       to: 4,
-      axis: ['heard first', 'second', 'third', 'last'],
+      axis: ['first', 'second', 'third', 'last'],
     })
   },
 
@@ -138,16 +137,16 @@ export const ofDesign: Figures = {
     const { stages } = file('stages') as typeof staging
     const replicas = { old: ['A', 'B', 'C'], new: ['A', 'B', 'D'] }
     return lanes({
-      title: 'Who is written and who is read in each stage, while D takes the place of C',
-      states: ['written and read', 'only written'],
+      title: 'The replicas that serve writes and reads in each stage, while D replaces C',
+      states: ['writes and reads', 'writes only'],
       lanes: ['A', 'B', 'C', 'D'].map((name) => [
         name,
         stages.map(({ writes, reads, copies }, at) => {
           const written = writes.some((side) => replicas[side].includes(name))
-            ? 'only written'
+            ? 'writes only'
             : undefined
-          const state = replicas[reads].includes(name) ? 'written and read' : written
-          return { at, state, label: copies && name === 'D' ? 'copies' : '' }
+          const state = replicas[reads].includes(name) ? 'writes and reads' : written
+          return { at, state, label: copies && name === 'D' ? 'streams' : '' }
         }),
       ]),
       to: stages.length,
@@ -164,9 +163,9 @@ export const ofDesign: Figures = {
       state: judge(told).wrong === undefined ? 'one ring' : 'two rings',
     }))
     return lanes({
-      title: '35 runs of one story with a voter that forgets its vote: few show the bug',
+      title: '35 runs of one scenario with an acceptor that forgets its vote: few expose the bug',
       states: ['one ring', 'two rings'],
-      lanes: [['verdict', turns]],
+      lanes: [['result', turns]],
       to: runs.length,
       axis: 'runs',
     })

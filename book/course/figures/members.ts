@@ -13,8 +13,8 @@ function timesOf({ told }: Cluster, isIt: (event: Told) => boolean): Millis[] {
 export const ofMembers: Figures = {
   17: ({ cluster }, seed) =>
     curves(
-      'How many nodes know a fact that one has published',
-      ['seconds', 'nodes that know'],
+      'The number of nodes that have received an update',
+      ['seconds', 'nodes reached'],
       [20, 60].map((count) => {
         const nodes = cluster(count, seed)
         nodes.run(10_000)
@@ -32,19 +32,19 @@ export const ofMembers: Figures = {
     nodes.run(15_000)
     const times = timesOf(nodes, ({ kind }) => kind === 'down')
     return curves(
-      'How many of 19 nodes call n7 down after its death',
-      ['seconds since its death', 'nodes'],
-      [counted('call it down', times, 10_000, nodes.now)],
+      'The number of nodes that have declared n7 down after its crash',
+      ['seconds since the crash', 'nodes'],
+      [counted('n7 declared down', times, 10_000, nodes.now)],
     )
   },
 
   19: ({ cluster }, seed) => {
     const sick = ['n3', 'n4']
     const alone = cluster(20, seed, { parts: (start) => ({ swim: new Swim(start) }) })
-    const runs = Object.entries({ 'with doubt': cluster(20, seed), 'SWIM alone': alone })
+    const runs = Object.entries({ 'with local health': cluster(20, seed), 'SWIM alone': alone })
     return curves(
-      'How often a healthy node is called down, while two others hear nothing for 8 s of every 10',
-      ['seconds', 'false alarms'],
+      'False positives about healthy nodes, while two others are isolated for 8 s of every 10',
+      ['seconds', 'false positives'],
       runs.map(([name, nodes]) => {
         nodes.run(20_000)
         nodes.fault({
@@ -72,7 +72,7 @@ export const ofMembers: Figures = {
       return { at: nodes.now / 1000, counts: nodes.names.map((name) => listOf(nodes, name).length) }
     })
     return curves(
-      'How many members twenty nodes list that began with two seeds',
+      'The number of members that twenty nodes list after starting with two seeds',
       ['seconds', 'members listed'],
       [
         {

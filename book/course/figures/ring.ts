@@ -12,7 +12,7 @@ import type * as plan from '../solution/plan.js'
 import type * as ring from '../solution/ring.js'
 import { lanes, reigns, turnsOf, type Figures, type Lanes, type Turn } from './draw.js'
 
-const AROUND = 'the ring, cut open, in per cent'
+const AROUND = 'position on the ring, in per cent'
 
 /** A turn for each range of a ring, from the token before it. */
 function rangesOf(
@@ -60,15 +60,15 @@ export const ofRing: Figures = {
       tokens: [0, 1].map(() => random.int(2 ** 16) * 2 ** 16),
     }))
     return lanes({
-      title: 'Six nodes in three racks: each place of the ring is kept by one node of each rack',
-      states: ['owner', 'further copy'],
+      title: 'Six nodes in three racks: every position on the ring has one replica in each rack',
+      states: ['owner', 'other replica'],
       lanes: members.map(({ name, rack }) => [
         `${name} in ${rack}`,
         rangesOf(
           subject,
           members,
           3,
-          (keepers) => ['owner', 'further copy', 'further copy'][keepers.indexOf(name)],
+          (keepers) => ['owner', 'other replica', 'other replica'][keepers.indexOf(name)],
         ),
       ]),
       to: 100,
@@ -104,8 +104,7 @@ export const ofRing: Figures = {
     const nodes = deposed(subject, seed)
     nodes.run(2000 - nodes.now)
     return lanes({
-      title:
-        'n1 is cut off and still believes that it leads, but its log does not grow until it is back',
+      title: 'n1 is partitioned and still acts as the leader, but commits nothing until it returns',
       states: ['entries committed', 'leads'],
       lanes: nodes.names.flatMap((name): Lanes['lanes'] => [
         [name, reigns(nodes, name, 'term')],
@@ -121,7 +120,7 @@ export const ofRing: Figures = {
       to: 2,
       axis: 'seconds',
       marks: [
-        { x: 0.6, label: 'n1 is cut off' },
+        { x: 0.6, label: 'n1 is isolated' },
         { x: 1.5, label: 'back' },
       ],
     })

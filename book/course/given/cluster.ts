@@ -1,6 +1,6 @@
 /**
- * A cluster of one's own nodes in virtual time: the only door of the course to the simulator. It
- * shows what nodes tell and send, and lets faults befall them.
+ * A simulated cluster of the reader's nodes, and the course's only interface to the simulator. It
+ * records events and messages, and injects faults.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { readUtf8 } from '../../../src/base/utf8.js'
@@ -12,7 +12,7 @@ import type { Report } from './counters.js'
 import { Node, type Parts, type Start, type Told } from './node.js'
 import { reporting } from './reports.js'
 
-/** A message as it was sent, whatever became of it. */
+/** A message that was sent, whether or not it was delivered. */
 export interface Message {
   readonly at: Millis
   readonly from: string
@@ -20,7 +20,7 @@ export interface Message {
   readonly text: string
 }
 
-/** Its text is read when somebody asks: of most messages nobody does. */
+/** Decodes its text lazily, because most messages are never inspected. */
 class Sent implements Message {
   readonly at: Millis
   readonly from: string
@@ -42,45 +42,45 @@ class Sent implements Message {
 export interface Cluster {
   readonly names: readonly string[]
   readonly now: Millis
-  /** All that nodes told, in order: `{ at, by, event }`, times in milliseconds. */
+  /** All emitted events in order, as `{ at, by, event }`, with times in milliseconds. */
   readonly told: readonly Heard<Told>[]
   /** The last messages, at most MESSAGES. */
   readonly messages: readonly Message[]
-  /** The same seed, the same hash; else something in the node is not seeded. */
+  /** A hash of the trace. It is equal for equal seeds if the node is deterministic. */
   readonly hash: string
   readonly addressOf: (name: string) => Address
   readonly run: (span: Millis) => void
   readonly fault: (fault: Disturbance) => void
-  /** Gives a command to a part of a node; nothing happens where its process has ended. */
+  /** Sends a command to a module of a node. Does nothing if the node has crashed. */
   readonly ask: (name: string, part: string, ...words: readonly string[]) => void
-  /** Whether the nodes have a part of this name. */
+  /** Whether the nodes have a module of this name. */
   readonly has: (part: string) => boolean
   /** Bytes sent by all, headers included. */
   readonly bytes: () => number
-  /** Asks every node what it has counted since it was asked last. */
+  /** Collects and resets every node's counters. */
   readonly reports: () => readonly Report[]
 }
 
 export interface ClusterOptions {
   readonly link?: Partial<Link>
-  /** How many of the first nodes the others know at their start; all know all where none is given. */
+  /** How many of the first nodes are seeds. By default, every node knows all others. */
   readonly seeds?: number
-  /** Which program a node runs from its next start on; 1 where nobody says. */
+  /** The software version that a node runs from its next start. The default is 1. */
   readonly programOf?: (name: string) => number
-  /** Other parts than those of the node, for what is written beside it. */
+  /** Replaces the node's modules, for exercises that are not part of the node. */
   readonly parts?: (start: Start) => Parts
   readonly place?: (index: number) => { readonly dc: string; readonly rack: string }
 }
 
 export type MakeCluster = (count: number, seed: number, options?: ClusterOptions) => Cluster
 
-/** A mistake that the runner names itself, before any check can say something about it. */
+/** An error in the reader's code that the runner reports directly, without a stack trace. */
 export class Mistake extends Error {
   override readonly name = 'Mistake'
 }
 
 const MESSAGES = 100_000
-/** Steps of one node in a virtual second: more is no protocol but a loop. */
+/** The most steps per node and virtual second. More indicates an endless loop. */
 const STEPS = 5000
 
 export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
@@ -121,7 +121,7 @@ export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
         if (host.node !== undefined) kernel.tell(host, words)
       },
       run: (span) => {
-        // Second by second: an endless loop is named soon.
+        // Run one second at a time, to detect an endless loop early.
         for (let left = span; left > 0; left -= 1000)
           if (!kernel.run(Math.min(left, 1000), count * STEPS)) throw new Mistake(endless(kernel))
       },
@@ -141,6 +141,6 @@ export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
 function endless(kernel: Kernel<Node, readonly string[], Told>): string {
   const late = kernel.live.find(({ node }) => node !== undefined && node.wakeAt <= kernel.now)
   return late === undefined
-    ? `The nodes have sent ${kernel.steps} messages and do not stop: does one answer an answer?`
-    : `The part \`${late.node?.nextDue ?? ''}\` of ${late.name} is due for ever: a deadline that has passed must be set anew, or be NEVER.`
+    ? `The nodes have sent ${kernel.steps} messages and do not stop: does a reply trigger another reply?`
+    : `The module \`${late.node?.nextDue ?? ''}\` of ${late.name} is due forever: \`due\` must move \`wakeAt\` into the future, or set it to NEVER.`
 }

@@ -1,17 +1,17 @@
-/** The election of chapter 8, and the disk, for the log of chapter 22.1. */
+/** Raft's leader election and persistent state, for the log of chapter 22.1. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import type { Part, Start } from './node.js'
 
 // ANCHOR: entry
 export interface Entry {
-  /** Of the leader that made it. */
+  /** The term of the leader that created the entry. */
   readonly term: number
-  /** One word. Each leader begins with an entry `-`, which does nothing. */
+  /** One word. Each leader starts its term with the no-op entry `-`. */
   readonly command: string
 }
 
-/** Where a log ends: how long it is, and the term of its last entry. An empty one has 0 and 0. */
+/** The end of a log: its length and the term of its last entry. Both are 0 if it is empty. */
 export interface End {
   readonly length: number
   readonly term: number
@@ -22,15 +22,15 @@ export function endOf(entries: readonly Entry[]): End {
   return { length: entries.length, term: entries.at(-1)?.term ?? 0 }
 }
 
-/** What an election asks of the part that holds it. */
+/** What the election needs from the module that uses it. */
 export interface Candidate extends Pick<Part, 'send' | 'tell' | 'save'> {
-  /** Whether a candidate whose log ends there may have the vote of this node. */
+  /** Whether a candidate whose log ends at `theirs` may get this node's vote. */
   isFit(theirs: End): boolean
-  /** This node leads from now on. */
+  /** Called when this node becomes the leader. */
   won(now: Millis): void
 }
 
-interface Kept {
+interface PersistentState {
   readonly term: number
   readonly votedFor: Address
   readonly entries: Entry[]
@@ -40,10 +40,10 @@ export class Election {
   term: number
   entries: Entry[]
   leads = false
-  /** When it stands, unless it hears a leader before. */
+  /** The election timeout: when this node campaigns, unless it hears from a leader first. */
   standsAt: Millis = 0
   private votedFor: Address
-  /** For this node, in this term. */
+  /** The votes for this node in the current term. */
   private readonly votes = new Set<Address>()
   private readonly self: Address
   private readonly peers: readonly Address[]
@@ -51,10 +51,10 @@ export class Election {
   private readonly part: Candidate
 
   constructor({ self, peers, random, disk, now }: Start, part: Candidate) {
-    const kept = JSON.parse(disk.get('log') ?? 'null') as Kept | null
-    this.term = kept?.term ?? 0
-    this.votedFor = kept?.votedFor ?? ''
-    this.entries = kept?.entries ?? []
+    const stored = JSON.parse(disk.get('log') ?? 'null') as PersistentState | null
+    this.term = stored?.term ?? 0
+    this.votedFor = stored?.votedFor ?? ''
+    this.entries = stored?.entries ?? []
     this.self = self
     this.peers = peers
     this.random = random
@@ -62,13 +62,13 @@ export class Election {
     this.wait(now)
   }
 
-  /** Saves the term, the vote and the entries. @param then called once they are on the disk */
+  /** Persists the term, the vote and the entries, and calls `then` once they are durable. */
   keep(then: () => void): void {
     const { term, votedFor, entries } = this
     this.part.save('log', JSON.stringify({ term, votedFor, entries }), then)
   }
 
-  /** Whether so many nodes are a majority. */
+  /** Whether `count` nodes are a majority. */
   isMajority(count: number): boolean {
     return count > (this.peers.length + 1) / 2
   }
@@ -86,9 +86,8 @@ export class Election {
   }
 
   /**
-   * Sees each message first. Its second word is a term.
-   *
-   * @returns whether it is for the log: no vote, and of this term
+   * Handles terms and votes. Call it first for every message; the second word must be a term.
+   * @returns whether the caller should handle the message: it is no vote, and of the current term
    */
   receive(from: Address, [word, ...words]: readonly string[], now: Millis): boolean {
     const [term = 0, length = 0, last = 0] = words.map(Number)
@@ -109,7 +108,7 @@ export class Election {
   }
 
   private count(voter: Address, now: Millis): void {
-    // After a restart it has no vote of its own here, and must not lead twice in one term.
+    // A restarted node lacks its own vote here, so that it cannot lead twice in one term.
     if (this.leads || !this.votes.has(this.self) || !this.isMajority(this.votes.add(voter).size))
       return
     this.leads = true

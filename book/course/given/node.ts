@@ -1,7 +1,7 @@
 /**
- * What the reader is given: a node made of parts. Each part receives its own messages and has one
- * deadline. The node answers to the same contract as the shipped one, so the same simulator and the
- * same host for real processes drive it.
+ * The framework for the reader's node, which consists of modules (`Part`). Each module receives its
+ * own messages and has one deadline. The node implements the reference's `Machine` interface, so it
+ * runs both in the simulator and as a real process.
  */
 import { NEVER } from '../../../src/base/machine.js'
 import type {
@@ -16,93 +16,94 @@ import type { Random } from '../../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.js'
 import { countOne, Counters } from './counters.js'
 
-/** What a node tells the world. The checks look at this and at what it sends, never inside. */
+/** An event that a node emits. The checks see only events and messages, never internal state. */
 export type Told =
-  /** A member is believed to live, or to be dead. */
+  /** The failure detector considers a member alive or dead. */
   | { readonly kind: 'up' | 'down'; readonly peer: Address }
-  /** A fact that a node published is known here. */
+  /** This node has learned a key-value pair that the node `of` published. */
   | { readonly kind: 'fact'; readonly of: Address; readonly key: string; readonly value: string }
-  /** The ring of this epoch, as one text: `chosen` and `ringIn` of `agreed.ts` write and read it. */
+  /** The ring of an epoch, encoded by `chosen` and decoded by `ringIn` in `agreed.ts`. */
   | { readonly kind: 'ring'; readonly epoch: number; readonly members: string }
-  /** A client's write was acknowledged, or its read answered; `id` is the client's own. */
+  /** A client's write or read has completed. The client chooses the `id`. */
   | { readonly kind: 'acked'; readonly id: string }
   | { readonly kind: 'read'; readonly id: string; readonly value: string }
   | { readonly kind: 'failed'; readonly id: string }
-  /** A row counts, and this copy of it has not confirmed it. */
+  /** A write succeeded without an acknowledgement from the replica `copy`. */
   | { readonly kind: 'missed'; readonly copy: Address; readonly key: string }
-  /** This node leads from now on, by this token, or no longer. */
+  /** This node has gained or lost leadership, with this term or fencing token. */
   | { readonly kind: 'leads' | 'stops'; readonly token: number }
-  /** This command stands at this place of a replicated log, for good: chapter 22.1. */
+  /** A command is committed at the index `place` of the replicated log (chapter 22.1). */
   | { readonly kind: 'entry'; readonly place: number; readonly command: string }
-  /** What became of a buyer's order: chapter 32.1. */
+  /** The outcome of an order (chapter 32.1). */
   | { readonly kind: 'order'; readonly id: string; readonly outcome: Outcome }
-  /** An answer to an operator. */
+  /** A response to an admin command. */
   | { readonly kind: 'answer'; readonly text: string }
 
 // ANCHOR: outcome
 export type Outcome =
   | 'sold'
-  /** Refusals: nothing was sold, and nothing will be by this order. */
+  /** Rejections: this order has sold nothing, and never will. */
   | 'sold out'
   | 'too dear'
   | 'unsupported'
-  /** No answer came. It may have been sold. */
+  /** No response arrived. The order may have succeeded. */
   | 'unknown'
 // ANCHOR_END: outcome
 
-/** What a part knows at the start of a process. */
+/** What a module is given when the process starts. */
 export interface Start {
   readonly self: Address
-  /** Whom to join by: all the others, or a few seeds. */
+  /** The initial peers: all other nodes, or a few seeds. */
   readonly peers: readonly Address[]
   /** The members of the first ring: the same list on every node. */
   readonly founders: readonly Address[]
-  /** Seeded: the same seed gives the same run. `Math.random` would not. */
+  /** A seeded generator. Use it instead of `Math.random`, so that runs are reproducible. */
   readonly random: Random
   readonly now: Millis
-  /** The version of the program that this process runs: chapter 33. */
+  /** The software version that this process runs (chapter 33). */
   readonly program: number
-  /** What `save` kept in an earlier life. */
+  /** The values that `save` stored before the restart. */
   readonly disk: ReadonlyMap<string, string>
 }
 
 type Word = string | number
 
-/** Override what the part needs; the node fills in `send`, `tell` and `save`. */
+/** A module. Override the handlers that it needs; the node supplies `send`, `tell` and `save`. */
 export abstract class Part {
-  /** When `due` is to be called: 0 is at once, and NEVER while there is nothing to wait for. */
+  /** When to call `due`: 0 for immediately, or NEVER if there is no deadline. */
   wakeAt: Millis = NEVER
-  /** To the same part of another node. It may be lost, repeated or overtaken. */
+  /** Sends to the same module on another node. Messages may be lost, duplicated or reordered. */
   send: (to: Address, ...words: readonly Word[]) => void = nothing
+  /** Emits an event. */
   tell: (told: Told) => void = nothing
-  /** `then` runs once it is on the disk, and never if the process ends before. */
+  /** Persists a value. `then` runs once it is durable, and never if the process ends first. */
   save: (key: string, text: string, then?: () => void) => void = nothing
 
-  /** Passes a command on to another part of this node. */
+  /** Forwards a command to another module of this node. */
   pass: (part: string, words: readonly string[], now: Millis) => void = nothing
 
-  /** A message of the same part of another node came. */
+  /** Handles a message from the same module on another node. */
   receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // Most parts override this.
+    // Ignored by default.
   }
 
-  /** The deadline has passed. Set `wakeAt` anew, or it is due again at once. */
+  /** Handles the deadline. It must update `wakeAt`, or it is called again immediately. */
   due(_now: Millis): void {
-    // A part without a deadline is never asked.
+    // Never called unless the module sets `wakeAt`.
   }
 
-  /** Another part of this node has told this: the ballot a ring, the failure detector a death. */
+  /** Handles an event that another module of this node has emitted. */
   noticed(_told: Told): void {
-    // Most parts look after themselves.
+    // Ignored by default.
   }
 
-  /** A client or an operator wants something. */
+  /** Handles a command from a client or an operator. */
   command(_words: readonly string[], _now: Millis): void {
-    // Most parts take no orders.
+    // Ignored by default.
   }
 }
 
-/** The parts of a node by name; messages find their part by it. */
+/** The modules of a node. A message is routed by the module's name. */
 export type Parts = Readonly<Record<string, Part>>
 
 export class Node implements Machine<readonly string[], Told> {
@@ -110,7 +111,7 @@ export class Node implements Machine<readonly string[], Told> {
   private readonly all: readonly Part[]
   /** Bounded: emptied at the end of every step. */
   private effects: Effect<Told>[] = []
-  /** Bounded by the writes under way. */
+  /** Bounded by the writes in flight. */
   private readonly waiting = new Map<Ticket, () => void>()
   private tickets = 0
   private counters = new Counters()
@@ -127,13 +128,13 @@ export class Node implements Machine<readonly string[], Told> {
     return least
   }
 
-  /** The part that the node is due for next. */
+  /** The name of the module with the earliest deadline. */
   get nextDue(): string {
     const { wakeAt } = this
     return Object.entries(this.parts).find(([, part]) => part.wakeAt === wakeAt)?.[0] ?? ''
   }
 
-  /** What it has counted since it was asked last. */
+  /** Returns the counters and resets them. */
   count(): Counters {
     const counted = this.counters
     this.counters = new Counters()
@@ -194,5 +195,5 @@ export class Node implements Machine<readonly string[], Told> {
 }
 
 function nothing(): void {
-  // Until the node is put together.
+  // A placeholder until the node connects the module.
 }

@@ -1,6 +1,6 @@
 /**
- * A part that is a program in any language: each call is a line to its input, and it answers by lines.
- * One process serves all nodes, and time stands while it thinks, so a seed still gives one run.
+ * Runs a module as an external program in any language, with a line protocol on stdin and stdout.
+ * One process serves all nodes. Virtual time stops while it computes, so runs stay reproducible.
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -12,77 +12,78 @@ import { Part, type Start } from './node.js'
 import { Pipes, type NoLine } from './pipes.js'
 import { doneLine, lineOf, saidIn, toldLine, type Deed, type Step } from './said.js'
 
-/** Commands are words with spaces between them: no shell reads them. */
+/** How to build and run a program. Commands are split at spaces, and run without a shell. */
 export interface Recipe {
-  /** Where both commands run, from the top of the repository. */
+  /** The working directory of both commands, relative to the repository root. */
   readonly folder: string
   /** Runs before the checks. */
   readonly build?: string
   readonly run: string
-  /** How long it may be silent in a step. */
+  /** The timeout for one step. */
   readonly patience?: Millis
 }
 
-/** The part that another is written around: as chapter 19 is given it, or as chapter 20 is. */
+/** A wrapped module: an instance in chapter 19, or a factory in chapter 20. */
 type Inner = Part | ((start: Start) => Part)
 
 export type ProgramPart = new (start: Start, inner?: Inner) => Part
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
-const PATIENCE = 10_000
-/** Lines of one step: more is a loop. */
-const LINES = 10_000
+const STEP_TIMEOUT_MS = 10_000
+/** The most lines per step. More indicates an endless loop. */
+const MAX_LINES_PER_STEP = 10_000
 
-/** Of all programs that the files loaded so far have named. */
+/** The recipes of all programs registered so far. */
 export const recipes: Recipe[] = []
-const started = new Set<Running>()
+const started = new Set<ProgramProcess>()
 
-/** Ends their processes, and with them the runs so far. The next run starts them anew. */
+/** Stops all programs, discarding their state. The next run restarts them. */
 export function endPrograms(): void {
   for (const running of started) running.end()
 }
 
 process.on('exit', endPrograms)
 
-/** @returns a class that stands in `mine/node.ts` where one in TypeScript would */
+/** @returns a class that `mine/node.ts` can use like a module written in TypeScript */
 export function program(recipe: Recipe): ProgramPart {
   recipes.push(recipe)
-  const running = new Running(recipe)
-  return class extends Spoken {
+  const running = new ProgramProcess(recipe)
+  return class extends ExternalModule {
     constructor(start: Start, inner?: Inner) {
       super(running, start, inner)
     }
   }
 }
 
-/** What the compiler says goes to the terminal. @returns why there is nothing to run, if that is so */
+/** Builds a program, with the compiler's output on stderr. Returns an error message on failure. */
 export function built({ folder, build }: Recipe): string | undefined {
   const cwd = resolve(ROOT, folder)
-  if (!existsSync(cwd)) return `There is no folder ${folder}: mend \`folder\` where mine/ names it.`
+  if (!existsSync(cwd))
+    return `There is no folder ${folder}: correct \`folder\` in the module's file in mine/.`
   if (build === undefined) return undefined
   const [tool = '', ...words] = wordsOf(build)
   const { error, status } = spawnSync(tool, words, { cwd, stdio: ['ignore', 2, 2] })
   if (error !== undefined) return `\`${tool}\` cannot be started: install it, or add it to PATH.`
-  return status === 0 ? undefined : `\`${build}\` failed in ${folder}: mend what it says above.`
+  return status === 0 ? undefined : `\`${build}\` failed in ${folder}: fix the errors above.`
 }
 
-/** The process of a program: started when it is needed, and anew after a mistake. */
-class Running {
-  /** How many parts were made: each has its number. */
+/** The process of a program. It starts on demand, and restarts after an error. */
+class ProgramProcess {
+  /** The number of module instances created, which also gives each its ID. */
   parts = 0
   private readonly recipe: Recipe
   private pipes: Pipes | undefined
-  /** Nobody wants to wait for the same silence in every check. */
+  /** A cached timeout error, so that later checks do not wait for a hung program again. */
   private silence: Mistake | undefined
 
   constructor(recipe: Recipe) {
     this.recipe = recipe
   }
 
-  /** @param inner answers a line for the inner part; undefined where it cannot */
+  /** @param inner handles a line for the wrapped module; returns undefined if there is none */
   step(line: string, inner: (step: Step) => string | undefined): [Deed[], wakeAt: Millis] {
     if (this.silence !== undefined) throw this.silence
-    const { run, folder, patience = PATIENCE } = this.recipe
+    const { run, folder, patience = STEP_TIMEOUT_MS } = this.recipe
     const pipes = (this.pipes ??= new Pipes(wordsOf(run), resolve(ROOT, folder), patience))
     started.add(this)
     try {
@@ -110,7 +111,7 @@ class Running {
   ): [Deed[], wakeAt: Millis] {
     const deeds: Deed[] = []
     pipes.write(line)
-    for (let count = 0; count < LINES; count++) {
+    for (let count = 0; count < MAX_LINES_PER_STEP; count++) {
       const text = pipes.read()
       if (typeof text !== 'string') throw this.without(line, text)
       const said = saidIn(text)
@@ -125,18 +126,18 @@ class Running {
         continue
       }
       const answer = inner(said.step)
-      const advice = 'Give it an inner part in mine/node.ts, and write `inner start` first.'
+      const advice = 'Give it an inner module in mine/node.ts, and write `inner start` first.'
       if (answer === undefined) throw this.mistake(line, `wrote ${quoted(text)}. ${advice}`)
       pipes.write(answer)
     }
-    throw this.mistake(line, `wrote ${LINES} lines without \`done\`. Look for a loop.`)
+    throw this.mistake(line, `wrote ${MAX_LINES_PER_STEP} lines without \`done\`. Look for a loop.`)
   }
 
   private without(line: string, { why, detail }: NoLine): Mistake {
-    const { run, folder, patience = PATIENCE } = this.recipe
+    const { run, folder, patience = STEP_TIMEOUT_MS } = this.recipe
     if (why === 'absent')
       return new Mistake(
-        `\`${run}\` cannot be started in ${folder} (${detail}). Install it, or mend \`run\` where mine/ names it.`,
+        `\`${run}\` cannot be started in ${folder} (${detail}). Install it, or correct \`run\` in the module's file in mine/.`,
       )
     if (why === 'endless')
       return this.mistake(line, 'wrote a line without an end. Look for a loop.')
@@ -152,22 +153,22 @@ class Running {
   }
 }
 
-/** One part of one node, in one life. */
-class Spoken extends Part {
-  private readonly running: Running
+/** One instance of the module, on one node, until that node restarts. */
+class ExternalModule extends Part {
+  private readonly running: ProgramProcess
   private readonly number: number
-  private readonly held: Held | undefined
-  /** Chapter 20 adds to this list, and a program has to be told. */
+  private readonly held: WrappedModule | undefined
+  /** Chapter 20 appends to this list, and the program must be notified of each addition. */
   private readonly peers: readonly Address[]
   private met: number
   private now: Millis
 
-  constructor(running: Running, start: Start, inner?: Inner) {
+  constructor(running: ProgramProcess, start: Start, inner?: Inner) {
     super()
     const { self, peers, random, now, disk } = start
     this.running = running
     this.number = ++running.parts
-    this.held = inner && new Held(start, inner)
+    this.held = inner && new WrappedModule(start, inner)
     this.peers = peers
     this.met = peers.length
     this.now = now
@@ -196,7 +197,7 @@ class Spoken extends Part {
       const advice = 'No node is there yet: answer `done 0`, and do it when you are due.'
       throw this.running.mistake(line, `wrote \`${deeds[0].verb}\`. ${advice}`)
     }
-    // Only now: what is told may come back as a command, and the program has to be free for it.
+    // Perform effects after the step, because an event may trigger a command to this program.
     this.wakeAt = wakeAt
     for (const deed of deeds)
       if (deed.verb === 'send') this.send(deed.to, ...deed.words)
@@ -205,8 +206,8 @@ class Spoken extends Part {
   }
 }
 
-/** An inner part, in whatever language, which answers a program as a program would. */
-class Held {
+/** Exposes a wrapped module to the program through the same line protocol. */
+class WrappedModule {
   private readonly start: Start
   private readonly inner: Inner
   private part: Part | undefined

@@ -1,4 +1,4 @@
-/** Asks the nodes of a virtual cluster what they count, as an operator does. */
+/** Collects the counters of a simulated cluster, as a monitoring system would. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { Counters, type Report } from './counters.js'
@@ -9,7 +9,7 @@ interface World {
   readonly hosts: readonly VirtualHost<Node>[]
 }
 
-/** @returns asks all of them for what they counted since the last time */
+/** @returns a function that collects every node's counters since its previous call */
 export function reporting(
   world: World,
   nameOf: ReadonlyMap<Address, string>,

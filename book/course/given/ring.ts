@@ -1,4 +1,4 @@
-/** The ring of a `mine/` in the earlier form, as `book/course/earlier/` uses it. The book uses `agreed.ts`. */
+/** The ring in the legacy layout of `book/course/earlier/`. Current chapters use `agreed.ts`. */
 import type { Address } from '../../../src/base/machine.js'
 import { seatsFor, type Seat } from './agreed.js'
 import type { Start } from './node.js'
@@ -7,10 +7,10 @@ export type { Seat }
 
 export interface Ring {
   readonly members: readonly Seat[]
-  /** The last wish of each node that was granted: even for in, odd for out. */
+  /** The number of each node's last granted request: even for a join, odd for a leave. */
   readonly granted: Readonly<Record<Address, number>>
   readonly old: readonly Seat[]
-  /** A place in the table of stages; -1 is the last one. */
+  /** An index into the table of stages; -1 is the last one. */
   readonly stage: number
 }
 
@@ -18,7 +18,7 @@ export function dealt(names: readonly Address[]): Ring {
   return { members: seatsFor(names), granted: {}, old: [], stage: -1 }
 }
 
-/** What a node begins with: the ring on its disk, or the first of all. */
+/** Returns the persisted ring, or the initial one. */
 export function ringAt({ disk, founders }: Start): { epoch: number; ring: Ring } {
   const kept = disk.get('ring')
   if (kept === undefined) return { epoch: 0, ring: dealt(founders) }
@@ -26,13 +26,13 @@ export function ringAt({ disk, founders }: Start): { epoch: number; ring: Ring }
   return { epoch, ring: JSON.parse(members) as Ring }
 }
 
-/** The members that a told ring names, in either form: a list with commas, or JSON. */
+/** Returns the members of an encoded ring, which is a comma-separated list or JSON. */
 export function namesIn(members: string): Address[] {
   if (!members.startsWith('{')) return members.split(',')
   return (JSON.parse(members) as Ring).members.map(({ name }) => name)
 }
 
-/** How far the move of a told ring is, in either form; undefined where nothing moves. */
+/** Returns the stage of an encoded ring's move, or undefined if no range is moving. */
 export function stageIn(members: string): number | undefined {
   if (!members.startsWith('{')) return undefined
   const { stage } = JSON.parse(members) as { stage: number | 'settled' }

@@ -1,4 +1,4 @@
-/** The shipped node behind the same door, so that the checks judge it as they judge the reader's. */
+/** Adapts the reference implementation to `Cluster`, so that the same checks run against it. */
 import { injectDisturbance } from '../../../simulations/disturbance.js'
 import type { KernelEvent as Heard } from '../../../simulations/kernel.js'
 import { World } from '../../../simulations/world.js'
@@ -6,7 +6,7 @@ import type { NodeEvent } from '../../../src/cluster/node.js'
 import type { MakeCluster } from './cluster.js'
 import type { Told } from './node.js'
 
-/** Commands to its parts mean nothing to it: what the course asks for by them, it does by others. */
+/** The reference has no course modules, so it ignores `ask`. */
 export const shipped: MakeCluster = (count, seed, { link = {}, place } = {}) => {
   const world = new World({ seed, link })
   const told: Heard<Told>[] = []

@@ -1,20 +1,20 @@
-/** Where a newcomer goes on the ring, and which tokens move after others have left. */
+/** Token allocation for a joining node, and rebalancing after nodes have left. */
 import type { Member, Token } from './ring.js'
 
 // ANCHOR: balance
-/** The tokens of one more node, at most 16; `members` are those that are there. */
+/** Returns at most 16 tokens for a node that joins `members`. */
 export function tokensFor(_members: readonly Member[]): Token[] {
-  // 1. The first node: 16 tokens, evenly spread.
-  // 2. Any other: find the fullest node, and its widest range.
-  // 3. Put a token into that range, so that the newcomer gets what the fullest has too much.
-  // 4. Again, until nobody has too much or there are 16 tokens.
+  // 1. The first node gets 16 evenly spaced tokens.
+  // 2. Otherwise, find the fullest node and its widest range.
+  // 3. Split that range with a token, so that the joining node takes the fullest node's excess.
+  // 4. Repeat until no node is above the new mean, or there are 16 tokens.
   return []
 }
 
-/** The same members, with tokens moved until nobody has much more than its due. */
+/** Rebalances: returns the members with tokens moved until no node is far above the mean. */
 export function level(members: readonly Member[]): readonly Member[] {
-  // 5. Each token is a border between two ranges. Move one of the fullest node, towards a neighbour
-  //    that lacks data; again, until it is even.
+  // 5. A token is the boundary between two ranges. Move a boundary of the fullest node so that a
+  //    neighbour below the mean gains data. Repeat until the ring is balanced.
   return members
 }
 // ANCHOR_END: balance

@@ -1,9 +1,9 @@
-/** Two customers, and a design for each. */
+/** A replication and partitioning design for each of two workloads. */
 
 export interface Design {
-  /** `leader`: one node puts all writes in order. `none`: any node writes to two of three copies. */
+  /** `leader`: one node orders all writes. `none`: any node writes to two of three replicas. */
   readonly writes: 'leader' | 'none'
-  /** `ring`: the hash of a key says where it is. `table`: keys stay in order, and a table says who has which range. */
+  /** `ring`: hash partitioning. `table`: range partitioning, with a table of range owners. */
   readonly keys: 'ring' | 'table'
 }
 

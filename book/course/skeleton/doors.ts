@@ -1,36 +1,36 @@
-/** Two of the doors of a node: a log for the data, and answers for an operator. */
+/** Two interfaces of a node: an in-memory write-ahead log, and the admin API. */
 import type { Logged, Position, Wal } from '../given/log.js'
 import { Part, type Start, type Told } from '../given/node.js'
 
 // ANCHOR: log
 export class Log implements Wal {
-  /** The oldest record that is kept. */
+  /** The position of the oldest retained record. */
   first: Position
-  /** Where the next record will stand. */
+  /** The position that the next record will get. */
   next = 0
 
-  /** Empty, or with the records of an earlier log, the first of them at the position `first`. */
+  /** Starts empty, or with recovered records, of which the oldest is at position `first`. */
   constructor(first: Position = 0, _records: readonly Uint8Array[] = []) {
-    // 1. Begin with these.
+    // 1. Start with these records.
     this.first = first
   }
 
   append(_records: readonly Uint8Array[]): Promise<Position> {
-    // 1. Keep all of them, and answer with the position of the first.
+    // 1. Store all of the records, and resolve with the position of the first.
     return Promise.resolve(0)
   }
 
   async *read(_from: Position): AsyncIterable<Logged> {
-    // 2. From `from` on, up to what was there at the first step: yield { position, record }.
+    // 2. Yield { position, record } from `from` up to the end that the log had at the start.
   }
 
   trim(_before: Position): Promise<void> {
-    // 3. Forget what stands before. The others keep their positions.
+    // 3. Delete the records before this position. The others keep their positions.
     return Promise.resolve()
   }
 
   close(): Promise<void> {
-    // 4. From now on every promise is rejected: new StorageError('closed', what, what to do).
+    // 4. From now on, reject every call with new StorageError('closed', message, advice).
     return Promise.resolve()
   }
 }
@@ -40,17 +40,17 @@ export class Log implements Wal {
 export class Operator extends Part {
   constructor({ peers }: Start) {
     super()
-    // 5. Remember `self` and each of `peers` as up.
+    // 5. Record `self` and each of `peers` as up.
     peers.at(0)
   }
 
-  /** Another part of this node has told something. */
+  /** Handles an event that another module of this node has emitted. */
   override noticed(_told: Told): void {
-    // 5. Look for the kinds `up` and `down`.
+    // 5. Track the events `up` and `down`.
   }
 
-  override command([_question]: readonly string[]): void {
-    // 6. Answer in JSON: this.tell({ kind: 'answer', text: JSON.stringify(...) }).
+  override command([_command]: readonly string[]): void {
+    // 6. Respond in JSON: this.tell({ kind: 'answer', text: JSON.stringify(...) }).
   }
 }
 // ANCHOR_END: operator

@@ -1,4 +1,7 @@
-/** News that reaches all though each tells one other a second. */
+/**
+ * Gossip of node metadata. A fact is a versioned key-value pair that only its owner changes. Rumors
+ * spread new facts quickly, and anti-entropy delivers those that the rumors missed.
+ */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Part, type Start } from '../given/node.js'
@@ -11,7 +14,7 @@ interface Fact {
 
 export class Facts extends Part {
   protected readonly self: Address
-  /** As it was given, not a copy: chapter 20 adds to it. */
+  /** The caller's array, not a copy: chapter 20 adds peers to it. */
   protected readonly peers: readonly Address[]
   protected readonly random: Random
   /** By `owner/key`. */
@@ -25,21 +28,22 @@ export class Facts extends Part {
     this.wakeAt = now + random.between(0, 1000)
   }
 
-  /** An operator sets a fact of this node: `publish KEY VALUE`. */
+  /** Handles `publish KEY VALUE`, which sets a fact of this node. */
   override command(_words: readonly string[], _now: Millis): void {
-    // 1. The next version of it. Learn it as you learn one of another node.
+    // 1. Increment its version, and apply it like an update from another node.
   }
 
   override due(now: Millis): void {
     this.wakeAt = now + 1000
-    // 2. Tell one other what is news here; nothing, if nothing is.
-    // 4. Every third time also a digest of all that you know.
+    // 2. If there are rumors, send them to one random peer.
+    // 4. In every third round, also send a digest of all known facts.
   }
 
   override receive(_from: Address, _words: readonly string[]): void {
-    // 3. Learn what is newer than what you know: this.tell({ kind: 'fact', of, key, value }).
-    //    Answer with your own news.
-    // 5. Another digest than yours: say which versions you have, and be given the rest.
+    // 3. Apply newer facts, and emit each: this.tell({ kind: 'fact', of, key, value }). Reply with
+    //    this node's rumors.
+    // 5. If a digest differs, reply with a list of versions. Given such a list, send the facts that
+    //    are newer here.
   }
 }
 // ANCHOR_END: facts

@@ -1,4 +1,4 @@
-/** Who is dead? The simplest answer: whoever was silent for too long. */
+/** A failure detector with all-to-all heartbeats and a fixed timeout. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start } from '../given/node.js'
 
@@ -6,17 +6,17 @@ import { Part, type Start } from '../given/node.js'
 export class Heartbeat extends Part {
   constructor({ now }: Start) {
     super()
-    // 1. Remember of each of `peers` when it was last heard from.
+    // 1. Record `now` as the time of the last heartbeat from each of `peers`.
     this.wakeAt = now + 1000
   }
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // 3. It lives. If it was called down: this.tell({ kind: 'up', peer: from }).
+    // 3. Record the heartbeat. If the sender was down: this.tell({ kind: 'up', peer: from }).
   }
 
   override due(now: Millis): void {
-    // 2. Say `alive` to each peer: this.send(peer, 'alive').
-    // 4. Silent for too long: this.tell({ kind: 'down', peer }), once.
+    // 2. Send a heartbeat to each peer: this.send(peer, 'alive').
+    // 4. If a peer has timed out, report it once: this.tell({ kind: 'down', peer }).
     this.wakeAt = now + 1000
   }
 }

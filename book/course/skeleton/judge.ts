@@ -1,8 +1,8 @@
-/** Judges a run by what its nodes told: is there an epoch with two rings? */
+/** An invariant checker: searches the history of a run for an epoch with two rings. */
 import type { Millis } from '../../../src/base/machine.js'
 import type { Told } from '../given/node.js'
 
-/** What a node told, and when. */
+/** One entry of the history: an event, its time, and the node that emitted it. */
 export interface Heard {
   readonly at: Millis
   readonly by: string
@@ -10,17 +10,17 @@ export interface Heard {
 }
 
 export interface Finding {
-  /** How many epochs have a ring: a judge who saw none has proved nothing. */
+  /** The number of epochs with a ring. A run without any proves nothing. */
   readonly epochs: number
-  /** Who contradicted whom, if anybody did. */
+  /** The first violation, if there is one. `saw` describes it. */
   readonly wrong?: { readonly at: Millis; readonly by: string; readonly saw: string }
 }
 
 // ANCHOR: judge
-export function judge(_told: readonly Heard[]): Finding {
-  // 1. Look only at events of the kind `ring`: { kind: 'ring', epoch, members }.
-  // 2. Remember the first ring of each epoch, and who told it.
-  // 3. Another ring of the same epoch, by whomever: say who, when and which epoch.
+export function judge(_history: readonly Heard[]): Finding {
+  // 1. Consider only the events { kind: 'ring', epoch, members }.
+  // 2. Remember the first ring of each epoch, and the node that reported it.
+  // 3. If any node reports a different ring for that epoch, return the violation.
   // 4. Count the epochs.
   return { epochs: 0 }
 }

@@ -1,32 +1,32 @@
-/** Which of two rumors about a node holds: the same answer everywhere, in whatever order they come. */
+/** Merges membership updates so that the result does not depend on their order of arrival. */
 
 export type State = 'alive' | 'suspect' | 'down' | 'left'
 
 export interface Rumor {
   readonly member: string
-  /** Which life of the node: one more after each restart. */
+  /** Increases with each restart of the member. */
   readonly generation: number
-  /** How often it has refuted a suspicion in this life. Only the node itself raises it. */
+  /** Increases when the member refutes a suspicion. Only the member itself raises it. */
   readonly incarnation: number
   readonly state: State
 }
 
-/** What a node believes of each member, by name. */
+/** A node's local view: the latest update about each member, by name. */
 export type Table = ReadonlyMap<string, Rumor>
 
 // ANCHOR: precedence
-/** Whether what was heard takes the place of what is held about the same member. */
-export function outranks(_heard: Rumor, _held: Rumor): boolean {
-  // 1. A later life counts more than all that was said of an earlier one.
-  // 2. In one life: who has left is gone, whatever else is said.
-  // 3. Then the higher incarnation: the node itself has refuted what was said before.
-  // 4. In one incarnation the worse news counts more: down, suspect, alive.
+/** Whether an incoming update supersedes the current one about the same member. */
+export function outranks(_incoming: Rumor, _current: Rumor): boolean {
+  // 1. The higher generation wins.
+  // 2. Within a generation, `left` wins over every other state.
+  // 3. Otherwise the higher incarnation wins.
+  // 4. Within an incarnation, `down` wins over `suspect`, and `suspect` over `alive`.
   return false
 }
 
-/** The table after a rumor. */
-export function merge(table: Table, _heard: Rumor): Table {
-  // 5. Keep what outranks; somebody new is believed at once.
+/** Returns the table with the update applied. */
+export function merge(table: Table, _incoming: Rumor): Table {
+  // 5. Store the update if the member is unknown, or if it outranks the current one.
   return table
 }
 // ANCHOR_END: precedence

@@ -1,22 +1,22 @@
-/** When is a cluster manager good enough? Six numbers, each the most that is allowed. */
+/** Six service level objectives for a cluster manager. Each is an upper limit. */
 
 export interface Promises {
-  /** Seconds until all of 20 nodes have heard that one has died. */
+  /** Detection time: seconds until all of 20 nodes have learned of a crash. */
   readonly notice: number
-  /** How often a living node is called down in a minute in which one message in ten is lost. */
+  /** False positives: live nodes declared down in one minute with 10 % message loss. */
   readonly alarms: number
-  /** Seconds until all believe a node again that stood still for 12 seconds. */
+  /** Recovery time: seconds until a node that paused for 12 s is marked up everywhere. */
   readonly back: number
-  /** Bytes that a node sends in a second, in a cluster of 64. */
+  /** Traffic: bytes per second that a node sends in a cluster of 64. */
   readonly bytes: number
-  /** The same over what a node sends in a cluster of 8. */
+  /** Scalability: that traffic divided by the traffic in a cluster of 8. */
   readonly growth: number
-  /** Data of the fullest of 20 nodes, over the mean. */
+  /** Imbalance: the data on the fullest of 20 nodes, divided by the mean. */
   readonly balance: number
 }
 
 // ANCHOR: promises
-// Write six numbers: the most that you allow.
+// Replace each NaN with the highest value that you accept.
 export const promises: Promises = {
   notice: NaN,
   alarms: NaN,

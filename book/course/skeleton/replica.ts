@@ -1,4 +1,4 @@
-/** One log on several nodes: a small Raft, one entry a message. */
+/** A minimal Raft log: fixed membership, no snapshots, and one entry per message. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Election, type End } from '../given/election.js'
 import { Part, type Start } from '../given/node.js'
@@ -7,10 +7,11 @@ import { Part, type Start } from '../given/node.js'
 export class Replica extends Part {
   protected readonly peers: readonly Address[]
   protected readonly election: Election
-  /** So many entries count for good, and were told. */
+  /** The number of committed entries (Raft's commitIndex). */
   protected committed = 0
-  /** The leader's: after how many entries it goes on with each follower, and how many each has confirmed. */
+  /** On the leader: how many entries precede the next one to send (Raft's nextIndex - 1). */
   protected readonly next = new Map<Address, number>()
+  /** On the leader: how many entries each follower has confirmed (Raft's matchIndex). */
   protected readonly confirmed = new Map<Address, number>()
 
   constructor(start: Start) {
@@ -20,7 +21,7 @@ export class Replica extends Part {
     this.wakeAt = start.now
   }
 
-  /** `put WORD` comes from a client. `stand` is for the checks: its patience ends now. */
+  /** `put WORD` comes from a client. The checks use `stand` to force an election. */
   override command([word, command = '']: readonly string[], now: Millis): void {
     if (word === 'stand') this.election.stand(now)
     if (word === 'put' && this.election.leads) this.put(command)
@@ -28,12 +29,12 @@ export class Replica extends Part {
 
   override due(now: Millis): void {
     this.wakeAt = now + 100
-    if (this.election.leads) for (const peer of this.peers) this.offer(peer)
+    if (this.election.leads) for (const peer of this.peers) this.sendAppend(peer)
     else if (now >= this.election.standsAt) this.election.stand(now)
   }
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
-    if (this.election.receive(from, words, now)) this.heard(from, words)
+    if (this.election.receive(from, words, now)) this.handleMessage(from, words)
   }
 
   won(): void {
@@ -44,26 +45,26 @@ export class Replica extends Part {
 
   protected put(command: string): void {
     this.election.entries.push({ term: this.election.term, command })
-    for (const peer of this.peers) this.offer(peer)
+    for (const peer of this.peers) this.sendAppend(peer)
   }
 
-  protected offer(_peer: Address): void {
+  protected sendAppend(_peer: Address): void {
     // 1. Send `append`.
   }
 
-  /** A message of this term. */
-  protected heard(_from: Address, _words: readonly string[]): void {
+  /** Handles a message of the current term. */
+  protected handleMessage(_from: Address, _words: readonly string[]): void {
     // 2, 3. As a follower: `append`.
     // 4, 5. As the leader: `differs` and `has`.
   }
 
-  /** Whether a candidate whose log ends there may have the vote of this node. */
+  /** The election restriction: whether a candidate's log is at least as up to date as this one. */
   isFit(_theirs: End): boolean {
-    // 7. Not yet.
+    // 7. Compare the ends of the two logs.
     return true
   }
 
-  /** 6. Tells the entries up to there, each once. */
+  /** Step 6: commits the first `length` entries, and emits each one once. */
   protected commit(length: number): void {
     for (const { command } of this.election.entries.slice(this.committed, length))
       this.tell({ kind: 'entry', place: ++this.committed, command })

@@ -1,6 +1,6 @@
-/** Who keeps a key: every node works it out from the list of members, and asks nobody. */
+/** Consistent hashing: every node computes the replicas of a key from the list of members. */
 
-/** A place on the ring: a whole number from 0 to 2^32 - 1. After the last comes 0 again. */
+/** A position on the ring: an integer from 0 to 2^32 - 1. The ring wraps around. */
 export type Token = number
 
 export interface Member {
@@ -9,7 +9,7 @@ export interface Member {
   readonly tokens: readonly Token[]
 }
 
-/** One token and whose it is. */
+/** An entry of the ring: one token and its owner. */
 export interface Post {
   readonly token: Token
   readonly name: string
@@ -17,23 +17,24 @@ export interface Post {
 }
 
 // ANCHOR: ring
-/** The place of a key. */
+/** Hashes a key to its position on the ring. */
 export function tokenOf(_key: string): Token {
-  // 1. Mix in one character after the other: `scramble(hash, code)` of src/base/random.ts.
+  // 1. Hash the characters one by one with `scramble(hash, code)` from src/base/random.ts.
   return 0
 }
 
-/** All tokens in order, the same in whatever order the members come. */
+/** Returns all tokens in ascending order. The result does not depend on the order of `members`. */
 export function ringOf(_members: readonly Member[]): Post[] {
-  // 2. One post for each token, sorted by token. Of two equal ones only the first name's stays.
+  // 2. Make one entry per token, and sort them. If two nodes have the same token, the lower name
+  //    keeps it.
   return []
 }
 
-/** The nodes that keep what lies at `place`, the owner first. */
-export function replicasOf(_ring: readonly Post[], _place: Token, _copies: number): string[] {
-  // 3. Begin at the first token at or after `place`; after the last comes the first.
-  // 4. Walk on, and take each node once, until there are enough.
-  // 5. Pass over a rack that you have met, unless there are fewer racks than copies.
+/** Returns the replicas of a position, primary first. `copies` is the replication factor. */
+export function replicasOf(_ring: readonly Post[], _position: Token, _copies: number): string[] {
+  // 3. Start at the first token at or after the position, wrapping around.
+  // 4. Walk clockwise, and take each node at most once, until there are enough.
+  // 5. Skip racks that already have a replica, unless there are fewer racks than replicas.
   return []
 }
 // ANCHOR_END: ring

@@ -1,4 +1,4 @@
-/** What holds for a range while it moves from its old replicas to new ones, stage by stage. */
+/** The stages through which a range moves from its old replicas to its new ones. */
 
 export interface Replicas {
   readonly old: readonly string[]
@@ -7,24 +7,24 @@ export interface Replicas {
 
 export interface Stage {
   readonly name: string
-  /** Whom a write is sent to. */
+  /** The replica sets that receive writes. */
   readonly writes: readonly (keyof Replicas)[]
-  /** Who is read: a majority of them answers. */
+  /** The replica set that serves reads. A read needs a majority of it. */
   readonly reads: keyof Replicas
-  /** Whether the new replicas copy what the old ones have; the stage ends once that is done. */
+  /** Whether the new replicas stream the existing data. The stage ends when they have finished. */
   readonly copies: boolean
 }
 
 // ANCHOR: stages
 export const stages: readonly Stage[] = [
-  // 1. The first: { name: 'before', writes: ['old'], reads: 'old', copies: false }
-  // 2. The last: only the new replicas.
-  // 3. What has to be between them?
+  // 1. The first stage: { name: 'before', writes: ['old'], reads: 'old', copies: false }
+  // 2. The last stage uses only the new replicas.
+  // 3. Add the stages between them.
 ]
 
-/** Whether a client may be told that its write succeeded, once these nodes have it. */
+/** Whether a write may be acknowledged to the client once the nodes in `acks` have it. */
 export function isWritten(_stage: Stage, _replicas: Replicas, _acks: ReadonlySet<string>): boolean {
-  // 4. Of which nodes does it take a majority?
+  // 4. Which replica sets need a majority?
   return false
 }
 // ANCHOR_END: stages

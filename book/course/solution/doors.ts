@@ -1,4 +1,4 @@
-/** Two of the doors of a node: a log for the data, and answers for an operator. */
+/** Two interfaces of a node: an in-memory write-ahead log, and the admin API. */
 import type { Address } from '../../../src/base/machine.js'
 import { StorageError, type Logged, type Position, type Wal } from '../given/log.js'
 import { Part, type Start, type Told } from '../given/node.js'
@@ -19,7 +19,7 @@ export class Log implements Wal {
   }
 
   append(records: readonly Uint8Array[]): Promise<Position> {
-    return this.answer(() => {
+    return this.runIfOpen(() => {
       const { next } = this
       this.records = [...this.records, ...records]
       return next
@@ -27,8 +27,8 @@ export class Log implements Wal {
   }
 
   async *read(from: Position): AsyncIterable<Logged> {
-    // Appending and trimming make new arrays, so this one stays as it was at the first step.
-    const { first, records } = await this.answer(() => ({
+    // `append` and `trim` replace the array, so this reference is a snapshot.
+    const { first, records } = await this.runIfOpen(() => ({
       first: this.first,
       records: this.records,
     }))
@@ -37,7 +37,7 @@ export class Log implements Wal {
   }
 
   trim(before: Position): Promise<void> {
-    return this.answer(() => {
+    return this.runIfOpen(() => {
       const first = Math.min(Math.max(before, this.first), this.next)
       this.records = this.records.slice(first - this.first)
       this.first = first
@@ -49,8 +49,8 @@ export class Log implements Wal {
     return Promise.resolve()
   }
 
-  /** What is thrown in here rejects the promise, and does not reach the caller at once. */
-  private answer<T>(work: () => T): Promise<T> {
+  /** Runs an operation if the log is open. Errors reject the promise instead of being thrown. */
+  private runIfOpen<T>(work: () => T): Promise<T> {
     return new Promise((resolve) => {
       if (this.isClosed) throw new StorageError('closed', 'The log is closed.', 'Open it again.')
       resolve(work())
@@ -72,12 +72,12 @@ export class Operator extends Part {
     if (told.kind === 'up' || told.kind === 'down') this.states.set(told.peer, told.kind)
   }
 
-  override command([question = '']: readonly string[]): void {
+  override command([command = '']: readonly string[]): void {
     const members = [...this.states].sort(([a], [b]) => (a < b ? -1 : 1))
     const answer =
-      question === 'status'
+      command === 'status'
         ? { members: members.map(([address, state]) => ({ address, state })) }
-        : { error: `There is no question "${question}". Ask for status.` }
+        : { error: `Unknown command "${command}". Use status.` }
     this.tell({ kind: 'answer', text: JSON.stringify(answer) })
   }
 }

@@ -1,25 +1,25 @@
 /**
- * Self-doubt around any part that judges others by time-outs: while this node hears nothing from
- * anybody for improbably long, time does not pass for that part, so it accuses nobody.
+ * Local health for any failure detector that uses timeouts. While this node has received nothing
+ * for an improbably long time, the detector's clock stops, so that it suspects no other node.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start } from '../given/node.js'
 
-/** So improbable a silence comes by chance once in 10^PHI times. */
+/** The threshold: a silence that occurs by chance once in 10^PHI times counts as isolation. */
 const PHI = 3
-/** The average gap between two messages follows the last dozens. */
-const MEMORY = 30
-/** Longer than this it is not me: nobody else is left. */
-const MOST = 20_000
-/** After a silence, objections get so long to arrive before time goes on. */
-const RESPITE = 3000
+/** The mean interval between messages is a moving average over about this many samples. */
+const AVERAGE_SAMPLES = 30
+/** The longest time for which the clock stops. After that, the other nodes are presumed dead. */
+const MAX_ISOLATION_MS = 20_000
+/** How long the clock stays stopped after a silence, so that refutations can arrive. */
+const REFUTATION_GRACE_MS = 3000
 
 // ANCHOR: patience
 /**
- * When a silence reaches PHI, if messages come by chance, so many a second on average: a silence of
- * t has the probability e^(-t / gap).
+ * Returns the length of silence at which phi reaches PHI. With random arrivals at a mean interval
+ * of `gap`, a silence longer than t has the probability e^(-t / gap).
  */
-function patience(gap: Millis): Millis {
+function silenceTimeout(gap: Millis): Millis {
   return PHI * Math.LN10 * gap
 }
 // ANCHOR_END: patience
@@ -27,17 +27,17 @@ function patience(gap: Millis): Millis {
 // ANCHOR: doubt
 export class Doubt extends Part {
   protected readonly inner: Part
-  /** Time that has not passed for the inner part. */
-  protected lost = 0
-  /** Its clock, which never goes back. */
+  /** The total time for which the inner module's clock has been stopped. */
+  protected stoppedTime = 0
+  /** The inner module's clock, which never goes back. */
   private time: Millis
-  private heardAt: Millis
+  private lastMessageAt: Millis
   private gap = 500
 
   constructor({ now }: Start, inner: Part) {
     super()
     this.inner = inner
-    this.time = this.heardAt = now
+    this.time = this.lastMessageAt = now
     this.wakeAt = inner.wakeAt
     inner.send = (...message) => this.send(...message)
     inner.tell = (told) => this.tell(told)
@@ -45,33 +45,38 @@ export class Doubt extends Part {
   }
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
-    const doubted = this.doubted(now)
-    if (doubted > 0) this.lost += doubted + RESPITE
-    else this.gap += (now - this.heardAt - this.gap) / MEMORY
-    this.heardAt = now
-    this.inner.receive(from, words, this.clock(now))
-    this.plan()
+    const isolated = this.isolatedTime(now)
+    if (isolated > 0) this.stoppedTime += isolated + REFUTATION_GRACE_MS
+    else this.gap += (now - this.lastMessageAt - this.gap) / AVERAGE_SAMPLES
+    this.lastMessageAt = now
+    this.inner.receive(from, words, this.advanceClock(now))
+    this.schedule()
   }
 
   override due(now: Millis): void {
-    // Not earlier than it wanted, by however little: it would be due for ever.
-    this.inner.due(Math.max(this.inner.wakeAt, this.clock(now)))
-    this.plan()
+    // Rounding must not put the time before the inner deadline, or it would be due forever.
+    this.inner.due(Math.max(this.inner.wakeAt, this.advanceClock(now)))
+    this.schedule()
   }
 
-  private clock(now: Millis): Millis {
-    return (this.time = Math.max(this.time, now - this.lost - this.doubted(now)))
+  private advanceClock(now: Millis): Millis {
+    return (this.time = Math.max(this.time, now - this.stoppedTime - this.isolatedTime(now)))
   }
 
-  /** How much of the silence until now is put down to this node. */
-  protected doubted(now: Millis): Millis {
-    return Math.min(MOST, Math.max(0, now - this.heardAt - patience(this.gap)))
+  // ANCHOR: isolated
+  /** How much of the current silence is attributed to this node's own isolation. */
+  protected isolatedTime(now: Millis): Millis {
+    return Math.min(
+      MAX_ISOLATION_MS,
+      Math.max(0, now - this.lastMessageAt - silenceTimeout(this.gap)),
+    )
   }
+  // ANCHOR_END: isolated
 
-  /** What the inner part wants at a time of its own comes later here. */
-  protected plan(): void {
-    const wanted = this.inner.wakeAt + this.lost
-    this.wakeAt = this.doubted(wanted) === 0 ? wanted : wanted + MOST
+  /** Converts the inner module's deadline to real time. */
+  protected schedule(): void {
+    const deadline = this.inner.wakeAt + this.stoppedTime
+    this.wakeAt = this.isolatedTime(deadline) === 0 ? deadline : deadline + MAX_ISOLATION_MS
   }
 }
 // ANCHOR_END: doubt

@@ -1,6 +1,6 @@
 /**
- * News that reaches all though each tells one other a second. A fact has an owner, who alone may
- * change it, and a version; rumors spread it, and a comparison now and then repairs what they missed.
+ * Gossip of node metadata. A fact is a versioned key-value pair that only its owner changes. Rumors
+ * spread new facts quickly, and anti-entropy delivers those that the rumors missed.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { scramble, type Random } from '../../../src/base/random.js'
@@ -11,10 +11,10 @@ interface Fact {
   readonly value: string
 }
 
-/** So often a rumor goes out. */
-const RIDES = 8
-/** Facts in one message, and every how many rounds whole tables are compared. */
-const [ROOM, REPAIR] = [10, 3]
+/** How often a node sends each rumor. */
+const MAX_TRANSMISSIONS = 8
+const MAX_FACTS_PER_MESSAGE = 10
+const ANTI_ENTROPY_ROUNDS = 3
 
 // ANCHOR: facts
 export class Facts extends Part {
@@ -23,7 +23,7 @@ export class Facts extends Part {
   private readonly random: Random
   /** By `owner/key`. */
   private readonly known = new Map<string, Fact>()
-  /** How often each rumor still goes out. */
+  /** The remaining transmissions of each rumor. */
   protected readonly rumors = new Map<string, number>()
   private round = 0
 
@@ -38,68 +38,70 @@ export class Facts extends Part {
   override command([word, key = '', value = '']: readonly string[]): void {
     if (word !== 'publish') return
     const name = `${encodeURIComponent(this.self)}/${encodeURIComponent(key)}`
-    this.learn(name, { version: (this.known.get(name)?.version ?? 0) + 1, value })
+    this.applyUpdate(name, { version: (this.known.get(name)?.version ?? 0) + 1, value })
   }
 
   override due(now: Millis): void {
     this.wakeAt = now + 1000
     if (this.peers.length === 0 || this.known.size === 0) return
     const peer = this.random.pick(this.peers)
-    if (this.rumors.size > 0) this.send(peer, 'news', ...this.riding())
-    if (++this.round % REPAIR === 0) this.send(peer, 'digest', this.digest())
+    if (this.rumors.size > 0) this.send(peer, 'news', ...this.takeRumors())
+    if (++this.round % ANTI_ENTROPY_ROUNDS === 0) this.send(peer, 'digest', this.digest())
   }
 
+  // ANCHOR: receive
   override receive(from: Address, [word, ...items]: readonly string[]): void {
     if (word === 'digest' && items[0] !== this.digest()) this.send(from, 'have', ...this.versions())
-    if (word === 'have') this.compare(from, new Map(items.map((item) => splitAt(item, '='))))
+    if (word === 'have') this.reconcile(from, new Map(items.map((item) => splitAt(item, '='))))
     if (word !== 'news' && word !== 'answer') return
-    const answer = word === 'news' ? this.riding(items) : []
+    const answer = word === 'news' ? this.takeRumors(items) : []
     for (const item of items) {
       const [owner = '', key = '', version, value = ''] = item.split('/')
       const fact = { version: Number(version), value: decodeURIComponent(value) }
-      this.learn(`${owner}/${key}`, fact)
+      this.applyUpdate(`${owner}/${key}`, fact)
     }
     if (answer.length > 0) this.send(from, 'answer', ...answer)
   }
+  // ANCHOR_END: receive
 
-  private learn(name: string, fact: Fact): void {
+  private applyUpdate(name: string, fact: Fact): void {
     const before = this.known.get(name)?.version ?? 0
-    // Who hears what it knows need not tell it so often: others do.
-    if (fact.version === before) this.tire(name)
+    // A duplicate shows that other nodes are spreading this rumor too.
+    if (fact.version === before) this.countTransmission(name)
     if (fact.version <= before) return
     this.known.set(name, fact)
-    this.rumors.set(name, RIDES)
+    this.rumors.set(name, MAX_TRANSMISSIONS)
     const [of = '', key = ''] = name.split('/').map(decodeURIComponent)
     this.tell({ kind: 'fact', of, key, value: fact.value })
   }
 
-  /** The rumors that went out least, without those that the other has just told. */
-  private riding(told: readonly string[] = []): string[] {
-    const fresh = [...this.rumors].filter(([name]) => !told.includes(this.itemOf(name)))
-    const riding = fresh.sort(([, a], [, b]) => b - a).slice(0, ROOM)
-    for (const [name] of riding) this.tire(name)
-    return riding.map(([name]) => this.itemOf(name))
+  /** Selects the least-sent rumors, except those just received, and counts their transmission. */
+  private takeRumors(received: readonly string[] = []): string[] {
+    const fresh = [...this.rumors].filter(([name]) => !received.includes(this.encodeFact(name)))
+    const selected = fresh.sort(([, a], [, b]) => b - a).slice(0, MAX_FACTS_PER_MESSAGE)
+    for (const [name] of selected) this.countTransmission(name)
+    return selected.map(([name]) => this.encodeFact(name))
   }
 
-  private tire(name: string): void {
-    const rides = (this.rumors.get(name) ?? 0) - 1
-    if (rides > 0) this.rumors.set(name, rides)
+  private countTransmission(name: string): void {
+    const remaining = (this.rumors.get(name) ?? 0) - 1
+    if (remaining > 0) this.rumors.set(name, remaining)
     else this.rumors.delete(name)
   }
 
-  /** Gives what the other lacks, and asks in its turn if it has more. */
-  private compare(from: Address, theirs: ReadonlyMap<string, string>): void {
+  /** Sends the facts that the peer lacks, and requests those that this node lacks. */
+  private reconcile(from: Address, theirs: ReadonlyMap<string, string>): void {
     const versionOf = (name: string): number => this.known.get(name)?.version ?? 0
     const newer = [...this.known.keys()].filter(
       (name) => versionOf(name) > Number(theirs.get(name) ?? 0),
     )
-    const gifts = newer.slice(0, ROOM).map((name) => this.itemOf(name))
-    if (gifts.length > 0) this.send(from, 'answer', ...gifts)
+    const updates = newer.slice(0, MAX_FACTS_PER_MESSAGE).map((name) => this.encodeFact(name))
+    if (updates.length > 0) this.send(from, 'answer', ...updates)
     const isBehind = [...theirs].some(([name, version]) => Number(version) > versionOf(name))
     if (isBehind) this.send(from, 'have', ...this.versions())
   }
 
-  protected itemOf(name: string): string {
+  protected encodeFact(name: string): string {
     const { version, value } = this.known.get(name) ?? { version: 0, value: '' }
     return `${name}/${version}/${encodeURIComponent(value)}`
   }
@@ -108,7 +110,7 @@ export class Facts extends Part {
     return [...this.known].map(([name, { version }]) => `${name}=${version}`)
   }
 
-  /** The same facts, the same number, in whatever order they came. */
+  /** A hash of all names and versions that does not depend on their order. */
   protected digest(): string {
     return String(this.versions().reduce((sum, each) => sum ^ hashOf(each), 0))
   }
@@ -121,7 +123,7 @@ export function hashOf(text: string): number {
   return hash
 }
 
-function splitAt(text: string, mark: string): [string, string] {
-  const place = text.lastIndexOf(mark)
-  return [text.slice(0, place), text.slice(place + 1)]
+function splitAt(text: string, separator: string): [string, string] {
+  const index = text.lastIndexOf(separator)
+  return [text.slice(0, index), text.slice(index + 1)]
 }

@@ -1,9 +1,9 @@
-/** Judges a run by what its nodes told: is there an epoch with two rings? */
+/** An invariant checker: searches the history of a run for an epoch with two rings. */
 import type { Millis } from '../../../src/base/machine.js'
 import type { Told } from '../given/node.js'
 
 // ANCHOR: finding
-/** What a node told, and when. */
+/** One entry of the history: an event, its time, and the node that emitted it. */
 export interface Heard {
   readonly at: Millis
   readonly by: string
@@ -11,23 +11,23 @@ export interface Heard {
 }
 
 export interface Finding {
-  /** How many epochs have a ring: a judge who saw none has proved nothing. */
+  /** The number of epochs with a ring. A run without any proves nothing. */
   readonly epochs: number
-  /** Who contradicted whom, if anybody did. */
+  /** The first violation, if there is one. `saw` describes it. */
   readonly wrong?: { readonly at: Millis; readonly by: string; readonly saw: string }
 }
 // ANCHOR_END: finding
 
 // ANCHOR: judge
-export function judge(told: readonly Heard[]): Finding {
+export function judge(history: readonly Heard[]): Finding {
   const rings = new Map<number, { members: string; by: string }>()
-  for (const { at, by, event } of told) {
+  for (const { at, by, event } of history) {
     if (event.kind !== 'ring') continue
     const { epoch, members } = event
     const first = rings.get(epoch) ?? { members, by }
     rings.set(epoch, first)
     if (first.members === members) continue
-    const saw = `epoch ${epoch} is one ring to ${first.by} and another to ${by}`
+    const saw = `epoch ${epoch} has one ring on ${first.by} and another on ${by}`
     return { epochs: rings.size, wrong: { at, by, saw } }
   }
   return { epochs: rings.size }

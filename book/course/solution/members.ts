@@ -1,6 +1,6 @@
 /**
- * Who belongs to the cluster. A node begins with a few seeds, and meets the rest by the facts of
- * chapter 17. A new start of a process is a new life, and its facts have a new owner.
+ * Membership on top of the gossip of chapter 17. A node starts with a few seeds, and discovers the
+ * other members from their facts. Each restart begins a new generation, which owns new facts.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type Told } from '../given/node.js'
@@ -10,73 +10,75 @@ import { merge, type Table } from './precedence.js'
 export class Members extends Part {
   private readonly self: Address
   private readonly generation: number
-  /** Whom the facts are told to: it grows with each member that is met. */
+  /** The gossip targets. Each discovered member is added. */
   private readonly peers: Address[]
   private readonly facts: Part
-  /** The last life of each, also of those that left: else an old rumor would bring them back. */
+  /** Each member's latest generation. Members that left remain as tombstones. */
   protected table: Table = new Map()
-  /** What was asked of it before the disk had this life. */
-  private early: (readonly string[])[] | undefined = []
+  /** Commands that arrived before the generation was durable; undefined once it is. */
+  private queued: (readonly string[])[] | undefined = []
   private isFirst = true
 
-  constructor(start: Start, factsOf: (start: Start) => Part) {
+  constructor(start: Start, createGossip: (start: Start) => Part) {
     super()
     this.self = start.self
     this.generation = Number(start.disk.get('generation') ?? 0) + 1
     this.peers = [...start.peers]
     const owner = `${this.self}#${this.generation}`
-    this.facts = factsOf({ ...start, self: owner, peers: this.peers })
+    this.facts = createGossip({ ...start, self: owner, peers: this.peers })
     this.facts.send = (...message) => this.send(...message)
     this.facts.save = (...text) => this.save(...text)
     this.facts.tell = (told) => this.learn(told)
     this.wakeAt = start.now
   }
 
+  // ANCHOR: due
   override due(now: Millis): void {
-    // On the disk first: a life that others know of must never begin again.
+    // Persist first: a generation that other nodes have seen must never be reused.
     if (this.isFirst) this.save('generation', String(this.generation), () => this.begin(now))
     this.isFirst = false
     if (now >= this.facts.wakeAt) this.facts.due(now)
     this.wakeAt = this.facts.wakeAt
   }
+  // ANCHOR_END: due
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
-    this.meet(from)
+    this.addPeer(from)
     this.facts.receive(from, words, now)
     this.wakeAt = this.facts.wakeAt
   }
 
   override command(words: readonly string[], now: Millis): void {
     const [word] = words
-    if (word === 'list') this.tell({ kind: 'answer', text: this.present().join(',') })
-    else if (this.early !== undefined) this.early.push(words)
+    if (word === 'list') this.tell({ kind: 'answer', text: this.listMembers().join(',') })
+    else if (this.queued !== undefined) this.queued.push(words)
     else this.facts.command(word === 'leave' ? ['publish', 'life', 'left'] : words, now)
   }
 
   protected begin(now: Millis): void {
-    const early = this.early ?? []
-    this.early = undefined
-    for (const words of [['publish', 'life', 'here'], ...early]) this.command(words, now)
+    const queued = this.queued ?? []
+    this.queued = undefined
+    for (const words of [['publish', 'life', 'here'], ...queued]) this.command(words, now)
   }
 
-  /** What a former life said does not count any more, however late it comes. */
+  /** Handles an event of the gossip module. Facts of earlier generations are dropped. */
   protected learn(told: Told): void {
     if (told.kind !== 'fact') return this.tell(told)
-    const [member = '', life] = told.of.split('#')
-    const generation = Number(life)
-    // Whoever says anything in a life is there, unless it has said goodbye in it.
+    const [member = '', suffix] = told.of.split('#')
+    const generation = Number(suffix)
+    // Any fact shows that its owner is alive in that generation, unless it announces the leave.
     const state = told.key === 'life' && told.value === 'left' ? 'left' : 'alive'
     this.table = merge(this.table, { member, generation, incarnation: 0, state })
     if (generation < (this.table.get(member)?.generation ?? 0)) return
-    if (state !== 'left') this.meet(member)
+    if (state !== 'left') this.addPeer(member)
     if (told.key !== 'life') this.tell({ ...told, of: member })
   }
 
-  private meet(peer: Address): void {
+  private addPeer(peer: Address): void {
     if (peer !== this.self && !this.peers.includes(peer)) this.peers.push(peer)
   }
 
-  private present(): Address[] {
+  private listMembers(): Address[] {
     return [...this.table.values()].flatMap(({ member, state }) =>
       state === 'left' ? [] : [member],
     )

@@ -1,4 +1,4 @@
-/** One log on several nodes: a small Raft, one entry a message. */
+/** A minimal Raft log: fixed membership, no snapshots, and one entry per message. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Election, endOf, type End, type Entry } from '../given/election.js'
 import { Part, type Start } from '../given/node.js'
@@ -7,10 +7,11 @@ import { Part, type Start } from '../given/node.js'
 export class Replica extends Part {
   private readonly peers: readonly Address[]
   protected readonly election: Election
-  /** So many entries count for good, and were told. */
+  /** The number of committed entries (Raft's commitIndex). */
   private committed = 0
-  /** The leader's: after how many entries it goes on with each follower, and how many each has confirmed. */
+  /** On the leader: how many entries precede the next one to send (Raft's nextIndex - 1). */
   private readonly next = new Map<Address, number>()
+  /** On the leader: how many entries each follower has confirmed (Raft's matchIndex). */
   private readonly confirmed = new Map<Address, number>()
 
   constructor(start: Start) {
@@ -27,7 +28,7 @@ export class Replica extends Part {
 
   override due(now: Millis): void {
     this.wakeAt = now + 100
-    if (this.election.leads) for (const peer of this.peers) this.offer(peer)
+    if (this.election.leads) for (const peer of this.peers) this.sendAppend(peer)
     else if (now >= this.election.standsAt) this.election.stand(now)
   }
 
@@ -37,10 +38,10 @@ export class Replica extends Part {
     if (word === 'append') {
       const before = { length: Number(length), term: Number(lastTerm) }
       const entry = command === undefined ? undefined : { term: Number(term), command }
-      this.append(from, before, Number(committed), entry)
+      this.handleAppend(from, before, Number(committed), entry)
     }
-    if (word === 'has' && this.election.leads) this.has(from, Number(length))
-    if (word === 'differs' && this.election.leads) this.differs(from, Number(length))
+    if (word === 'has' && this.election.leads) this.handleSuccess(from, Number(length))
+    if (word === 'differs' && this.election.leads) this.handleMismatch(from, Number(length))
   }
 
   won(): void {
@@ -49,7 +50,7 @@ export class Replica extends Part {
     this.put('-')
   }
 
-  /** Whoever lacks a committed entry must not lead. */
+  /** The election restriction: whether a candidate's log is at least as up to date as this one. */
   isFit(theirs: End): boolean {
     const own = endOf(this.election.entries)
     return theirs.term > own.term || (theirs.term === own.term && theirs.length >= own.length)
@@ -58,57 +59,60 @@ export class Replica extends Part {
   private put(command: string): void {
     const { election } = this
     election.entries.push({ term: election.term, command })
-    for (const peer of this.peers) this.offer(peer)
+    for (const peer of this.peers) this.sendAppend(peer)
   }
 
-  /** The next entry for a follower, if there is one, and what must stand before it. */
-  private offer(peer: Address): void {
+  /** Sends AppendEntries with the follower's next entry, if any, and the preceding log position. */
+  private sendAppend(peer: Address): void {
     const { election, committed } = this
     const { entries, term } = election
     const before = endOf(entries.slice(0, this.next.get(peer)))
     const entry = entries[before.length]
     const rest = entry === undefined ? [] : [entry.term, entry.command]
-    // Its own disk first: it counts itself among those that have the entry.
+    // Persist first, because the leader counts itself in the majority.
     election.keep(() =>
       this.send(peer, 'append', term, before.length, before.term, committed, ...rest),
     )
   }
 
-  private append(leader: Address, before: End, committed: number, entry?: Entry): void {
+  // ANCHOR: append
+  private handleAppend(leader: Address, before: End, committed: number, entry?: Entry): void {
     const { election } = this
     const { entries, term } = election
-    if (!this.fits(before)) return this.send(leader, 'differs', term, before.length)
-    // A message may come late: what is there already stays, and so does all behind it.
+    if (!this.matchesLog(before)) return this.send(leader, 'differs', term, before.length)
+    // Truncate only on a conflict: a late duplicate must not remove later entries.
     if (entry !== undefined && entries[before.length]?.term !== entry.term)
       entries.splice(before.length, Infinity, entry)
     const length = before.length + (entry === undefined ? 0 : 1)
     election.keep(() => this.send(leader, 'has', term, length))
     this.commit(Math.min(committed, length))
   }
+  // ANCHOR_END: append
 
-  protected fits(before: End): boolean {
+  protected matchesLog(before: End): boolean {
     const own = endOf(this.election.entries.slice(0, before.length))
     return own.length === before.length && own.term === before.term
   }
 
-  private differs(peer: Address, length: number): void {
+  private handleMismatch(peer: Address, length: number): void {
     if (length !== this.next.get(peer)) return
     this.next.set(peer, length - 1)
-    this.offer(peer)
+    this.sendAppend(peer)
   }
 
-  private has(peer: Address, length: number): void {
+  private handleSuccess(peer: Address, length: number): void {
     if (length <= (this.confirmed.get(peer) ?? 0)) return
     this.confirmed.set(peer, length)
     this.next.set(peer, length)
     const others = [...this.confirmed.values()].filter((each) => each >= length)
-    if (this.election.isMajority(others.length + 1) && this.isOwn(length)) this.commit(length)
-    if (length < this.election.entries.length) this.offer(peer)
+    if (this.election.isMajority(others.length + 1) && this.isCurrentTerm(length))
+      this.commit(length)
+    if (length < this.election.entries.length) this.sendAppend(peer)
   }
 
-  /** An entry of an earlier term can still be replaced, though a majority has it. */
-  protected isOwn(place: number): boolean {
-    return this.election.entries[place - 1]?.term === this.election.term
+  /** An entry of an earlier term can still be replaced, even if a majority has it. */
+  protected isCurrentTerm(index: number): boolean {
+    return this.election.entries[index - 1]?.term === this.election.term
   }
 
   private commit(length: number): void {

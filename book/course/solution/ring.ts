@@ -1,8 +1,8 @@
-/** Who keeps a key: every node works it out from the list of members, and asks nobody. */
+/** Consistent hashing: every node computes the replicas of a key from the list of members. */
 import { scramble } from '../../../src/base/random.js'
 
 // ANCHOR: types
-/** A place on the ring: a whole number from 0 to 2^32 - 1. After the last comes 0 again. */
+/** A position on the ring: an integer from 0 to 2^32 - 1. The ring wraps around. */
 export type Token = number
 
 export interface Member {
@@ -11,7 +11,7 @@ export interface Member {
   readonly tokens: readonly Token[]
 }
 
-/** One token and whose it is. */
+/** An entry of the ring: one token and its owner. */
 export interface Post {
   readonly token: Token
   readonly name: string
@@ -20,39 +20,41 @@ export interface Post {
 // ANCHOR_END: types
 
 // ANCHOR: ring
-/** The place of a key. */
+/** Hashes a key to its position on the ring. */
 export function tokenOf(key: string): Token {
   let hash = 0
   for (let i = 0; i < key.length; i++) hash = scramble(hash, key.charCodeAt(i))
   return hash
 }
 
-/** All tokens in order, the same in whatever order the members come. */
+/** Returns all tokens in ascending order. The result does not depend on the order of `members`. */
 export function ringOf(members: readonly Member[]): Post[] {
-  const inOrder = [...members].sort((a, b) => (a.name < b.name ? -1 : 1))
-  const posts = inOrder.flatMap(({ name, rack, tokens }) =>
+  const byName = [...members].sort((a, b) => (a.name < b.name ? -1 : 1))
+  const entries = byName.flatMap(({ name, rack, tokens }) =>
     tokens.map((token): Post => ({ token, name, rack })),
   )
-  // The sort keeps the order of equal tokens: the first name has it.
-  posts.sort((a, b) => a.token - b.token)
-  return posts.filter(({ token }, i) => token !== posts[i - 1]?.token)
+  // The sort is stable, so the lowest name comes first among equal tokens.
+  entries.sort((a, b) => a.token - b.token)
+  return entries.filter(({ token }, i) => token !== entries[i - 1]?.token)
 }
 
-/** The nodes that keep what lies at `place`, the owner first. */
-export function replicasOf(ring: readonly Post[], place: Token, copies: number): string[] {
-  const start = ring.findIndex(({ token }) => token >= place)
+// ANCHOR: replicas
+/** Returns the replicas of a position, primary first. `copies` is the replication factor. */
+export function replicasOf(ring: readonly Post[], position: Token, copies: number): string[] {
+  const start = ring.findIndex(({ token }) => token >= position)
   const clockwise = start < 0 ? ring : [...ring.slice(start), ...ring.slice(0, start)]
   const racks = new Set(ring.map(({ rack }) => rack))
   let repeats = copies - racks.size
-  const found: string[] = []
-  const met = new Set<string>()
+  const replicas: string[] = []
+  const usedRacks = new Set<string>()
   for (const { name, rack } of clockwise) {
-    if (found.length === copies) break
-    if (found.includes(name)) continue
-    if (met.has(rack) && repeats-- <= 0) continue
-    met.add(rack)
-    found.push(name)
+    if (replicas.length === copies) break
+    if (replicas.includes(name)) continue
+    if (usedRacks.has(rack) && repeats-- <= 0) continue
+    usedRacks.add(rack)
+    replicas.push(name)
   }
-  return found
+  return replicas
 }
+// ANCHOR_END: replicas
 // ANCHOR_END: ring

@@ -1,4 +1,4 @@
-/** What holds for a range while it moves from its old replicas to new ones, stage by stage. */
+/** The stages through which a range moves from its old replicas to its new ones. */
 
 // ANCHOR: types
 export interface Replicas {
@@ -8,11 +8,11 @@ export interface Replicas {
 
 export interface Stage {
   readonly name: string
-  /** Whom a write is sent to. */
+  /** The replica sets that receive writes. */
   readonly writes: readonly (keyof Replicas)[]
-  /** Who is read: a majority of them answers. */
+  /** The replica set that serves reads. A read needs a majority of it. */
   readonly reads: keyof Replicas
-  /** Whether the new replicas copy what the old ones have; the stage ends once that is done. */
+  /** Whether the new replicas stream the existing data. The stage ends when they have finished. */
   readonly copies: boolean
 }
 // ANCHOR_END: types
@@ -25,7 +25,7 @@ export const stages: readonly Stage[] = [
   { name: 'after', writes: ['new'], reads: 'new', copies: false },
 ]
 
-/** Whether a client may be told that its write succeeded, once these nodes have it. */
+/** Whether a write may be acknowledged to the client once the nodes in `acks` have it. */
 export function isWritten(
   { writes }: Stage,
   replicas: Replicas,

@@ -1,111 +1,133 @@
 /**
- * One ping a second, whatever the size: SWIM. Who gives no answer is asked through others, then
- * suspected, and dead only if it does not object in time. News ride on pings and answers.
+ * The SWIM failure detector (Das, Gupta and Motivala, 2002): direct and indirect probes, suspicion
+ * with refutation, and membership updates piggybacked on the probes.
  */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Part, type Start } from '../given/node.js'
 
 const [ALIVE, SUSPECT, DEAD] = [0, 1, 2]
-/** A stranger is one that died in the life before its first. */
-const STRANGER = DEAD - 3
-/** So often a piece of news goes out: with fewer, one node in a thousand never hears of it. */
-const RIDES = 12
-const NOBODY = { target: '', relayAt: NEVER, endAt: NEVER }
+/** An unknown member counts as dead in incarnation -1, so that any update supersedes it. */
+const UNKNOWN = DEAD - 3
+/** How often a node sends each update. With fewer, about one node in a thousand misses it. */
+const MAX_TRANSMISSIONS = 12
+const NO_PROBE = { target: '', relayAt: NEVER, endAt: NEVER }
 
 // ANCHOR: swim
 export class Swim extends Part {
   private readonly self: Address
   private readonly random: Random
-  /** 3 x incarnation + ALIVE, SUSPECT or DEAD: the larger wins. */
-  protected readonly belief = new Map<Address, number>()
-  /** How often each piece of news still rides along. */
-  private readonly news = new Map<Address, number>()
-  /** Until when each suspect may object. */
-  private readonly until = new Map<Address, Millis>()
+  /** Each member's state, as 3 * incarnation + ALIVE, SUSPECT or DEAD. The larger value wins. */
+  protected readonly states = new Map<Address, number>()
+  /** The remaining transmissions of the update about each member. */
+  private readonly transmissionsLeft = new Map<Address, number>()
+  /** When each suspect will be declared dead. */
+  private readonly suspicionDeadlines = new Map<Address, Millis>()
   private order: Address[] = []
-  private probe = NOBODY
-  private next: Millis
+  private probe = NO_PROBE
+  private nextProbeAt: Millis
 
   constructor({ self, peers, random, now }: Start) {
     super()
     this.self = self
     this.random = random
-    for (const each of [self, ...peers]) this.belief.set(each, ALIVE)
-    this.wakeAt = this.next = now + random.between(0, 1000)
+    for (const each of [self, ...peers]) this.states.set(each, ALIVE)
+    this.wakeAt = this.nextProbeAt = now + random.between(0, 1000)
   }
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
-    const [word, subject = '', asker = '', ...news] = words
-    for (const item of news) {
-      const [member = '', claim] = item.split('=')
-      this.learn(member, Number(claim), now)
+    const [word, subject = '', origin = '', ...updates] = words
+    for (const item of updates) {
+      const [member = '', reported] = item.split('=')
+      this.applyUpdate(member, Number(reported), now)
     }
-    if (word === 'ping') this.say(from, 'ack', this.self, asker)
-    if (word === 'relay') this.say(subject, 'ping', subject, from)
-    if (word === 'ack' && asker !== this.self) this.say(asker, 'ack', subject, asker)
-    if (word === 'ack' && asker === this.self && subject === this.probe.target) this.probe = NOBODY
+    if (word === 'ping') this.sendWithUpdates(from, 'ack', this.self, origin)
+    if (word === 'relay') this.sendWithUpdates(subject, 'ping', subject, from)
+    if (word === 'ack' && origin !== this.self) this.sendWithUpdates(origin, 'ack', subject, origin)
+    if (word === 'ack' && origin === this.self && subject === this.probe.target)
+      this.probe = NO_PROBE
   }
 
+  // ANCHOR: due
   override due(now: Millis): void {
-    if (now >= this.probe.endAt) this.accuse(now)
-    if (now >= this.probe.relayAt) this.askOthers()
-    if (now >= this.next) this.ping(now)
-    for (const [suspect, end] of this.until)
-      if (now >= end) this.learn(suspect, (this.belief.get(suspect) ?? 0) + 1, now)
-    this.wakeAt = Math.min(this.next, this.probe.relayAt, this.probe.endAt, ...this.until.values())
+    if (now >= this.probe.endAt) this.suspectTarget(now)
+    if (now >= this.probe.relayAt) this.probeIndirectly()
+    if (now >= this.nextProbeAt) this.ping(now)
+    for (const [suspect, end] of this.suspicionDeadlines)
+      if (now >= end) this.applyUpdate(suspect, (this.states.get(suspect) ?? 0) + 1, now)
+    this.wakeAt = Math.min(
+      this.nextProbeAt,
+      this.probe.relayAt,
+      this.probe.endAt,
+      ...this.suspicionDeadlines.values(),
+    )
   }
+  // ANCHOR_END: due
 
   private ping(now: Millis): void {
-    this.next = now + 1000
+    this.nextProbeAt = now + 1000
     if (this.order.length === 0) {
-      this.order = [...this.belief.keys()].filter((each) => each !== this.self)
+      this.order = [...this.states.keys()].filter((each) => each !== this.self)
       this.random.shuffle(this.order)
     }
     const target = this.order.pop()
     if (target === undefined) return
     this.probe = { target, relayAt: now + 300, endAt: now + 950 }
-    this.say(target, 'ping', target, this.self)
+    this.sendWithUpdates(target, 'ping', target, this.self)
   }
 
-  private askOthers(): void {
+  private probeIndirectly(): void {
     const { target } = this.probe
     this.probe = { ...this.probe, relayAt: NEVER }
-    const able = [...this.belief.keys()].filter((each) => each !== this.self && each !== target)
-    for (const relay of this.random.sample(able, 3)) this.say(relay, 'relay', target, this.self)
+    const candidates = [...this.states.keys()].filter(
+      (each) => each !== this.self && each !== target,
+    )
+    for (const relay of this.random.sample(candidates, 3))
+      this.sendWithUpdates(relay, 'relay', target, this.self)
   }
 
-  private accuse(now: Millis): void {
+  private suspectTarget(now: Millis): void {
     const { target } = this.probe
-    this.probe = NOBODY
-    const belief = this.belief.get(target) ?? DEAD
-    if (belief % 3 === ALIVE) this.learn(target, belief + SUSPECT, now)
+    this.probe = NO_PROBE
+    const state = this.states.get(target) ?? DEAD
+    if (state % 3 === ALIVE) this.applyUpdate(target, state + SUSPECT, now)
   }
 
-  private learn(member: Address, claim: number, now: Millis): void {
-    const before = this.belief.get(member) ?? STRANGER
-    // Of itself it knows better, and says so in a higher incarnation, as often as it hears it.
-    const isWrong = member === this.self && claim % 3 !== ALIVE
-    if (claim <= before && !isWrong) return
-    const belief = isWrong ? Math.max(before, claim - (claim % 3) + 3) : claim
-    this.belief.set(member, belief)
-    this.news.set(member, RIDES)
-    this.until.delete(member)
-    if (belief % 3 === SUSPECT) this.until.set(member, now + 5000)
-    const [was, is] = [(before + 3) % 3 !== DEAD, belief % 3 !== DEAD]
-    if (was !== is) this.tell({ kind: is ? 'up' : 'down', peer: member })
-    this.wakeAt = Math.min(this.wakeAt, this.until.get(member) ?? NEVER)
+  private applyUpdate(member: Address, reported: number, now: Millis): void {
+    const before = this.states.get(member) ?? UNKNOWN
+    // A node refutes every report that it is suspect or dead, with a higher incarnation.
+    const mustRefute = member === this.self && reported % 3 !== ALIVE
+    if (reported <= before && !mustRefute) return
+    const state = mustRefute ? Math.max(before, reported - (reported % 3) + 3) : reported
+    this.states.set(member, state)
+    this.transmissionsLeft.set(member, MAX_TRANSMISSIONS)
+    this.suspicionDeadlines.delete(member)
+    if (state % 3 === SUSPECT) this.suspicionDeadlines.set(member, now + 5000)
+    const [wasUp, isUp] = [(before + 3) % 3 !== DEAD, state % 3 !== DEAD]
+    if (wasUp !== isUp) this.tell({ kind: isUp ? 'up' : 'down', peer: member })
+    this.wakeAt = Math.min(this.wakeAt, this.suspicionDeadlines.get(member) ?? NEVER)
   }
 
-  /** With the news that rode least so far, its own claim, and what the other is accused of. */
-  private say(to: Address, ...words: readonly string[]): void {
-    const riding = [...this.news].sort(([, a], [, b]) => b - a).slice(0, 6)
-    for (const [member, rides] of riding)
-      if (rides === 1) this.news.delete(member)
-      else this.news.set(member, rides - 1)
-    const isAccused = (this.belief.get(to) ?? ALIVE) % 3 !== ALIVE
-    const told = new Set([this.self, ...(isAccused ? [to] : []), ...riding.map(([each]) => each)])
-    this.send(to, ...words, ...[...told].map((each) => `${each}=${this.belief.get(each) ?? ALIVE}`))
+  /**
+   * Sends a message with the least-sent updates and this node's own state. If the recipient is
+   * suspect or dead, the message says so, which lets it refute that.
+   */
+  private sendWithUpdates(to: Address, ...words: readonly string[]): void {
+    const selected = [...this.transmissionsLeft].sort(([, a], [, b]) => b - a).slice(0, 6)
+    for (const [member, remaining] of selected)
+      if (remaining === 1) this.transmissionsLeft.delete(member)
+      else this.transmissionsLeft.set(member, remaining - 1)
+    const isSuspectOrDead = (this.states.get(to) ?? ALIVE) % 3 !== ALIVE
+    const included = new Set([
+      this.self,
+      ...(isSuspectOrDead ? [to] : []),
+      ...selected.map(([each]) => each),
+    ])
+    this.send(
+      to,
+      ...words,
+      ...[...included].map((each) => `${each}=${this.states.get(each) ?? ALIVE}`),
+    )
   }
 }
 // ANCHOR_END: swim

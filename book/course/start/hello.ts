@@ -1,4 +1,4 @@
-/** A first part: it greets everybody once, and answers who greets it. */
+/** An example module: greets every peer once, and replies to greetings. */
 import type { Address } from '../../../src/base/machine.js'
 import { Part, type Start } from '../given/node.js'
 

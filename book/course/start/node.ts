@@ -1,4 +1,4 @@
-/** Your node: the parts that it is made of. Each chapter adds a file and a line here. */
+/** The modules of your node. Most chapters add a file to this folder, and a line here. */
 import type { Parts, Start } from '../given/node.js'
 import { Hello } from './hello.js'
 

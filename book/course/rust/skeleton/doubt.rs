@@ -1,4 +1,4 @@
-//! Is it them, or me? Self-doubt around a part that judges others by time-outs.
+//! Local health: wraps a failure detector, and stops its clock while this node is isolated.
 #![allow(unused)] // Until the steps are written.
 
 use part::{Inner, Millis, NEVER, Out, Part, Start};
@@ -14,7 +14,7 @@ struct Doubt {
 
 impl Doubt {
     fn new(start: Start) -> Self {
-        // 1. Nothing is to be connected: give the inner part your `out`, and what it does is yours.
+        // 1. Pass your `out` to the inner module, so that its effects become yours.
         Self {
             inner: Inner::new(&start),
             heard_at: start.now,
@@ -24,18 +24,18 @@ impl Doubt {
 
 impl Part for Doubt {
     fn wake_at(&self) -> Millis {
-        // 2. Want to be woken when the inner part does.
-        // 5. After 20 s of silence it is not me: its clock goes on.
+        // 2. Adopt the inner module's deadline.
+        // 5. After 20 s of silence, let its clock run again.
         NEVER
     }
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
-        // 2. Pass it on.
-        // 3. How long is the gap between two messages, on average?
-        // 4. If the silence before was improbable, it has not passed for the inner part.
+        // 2. Forward the message.
+        // 3. Update the mean interval between messages.
+        // 4. If the preceding silence was improbably long, hide it from the inner module.
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
-        // 2. The inner part is due, by its own clock.
+        // 2. Wake the inner module, with the time on its own clock.
     }
 }

@@ -1,4 +1,5 @@
-//! News that reaches all though each tells one other a second.
+//! Gossip of node metadata: versioned key-value pairs that only their owner changes. Rumors spread
+//! updates, and anti-entropy delivers those that the rumors missed.
 #![allow(unused)] // Until the steps are written.
 
 use std::collections::BTreeMap;
@@ -21,7 +22,7 @@ struct Facts {
     me: Address,
     peers: Vec<Address>,
     random: Random,
-    /// No `HashMap`, whose order is another in every run.
+    /// Not a `HashMap`, whose iteration order is random.
     known: BTreeMap<Name, Fact>,
     wake_at: Millis,
 }
@@ -50,19 +51,20 @@ impl Part for Facts {
 
     /// An operator sets a fact of this node: `publish KEY VALUE`.
     fn command(&mut self, out: &mut Out, words: &[&str], now: Millis) {
-        // 1. The next version of it. Learn it as you learn one of another node.
+        // 1. Increment its version, and apply it like an update from another node.
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
         self.wake_at = now + 1000.0;
-        // 2. Tell one other what is news here; nothing, if nothing is.
-        //    `part::escape` makes a word without a space or a `/` of any text, and `unescape` undoes it.
-        // 4. Every third time also a digest of all that you know: see `DefaultHasher::new`.
+        // 2. If there are rumors, send them to one random peer.
+        //    `part::escape` escapes spaces and slashes, and `unescape` undoes it.
+        // 4. In every third round, also send a digest of all facts: see `DefaultHasher::new`.
     }
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
-        // 3. Learn what is newer than what you know: `out.tell(Told::Fact { of, key, value })`.
-        //    Answer with your own news.
-        // 5. Another digest than yours: say which versions you have, and be given the rest.
+        // 3. Apply newer facts, and emit each: `out.tell(Told::Fact { of, key, value })`.
+        //    Reply with this node's rumors.
+        // 5. If a digest differs, reply with a list of versions. Given such a list, send the facts
+        //    that are newer here.
     }
 }

@@ -1,4 +1,5 @@
-//! Who belongs to the cluster, and in which of its lives.
+//! Membership on top of the gossip of chapter 17. A node starts with a few seeds. Each restart
+//! begins a new generation, which owns new facts.
 #![allow(unused)] // Until the steps are written.
 
 use part::{Inner, Millis, NEVER, Out, Part, Start, Told};
@@ -13,7 +14,7 @@ struct Members {
 
 impl Members {
     fn new(mut start: Start) -> Self {
-        // 1. Which life is this? `start.disk.get("generation")` knows the last one.
+        // 1. Increment the generation: `start.disk.get("generation")` holds the previous one.
         //    The owner of its facts is address and generation: make `start.me` `10.0.0.1:7946#3`.
         Self {
             facts: Inner::new(&start),
@@ -21,29 +22,30 @@ impl Members {
     }
 
     fn learn(&mut self, out: &mut Out, now: Millis) {
-        // 4. `out.take_told()` has what the facts told. A fact of a former life is old, whatever its
-        //    version. Of chapter 14 this is needed: the later life holds, and in one life `left` does.
+        // 4. `out.take_told()` returns the gossip module's events. Ignore facts of earlier
+        //    generations. As in chapter 14, the higher generation wins, and within one generation
+        //    `left` does.
     }
 }
 
 impl Part for Members {
     fn wake_at(&self) -> Millis {
-        // 2. At once, and from then on when the facts are due.
+        // 2. Immediately at first, then whenever the gossip module is due.
         NEVER
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
         // 2. The first time: `out.save` the generation.
-        //    Pass `due`, `receive` and all other commands on to the facts, and `learn` after each.
+        //    Pass `due`, `receive` and all other commands on to the gossip module, and `learn` after each.
     }
 
     fn saved(&mut self, out: &mut Out, key: &str, now: Millis) {
-        // 2. The disk has it: publish the fact `life`: `here`.
+        // 2. The generation is durable, so publish the fact `life`: `here`.
     }
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
-        // 3. Whoever speaks to you is one to tell facts to: `self.facts.meet` it, once.
-        //    So is the owner of a fact that you learn, unless that is you.
+        // 3. Add the sender to the peers: `self.facts.meet` it, once.
+        //    Do the same for the owner of each fact that you learn, unless it is this node.
     }
 
     fn command(&mut self, out: &mut Out, words: &[&str], now: Millis) {

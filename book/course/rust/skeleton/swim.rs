@@ -1,4 +1,5 @@
-//! One ping a second, whatever the size: SWIM (Das, Gupta and Motivala, 2002).
+//! The SWIM failure detector (Das, Gupta and Motivala, 2002): direct and indirect probes, suspicion
+//! with refutation, and updates piggybacked on the probes.
 #![allow(unused)] // Until the steps are written.
 
 use part::{Millis, NEVER, Out, Part, Start, Told};
@@ -8,8 +9,8 @@ fn main() {
 }
 
 struct Swim {
-    // What is believed of each member: alive, suspected or dead, and in which incarnation.
-    // Take a `BTreeMap`: the order of a `HashMap` is another in every run.
+    // Keep each member's state (alive, suspect or dead) and its incarnation.
+    // Take a `BTreeMap`: the order of a `HashMap` is random.
     next: Millis,
     relay_at: Millis,
 }
@@ -30,8 +31,8 @@ impl Part for Swim {
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
         // 2. Answer a `ping` with an `ack`.
-        // 3. Asked to `relay`: ping the member, and pass its answer on.
-        // 5. News rode along: the stronger claim wins, and a claim against yourself is refuted.
+        // 3. On `relay` (SWIM's ping-req), ping the target and forward its ack.
+        // 5. Merge the piggybacked updates, and refute any suspicion of this node.
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
@@ -39,7 +40,7 @@ impl Part for Swim {
         if now >= self.next {
             self.next = now + 1000.0;
         }
-        // 3. No answer after 300 ms: ask three others to ping it.
-        // 4. No answer after 950 ms: suspect it; five seconds later it is dead: `Told::Down`.
+        // 3. No ack after 300 ms: ask three others to ping it.
+        // 4. No ack after 950 ms: suspect it; five seconds later it is dead: `Told::Down`.
     }
 }

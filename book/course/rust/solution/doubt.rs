@@ -1,5 +1,5 @@
-//! Self-doubt around any part that judges others by time-outs: while this node hears nothing from
-//! anybody for improbably long, time does not pass for that part, so it accuses nobody.
+//! Local health: wraps a failure detector, and stops its clock while this node has received nothing
+//! for an improbably long time, so that it suspects no other node.
 
 use std::f64::consts::LN_10;
 
@@ -9,33 +9,33 @@ fn main() {
     part::serve(Doubt::new)
 }
 
-/// So improbable a silence comes by chance once in 10^PHI times.
+/// A silence with a probability of 10^-PHI counts as isolation.
 const PHI: f64 = 3.0;
-/// The average gap between two messages follows the last dozens.
+/// The number of samples in the moving average of the message interval.
 const MEMORY: f64 = 30.0;
-/// Longer than this it is not me: nobody else is left.
+/// The longest time for which the clock stops.
 const MOST: Millis = 20_000.0;
-/// After a silence, objections get so long to arrive before time goes on.
+/// The grace period for refutations after a silence.
 const RESPITE: Millis = 3000.0;
 
-/// When a silence reaches PHI, if messages come by chance: a silence of t has the probability
-/// e^(-t / gap).
+/// The length of silence at which PHI is reached. With random arrivals, a silence longer than t has
+/// the probability e^(-t / gap).
 fn patience(gap: Millis) -> Millis {
     PHI * LN_10 * gap
 }
 
 struct Doubt {
     inner: Inner,
-    /// Time that has not passed for the inner part.
+    /// The total time for which the inner clock has been stopped.
     lost: Millis,
-    /// Its clock, which never goes back.
+    /// The inner clock, which never goes back.
     time: Millis,
     heard_at: Millis,
     gap: Millis,
 }
 
 impl Part for Doubt {
-    /// What the inner part wants at a time of its own comes later here.
+    /// Converts the inner module's deadline to real time.
     fn wake_at(&self) -> Millis {
         let wanted = self.inner.wake_at() + self.lost;
         if self.doubted(wanted) > 0.0 {
@@ -58,7 +58,7 @@ impl Part for Doubt {
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
-        // Not earlier than it wanted, by however little: it would be due for ever.
+        // Rounding must not put the time before the inner deadline.
         let time = self.clock(now).max(self.inner.wake_at());
         self.inner.due(out, time);
     }
@@ -85,7 +85,7 @@ impl Doubt {
         self.time
     }
 
-    /// How much of the silence until now is put down to this node.
+    /// How much of the current silence is attributed to this node's isolation.
     fn doubted(&self, now: Millis) -> Millis {
         (now - self.heard_at - patience(self.gap)).clamp(0.0, MOST)
     }

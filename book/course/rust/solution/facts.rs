@@ -1,5 +1,5 @@
-//! News that reaches all though each tells one other a second. A fact has an owner, who alone may
-//! change it, and a version; rumors spread it, and a comparison now and then repairs what they missed.
+//! Gossip of node metadata: versioned key-value pairs that only their owner changes. Rumors spread
+//! updates, and anti-entropy delivers those that the rumors missed.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
@@ -11,11 +11,11 @@ fn main() {
     part::serve(Facts::new)
 }
 
-/// So often a rumor goes out.
+/// How often a node sends each rumor.
 const RIDES: u32 = 8;
 /// Facts in one message.
 const ROOM: usize = 10;
-/// Every so many rounds whole tables are compared.
+/// The number of rounds between two anti-entropy exchanges.
 const REPAIR: u64 = 3;
 
 /// The owner and the key.
@@ -33,7 +33,7 @@ struct Facts {
     peers: Vec<Address>,
     random: Random,
     known: Table,
-    /// How often each rumor still goes out.
+    /// The remaining transmissions of each rumor.
     rumors: BTreeMap<Name, u32>,
     round: u64,
     wake_at: Millis,
@@ -104,7 +104,7 @@ impl Facts {
     fn learn(&mut self, out: &mut Out, name: Name, fact: Fact) {
         match fact.version.cmp(&version_in(&self.known, &name)) {
             Ordering::Less => {}
-            // Whoever hears what it knows need not tell it so often: others do.
+            // A duplicate shows that other nodes are spreading this rumor too.
             Ordering::Equal => self.tire(&name),
             Ordering::Greater => {
                 let ((of, key), value) = (name.clone(), fact.value.clone());
@@ -115,7 +115,7 @@ impl Facts {
         }
     }
 
-    /// The rumors that went out least, without those that the other has just told.
+    /// The least-sent rumors, except those just received.
     fn riding(&mut self, heard: &Table) -> Vec<Name> {
         let mut fresh: Vec<Name> = self.rumors.keys().cloned().collect();
         fresh.retain(|name| heard.get(name) != self.known.get(name));
@@ -134,7 +134,7 @@ impl Facts {
         }
     }
 
-    /// Gives what the other lacks, and asks in its turn if the other has more.
+    /// Sends the facts that the peer lacks, and requests those that this node lacks.
     fn compare(&self, out: &mut Out, from: &str, theirs: &Table) {
         let gifts: Vec<Name> = newer(&self.known, theirs).take(ROOM).cloned().collect();
         self.give(out, from, "answer", &gifts);
@@ -164,7 +164,7 @@ impl Facts {
         out.send(to, &words);
     }
 
-    /// The same facts, the same number, in whatever order they came: the table is sorted.
+    /// Hashes the sorted table, so the result does not depend on the order of arrival.
     fn digest(&self) -> String {
         let mut hasher = DefaultHasher::new();
         for (name, fact) in &self.known {

@@ -1,5 +1,5 @@
-//! Who belongs to the cluster. A node begins with a few seeds, and meets the rest by the facts of
-//! chapter 17. A new start of a process is a new life, and its facts have a new owner.
+//! Membership on top of the gossip of chapter 17. A node starts with a few seeds. Each restart
+//! begins a new generation, which owns new facts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -10,7 +10,7 @@ fn main() {
     part::serve(Members::new)
 }
 
-/// The larger holds, as in chapter 14: the later life, and within one life that it has left.
+/// The larger value wins: the higher generation, and within one generation a leave.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Life {
     generation: u64,
@@ -28,11 +28,11 @@ struct Members {
     generation: u64,
     stage: Stage,
     facts: Inner,
-    /// This node, and whom the facts are told to.
+    /// This node and its gossip targets.
     met: BTreeSet<Address>,
-    /// The last life of each, also of those that left: else an old rumor would bring them back.
+    /// Each member's latest generation. Members that left remain as tombstones.
     table: BTreeMap<Address, Life>,
-    /// What was to be published before the disk had this life.
+    /// Facts that were published before the generation was durable.
     early: Vec<(String, String)>,
 }
 
@@ -46,7 +46,7 @@ impl Part for Members {
 
     fn due(&mut self, out: &mut Out, now: Millis) {
         if self.stage == Stage::Born {
-            // On the disk first: a life that others know of must never begin again.
+            // Persist first: a generation that other nodes have seen must never be reused.
             out.save("generation", &self.generation.to_string());
             self.stage = Stage::Saving;
         }
@@ -115,7 +115,7 @@ impl Members {
         }
     }
 
-    /// Looks at what the facts told. What a former life said does not count, however late it comes.
+    /// Handles the gossip module's events, and drops facts of earlier generations.
     fn learn(&mut self, out: &mut Out, now: Millis) {
         for told in out.take_told() {
             let Told::Fact { of, key, value } = told else {
@@ -125,7 +125,7 @@ impl Members {
             let Some((member, generation)) = owner_in(&of) else {
                 continue;
             };
-            // Whoever says anything in a life is there, unless it has said goodbye in it.
+            // Any fact shows that its owner is alive, unless it announces the leave.
             let left = key == "life" && value == "left";
             let heard = Life { generation, left };
             let held = self.table.entry(member.into()).or_insert(heard);

@@ -1,5 +1,5 @@
-//! One ping a second, whatever the size: SWIM. Whoever gives no answer is asked through others, then
-//! suspected, and dead only if it does not object in time. News rides on pings and answers.
+//! The SWIM failure detector (Das, Gupta and Motivala, 2002): direct and indirect probes, suspicion
+//! with refutation, and updates piggybacked on the probes.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,9 +10,9 @@ fn main() {
     part::serve(Swim::new)
 }
 
-/// So often a piece of news goes out: with fewer, one node in a thousand never hears of it.
+/// How often a node sends each update. With fewer, about one node in a thousand misses it.
 const RIDES: u32 = 12;
-/// Pieces of news on one message.
+/// The most updates per message.
 const ROOM: usize = 6;
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,9 +57,9 @@ struct Swim {
     me: Address,
     random: Random,
     belief: BTreeMap<Address, Claim>,
-    /// How often each piece of news still rides along.
+    /// The remaining transmissions of each update.
     news: BTreeMap<Address, u32>,
-    /// Until when each suspect may object.
+    /// When each suspect will be declared dead.
     until: BTreeMap<Address, Millis>,
     order: Vec<Address>,
     probe: Option<Probe>,
@@ -153,7 +153,7 @@ impl Swim {
     fn learn(&mut self, out: &mut Out, member: &str, mut claim: Claim, now: Millis) {
         let before = self.belief.get(member).copied();
         if member == self.me && claim.state != State::Alive {
-            // Of itself it knows better, and says so in a higher incarnation, as often as it hears it.
+            // A node refutes every report that it is suspect or dead, with a higher incarnation.
             claim = claim.refuted().max(self.belief[member]);
         } else if Some(claim) <= before {
             return;
@@ -172,7 +172,7 @@ impl Swim {
         }
     }
 
-    /// With the news that rode least so far, its own claim, and what the other is accused of.
+    /// Piggybacks the least-sent updates, this node's state, and any suspicion of the recipient.
     fn say(&mut self, out: &mut Out, to: &str, words: [&str; 3]) {
         let mut told = BTreeSet::from([self.me.clone()]);
         if self.belief.get(to).is_some_and(|c| c.state != State::Alive) {
@@ -192,7 +192,7 @@ impl Swim {
         out.send(to, &words);
     }
 
-    /// In an order by chance.
+    /// In random order.
     fn others(&mut self) -> Vec<Address> {
         let mut others: Vec<Address> = self.belief.keys().cloned().collect();
         others.retain(|member| *member != self.me);

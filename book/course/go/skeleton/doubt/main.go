@@ -1,4 +1,4 @@
-// Doubt asks: is it them, or me? It is self-doubt around a part that judges others by time-outs.
+// Doubt wraps a failure detector, and stops its clock while this node is isolated.
 package main
 
 import "mine/part"
@@ -12,22 +12,22 @@ type Doubt struct {
 }
 
 func NewDoubt(start part.Start) *Doubt {
-	// 1. Nothing is to be connected: give the inner part your out, and what it does goes out as yours.
+	// 1. Pass your `out` to the inner module, so that its effects become yours.
 	return &Doubt{inner: part.Inner(start), heardAt: start.Now}
 }
 
 func (d *Doubt) WakeAt() part.Millis {
-	// 2. Want to be woken when the inner part does.
-	// 5. After 20 s of silence it is not me: its clock goes on.
+	// 2. Adopt the inner module's deadline.
+	// 5. After 20 s of silence, let its clock run again.
 	return part.Never
 }
 
 func (d *Doubt) Receive(out *part.Out, from string, words []string, now part.Millis) {
-	// 2. Pass it on.
-	// 3. How long is the gap between two messages, on average?
-	// 4. If the silence before was improbable, it has not passed for the inner part.
+	// 2. Forward the message.
+	// 3. Update the mean interval between messages.
+	// 4. If the preceding silence was improbably long, hide it from the inner module.
 }
 
 func (d *Doubt) Due(out *part.Out, now part.Millis) {
-	// 2. The inner part is due, by its own clock.
+	// 2. Wake the inner module, with the time on its own clock.
 }

@@ -1,4 +1,5 @@
-// Facts is news that reaches all though each tells one other a second.
+// Facts gossips node metadata: versioned key-value pairs that only their owner changes. Rumors
+// spread updates, and anti-entropy delivers those that the rumors missed.
 package main
 
 import (
@@ -21,7 +22,7 @@ type Facts struct {
 	self   string
 	peers  []string
 	random *rand.Rand
-	// known is a map, so a range over it has another order in every run: sort what comes out.
+	// known is a map, whose iteration order is random. Sort its keys before use.
 	known  map[name]fact
 	wakeAt part.Millis
 }
@@ -43,18 +44,19 @@ func (f *Facts) Meet(peer string, _ part.Millis) { f.peers = append(f.peers, pee
 
 // Command sets a fact of this node: publish KEY VALUE.
 func (f *Facts) Command(out *part.Out, words []string, now part.Millis) {
-	// 1. The next version of it. Learn it as you learn one of another node.
+	// 1. Increment its version, and apply it like an update from another node.
 }
 
 func (f *Facts) Due(out *part.Out, now part.Millis) {
 	f.wakeAt = now + 1000
-	// 2. Tell one other what is news here; nothing, if nothing is.
-	//    part.Escape makes a word without a space or a / of any text, and part.Unescape undoes it.
-	// 4. Every third time also a digest of all that you know: hash/fnv makes a number of a text.
+	// 2. If there are rumors, send them to one random peer.
+	//    part.Escape escapes spaces and slashes, and part.Unescape undoes it.
+	// 4. In every third round, also send a digest of all facts: see hash/fnv.
 }
 
 func (f *Facts) Receive(out *part.Out, from string, words []string, now part.Millis) {
-	// 3. Learn what is newer than what you know: out.Tell(part.Fact{Of: of, Key: key, Value: value}).
-	//    Answer with your own news.
-	// 5. Another digest than yours: say which versions you have, and be given the rest.
+	// 3. Apply newer facts, and emit each: out.Tell(part.Fact{Of: of, Key: key, Value: value}).
+	//    Reply with this node's rumors.
+	// 5. If a digest differs, reply with a list of versions. Given such a list, send the facts that
+	//    are newer here.
 }

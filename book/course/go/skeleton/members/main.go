@@ -1,4 +1,5 @@
-// Members knows who belongs to the cluster, and in which of its lives.
+// Members tracks membership on top of the gossip of chapter 17. A node starts with a few seeds.
+// Each restart begins a new generation, which owns new facts.
 package main
 
 import "mine/part"
@@ -11,28 +12,28 @@ type Members struct {
 }
 
 func NewMembers(start part.Start) *Members {
-	// 1. Which life is this? start.Disk["generation"] knows the last one.
+	// 1. Increment the generation: start.Disk["generation"] holds the previous one.
 	//    The owner of its facts is the address and the generation: make start.Self "10.0.0.1:7946#3".
 	return &Members{facts: part.Inner(start)}
 }
 
 func (m *Members) WakeAt() part.Millis {
-	// 2. At once, and from then on when the facts are due.
+	// 2. Immediately at first, then whenever the gossip module is due.
 	return part.Never
 }
 
 func (m *Members) Due(out *part.Out, now part.Millis) {
 	// 2. The first time: out.Save the generation.
-	//    Pass Due, Receive and all other commands on to the facts, and call learn after each.
+	//    Pass Due, Receive and all other commands on to the gossip module, and call learn after each.
 }
 
 func (m *Members) Saved(out *part.Out, key string, now part.Millis) {
-	// 2. The disk has it: publish the fact life: here.
+	// 2. The generation is durable, so publish the fact life: here.
 }
 
 func (m *Members) Receive(out *part.Out, from string, words []string, now part.Millis) {
-	// 3. Whoever speaks to you is one to tell facts to: m.facts.Meet it, once.
-	//    So is the owner of a fact that you learn, unless that is you.
+	// 3. Add the sender to the peers: m.facts.Meet it, once.
+	//    Do the same for the owner of each fact that you learn, unless it is this node.
 }
 
 func (m *Members) Command(out *part.Out, words []string, now part.Millis) {
@@ -40,6 +41,6 @@ func (m *Members) Command(out *part.Out, words []string, now part.Millis) {
 }
 
 func (m *Members) learn(out *part.Out, now part.Millis) {
-	// 4. out.TakeTold() has what the facts told. A fact of a former life is old, whatever its version.
-	//    Of chapter 14 this much is needed: the later life holds, and within one life "left" does.
+	// 4. out.TakeTold() returns the gossip module's events. Ignore facts of earlier generations. As in
+	//    chapter 14, the higher generation wins, and within one generation "left" does.
 }

@@ -1,4 +1,5 @@
-// Swim sends one ping a second, whatever the size: SWIM (Das, Gupta and Motivala, 2002).
+// Swim is the SWIM failure detector (Das, Gupta and Motivala, 2002): direct and indirect probes,
+// suspicion with refutation, and updates piggybacked on the probes.
 package main
 
 import "mine/part"
@@ -7,8 +8,8 @@ func main() { part.Serve(NewSwim) }
 
 type Swim struct {
 	part.Base
-	// What is believed of each member: alive, suspected or dead, and in which incarnation.
-	// If that is a map, range over part.Keys of it: its own order is another in every run.
+	// Keep each member's state (alive, suspect or dead) and its incarnation.
+	// If that is a map, range over part.Keys of it: its iteration order is random.
 	next    part.Millis
 	relayAt part.Millis
 }
@@ -21,8 +22,8 @@ func (s *Swim) WakeAt() part.Millis { return min(s.next, s.relayAt) }
 
 func (s *Swim) Receive(out *part.Out, from string, words []string, now part.Millis) {
 	// 2. Answer a ping with an ack.
-	// 3. Asked to relay: ping the member, and pass its answer on.
-	// 5. News rode along: the stronger claim wins, and a claim against yourself is refuted.
+	// 3. On `relay` (SWIM's ping-req), ping the target and forward its ack.
+	// 5. Merge the piggybacked updates, and refute any suspicion of this node.
 }
 
 func (s *Swim) Due(out *part.Out, now part.Millis) {
@@ -30,6 +31,6 @@ func (s *Swim) Due(out *part.Out, now part.Millis) {
 	if now >= s.next {
 		s.next = now + 1000
 	}
-	// 3. No answer after 300 ms: ask three others to ping it.
-	// 4. No answer after 950 ms: suspect it; five seconds later it is dead: out.Tell(part.Down{Peer: it}).
+	// 3. No ack after 300 ms: ask three others to ping it.
+	// 4. No ack after 950 ms: suspect it; five seconds later it is dead: out.Tell(part.Down{Peer: it}).
 }

@@ -1,5 +1,5 @@
-// Doubt is self-doubt around any part that judges others by time-outs: while this node hears nothing from
-// anybody for improbably long, time does not pass for that part, so it accuses nobody.
+// Doubt wraps a failure detector, and stops its clock while this node has received nothing for an
+// improbably long time, so that it suspects no other node.
 package main
 
 import (
@@ -11,22 +11,22 @@ import (
 func main() { part.Serve(NewDoubt) }
 
 const (
-	phi     = 3      // so improbable a silence comes by chance once in 10^phi times
-	memory  = 30     // the average gap between two messages follows the last dozens
-	most    = 20_000 // longer than this it is not me: nobody else is left
-	respite = 3000   // after a silence, objections get so long to arrive before time goes on
+	phi     = 3      // a silence with a probability of 10^-phi counts as isolation
+	memory  = 30     // samples in the moving average of the message interval
+	most    = 20_000 // the longest time for which the clock stops
+	respite = 3000   // grace period for refutations after a silence
 )
 
-// patience says when a silence reaches phi, if messages come by chance:
-// a silence of t has the probability e^(-t / gap).
+// patience returns the length of silence at which phi is reached. With random arrivals, a silence
+// longer than t has the probability e^(-t / gap).
 func patience(gap part.Millis) part.Millis { return phi * math.Ln10 * gap }
 
 type Doubt struct {
 	part.Base
 	inner part.Part
-	// lost is time that has not passed for the inner part.
+	// lost is the total time for which the inner clock has been stopped.
 	lost part.Millis
-	// time is its clock, which never goes back.
+	// time is the inner clock, which never goes back.
 	time    part.Millis
 	heardAt part.Millis
 	gap     part.Millis
@@ -36,7 +36,7 @@ func NewDoubt(start part.Start) *Doubt {
 	return &Doubt{inner: part.Inner(start), time: start.Now, heardAt: start.Now, gap: 500}
 }
 
-// WakeAt is later than the inner part wants, for that is a time on its own clock.
+// WakeAt converts the inner module's deadline to real time.
 func (d *Doubt) WakeAt() part.Millis {
 	wanted := d.inner.WakeAt() + d.lost
 	if d.doubted(wanted) > 0 {
@@ -56,7 +56,7 @@ func (d *Doubt) Receive(out *part.Out, from string, words []string, now part.Mil
 }
 
 func (d *Doubt) Due(out *part.Out, now part.Millis) {
-	// Not earlier than it wanted, by however little: it would be due for ever.
+	// Rounding must not put the time before the inner deadline.
 	d.inner.Due(out, max(d.inner.WakeAt(), d.clock(now)))
 }
 
@@ -69,7 +69,7 @@ func (d *Doubt) clock(now part.Millis) part.Millis {
 	return d.time
 }
 
-// doubted says how much of the silence until now is put down to this node.
+// doubted returns how much of the current silence is attributed to this node's isolation.
 func (d *Doubt) doubted(now part.Millis) part.Millis {
 	return min(most, max(0, now-d.heardAt-patience(d.gap)))
 }

@@ -1,5 +1,5 @@
-// Facts is news that reaches all though each tells one other a second. A fact has an owner, who alone may
-// change it, and a version; rumors spread it, and a comparison now and then repairs what they missed.
+// Facts gossips node metadata: versioned key-value pairs that only their owner changes. Rumors
+// spread updates, and anti-entropy delivers those that the rumors missed.
 package main
 
 import (
@@ -18,9 +18,9 @@ import (
 func main() { part.Serve(NewFacts) }
 
 const (
-	rides  = 8  // so often a rumor goes out
+	rides  = 8  // transmissions of each rumor
 	room   = 10 // facts in one message
-	repair = 3  // every so many rounds whole tables are compared
+	repair = 3  // rounds between two anti-entropy exchanges
 )
 
 type name struct{ owner, key string }
@@ -36,7 +36,7 @@ type Facts struct {
 	peers  []string
 	random *rand.Rand
 	known  map[name]fact
-	// rumors says how often each still goes out.
+	// rumors holds the remaining transmissions of each rumor.
 	rumors map[name]int
 	round  int
 	wakeAt part.Millis
@@ -98,7 +98,7 @@ func (f *Facts) Receive(out *part.Out, from string, words []string, _ part.Milli
 func (f *Facts) learn(out *part.Out, n name, heard fact) {
 	switch before := f.known[n].version; {
 	case heard.version == before:
-		// Whoever hears what it knows need not tell it so often: others do.
+		// A duplicate shows that other nodes are spreading this rumor too.
 		f.tire(n)
 	case heard.version > before:
 		f.known[n] = heard
@@ -107,7 +107,7 @@ func (f *Facts) learn(out *part.Out, n name, heard fact) {
 	}
 }
 
-// riding returns the rumors that went out least, without those that the other has just told.
+// riding returns the least-sent rumors, except those just received.
 func (f *Facts) riding(heard map[name]fact) []name {
 	fresh := slices.DeleteFunc(namesOf(f.rumors), func(n name) bool { return heard[n] == f.known[n] })
 	slices.SortStableFunc(fresh, func(a, b name) int { return f.rumors[b] - f.rumors[a] })
@@ -124,7 +124,7 @@ func (f *Facts) tire(n name) {
 	}
 }
 
-// compare gives what the other lacks, and asks in its turn if the other has more.
+// compare sends the facts that the peer lacks, and requests those that this node lacks.
 func (f *Facts) compare(out *part.Out, from string, theirs map[name]fact) {
 	gifts := newer(f.known, theirs)
 	f.give(out, from, "answer", gifts[:min(len(gifts), room)])
@@ -156,7 +156,7 @@ func (f *Facts) versions() (words []string) {
 	return words
 }
 
-// digest is the same for the same facts, in whatever order they came: their versions are sorted.
+// digest hashes the sorted versions, so it does not depend on the order of arrival.
 func (f *Facts) digest() string {
 	hash := fnv.New32a()
 	fmt.Fprint(hash, f.versions())
@@ -167,7 +167,7 @@ func newer(these, than map[name]fact) []name {
 	return slices.DeleteFunc(namesOf(these), func(n name) bool { return these[n].version <= than[n].version })
 }
 
-// namesOf sorts them, for a range over a map has another order in every run.
+// namesOf returns the sorted names, because the iteration order of a map is random.
 func namesOf[V any](m map[name]V) []name {
 	return slices.SortedFunc(maps.Keys(m), func(a, b name) int {
 		return cmp.Or(cmp.Compare(a.owner, b.owner), cmp.Compare(a.key, b.key))

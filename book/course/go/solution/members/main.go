@@ -1,5 +1,5 @@
-// Members knows who belongs to the cluster. A node begins with a few seeds, and meets the rest by the facts
-// of chapter 17. A new start of a process is a new life, and its facts have a new owner.
+// Members tracks membership on top of the gossip of chapter 17. A node starts with a few seeds.
+// Each restart begins a new generation, which owns new facts.
 package main
 
 import (
@@ -36,11 +36,11 @@ type Members struct {
 	generation int
 	stage      stage
 	facts      part.Part
-	// met has this node, and whom the facts are told to.
+	// met holds this node and its gossip targets.
 	met map[string]bool
-	// table has the last life of each, also of those that left: else an old rumor would bring them back.
+	// table holds each member's latest generation. Members that left remain as tombstones.
 	table map[string]life
-	// early is what was asked of it before the disk had this life.
+	// early holds the commands that arrived before the generation was durable.
 	early [][]string
 }
 
@@ -64,7 +64,7 @@ func (m *Members) WakeAt() part.Millis {
 
 func (m *Members) Due(out *part.Out, now part.Millis) {
 	if m.stage == born {
-		// On the disk first: a life that others know of must never begin again.
+		// Persist first: a generation that other nodes have seen must never be reused.
 		out.Save("generation", strconv.Itoa(m.generation))
 		m.stage = saving
 	}
@@ -117,7 +117,7 @@ func (m *Members) Meet(peer string, now part.Millis) {
 	}
 }
 
-// learn looks at what the facts told. What a former life said does not count, however late it comes.
+// learn handles the gossip module's events, and drops facts of earlier generations.
 func (m *Members) learn(out *part.Out, now part.Millis) {
 	for _, told := range out.TakeTold() {
 		fact, ok := told.(part.Fact)
@@ -130,7 +130,7 @@ func (m *Members) learn(out *part.Out, now part.Millis) {
 		if err != nil || generation < m.table[member].generation {
 			continue
 		}
-		// Whoever says anything in a life is there, unless it has said goodbye in it.
+		// Any fact shows that its owner is alive, unless it announces the leave.
 		heard := life{generation, fact.Key == "life" && fact.Value == "left"}
 		if heard.outranks(m.table[member]) {
 			m.table[member] = heard

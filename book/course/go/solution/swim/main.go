@@ -1,5 +1,5 @@
-// Swim sends one ping a second, whatever the size. Whoever gives no answer is asked through others, then
-// suspected, and dead only if it does not object in time. News rides on pings and answers.
+// Swim is the SWIM failure detector (Das, Gupta and Motivala, 2002): direct and indirect probes,
+// suspicion with refutation, and updates piggybacked on the probes.
 package main
 
 import (
@@ -15,8 +15,8 @@ import (
 func main() { part.Serve(NewSwim) }
 
 const (
-	rides = 12 // so often a piece of news goes out: with fewer, one node in a thousand never hears of it
-	room  = 6  // pieces of news on one message
+	rides = 12 // transmissions of each update; with fewer, about one node in a thousand misses it
+	room  = 6  // updates per message
 )
 
 const (
@@ -43,9 +43,9 @@ type Swim struct {
 	self   string
 	random *rand.Rand
 	belief map[string]claim
-	// news says how often each piece still rides along.
+	// news holds the remaining transmissions of each update.
 	news map[string]int
-	// until says how long each suspect may object.
+	// until holds the time at which each suspect is declared dead.
 	until map[string]part.Millis
 	order []string
 	probe probe
@@ -145,7 +145,7 @@ func (s *Swim) accuse(out *part.Out, now part.Millis) {
 func (s *Swim) learn(out *part.Out, member string, heard claim, now part.Millis) {
 	before, known := s.belief[member]
 	if member == s.self && heard.state() != alive {
-		// Of itself it knows better, and says so in a higher incarnation, as often as it hears it.
+		// A node refutes every report that it is suspect or dead, with a higher incarnation.
 		heard = max(before, heard.refuted())
 	} else if known && heard <= before {
 		return
@@ -164,7 +164,7 @@ func (s *Swim) learn(out *part.Out, member string, heard claim, now part.Millis)
 	}
 }
 
-// say adds the news that rode least so far, this node's own claim, and what the other is accused of.
+// say piggybacks the least-sent updates, this node's state, and any suspicion of the recipient.
 func (s *Swim) say(out *part.Out, to string, words ...string) {
 	told := part.Keys(s.news)
 	slices.SortStableFunc(told, func(a, b string) int { return s.news[b] - s.news[a] })
@@ -185,7 +185,7 @@ func (s *Swim) say(out *part.Out, to string, words ...string) {
 	out.Send(to, words...)
 }
 
-// shuffled returns the members but for some, in an order by chance.
+// shuffled returns the members in random order, except the given ones.
 func (s *Swim) shuffled(but ...string) []string {
 	list := slices.DeleteFunc(part.Keys(s.belief), func(m string) bool { return slices.Contains(but, m) })
 	s.random.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
