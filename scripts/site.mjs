@@ -69,6 +69,7 @@ function stagePages(chapters, folder) {
   /** Stages a link's target. @param {string} path @returns {string} its path on the site */
   function stageTarget(path) {
     if (path === BOOK_START) return 'book/index.html'
+    if (path.startsWith('book/src/')) return path.replace('/src/', '/').replace(/md$/, 'html')
     if (path.endsWith('.md')) {
       pages.add(path)
       return path.replace(/README\.md$/, 'index.html')

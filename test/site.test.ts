@@ -1,6 +1,6 @@
 /** The manual stays within its size budgets, and builds into a site without broken links. */
 import { expect, test } from '@jest/globals'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findMdbook } from '../scripts/mdbook.mjs'
@@ -32,7 +32,10 @@ withMdbook('every link of the built manual leads to a page, heading or file (nee
   try {
     buildManual(assertDefined(mdbook, 'mdBook'), site)
     // `npm run site` adds the book and the library reference, which take too long to build here.
-    expect(findBrokenLinks(site).sort()).toEqual([
+    const isBookChapter = (link: string): boolean =>
+      existsSync(link.replace(/^.*\bbook\/(.+)\.html$/, 'book/src/$1.md'))
+    const broken = findBrokenLinks(site).filter((link) => !isBookChapter(link))
+    expect(broken.sort()).toEqual([
       'companions.html: api/index.html',
       'companions.html: book/index.html',
       'index.html: book/index.html',

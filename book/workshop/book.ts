@@ -50,6 +50,16 @@ export function chapters(book: Book): [page: string, text: string][] {
   return [...book.pages].filter(([page]) => page !== 'SUMMARY.md')
 }
 
+/** Whether a page is a chapter of Part II or III. */
+export function isAfterPartOne(page: string): boolean {
+  return parseFloat(page) > 10
+}
+
+/** Whether the reader writes code in this chapter. The architecture overview has no exercise. */
+export function hasExercise(page: string): boolean {
+  return isAfterPartOne(page) && !page.startsWith('11.2-')
+}
+
 /** Where a link of a page leads, relative to book/src. */
 export function resolveFrom(page: string, target: string): string {
   return posix.normalize(posix.join(dirname(page), target))

@@ -1,5 +1,5 @@
 /** A chapter that the reader writes says how long it takes, shows a run, and asks for one small step at a time. */
-import { breach, chapters, withoutCode, type Rule } from './book.js'
+import { breach, chapters, hasExercise, withoutCode, type Rule } from './book.js'
 
 const TIME = /^\*About .+ (minutes|hours?)\.\*$/m
 const STEP = /^\d+\. (.*(?:\n {3}.*)*)/gm
@@ -10,7 +10,7 @@ export const paceRule: Rule = {
   check: (book) =>
     chapters(book).flatMap(([page, text]) => {
       const number = parseFloat(page)
-      if (!(number > 10)) return []
+      if (!hasExercise(page)) return []
       const long = [...withoutCode(text).matchAll(STEP)].filter(
         ([, step = '']) => (step.match(/[.?!](?=\s|$)/g)?.length ?? 0) > SENTENCES,
       )

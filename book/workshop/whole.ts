@@ -1,5 +1,5 @@
 /** The picture of the whole node, drawn once: each chapter of Parts II and III shows it with its own part marked. */
-import { chapters, type Rule } from './book.js'
+import { chapters, hasExercise, type Rule } from './book.js'
 
 const SHOWN =
   /<figure class="whole" style="--now: ([\d.]+)">\n\{\{#include node\.svg\}\}\n<figcaption>/
@@ -9,7 +9,7 @@ export const wholeRule: Rule = {
   check: (book) =>
     chapters(book).flatMap(([page, text]) => {
       const number = parseFloat(page)
-      if (!(number > 10)) return []
+      if (!hasExercise(page)) return []
       const marked = SHOWN.exec(text)?.[1]
       if (marked === undefined) return [`${page}: no picture of the node`]
       if (marked !== String(number)) return [`${page}: the part of chapter ${marked} is marked`]

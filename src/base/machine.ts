@@ -67,6 +67,7 @@ export type Effect<Event> =
   /** Emits an event to applications, metrics, logs and traces. */
   | { readonly kind: 'event'; readonly event: Event }
 
+// ANCHOR: machine
 /**
  * A deterministic state machine: the same seed and the same inputs at the same times produce the
  * same effects. `now` must never decrease. The host performs effects in order, and some may fail
@@ -89,3 +90,4 @@ export interface Machine<Command, Event> {
    */
   readonly wakeAt: Millis
 }
+// ANCHOR_END: machine

@@ -54,6 +54,7 @@ export interface CallOptions {
   readonly lane?: string
 }
 
+// ANCHOR: rpc
 /** Requests and streams between the data planes of nodes. */
 export interface Rpc {
   /**
@@ -76,6 +77,7 @@ export interface Rpc {
   /** Closes the transport and aborts all calls in flight. */
   close(): Promise<void>
 }
+// ANCHOR_END: rpc
 
 // ANCHOR: trouble
 /**

@@ -122,6 +122,7 @@ export class RecordLog {
     return undefined
   }
 
+  // ANCHOR: append
   /**
    * Starts persisting the new records among `records`, which must be chosen and in epoch order.
    * @returns a conflict, if any, in which case nothing is stored
@@ -140,6 +141,7 @@ export class RecordLog {
     this.writing = [...this.writing, ...newRecords]
     return undefined
   }
+  // ANCHOR_END: append
 
   /**
    * Called when the newest record is on disk.

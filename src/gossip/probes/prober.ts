@@ -131,6 +131,7 @@ export class Prober {
 
   // Outgoing probes.
 
+  // ANCHOR: wake
   /**
    * Starts due probes and escalates late ones to indirect probes.
    * @returns the probes that failed
@@ -155,6 +156,7 @@ export class Prober {
     if (index !== undefined) this.startProbe(index, now, false)
     return failed
   }
+  // ANCHOR_END: wake
 
   /** Probes a member now, unless a probe of it is already in flight. */
   probe(index: MemberIndex, now: Millis, isRetry = false): void {
