@@ -48,7 +48,6 @@ export function bundleOptions(entry, threads = {}) {
     // CommonJS dependencies call `require`, which ES modules do not have.
     banner: {
       js: [
-        SHEBANG,
         "import { createRequire as requireFrom } from 'node:module'",
         'const require = requireFrom(import.meta.url)',
       ].join('\n'),

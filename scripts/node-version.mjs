@@ -17,7 +17,8 @@ export const manifest =
  * @returns {string | null} an error message, or null if the version is supported
  */
 export function checkNodeVersion(version) {
-  const wanted = manifest.engines.node.replace('>=', '')
+  // Only the lowest version counts. `engines` also excludes those that cannot `require` the library.
+  const [wanted = ''] = /[\d.]+/.exec(manifest.engines.node) || []
   const [major = 0, minor = 0] = version.split('.').map(Number)
   const [wantedMajor = 0, wantedMinor = 0] = wanted.split('.').map(Number)
   const enough = major > wantedMajor || (major === wantedMajor && minor >= wantedMinor)

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { execFileSync, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import {
   chmodSync,
   cpSync,
@@ -120,6 +121,21 @@ testWithPython('the .deb contains the unit, the command and agent.yaml as a conf
   ])
     expect(inside('data.tar.gz')).toContain(`\0./${path}\0`)
 })
+
+testWithPython(
+  'the .deb of a release candidate sorts before the release, and has checksums',
+  () => {
+    const args = [join(folder, 'content'), join(folder, 'node'), folder, '1.2.3-rc.1', 'x64']
+    execFileSync('python3', ['scripts/linux.py', ...args])
+    const members = parseArArchive(readFileSync(join(folder, 'murmur_1.2.3-rc.1_amd64.deb')))
+    const control = gunzipSync(members.get('control.tar.gz') ?? Buffer.alloc(0)).toString()
+    expect(control).toMatch(/^Version: 1\.2\.3~rc\.1$/m)
+    expect(control).toMatch(/^Maintainer: .+ <.+@.+>\nInstalled-Size: [1-9]\d*$/m)
+    const checksum = createHash('md5').update('fish').digest('hex')
+    expect(control).toContain(`${checksum}  usr/share/fish/vendor_completions.d/murmur.fish\n`)
+    expect(control).toContain('  usr/share/doc/murmur/changelog.gz\n')
+  },
+)
 
 testWithPython('the Linux wheel uses the bundled Node and has no dependencies', () => {
   const wheel = join(outputDir, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl')
