@@ -263,7 +263,7 @@ describe('ambiguous import files', () => {
     [
       'a title',
       'Prices of March\nname,price\napple,1\n',
-      '--columns with two column names',
+      'Use --header',
       { columns: 'name,price' },
     ],
     ['two delimiters', 'a;x,1\nc;y,2\n', "--delimiter ';'", { delimiter: ',' }],
@@ -321,6 +321,21 @@ describe('ambiguous import files', () => {
   test('warns about trailing empty columns on standard input', async () => {
     const { rows, notices } = await parseFile('-', 'apple,1,,\npear,2,,\n')
     expect([rows[0], notices]).toEqual([['apple', '1,,'], [expect.stringContaining('--columns')]])
+  })
+
+  test.each<{ title: string; content: string; advised: FileOptions }>([
+    { title: 'a padded title', content: 'Stock,\n,\nid,note\nk1,x\n', advised: { header: true } },
+    { title: 'two titles', content: 'Stock\nMay\nid;note\nk1;x\n', advised: { header: true } },
+    {
+      title: 'a title with a date',
+      content: 'Stock,2024-05-01,\nid,note,shelf\nk1,x,7\n',
+      advised: { columns: 'id,note' },
+    },
+  ])('warns about a header below $title', async ({ content, advised }) => {
+    const { notices } = await parseFile('stock.csv', content)
+    const [flag] = Object.keys(advised)
+    expect(notices).toContainEqual(expect.stringMatching(`"id", "note".* Use --${flag} `))
+    expect((await parseFile('stock.csv', content, advised)).rows).toEqual([['k1', 'x']])
   })
 
   test('does not warn about a header if the first row resembles the second', async () => {

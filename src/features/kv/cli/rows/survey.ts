@@ -19,6 +19,14 @@ const JSON_LINE = /^\s*(?:[[\]{}"]|-?\d|true\b|false\b|null\b)/
 /** How many characters of a cell are quoted in a notice. */
 const MAX_QUOTED_CHARS = 40
 
+/** How many rows at the top of a file are searched for a header. */
+const MAX_LEADING_ROWS = 20
+
+interface LeadingRow {
+  readonly line: number
+  readonly cells: readonly string[]
+}
+
 export class FileSurvey {
   /** The number of non-blank rows. */
   rows = 0
@@ -30,10 +38,8 @@ export class FileSurvey {
   private hasEmptyKey = false
   /** The first row with a single cell. In a multi-column table it may be a title. */
   private firstSingleCellRow: Line | undefined
-  /** The cells of the first row; bounded by MAX_LINE_LENGTH. */
-  private firstRow: readonly string[] = []
-  /** The cells of the second row; bounded by MAX_LINE_LENGTH. */
-  private secondRow: readonly string[] = []
+  /** Bounded by `MAX_LEADING_ROWS`. */
+  private readonly leadingRows: LeadingRow[] = []
   /** The distinct results of `detectEscapes` so far; at most three. */
   private readonly escapeHints = new Set<'yes' | 'no' | 'maybe'>()
   /**
@@ -63,8 +69,8 @@ export class FileSurvey {
     const cells = parseCells(record.text, { delimiter, hasEscapes })
     const escapes = detectEscapes(record.text, delimiter)
     if (escapes !== undefined) this.escapeHints.add(escapes)
-    if (this.rows === 1) this.firstRow = cells.map(({ text }) => text)
-    if (this.rows === 2) this.secondRow = cells.map(({ text }) => text)
+    if (this.rows <= MAX_LEADING_ROWS)
+      this.leadingRows.push({ line: record.number, cells: cells.map(({ text }) => text) })
     if ((cells[this.format.columns?.[0] ?? 0]?.text ?? '') === '') this.hasEmptyKey = true
     this.minCells = Math.min(this.minCells, cells.length)
     this.maxCells = Math.max(this.maxCells, cells.length)
@@ -108,14 +114,13 @@ export class FileSurvey {
         `found up to ${this.maxCells} columns; using the first as the key and the rest of the line ` +
           'as the value. Use --columns KEY,VALUE to choose two, for example --columns 1,3.',
       )
-    if (!isHeaderKnown && this.rows > 1 && looksLikeHeader(this.firstRow, this.secondRow))
+    const header = isHeaderKnown ? undefined : findHeader(this.leadingRows)
+    if (header !== undefined) notices.push(formatHeaderNotice(header, this.leadingRows))
+    const short = this.firstSingleCellRow
+    const isBelowHeader = short !== undefined && short.number > (header?.line ?? 0)
+    if (isBelowHeader && this.maxCells > 1 && columns === undefined)
       notices.push(
-        `treating the first row (${quoteCells(this.firstRow)}) as data. Use --header to skip ` +
-          'it, or --no-header to silence this notice.',
-      )
-    if (this.firstSingleCellRow !== undefined && this.maxCells > 1 && columns === undefined)
-      notices.push(
-        `line ${this.firstSingleCellRow.number} (${quoteCells([this.firstSingleCellRow.text])}) has only one column; treating it as a key ` +
+        `line ${short.number} (${quoteCells([short.text])}) has only one column; treating it as a key ` +
           'without a value. Use --columns with two column names to start below their header.',
       )
     const passed = titleRows === 1 ? 'the row above it' : `the ${titleRows} rows above it`
@@ -154,8 +159,48 @@ function formatDelimiter(delimiter: string): string {
   return delimiter === '\t' ? 'tab' : `"${delimiter}"`
 }
 
+/** Returns the row that looks like column names, if there is one. */
+function findHeader(rows: readonly LeadingRow[]): LeadingRow | undefined {
+  const isHeader = (index: number): boolean => {
+    const [row, next] = rows.slice(index)
+    return row !== undefined && next !== undefined && looksLikeHeader(row.cells, next.cells)
+  }
+  const start = findTableStart(rows)
+  // The first row is the likelier header, unless a blank line separates it from the table.
+  const isSeparated = (rows[start]?.line ?? 0) > (rows[start - 1]?.line ?? Infinity) + 1
+  const index = (isSeparated ? [start, 0] : [0, start]).find(isHeader)
+  return index === undefined ? undefined : rows[index]
+}
+
+function formatHeaderNotice(header: LeadingRow, rows: readonly LeadingRow[]): string {
+  const index = rows.indexOf(header)
+  const subject =
+    index === 0
+      ? `the first row (${quoteCells(header.cells)}) as data`
+      : `line ${header.line} (${quoteCells(header.cells)}) and the title above it as data`
+  // --header skips only titles that have nothing beyond their first cell.
+  const isFoundByFlag = rows.slice(0, index).every(({ cells }) => !cells.slice(1).some(isFilled))
+  const advice = isFoundByFlag
+    ? `--header to skip ${index === 0 ? 'it' : 'them'}`
+    : '--columns with two column names to start below the header'
+  return `treating ${subject}. Use ${advice}, or --no-header to silence this notice.`
+}
+
 /**
- * Whether the first row looks like column names. Numbers and empty cells are not names, and neither
+ * Returns the index of the first row that fills as many cells as any other. Titles, dates and
+ * remarks above a table fill fewer.
+ */
+function findTableStart(rows: readonly LeadingRow[]): number {
+  const widths = rows.map(({ cells }) => cells.filter(isFilled).length)
+  return widths.indexOf(Math.max(...widths))
+}
+
+function isFilled(cell: string): boolean {
+  return cell.trim() !== ''
+}
+
+/**
+ * Whether a row looks like column names. Numbers and empty cells are not names, and neither
  * is `key1` above `key2`.
  */
 function looksLikeHeader(
