@@ -480,6 +480,20 @@ test('an HTTPS agent is listed as an HTTPS scrape target, even over plain HTTP',
 })
 
 test.each([
+  { agent: 'a plain HTTP agent', build: '0.2.0 - 5', scheme: 'http' },
+  { agent: 'an agent too old to gossip its scheme', build: '', scheme: 'https' },
+])('over HTTPS, $agent is listed as an $scheme scrape target', ({ build, scheme }) => {
+  const facts = [
+    { key: 'apiAddress', version: 1, value: Buffer.from('10.0.0.1:7980') },
+    { key: 'murmur.build', version: 2, value: Buffer.from(build) },
+  ]
+  const members = [createMember(1, 'n1', { facts })]
+  expect(listScrapeTargets({ ...view, members }, { isNear: true, isSecure: true })).toMatchObject([
+    { labels: { __scheme__: scheme } },
+  ])
+})
+
+test.each([
   ['10.0.0.7', true],
   ['2001:db8::1', true],
   ['10.0.0.7:8080', false],

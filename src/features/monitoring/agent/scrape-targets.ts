@@ -5,7 +5,8 @@
 import { isLoopback, isSameHost, splitAddress } from '../../../base/address.js'
 import { assertDefined } from '../../../base/assert.js'
 import { SCHEME_METADATA_KEY } from '../../../client/address.js'
-import type { GossipView } from '../../../gossip/view.js'
+import { findBuild } from '../../../cluster/reports/build-info.js'
+import type { GossipView, MemberView } from '../../../gossip/view.js'
 import { getMemberApiAddress } from '../../../agent/api/api-metadata.js'
 
 /** An `http_sd` target group with a single agent. */
@@ -17,10 +18,7 @@ interface ScrapeTarget {
 interface ScraperInfo {
   /** The scraper runs on this host, so it can reach agents that listen only on loopback. */
   readonly isNear: boolean
-  /**
-   * The scraper used HTTPS. All agents are then assumed to use HTTPS, even if their metadata omits
-   * it.
-   */
+  /** The scraper used HTTPS. */
   readonly isSecure: boolean
 }
 
@@ -39,9 +37,21 @@ export function listScrapeTargets(
       const host = splitAddress(api)?.host
       const isOnScraperHost = isNear && isSameHost(address, self.address)
       if (host === undefined || (isLoopback(host) && !isOnScraperHost)) return []
-      const isHttps = isSecure || facts.some(({ key }) => key === SCHEME_METADATA_KEY)
-      const scheme = isHttps ? { __scheme__: 'https' } : {}
+      const scheme = getSchemeLabel({ facts }, isSecure)
       // The label is `agent`, because `node` is used by metrics that describe another node.
       return [{ targets: [api], labels: { cluster, agent: name, dc, rack, ...scheme } }]
     })
+}
+
+/**
+ * An agent that gossips its build also gossips whether it uses HTTPS. An older one may not, and is
+ * assumed to use the same scheme as the scraper.
+ */
+function getSchemeLabel(
+  member: Pick<MemberView, 'facts'>,
+  isScraperSecure: boolean,
+): ScrapeTarget['labels'] {
+  if (member.facts.some(({ key }) => key === SCHEME_METADATA_KEY)) return { __scheme__: 'https' }
+  if (!isScraperSecure) return {}
+  return { __scheme__: findBuild(member) === null ? 'https' : 'http' }
 }
