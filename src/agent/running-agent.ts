@@ -67,6 +67,7 @@ import {
 } from './events/events.js'
 import { Journal, type Listener } from './events/journal.js'
 import { silentLog, type Log } from './events/log.js'
+import { reportLogFileProblems } from './health/log-file-finding.js'
 import { OperatorError } from './failure.js'
 import type {
   AgentSources,
@@ -255,6 +256,7 @@ export class RunningAgent implements AgentCore, Host {
     }
     this.manifest = new ManifestWriter({ configuration, node, log, scope: scopes.storage, flags })
     deps.log.onGap((lines) => this.emit('log.dropped', { lines }))
+    reportLogFileProblems(deps.log, this.findings)
     this.addressFamily = new AddressFamilyCheck({
       address,
       canSendTo: (to) => transport.datagrams.canSendTo(to),

@@ -7,8 +7,10 @@ import { createRequire } from 'node:module'
 import { Writable } from 'node:stream'
 import type Winston from 'winston'
 import { escapeText } from '../../base/escape-text.js'
+import { createFinding, describeFinding } from '../../cluster/reports/finding.js'
+import type { LogFileProblem } from '../../cluster/reports/findings/node-findings.js'
 import { LineSink, createLogOutput } from './line-sink.js'
-import { createLog, type Log, type LoggedLine, type LogIdentity } from './log.js'
+import { createLog, logMessage, type Log, type LoggedLine, type LogIdentity } from './log.js'
 import { createFileOutput, type LogFile } from './log-file.js'
 import type { LogLevel } from './event-types.js'
 
@@ -44,9 +46,18 @@ export function openLog(
   const onlyIf = (predicate: (entry: Entry) => boolean): Format =>
     format.combine(format((entry) => predicate(entry) && entry)(), lineOutput)
   let reportGap = (count: number): void => latestLog.say('warn', describeDroppedLines(count))
-  const mainSink = new LineSink(file ? createFileOutput(file) : createLogOutput(out), (count) =>
-    reportGap(count),
-  )
+  let fileProblem: LogFileProblem | undefined
+  let fileProblemListener: ((problem: LogFileProblem | undefined) => void) | undefined
+  const handleFileProblem = (problem: LogFileProblem | undefined): void => {
+    fileProblem = problem
+    fileProblemListener?.(problem)
+    if (problem === undefined) return
+    // Deferred, because the sink is in the middle of a write. Errors also go to standard error.
+    const finding = createFinding('log.unwritable', problem)
+    queueMicrotask(() => logMessage(latestLog, 'error', describeFinding(finding)))
+  }
+  const mainOutput = file ? createFileOutput(file, handleFileProblem) : createLogOutput(out)
+  const mainSink = new LineSink(mainOutput, (count) => reportGap(count))
   const errorSink = new LineSink(createLogOutput(err), (count) => {
     // With a log file, lines dropped from standard error are still in the file.
     if (!file) latestLog.say('warn', describeDroppedLines(count))
@@ -87,6 +98,10 @@ export function openLog(
       return mainSink.dropped + errorSink.dropped
     },
     onGap: (then) => (reportGap = then),
+    onFileProblem: (listener) => {
+      fileProblemListener = listener
+      if (fileProblem !== undefined) listener(fileProblem)
+    },
     close: async () => {
       await mainSink.close()
       await errorSink.close()
@@ -123,6 +138,6 @@ function formatTextLine(entry: Entry): string {
   )
 }
 
-function describeDroppedLines(lineOutput: number): string {
-  return `${lineOutput} log lines were dropped because the output was blocked or could not be written.`
+function describeDroppedLines(count: number): string {
+  return `${count} log lines were dropped because the output was blocked or could not be written.`
 }

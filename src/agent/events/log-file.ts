@@ -6,6 +6,9 @@
 import {
   closeSync,
   constants,
+  existsSync,
+  fchmodSync,
+  fchownSync,
   fstatSync,
   lstatSync,
   openSync,
@@ -13,9 +16,11 @@ import {
   renameSync,
   statSync,
   writeSync,
+  type Stats,
 } from 'node:fs'
 import { msg, setting } from '../../base/message.js'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
+import type { LogFileProblem } from '../../cluster/reports/findings/node-findings.js'
 import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
 import type { LogOutput } from './line-sink.js'
@@ -39,52 +44,111 @@ const { O_APPEND, O_NOCTTY, O_NONBLOCK, O_WRONLY } = constants
 /** Without O_NONBLOCK, opening or writing a pipe would wait for a reader. */
 const NON_BLOCKING_APPEND = O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY
 
+/** Receives the problem when the file starts to fail, and undefined when it works again. */
+type ProblemListener = (problem: LogFileProblem | undefined) => void
+
 /** @throws {OperatorError} log.unwritable */
-export function createFileOutput({ path: configuredPath, size, days, keep }: LogFile): LogOutput {
-  const opened = openFile(configuredPath)
-  if (opened === undefined || !fstatSync(opened).isFile())
-    return createPipeOutput(configuredPath, opened)
-  let fd = opened
+export function createFileOutput(file: LogFile, onProblem: ProblemListener): LogOutput {
+  const fd = openFile(file.path)
+  if (fd === undefined || !fstatSync(fd).isFile()) return createPipeOutput(file.path, fd)
   // Rotate the target of a symlink, not the link, which may point to another disk or to
   // /dev/stdout.
-  const path = lstatSync(configuredPath).isSymbolicLink()
-    ? realpathSync(configuredPath)
-    : configuredPath
-  const getPeriod = (time: number): number =>
-    Math.floor((time / DAY_MS + EPOCH_DAYS_AFTER_MONDAY) / days)
-  /** Limits rotation by age to once per period, because a file system's clock may lag. */
-  let lastRotatedPeriod: number | undefined
+  const path = lstatSync(file.path).isSymbolicLink() ? realpathSync(file.path) : file.path
+  return new RotatingFile({ ...file, path }, fd, onProblem)
+}
 
-  /** Rotates the file if that is due, and reopens the path if the file was moved. */
-  const rotateIfDue = (incomingBytes: number): void => {
-    const found = statSync(path, { throwIfNoEntry: false })
-    const isLarge = size > 0 && found !== undefined && found.size + incomingBytes > size
-    const period = getPeriod(wallTime())
-    const isOld =
-      days > 0 &&
-      found !== undefined &&
-      period !== lastRotatedPeriod &&
-      getPeriod(found.mtimeMs) !== period
-    if (isOld) lastRotatedPeriod = period
-    const isDue = found !== undefined && found.size > 0 && (isLarge || isOld)
-    if (isDue) for (let next = keep; next > 0; next--) shiftRotatedFile(path, next)
-    else if (found?.ino === fstatSync(fd).ino) return
-    const oldFd = fd
-    fd = openSync(path, 'a')
-    closeSync(oldFd)
+class RotatingFile implements LogOutput {
+  private readonly file: LogFile
+  private readonly onProblem: ProblemListener
+  private fd: number
+  /** Limits rotation by age to once per period, because a file system's clock may lag. */
+  private lastRotatedPeriod: number | undefined
+  /** The error of the last rotation. While it is set, every write retries the rotation. */
+  private rotationError: string | undefined
+  private failingAction: LogFileProblem['action'] | undefined
+
+  constructor(file: LogFile, fd: number, onProblem: ProblemListener) {
+    this.file = file
+    this.fd = fd
+    this.onProblem = onProblem
   }
 
-  return {
-    write: (bytes) => {
-      try {
-        rotateIfDue(bytes.length)
-        return writeSync(fd, bytes)
-      } catch {
-        // A full disk or a missing permission. Either may be temporary.
-        return 0
-      }
-    },
-    close: () => closeSync(fd),
+  write(bytes: Uint8Array): number {
+    try {
+      this.rotateIfDue(bytes.length)
+      this.reopenIfMoved()
+      const written = writeSync(this.fd, bytes)
+      this.report('rotate', this.rotationError)
+      return written
+    } catch (error) {
+      // A full disk or a missing permission. Either may be temporary, so the caller retries.
+      this.report('write', errorMessage(error))
+      return 0
+    }
+  }
+
+  close(): void {
+    closeSync(this.fd)
+  }
+
+  private rotateIfDue(incomingBytes: number): void {
+    const { path, size, days, keep } = this.file
+    const hasFailed = this.rotationError !== undefined
+    this.rotationError = undefined
+    const current = statSync(path, { throwIfNoEntry: false })
+    if (current === undefined) return
+    const isLarge = size > 0 && current.size + incomingBytes > size
+    const period = getPeriod(wallTime(), days)
+    const isOld =
+      days > 0 && period !== this.lastRotatedPeriod && getPeriod(current.mtimeMs, days) !== period
+    if (isOld) this.lastRotatedPeriod = period
+    if (current.size === 0 || !(isLarge || isOld || hasFailed)) return
+    try {
+      shiftFiles(path, keep)
+    } catch (error) {
+      // Logging continues in the current file.
+      this.rotationError = errorMessage(error)
+    }
+  }
+
+  private reopenIfMoved(): void {
+    const { path } = this.file
+    const [previous, current] = [fstatSync(this.fd), statSync(path, { throwIfNoEntry: false })]
+    if (current?.ino === previous.ino) return
+    const fd = openSync(path, 'a', previous.mode)
+    // A file that another tool has created keeps what that tool chose.
+    if (current === undefined) copyPermissions(previous, fd)
+    closeSync(this.fd)
+    this.fd = fd
+  }
+
+  /** Notifies the listener of changes only. Without an error, the file works. */
+  private report(action: LogFileProblem['action'], error: string | undefined): void {
+    const problem = error === undefined ? undefined : { action, path: this.file.path, error }
+    if (problem?.action === this.failingAction) return
+    this.failingAction = problem?.action
+    this.onProblem(problem)
+  }
+}
+
+function getPeriod(time: number, days: number): number {
+  return Math.floor((time / DAY_MS + EPOCH_DAYS_AFTER_MONDAY) / days)
+}
+
+/** Gives a new file the group, owner and mode of the previous one, as far as this user may. */
+function copyPermissions({ uid, gid, mode }: Stats, fd: number): void {
+  const unchanged = -1
+  const steps = [
+    () => fchownSync(fd, unchanged, gid),
+    () => fchownSync(fd, uid, unchanged),
+    () => fchmodSync(fd, mode & 0o777),
+  ]
+  for (const step of steps) {
+    try {
+      step()
+    } catch {
+      // Only root can give a file away, and some file systems have no permissions.
+    }
   }
 }
 
@@ -111,14 +175,15 @@ function createPipeOutput(path: string, opened: number | undefined): LogOutput {
   }
 }
 
-/** Renames FILE.(next - 1) to FILE.next. FILE itself becomes FILE.1. */
-function shiftRotatedFile(path: string, next: number): void {
-  try {
-    renameSync(next === 1 ? path : `${path}.${next - 1}`, `${path}.${next}`)
-  } catch {
-    // The source does not exist yet, or the directory is not writable. Logging continues either
-    // way.
-  }
+/**
+ * Renames FILE to FILE.1, FILE.1 to FILE.2, and so on. It stops at the first unused number, so that
+ * retrying a failed rotation deletes no further files.
+ */
+function shiftFiles(path: string, keep: number): void {
+  let last = 1
+  while (last < keep && existsSync(`${path}.${last}`)) last++
+  for (let number = Math.min(last, keep); number > 0; number--)
+    renameSync(number === 1 ? path : `${path}.${number - 1}`, `${path}.${number}`)
 }
 
 /** @returns undefined for a pipe that has no reader */

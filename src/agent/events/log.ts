@@ -6,6 +6,7 @@ import type { HostId } from '../../gossip/identity.js'
 import { toApiStep, type AdvisedStep } from '../../base/advice.js'
 import { renderMessage, type MessageStyle, type MessageText } from '../../base/message.js'
 import { escapeText } from '../../base/escape-text.js'
+import type { LogFileProblem } from '../../cluster/reports/findings/node-findings.js'
 import { formatEvent } from './event-text.js'
 import { callListenerSafely } from './journal.js'
 import { getEventFields, type Announcement, type LogLevel } from './event-types.js'
@@ -36,6 +37,11 @@ export interface Log {
    * the gap.
    */
   onGap(then: (lines: number) => void): void
+  /**
+   * Registers a callback that receives the problem when the log file starts to fail, and undefined
+   * when it works again. Optional in a custom log.
+   */
+  onFileProblem?(listener: (problem: LogFileProblem | undefined) => void): void
   /** Resolves when all lines are written, or writing has timed out. */
   close(): Promise<void>
 }
@@ -168,11 +174,26 @@ function logToWinston(logger: WinstonLogger): Log {
   return createLog(
     (level) => logger.isLevelEnabled?.(toWinstonLevel(level)) ?? true,
     ({ time, level, message, fields }) =>
-      callListenerSafely((entry) => logger.log(entry), {
+      callListenerSafely((entry) => writeToWinston(logger, entry), {
         ...{ time, ...fields },
         ...{ level: toWinstonLevel(level), message: escapeText(message) },
       }),
   )
+}
+
+/**
+ * Winston's `log` lets `defaultMeta` overwrite the entry's fields, such as the `service` of
+ * `service.up`. Its `write` does not, but needs the level under a symbol.
+ */
+function writeToWinston(logger: WinstonLogger, entry: LogEntry): unknown {
+  if (!hasDefaultMeta(logger)) return logger.log(entry)
+  return logger.write({ ...logger.defaultMeta, ...entry, [Symbol.for('level')]: entry.level })
+}
+
+function hasDefaultMeta(
+  logger: object,
+): logger is { readonly defaultMeta: object; write(entry: object): unknown } {
+  return hasMethods(logger, 'write') && 'defaultMeta' in logger && Boolean(logger.defaultMeta)
 }
 
 /** Pino adds the time and the level itself. */

@@ -1,9 +1,12 @@
 /** Tests the log file: rotation by size and age, external rotation, and special files. */
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import {
+  chmodSync,
+  chownSync,
   closeSync,
   constants,
+  mkdirSync,
   mkdtempSync,
   openSync,
   readdirSync,
@@ -23,24 +26,28 @@ import { PassThrough } from 'node:stream'
 import { createFileOutput, type LogFile } from '../../../src/agent/events/log-file.js'
 import type { LogOutput } from '../../../src/agent/events/line-sink.js'
 import { openLog } from '../../../src/agent/events/agent-log.js'
+import { reportLogFileProblems } from '../../../src/agent/health/log-file-finding.js'
+import { until } from '../../until.js'
 
 let folder = ''
 let path = ''
-let outlet: LogOutput | undefined
+let output: LogOutput | undefined
+const onProblem = jest.fn()
 
 beforeEach(() => {
+  onProblem.mockClear()
   folder = mkdtempSync(join(tmpdir(), 'murmur-log-file-'))
   path = join(folder, 'log')
 })
 
 afterEach(() => {
-  outlet?.close()
-  outlet = undefined
+  output?.close()
+  output = undefined
   rmSync(folder, { recursive: true })
 })
 
 function openLogFile(options: Partial<LogFile>): (line: string) => void {
-  const file = (outlet = createFileOutput({ path, size: 0, days: 0, keep: 2, ...options }))
+  const file = (output = createFileOutput({ path, size: 0, days: 0, keep: 2, ...options }, onProblem))
   return (line) => expect(file.write(Buffer.from(`${line}\n`))).toBe(line.length + 1)
 }
 
@@ -164,17 +171,17 @@ test('a log that is closed twice closes no other file', async () => {
 test('a pipe that is never read does not block the agent', () => {
   execFileSync('mkfifo', [path])
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
-  outlet = createFileOutput({ path, size: 0, days: 0, keep: 1 })
+  output = createFileOutput({ path, size: 0, days: 0, keep: 1 }, onProblem)
   const line = Buffer.alloc(4 * 1024 * 1024)
-  expect(outlet.write(line)).toBeGreaterThan(0)
-  expect(outlet.write(line)).toBe(0)
+  expect(output.write(line)).toBeGreaterThan(0)
+  expect(output.write(line)).toBe(0)
   closeSync(reader)
 })
 
 test('a socket as log file, like /dev/stdout under systemd, is rejected with specific advice', async () => {
   const server = createServer().listen(path)
   await once(server, 'listening')
-  expect(() => createFileOutput({ path, size: 0, days: 0, keep: 1 })).toThrow(
+  expect(() => createFileOutput({ path, size: 0, days: 0, keep: 1 }, onProblem)).toThrow(
     expect.objectContaining({ next: expect.stringContaining('socket') }),
   )
   await once(server.close(), 'close')
@@ -182,10 +189,59 @@ test('a socket as log file, like /dev/stdout under systemd, is rejected with spe
 
 test('a pipe without a reader does not block startup and gets its lines later', () => {
   execFileSync('mkfifo', [path])
-  outlet = createFileOutput({ path, size: 0, days: 0, keep: 1 })
+  output = createFileOutput({ path, size: 0, days: 0, keep: 1 }, onProblem)
   const line = Buffer.from('late')
-  expect(outlet.write(line)).toBe(0)
+  expect(output.write(line)).toBe(0)
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
-  expect(outlet.write(line)).toBe(line.length)
+  expect(output.write(line)).toBe(line.length)
   closeSync(reader)
+})
+
+test.each([
+  { cause: 'rotation', size: 5, moveAway: () => undefined },
+  { cause: 'an external move', size: 0, moveAway: () => renameSync(path, `${path}.old`) },
+])('the next file after $cause has the same mode and group', ({ size, moveAway }) => {
+  const write = openLogFile({ size })
+  write('one')
+  // The usual umask would remove the group's write permission.
+  chmodSync(path, 0o660)
+  if (process.getuid?.() === 0) chownSync(path, 0, 4)
+  const { mode, gid, ino } = statSync(path)
+  moveAway()
+  write('two')
+  expect(statSync(path)).toMatchObject({ mode, gid })
+  expect(statSync(path).ino).not.toBe(ino)
+})
+
+test('a failed rotation is reported once, loses no lines, and is retried', () => {
+  mkdirSync(`${path}.1`)
+  const write = openLogFile({ size: 5, keep: 1 })
+  for (const line of ['one', 'two', 'three']) write(line)
+  expect(onProblem.mock.calls).toMatchObject([[{ action: 'rotate', path }]])
+  rmSync(`${path}.1`, { recursive: true })
+  write('four')
+  expect(onProblem).toHaveBeenLastCalledWith(undefined)
+  expect(readLogFiles()).toEqual({ log: 'four', 'log.1': 'one two three' })
+})
+
+test('a file that becomes unwritable is reported on stderr and to the doctor until it works', async () => {
+  const [out, err] = [new PassThrough(), new PassThrough()]
+  const file = { path, size: 0, days: 0, keep: 1 }
+  const log = openLog({ format: 'text', level: 'info', out, err, file })
+  const findings = { report: jest.fn(), clear: jest.fn() }
+  reportLogFileProblems(log, findings)
+  rmSync(path)
+  // Unlike a missing permission, this also stops root.
+  mkdirSync(path)
+  log.say('info', 'first')
+  log.say('info', 'second')
+  await until(() => err.readableLength > 0)
+  rmSync(path, { recursive: true })
+  await until(() => findings.clear.mock.calls.length > 0)
+  await log.close()
+  expect(findings.report.mock.calls).toMatchObject([
+    [{ code: 'log.unwritable', evidence: { action: 'write', path } }],
+  ])
+  expect(String(err.read()).trim().split('\n')).toEqual([expect.stringContaining(path)])
+  expect(readFileSync(path, 'utf8')).toMatch(/first\n.*second\n/)
 })

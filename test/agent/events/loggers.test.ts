@@ -147,3 +147,10 @@ test.each([{}, 'text', null, { log: true }])(
     expect(() => adaptLogger(given as unknown as Log)).toThrow(/winston.*pino/)
   },
 )
+
+test("winston's defaultMeta is added to an event, and does not overwrite its fields", async () => {
+  const { stream, lines } = captureJsonLines()
+  const defaultMeta = { node: 'of the application', region: 'eu' }
+  await writeSampleLog(adaptLogger(createWinstonLogger(stream, { defaultMeta })))
+  expect(lines()).toMatchObject(EXPECTED_LINES.map((line) => ({ ...line, region: 'eu' })))
+})

@@ -45,6 +45,13 @@ export interface SettingMismatch {
   readonly inRing: string | number
 }
 
+/** Why an agent cannot write or rotate its log file. */
+export interface LogFileProblem {
+  readonly action: 'write' | 'rotate'
+  readonly path: string
+  readonly error: string
+}
+
 export const NODE_FINDINGS = {
   'node.down': defineFinding<
     NodeEvidence & { readonly hostId: HostId; readonly isNameShared: boolean }
@@ -119,6 +126,16 @@ export const NODE_FINDINGS = {
     impact: 'Requests to the node are delayed, and other nodes may mark it down.',
     steps: () => [
       'Check the CPU load, memory and swap of its host, and whether its virtual machine is being paused',
+    ],
+  }),
+
+  'log.unwritable': defineFinding<LogFileProblem>({
+    summary: 'a node cannot write or rotate its log file',
+    critical: false,
+    cause: ({ action, path, error }) => `Cannot ${action} the log file ${path}: ${error}`,
+    impact: 'Log lines may be lost, or the file may fill the disk.',
+    steps: () => [
+      "Make the file and its directory writable by the agent's user, and check the free disk space. The agent retries without a restart",
     ],
   }),
 

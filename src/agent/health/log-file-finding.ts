@@ -1,0 +1,11 @@
+/** Reports a failing log file to the doctor, because the log itself cannot show the problem. */
+import { createFinding } from '../../cluster/reports/finding.js'
+import type { Log } from '../events/log.js'
+import type { FindingReporter } from './local-findings.js'
+
+export function reportLogFileProblems(log: Log, findings: FindingReporter): void {
+  log.onFileProblem?.((problem) => {
+    if (problem === undefined) findings.clear('log.unwritable')
+    else findings.report(createFinding('log.unwritable', problem))
+  })
+}
