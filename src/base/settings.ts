@@ -70,10 +70,12 @@ export interface ListSetting extends SettingBase {
   readonly default: readonly string[]
   readonly shape: string
   /**
-   * The separator to use instead of a comma, for values that may contain commas. A line break
-   * always separates values.
+   * Splits a list whose values may contain commas, as a separator or a function. It must always
+   * split at a line break.
    */
-  readonly between?: RegExp
+  readonly between?: RegExp | ((list: string) => readonly string[])
+  /** Converts a value that is given as a mapping, as in a configuration file, to its string form. */
+  readonly fromMapping?: (mapping: RawSettings) => string | { readonly problem: string }
   readonly problem?: (value: string) => string | undefined
 }
 
@@ -294,19 +296,30 @@ function parseText(setting: TextSetting, input: unknown): ParsedValue {
 }
 
 function parseList(setting: ListSetting, input: unknown): ParsedValue {
-  const parts = typeof input === 'string' ? splitList(input, setting.between) : input
-  if (!isStringArray(parts)) return rejectValue(setting, input)
-  for (const part of parts) {
-    const problem = setting.problem?.(part)
+  const items: readonly unknown[] =
+    typeof input === 'string' ? splitList(input, setting.between) : [input].flat()
+  const values: string[] = []
+  for (const item of items) {
+    const value = typeof item === 'string' ? item : convertMapping(setting, item)
+    if (value === undefined) return rejectValue(setting, input)
+    if (typeof value !== 'string') return { value: setting.default, problem: value.problem }
+    const problem = setting.problem?.(value)
     if (problem !== undefined) return { value: setting.default, problem }
+    values.push(value)
   }
-  return { value: parts }
+  return { value: values }
+}
+
+/** @returns undefined if the item is not a mapping, or the setting takes none */
+function convertMapping({ fromMapping }: ListSetting, item: unknown) {
+  const isMapping = typeof item === 'object' && item !== null && !Array.isArray(item)
+  return isMapping ? fromMapping?.({ ...item }) : undefined
 }
 
 /** Splits a list such as `a, b` into trimmed, non-empty items. */
-function splitList(list: string, separator: RegExp | string = ','): string[] {
-  const parts = list.split(separator).map((part) => part.trim())
-  return parts.filter((part) => part !== '')
+function splitList(list: string, between: ListSetting['between'] = /,/): string[] {
+  const parts = typeof between === 'function' ? between(list) : list.split(between)
+  return parts.map((part) => part.trim()).filter((part) => part !== '')
 }
 
 function rejectValue(setting: Setting, input: unknown, suffix = ''): ParsedValue {
@@ -347,6 +360,3 @@ export function suggestName(
   return suggestion === undefined ? undefined : (declarations[suggestion]?.name ?? suggestion)
 }
 
-function isStringArray(value: unknown): value is readonly string[] {
-  return Array.isArray(value) && value.every((part) => typeof part === 'string')
-}

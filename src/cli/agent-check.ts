@@ -4,6 +4,7 @@ import { hostname } from 'node:os'
 import type { Configuration } from '../agent/configuration/configuration.js'
 import { renderForOrigins } from '../agent/configuration/origins.js'
 import { hasLeftMarker, readNodeManifest } from '../agent/disk/node-manifest.js'
+import { escapeText } from '../base/escape-text.js'
 import { errorMessage } from '../base/error-details.js'
 import { OperatorError } from '../agent/failure.js'
 import { getIpVersion } from '../agent/net/endpoints.js'
@@ -54,6 +55,7 @@ export async function formatAgentCheck(
     ['advertises', address],
     ['API', formatApiAddress(configuration)],
     ...found.map((text, i) => [i === 0 ? 'seeds' : '', text] as const),
+    ...configuration.service.map((text, i) => [i === 0 ? 'services' : '', escapeText(text)] as const),
     ['configuration', config === '' ? 'no file' : resolve(config)],
     ['data', `${resolve(dataDir)}, ${await describeDataDirOwner(dataDir)}`],
   ]

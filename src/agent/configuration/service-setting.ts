@@ -2,9 +2,11 @@
  * Parses the `service` setting: `web:8080`, `web:10.0.0.7:8080`,
  * `web:8080 http=/health tag=blue text.version=3`.
  */
+import { existsSync } from 'node:fs'
 import * as v from 'valibot'
 import { joinAddress } from '../../base/address.js'
 import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.js'
+import { scanOptions } from './service-syntax.js'
 
 /**
  * A service and its health check. Only the agent's settings may specify a `command`, never an API
@@ -37,24 +39,32 @@ const VALID_OPTIONS =
 /** @returns the service, or an error message */
 export function parseServiceSetting(text: string): ServiceSetting | string {
   const [, name = '', host, port, rest = ''] =
-    /^([^\s:]*):(?:(\S+):)?(\d+)(?: +(.*))?$/s.exec(text.trim()) ?? []
+    /^([^\s:]*):(?:(\S+):)?(\d+)(?:\s+(.*))?$/s.exec(text.trim()) ?? []
   if (name === '') return `invalid service ${JSON.stringify(text)}; expected NAME:PORT`
-  const [options = '', command] = rest.split(/(?:^| )command=(.*)/s)
+  let command: string | undefined
   const tags: string[] = []
   const texts = new Map<string, string>()
   const fields: Record<string, unknown> = { name, port: Number(port), tags }
   if (host !== undefined) fields['host'] = host.replace(/^\[(.*)\]$/, '$1')
-  for (const option of options.split(/\s+/).filter((each) => each !== '')) {
-    const [, key = '', value = ''] = /^([^=]+)=(.*)$/s.exec(option) ?? []
+  for (const { key, value, source } of scanOptions(rest)) {
     if (key === 'tag') tags.push(value)
+    else if (key === 'command') command = getShellCommand(source, value)
     else if (key.startsWith('text.')) texts.set(key.slice('text.'.length), value)
     else if (key === 'http' || key === 'https') fields[key] = value
     else if (key === 'every' || key === 'heartbeat') fields[key] = Number(value)
     else
-      return `unknown service option ${JSON.stringify(option)}; valid options are ${VALID_OPTIONS}`
+      return `unknown service option ${JSON.stringify(source)}; valid options are ${VALID_OPTIONS}`
   }
   const read = v.safeParse(requestSchemas.service, { ...fields, texts: Object.fromEntries(texts) })
   if (read.success) return { ...read.output, ...(command !== undefined && { command }) }
   const [{ path = [], message }] = read.issues
   return `${path.map(({ key }) => String(key)).join('.')} of ${JSON.stringify(text)}: ${message}`
+}
+
+/**
+ * Quotes around a whole command only mark where it ends, unless they enclose the path of a program,
+ * as in `command="/opt/my app/check"`. The shell needs those.
+ */
+function getShellCommand(option: string, value: string): string {
+  return existsSync(value) ? option.slice('command='.length) : value
 }

@@ -10,7 +10,9 @@ import { utf8Length } from '../../base/utf8.js'
 import { ringSettings } from '../../cluster/ring-settings.js'
 import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
 import { gossipSettings } from '../../gossip/settings.js'
+import { formatServiceMapping } from './service-mapping.js'
 import { parseServiceSetting } from './service-setting.js'
+import { splitServiceList } from './service-syntax.js'
 import { isJoinToken, decodeJoinToken } from '../keys/join-token.js'
 import { validateAddress, validateName, validateSeed } from './validators.js'
 
@@ -50,9 +52,8 @@ export const coreAgentSettings = {
     kind: 'list',
     single: true,
     shape: 'NAME:PORT',
-    // Split only at commas that precede another service, because commands can contain commas:
-    // `check_load -w 5,4,3`.
-    between: /\n|,(?=\s*(?:(?:\d[\d-]*)?[a-z][\w-]*:(?:[^\s,]+:)?\d+(?:[\s,]|$)|$))/i,
+    between: splitServiceList,
+    fromMapping: formatServiceMapping,
     default: [],
     problem: (value) => {
       const read = parseServiceSetting(value)

@@ -233,17 +233,6 @@ test('~ expands to the home directory unless a directory with that literal name 
   }
 })
 
-test('a comma separates services only if another service follows', () => {
-  const service = 'web:80, db:10.0.0.1:5432 command=check -w 5,4 -c 80:90,95:99,api:81\nlast:1'
-  expect(configurationOf({ service }).service).toEqual([
-    ...['web:80', 'db:10.0.0.1:5432 command=check -w 5,4 -c 80:90,95:99', 'api:81', 'last:1'],
-  ])
-  expect(configurationOf({ service: 'web:80 tag=a,3d:90' }).service).toEqual([
-    'web:80 tag=a',
-    '3d:90',
-  ])
-})
-
 test('service variables injected by an orchestrator are ignored', async () => {
   const set = (prefix: string): [string, string][] =>
     [

@@ -1,0 +1,87 @@
+/** Tests the `service` setting: lists, quotes and mappings. */
+import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { readConfigurationFile } from '../../../src/agent/configuration/configuration-file.js'
+import { parseServiceSetting } from '../../../src/agent/configuration/service-setting.js'
+import { configurationOf } from '../../../src/index.js'
+
+function parseServices(service: unknown) {
+  return configurationOf({ service }).service.map(parseServiceSetting)
+}
+
+test.each([
+  { list: 'web:80, db:10.0.0.1:5432\nlast:1,', services: ['web:80', 'db:10.0.0.1:5432', 'last:1'] },
+  { list: 'web:80 tag=a,3d:90', services: ['web:80 tag=a', '3d:90'] },
+  { list: 'web:80 tag=a,b', services: ['web:80 tag=a,b'] },
+  { list: 'a:1 command=ctl --to=e1:2,e2:3\nb:2', services: ['a:1 command=ctl --to=e1:2,e2:3', 'b:2'] },
+  { list: 'a:1 text.to="e1:2,e2:3",b:2', services: ['a:1 text.to="e1:2,e2:3"', 'b:2'] },
+  { list: "a:1 command='ctl e1:2,e2:3',b:2", services: ["a:1 command='ctl e1:2,e2:3'", 'b:2'] },
+  { list: 'a:1 tag="x command=y",b:2', services: ['a:1 tag="x command=y"', 'b:2'] },
+  { list: "a:1 tag=it's,b:2 tag=it's", services: ["a:1 tag=it's", "b:2 tag=it's"] },
+])('the service list $list is split outside quotes and commands', ({ list, services }) => {
+  expect(configurationOf({ service: list }).service).toEqual(services)
+})
+
+test.each([
+  { options: `tag="a b" tag='c "d"' tag=e`, fields: { tags: ['a b', 'c "d"', 'e'] } },
+  { options: String.raw`text.dir="C:\temp \"x\""`, fields: { texts: { dir: 'C:\\temp "x"' } } },
+  { options: 'tag="open', fields: { tags: ['"open'] } },
+  { options: 'command=check tag=a "b c"', fields: { command: 'check tag=a "b c"', tags: [] } },
+  { options: 'command="check -w 5" tag=a', fields: { command: 'check -w 5', tags: ['a'] } },
+  { options: 'command="/my app/check" "-q"', fields: { command: '"/my app/check" "-q"' } },
+])('the service options $options are parsed', ({ options, fields }) => {
+  expect(parseServices(`web:80 ${options}`)).toMatchObject([fields])
+})
+
+test('a command that is only a quoted path keeps its quotes for the shell', () => {
+  const path = mkdtempSync(join(tmpdir(), 'my check'))
+  const services = parseServices(`web:80 command="${path}"`)
+  rmSync(path, { recursive: true })
+  expect(services).toMatchObject([{ command: `"${path}"` }])
+})
+
+test('a service mapping keeps every value unchanged, whatever characters it contains', () => {
+  const unit = fc.constantFrom(...'a "\'\\,=\n$', 'b:1', ' tag=', ' command=')
+  const text = fc.string({ unit, maxLength: 8 })
+  const fields = fc.record({
+    tags: fc.array(text, { maxLength: 3 }),
+    texts: fc.record({ note: text }),
+    command: text.filter((command) => command.trim() !== ''),
+  })
+  const property = fc.property(fields, (given) => {
+    const service = { name: 'web', host: 'fd00::1', port: 80, ...given }
+    expect(parseServices([service])).toEqual([{ ...service, every: 5 }])
+  })
+  fc.assert(property, { seed: 1, numRuns: 200 })
+})
+
+test('a configuration file can mix mappings and lines, and numbers keep their spelling', async () => {
+  const yaml = `
+service:
+  - db:5432
+  - name: web
+    port: 8080
+    http: /health
+    every: 2
+    texts: { version: 1.10 }
+`
+  const { values } = await readConfigurationFile('agent.yaml', () => Promise.resolve(yaml))
+  expect(parseServices(values?.['service'])).toMatchObject([
+    { name: 'db', port: 5432 },
+    { name: 'web', port: 8080, http: '/health', every: 2, texts: { version: '1.10' } },
+  ])
+})
+
+test.each([
+  { field: 'check', service: { name: 'web', port: 80, check: '/health' } },
+  { field: 'port', service: { name: 'web' } },
+  { field: 'port', service: { name: 'web', port: 70_000 } },
+  { field: 'name', service: { name: 'web:80 tag=x', port: 80 } },
+  { field: 'tags', service: { name: 'web', port: 80, tags: 'blue' } },
+  { field: 'texts', service: { name: 'web', port: 80, texts: { 'a b': 'c' } } },
+])('a service mapping with an invalid $field is rejected by that name', ({ field, service }) => {
+  expect(() => parseServices(service)).toThrow(new RegExp(`service: (unknown service key ")?${field}`))
+})
