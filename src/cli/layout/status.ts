@@ -1,7 +1,8 @@
 /**
- * Formats `status` exactly as nodetool 4 does, for operators and scripts that know that format,
- * followed by a one-line summary of the cluster.
+ * Formats `murmur status`, which extends the table of nodetool 4 with further columns and a
+ * summary, and `murmur nodetool status`, which adds nothing.
  */
+import { splitAddress } from '../../base/address.js'
 import { command, msg, renderMessage } from '../../base/message.js'
 import type { ClusterStatus, NodeState, NodeStatus } from '../../cluster/reports/status.js'
 import { createCommandStyle } from '../client/command-style.js'
@@ -49,6 +50,23 @@ export function formatStatus(status: ClusterStatus, options: StatusOptions = {})
   const table = formatDatacenterTables(status, options)
   const none = table.length === 0 && options.filter !== undefined ? ['No node matches.'] : []
   return [...none, ...table, '', formatStatusSummary(status, options)]
+}
+
+/**
+ * Scripts split these rows at whitespace and know only nodetool's values. So a suspected node is
+ * up, as it is in Cassandra until it is convicted, and the load of a live node is always two words.
+ */
+export function formatNodetoolStatus(
+  status: ClusterStatus,
+  options: Pick<StatusOptions, 'names' | 'effective'> & { readonly ports: boolean },
+): string[] {
+  const nodes = status.nodes.map(({ services: _services, ...node }): NodeStatus => {
+    const host = splitAddress(node.address)?.host ?? node.address
+    const address = options.ports ? node.address : host
+    if (node.liveness === 'down') return { ...node, address }
+    return { ...node, address, liveness: 'up', load: node.load ?? 0 }
+  })
+  return [...formatDatacenterTables({ ...status, nodes }, options), '']
 }
 
 /** One table per datacenter, separated by blank lines, all with the same column widths. */

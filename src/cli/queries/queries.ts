@@ -18,6 +18,7 @@ import {
   formatRing,
 } from '../layout/ring.js'
 import { formatStatusForOutput } from '../layout/fitted-status.js'
+import { formatNodetoolStatus } from '../layout/status.js'
 import { formatExplanation } from '../layout/explanation.js'
 import { createColours, type CommandContext } from '../command-context.js'
 import { fetchAndPrint } from './print-response.js'
@@ -76,6 +77,17 @@ export async function printStatus(
   }
   context.out.write(
     `${formatStatusForOutput(context.out, escapeDeep(answer), statusOptions).join('\n')}\n`,
+  )
+}
+
+export async function printNodetoolStatus(
+  keyspace: string | undefined,
+  options: QueryOptions & { resolveIp?: true; ports: boolean },
+  context: CommandContext,
+): Promise<void> {
+  const { resolveIp = false, ports } = options
+  await fetchAndPrint('GET /v1/status', { keyspace }, options, context, (status) =>
+    formatNodetoolStatus(status, { names: resolveIp, ports, effective: keyspace !== undefined }),
   )
 }
 

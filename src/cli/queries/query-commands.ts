@@ -2,6 +2,7 @@
  * Names, flags and help of the commands that query one agent. Most are implemented in `queries.ts`.
  */
 import { Option, type Command } from 'commander'
+import { addNodetoolCommand } from './nodetool-command.js'
 import { defineQueryCommand } from './query.js'
 import { KEYSPACE_HELP, replicationOption, addRingCommands } from './ring-commands.js'
 import { stateOption, tagOption, type NodeSelection } from './selection.js'
@@ -22,6 +23,7 @@ export function addQueryCommands(
   defineHealthCommand(program, context)
   defineEventsCommand(program, context)
   defineStopCommands(program, context)
+  addNodetoolCommand(program, context)
 }
 
 function defineStatusCommand(program: Command, context: CommandContext): void {
@@ -44,7 +46,7 @@ function defineStatusCommand(program: Command, context: CommandContext): void {
 }
 
 const STATUS_NOTES = `
-The layout matches nodetool status. The first letter is U (up), D (down) or ? (suspected). The
+The layout extends nodetool status. The first letter is U (up), D (down) or ? (suspected). The
 last line summarizes the whole cluster, whatever --tag and --state select. "Settled" means that
 all nodes agree and no change is pending. If there is a problem, run murmur doctor.
 

@@ -1,0 +1,54 @@
+/** Defines `murmur nodetool`, for scripts that were written for Cassandra's nodetool. */
+import { InvalidArgumentError, Option, type Command } from 'commander'
+import type { CommandContext } from '../command-context.js'
+import { usageError } from '../failure.js'
+import { buildApiAddress } from '../foreign-commands.js'
+import { defineQueryCommand } from './query.js'
+import { KEYSPACE_HELP } from './ring-commands.js'
+
+const STATUS_NOTES = `
+Prints only what nodetool status prints. A suspected node is shown as up, and a live node that
+reports no load as 0 bytes. For a script that needs a program named nodetool, install a wrapper
+that runs: exec murmur nodetool "$@"
+
+Examples:
+  murmur nodetool status
+  murmur nodetool -h 10.0.0.2 -p 7980 status orders
+`
+
+export function addNodetoolCommand(program: Command, context: CommandContext): void {
+  const nodetool = program
+    .command('nodetool')
+    .description("print output in the exact format of Cassandra's nodetool")
+    .helpOption('--help')
+    .option('-h, --host <HOST>', 'the host of the agent')
+    .addOption(new Option('-p, --port <PORT>', "the port of the agent's API").argParser(parsePort))
+    .option('--print-port', 'show addresses with their ports')
+  defineQueryCommand<{ resolveIp?: true }>(
+    nodetool,
+    'status',
+    'list the nodes as nodetool status does',
+    (queries, options, [keyspace]) => {
+      const { host, port, printPort } = nodetool.opts<NodetoolOptions>()
+      const api = buildApiAddress(host, port)
+      if (api !== undefined && options.api !== undefined)
+        throw usageError('--api cannot be combined with --host or --port.')
+      const merged = { ...options, ...(api !== undefined && { api }), ports: printPort === true }
+      return queries.printNodetoolStatus(keyspace, merged, context)
+    },
+  )
+    .argument('[keyspace]', KEYSPACE_HELP)
+    .option('-r, --resolve-ip', 'show node names instead of addresses')
+    .addHelpText('after', STATUS_NOTES)
+}
+
+interface NodetoolOptions {
+  readonly host?: string
+  readonly port?: string
+  readonly printPort?: true
+}
+
+function parsePort(text: string): string {
+  if (!/^\d{1,5}$/.test(text)) throw new InvalidArgumentError('Expected a port number.')
+  return text
+}
