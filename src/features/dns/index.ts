@@ -11,7 +11,8 @@ export const feature: Feature = {
       return {
         zone: configuration.dnsZone.toLowerCase(),
         getInstances: (service: string) => known.getInstances(service),
-        getNodeHost: (node: string) => known.getNodeHost(node),
+        getNodeHost: (node: string, dc?: string) => known.getNodeHost(node, dc),
+      getSelf: () => known.self,
       }
     })
     const [host, port] = splitValidAddress(configuration.dns)

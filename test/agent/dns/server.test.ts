@@ -1,11 +1,11 @@
 /** Tests the DNS server over UDP and TCP. */
 import { beforeAll, expect, test } from '@jest/globals'
 import { decode, encode } from 'dns-packet'
-import { createSocket } from 'node:dgram'
+import { createSocket, type RemoteInfo } from 'node:dgram'
 import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import type { DnsZoneData } from '../../../src/features/dns/agent/responder.js'
+import type { DnsZoneData } from '../../../src/features/dns/agent/names.js'
 import { openDns, type DnsServer } from '../../../src/features/dns/agent/server.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { splitAddress } from '../../../src/base/address.js'
@@ -17,6 +17,7 @@ const resolver = new Resolver()
 
 const names: DnsZoneData = {
   zone: 'murmur.internal',
+  getSelf: () => ({ node: 'n1', dc: 'dc1', dcs: ['dc1'] }),
   getInstances: () => [],
   getNodeHost: (name) => (name === 'n1' ? '10.0.0.1' : undefined),
 }
@@ -91,6 +92,24 @@ test('malformed queries are ignored and do not affect valid ones', async () => {
   client.close()
 })
 
+// Only Linux has a second loopback address without configuration.
+const testOnLinux = process.platform === 'linux' ? test : test.skip
+
+testOnLinux('a wildcard listener responds from the address that was queried', async () => {
+  const wildcard = await openDns({ host: '0.0.0.0', port: 0 }, Promise.resolve(names))
+  const client = createSocket('udp4')
+  const sources: string[] = []
+  for (const address of ['127.0.0.1', '127.0.0.2']) {
+    const query = encodeQuery('n1.node.murmur.internal')
+    client.send(query, splitAddress(wildcard.address)?.port, address)
+    const [, from] = (await once(client, 'message')) as [Buffer, RemoteInfo]
+    sources.push(from.address)
+  }
+  client.close()
+  wildcard.close()
+  expect(sources).toEqual(['127.0.0.1', '127.0.0.2'])
+})
+
 test('TCP queries may be fragmented and pipelined, and close ends the connection', async () => {
   const socket = connect(port, '127.0.0.1')
   const query = encodeQuery('n1.node.murmur.internal')
@@ -102,8 +121,8 @@ test('TCP queries may be fragmented and pipelined, and close ends the connection
   socket.write(twoQueries.subarray(0, 7))
   await once(socket, 'connect')
   socket.write(twoQueries.subarray(7))
-  // Each response has a length prefix, the query, and one A record with its name.
-  const expected = 2 * (2 + query.length + (query.length - 12 - 4) + 10 + 4)
+  // Each response has a length prefix, the query, and one A record with a compressed name.
+  const expected = 2 * (2 + query.length + 2 + 10 + 4)
   await until(() => got === expected)
   server.close()
   await once(socket, 'close')

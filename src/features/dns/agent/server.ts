@@ -1,33 +1,25 @@
 /** The agent's DNS server, over UDP and TCP. */
-import type { Socket as Datagrams } from 'node:dgram'
+import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { pipeline } from 'node:stream/promises'
 import { decode, encode, type DecodedPacket } from 'dns-packet'
 import { joinAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import { isBoundTo, type ListeningAddress } from '../../../agent/net/listening-address.js'
-import { bindSockets, bindUdp, listenTcp } from '../../../agent/net/sockets.js'
+import { systemResolver } from '../../../agent/net/seeds.js'
+import { bindSockets, listenTcp } from '../../../agent/net/sockets.js'
 import { createSystemRandom } from '../../../agent/system/entropy.js'
-import {
-  buildDnsResponse,
-  MAX_TCP_MESSAGE_BYTES,
-  MAX_EDNS_UDP_BYTES,
-  type DnsZoneData,
-} from './responder.js'
+import { AddressCache } from './address-cache.js'
+import { HEADER_BYTES } from './message.js'
+import type { DnsZoneData } from './names.js'
+import { buildDnsResponse, MAX_QUERY_BYTES, type DnsTransport } from './responder.js'
+import { UdpListener } from './udp-listener.js'
 
 const IDLE_TIMEOUT_MS: Millis = 10_000
 const MAX_TCP_CONNECTIONS = 128
-/** Ample for a name of at most 255 bytes and a few options. */
-const MAX_QUERY_BYTES = MAX_EDNS_UDP_BYTES
-const HEADER_BYTES = 12
-/**
- * Limit on UDP queries queued while the agent starts. Further ones are dropped, and clients retry
- * them.
- */
+/** Limit on waiting UDP queries, as during startup. Further ones are dropped, and clients retry. */
 const MAX_PENDING_QUERIES = 1024
-
-/** Shuffles the addresses in a response, because clients tend to use the first. */
-const random = createSystemRandom()
+const SETTING = 'dns'
 
 export interface DnsServer {
   readonly address: Address
@@ -35,95 +27,98 @@ export interface DnsServer {
   close(): void
 }
 
-const SETTING = 'dns'
+/** @returns undefined for a malformed query */
+type QueryHandler = (query: Buffer, transport: DnsTransport) => Promise<Buffer | undefined>
 
 /**
- * @param zoneReady resolves when the agent has learned its peers' services. Queries wait for it instead
- *   of failing, because nginx treats any failure as final.
+ * @param zoneReady resolves when the agent has learned its peers' services. Queries wait for it
+ *   instead of failing, because nginx treats any failure as final.
  * @throws {OperatorError} if the address cannot be bound
  */
 export async function openDns(
-  place: { readonly host: string; readonly port: number },
+  address: { readonly host: string; readonly port: number },
   zoneReady: Promise<DnsZoneData>,
 ): Promise<DnsServer> {
-  const { udp, tcp, host, port } = await bindSockets(place.host, place.port, SETTING)
+  const handleQuery = createQueryHandler(zoneReady)
+  const { udp: reserved, tcp, host, port } = await bindSockets(address.host, address.port, SETTING)
+
+  const connections = new Set<Socket>()
   tcp.maxConnections = MAX_TCP_CONNECTIONS
-  const sockets = new Set<Socket>()
-  let pendingQueries = 0
-  const serveUdp = (socket: Datagrams): Datagrams => {
-    socket.on('message', (bytes, { port: from, address }) => {
-      const query = decodeQuery(bytes)
-      if (query === undefined || pendingQueries >= MAX_PENDING_QUERIES) return
-      pendingQueries++
-      zoneReady
-        .then((names) => {
-          pendingQueries--
-          socket.send(buildDnsResponse(query, names, MAX_EDNS_UDP_BYTES, random), from, address)
-        })
-        // The socket was closed meanwhile, or the query came from port 0.
-        .catch(() => undefined)
-    })
-    // Send errors are ignored, because the client retries.
-    return socket.on('error', () => undefined)
-  }
-  let datagrams = serveUdp(udp)
   tcp.on('connection', (socket) => {
-    // A client may half-close the connection after its last query.
-    socket.allowHalfOpen = true
-    sockets.add(socket)
-    socket.on('close', () => sockets.delete(socket))
-    socket.setTimeout(IDLE_TIMEOUT_MS, () => socket.destroy())
-    // `pipeline` applies backpressure if the client does not read its responses.
-    void pipeline(socket, (chunks) => respondToTcpQueries(chunks, zoneReady), socket).catch(
-      () => undefined,
-    )
+    connections.add(socket)
+    socket.on('close', () => connections.delete(socket))
+    serveConnection(socket, handleQuery)
   })
-  const address = joinAddress(host, port)
-  return {
-    address,
-    listeners: [
-      {
-        address: `UDP ${address} (DNS)`,
-        isListening: () => isBoundTo(port, datagrams),
-        reopen: async () => (datagrams = serveUdp(await bindUdp(host, port))),
-      },
-      {
-        address: `TCP ${address} (DNS)`,
-        isListening: () => isBoundTo(port, tcp),
-        reopen: () => listenTcp(tcp.close(), host, port, SETTING),
-      },
-    ],
-    close: () => {
-      if (isBoundTo(port, datagrams)) datagrams.close()
-      tcp.close()
-      for (const socket of sockets) socket.destroy()
+
+  let pendingQueries = 0
+  const udp = new UdpListener(host, port, async (query) => {
+    if (pendingQueries >= MAX_PENDING_QUERIES) return undefined
+    pendingQueries++
+    return handleQuery(query, 'udp').finally(() => pendingQueries--)
+  })
+  const close = (): void => {
+    udp.close()
+    tcp.close()
+    for (const socket of connections) socket.destroy()
+  }
+  // The exclusive socket has shown that the port is free. The listener may need a shared one.
+  await once(reserved.close(), 'close')
+  await udp.listen().catch((error: unknown) => {
+    close()
+    throw error
+  })
+
+  const bound = joinAddress(host, port)
+  const listeners: ListeningAddress[] = [
+    { address: `UDP ${bound} (DNS)`, isListening: () => udp.isListening, reopen: () => udp.listen() },
+    {
+      address: `TCP ${bound} (DNS)`,
+      isListening: () => isBoundTo(port, tcp),
+      reopen: () => listenTcp(tcp.close(), host, port, SETTING),
     },
+  ]
+  return { address: bound, listeners, close }
+}
+
+function createQueryHandler(zoneReady: Promise<DnsZoneData>): QueryHandler {
+  const random = createSystemRandom()
+  const cache = new AddressCache(systemResolver)
+  const resolveHostName = (name: string): Promise<readonly string[]> => cache.resolve(name)
+  return async (bytes, transport) => {
+    const query = decodeQuery(bytes)
+    if (query === undefined) return undefined
+    return buildDnsResponse(query, transport, { data: await zoneReady, resolveHostName, random })
   }
 }
 
-/**
- * Returns undefined for a malformed query, and for a name that could not be echoed byte for byte.
- * Neither gets a response.
- */
-function decodeQuery(bytes: Uint8Array): DecodedPacket | undefined {
+/** Returns undefined for a malformed query, and for a name that cannot be echoed byte for byte. */
+function decodeQuery(bytes: Buffer): DecodedPacket | undefined {
   if (bytes.length > MAX_QUERY_BYTES) return undefined
   try {
-    const packet = decode(Buffer.from(bytes))
-    const { questions = [] } = packet
-    if (packet.type !== 'query' || questions.length > 1) return undefined
-    const reencoded = encode({ type: 'query', questions }).subarray(HEADER_BYTES)
-    return reencoded.equals(bytes.subarray(HEADER_BYTES, HEADER_BYTES + reencoded.length))
-      ? packet
-      : undefined
+    const packet = decode(bytes)
+    if (packet.type !== 'query') return undefined
+    const echoed = encode({ questions: packet.questions?.slice(0, 1) }).subarray(HEADER_BYTES)
+    const original = bytes.subarray(HEADER_BYTES, HEADER_BYTES + echoed.length)
+    return echoed.equals(original) ? packet : undefined
   } catch {
     return undefined
   }
 }
 
+function serveConnection(socket: Socket, handleQuery: QueryHandler): void {
+  // A client may half-close the connection after its last query.
+  socket.allowHalfOpen = true
+  socket.setTimeout(IDLE_TIMEOUT_MS, () => socket.destroy())
+  // `pipeline` applies backpressure if the client does not read its responses.
+  pipeline(socket, (chunks) => respondToTcpQueries(chunks, handleQuery), socket).catch(
+    () => undefined,
+  )
+}
+
 /** Over TCP, each message has a two-byte length prefix. */
 async function* respondToTcpQueries(
   chunks: AsyncIterable<Buffer>,
-  zoneReady: Promise<DnsZoneData>,
+  handleQuery: QueryHandler,
 ): AsyncGenerator<Buffer, void> {
   let buffered = Buffer.alloc(0)
   for await (const chunk of chunks) {
@@ -132,13 +127,12 @@ async function* respondToTcpQueries(
       const end = 2 + buffered.readUInt16BE()
       if (end > 2 + MAX_QUERY_BYTES) return
       if (buffered.length < end) break
-      const query = decodeQuery(buffered.subarray(2, end))
+      const response = await handleQuery(buffered.subarray(2, end), 'tcp')
       buffered = buffered.subarray(end)
-      if (query === undefined) return
-      const answer = buildDnsResponse(query, await zoneReady, MAX_TCP_MESSAGE_BYTES, random)
+      if (response === undefined) return
       const size = Buffer.alloc(2)
-      size.writeUInt16BE(answer.length)
-      yield Buffer.concat([size, answer])
+      size.writeUInt16BE(response.length)
+      yield Buffer.concat([size, response])
     }
   }
 }

@@ -20,6 +20,7 @@ import type { Node } from '../../../cluster/node.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { MemberState } from '../../../gossip/precedence.js'
 import { buildHostView } from '../../../gossip/build-view.js'
+import type { MemberView } from '../../../gossip/view.js'
 import { NO_METADATA, type MetadataSet } from '../../../gossip/wire/metadata-set.js'
 import { CatalogueIndexes, type IndexScope } from './catalogue-indexes.js'
 import type { EventDetails } from '../../../agent/events/events.js'
@@ -62,11 +63,8 @@ interface CatalogueSnapshot {
   readonly nodes: readonly CatalogueNode[]
   /** Keyed by lowercase service name. */
   readonly byName: ReadonlyMap<string, readonly DetailedServiceInstance[]>
-  /**
-   * Each node's host, by lowercase name. '' for a node that is down, and for a parent domain such
-   * as `eu` of `db.eu`.
-   */
-  readonly hosts: ReadonlyMap<string, string>
+  /** The result of `indexHosts` by lowercase datacenter, and under '' for the whole cluster. */
+  readonly hosts: ReadonlyMap<string, ReadonlyMap<string, string>>
   /** This agent's name and datacenter, and all datacenters that it knows. */
   readonly self: { readonly node: string; readonly dc: string; readonly dcs: readonly string[] }
 }
@@ -135,9 +133,12 @@ export class Catalogue {
     return this.getSnapshot().byName.get(name.toLowerCase()) ?? []
   }
 
-  /** Returns a node's host, '' if the node is down, or undefined if it is unknown. */
-  getNodeHost(node: string): string | undefined {
-    return this.getSnapshot().hosts.get(node.toLowerCase())
+  /**
+   * Returns a node's host, '' if the node is down, or undefined if it is unknown.
+   * @param dc limits the search to one datacenter
+   */
+  getNodeHost(node: string, dc = ''): string | undefined {
+    return this.getSnapshot().hosts.get(dc.toLowerCase())?.get(node.toLowerCase())
   }
 
   handleMemberEvent({ event, details }: EventPayload): void {
@@ -167,14 +168,8 @@ export class Catalogue {
     if (this.snapshot?.digest === digest) return this.snapshot
     const view = node.view(monotonic())
     const members = view.members.filter(({ gone }) => gone === null)
-    const hosts = new Map<string, string>()
-    for (const { name, address, liveness } of members) {
-      const labels = name.toLowerCase().split('.')
-      for (const suffix of labels.map((_, i) => labels.slice(i).join('.')))
-        hosts.set(suffix, hosts.get(suffix) ?? '')
-      // A live node takes precedence over a down node with the same name.
-      if (liveness !== 'down') hosts.set(labels.join('.'), splitAddress(address)?.host ?? '')
-    }
+    const groups = [...groupBy(members, (each) => each.dc.toLowerCase()), ['', members] as const]
+    const hosts = new Map(groups.map(([key, group]) => [key, indexHosts(group)]))
     const { name = '', dc = '' } = view.members.find(({ self }) => self) ?? {}
     const self = { node: name, dc, dcs: [...new Set([dc, ...members.map((each) => each.dc)])] }
     const all = listClusterServices(view)
@@ -224,6 +219,22 @@ export class Catalogue {
         this.deps.emit('service.down', instance, { ...toServiceDetails(instance), state, words })
     }
   }
+}
+
+/**
+ * Returns each node's host by lowercase name. It is '' for a node that is down, and for a parent
+ * domain such as `eu` of `db.eu`.
+ */
+function indexHosts(members: readonly MemberView[]): ReadonlyMap<string, string> {
+    const hosts = new Map<string, string>()
+    for (const { name, address, liveness } of members) {
+      const labels = name.toLowerCase().split('.')
+      for (const suffix of labels.map((_, i) => labels.slice(i).join('.')))
+        hosts.set(suffix, hosts.get(suffix) ?? '')
+      // A live node takes precedence over a down node with the same name.
+      if (liveness !== 'down') hosts.set(labels.join('.'), splitAddress(address)?.host ?? '')
+    }
+  return hosts
 }
 
 function indexByInstance(
