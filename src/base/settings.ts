@@ -359,4 +359,3 @@ export function suggestName(
   ])
   return suggestion === undefined ? undefined : (declarations[suggestion]?.name ?? suggestion)
 }
-

@@ -55,7 +55,9 @@ export async function formatAgentCheck(
     ['advertises', address],
     ['API', formatApiAddress(configuration)],
     ...found.map((text, i) => [i === 0 ? 'seeds' : '', text] as const),
-    ...configuration.service.map((text, i) => [i === 0 ? 'services' : '', escapeText(text)] as const),
+    ...configuration.service.map(
+      (text, i) => [i === 0 ? 'services' : '', escapeText(text)] as const,
+    ),
     ['configuration', config === '' ? 'no file' : resolve(config)],
     ['data', `${resolve(dataDir)}, ${await describeDataDirOwner(dataDir)}`],
   ]

@@ -238,7 +238,10 @@ function withFlags(words: readonly string[], flags: readonly string[]): readonly
  * Builds an `--api` value. Returns undefined if host and port are both missing, or the port is not
  * a number.
  */
-export function buildApiAddress(host: string | undefined, port: string | undefined): string | undefined {
+export function buildApiAddress(
+  host: string | undefined,
+  port: string | undefined,
+): string | undefined {
   if (port !== undefined && !/^\d{1,5}$/.test(port)) return undefined
   if (port !== undefined) return joinAddress(host ?? '127.0.0.1', Number(port))
   return host?.includes(':') === true ? `[${host}]` : host

@@ -1,7 +1,14 @@
 /** Tests that `murmur nodetool status` prints nothing that nodetool 4 would not. */
 import { expect, test } from '@jest/globals'
 import { buildProgram } from '../../src/cli/program.js'
-import { clusterStatus, FakeContext, makeHostId, nodeStatus, sendJson, withServer } from './fake-context.js'
+import {
+  clusterStatus,
+  FakeContext,
+  makeHostId,
+  nodeStatus,
+  sendJson,
+  withServer,
+} from './fake-context.js'
 
 const STATUS = clusterStatus([
   nodeStatus(1, { address: '10.0.0.1:7946', owns: 0.5, services: [{ name: 'web', state: 'up' }] }),

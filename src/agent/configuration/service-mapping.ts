@@ -18,7 +18,13 @@ const FIELDS = {
   port: word(/^\d+$/, 'expected a port number'),
   host: v.optional(word(/^\S+$/, 'expected an IP address or a hostname')),
   tags: v.optional(v.array(scalar, 'expected a list'), []),
-  texts: v.optional(dictionary(v.pipe(v.string(), v.regex(/^[^\s=]+$/, 'expected a key without spaces or "="')), scalar), {}),
+  texts: v.optional(
+    dictionary(
+      v.pipe(v.string(), v.regex(/^[^\s=]+$/, 'expected a key without spaces or "="')),
+      scalar,
+    ),
+    {},
+  ),
   http: v.optional(scalar),
   https: v.optional(scalar),
   every: v.optional(scalar),

@@ -93,7 +93,11 @@ export async function resolveHost(host: string, settingKey: string, version = 6)
   }
 }
 
-export async function bindUdp(host: string, port: number, { reuseAddr = false } = {}): Promise<Socket> {
+export async function bindUdp(
+  host: string,
+  port: number,
+  { reuseAddr = false } = {},
+): Promise<Socket> {
   const udp = createSocket({ type: `udp${getIpVersion(host)}`, reuseAddr, lookup: lookupNumeric })
   // Subscribe first: the lookup is synchronous, so `listening` may be emitted before `bind`
   // returns.

@@ -12,7 +12,7 @@ export const feature: Feature = {
         zone: configuration.dnsZone.toLowerCase(),
         getInstances: (service: string) => known.getInstances(service),
         getNodeHost: (node: string, dc?: string) => known.getNodeHost(node, dc),
-      getSelf: () => known.self,
+        getSelf: () => known.self,
       }
     })
     const [host, port] = splitValidAddress(configuration.dns)

@@ -16,7 +16,10 @@ test.each([
   { list: 'web:80, db:10.0.0.1:5432\nlast:1,', services: ['web:80', 'db:10.0.0.1:5432', 'last:1'] },
   { list: 'web:80 tag=a,3d:90', services: ['web:80 tag=a', '3d:90'] },
   { list: 'web:80 tag=a,b', services: ['web:80 tag=a,b'] },
-  { list: 'a:1 command=ctl --to=e1:2,e2:3\nb:2', services: ['a:1 command=ctl --to=e1:2,e2:3', 'b:2'] },
+  {
+    list: 'a:1 command=ctl --to=e1:2,e2:3\nb:2',
+    services: ['a:1 command=ctl --to=e1:2,e2:3', 'b:2'],
+  },
   { list: 'a:1 text.to="e1:2,e2:3",b:2', services: ['a:1 text.to="e1:2,e2:3"', 'b:2'] },
   { list: "a:1 command='ctl e1:2,e2:3',b:2", services: ["a:1 command='ctl e1:2,e2:3'", 'b:2'] },
   { list: 'a:1 tag="x command=y",b:2', services: ['a:1 tag="x command=y"', 'b:2'] },
@@ -83,5 +86,7 @@ test.each([
   { field: 'tags', service: { name: 'web', port: 80, tags: 'blue' } },
   { field: 'texts', service: { name: 'web', port: 80, texts: { 'a b': 'c' } } },
 ])('a service mapping with an invalid $field is rejected by that name', ({ field, service }) => {
-  expect(() => parseServices(service)).toThrow(new RegExp(`service: (unknown service key ")?${field}`))
+  expect(() => parseServices(service)).toThrow(
+    new RegExp(`service: (unknown service key ")?${field}`),
+  )
 })

@@ -83,7 +83,11 @@ async function query(name: string, options: QueryOptions = {}) {
     additionals: size === undefined ? [] : [createOptRecord(size)],
     ...options.packet,
   })
-  const bytes = await buildDnsResponse(decode(request), transport, { data, resolveHostName, random })
+  const bytes = await buildDnsResponse(decode(request), transport, {
+    data,
+    resolveHostName,
+    random,
+  })
   const response = decode(bytes)
   const { answers = [], additionals = [], flags = 0 } = response
   const values = answers.map((answer) => {
@@ -120,16 +124,24 @@ describe('a DNS name', () => {
     expect(await query(`${name}.murmur.internal`, options)).toMatchObject({ code: 0, values })
   })
 
-  test.each(['dead', 'green.web', 'red.web', 'n2.node', 'six', 'invalid', 'addr', '_tcp', '2.dotted', '_web._tcp'])(
-    '%s exists but has no addresses',
-    async (name) => {
-      expect(await query(`${name}.murmur.internal`)).toMatchObject({
-        code: 0,
-        answers: [],
-        authorities: [{ type: 'SOA', name: 'murmur.internal', ttl: 1 }],
-      })
-    },
-  )
+  test.each([
+    'dead',
+    'green.web',
+    'red.web',
+    'n2.node',
+    'six',
+    'invalid',
+    'addr',
+    '_tcp',
+    '2.dotted',
+    '_web._tcp',
+  ])('%s exists but has no addresses', async (name) => {
+    expect(await query(`${name}.murmur.internal`)).toMatchObject({
+      code: 0,
+      answers: [],
+      authorities: [{ type: 'SOA', name: 'murmur.internal', ttl: 1 }],
+    })
+  })
 
   test.each([
     { name: 'none.murmur.internal', code: NXDOMAIN },
@@ -144,13 +156,19 @@ describe('a DNS name', () => {
 
   test('keeps the letter case of the query', async () => {
     const name = 'wEb.MurMur.internal'
-    expect(await query(name)).toMatchObject({ questions: [{ name }], answers: [{ name }, { name }] })
+    expect(await query(name)).toMatchObject({
+      questions: [{ name }],
+      answers: [{ name }, { name }],
+    })
   })
 
-  test.each(['unresolved', 'rooted'])('%s is a CNAME, because its host does not resolve', async (name) => {
-    const { answers } = await query(`${name}.murmur.internal`)
-    expect(answers).toMatchObject([{ type: 'CNAME', data: 'db.example.com' }])
-  })
+  test.each(['unresolved', 'rooted'])(
+    '%s is a CNAME, because its host does not resolve',
+    async (name) => {
+      const { answers } = await query(`${name}.murmur.internal`)
+      expect(answers).toMatchObject([{ type: 'CNAME', data: 'db.example.com' }])
+    },
+  )
 
   test('of a service with an invalid host has no SRV record', async () => {
     expect((await query('invalid.murmur.internal', { type: 'SRV' })).answers).toEqual([])
@@ -192,19 +210,31 @@ describe.each(['service.consul', 'consul'])('in the zone %s', (zone) => {
 })
 
 describe('the size of a DNS response', () => {
-  test.each<QueryOptions & { name: string; count: number; maxBytes: number; isTruncated: boolean }>([
-    { name: 'hundred', count: 29, maxBytes: 512, isTruncated: true },
-    { name: 'hundred', size: 100, count: 28, maxBytes: 512, isTruncated: true },
-    { name: 'hundred', size: 4096, count: 100, maxBytes: 4096, isTruncated: false },
-    { name: 'hundred', transport: 'tcp', count: 100, maxBytes: 4096, isTruncated: false },
-    { name: 'hundred', type: 'SRV', size: 5000, count: 100, maxBytes: 5000, isTruncated: false },
-    { name: 'huge', type: 'SRV', size: 65_535, count: 1335, maxBytes: 65_507, isTruncated: true },
-    { name: 'huge', type: 'SRV', transport: 'tcp', count: 1336, maxBytes: 65_535, isTruncated: false },
-  ])('allows $count records in $maxBytes bytes', async ({ name, count, maxBytes, isTruncated, ...options }) => {
-    const { answers, bytes, flag_tc } = await query(`${name}.murmur.internal`, options)
-    expect({ count: answers.length, isTruncated: flag_tc }).toEqual({ count, isTruncated })
-    expect(bytes.length).toBeLessThanOrEqual(maxBytes)
-  })
+  test.each<QueryOptions & { name: string; count: number; maxBytes: number; isTruncated: boolean }>(
+    [
+      { name: 'hundred', count: 29, maxBytes: 512, isTruncated: true },
+      { name: 'hundred', size: 100, count: 28, maxBytes: 512, isTruncated: true },
+      { name: 'hundred', size: 4096, count: 100, maxBytes: 4096, isTruncated: false },
+      { name: 'hundred', transport: 'tcp', count: 100, maxBytes: 4096, isTruncated: false },
+      { name: 'hundred', type: 'SRV', size: 5000, count: 100, maxBytes: 5000, isTruncated: false },
+      { name: 'huge', type: 'SRV', size: 65_535, count: 1335, maxBytes: 65_507, isTruncated: true },
+      {
+        name: 'huge',
+        type: 'SRV',
+        transport: 'tcp',
+        count: 1336,
+        maxBytes: 65_535,
+        isTruncated: false,
+      },
+    ],
+  )(
+    'allows $count records in $maxBytes bytes',
+    async ({ name, count, maxBytes, isTruncated, ...options }) => {
+      const { answers, bytes, flag_tc } = await query(`${name}.murmur.internal`, options)
+      expect({ count: answers.length, isTruncated: flag_tc }).toEqual({ count, isTruncated })
+      expect(bytes.length).toBeLessThanOrEqual(maxBytes)
+    },
+  )
 
   test('allows 100 SRV records with their addresses in the 8,192 bytes of HAProxy', async () => {
     const response = await query('_hundred._tcp.murmur.internal', { type: 'SRV', size: 8192 })
@@ -229,7 +259,10 @@ describe('a DNS query', () => {
   test.each<{ fault: string; packet: Packet }>([
     { fault: 'no question', packet: { questions: [] } },
     { fault: 'two questions', packet: { questions: [question, question] } },
-    { fault: 'two OPT records', packet: { additionals: [512, 512].map((n) => createOptRecord(n)) } },
+    {
+      fault: 'two OPT records',
+      packet: { additionals: [512, 512].map((n) => createOptRecord(n)) },
+    },
   ])('with $fault gets FORMERR', async ({ packet }) => {
     expect(await query(name, { packet })).toMatchObject({ code: FORMERR, answers: [] })
   })

@@ -47,7 +47,10 @@ afterEach(() => {
 })
 
 function openLogFile(options: Partial<LogFile>): (line: string) => void {
-  const file = (output = createFileOutput({ path, size: 0, days: 0, keep: 2, ...options }, onProblem))
+  const file = (output = createFileOutput(
+    { path, size: 0, days: 0, keep: 2, ...options },
+    onProblem,
+  ))
   return (line) => expect(file.write(Buffer.from(`${line}\n`))).toBe(line.length + 1)
 }
 

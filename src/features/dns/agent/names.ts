@@ -127,7 +127,11 @@ function* listServiceReadings(
     yield { service, tag: tag === 'tcp' ? '' : tag, isSrvOnly: true }
   const labels = name.split('.')
   for (let i = labels.length - 1; i >= 0; i--)
-    yield { service: labels.slice(i).join('.'), tag: labels.slice(0, i).join('.'), isSrvOnly: false }
+    yield {
+      service: labels.slice(i).join('.'),
+      tag: labels.slice(0, i).join('.'),
+      isSrvOnly: false,
+    }
 }
 
 /** Returns the labels before the suffix, or undefined if the name does not end with it. */

@@ -83,7 +83,9 @@ async function buildSrvRecords(
     ({ host, port }): Answer[] => {
       const target = getTargetName(host, data)
       if (target === undefined) return []
-      return [{ type: 'SRV', name, ttl: RECORD_TTL_S, data: { priority: 1, weight: 1, port, target } }]
+      return [
+        { type: 'SRV', name, ttl: RECORD_TTL_S, data: { priority: 1, weight: 1, port, target } },
+      ]
     },
   )
   const additionals = await Promise.all(

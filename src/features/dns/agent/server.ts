@@ -70,7 +70,11 @@ export async function openDns(
 
   const bound = joinAddress(host, port)
   const listeners: ListeningAddress[] = [
-    { address: `UDP ${bound} (DNS)`, isListening: () => udp.isListening, reopen: () => udp.listen() },
+    {
+      address: `UDP ${bound} (DNS)`,
+      isListening: () => udp.isListening,
+      reopen: () => udp.listen(),
+    },
     {
       address: `TCP ${bound} (DNS)`,
       isListening: () => isBoundTo(port, tcp),

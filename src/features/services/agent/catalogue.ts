@@ -226,14 +226,14 @@ export class Catalogue {
  * domain such as `eu` of `db.eu`.
  */
 function indexHosts(members: readonly MemberView[]): ReadonlyMap<string, string> {
-    const hosts = new Map<string, string>()
-    for (const { name, address, liveness } of members) {
-      const labels = name.toLowerCase().split('.')
-      for (const suffix of labels.map((_, i) => labels.slice(i).join('.')))
-        hosts.set(suffix, hosts.get(suffix) ?? '')
-      // A live node takes precedence over a down node with the same name.
-      if (liveness !== 'down') hosts.set(labels.join('.'), splitAddress(address)?.host ?? '')
-    }
+  const hosts = new Map<string, string>()
+  for (const { name, address, liveness } of members) {
+    const labels = name.toLowerCase().split('.')
+    for (const suffix of labels.map((_, i) => labels.slice(i).join('.')))
+      hosts.set(suffix, hosts.get(suffix) ?? '')
+    // A live node takes precedence over a down node with the same name.
+    if (liveness !== 'down') hosts.set(labels.join('.'), splitAddress(address)?.host ?? '')
+  }
   return hosts
 }
 
