@@ -18,7 +18,7 @@ export const manifest =
  */
 export function checkNodeVersion(version) {
   // Only the lowest version counts. `engines` also excludes those that cannot `require` the library.
-  const [wanted = ''] = /[\d.]+/.exec(manifest.engines.node) || []
+  const wanted = manifest.engines.node.replace(/^\D+| .*/g, '')
   const [major = 0, minor = 0] = version.split('.').map(Number)
   const [wantedMajor = 0, wantedMinor = 0] = wanted.split('.').map(Number)
   const enough = major > wantedMajor || (major === wantedMajor && minor >= wantedMinor)

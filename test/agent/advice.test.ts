@@ -321,6 +321,7 @@ const CASES_BY_FINDING: Readonly<
   'member.unreached': 'by hand',
   'member.suspected': 'by hand',
   'node.stalled': 'by hand',
+  'log.unwritable': 'by hand',
   'api.open': 'by hand',
   'seed.foreign': 'by hand',
   'program.too-old': 'by hand',

@@ -60,7 +60,8 @@ test('agent --check warns that a node that left the ring cannot rejoin with its 
 
 test('agent --check lists each service on one line', async () => {
   const service = ['web:80 tag=blue', { name: 'db', port: 5432, command: 'true\ntrue' }]
-  const lines = await formatAgentCheck(configurationOf({ service }), [], resolver)
+  const settings: Record<string, unknown> = { service }
+  const lines = await formatAgentCheck(configurationOf(settings), [], resolver)
   expect(lines.filter((line) => /web:80|db:5432/.test(line))).toEqual([
     '  services      web:80 tag=blue',
     expect.stringMatching(/^ +db:5432 command="true.+true"$/),

@@ -6,9 +6,10 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
-import { symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, posix } from 'node:path'
+import ts from 'typescript'
 import * as v from 'valibot'
 import { buildLibrary } from '../built.js'
 import { soaking } from '../soak.js'
@@ -21,7 +22,7 @@ const PackOutput = v.tuple([
 const PackageLock = v.object({
   packages: v.record(v.string(), v.object({ dev: v.optional(v.boolean()) })),
 })
-const Manifest = v.object({ dependencies: v.record(v.string(), v.string()) })
+const Manifest = v.object({ dependencies: v.record(v.string(), v.string()), exports: v.record(v.string(), v.object({ types: v.string() })) })
 
 /** What `tsc` writes to dist/. */
 const LIBRARY_FILES =
@@ -77,10 +78,11 @@ function collectImports(entry: string) {
   const visit = (path: string): void => {
     if (modules.has(path)) return
     modules.add(path)
-    const imports = /^(?:import|export) .*from '([^']+)'|\b(?:import|require)\('([^']+)'\)/gm
+    const imports = /^(?:import|export) .*from '([^']+)'|\b(?:import|require)\(['"]([^'"]+)['"]\)/gm
     for (const [, staticImport, dynamicImport] of read(join(installed, path)).matchAll(imports)) {
       const from = staticImport ?? dynamicImport ?? ''
-      if (from.startsWith('.')) visit(join(dirname(path), from))
+      const file = entry.endsWith('.d.ts') ? from.replace(/\.js$/, '.d.ts') : from
+      if (from.startsWith('.')) visit(join(dirname(path), file))
       else if (!from.startsWith('node:'))
         packages.add(from.split('/', from.startsWith('@') ? 2 : 1).join('/'))
     }
@@ -174,6 +176,22 @@ describe('the package', () => {
   test('declares exactly the dependencies that its library modules import', () => {
     const { dependencies } = v.parse(Manifest, JSON.parse(read(join(installed, 'package.json'))))
     expect(Object.keys(dependencies).sort()).toEqual(collectImports('dist/index.js').packages)
+  })
+
+  test('has declarations that need no development dependency', () => {
+    const { packages } = collectImports('dist/index.d.ts')
+    const untyped = packages.filter((name) => existsSync(`node_modules/@types/${name}`))
+    expect([packages.length > 0, untyped]).toEqual([true, []])
+  })
+
+  test('has declarations for compilers that ignore `exports`', () => {
+    const manifest = v.parse(Manifest, JSON.parse(read(join(installed, 'package.json'))))
+    const options = { moduleResolution: ts.ModuleResolutionKind.Node10 }
+    for (const [subpath, { types }] of Object.entries(manifest.exports)) {
+      const name = posix.join('murmuration-cluster', subpath)
+      const { resolvedModule } = ts.resolveModuleName(name, join(project, 'a.ts'), options, ts.sys)
+      expect(resolvedModule?.resolvedFileName).toBe(realpathSync(join(installed, types)))
+    }
   })
 
   test('has a client entry point that imports no agent code', () => {

@@ -9,7 +9,8 @@ import { parseServiceSetting } from '../../../src/agent/configuration/service-se
 import { configurationOf } from '../../../src/index.js'
 
 function parseServices(service: unknown) {
-  return configurationOf({ service }).service.map(parseServiceSetting)
+  const settings: Record<string, unknown> = { service }
+  return configurationOf(settings).service.map(parseServiceSetting)
 }
 
 test.each([
@@ -47,7 +48,7 @@ test('a command that is only a quoted path keeps its quotes for the shell', () =
 })
 
 test('a service mapping keeps every value unchanged, whatever characters it contains', () => {
-  const unit = fc.constantFrom(...'a "\'\\,=\n$', 'b:1', ' tag=', ' command=')
+  const unit = fc.constantFrom(...'a "\'\\,=\n$'.split(''), 'b:1', ' tag=', ' command=')
   const text = fc.string({ unit, maxLength: 8 })
   const fields = fc.record({
     tags: fc.array(text, { maxLength: 3 }),

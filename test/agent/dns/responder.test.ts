@@ -238,7 +238,7 @@ describe('the size of a DNS response', () => {
 
   test('allows 100 SRV records with their addresses in the 8,192 bytes of HAProxy', async () => {
     const response = await query('_hundred._tcp.murmur.internal', { type: 'SRV', size: 8192 })
-    const addresses = response.additionals.filter((record) => record.type === 'A')
+    const addresses = response.additionals.flatMap((record) => (record.type === 'A' ? [record] : []))
     expect(addresses.map(({ name }) => `${name}:8080`).sort()).toEqual(response.values)
     expect(addresses).toHaveLength(100)
     for (const { name, data } of addresses) expect((await query(name)).values).toEqual([data])
