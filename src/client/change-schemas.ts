@@ -249,6 +249,20 @@ const doctor = v.looseObject({
   ranges: v.nullish(v.looseObject({ total: count, underReplicated: count, unavailable: count })),
   findings: v.array(finding),
   mayFail: v.optional(v.nullable(v.number()), null),
+  /** The nodes, racks and datacenters whose loss alone would stop something. Absent from older agents. */
+  singleFailures: v.optional(
+    v.array(
+      v.looseObject({
+        /** `datacenter`, `rack` or `node`. */
+        kind: v.string(),
+        name: v.string(),
+        stopsRingChanges: v.boolean(),
+        stopsLocks: v.boolean(),
+        /** The consistency levels that would fail for some range. */
+        keyspaces: v.array(v.looseObject({ name: v.string(), levels: v.array(v.string()) })),
+      }),
+    ),
+  ),
   /** Whether removing the nodes that are down would lose rows. Absent from older agents. */
   removalLoses: v.optional(v.boolean()),
   needed: v.optional(v.array(v.looseObject({ name: v.string(), hostId: v.string(), reasons })), []),

@@ -64,7 +64,7 @@ export function createFirstRecord(
   )
 }
 
-function createEmptyRecord(attempt: number): RingRecord {
+export function createEmptyRecord(attempt: number): RingRecord {
   return {
     epoch: 1,
     parent: NO_DIGEST,

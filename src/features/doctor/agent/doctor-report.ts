@@ -5,6 +5,7 @@ import { toApiStep } from '../../../base/advice.js'
 import { summarizeImpact } from '../../../cluster/reports/impact.js'
 import { assessOutage } from '../../../cluster/reports/outage.js'
 import { countAllRanges } from '../../../cluster/reports/range-counts.js'
+import { findHarmfulFailures, toClusterLayout } from '../../../cluster/reports/single-failures.js'
 import { computeFailureTolerance } from '../../../cluster/reports/stop-safety.js'
 
 /** Reports the current findings, and how many further node failures the ring can tolerate. */
@@ -25,6 +26,7 @@ export function createDoctorReport(sources: AgentSources) {
         : null,
     findings,
     mayFail: reserve?.mayFail ?? null,
+    singleFailures: record === undefined ? [] : findHarmfulFailures(toClusterLayout(record)),
     removalLoses: away !== undefined && away.lacking !== 'nothing',
     needed: view.members
       .filter(({ liveness, gone }) => liveness !== 'down' && gone === null)

@@ -2,6 +2,7 @@
 import { groupBy } from '../../../base/group-by.js'
 import type { DoctorResponse } from '../../../client/change-schemas.js'
 import { summarizeImpact } from '../../../cluster/reports/impact.js'
+import { describeFailures } from '../../../cluster/reports/single-failures.js'
 import { wrapParagraph } from '../../../cli/terminal/clip.js'
 import { formatSteps, type TextFormat } from '../../../cli/layout/advice.js'
 import { formatTolerance } from '../../../cli/layout/headline.js'
@@ -14,7 +15,11 @@ export function formatDoctorReport(
   url: string,
   format: TextFormat,
 ): string[] {
-  if (doctor.findings.length === 0) return ['No problems found.']
+  if (doctor.findings.length === 0) {
+    // These assume that all other nodes are up, so they are shown only for a healthy cluster.
+    const risks = describeFailures(doctor.singleFailures ?? [])
+    return ['No problems found.', ...risks.flatMap((risk) => wrapParagraph(risk, format.columns))]
+  }
   return [
     ...formatProblems(doctor.findings, url, format),
     ...(doctor.mayFail === null

@@ -42,6 +42,14 @@ function addPlanCommands(program: Command, context: CommandContext): void {
       await planOwnership(options, context)
     },
   )
+  addPlanSubcommand(
+    plan,
+    'failures',
+    'show what the loss of one node, rack or datacenter stops',
+  ).action(async (options: PlanOptions) => {
+    const { planFailures } = await import('./plan-actions.js')
+    await planFailures(options, context)
+  })
   defineChangeCommand(plan, context)
 }
 
@@ -51,7 +59,7 @@ function addPlanSubcommand(plan: Command, name: string, description: string): Co
     .description(description)
     .requiredOption('--topology <FILE>', 'topology file (JSON)')
     .addOption(jsonOption())
-  if (name === 'replicas') return command
+  if (name === 'replicas' || name === 'failures') return command
   return command
     .option('--svg <FILE>', 'write a drawing of the ring')
     .option('--html <FILE>', 'write a report with the drawing and all figures')

@@ -9,6 +9,8 @@ import { basename, resolve } from 'node:path'
 import { errorMessage } from '../../../base/error-details.js'
 import { getRackOwnership, getImbalance } from '../../../ring/ownership.js'
 import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
+import { predictHarmfulFailures } from '../core/topology-failures.js'
+import { describeFailures } from '../../../cluster/reports/single-failures.js'
 import { drawPlan } from '../core/plan-diagram.js'
 import {
   comparePlacements,
@@ -66,6 +68,15 @@ export async function planOwnership(options: PlanOptions, context: CommandContex
   const imbalance = getImbalance(placement)
   const result = { imbalance, nodes: ownershipToJson(placement), groups, warnings }
   print(JSON.stringify(result), context)
+}
+
+export async function planFailures(options: PlanOptions, context: CommandContext): Promise<void> {
+  const topology = parseTopology(await readTopologyJson(options.topology, context), options)
+  const failures = predictHarmfulFailures(topology)
+  const sentences = describeFailures(failures).map(escapeText)
+  const text =
+    sentences.join('\n') || 'No single failure stops ring changes, locks or QUORUM requests.'
+  print(options.json ? JSON.stringify({ failures }) : text, context)
 }
 
 /** @param changes in the order in which they are applied */

@@ -1,0 +1,39 @@
+/** Predicts which single failures would harm a cluster with a given topology. */
+import { planLockVoters, updateCommittee } from '../../../cluster/plan/committee.js'
+import { createEmptyRecord } from '../../../cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../../cluster/record/features.js'
+import type { RecordMember } from '../../../cluster/record/record.js'
+import {
+  findHarmfulFailures,
+  toClusterLayout,
+  type SingleFailure,
+} from '../../../cluster/reports/single-failures.js'
+import { createPlacement } from '../../../ring/plan.js'
+import type { Topology } from '../../../ring/topology.js'
+
+/**
+ * Chooses the voters as the agents would. Their number in each datacenter and rack is therefore
+ * realistic, but a real cluster may choose other members among equals.
+ */
+export function predictHarmfulFailures(topology: Topology): SingleFailure[] {
+  const features = MAX_FEATURE_LEVEL
+  const members = topology.nodes.map(({ id, dc, rack, tokens }): RecordMember => {
+    return {
+      hostId: id,
+      name: id,
+      address: '',
+      dc,
+      rack,
+      weight: 1000,
+      state: 'normal',
+      tokens,
+      features,
+    }
+  })
+  const context = { seed: '' }
+  const withCommittee = updateCommittee({ ...createEmptyRecord(0), members, features }, context)
+  const record =
+    planLockVoters(withCommittee, withCommittee.epoch, context)?.record ?? withCommittee
+  const keyspaces = [{ name: 'the keyspace', placement: createPlacement(topology) }]
+  return findHarmfulFailures({ ...toClusterLayout(record), keyspaces })
+}
