@@ -56,6 +56,7 @@ test.each([
       { kind: 'create', name: 'shop', replication },
     ])
     const topology = {
+      strategy: 'NetworkTopologyStrategy' as const,
       replication,
       nodes: record.members.map(({ name, dc, rack, tokens }) => ({ id: name, dc, rack, tokens })),
     }
