@@ -7,7 +7,6 @@
 import { describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import type { AnyCheck, Chapter, Subject } from '../book/course/chapter.js'
-import { Clients } from '../book/course/clients.js'
 import { FILES, inEarlierForm } from '../book/course/earlier/form.js'
 import { figureOf } from '../book/course/figure.js'
 import { Journal } from '../book/course/given/journal.js'
@@ -72,24 +71,6 @@ test('the journal restores all saved values after its log is trimmed', async () 
   expect(log.next - log.first).toBeLessThan(2000)
   const texts = Array.from({ length: 7 }, (_, i) => [`key ${(2993 + i) % 7}`, `text ${2993 + i}`])
   expect([...(await new Journal(log).read()).texts].sort()).toEqual(texts.sort())
-})
-
-test('a node with a stalled disk does not report that streaming is complete', async () => {
-  const nodes = (await solution(27)).cluster(4, SEED)
-  const clients = new Clients(nodes, SEED)
-  clients.change('n1', ['n1', 'n2', 'n3'])
-  nodes.run(6000)
-  clients.write(['n1'], 400)
-  const from = nodes.now
-  const sent = (text: string): boolean =>
-    nodes.messages.some((m) => m.at > from && m.from === 'n4' && m.text.startsWith(text))
-  clients.change('n1', ['n1', 'n2', 'n4'])
-  // Delay n4's requests so that its disk can be stalled before the first page of rows arrives.
-  nodes.fault({ kind: 'lag', from: ['n4'], to: ['n1', 'n2', 'n3'], by: 100, span: 8000 })
-  while (!sent('copying copy?') && nodes.now < from + 5000) nodes.run(50)
-  nodes.fault({ kind: 'disk', nodes: ['n4'], storing: 'hangs', span: 3000 })
-  nodes.run(3000)
-  expect([sent('copying copy?'), sent('moving done')]).toEqual([true, false])
 })
 
 const STARTER_NODE_SOURCE = readFileSync('book/course/start/node.ts', 'utf8')

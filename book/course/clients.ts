@@ -1,27 +1,30 @@
-/** Clients of a cluster: they write rows that nobody wrote before, read them meanwhile, and remember which. */
+/** A client workload for the checks: it writes new rows, reads them back, and counts the losses. */
 import { Random } from '../../src/base/random.js'
 import type { Verdict } from './chapter.js'
 import type { Cluster } from './given/cluster.js'
 
-/** Between two writes. */
-const PAUSE = 40
+const WRITE_INTERVAL_MS = 40
 
-/** `join`, `leave` or `change`. Before chapter 24, and in a `mine/` of the earlier form, the ballot takes them. */
-export function wish(nodes: Cluster, by: string, ...words: readonly string[]): void {
+/**
+ * Submits a topology change: `join`, `leave` or `change`. Before chapter 24, and in the earlier
+ * layout of `mine/`, the module `ballot` handles them.
+ */
+export function requestChange(nodes: Cluster, by: string, ...words: readonly string[]): void {
   nodes.ask(by, nodes.has('joining') ? 'joining' : 'ballot', ...words)
 }
 
 export class Clients {
   private readonly nodes: Cluster
   private readonly random: Random
-  private written = 0
-  private reads = 0
-  /** Numbers of the rows whose writes were acknowledged, and how much of what nodes told is read. */
+  private writeCount = 0
+  private readCount = 0
+  /** The numbers of the rows whose writes were acknowledged. */
   private readonly acked: string[] = []
-  private heard = 0
-  /** Reads that were answered without the row. */
-  private missed = 0
-  /** Rows that were found in the end. */
+  /** How many of the cluster's events have been processed. */
+  private eventCount = 0
+  /** Reads during the workload that did not return an acknowledged row. */
+  private staleReads = 0
+  /** The numbers of the rows that the final reads returned. */
   private readonly found = new Set<string>()
 
   constructor(nodes: Cluster, seed: number) {
@@ -29,60 +32,65 @@ export class Clients {
     this.random = Random.from(seed)
   }
 
-  /** Rows that were acknowledged. */
+  /** The number of acknowledged writes. */
   get count(): number {
     return this.acked.length
   }
 
-  /** An operator lists the members of the next ring. */
+  /** Requests a ring with exactly these members. */
   change(by: string, names: readonly string[]): void {
     const members = names.map((name) => this.nodes.addressOf(name)).join(',')
-    wish(this.nodes, by, 'change', members)
+    requestChange(this.nodes, by, 'change', members)
   }
 
-  /** With each write a read of a row that was acknowledged before. */
-  write(by: readonly string[], span: number, pause = PAUSE): void {
-    for (let at = 0; at < span; at += pause) {
-      const n = this.written++
-      this.nodes.ask(this.random.pick(by), 'rows', 'write', `w${n}`, `k${n}`, `value ${n}`)
-      this.listen()
-      if (this.acked.length > 0) this.read('r', by, this.random.pick(this.acked))
-      this.nodes.run(pause)
+  /** Writes for `span` ms. Each write is accompanied by a read of an acknowledged row. */
+  write(coordinators: readonly string[], span: number, interval = WRITE_INTERVAL_MS): void {
+    for (let at = 0; at < span; at += interval) {
+      const n = this.writeCount++
+      const coordinator = this.random.pick(coordinators)
+      this.nodes.ask(coordinator, 'rows', 'write', `w${n}`, `k${n}`, `value ${n}`)
+      this.processEvents()
+      if (this.acked.length > 0) this.read('r', coordinators, this.random.pick(this.acked))
+      this.nodes.run(interval)
     }
   }
 
-  /** Reads every acknowledged row, each by some node. @param least as many must be acknowledged */
-  verdict(by: readonly string[], least: number): Verdict {
-    const { nodes } = this
-    this.listen()
+  /**
+   * Reads back every acknowledged row.
+   * @param minAcked the fraction of all writes that must have been acknowledged
+   */
+  verdict(coordinators: readonly string[], minAcked: number): Verdict {
+    const { nodes, writeCount } = this
+    this.processEvents()
     const rows = [...this.acked]
     for (const n of rows) {
-      this.read('end', by, n)
+      this.read('end', coordinators, n)
       nodes.run(2)
     }
     nodes.run(4000)
-    this.listen()
+    this.processEvents()
     const lost = rows.filter((n) => !this.found.has(n)).length
-    const acked = `${rows.length} of ${this.written} writes were acknowledged, ${lost} of them are lost`
-    const saw = this.missed > 0 ? `${acked}, and ${this.missed} reads missed a row before` : acked
-    const ok = lost === 0 && this.missed === 0 && rows.length >= least * this.written
+    const summary = `${rows.length} of ${writeCount} writes acknowledged, ${lost} lost`
+    const saw = this.staleReads > 0 ? `${summary}, ${this.staleReads} stale reads` : summary
+    const ok = lost === 0 && this.staleReads === 0 && rows.length >= minAcked * writeCount
     return { ok, saw, at: nodes.now }
   }
 
-  private read(when: 'r' | 'end', by: readonly string[], n: string): void {
-    this.nodes.ask(this.random.pick(by), 'rows', 'read', `${when}-${this.reads++}-${n}`, `k${n}`)
+  private read(phase: 'r' | 'end', coordinators: readonly string[], n: string): void {
+    const id = `${phase}-${this.readCount++}-${n}`
+    this.nodes.ask(this.random.pick(coordinators), 'rows', 'read', id, `k${n}`)
   }
 
-  private listen(): void {
+  private processEvents(): void {
     const { told } = this.nodes
-    for (; this.heard < told.length; this.heard++) {
-      const event = told[this.heard]?.event
+    for (; this.eventCount < told.length; this.eventCount++) {
+      const event = told[this.eventCount]?.event
       if (event?.kind === 'acked') this.acked.push(event.id.slice(1))
       if (event?.kind !== 'read') continue
-      const [when, , n = ''] = event.id.split('-')
-      const isThere = event.value === `value ${n}`
-      if (when === 'end' && isThere) this.found.add(n)
-      if (when === 'r' && !isThere) this.missed++
+      const [phase, , n = ''] = event.id.split('-')
+      const isCorrect = event.value === `value ${n}`
+      if (phase === 'end' && isCorrect) this.found.add(n)
+      if (phase === 'r' && !isCorrect) this.staleReads++
     }
   }
 }

@@ -2,7 +2,7 @@
 import type * as solution from '../solution/joining.js'
 import { Random } from '../../../src/base/random.js'
 import { chapterOf, type Check } from '../chapter.js'
-import { wish } from '../clients.js'
+import { requestChange } from '../clients.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import type { Told } from '../given/node.js'
 import { namesIn } from '../given/ring.js'
@@ -28,7 +28,7 @@ function whoDiffers(
 /** n1 to n5 are in the ring; the others were, and have left. */
 function fiveOf(cluster: MakeCluster, count: number, seed: number, loss = 0): Cluster {
   const nodes = cluster(count, seed, { link: { loss } })
-  for (const name of nodes.names.slice(5)) wish(nodes, name, 'leave')
+  for (const name of nodes.names.slice(5)) requestChange(nodes, name, 'leave')
   nodes.run(20_000)
   return nodes
 }
@@ -43,7 +43,7 @@ const allAreIn: Check = {
     const before = whoDiffers(nodes, nodes.names.slice(0, 5))
     if (before !== undefined)
       return { ok: false, saw: `five should be out, and ${before}`, at, node: 'n6' }
-    for (const name of nodes.names.slice(5)) wish(nodes, name, 'join')
+    for (const name of nodes.names.slice(5)) requestChange(nodes, name, 'join')
     nodes.run(15_000)
     const last = nodes.told.findLast(({ event }) => event.kind === 'ring')
     const took = `${(((last?.at ?? at) - at) / 1000).toFixed(1)} s`
@@ -64,7 +64,7 @@ const nobodyIsPutOut: Check = {
     const newest = (): number =>
       Math.max(0, ...nodes.told.map(({ event }) => (event.kind === 'ring' ? event.epoch : 0)))
     const before = newest()
-    for (const name of nodes.names.slice(5)) wish(nodes, name, 'join')
+    for (const name of nodes.names.slice(5)) requestChange(nodes, name, 'join')
     nodes.run(15_000)
     const rings = newest() - before
     return { ok: rings >= 1 && rings <= 10, saw: `${rings}`, at: nodes.now, node: 'n6' }
@@ -83,7 +83,7 @@ const minorityWaits: Check = {
       ['n3', 'n4', 'n5'],
     ]
     nodes.fault({ kind: 'partition', sides, span: 15_000 })
-    wish(nodes, 'n6', 'join')
+    requestChange(nodes, 'n6', 'join')
     nodes.run(14_000)
     const early = nodes.told.filter((each) => each.at > at && each.event.kind === 'ring').length
     nodes.run(15_000)
@@ -101,7 +101,7 @@ const operatorsRing: Check = {
     const nodes = cluster(5, seed)
     nodes.run(5000)
     const members = ['n1', 'n2', 'n3']
-    wish(nodes, 'n1', 'change', members.map(nodes.addressOf).join(','))
+    requestChange(nodes, 'n1', 'change', members.map(nodes.addressOf).join(','))
     nodes.run(10_000)
     const odd = whoDiffers(nodes, members)
     return { ok: odd === undefined, saw: odd ?? 'all know it', at: nodes.now, node: 'n1' }
@@ -116,7 +116,7 @@ const forTheDead: Check = {
     const nodes = cluster(4, seed)
     const living = ['n1', 'n2', 'n3']
     nodes.fault({ kind: 'crash', nodes: ['n4'] })
-    wish(nodes, 'n1', 'leave', nodes.addressOf('n4'))
+    requestChange(nodes, 'n1', 'leave', nodes.addressOf('n4'))
     nodes.run(5000)
     const odd = whoDiffers(nodes, living, living)
     const saw = odd === undefined ? 'the three others know it' : `only n4 should be out, and ${odd}`
@@ -131,9 +131,9 @@ const grantedOnce: Check = {
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(4, seed)
-    wish(nodes, 'n1', 'leave', nodes.addressOf('n4'))
+    requestChange(nodes, 'n1', 'leave', nodes.addressOf('n4'))
     nodes.run(6000)
-    wish(nodes, 'n2', 'join', nodes.addressOf('n4'))
+    requestChange(nodes, 'n2', 'join', nodes.addressOf('n4'))
     nodes.run(10_000)
     const { epochs } = judge(nodes.told)
     nodes.run(4000)
@@ -154,10 +154,10 @@ const oneRing: Check = {
       const name = random.pick(nodes.names.slice(1))
       const what = random.pick(['join', 'leave', 'restart'])
       if (what === 'restart') nodes.fault({ kind: 'restart', nodes: [name], disk: 'kept' })
-      else wish(nodes, name, what)
+      else requestChange(nodes, name, what)
       nodes.run(random.between(100, 1000))
     }
-    for (const name of nodes.names) wish(nodes, name, 'join')
+    for (const name of nodes.names) requestChange(nodes, name, 'join')
     nodes.run(30_000)
     const { epochs, wrong } = judge(nodes.told)
     if (wrong !== undefined) return { ok: false, saw: wrong.saw, at: wrong.at, node: wrong.by }

@@ -1,93 +1,121 @@
-/** Two of three: a write counts when a majority of its copies has it, and none acts by an older ring. */
+/** Checks for chapter 25: quorum reads and writes, timestamps, and the epoch check. */
+import type { Address, Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/rows.js'
 import { chapterOf, type Check } from '../chapter.js'
 import { Clients } from '../clients.js'
+import type { Cluster } from '../given/cluster.js'
 import type { Row } from '../given/row.js'
 
-const oneDies: Check = {
-  promise: 'a write is acknowledged, one node dies, and the row is found',
-  question: 'How many of the three copies have a row when the client hears that it is written?',
+/** Submits a request and runs until it ends. Returns the value read, `acked` or `failed`. */
+function perform(nodes: Cluster, by: string, operation: string, ...words: string[]): string {
+  const [id, from] = [`${operation}-${nodes.told.length}-${nodes.now}`, nodes.told.length]
+  nodes.ask(by, 'rows', operation, id, ...words)
+  for (let waited = 0; waited < 4000; waited += 20) {
+    nodes.run(20)
+    for (const { event } of nodes.told.slice(from))
+      if ('id' in event && event.id === id) return event.kind === 'read' ? event.value : event.kind
+  }
+  return 'no response'
+}
+
+const survivesCrash: Check = {
+  promise: 'acknowledged writes survive message loss and the crash of one node',
+  question: 'How many of the three replicas have a row when its write is acknowledged?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(5, seed, { link: { loss: 0.2 } })
     const clients = new Clients(nodes, seed)
     clients.write(nodes.names, 2000, 10)
     nodes.fault({ kind: 'crash', nodes: ['n2'] })
-    return clients.verdict(
-      nodes.names.filter((name) => name !== 'n2'),
-      0.8,
-    )
+    nodes.run(1000)
+    const survivors = nodes.names.filter((name) => name !== 'n2')
+    return clients.verdict(survivors, 0.8)
   },
 }
 
-const newest: Check = {
-  promise: 'a row is written again, and every read finds the last value',
-  question: 'Two copies answer, each with another version. Which one does the client get?',
-  shipped: false,
-  run: ({ cluster }, seed) => {
-    const nodes = cluster(5, seed, { link: { loss: 0.2 } })
-    for (let round = 1; round <= 20; round++)
-      for (const key of ['a', 'b', 'c']) {
-        nodes.ask('n1', 'rows', 'write', `${key}${round}`, key, `${round} of 20`)
-        nodes.run(300)
-      }
-    const heard = nodes.told.length
-    for (const by of nodes.names)
-      for (const key of ['a', 'b', 'c']) nodes.ask(by, 'rows', 'read', `${by}-${key}`, key)
-    nodes.run(4000)
-    const found = nodes.told
-      .slice(heard)
-      .flatMap(({ event }) => (event.kind === 'read' ? [event.value] : []))
-    const right = found.filter((value) => value === '20 of 20').length
-    return { ok: right === 15, saw: `${right} of 15 reads do` }
-  },
-}
-
-const disks: Check = {
-  promise: 'one disk of three hangs, and a write counts; two hang, and it fails',
-  question: 'When may a copy answer? And what does the node that asked tell after 3 s?',
+const readsLatest: Check = {
+  promise: 'a read returns the last acknowledged write, although one replica missed it',
+  question: 'Two replicas respond with different versions. Which one does the client get?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(3, seed)
-    const told = ['n3', 'n2'].map((name) => {
-      const heard = nodes.told.length
+    const rounds = 15
+    let correct = 0
+    for (let round = 0; round < rounds; round++) {
+      const [stale = '', writer = ''] = [0, 1].map((i) => nodes.names[(round + i) % 3])
+      // Later values sort lower, so the tie-break cannot hide a timestamp that did not rise.
+      const value = `${99 - round} cups`
+      nodes.fault({ kind: 'partition', sides: [[stale]], span: 100 })
+      perform(nodes, writer, 'write', 'tea', value)
+      nodes.run(100)
+      if (perform(nodes, stale, 'read', 'tea') === value) correct++
+    }
+    return { ok: correct === rounds, saw: `${correct} of ${rounds} reads` }
+  },
+}
+
+const ignoresClocks: Check = {
+  promise: 'a later write wins, even if the clock of its coordinator is a minute behind',
+  question: 'Each node has its own `now`. Where else can a coordinator get a high enough timestamp?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(5, seed)
+    nodes.fault({ kind: 'clock', nodes: ['n1'], jump: 60_000 })
+    // Each later coordinator restarts first, so that it remembers no timestamp.
+    const writes = { n1: 'tea', n2: 'milk', n3: 'juice', n4: 'coffee', n5: 'cocoa' }
+    for (const [by, value] of Object.entries(writes)) {
+      const outcome = perform(nodes, by, 'write', 'breakfast', value)
+      nodes.fault({ kind: 'restart', nodes: nodes.names, disk: 'kept' })
+      const read = perform(nodes, 'n4', 'read', 'breakfast')
+      if (outcome === 'acked' && read === value) continue
+      const saw = `${by} wrote ${value} (${outcome}), and the next read returned ${read}`
+      return { ok: false, saw, at: nodes.now, node: by }
+    }
+    return { ok: true, saw: '5 of 5 writes' }
+  },
+}
+
+const waitsForDisks: Check = {
+  promise: 'with every message duplicated, a write succeeds once on two disks and fails on one',
+  question: 'Which responses count toward the write quorum, and how often does each count?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(3, seed, { link: { repeated: 1, lateMax: 50 } })
+    const outcomes = ['n3', 'n2'].map((name) => {
+      const from = nodes.told.length
       nodes.fault({ kind: 'disk', nodes: [name], storing: 'hangs', span: 8000 })
       nodes.ask('n1', 'rows', 'write', `w-${name}`, `k-${name}`, 'tea')
       nodes.run(4000)
-      const words = nodes.told.slice(heard).flatMap(({ event }) => {
+      const events = nodes.told.slice(from).flatMap(({ event }) => {
         if (event.kind === 'acked' || event.kind === 'failed') return [event.kind]
         if (event.kind !== 'missed') return []
         return [`missed by ${nodes.names.find((each) => nodes.addressOf(each) === event.copy)}`]
       })
-      // Of a write that failed, `missed` may be told too: a copy may have it all the same.
-      return (words[0] === 'failed' ? words[0] : words.join(' and ')) || 'nothing'
+      // A failed write may have reached a replica, so `missed` events are allowed after it.
+      return (events[0] === 'failed' ? events[0] : events.join(' and ')) || 'nothing'
     })
-    const saw = told.join(', then ')
+    const saw = outcomes.join(', then ')
     return { ok: saw === 'acked and missed by n3, then failed', saw, node: 'n1' }
   },
 }
 
-const olds = ['n1', 'n2', 'n3']
-const news = ['n4', 'n5', 'n6']
-
-const late: Check = {
-  promise: 'a write that arrives when the ring has moved is refused, or kept',
-  question:
-    'It comes to the copies of last time. How do these know that nobody reads them any more?',
+const checksEpoch: Check = {
+  promise: 'a coordinator that missed a ring change loses no write',
+  question: 'The request reaches the old replicas. How do they know that its ring is outdated?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(7, seed)
     const clients = new Clients(nodes, seed)
-    clients.change('n1', olds)
+    const newMembers = ['n4', 'n5', 'n6']
+    clients.change('n1', ['n1', 'n2', 'n3'])
     nodes.run(8000)
-    nodes.fault({ kind: 'lag', from: ['n7'], to: olds, by: 2400, span: 500 })
-    clients.write(['n7'], 400)
-    // It hears the answers before it hears of the ring.
-    nodes.fault({ kind: 'stall', nodes: ['n7'], span: 2500 })
-    clients.change('n1', news)
-    nodes.run(4000)
-    clients.write(['n7'], 2000)
-    return clients.verdict(news, 0.8)
+    nodes.fault({ kind: 'partition', sides: [['n7']], span: 8000 })
+    clients.change('n1', newMembers)
+    nodes.run(8001)
+    // These writes start before gossip can tell n7 of the new ring.
+    clients.write(['n7'], 10, 1)
+    nodes.run(3000)
+    return clients.verdict(newMembers, 1)
   },
 }
 
@@ -101,11 +129,22 @@ export const chapter = chapterOf<typeof solution>({
     line: 'rows',
     make: ({ Rows }, start) => new Rows(start),
   },
-  checks: [oneDies, newest, disks, late],
+  checks: [survivesCrash, readsLatest, ignoresClocks, waitsForDisks, checksEpoch],
   planted: [
     {
-      bug: 'a write counts when one copy has it',
-      breaks: 'a write is acknowledged',
+      bug: "the timestamp is the coordinator's clock",
+      breaks: 'a later write wins',
+      plant: ({ Rows }) => ({
+        Rows: class extends Rows {
+          protected override pickTimestamp(_newest: Row, now: Millis): number {
+            return now
+          }
+        },
+      }),
+    },
+    {
+      bug: 'one response is a quorum',
+      breaks: 'acknowledged writes survive',
       plant: ({ Rows }) => ({
         Rows: class extends Rows {
           override isEnough(): boolean {
@@ -115,19 +154,19 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a copy takes requests of an older epoch',
-      breaks: 'a write that arrives',
+      bug: 'a replica serves requests from another epoch',
+      breaks: 'a coordinator that missed',
       plant: ({ Rows }) => ({
         Rows: class extends Rows {
-          protected override isFenced(): boolean {
+          protected override isOtherEpoch(): boolean {
             return false
           }
         },
       }),
     },
     {
-      bug: 'a copy answers before its disk has the row',
-      breaks: 'one disk of three',
+      bug: 'a replica acknowledges a write before it is durable',
+      breaks: 'with every message duplicated',
       plant: ({ Rows }) => ({
         Rows: class extends Rows {
           override keep(row: Row, then?: () => void): void {
@@ -138,12 +177,24 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'the first answer is believed, not the newest',
-      breaks: 'a row is written again',
+      bug: 'a late response to the read phase counts as an acknowledgement',
+      breaks: 'with every message duplicated',
       plant: ({ Rows }) => ({
         Rows: class extends Rows {
-          protected override newestOf(answers: readonly Row[]): Row {
-            return answers[0] ?? super.newestOf(answers)
+          override receive(from: Address, words: readonly string[], now: Millis): void {
+            if (words[0] === 'version') super.receive(from, ['ack', ...words.slice(1)], now)
+            super.receive(from, words, now)
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a read returns the first response instead of the newest',
+      breaks: 'a read returns',
+      plant: ({ Rows }) => ({
+        Rows: class extends Rows {
+          protected override pickNewest(versions: readonly Row[]): Row {
+            return versions[0] ?? super.pickNewest(versions)
           }
         },
       }),

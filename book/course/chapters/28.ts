@@ -1,160 +1,199 @@
-/** What the dead missed: a copy was away, and has all rows again soon after it is back. */
-import type { Address } from '../../../src/base/machine.js'
+/** Checks for chapter 28: a replica that was down converges with the others, at a small cost. */
+import type { Address, Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/repair.js'
 import type { Rows } from '../solution/rows.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
+import type { Row } from '../given/row.js'
 
-/** It might be an hour: nothing that is remembered ends before. */
-const AWAY = 10_000
+/** Longer than a request lives, so that no retry of a write reaches the restarted replica. */
+const DOWNTIME_MS = 10_000
 const ALL = ['n1', 'n2', 'n3']
+const SURVIVORS = ['n1', 'n2']
 
-/** Three copies, and what a client has written to them. */
-class Copies {
+/** A cluster, and the values that its replicas should hold. */
+class Workload {
   readonly nodes: Cluster
-  /** The last value of each key; '' where it was deleted. */
-  private readonly written = new Map<string, string>()
-  private count = 0
-  private orders = 0
+  /** The last value written to each key; '' after a delete. */
+  private readonly expected = new Map<string, string>()
+  private writeCount = 0
 
-  constructor(cluster: MakeCluster, seed: number) {
-    this.nodes = cluster(ALL.length, seed)
+  constructor(cluster: MakeCluster, seed: number, size = ALL.length) {
+    this.nodes = cluster(size, seed)
     this.nodes.run(1000)
   }
 
-  /** Rows `first` to `last`, each by another of these nodes. */
-  write(by: readonly string[], first: number, last: number): void {
-    for (let i = first; i <= last; i++) {
-      const value = `${'long-'.repeat(8)}${this.count++}`
-      this.order(by, i, value)
-    }
+  /** Writes the rows `first` to `last` through each of the coordinators in turn. */
+  write(coordinators: readonly string[], first: number, last: number): void {
+    this.submit(coordinators, first, last, () => `${'long-'.repeat(8)}${this.writeCount}`)
   }
 
-  delete(by: readonly string[], first: number, last: number): void {
-    for (let i = first; i <= last; i++) this.order(by, i, '')
+  delete(coordinators: readonly string[], first: number, last: number): void {
+    this.submit(coordinators, first, last, () => '')
   }
 
-  /** Ends the process of one, does this, and starts it again. */
-  without(name: string, then: () => void): void {
+  /** Crashes a node, runs `action`, and starts the node again after the downtime. */
+  whileDown(name: string, action: () => void): void {
     const { nodes } = this
     nodes.fault({ kind: 'crash', nodes: [name] })
-    then()
-    nodes.run(AWAY)
+    action()
+    nodes.run(DOWNTIME_MS)
     nodes.fault({ kind: 'start', nodes: [name] })
   }
 
-  /** Looks at what one copy has of all rows that there ever were. @returns how many are not as they were written */
-  wrongAt(name: string): number {
-    const { nodes, written } = this
-    const heard = nodes.told.length
-    for (const key of written.keys()) nodes.ask(name, 'repair', 'look', key, key)
-    nodes.run(1)
-    const found = new Map<string, string>()
-    for (const { by, event } of nodes.told.slice(heard))
-      if (by === name && event.kind === 'read') found.set(event.id, event.value)
-    return [...written].filter(([key, value]) => found.get(key) !== value).length
+  /** Restarts the coordinators, which discards their hints. */
+  dropHints(coordinators: readonly string[]): void {
+    this.nodes.fault({ kind: 'restart', nodes: coordinators, disk: 'kept' })
   }
 
-  /** A row without a value is deleted. */
-  private order(by: readonly string[], i: number, value: string): void {
-    const key = `k${i}`
-    this.nodes.ask(by[i % by.length] ?? '', 'rows', 'write', `w${this.orders++}`, key, value)
-    this.nodes.run(2)
-    this.written.set(key, value)
+  /** Returns the keys for which a node's local value is not the last one written. */
+  findStaleKeys(name: string): string[] {
+    const { nodes, expected } = this
+    const from = nodes.told.length
+    for (const key of expected.keys()) nodes.ask(name, 'repair', 'look', key, key)
+    nodes.run(1)
+    const found = new Map<string, string>()
+    for (const { by, event } of nodes.told.slice(from))
+      if (by === name && event.kind === 'read') found.set(event.id, event.value)
+    return [...expected].flatMap(([key, value]) => (found.get(key) === value ? [] : [key]))
+  }
+
+  verifyReplica(name: string): Verdict {
+    const stale = this.findStaleKeys(name).length
+    const saw = `${stale} of ${this.expected.size} rows are missing or stale`
+    return { ok: stale === 0, saw, at: this.nodes.now, node: name }
+  }
+
+  private submit(by: readonly string[], first: number, last: number, getValue: () => string): void {
+    for (let i = first; i <= last; i++) {
+      const [key, value] = [`k${i}`, getValue()]
+      this.nodes.ask(by[i % by.length] ?? '', 'rows', 'write', `w${this.writeCount++}`, key, value)
+      this.nodes.run(2)
+      this.expected.set(key, value)
+    }
+    // Let the last writes complete.
+    this.nodes.run(100)
   }
 }
 
-const OTHERS = ['n1', 'n2']
-
-const hinted: Check = {
-  promise: 'a copy that was down has the 40 rows that it missed 5 s after its start',
-  question: 'Somebody wrote these rows, and heard nothing from one copy. What could it remember?',
+const catchesUp: Check = {
+  promise: 'a replica that missed 40 writes has them 5 s after its restart',
+  question: 'The coordinators got no acknowledgement from one replica. What could they record?',
   shipped: false,
   run: ({ cluster }, seed) => {
-    const copies = new Copies(cluster, seed)
-    copies.write(ALL, 1, 40)
-    copies.without('n3', () => copies.write(OTHERS, 21, 60))
-    copies.nodes.run(5000)
-    return missing(copies, 'n3')
+    const workload = new Workload(cluster, seed)
+    workload.write(ALL, 1, 40)
+    workload.whileDown('n3', () => workload.write(SURVIVORS, 21, 60))
+    workload.nodes.run(5000)
+    return workload.verifyReplica('n3')
   },
 }
 
-const forgotten: Check = {
-  promise: 'also 400 rows, when all who knew of it have restarted, within 20 s',
-  question:
-    'Nobody remembers what it missed. How do two copies find out that they differ, and where?',
+/** Comparing trees takes messages in both directions. Delivering a hint takes only one. */
+const deliversHints: Check = {
+  promise: 'a hint reaches a replica within 3 s, even if all its own messages are lost',
+  question: 'No tree comparison can finish here. Who sends the row without being asked?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const workload = new Workload(cluster, seed)
+    const { nodes } = workload
+    nodes.fault({ kind: 'cut', from: ['n3'], to: SURVIVORS, span: 2 * DOWNTIME_MS })
+    // One write for each coordinator: a second hint waits until the first is acknowledged.
+    workload.whileDown('n3', () => workload.write(SURVIVORS, 1, 2))
+    nodes.run(3000)
+    return workload.verifyReplica('n3')
+  },
+}
+
+const convergesWithoutHints: Check = {
+  promise: 'without hints, a replica that missed 400 writes has them within 20 s',
+  question: 'The coordinators have restarted. How do two replicas find out where they differ?',
   shipped: false,
   isSlow: true,
   run: ({ cluster }, seed) => {
-    const copies = new Copies(cluster, seed)
-    copies.write(ALL, 1, 200)
-    copies.without('n3', () => {
-      copies.write(OTHERS, 101, 500)
-      copies.nodes.run(1000)
-      copies.nodes.fault({ kind: 'restart', nodes: OTHERS, disk: 'kept' })
+    const workload = new Workload(cluster, seed)
+    workload.write(ALL, 1, 200)
+    workload.whileDown('n3', () => {
+      workload.write(SURVIVORS, 101, 500)
+      workload.dropHints(SURVIVORS)
     })
-    copies.nodes.run(20_000)
-    return missing(copies, 'n3')
+    workload.nodes.run(20_000)
+    return workload.verifyReplica('n3')
   },
 }
 
-/** Characters of a row, with its key and time, about. */
-const ROW = 80
-const ROWS = 500
-const CHANGED = 5
+/** The approximate size of a row, with its key and timestamp. */
+const ROW_BYTES = 80
+const ROW_COUNT = 500
+const STALE_ROW_COUNT = 5
 
-const cheap: Check = {
-  promise: 'to find 5 of 500 rows takes less than a quarter of the bytes of all',
-  question: 'Two branches of the tree are equal. What do you still send of them?',
+const sendsLittle: Check = {
+  promise: 'repairing 5 of 500 rows costs less than a quarter of sending them all',
+  question: 'Two subtrees have the same hash. What do you still send for them?',
   shipped: false,
   run: ({ cluster }, seed) => {
-    const copies = new Copies(cluster, seed)
-    const { nodes } = copies
-    copies.write(ALL, 1, ROWS - 50)
-    // These come to n3 later, and in another order.
-    copies.without('n3', () => copies.write(OTHERS, ROWS - 49, ROWS))
+    const workload = new Workload(cluster, seed)
+    const { nodes } = workload
+    workload.write(ALL, 1, ROW_COUNT - 50)
+    // These rows reach n3 later, and in a different order.
+    workload.whileDown('n3', () => workload.write(SURVIVORS, ROW_COUNT - 49, ROW_COUNT))
     nodes.run(5000)
-    copies.without('n3', () => {
-      copies.write(OTHERS, 1, CHANGED)
-      nodes.fault({ kind: 'restart', nodes: OTHERS, disk: 'kept' })
+    workload.whileDown('n3', () => {
+      workload.write(SURVIVORS, 1, STALE_ROW_COUNT)
+      workload.dropHints(SURVIVORS)
     })
-    const before = sentFor(nodes)
+    const before = countRepairBytes(nodes)
     nodes.run(5000)
-    const kilobytes = (sentFor(nodes) - before) / 1000
-    const whole = (ROWS * ROW) / 1000
-    const wrong = copies.wrongAt('n3')
-    const saw = `${kilobytes.toFixed(0)} kB sent, all rows have ${whole.toFixed(0)}; ${wrong} are missing`
-    return { ok: wrong === 0 && kilobytes < whole / 4, saw, at: nodes.now, node: 'n3' }
+    const sentKb = (countRepairBytes(nodes) - before) / 1000
+    const totalKb = (ROW_COUNT * ROW_BYTES) / 1000
+    const stale = workload.findStaleKeys('n3').length
+    const saw = `${sentKb.toFixed(0)} kB sent for ${totalKb} kB of rows, ${stale} still stale`
+    return { ok: stale === 0 && sentKb < totalKb / 4, saw, at: nodes.now, node: 'n3' }
   },
 }
 
-const deleted: Check = {
-  promise: 'a row that was deleted while a copy was down never returns',
-  question: 'One copy has the row, two have not. Was it written or deleted last, and who can tell?',
+const keepsDeletes: Check = {
+  promise: 'a row that was deleted while a replica was down stays deleted',
+  question: 'One replica has the row and two do not. How can they tell a delete from a lost write?',
   shipped: false,
   run: ({ cluster }, seed) => {
-    const copies = new Copies(cluster, seed)
-    copies.write(ALL, 1, 60)
-    copies.without('n3', () => {
-      copies.delete(OTHERS, 1, 30)
-      copies.nodes.run(1000)
-      copies.nodes.fault({ kind: 'restart', nodes: OTHERS, disk: 'kept' })
+    const workload = new Workload(cluster, seed)
+    workload.write(ALL, 1, 60)
+    workload.whileDown('n3', () => {
+      workload.delete(SURVIVORS, 1, 30)
+      workload.dropHints(SURVIVORS)
     })
-    copies.nodes.run(20_000)
-    const wrong = ALL.map((name) => copies.wrongAt(name))
-    const saw = `${wrong.join(', ')} of 60 rows are wrong on n1, n2 and n3`
-    return { ok: wrong.every((each) => each === 0), saw, at: copies.nodes.now, node: 'n3' }
+    workload.nodes.run(20_000)
+    const stale = ALL.map((name) => workload.findStaleKeys(name).length)
+    const saw = `${stale.join(', ')} of 60 rows are wrong on n1, n2 and n3`
+    return { ok: stale.every((count) => count === 0), saw, at: workload.nodes.now, node: 'n3' }
   },
 }
 
-function missing(copies: Copies, name: string): Verdict {
-  const wrong = copies.wrongAt(name)
-  const saw = wrong === 0 ? 'all are there' : `${wrong} are missing or old`
-  return { ok: wrong === 0, saw, at: copies.nodes.now, node: name }
+const respectsPlacement: Check = {
+  promise: 'in a ring of five, repair leaves each row on exactly three nodes',
+  question: 'Two nodes share only some of their ranges. Which rows belong in their tree?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const workload = new Workload(cluster, seed, 5)
+    const { nodes } = workload
+    const coordinators = nodes.names.filter((name) => name !== 'n3')
+    const keys = Array.from({ length: 30 }, (_, i) => `k${i + 1}`)
+    workload.whileDown('n3', () => {
+      workload.write(coordinators, 1, keys.length)
+      workload.dropHints(coordinators)
+    })
+    nodes.run(10_000)
+    const absences = nodes.names.flatMap((name) => workload.findStaleKeys(name))
+    const counts = keys.map((key) => 5 - absences.filter((absent) => absent === key).length)
+    const tooFew = counts.filter((count) => count < 3).length
+    const tooMany = counts.filter((count) => count > 3).length
+    const saw = `${tooFew} of ${keys.length} rows are on fewer, ${tooMany} on more`
+    return { ok: tooFew + tooMany === 0, saw, at: nodes.now, node: 'n3' }
+  },
 }
 
-/** Bytes that were sent for this part alone: others have something to say too. */
-function sentFor({ messages }: Cluster): number {
+function countRepairBytes({ messages }: Cluster): number {
   return messages.reduce((sum, { text }) => sum + (text.startsWith('repair ') ? text.length : 0), 0)
 }
 
@@ -167,57 +206,87 @@ export const chapter = chapterOf<typeof solution>({
     line: 'repair: new Repair(start, rows)',
     make: ({ Repair }, start, { rows }) => new Repair(start, rows as Rows),
   },
-  checks: [hinted, forgotten, cheap, deleted],
+  checks: [
+    catchesUp,
+    deliversHints,
+    convergesWithoutHints,
+    sendsLittle,
+    keepsDeletes,
+    respectsPlacement,
+  ],
   planted: [
     {
-      bug: 'copies remember, and never compare',
-      breaks: 'also 400 rows',
-      isSlow: true,
+      bug: 'no hints are recorded',
+      breaks: 'a hint reaches',
       plant: ({ Repair }) => ({
         Repair: class extends Repair {
-          protected override compare(): void {
-            // Hints are thought to be enough.
+          override noticed(): void {
+            // The `missed` events are dropped.
           }
         },
       }),
     },
     {
-      bug: 'the number of a branch depends on the order in which its rows came',
-      breaks: 'to find 5',
+      bug: 'there are hints, but no anti-entropy',
+      breaks: 'without hints',
       isSlow: true,
       plant: ({ Repair }) => ({
         Repair: class extends Repair {
-          protected override sumsOf(other: Address, way: string): number[] {
-            const order = this.behind(other, way).reduce(
-              (sum, { time }) => (sum * 31 + time) % 997,
+          protected override compareChildren(): void {
+            // The comparison stops at the root.
+          }
+        },
+      }),
+    },
+    {
+      bug: 'the hash of a subtree depends on the order in which its rows arrived',
+      breaks: 'repairing 5',
+      isSlow: true,
+      plant: ({ Repair }) => ({
+        Repair: class extends Repair {
+          protected override getChildHashes(peer: Address, prefix: string): number[] {
+            const orderHash = this.getSharedRows(peer, prefix).reduce(
+              (hash, { key }) => (hash * 31 + Number(key.slice(1))) % 997,
               0,
             )
-            return super.sumsOf(other, way).map((sum) => sum ^ order)
+            return super.getChildHashes(peer, prefix).map((hash) => hash ^ orderHash)
           }
         },
       }),
     },
     {
-      bug: 'the first branches are opened, equal or not',
-      breaks: 'to find 5',
+      bug: 'the comparison descends into subtrees with equal hashes',
+      breaks: 'repairing 5',
       isSlow: true,
       plant: ({ Repair }) => ({
         Repair: class extends Repair {
-          protected override compare(from: Address, way: string, theirs: readonly number[]): void {
-            super.compare(from, way, way.length < 2 ? [] : theirs)
+          protected override compareChildren(peer: Address, prefix: string, theirs: number[]): void {
+            super.compareChildren(peer, prefix, prefix.length < 2 ? [] : theirs)
           }
         },
       }),
     },
     {
-      bug: 'a deleted row leaves no mark',
+      bug: 'tombstones are dropped',
       breaks: 'a row that was deleted',
       plant: ({ Repair }) => ({
         Repair: class extends Repair {
-          override due(now: number): void {
+          override due(now: Millis): void {
             for (const { key, value } of this.rows.rows.values())
               if (value === '') this.rows.rows.delete(key)
             super.due(now)
+          }
+        },
+      }),
+    },
+    {
+      bug: 'the tree covers rows for which the peer is not a replica',
+      breaks: 'in a ring of five',
+      plant: ({ Repair }) => ({
+        Repair: class extends Repair {
+          protected override getSharedRows(_peer: Address, prefix: string): Row[] {
+            const { members } = this.rows.ring
+            return [...new Set(members.flatMap(({ name }) => super.getSharedRows(name, prefix)))]
           }
         },
       }),

@@ -3,7 +3,7 @@ import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import { chapterOf, type Check, type Subject } from '../chapter.js'
 import type * as solution from '../solution/shard.js'
-import { leaderOf, LONG, NODES } from './29.js'
+import { findLeader, OUTAGE_MS, NODE_COUNT } from './29.js'
 
 const STEP = 20
 const PAUSES = 5
@@ -29,7 +29,7 @@ export function additions(
   shown: (token: number) => number,
 ): { done: number; lost: number; course: [at: Millis, lost: number][] } {
   const random = Random.from(seed)
-  const nodes = cluster(NODES, seed)
+  const nodes = cluster(NODE_COUNT, seed)
   const shard = new (file('shard') as typeof solution).Shard()
   const programs = new Map<string, Program>()
   let [done, heard, value] = [0, 0, 0]
@@ -53,14 +53,14 @@ export function additions(
     heard = nodes.told.length
   }
   for (let pause = 0; pause < PAUSES; pause++) {
-    const end = nodes.now + LONG + 3000
+    const end = nodes.now + OUTAGE_MS + 3000
     while (nodes.now < end) {
       nodes.run(STEP)
       listen()
       for (const program of programs.values()) if (nodes.now >= program.until) work(program)
     }
-    const leader = leaderOf(nodes)
-    nodes.fault({ kind: 'stall', nodes: [leader], span: LONG })
+    const leader = findLeader(nodes)
+    nodes.fault({ kind: 'stall', nodes: [leader], span: OUTAGE_MS })
     const program = programs.get(leader)
     if (program !== undefined) program.until = Infinity
   }

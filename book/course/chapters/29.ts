@@ -1,167 +1,152 @@
-/** Who leads this shard? One at a time, each by a higher token. */
-import type { Millis } from '../../../src/base/machine.js'
+/** Checks for chapter 29: at most one leader at a time, each with a higher fencing token. */
+import type { Address, Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type * as solution from '../solution/lease.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import type { Start } from '../given/node.js'
-import type { Rows } from '../solution/rows.js'
+import { feedRing, RingFeed } from '../ring-feed.js'
+import type * as rowsModule from '../solution/rows.js'
 
-export const NODES = 5
-/** Longer than any lease: the first check wants another leader within ten seconds. */
-export const LONG = 11_000
+type Rows = rowsModule.Rows
 
-const seconds = (ms: Millis): string => `${(ms / 1000).toFixed(1)} s`
+export const NODE_COUNT = 5
+/** Outlasts any lease that passes the first check, which allows ten seconds for a failover. */
+export const OUTAGE_MS = 11_000
 
-/** Who was the last to tell that it leads. */
-export function leaderOf({ told }: Cluster): string {
+/** With this delay, candidates often campaign at the same time. */
+const SLOW_LINK = { delay: { kind: 'uniform', from: 40, to: 80 } } as const
+
+/** Returns the node that was elected last. */
+export function findLeader({ told }: Cluster): string {
   return told.findLast(({ event }) => event.kind === 'leads')?.by ?? 'n1'
 }
 
-const another: Check = {
-  promise: 'somebody leads within 5 s, and another within 10 s after its death',
-  question: 'Nobody tells the voters that a leader has died. When may they vote for another?',
-  shipped: false,
-  run: ({ cluster }, seed) => {
-    const nodes = cluster(NODES, seed)
-    nodes.run(5000)
-    const isLed = nodes.told.some(({ event }) => event.kind === 'leads')
-    const dead = leaderOf(nodes)
-    nodes.fault({ kind: 'crash', nodes: [dead] })
-    nodes.run(10_000)
-    const next = nodes.told.find(({ at, event }) => at > 5000 && event.kind === 'leads')
-    const follower = next === undefined ? 'nobody follows' : `after ${seconds(next.at - 5000)}`
-    const saw = isLed ? follower : 'nobody leads'
-    return { ok: isLed && next !== undefined, saw, at: nodes.now, node: dead }
-  },
-}
-
-interface Reign {
-  readonly by: string
-  readonly at: Millis
+/** The period for which one node led with one token, in the simulator's time. */
+interface Term {
+  readonly leader: string
   readonly token: number
-  /** When it told that it is over. */
-  until: Millis
+  readonly start: Millis
+  end: Millis
 }
 
-const TROUBLES = ['none', 'late answers', 'restarts']
+function getTerms(nodes: Cluster): Term[] {
+  const terms: Term[] = []
+  for (const { at, by, event } of nodes.told) {
+    if (event.kind === 'leads')
+      terms.push({ leader: by, token: event.token, start: at, end: Infinity })
+    const last = terms.findLast(({ leader }) => leader === by)
+    if (event.kind === 'stops' && last !== undefined) last.end = at
+  }
+  return terms
+}
+
+/** Describes how a term and a later one violate an invariant, or returns undefined. */
+type Invariant = (earlier: Term, later: Term) => string | undefined
+
+const noOverlap: Invariant = (earlier, later) => {
+  if (later.start >= earlier.end || later.leader === earlier.leader) return undefined
+  return earlier.end === Infinity
+    ? `${later.leader} leads, and ${earlier.leader} never steps down`
+    : `${later.leader} leads ${Math.ceil(earlier.end - later.start)} ms before ${earlier.leader} steps down`
+}
+
+const tokensRise: Invariant = (earlier, later) =>
+  later.token > earlier.token
+    ? undefined
+    : `${later.leader} has token ${later.token} after ${earlier.leader} had ${earlier.token}`
+
+function findViolation(terms: readonly Term[], invariant: Invariant): Verdict | undefined {
+  for (const [i, later] of terms.entries())
+    for (const earlier of terms.slice(0, i)) {
+      const saw = invariant(earlier, later)
+      if (saw !== undefined) return { ok: false, saw, at: later.start, node: later.leader }
+    }
+  return undefined
+}
 
 /**
- * Three leaders are cut off, one after the other. Their clocks run 2 % slower than those of the others.
- * The last answers to the second come late, and when the third is cut off all others restart.
+ * Partitions three successive leaders, each with a clock 2 % slower than the others. The last
+ * responses to the second one are delayed. All other nodes restart when the third is partitioned.
  */
-function reignsOf(cluster: MakeCluster, seed: number): Reign[] {
+function runFailovers(cluster: MakeCluster, seed: number): Term[] {
   const random = Random.from(seed)
-  const nodes = cluster(NODES, seed)
+  const nodes = cluster(NODE_COUNT, seed)
   nodes.run(5000)
-  for (const trouble of TROUBLES) {
-    const leader = leaderOf(nodes)
+  for (const extraFault of ['none', 'late responses', 'restarts']) {
+    const leader = findLeader(nodes)
     const others = nodes.names.filter((name) => name !== leader)
-    const [before, span] = [random.between(1500, 2500), LONG]
+    const [before, span] = [random.between(1500, 2500), OUTAGE_MS]
     nodes.fault({ kind: 'drift', nodes: [leader], rate: 0.99, span: before + span })
     nodes.fault({ kind: 'drift', nodes: others, rate: 1.01, span: before + span })
-    if (trouble === 'late answers')
+    if (extraFault === 'late responses')
       nodes.fault({ kind: 'lag', from: others, to: [leader], by: 2000, span: before })
     nodes.run(before)
     nodes.fault({ kind: 'partition', sides: [[leader], others], span })
-    if (trouble === 'restarts') nodes.fault({ kind: 'restart', nodes: others, disk: 'kept' })
+    if (extraFault === 'restarts') nodes.fault({ kind: 'restart', nodes: others, disk: 'kept' })
     nodes.run(span)
   }
-  return reignsIn(nodes)
+  return getTerms(nodes)
 }
 
-function reignsIn(nodes: Cluster): Reign[] {
-  const reigns: Reign[] = []
-  for (const { at, by, event } of nodes.told) {
-    if (event.kind === 'leads') reigns.push({ by, at, token: event.token, until: Infinity })
-    const last = reigns.findLast((reign) => reign.by === by)
-    if (event.kind === 'stops' && last !== undefined) last.until = at
-  }
-  return reigns
-}
-
-/** Candidates ask at the same time more often than in a near network. */
-const SLOW = { delay: { kind: 'uniform', from: 40, to: 80 } } as const
-
-/** Messages are slow, so candidates ask at the same time; and one stands still while it asks, or soon after. */
-function racesOf(cluster: MakeCluster, seed: number): Reign[] {
+/** Lets several candidates campaign at once, and pauses one node during the election. */
+function runContestedElection(cluster: MakeCluster, seed: number): Term[] {
   const random = Random.from(seed)
-  const nodes = cluster(3, seed, { link: SLOW })
-  const [from, still] = [random.between(100, 700), random.pick(nodes.names)]
-  nodes.run(from)
-  nodes.fault({ kind: 'stall', nodes: [still], span: 5000 })
+  const nodes = cluster(3, seed, { link: SLOW_LINK })
+  const [pausedAt, paused] = [random.between(100, 700), random.pick(nodes.names)]
+  nodes.run(pausedAt)
+  nodes.fault({ kind: 'stall', nodes: [paused], span: 5000 })
   nodes.run(7000)
-  // One that led before cannot say that its lease is over: chapter 29.1 is about that.
-  return reignsIn(nodes).filter(({ by, at }) => by !== still || at > from)
+  // A leader cannot step down while it is paused. That is the subject of chapter 29.1.
+  return getTerms(nodes).filter(({ leader, start }) => leader !== paused || start > pausedAt)
 }
 
-const [RUNS, RACES] = [3, 30]
+const FAILOVER_RUNS = 3
 
-/**
- * @param problem what is wrong between a reign and a later one, or undefined
- * @param races so many short runs besides
- */
-function judged(
-  cluster: MakeCluster,
-  seed: number,
-  problem: (one: Reign, next: Reign) => string | undefined,
-  races = 0,
-): Verdict {
-  let leaders = 0
-  for (let run = 0; run < RUNS + races; run++) {
-    const reigns = (run < RUNS ? reignsOf : racesOf)(cluster, seed * 100 + run)
-    leaders += reigns.length
-    for (const [i, next] of reigns.entries())
-      for (const one of reigns.slice(0, i)) {
-        const wrong = problem(one, next)
-        if (wrong !== undefined)
-          return { ok: false, saw: `run ${run}: ${wrong}`, at: next.at, node: next.by }
-      }
+function checkInvariant(invariant: Invariant, contestedRuns: number): Check['run'] {
+  return ({ cluster }, seed) => {
+    const runs = FAILOVER_RUNS + contestedRuns
+    let leaders = 0
+    for (let run = 0; run < runs; run++) {
+      const scenario = run < FAILOVER_RUNS ? runFailovers : runContestedElection
+      const terms = scenario(cluster, seed * 100 + run)
+      leaders += terms.length
+      const violation = findViolation(terms, invariant)
+      if (violation !== undefined) return { ...violation, saw: `run ${run}: ${violation.saw}` }
+    }
+    // Without elections, the invariant would hold vacuously.
+    return { ok: leaders > runs + FAILOVER_RUNS, saw: `${runs} runs, ${leaders} leaders` }
   }
-  // A check that saw nothing has proved nothing.
-  return { ok: leaders > 2 * RUNS + races, saw: `${RUNS + races} runs, ${leaders} leaders` }
 }
 
-const oneAtATime: Check = {
-  promise: 'no two lead at once, though clocks differ by 2 %, answers are late and voters restart',
-  question: 'From which moment does the leader count its lease, and from which a voter its word?',
+const failsOver: Check = {
+  promise: 'a leader is elected within 5 s, and another within 10 s of its crash',
+  question: 'The voters are not told that the leader has crashed. When may they vote again?',
   shipped: false,
-  run: ({ cluster }, seed) =>
-    judged(
-      cluster,
-      seed,
-      (one, next) =>
-        next.at < one.until && next.by !== one.by
-          ? `${next.by} leads ${Math.ceil(one.until - next.at)} ms before ${one.by} stops`
-          : undefined,
-      RACES,
-    ),
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(NODE_COUNT, seed)
+    nodes.run(5000)
+    if (getTerms(nodes).length === 0) return { ok: false, saw: 'no leader', at: nodes.now }
+    const crashed = findLeader(nodes)
+    nodes.fault({ kind: 'crash', nodes: [crashed] })
+    nodes.run(10_000)
+    const next = getTerms(nodes).find(({ start }) => start > 5000)
+    const saw = next ? `after ${((next.start - 5000) / 1000).toFixed(1)} s` : 'no successor'
+    return { ok: next !== undefined, saw, at: nodes.now, node: crashed }
+  },
 }
 
-const higherTokens: Check = {
-  promise: 'each leader has a higher token than all before',
-  question: 'Who knows the last token when its leader is gone? Does it still know after a restart?',
-  shipped: false,
-  run: ({ cluster }, seed) =>
-    judged(cluster, seed, (one, next) =>
-      next.token <= one.token
-        ? `${next.by} leads by ${next.token}, after ${one.by} by ${one.token}`
-        : undefined,
-    ),
-}
-
-const stays: Check = {
-  promise: 'a leader goes on leading while any one of the others is away',
-  question: 'A voter had voted for a loser, or was away. When does it vote for the one that leads?',
+const toleratesOneVoterDown: Check = {
+  promise: 'the leader keeps its lease while any one other voter is down',
+  question: 'A voter voted for a losing candidate, or was down. When does it support the leader?',
   shipped: false,
   run: ({ cluster }, seed) => {
     let lost = 0
     for (let run = 0; run < 5; run++) {
-      const nodes = cluster(3, seed * 100 + run, { link: SLOW })
+      const nodes = cluster(3, seed * 100 + run, { link: SLOW_LINK })
       nodes.run(6000)
-      if (!nodes.told.some(({ event }) => event.kind === 'leads'))
-        return { ok: false, saw: 'nobody leads', at: nodes.now }
-      const leader = leaderOf(nodes)
+      if (getTerms(nodes).length === 0) return { ok: false, saw: 'no leader', at: nodes.now }
+      const leader = findLeader(nodes)
       for (const other of nodes.names.filter((name) => name !== leader)) {
         nodes.fault({ kind: 'crash', nodes: [other] })
         nodes.run(5000)
@@ -170,18 +155,75 @@ const stays: Check = {
       }
       if (nodes.told.some(({ event }) => event.kind === 'stops')) lost++
     }
-    return { ok: lost === 0, saw: `in ${lost} of 5 runs it lost its place` }
+    return { ok: lost === 0, saw: `it stepped down in ${lost} of 5 runs` }
   },
 }
 
-/** The book's lease, holding a voter with a mistake. */
-function withVoter(spoil: (Voter: typeof solution.Voter) => typeof solution.Voter) {
+const hasOneLeader: Check = {
+  promise: 'leases never overlap, despite 2 % clock drift, late responses and voter restarts',
+  question: 'From which moment does the leader count its lease, and from which does a voter?',
+  shipped: false,
+  run: checkInvariant(noOverlap, 30),
+}
+
+const hasRisingTokens: Check = {
+  promise: 'each leader has a higher fencing token than all earlier ones',
+  question: 'Which nodes know the last token once its leader is gone, and after they restart?',
+  shipped: false,
+  run: checkInvariant(tokensRise, 0),
+}
+
+const persistsVotes: Check = {
+  promise: 'no leader is elected while two of three disks hang, and one is afterwards',
+  question: 'A voter could crash right after its `yes`. What must be durable by then?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(3, seed)
+    const hangMs = 5000
+    nodes.fault({ kind: 'disk', nodes: ['n2', 'n3'], storing: 'hangs', span: hangMs })
+    nodes.run(hangMs + 15_000)
+    const [first] = getTerms(nodes)
+    if (first === undefined) return { ok: false, saw: 'no leader', at: nodes.now }
+    const ok = first.start >= hangMs
+    const saw = `${first.leader} is elected ${ok ? 'after they recover' : 'while they hang'}`
+    return { ok, saw, at: first.start, node: first.leader }
+  },
+}
+
+const survivesVoterChange: Check = {
+  promise: 'both invariants hold when all voters are replaced and the leader misses the new ring',
+  question: 'The new voters know no lease and no token. What stops the old leader, and when?',
+  shipped: false,
+  run: (subject, seed) => {
+    const { Rows } = subject.file('rows') as typeof rowsModule
+    const { Lease } = subject.file('lease') as typeof solution
+    const nodes = subject.cluster(6, seed, {
+      parts: (start) => {
+        const rows = new Rows(start)
+        return { ballot: new RingFeed(), rows, lease: new Lease(start, rows) }
+      },
+    })
+    feedRing(subject, nodes, { epoch: 3, members: ['n1', 'n2', 'n3'], to: nodes.names })
+    nodes.run(10_000)
+    // A move has three epochs, and can complete without one of the old members.
+    const informed = nodes.names.filter((name) => name !== findLeader(nodes))
+    feedRing(subject, nodes, { epoch: 6, members: ['n4', 'n5', 'n6'], to: informed })
+    nodes.run(10_000)
+    const terms = getTerms(nodes)
+    const violation = findViolation(terms, noOverlap) ?? findViolation(terms, tokensRise)
+    const saw = terms.map(({ leader, token }) => `${leader} with token ${token}`).join(', then ')
+    return violation ?? { ok: terms.length >= 2, saw: saw || 'no leader' }
+  },
+}
+
+/** Plants a bug in the voter of the book's solution. */
+function plantInVoter(addBug: (Voter: typeof solution.Voter) => typeof solution.Voter) {
   return (file: typeof solution): unknown => ({
     Lease: class extends file.Lease {
       constructor(start: Start, rows: Rows) {
         super(start, rows)
-        const kept = start.disk.has('voted') ? this.voter.voted : undefined
-        this.voter = new (spoil(file.Voter))(kept, start.now)
+        const saved = start.disk.has('voted') ? this.voter.voted : undefined
+        this.voter = new (addBug(file.Voter))(saved, start.now)
       }
     },
   })
@@ -196,23 +238,75 @@ export const chapter = chapterOf<typeof solution>({
     line: 'lease: new Lease(start, rows)',
     make: ({ Lease }, start, { rows }) => new Lease(start, rows as Rows),
   },
-  checks: [another, stays, oneAtATime, higherTokens],
+  checks: [
+    failsOver,
+    toleratesOneVoterDown,
+    hasOneLeader,
+    hasRisingTokens,
+    persistsVotes,
+    survivesVoterChange,
+  ],
   planted: [
     {
-      bug: 'a leader counts its lease from the answer',
-      breaks: 'no two lead at once',
+      bug: 'a voter responds before its vote is durable',
+      breaks: 'no leader is elected while',
       plant: (file) => ({
         Lease: class extends file.Lease {
-          protected override endOf(_asked: Millis, now: Millis): Millis {
-            return super.endOf(now, now)
+          protected override persistVote(then: () => void): void {
+            super.persistVote(() => undefined)
+            then()
           }
         },
       }),
     },
     {
-      bug: 'a voter keeps its word too short a time',
-      breaks: 'no two lead at once',
-      plant: withVoter(
+      bug: 'messages from another epoch are handled',
+      breaks: 'both invariants hold',
+      plant: (file) => ({
+        Lease: class extends file.Lease {
+          override receive(from: Address, words: readonly string[], now: Millis): void {
+            super.receive(from, words.with(1, String(this.rows.ring.epoch)), now)
+          }
+        },
+      }),
+    },
+    {
+      bug: 'new voters elect a leader without a grace period',
+      breaks: 'both invariants hold',
+      plant: (file) => ({
+        Lease: class extends file.Lease {
+          protected override isInGracePeriod(): boolean {
+            return false
+          }
+        },
+      }),
+    },
+    {
+      bug: 'new voters start counting tokens from zero',
+      breaks: 'both invariants hold',
+      plant: (file) => ({
+        Lease: class extends file.Lease {
+          protected override getTokenBase(): number {
+            return 0
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a leader counts its lease from the response',
+      breaks: 'leases never overlap',
+      plant: (file) => ({
+        Lease: class extends file.Lease {
+          protected override getLeaseEnd(_sentAt: Millis, now: Millis): Millis {
+            return super.getLeaseEnd(now, now)
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a voter allows no margin for clock drift',
+      breaks: 'leases never overlap',
+      plant: plantInVoter(
         (Voter) =>
           class extends Voter {
             override isFree(now: Millis): boolean {
@@ -222,54 +316,54 @@ export const chapter = chapterOf<typeof solution>({
       ),
     },
     {
-      bug: 'a voter that restarts votes at once',
-      breaks: 'no two lead at once',
+      bug: 'a restarted voter is free at once',
+      breaks: 'leases never overlap',
       plant: (file) => ({
         Lease: class extends file.Lease {
           constructor(start: Start, rows: Rows) {
-            super({ ...start, now: start.now - LONG }, rows)
+            super({ ...start, now: start.now - OUTAGE_MS }, rows)
           }
         },
       }),
     },
     {
-      bug: 'a voter says yes to a second candidate with the same token',
-      breaks: 'no two lead at once',
-      plant: withVoter(
+      bug: 'a voter grants the same token to a second candidate',
+      breaks: 'leases never overlap',
+      plant: plantInVoter(
         (Voter) =>
           class extends Voter {
-            override vote(who: string, token: number, now: Millis): boolean {
-              return token === this.voted.highest || super.vote(who, token, now)
+            override vote(candidate: Address, token: number, now: Millis): boolean {
+              return token === this.voted.highest || super.vote(candidate, token, now)
             }
           },
       ),
     },
     {
-      bug: 'an answer that comes when the lease is over makes a leader',
-      breaks: 'no two lead at once',
+      bug: 'votes that arrive after their lease has expired elect a leader',
+      breaks: 'leases never overlap',
       plant: (file) => ({
         Lease: class extends file.Lease {
-          protected override isOver(): boolean {
+          protected override isExpired(): boolean {
             return false
           }
         },
       }),
     },
     {
-      bug: 'a voter that lost with another never joins the leader',
-      breaks: 'a leader goes on',
-      plant: withVoter(
+      bug: 'a voter that voted for a losing candidate never supports the leader',
+      breaks: 'the leader keeps its lease',
+      plant: plantInVoter(
         (Voter) =>
           class extends Voter {
-            override renew(who: string, token: number, now: Millis): boolean {
-              return who === this.voted.for && super.renew(who, token, now)
+            override renew(leader: Address, token: number, now: Millis): boolean {
+              return leader === this.voted.for && super.renew(leader, token, now)
             }
           },
       ),
     },
     {
-      bug: 'a voter forgets its vote when it restarts',
-      breaks: 'each leader has a higher token',
+      bug: 'a restarted voter has forgotten its vote',
+      breaks: 'each leader has a higher',
       plant: (file) => ({
         Lease: class extends file.Lease {
           constructor(start: Start, rows: Rows) {

@@ -56,7 +56,8 @@ export class Copying extends Part {
     this.after.delete(from)
     if (!this.isEnough()) return
     this.after.clear()
-    this.finish(now)
+    // Writes become durable in order, so once this one is, the rows are too.
+    this.save('copied', epoch, () => this.pass('ballot', ['copied', epoch], now))
   }
 
   /** The next rows that a member keeps from now on, and did not before. */

@@ -36,6 +36,8 @@ const LEASE = 3000
 const WORD = LEASE * 1.05
 /** How long a candidate waits for a majority. */
 const PATIENCE = 300
+/** Each epoch has its own range of fencing tokens, above those of all earlier epochs. */
+const TOKENS_PER_EPOCH = 1_000_000
 
 export class Lease extends Part {
   private readonly self: Address
@@ -45,6 +47,8 @@ export class Lease extends Part {
   /** The voter's: its last vote, the highest token of all its votes, and until when it votes for no other. */
   protected voted = { token: 0, by: '', highest: 0 }
   private boundUntil: Millis
+  /** After a ring change, no leader is elected until the leases of earlier voters have expired. */
+  private grace = { epoch: 0, end: -Infinity }
 
   /** The candidate's: the last token that it used, and until when that is good. */
   private token = 0
@@ -83,6 +87,10 @@ export class Lease extends Part {
     const [token, asked] = [Number(first), Number(second)]
     // By another ring others vote.
     if (Number(epoch) !== this.rows.epoch) return
+    if (this.grace.epoch !== this.rows.epoch)
+      this.grace = { epoch: this.rows.epoch, end: now + this.word }
+    const isElection = word === 'free?' || (word === 'vote?' && state !== 'leads')
+    if (isElection && now < this.grace.end) return
     if (word === 'free?' && now >= this.boundUntil)
       this.send(from, 'free', this.rows.epoch, this.voted.highest)
     if (word === 'vote?') this.vote(from, token, asked, state === 'leads', now)
@@ -117,7 +125,7 @@ export class Lease extends Part {
 
   /** As a candidate, with a token above all that a majority knows. */
   private stand(now: Millis): void {
-    this.token = Math.max(this.token, ...this.free.values()) + 1
+    this.token = Math.max(this.token, this.rows.epoch * TOKENS_PER_EPOCH, ...this.free.values()) + 1
     this.state = 'asks'
     this.until = now + PATIENCE
     this.votes.clear()

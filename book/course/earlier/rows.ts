@@ -2,7 +2,7 @@
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type Told } from '../given/node.js'
 import { ringAt, type Ring } from '../given/ring.js'
-import { isNewer, packed, unpacked, type Row } from '../given/row.js'
+import { isNewer, packed, unpacked, unwritten, type Row } from '../given/row.js'
 import { replicasOf, ringOf, tokenOf, type Post } from '../solution/ring.js'
 import { isWritten, stages, type Replicas, type Stage } from '../solution/stages.js'
 
@@ -10,8 +10,10 @@ const [COPIES, TICK, PATIENCE] = [3, 200, 3000]
 const AFTER: Stage = { name: 'after', writes: ['new'], reads: 'new', copies: false }
 
 interface Request {
-  readonly what: string
-  readonly row: Row
+  readonly isWrite: boolean
+  /** The phase. A write starts with a read, which finds the highest timestamp of the key. */
+  what: 'read' | 'write'
+  row: Row
   readonly until: Millis
   /** What each copy has answered by this ring. */
   readonly answers: Map<Address, Row>
@@ -64,8 +66,14 @@ export class Rows extends Part {
   }
 
   override command([what = '', id = '', key = '', ...words]: readonly string[], now: Millis): void {
-    const row = { key, value: words.join(' '), time: now }
-    const request = { what, row, until: now + PATIENCE, answers: new Map(), isTold: false }
+    const request: Request = {
+      isWrite: what === 'write',
+      what: 'read',
+      row: { key, value: words.join(' '), time: 0 },
+      until: now + PATIENCE,
+      answers: new Map(),
+      isTold: false,
+    }
     this.requests.set(id, request)
     this.ask(id, request)
     this.wakeAt = Math.min(this.wakeAt, now + TICK)
@@ -82,10 +90,11 @@ export class Rows extends Part {
     const [what, epoch = '', id = '', text = ''] = words
     if (this.isFenced(Number(epoch))) return this.pass('ballot', ['show', from], now)
     const row = unpacked(text)
-    if (what === 'write') this.keep(row, () => this.send(from, 'answer', epoch, id, text))
+    if (what === 'write') this.keep(row, () => this.send(from, 'ack', epoch, id, text))
     if (what === 'read')
-      this.send(from, 'answer', epoch, id, packed(this.rows.get(row.key) ?? { ...row, time: -1 }))
-    if (what === 'answer') this.count(from, id, row)
+      this.send(from, 'version', epoch, id, packed(this.rows.get(row.key) ?? unwritten(row.key)))
+    if (what === 'version') this.count(from, id, 'read', row)
+    if (what === 'ack') this.count(from, id, 'write', row)
   }
 
   /** Keeps the newer version. @param then called once that is on the disk */
@@ -113,14 +122,20 @@ export class Rows extends Part {
       if (!answers.has(copy)) this.send(copy, what, this.epoch, id, packed(row))
   }
 
-  private count(from: Address, id: string, answer: Row): void {
+  private count(from: Address, id: string, phase: Request['what'], answer: Row): void {
     const request = this.requests.get(id)
-    if (request === undefined) return
+    if (request?.what !== phase) return
     const { what, row, answers } = request
     answers.set(from, answer)
     if (request.isTold || !this.isEnough(what, row.key, new Set(answers.keys()))) return
+    const { value, time } = this.newestOf([...answers.values()])
+    if (request.isWrite && what === 'read') {
+      request.what = 'write'
+      request.row = { ...row, time: Math.max(time, 0) + 1 }
+      answers.clear()
+      return this.ask(id, request)
+    }
     request.isTold = true
-    const { value } = this.newestOf([...answers.values()])
     this.tell(what === 'read' ? { kind: 'read', id, value } : { kind: 'acked', id })
   }
 

@@ -3,7 +3,7 @@ import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type { Subject } from '../chapter.js'
 import { deposed } from '../chapters/22.1.js'
-import { wish } from '../clients.js'
+import { requestChange } from '../clients.js'
 import { firstRing, type Wish } from '../given/agreed.js'
 import type { Cluster } from '../given/cluster.js'
 import { namesIn, stageIn } from '../given/ring.js'
@@ -190,10 +190,10 @@ export const ofRing: Figures = {
   24: ({ cluster }, seed) => {
     const nodes = cluster(9, seed)
     nodes.run(2000)
-    wish(nodes, 'n6', 'leave')
+    requestChange(nodes, 'n6', 'leave')
     nodes.run(6000)
     nodes.fault({ kind: 'partition', sides: [['n9']], span: 5000 })
-    wish(nodes, 'n6', 'join')
+    requestChange(nodes, 'n6', 'join')
     nodes.run(12_000)
     return lanes({
       title:

@@ -1,7 +1,7 @@
 /** Figures of chapters 25 to 29.1. */
 import type { Series } from '../../../simulations/lessons/plot.js'
 import { additions } from '../chapters/29.1.js'
-import { leaderOf } from '../chapters/29.js'
+import { findLeader } from '../chapters/29.js'
 import { Clients } from '../clients.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { stageIn } from '../given/ring.js'
@@ -132,7 +132,7 @@ export const ofRows: Figures = {
     const nodes = cluster(3, seed)
     for (const from of [4000, 14_000]) {
       nodes.run(from - nodes.now)
-      nodes.fault({ kind: 'partition', sides: [[leaderOf(nodes)]], span: 6000 })
+      nodes.fault({ kind: 'partition', sides: [[findLeader(nodes)]], span: 6000 })
     }
     nodes.run(10_000)
     return lanes({

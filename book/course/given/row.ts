@@ -1,36 +1,37 @@
-/** One version of a row, and how it travels in a message. */
-import type { Millis } from '../../../src/base/machine.js'
+/** A version of a row, the last-write-wins order of versions, and their encoding in messages. */
 
 // ANCHOR: row
 export interface Row {
   readonly key: string
-  /** A deleted row stays as a mark: a row with an empty value. */
+  /** The empty string is a tombstone: the row was deleted (chapter 28). */
   readonly value: string
-  /** When it was written. */
-  readonly time: Millis
+  /** The timestamp, which orders the versions of one key. */
+  readonly time: number
 }
 
-/** What a copy has of a key that it has never seen. Every real row is newer. */
+/** The version that a replica reports for a key it has never stored. Every write is newer. */
 export function unwritten(key: string): Row {
   return { key, value: '', time: -Number.MAX_SAFE_INTEGER }
 }
 
-/** Which of two versions stays; all copies must say the same. */
-export function isNewer(row: Row, held: Row | undefined): boolean {
-  const { time, value } = held ?? unwritten(row.key)
+/** Last-write-wins. The value breaks ties, so that all replicas pick the same version. */
+export function isNewer(row: Row, current: Row | undefined): boolean {
+  const { time, value } = current ?? unwritten(row.key)
   return row.time > time || (row.time === time && row.value > value)
 }
 // ANCHOR_END: row
 
-/** As one word: a value may hold spaces, and a message is words with spaces between them. */
+/** Encodes a row or a list of rows without spaces, so that it is one word of a message. */
 export function packed(value: Row | readonly Row[] | undefined): string {
   return encodeURIComponent(JSON.stringify(value))
 }
 
+/** Decodes one row. */
 export function unpacked(word: string): Row {
   return JSON.parse(decodeURIComponent(word)) as Row
 }
 
+/** Decodes a list of rows. */
 export function rowsIn(word: string): Row[] {
   return JSON.parse(decodeURIComponent(word)) as Row[]
 }

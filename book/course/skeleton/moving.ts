@@ -1,21 +1,21 @@
-/** A ring changes in stages: the next one begins when all that it counts on have reached this one. */
+/** Moves ranges in stages. Each stage is an epoch, and a barrier guards the step to the next. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { ringAt, ringIn, type Proposer, type Ring } from '../given/agreed.js'
 import { Part, type Start, type Told } from '../given/node.js'
 
 // ANCHOR: step
-/** The first stage on the way to other members; undefined where no move may begin now. */
+/** Returns the first stage of a move to `next`, or undefined if no move may start now. */
 export function toward(_ring: Ring, _next: Ring): Ring | undefined {
-  // 1. From a settled ring.
-  // 2. In the midst of a move.
+  // 1. Start a move from a settled ring.
+  // 2. Restart a move that is still streaming.
   return undefined
 }
 
-/** The next stage, once enough have done what this one asks; undefined: not yet. */
+/** Returns the ring of the next stage, or undefined while the barrier is not satisfied. */
 export function nextStage(_ring: Ring, _done: ReadonlySet<Address>): Ring | undefined {
-  // 3. Who is missing?
-  // 4. The same ring, one epoch and one stage further.
+  // 3. Find the nodes that the barrier still waits for.
+  // 4. Advance the epoch and the stage.
   return undefined
 }
 // ANCHOR_END: step
@@ -25,9 +25,9 @@ export class Moving extends Part {
   protected readonly random: Random
   protected readonly ballot: Proposer
   protected ring: Ring
-  /** The last epoch for which this node has copied all rows. */
+  /** The last epoch for which this node has finished streaming. */
   protected copied = 0
-  /** Who has done what this stage asks. */
+  /** The nodes that have completed the current stage. */
   protected readonly done = new Set<Address>()
 
   constructor(start: Start, ballot: Proposer) {
@@ -38,21 +38,21 @@ export class Moving extends Part {
     this.wakeAt = start.now
   }
 
-  /** `Joining` wants this ring. The ballot gets the first stage on the way to it. */
+  /** Receives the target ring from `Joining`, and proposes the first stage of the move to it. */
   propose(next: Ring, now: Millis): void {
     const first = toward(this.ring, next)
     if (first !== undefined) this.ballot.propose(first, now)
   }
 
-  override noticed(told: Told): void {
-    const ring = ringIn(told)
+  override noticed(event: Told): void {
+    const ring = ringIn(event)
     if (ring === undefined) return
     this.ring = ring
     this.done.clear()
     this.wakeAt = 0
   }
 
-  /** `copied EPOCH`, from chapter 26. */
+  /** `copied EPOCH`: the module of chapter 26 has finished streaming. */
   override command([, epoch]: readonly string[]): void {
     this.copied = Number(epoch)
   }
@@ -61,12 +61,12 @@ export class Moving extends Part {
     this.wakeAt = NEVER
     if (this.ring.stage === 'settled') return
     this.wakeAt = now + this.random.between(300, 900)
-    // 5. Tell the speakers when you have done what this stage asks of you.
-    // 7. Propose the next stage when it may begin.
+    // 5. If this node has completed the stage, report that to the announcers.
+    // 7. Propose the next stage if the barrier is satisfied.
   }
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // 6. As a speaker: remember who is done.
+    // 6. As an announcer: record which nodes have completed the stage.
   }
 }
 // ANCHOR_END: moving

@@ -1,4 +1,4 @@
-/** Rows in three copies: a majority of them answers, and none acts by another ring than the client's. */
+/** Quorum reads and writes on three replicas. Each node is both a coordinator and a replica. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type Told } from '../given/node.js'
 import { ringAt, ringIn, type Ring } from '../given/agreed.js'
@@ -7,9 +7,9 @@ import type { Replicas } from './stages.js'
 
 // ANCHOR: rows
 export class Rows extends Part {
-  /** What this node keeps, by key. */
+  /** The rows that this node stores as a replica, by key. */
   readonly rows = new Map<string, Row>()
-  /** The ring by which it acts: later chapters look at it too. */
+  /** The latest ring that this node knows. Later modules read it too. */
   ring: Ring
 
   constructor(start: Start) {
@@ -19,50 +19,52 @@ export class Rows extends Part {
       if (name.startsWith('row ')) this.rows.set(name.slice(4), unpacked(text))
   }
 
-  /** Keeps the newer version. `then` is called once that is on the disk. */
+  /** Stores a row unless a newer version is stored. Calls `then` once the result is durable. */
   keep(row: Row, then?: () => void): void {
     if (isNewer(row, this.rows.get(row.key))) this.rows.set(row.key, row)
     this.save(`row ${row.key}`, packed(this.rows.get(row.key)), then)
   }
 
-  /** The copies of a key, before the move and after it. */
+  /** Returns the replicas of a key in the previous ring and in the current one. */
   keepersOf(_key: string): Replicas {
-    // 1. `replicasOf` of chapter 21 knows, for `this.ring.old` and for `this.ring.members`.
+    // 1. Call `replicasOf` for `this.ring.old` and for `this.ring.members`.
     return { old: [], new: [] }
   }
 
-  /** Whom a request of a key is sent to, in this stage. */
-  copiesFor(_what: string, _key: string): ReadonlySet<Address> {
-    // 2. Your table of chapter 15 says which of the two sides are written, and which is read.
+  /** Returns the replicas that a `read` or a `write` of a key goes to in the current stage. */
+  copiesFor(_operation: string, _key: string): ReadonlySet<Address> {
+    // 2. The stage says which sides are written, and which one is read.
     return new Set()
   }
 
-  /** Whether enough of them have answered. */
-  isEnough(_what: string, _key: string, _answered: ReadonlySet<Address>): boolean {
-    // 3. And `isWritten` says when that is enough.
+  /** Returns whether these replicas are a quorum for a `read` or a `write` of a key. */
+  isEnough(_operation: string, _key: string, _responded: ReadonlySet<Address>): boolean {
+    // 3. `isWritten` for a write; a majority of the side that is read for a read.
     return false
   }
 
-  override noticed(told: Told): void {
-    const ring = ringIn(told)
+  override noticed(event: Told): void {
+    const ring = ringIn(event)
     if (ring === undefined) return
     this.ring = ring
-    // 8. Answers by another ring do not count in this one.
+    // 11. Discard the responses that were collected in the previous epoch.
   }
 
+  /** A client's request: `write ID KEY VALUE...` or `read ID KEY`. */
   override command([, id = '']: readonly string[], _now: Millis): void {
-    // 4. `write ID KEY VALUE` or `read ID KEY`: remember it, and ask the copies.
+    // 4. Record the request, and start its read phase.
     this.tell({ kind: 'failed', id })
   }
 
   override due(_now: Millis): void {
-    // 7. Ask again, or give up.
+    // 8. Retry.
+    // 9. After 3 s, fail the request or report the replicas that missed the write.
   }
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // 5. As a copy: keep a row, or give back what you have.
-    // 6. As the one that asked: count the answers.
-    // 8. First of all: refuse whoever acts by another ring.
+    // 10. First, reject any message from another epoch.
+    // 5. As a replica: return the stored version, or store a row and acknowledge it.
+    // 6, 7. As the coordinator: count the responses of the current phase.
   }
 }
 // ANCHOR_END: rows

@@ -1,4 +1,4 @@
-/** When the ring has changed, each node fetches the rows that it is to keep from now on. */
+/** Streaming: after a ring change, each node fetches the rows for which it is a new replica. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { stageOf } from '../given/agreed.js'
 import { Part, type Start, type Told } from '../given/node.js'
@@ -6,25 +6,25 @@ import { packed, rowsIn, type Row } from '../given/row.js'
 import type { Rows } from './rows.js'
 import { stages } from './stages.js'
 
-const TICK = 300
-/** Rows in one message. */
-const PAGE = 50
-
 // ANCHOR: copying
+const RETRY_INTERVAL_MS = 300
+const PAGE_ROWS = 50
+
 export class Copying extends Part {
   protected readonly rows: Rows
-  /** For which ring it copies, and how far it is with each member of the ring before. */
+  /** The epoch for which this node is streaming. */
   private epoch: number | undefined
-  private readonly after = new Map<Address, string>()
+  /** The last key received from each source that has not finished. */
+  private readonly cursors = new Map<Address, string>()
 
   constructor({ now }: Start, rows: Rows) {
     super()
     this.rows = rows
-    this.wakeAt = now + TICK
+    this.wakeAt = now + RETRY_INTERVAL_MS
   }
 
-  override noticed(told: Told): void {
-    if (told.kind === 'ring') this.wakeAt = 0
+  override noticed(event: Told): void {
+    if (event.kind === 'ring') this.wakeAt = 0
   }
 
   override due(now: Millis): void {
@@ -32,61 +32,64 @@ export class Copying extends Part {
     const { epoch } = ring
     if (epoch !== this.epoch) {
       this.epoch = epoch
-      this.after.clear()
-      // A later stage of the same move has nothing new to copy.
+      this.cursors.clear()
+      // The later stages of a move have nothing to stream (chapter 27).
       if (ring.stage === 'settled' || stageOf(ring, stages).copies)
-        for (const { name } of ring.old) this.after.set(name, '')
-      if (this.after.size === 0) this.finish(String(epoch), now)
+        for (const { name } of ring.old) this.cursors.set(name, '')
+      if (this.cursors.size === 0) this.reportCompletion(String(epoch), now)
     }
-    for (const [source, last] of this.after)
-      this.send(source, 'copy?', epoch, encodeURIComponent(last))
-    this.wakeAt = this.after.size > 0 ? now + TICK : NEVER
+    for (const [source, cursor] of this.cursors)
+      this.send(source, 'copy?', epoch, encodeURIComponent(cursor))
+    this.wakeAt = this.cursors.size > 0 ? now + RETRY_INTERVAL_MS : NEVER
   }
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
-    const [what, epoch = '', after = '', page = ''] = words
+    const [kind, epoch = '', encodedCursor = '', page = ''] = words
     if (Number(epoch) !== this.rows.ring.epoch) return
-    if (what === 'copy?')
-      this.send(from, 'copy', epoch, after, packed(this.pageFor(from, decodeURIComponent(after))))
-    if (what !== 'copy' || this.after.get(from) !== decodeURIComponent(after)) return
+    const cursor = decodeURIComponent(encodedCursor)
+    if (kind === 'copy?')
+      this.send(from, 'copy', epoch, encodedCursor, packed(this.pageFor(from, cursor)))
+    if (kind !== 'copy' || this.cursors.get(from) !== cursor) return
     const rows = rowsIn(page)
     for (const row of rows) this.rows.keep(row)
-    const last = rows.at(-1)?.key ?? ''
-    if (!this.isLast(rows)) {
-      this.after.set(from, last)
-      return this.send(from, 'copy?', epoch, encodeURIComponent(last))
+    if (!this.isLastPage(rows)) {
+      const lastKey = rows.at(-1)?.key ?? ''
+      this.cursors.set(from, lastKey)
+      return this.send(from, 'copy?', epoch, encodeURIComponent(lastKey))
     }
-    this.after.delete(from)
-    if (!this.isEnough()) return
-    this.after.clear()
-    // A disk writes in order: when this is there, the rows are.
-    this.save('copied', epoch, () => this.finish(epoch, now))
+    this.cursors.delete(from)
+    if (!this.hasEnoughSources()) return
+    this.cursors.clear()
+    // Writes become durable in order, so once this one is, the rows are too.
+    this.save('copied', epoch, () => this.reportCompletion(epoch, now))
   }
 
-  /** The next rows that a member keeps from now on, and did not before. */
-  private pageFor(member: Address, after: string): Row[] {
-    const its = [...this.rows.rows.values()].filter(
-      ({ key }) => key > after && this.isNewTo(member, key),
+  // ANCHOR: page
+  /** Returns the next page of the rows for which `member` is a new replica. */
+  private pageFor(member: Address, cursor: string): Row[] {
+    const remaining = [...this.rows.rows.values()].filter(
+      ({ key }) => key > cursor && this.isNewReplica(member, key),
     )
-    return its.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, PAGE)
+    return remaining.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, PAGE_ROWS)
   }
 
-  protected isNewTo(member: Address, key: string): boolean {
-    const keepers = this.rows.keepersOf(key)
-    return keepers.new.includes(member) && !keepers.old.includes(member)
+  protected isNewReplica(member: Address, key: string): boolean {
+    const replicas = this.rows.keepersOf(key)
+    return replicas.new.includes(member) && !replicas.old.includes(member)
+  }
+  // ANCHOR_END: page
+
+  protected isLastPage(page: readonly Row[]): boolean {
+    return page.length < PAGE_ROWS
   }
 
-  protected isLast(page: readonly Row[]): boolean {
-    return page.length < PAGE
+  /** With at most one source left, two of the three old replicas of every row have been read. */
+  protected hasEnoughSources(): boolean {
+    return this.cursors.size <= 1
   }
 
-  /** Of the three copies of a row two have been asked, even if one member is dead. */
-  protected isEnough(): boolean {
-    return this.after.size <= 1
-  }
-
-  /** The part of chapter 27 waits for this. */
-  protected finish(epoch: string, now: Millis): void {
+  /** The module of chapter 27 waits for this before it proposes the next stage. */
+  private reportCompletion(epoch: string, now: Millis): void {
     this.pass('moving', ['copied', epoch], now)
   }
 }

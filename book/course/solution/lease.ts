@@ -1,26 +1,27 @@
-/** One leader at a time: a lease from a majority of voters. */
+/** Leader election: a node leads while it holds a lease from a majority of the voters. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Part, type Start } from '../given/node.js'
 import type { Rows } from './rows.js'
 
 // ANCHOR: times
-/** The shard that is led: whoever keeps this key votes. */
-const SHARD = 'shard'
-/** How long a vote serves a leader, from the moment at which it asked for it. */
-const LEASE = 3000
-/** How long a voter keeps its word: more, since its clock may run faster than the leader's. */
-const WORD = LEASE * 1.05
-/** How long a candidate waits for a majority. */
-const PATIENCE = 300
+/** The replicas of this key are the voters. */
+const SHARD_KEY = 'shard'
+/** How long a lease lasts for the leader, counted from when it sent its request. */
+const LEASE_MS = 3000
+/** How long a vote binds a voter. The margin allows for a voter whose clock runs fast. */
+const BOUND_MS = LEASE_MS * 1.05
+const ELECTION_TIMEOUT_MS = 300
+/** Each epoch has its own range of fencing tokens, above those of all earlier epochs. */
+const TOKENS_PER_EPOCH = 1_000_000
 // ANCHOR_END: times
 
 // ANCHOR: voter
-/** What a voter must not forget. */
+/** The durable state of a voter. */
 export interface Voted {
-  /** For whom it voted last. */
+  /** The node that it last voted for. */
   readonly for: Address
-  /** The highest token of all its votes. */
+  /** The highest fencing token that it has voted for. */
   readonly highest: number
 }
 
@@ -28,30 +29,33 @@ export class Voter {
   voted: Voted
   private boundUntil: Millis
 
-  constructor(kept: Voted | undefined, now: Millis) {
-    this.voted = kept ?? { for: '', highest: 0 }
-    // It may have voted just before it stopped.
-    this.boundUntil = kept === undefined ? now : now + WORD
+  constructor(saved: Voted | undefined, now: Millis) {
+    this.voted = saved ?? { for: '', highest: 0 }
+    // The voter may have granted a lease just before it crashed.
+    this.boundUntil = saved === undefined ? now : now + BOUND_MS
   }
 
   isFree(now: Millis): boolean {
     return now >= this.boundUntil
   }
 
-  /** Whether it says yes to a candidate. */
-  vote(who: Address, token: number, now: Millis): boolean {
-    return this.isFree(now) && token > this.voted.highest && this.bind(who, token, now)
+  /** Handles a candidate's `vote?`, and returns whether the vote is granted. */
+  vote(candidate: Address, token: number, now: Millis): boolean {
+    const isGranted = this.isFree(now) && token > this.voted.highest
+    if (isGranted) this.bind(candidate, token, now)
+    return isGranted
   }
 
-  /** Whether it says yes to one that leads already. */
-  renew(who: Address, token: number, now: Millis): boolean {
-    return (this.isFree(now) || who === this.voted.for) && this.bind(who, token, now)
+  /** Handles a leader's `renew?`, and returns whether the renewal is granted. */
+  renew(leader: Address, token: number, now: Millis): boolean {
+    const isGranted = this.isFree(now) || leader === this.voted.for
+    if (isGranted) this.bind(leader, token, now)
+    return isGranted
   }
 
-  private bind(who: Address, token: number, now: Millis): true {
-    this.voted = { for: who, highest: Math.max(token, this.voted.highest) }
-    this.boundUntil = now + WORD
-    return true
+  private bind(node: Address, token: number, now: Millis): void {
+    this.voted = { for: node, highest: Math.max(token, this.voted.highest) }
+    this.boundUntil = now + BOUND_MS
   }
 }
 // ANCHOR_END: voter
@@ -60,100 +64,122 @@ export class Voter {
 export class Lease extends Part {
   private readonly self: Address
   private readonly random: Random
-  private readonly rows: Rows
+  protected readonly rows: Rows
   protected voter: Voter
-  private state: 'looks' | 'stands' | 'leads' = 'looks'
-  /** The last token that it used, and until when it leads by it. */
+  private role: 'follower' | 'candidate' | 'leader' = 'follower'
+  /** The last fencing token that this node used. */
   private token = 0
-  private until: Millis = 0
-  /** Voters that are bound to nobody, with the highest token that each knows. */
-  private readonly free = new Map<Address, number>()
-  /** Who has said yes, by the time at which it was asked. */
-  private readonly yes = new Map<Millis, Set<Address>>()
+  private leaseEnd: Millis = 0
+  /** The voters that are free, each with the highest token that it has voted for. */
+  private readonly freeVoters = new Map<Address, number>()
+  /** The voters that granted a request, by the time at which the request was sent. */
+  private readonly grants = new Map<Millis, Set<Address>>()
+  /** The last epoch that this module has seen, and the end of its grace period. */
+  private grace = { epoch: 0, end: -Infinity }
 
   constructor({ self, random, disk, now }: Start, rows: Rows) {
     super()
     this.self = self
     this.random = random
     this.rows = rows
-    const kept = disk.get('voted')
-    this.voter = new Voter(kept === undefined ? undefined : (JSON.parse(kept) as Voted), now)
-    this.wakeAt = now + random.between(1, PATIENCE)
+    const saved = disk.get('voted')
+    this.voter = new Voter(saved === undefined ? undefined : (JSON.parse(saved) as Voted), now)
+    this.wakeAt = now + random.between(1, ELECTION_TIMEOUT_MS)
   }
 
   override due(now: Millis): void {
-    if (this.state === 'leads' && now < this.until) {
-      this.wakeAt = Math.min(now + LEASE / 3, this.until)
-      return this.ask('renew?', now)
+    this.updateGracePeriod(now)
+    if (this.role === 'leader' && now < this.leaseEnd) {
+      this.wakeAt = Math.min(now + LEASE_MS / 3, this.leaseEnd)
+      return this.broadcast('renew?', now)
     }
-    if (this.state === 'leads') this.tell({ kind: 'stops', token: this.token })
-    this.state = 'looks'
-    this.free.clear()
-    this.wakeAt = now + this.random.between(PATIENCE, 2 * PATIENCE)
-    // A voter that is bound knows that somebody leads.
-    if (this.voters.has(this.self) && this.voter.isFree(now)) this.ask('free?', now)
+    if (this.role === 'leader') this.tell({ kind: 'stops', token: this.token })
+    this.role = 'follower'
+    this.freeVoters.clear()
+    this.wakeAt = now + this.random.between(ELECTION_TIMEOUT_MS, 2 * ELECTION_TIMEOUT_MS)
+    // A node whose own voter is bound knows that there may be a leader.
+    if (this.voters.has(this.self) && this.voter.isFree(now)) this.broadcast('free?', now)
   }
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
-    const [word, ...numbers] = words
-    const [epoch = 0, token = 0, asked = 0] = numbers.map(Number)
-    // By another ring others vote.
+    const [kind, ...numbers] = words
+    const [epoch = 0, token = 0, sentAt = 0] = numbers.map(Number)
+    // Another epoch may have other voters.
     if (epoch !== this.rows.ring.epoch) return
+    this.updateGracePeriod(now)
     const { voter } = this
-    if (word === 'free?' && voter.isFree(now)) this.send(from, 'free', epoch, voter.voted.highest)
-    const isYes =
-      (word === 'vote?' && voter.vote(from, token, now)) ||
-      (word === 'renew?' && voter.renew(from, token, now))
-    if (isYes)
-      this.save('voted', JSON.stringify(voter.voted), () =>
-        this.send(from, 'yes', epoch, token, asked),
-      )
-    if (word === 'free' && this.state === 'looks') this.countFree(from, token, now)
-    if (word === 'yes' && this.state !== 'looks' && token === this.token)
-      this.countYes(from, asked, now)
+    const mayElect = !this.isInGracePeriod(now)
+    if (kind === 'free?' && mayElect && voter.isFree(now))
+      this.send(from, 'free', epoch, voter.voted.highest)
+    const isGranted =
+      (kind === 'vote?' && mayElect && voter.vote(from, token, now)) ||
+      (kind === 'renew?' && voter.renew(from, token, now))
+    if (isGranted) this.persistVote(() => this.send(from, 'yes', epoch, token, sentAt))
+    if (kind === 'free' && this.role === 'follower') this.handleFree(from, token, now)
+    if (kind === 'yes' && this.role !== 'follower' && token === this.token)
+      this.handleGrant(from, sentAt, now)
   }
 
-  /** With a majority it stands, by a token above all that this majority knows. */
-  private countFree(from: Address, highest: number, now: Millis): void {
-    this.free.set(from, highest)
-    if (!this.isEnough(new Set(this.free.keys()))) return
-    this.token = Math.max(this.token, ...this.free.values()) + 1
-    this.state = 'stands'
-    this.wakeAt = now + PATIENCE
-    this.ask('vote?', now)
+  protected persistVote(then: () => void): void {
+    this.save('voted', JSON.stringify(this.voter.voted), then)
   }
 
-  /** It leads as long as a majority is bound to it. */
-  private countYes(from: Address, asked: Millis, now: Millis): void {
-    const voters = (this.yes.get(asked) ?? new Set()).add(from)
-    this.yes.set(asked, voters)
-    for (const time of this.yes.keys()) if (this.isOver(time, now)) this.yes.delete(time)
-    if (!this.isEnough(voters) || this.isOver(asked, now)) return
-    this.until = Math.max(this.until, this.endOf(asked, now))
-    if (this.state === 'stands') this.tell({ kind: 'leads', token: this.token })
-    this.state = 'leads'
+  /** Once a quorum is free, campaigns with a token above every token that the quorum knows. */
+  private handleFree(from: Address, highest: number, now: Millis): void {
+    this.freeVoters.set(from, highest)
+    if (!this.isQuorum(new Set(this.freeVoters.keys()))) return
+    this.token = Math.max(this.token, this.getTokenBase(), ...this.freeVoters.values()) + 1
+    this.role = 'candidate'
+    this.wakeAt = now + ELECTION_TIMEOUT_MS
+    this.broadcast('vote?', now)
   }
 
-  /** A lease is counted from the question, however late the answer comes. */
-  protected endOf(asked: Millis, _now: Millis): Millis {
-    return asked + LEASE
+  // ANCHOR: grant
+  /** Starts or extends the lease once a quorum has granted the same request. */
+  private handleGrant(from: Address, sentAt: Millis, now: Millis): void {
+    const voters = (this.grants.get(sentAt) ?? new Set()).add(from)
+    this.grants.set(sentAt, voters)
+    for (const time of this.grants.keys()) if (this.isExpired(time, now)) this.grants.delete(time)
+    if (!this.isQuorum(voters) || this.isExpired(sentAt, now)) return
+    this.leaseEnd = Math.max(this.leaseEnd, this.getLeaseEnd(sentAt, now))
+    if (this.role === 'candidate') this.tell({ kind: 'leads', token: this.token })
+    this.role = 'leader'
   }
 
-  /** Nobody is elected by answers that come too late. */
-  protected isOver(asked: Millis, now: Millis): boolean {
-    return this.endOf(asked, now) <= now
+  /** A lease is counted from the request, however late the response arrives. */
+  protected getLeaseEnd(sentAt: Millis, _now: Millis): Millis {
+    return sentAt + LEASE_MS
+  }
+  // ANCHOR_END: grant
+
+  protected isExpired(sentAt: Millis, now: Millis): boolean {
+    return this.getLeaseEnd(sentAt, now) <= now
   }
 
-  private ask(question: string, now: Millis): void {
-    for (const to of this.voters) this.send(to, question, this.rows.ring.epoch, this.token, now)
+  /** New voters do not know the leases that their predecessors granted, so they wait them out. */
+  private updateGracePeriod(now: Millis): void {
+    const { epoch } = this.rows.ring
+    if (epoch !== this.grace.epoch) this.grace = { epoch, end: now + BOUND_MS }
+  }
+
+  protected isInGracePeriod(now: Millis): boolean {
+    return now < this.grace.end
+  }
+
+  protected getTokenBase(): number {
+    return this.rows.ring.epoch * TOKENS_PER_EPOCH
+  }
+
+  private broadcast(kind: string, now: Millis): void {
+    for (const to of this.voters) this.send(to, kind, this.rows.ring.epoch, this.token, now)
   }
 
   private get voters(): ReadonlySet<Address> {
-    return this.rows.copiesFor('write', SHARD)
+    return this.rows.copiesFor('write', SHARD_KEY)
   }
 
-  private isEnough(voters: ReadonlySet<Address>): boolean {
-    return this.rows.isEnough('write', SHARD, voters)
+  private isQuorum(voters: ReadonlySet<Address>): boolean {
+    return this.rows.isEnough('write', SHARD_KEY, voters)
   }
 }
 // ANCHOR_END: lease

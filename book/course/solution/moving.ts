@@ -1,4 +1,4 @@
-/** A ring changes in stages: the next one begins when all that it counts on have reached this one. */
+/** Moves ranges in stages. Each stage is an epoch, and a barrier guards the step to the next. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { ringAt, ringIn, speakersOf, stageOf, type Proposer, type Ring } from '../given/agreed.js'
@@ -6,14 +6,14 @@ import { Part, type Start, type Told } from '../given/node.js'
 import { stages } from './stages.js'
 
 // ANCHOR: step
-/** The first stage on the way to other members; undefined where no move may begin now. */
+/** Returns the first stage of a move to `next`, or undefined if no move may start now. */
 export function toward(ring: Ring, next: Ring): Ring | undefined {
   if (ring.stage === 'settled') return { ...next, old: ring.members, stage: 1 }
-  // While the old copies are read, a move may begin anew.
+  // The old replicas still serve reads and have every write, so the move can be restarted.
   return stageOf(ring, stages).copies ? { ...next, old: ring.old, stage: 1 } : undefined
 }
 
-/** The next stage, once enough have done what this one asks; undefined: not yet. */
+/** Returns the ring of the next stage, or undefined while the barrier is not satisfied. */
 export function nextStage(ring: Ring, done: ReadonlySet<Address>): Ring | undefined {
   if (ring.stage === 'settled') return undefined
   const { copies } = stageOf(ring, stages)
@@ -29,9 +29,9 @@ export class Moving extends Part {
   private readonly random: Random
   protected readonly ballot: Proposer
   protected ring: Ring
-  /** The last epoch for which this node has copied all rows. */
+  /** The last epoch for which this node has finished streaming. */
   private copied = 0
-  /** Who has done what this stage asks; the speakers know. */
+  /** The nodes that have completed the current stage. Only announcers receive these reports. */
   private readonly done = new Set<Address>()
 
   constructor(start: Start, ballot: Proposer) {
@@ -47,8 +47,8 @@ export class Moving extends Part {
     if (first !== undefined) this.ballot.propose(first, now)
   }
 
-  override noticed(told: Told): void {
-    const ring = ringIn(told)
+  override noticed(event: Told): void {
+    const ring = ringIn(event)
     if (ring === undefined) return
     this.ring = ring
     this.done.clear()
@@ -64,7 +64,7 @@ export class Moving extends Part {
     this.wakeAt = NEVER
     if (ring.stage === 'settled') return
     this.wakeAt = now + this.random.between(300, 900)
-    if (this.hasDone()) for (const to of speakersOf(ring)) this.send(to, 'done', ring.epoch)
+    if (this.hasCompletedStage()) for (const to of speakersOf(ring)) this.send(to, 'done', ring.epoch)
     const next = nextStage(ring, this.done)
     if (next !== undefined) this.ballot.propose(next, now)
   }
@@ -74,7 +74,7 @@ export class Moving extends Part {
     if (Number(epoch) < this.ring.epoch) this.pass('ballot', ['show', from], now)
   }
 
-  protected hasDone(): boolean {
+  protected hasCompletedStage(): boolean {
     return !stageOf(this.ring, stages).copies || this.copied === this.ring.epoch
   }
 }

@@ -1,137 +1,137 @@
-/** What the dead missed: hints for what is remembered, a tree of hashes for the rest. */
+/** Repair of stale replicas: hinted handoff, and anti-entropy with a Merkle tree. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type Told } from '../given/node.js'
 import { isNewer, packed, rowsIn, unpacked, type Row } from '../given/row.js'
 import type { Rows } from './rows.js'
 
 // ANCHOR: tree
-const DIGITS = Array.from({ length: 16 }, (_, i) => i.toString(16))
-/** 16 branches, 16 on each of them, and 16 on each of those: 4,096 leaves. */
-const DEPTH = 3
+const HEX_DIGITS = Array.from({ length: 16 }, (_, i) => i.toString(16))
+/** Three levels below the root, with 16 children each, give 4,096 leaves. */
+const TREE_DEPTH = 3
 
 function hash(text: string): number {
-  let sum = 0
-  for (const letter of text) {
-    sum = Math.imul(sum ^ letter.charCodeAt(0), 0x9e3779b1)
-    sum ^= sum >>> 15
+  let state = 0
+  for (const character of text) {
+    state = Math.imul(state ^ character.charCodeAt(0), 0x9e3779b1)
+    state ^= state >>> 15
   }
-  return sum >>> 0
+  return state >>> 0
 }
 
-/** Where a key hangs in the tree: its way from the root, digit by digit. */
-function wayTo(key: string): string {
+/** Returns the path from the root to a key: one hexadecimal digit for each level. */
+function getPath(key: string): string {
   return hash(key).toString(16).padStart(8, '0')
 }
 
-/** One number for each branch behind a way: copies with the same rows have the same numbers. */
-function hashesOf(rows: readonly Row[], way: string): number[] {
-  const sums = DIGITS.map(() => 0)
+/** Returns the hashes of the 16 children of a subtree. A sum does not depend on the row order. */
+function hashChildren(rows: readonly Row[], prefix: string): number[] {
+  const hashes = HEX_DIGITS.map(() => 0)
   for (const { key, value, time } of rows) {
-    const branch = DIGITS.indexOf(wayTo(key)[way.length] ?? '')
-    sums[branch] = ((sums[branch] ?? 0) + hash(`${key} ${time} ${value}`)) >>> 0
+    const child = HEX_DIGITS.indexOf(getPath(key)[prefix.length] ?? '')
+    hashes[child] = ((hashes[child] ?? 0) + hash(`${key} ${time} ${value}`)) >>> 0
   }
-  return sums
+  return hashes
+}
+
+function hashRoot(children: readonly number[]): number {
+  return children.reduce((a, b) => a ^ b)
 }
 // ANCHOR_END: tree
 
 // ANCHOR: repair
-const TICK = 1000
-/** Keys remembered for each copy: what it missed beyond that the tree finds. */
-const HINTS = 100
+const ROUND_INTERVAL_MS = 1000
+/** The limit for each replica. Anti-entropy finds whatever it missed beyond that. */
+const MAX_HINTS = 100
 
 export class Repair extends Part {
   private readonly self: Address
   protected readonly rows: Rows
-  /** Keys of rows that a copy has missed. */
+  /** The keys of the writes that each replica has missed. */
   private readonly hints = new Map<Address, Set<string>>()
-  private turn = 0
+  private round = 0
 
   constructor({ self, now, random }: Start, rows: Rows) {
     super()
     this.self = self
     this.rows = rows
-    this.wakeAt = now + random.between(0, TICK)
+    this.wakeAt = now + random.between(0, ROUND_INTERVAL_MS)
   }
 
-  /** `look ID KEY`: what this one copy has. */
+  /** `look ID KEY` reads the local replica only. The checks use it. */
   override command([, id = '', key = '']: readonly string[]): void {
     this.tell({ kind: 'read', id, value: this.rows.rows.get(key)?.value ?? '' })
   }
 
-  override noticed(told: Told): void {
-    // The node that took the write may not keep this row itself. Then it cannot give it.
-    if (told.kind !== 'missed' || !this.rows.rows.has(told.key)) return
-    const keys = this.hints.get(told.copy) ?? new Set()
-    if (keys.size < HINTS) this.hints.set(told.copy, keys.add(told.key))
+  override noticed(event: Told): void {
+    // A coordinator that is not a replica of the key has no row to hand off.
+    if (event.kind !== 'missed' || !this.rows.rows.has(event.key)) return
+    const keys = this.hints.get(event.copy) ?? new Set()
+    if (keys.size < MAX_HINTS) this.hints.set(event.copy, keys.add(event.key))
   }
 
+  // ANCHOR: round
   override due(now: Millis): void {
-    this.wakeAt = now + TICK
-    for (const copy of this.hints.keys()) this.remind(copy)
-    const others = this.rows.ring.members.filter(({ name }) => name !== this.self)
-    const other = others[this.turn++ % others.length]?.name ?? this.self
-    const sums = this.sumsOf(other, '')
-    // While rows move, copies differ anyway.
-    if (this.rows.ring.stage === 'settled' && sums.some((sum) => sum > 0))
-      this.send(
-        other,
-        'same?',
-        sums.reduce((a, b) => a ^ b),
-      )
+    this.wakeAt = now + ROUND_INTERVAL_MS
+    for (const replica of this.hints.keys()) this.sendHint(replica)
+    const peers = this.rows.ring.members.filter(({ name }) => name !== this.self)
+    const peer = peers[this.round++ % peers.length]?.name ?? this.self
+    const children = this.getChildHashes(peer, '')
+    // Replicas are expected to differ while a range moves.
+    if (this.rows.ring.stage === 'settled' && children.some((child) => child > 0))
+      this.send(peer, 'same?', hashRoot(children))
+  }
+  // ANCHOR_END: round
+
+  override receive(from: Address, [kind, first = '', ...rest]: readonly string[]): void {
+    if (kind === 'row') this.rows.keep(unpacked(first), () => this.send(from, 'kept', first))
+    // The replica is responding again, so it gets the next hint without delay.
+    if (kind === 'kept' && this.hints.get(from)?.delete(unpacked(first).key) === true)
+      this.sendHint(from)
+    if (kind === 'same?') {
+      const children = this.getChildHashes(from, '')
+      if (Number(first) !== hashRoot(children)) this.send(from, 'tree', '', ...children)
+    }
+    if (kind === 'tree') this.compareChildren(from, first, rest.map(Number))
+    if (kind === 'leaf') this.exchangeRows(from, first, rowsIn(rest[0] ?? ''))
   }
 
-  override receive(from: Address, [what, first = '', ...words]: readonly string[]): void {
-    if (what === 'row') this.rows.keep(unpacked(first), () => this.send(from, 'kept', first))
-    if (what === 'kept') {
-      // Whoever answers is there again: it is given the next one at once.
-      if (this.hints.get(from)?.delete(unpacked(first).key) === true) this.remind(from)
-    }
-    if (what === 'same?') {
-      const sums = this.sumsOf(from, '')
-      if (Number(first) !== sums.reduce((a, b) => a ^ b)) this.send(from, 'tree', '', ...sums)
-    }
-    if (what === 'tree') this.compare(from, first, words.map(Number))
-    if (what === 'leaf') this.exchange(from, first, rowsIn(words[0] ?? ''))
-  }
-
-  /** Gives a copy one row that it has missed; whoever is away takes none. */
-  private remind(copy: Address): void {
-    const [key = ''] = this.hints.get(copy) ?? []
+  private sendHint(replica: Address): void {
+    const [key = ''] = this.hints.get(replica) ?? []
     const row = this.rows.rows.get(key)
-    if (row !== undefined) this.send(copy, 'row', packed(row))
+    if (row !== undefined) this.send(replica, 'row', packed(row))
   }
 
-  /** Opens the branches that differ, and no others. */
-  protected compare(from: Address, way: string, theirs: readonly number[]): void {
-    const ours = this.sumsOf(from, way)
-    for (const [i, digit] of DIGITS.entries()) {
+  /** Descends into the children whose hashes differ. */
+  protected compareChildren(peer: Address, prefix: string, theirs: readonly number[]): void {
+    const ours = this.getChildHashes(peer, prefix)
+    for (const [i, digit] of HEX_DIGITS.entries()) {
       if (ours[i] === theirs[i]) continue
-      const branch = way + digit
-      if (branch.length === DEPTH)
-        this.send(from, 'leaf', branch, packed(this.behind(from, branch)))
-      else this.send(from, 'tree', branch, ...this.sumsOf(from, branch))
+      const child = prefix + digit
+      if (child.length === TREE_DEPTH)
+        this.send(peer, 'leaf', child, packed(this.getSharedRows(peer, child)))
+      else this.send(peer, 'tree', child, ...this.getChildHashes(peer, child))
     }
   }
 
-  /** Takes what is newer there, and gives what is newer here. */
-  private exchange(from: Address, way: string, theirs: readonly Row[]): void {
-    for (const row of this.behind(from, way)) {
-      const other = theirs.find(({ key }) => key === row.key)
-      if (isNewer(row, other)) this.send(from, 'row', packed(row))
+  /** Sends the rows of a leaf that are newer here, and stores those that are newer at the peer. */
+  private exchangeRows(peer: Address, prefix: string, theirs: readonly Row[]): void {
+    for (const row of this.getSharedRows(peer, prefix)) {
+      const theirVersion = theirs.find(({ key }) => key === row.key)
+      if (isNewer(row, theirVersion)) this.send(peer, 'row', packed(row))
     }
     for (const row of theirs) this.rows.keep(row)
   }
 
-  /** One number for each branch behind this way. */
-  protected sumsOf(other: Address, way: string): number[] {
-    return hashesOf(this.behind(other, way), way)
+  protected getChildHashes(peer: Address, prefix: string): number[] {
+    return hashChildren(this.getSharedRows(peer, prefix), prefix)
   }
 
-  /** The rows of a branch that both keep. */
-  protected behind(other: Address, way: string): Row[] {
+  /** Returns the rows of a subtree for which both this node and the peer are replicas. */
+  protected getSharedRows(peer: Address, prefix: string): Row[] {
     return [...this.rows.rows.values()].filter(({ key }) => {
-      const keepers = this.rows.keepersOf(key).new
-      return wayTo(key).startsWith(way) && keepers.includes(other) && keepers.includes(this.self)
+      const replicas = this.rows.keepersOf(key).new
+      const isShared = replicas.includes(peer) && replicas.includes(this.self)
+      return isShared && getPath(key).startsWith(prefix)
     })
   }
 }

@@ -1,4 +1,4 @@
-/** Rows in three copies: a majority of them answers, and none acts by another ring than the client's. */
+/** Quorum reads and writes on three replicas. Each node is both a coordinator and a replica. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type Told } from '../given/node.js'
 import { ringAt, ringIn, stageOf, type Ring } from '../given/agreed.js'
@@ -6,145 +6,175 @@ import { isNewer, packed, unpacked, unwritten, type Row } from '../given/row.js'
 import { replicasOf, ringOf, tokenOf, type Post } from './ring.js'
 import { isWritten, stages, type Replicas, type Stage } from './stages.js'
 
-const [COPIES, TICK, PATIENCE] = [3, 200, 3000]
-
 // ANCHOR: rows
-type Posts = Record<keyof Replicas, readonly Post[]>
+const REPLICATION_FACTOR = 3
+const RETRY_INTERVAL_MS = 200
+const REQUEST_TIMEOUT_MS = 3000
 
-function postsOf({ old, members }: Ring): Posts {
+type TokenLists = Record<keyof Replicas, readonly Post[]>
+
+function sortTokens({ old, members }: Ring): TokenLists {
   return { old: ringOf(old), new: ringOf(members) }
 }
 
+/** The coordinator's state for one client request. */
 interface Request {
-  readonly what: string
-  readonly row: Row
-  readonly until: Millis
-  /** What each copy has answered by this ring. */
-  readonly answers: Map<Address, Row>
-  isTold: boolean
+  readonly isWrite: boolean
+  /** Every request starts with a read phase. A write then goes on to its write phase. */
+  phase: 'read' | 'write'
+  row: Row
+  readonly deadline: Millis
+  /** The response of each replica, in this phase and epoch. */
+  readonly responses: Map<Address, Row>
+  isCompleted: boolean
 }
 
 export class Rows extends Part {
-  /** What this node keeps, by key. */
+  /** The rows that this node stores as a replica, by key. */
   readonly rows = new Map<string, Row>()
-  /** The ring by which it acts: later chapters look at it too. */
+  /** The latest ring that this node knows. Later modules read it too. */
   ring: Ring
-  private posts: Posts
-  /** As computed for this ring. */
-  private readonly keepers = new Map<string, Replicas>()
+  private tokens: TokenLists
+  private readonly replicaCache = new Map<string, Replicas>()
   private readonly requests = new Map<string, Request>()
 
   constructor(start: Start) {
     super()
     this.ring = ringAt(start)
-    this.posts = postsOf(this.ring)
+    this.tokens = sortTokens(this.ring)
     for (const [name, text] of start.disk)
       if (name.startsWith('row ')) this.rows.set(name.slice(4), unpacked(text))
   }
 
-  /** The copies of a key, before the move and after it. */
-  keepersOf(key: string): Replicas {
-    const known = this.keepers.get(key)
-    if (known !== undefined) return known
-    const place = tokenOf(key)
-    const found = {
-      old: replicasOf(this.posts.old, place, COPIES),
-      new: replicasOf(this.posts.new, place, COPIES),
-    }
-    this.keepers.set(key, found)
-    return found
-  }
-
-  /** Whom a request of a key is sent to, in this stage. */
-  copiesFor(what: string, key: string): ReadonlySet<Address> {
-    const keepers = this.keepersOf(key)
-    return new Set(this.stageFor(what).writes.flatMap((which) => keepers[which]))
-  }
-
-  /** Whether enough of them have answered. */
-  isEnough(what: string, key: string, answered: ReadonlySet<Address>): boolean {
-    return isWritten(this.stageFor(what), this.keepersOf(key), answered)
-  }
-
-  override noticed(told: Told): void {
-    const ring = ringIn(told)
-    if (ring === undefined) return
-    this.ring = ring
-    this.posts = postsOf(ring)
-    this.keepers.clear()
-    // Answers by another ring do not count in this one.
-    for (const { answers } of this.requests.values()) answers.clear()
-  }
-
-  override command([what = '', id = '', key = '', ...words]: readonly string[], now: Millis): void {
-    const row = { key, value: words.join(' '), time: now }
-    const request = { what, row, until: now + PATIENCE, answers: new Map(), isTold: false }
-    this.requests.set(id, request)
-    this.ask(id, request)
-    this.wakeAt = Math.min(this.wakeAt, now + TICK)
-  }
-
-  override due(now: Millis): void {
-    for (const [id, request] of this.requests)
-      if (now >= request.until) this.end(id, request)
-      else if (!request.isTold) this.ask(id, request)
-    this.wakeAt = this.requests.size > 0 ? now + TICK : NEVER
-  }
-
-  override receive(from: Address, words: readonly string[], now: Millis): void {
-    const [what, epoch = '', id = '', text = ''] = words
-    if (this.isFenced(Number(epoch))) return this.pass('ballot', ['show', from], now)
-    const row = unpacked(text)
-    if (what === 'write') this.keep(row, () => this.send(from, 'answer', epoch, id, text))
-    if (what === 'read')
-      this.send(from, 'answer', epoch, id, packed(this.rows.get(row.key) ?? unwritten(row.key)))
-    if (what === 'answer') this.count(from, id, row)
-  }
-
-  /** Keeps the newer version. @param then called once that is on the disk */
+  /** Stores a row unless a newer version is stored. Calls `then` once the result is durable. */
   keep(row: Row, then?: () => void): void {
     if (isNewer(row, this.rows.get(row.key))) this.rows.set(row.key, row)
     this.save(`row ${row.key}`, packed(this.rows.get(row.key)), then)
   }
 
-  /** The fence: who acts by another ring is shown this one, and asks again. */
-  protected isFenced(epoch: number): boolean {
+  /** Returns the replicas of a key in the previous ring and in the current one. */
+  keepersOf(key: string): Replicas {
+    const cached = this.replicaCache.get(key)
+    if (cached !== undefined) return cached
+    const token = tokenOf(key)
+    const replicas = {
+      old: replicasOf(this.tokens.old, token, REPLICATION_FACTOR),
+      new: replicasOf(this.tokens.new, token, REPLICATION_FACTOR),
+    }
+    this.replicaCache.set(key, replicas)
+    return replicas
+  }
+
+  /** Returns the replicas that a `read` or a `write` of a key goes to in the current stage. */
+  copiesFor(operation: string, key: string): ReadonlySet<Address> {
+    const replicas = this.keepersOf(key)
+    return new Set(this.getStage(operation).writes.flatMap((side) => replicas[side]))
+  }
+
+  /** Returns whether these replicas are a quorum for a `read` or a `write` of a key. */
+  isEnough(operation: string, key: string, responded: ReadonlySet<Address>): boolean {
+    return isWritten(this.getStage(operation), this.keepersOf(key), responded)
+  }
+
+  override noticed(event: Told): void {
+    const ring = ringIn(event)
+    if (ring === undefined) return
+    this.ring = ring
+    this.tokens = sortTokens(ring)
+    this.replicaCache.clear()
+    // A quorum must be formed within one epoch.
+    for (const { responses } of this.requests.values()) responses.clear()
+  }
+
+  override command([operation, id = '', key = '', ...value]: readonly string[], now: Millis): void {
+    const request: Request = {
+      isWrite: operation === 'write',
+      phase: 'read',
+      row: { key, value: value.join(' '), time: 0 },
+      deadline: now + REQUEST_TIMEOUT_MS,
+      responses: new Map(),
+      isCompleted: false,
+    }
+    this.requests.set(id, request)
+    this.sendToReplicas(id, request)
+    this.wakeAt = Math.min(this.wakeAt, now + RETRY_INTERVAL_MS)
+  }
+
+  override due(now: Millis): void {
+    for (const [id, request] of this.requests)
+      if (now >= request.deadline) this.expire(id, request)
+      else if (!request.isCompleted) this.sendToReplicas(id, request)
+    this.wakeAt = this.requests.size > 0 ? now + RETRY_INTERVAL_MS : NEVER
+  }
+
+  // ANCHOR: receive
+  override receive(from: Address, words: readonly string[], now: Millis): void {
+    const [kind, epoch = '', id = '', encoded = ''] = words
+    if (this.isOtherEpoch(Number(epoch))) return this.pass('ballot', ['show', from], now)
+    const row = unpacked(encoded)
+    if (kind === 'read')
+      this.send(from, 'version', epoch, id, packed(this.rows.get(row.key) ?? unwritten(row.key)))
+    if (kind === 'write') this.keep(row, () => this.send(from, 'ack', epoch, id, encoded))
+    if (kind === 'version') this.handleResponse(from, id, 'read', row, now)
+    if (kind === 'ack') this.handleResponse(from, id, 'write', row, now)
+  }
+
+  protected isOtherEpoch(epoch: number): boolean {
     return epoch !== this.ring.epoch
   }
+  // ANCHOR_END: receive
 
-  private ask(id: string, { what, row, answers }: Request): void {
-    for (const copy of this.copiesFor(what, row.key))
-      if (!answers.has(copy)) this.send(copy, what, this.ring.epoch, id, packed(row))
-  }
-
-  private count(from: Address, id: string, answer: Row): void {
+  protected handleResponse(
+    from: Address,
+    id: string,
+    phase: Request['phase'],
+    version: Row,
+    now: Millis,
+  ): void {
     const request = this.requests.get(id)
-    if (request === undefined) return
-    const { what, row, answers } = request
-    answers.set(from, answer)
-    if (request.isTold || !this.isEnough(what, row.key, new Set(answers.keys()))) return
-    request.isTold = true
-    const { value } = this.newestOf([...answers.values()])
-    this.tell(what === 'read' ? { kind: 'read', id, value } : { kind: 'acked', id })
+    // A late response to the read phase does not acknowledge the write.
+    if (request?.phase !== phase) return
+    const { row, responses } = request
+    responses.set(from, version)
+    if (request.isCompleted || !this.isEnough(phase, row.key, new Set(responses.keys()))) return
+    const newest = this.pickNewest([...responses.values()])
+    if (request.isWrite && phase === 'read') {
+      request.phase = 'write'
+      request.row = { ...row, time: this.pickTimestamp(newest, now) }
+      responses.clear()
+      return this.sendToReplicas(id, request)
+    }
+    request.isCompleted = true
+    this.tell(request.isWrite ? { kind: 'acked', id } : { kind: 'read', id, value: newest.value })
   }
 
-  protected newestOf(answers: readonly Row[]): Row {
-    return answers.reduce((a, b) => (isNewer(b, a) ? b : a))
+  protected pickNewest(versions: readonly Row[]): Row {
+    return versions.reduce((a, b) => (isNewer(b, a) ? b : a))
   }
 
-  /** What the table of chapter 15 says of a request: a read, too, waits for a majority. */
-  private stageFor(what: string): Stage {
+  /** Returns a timestamp above every acknowledged write of the key. No clock is involved. */
+  protected pickTimestamp(newest: Row, _now: Millis): number {
+    return Math.max(newest.time, 0) + 1
+  }
+
+  private sendToReplicas(id: string, { phase, row, responses }: Request): void {
+    for (const replica of this.copiesFor(phase, row.key))
+      if (!responses.has(replica)) this.send(replica, phase, this.ring.epoch, id, packed(row))
+  }
+
+  /** A read needs a majority of the side that is read, so `isWritten` can count it too. */
+  private getStage(operation: string): Stage {
     const stage = stageOf(this.ring, stages)
-    return what === 'read' ? { ...stage, writes: [stage.reads] } : stage
+    return operation === 'read' ? { ...stage, writes: [stage.reads] } : stage
   }
 
-  /** Of a row that counts, some copies may know nothing. */
-  private end(id: string, { what, row, answers, isTold }: Request): void {
+  /** Fails an incomplete request, or reports the replicas that missed a completed write. */
+  private expire(id: string, { isWrite, row, responses, isCompleted }: Request): void {
     this.requests.delete(id)
-    if (!isTold) return this.tell({ kind: 'failed', id })
-    if (what === 'read') return
-    for (const copy of this.copiesFor(what, row.key))
-      if (!answers.has(copy)) this.tell({ kind: 'missed', copy, key: row.key })
+    if (!isCompleted) return this.tell({ kind: 'failed', id })
+    if (!isWrite) return
+    for (const replica of this.copiesFor('write', row.key))
+      if (!responses.has(replica)) this.tell({ kind: 'missed', copy: replica, key: row.key })
   }
 }
 // ANCHOR_END: rows

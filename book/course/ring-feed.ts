@@ -1,0 +1,28 @@
+/** Stands in for ring consensus in checks that must control when each node learns of a ring. */
+import { chosen, firstRing, ringFrom, wordOf } from './given/agreed.js'
+import type { Subject } from './chapter.js'
+import type { Cluster } from './given/cluster.js'
+import { Part } from './given/node.js'
+import type * as stagesModule from './solution/stages.js'
+
+/** Install it as the module `ballot`. */
+export class RingFeed extends Part {
+  override command([kind, ring = '']: readonly string[]): void {
+    if (kind === 'adopt') this.tell(chosen(ringFrom(ring)))
+  }
+}
+
+export interface FedRing {
+  readonly epoch: number
+  readonly members: readonly string[]
+  /** The nodes that learn of the ring. */
+  readonly to: readonly string[]
+}
+
+/** Makes some nodes adopt a ring in which no range is moving. */
+export function feedRing({ file }: Subject, nodes: Cluster, { epoch, members, to }: FedRing): void {
+  // Both layouts of `mine/` understand the index of the last stage. Only one knows 'settled'.
+  const stage = (file('stages') as typeof stagesModule).stages.length - 1
+  const ring = { ...firstRing(members.map(nodes.addressOf)), epoch, stage }
+  for (const name of to) nodes.ask(name, 'ballot', 'adopt', wordOf(ring))
+}
