@@ -9,6 +9,7 @@ import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../scenario.j
 /** Whether a scenario still fails in the same way. */
 export type Fails<S = Scenario> = (scenario: S) => Promise<boolean>
 
+// ANCHOR: shrink
 /** @param attempts the maximum number of runs */
 export async function shrink(
   scenario: Scenario,
@@ -28,6 +29,7 @@ export async function shrink(
     if (left <= 0 || JSON.stringify(best) === before) return best
   }
 }
+// ANCHOR_END: shrink
 
 /**
  * Shrinks any kind of scenario that has a list of steps.

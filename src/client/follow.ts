@@ -39,6 +39,7 @@ const IDLE_TIMEOUT_MS = 40_000
 const RESPONSE_TIMEOUT_MS = 5000
 const RECONNECT_DELAY_MS = 200
 
+// ANCHOR: follow
 /**
  * Yields each event once and in order. After failing over to an agent that does not know the
  * previous IDs, it first yields a `gap` event.
@@ -93,6 +94,7 @@ export async function* followEventStream(
     await abortableSleep(options.pause ?? RECONNECT_DELAY_MS, signal)
   }
 }
+// ANCHOR_END: follow
 
 /**
  * Whether a retry may succeed: the agent is unreachable, shutting down, overloaded or not in a ring

@@ -4,6 +4,7 @@ import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
 import { PRIVATE_FILE_MODE } from './private-files.js'
 
+// ANCHOR: replace
 /**
  * Replaces a file atomically, through a synced temporary file.
  * @param tempPath the temporary path; concurrent writers must each use their own
@@ -16,6 +17,7 @@ export async function replaceFile(
   await writeSynced(tempPath, content)
   await rename(tempPath, path)
 }
+// ANCHOR_END: replace
 
 /** Writes a file and syncs it to disk. */
 export async function writeSynced(path: string, content: string | Uint8Array): Promise<void> {

@@ -608,6 +608,7 @@ export class Proposals {
     this.dueAt = NEVER
   }
 
+  // ANCHOR: yield
   /**
    * Delays this node's next ballot, which would only preempt the one that another node has in
    * flight.
@@ -615,6 +616,7 @@ export class Proposals {
   yieldToOtherProposer(now: Millis): void {
     this.notBefore = Math.max(this.notBefore, now + this.settings.ballotPatience)
   }
+  // ANCHOR_END: yield
 
   /**
    * Schedules a retry with growing backoff after this node's ballot has failed.

@@ -104,6 +104,7 @@ const LATENCY_METRIC_NAME = formatMetricName(
   METRICS.request_duration_seconds,
 )
 
+// ANCHOR: histogram
 /** Rendered manually, because a prom-client histogram cannot be given precomputed bucket counts. */
 function renderLatencyHistogram(throughput: Throughput): string {
   const lines = throughput
@@ -125,6 +126,7 @@ function renderLatencyHistogram(throughput: Throughput): string {
     '',
   ].join('\n')
 }
+// ANCHOR_END: histogram
 
 /** Limits cardinality: a partitioned agent would otherwise create a series for every other node. */
 const MAX_NODE_LABELS_PER_CODE = 20

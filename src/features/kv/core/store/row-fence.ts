@@ -92,6 +92,7 @@ export function isWritten({ stamp }: Version): boolean {
   return stamp.millis > 0
 }
 
+// ANCHOR: row-fence
 /**
  * Returns the fence that rejects a client's write or presented token, or undefined if the client
  * may proceed.
@@ -122,6 +123,7 @@ export function findRejectingFence(
     compareTimestamps(presented.stamp, lastPresented.stamp) < 0
   return isSuperseded === true ? guard : undefined
 }
+// ANCHOR_END: row-fence
 
 /**
  * Returns the lock and token that an incoming version presents. If the lock holder only rewrote an

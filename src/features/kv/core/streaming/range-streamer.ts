@@ -496,6 +496,7 @@ type NextSource =
   | { readonly kind: 'stream'; readonly hostId: HostId }
   | { readonly kind: 'wait'; readonly for: readonly HostId[] }
 
+// ANCHOR: next-source
 /**
  * Chooses the next source for a range.
  * @param done the sources that have been fully streamed
@@ -519,6 +520,7 @@ export function selectNextSource(
   if (next !== undefined) return { kind: 'stream', hostId: next }
   return { kind: 'wait', for: source === null ? candidates : [source, ...candidates] }
 }
+// ANCHOR_END: next-source
 
 // ---- A span from one source ----
 
