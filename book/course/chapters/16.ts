@@ -19,7 +19,7 @@ const clusterWith = (Module: Make): ReturnType<typeof clusterOf> =>
   clusterOf((start) => ({ ballot: new Module(start) }))
 
 export class Forgetful extends Ballot {
-  protected override keep(then: () => void): void {
+  protected override persist(then: () => void): void {
     then()
   }
 }

@@ -1,4 +1,4 @@
-/** One next ring: a ballot an epoch, and a voter that must not forget. */
+/** Checks for chapter 23: Paxos chooses at most one ring per epoch, and needs only a majority. */
 import type * as solution from '../solution/ballot.js'
 import { chapterOf, type Check } from '../chapter.js'
 import { ringAt } from '../given/agreed.js'
@@ -8,14 +8,14 @@ import { namesIn } from '../given/ring.js'
 import { late, race, reborn, story, trouble, twoAccepted } from '../rings.js'
 import { judge } from '../solution/judge.js'
 
-type Tale = (cluster: MakeCluster, seed: number) => Cluster
+type Scenario = (cluster: MakeCluster, seed: number) => Cluster
 type Received = Parameters<Part['receive']>
 
-/** Holds the ballot to one ring an epoch, in so many runs of each tale. */
-function oneRing(
+/** Builds a check of agreement, which runs each scenario the given number of times. */
+function checkAgreement(
   promise: string,
   question: string,
-  tales: readonly [Tale, number][],
+  scenarios: readonly [Scenario, number][],
   isSlow = false,
 ): Check {
   return {
@@ -25,24 +25,24 @@ function oneRing(
     isSlow,
     run: ({ cluster }, seed) => {
       let [runs, decided] = [0, 0]
-      for (const [tale, count] of tales)
+      for (const [scenario, count] of scenarios)
         for (let i = 0; i < count; i++) {
-          const { told } = tale(cluster, seed * 1000 + i)
+          const { told } = scenario(cluster, seed * 1000 + i)
           const { epochs, wrong } = judge(told)
           if (wrong !== undefined)
             return { ok: false, saw: `run ${runs}: ${wrong.saw}`, at: wrong.at, node: wrong.by }
           runs++
           decided += epochs
         }
-      // A check that saw nothing has proved nothing.
-      return { ok: decided > runs / 2, saw: `${runs} runs, ${decided} rings` }
+      // Without decisions, agreement would hold vacuously.
+      return { ok: decided > runs / 2, saw: `${runs} runs, ${decided} rings chosen` }
     },
   }
 }
 
-const majority: Check = {
-  promise: 'a majority goes on, a minority waits',
-  question: 'How many of the last ring must agree before anybody calls the next one chosen?',
+const needsMajority: Check = {
+  promise: 'in a partition, the majority chooses a ring and the minority does not',
+  question: 'How many members of the current ring must accept, and which nodes learn the result?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(5, seed)
@@ -61,14 +61,14 @@ const majority: Check = {
     ask('n3', 'n2', 'n3', 'n4', 'n5')
     nodes.run(9000)
     const by = new Set(known())
-    const saw = `the minority ${early === 0 ? 'waits' : 'decided'}, ${by.size} of 3 know the next ring`
+    const saw = `the minority ${early === 0 ? 'waited' : 'decided'}, ${by.size} of 3 learned the ring`
     return { ok: early === 0 && by.size === 3, saw, at: 18_000, node: 'n3' }
   },
 }
 
-const goesOn: Check = {
-  promise: 'a ring is chosen, all restart, and the next one is chosen too',
-  question: 'A voter finds a vote on its disk. On which epoch was it?',
+const decidesAfterRestart: Check = {
+  promise: 'after all nodes restart, the next epoch can be decided',
+  question: 'An acceptor finds saved state on its disk. Which epoch does that state belong to?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(4, seed)
@@ -79,7 +79,7 @@ const goesOn: Check = {
       const last = nodes.told.findLast(({ by, event }) => by === 'n1' && event.kind === 'ring')
       return last?.event.kind === 'ring' ? namesIn(last.event.members).length : 4
     })
-    const saw = `n1 wants 3 members and then 2, and has ${sizes.join(' and then ')}`
+    const saw = `n1 proposed 3 members and then 2, and got ${sizes.join(' and then ')}`
     return { ok: sizes.join() === '3,2', saw, at: nodes.now, node: 'n1' }
   },
 }
@@ -95,44 +95,44 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Ballot }, start) => new Ballot(start),
   },
   checks: [
-    oneRing(
-      'no epoch has two rings, though voters restart',
-      'A voter restarts between two ballots. What must it still know?',
+    checkAgreement(
+      'one ring per epoch when acceptors restart',
+      'An acceptor restarts between two ballots. What must it remember?',
       [
         [trouble, 6],
         [story, 100],
       ],
       true,
     ),
-    oneRing(
-      'nor if all five ask in the same moment',
-      'Can two proposers have the same ballot number? Does a voter accept below what it has promised?',
+    checkAgreement(
+      'one ring per epoch when five nodes propose at once',
+      'Can two proposers use the same ballot? Does an acceptor accept one below its promise?',
       [[race, 20]],
     ),
-    oneRing(
-      'nor if answers come late or twice, and a proposer restarts',
-      'To which of your questions is this the answer? Does the next life of a proposer know what it asked?',
+    checkAgreement(
+      'one ring per epoch when responses are late or duplicated and a proposer restarts',
+      'Which ballot is each response for? Can a restarted proposer reuse a ballot?',
       [
         [reborn, 20],
         [late, 100],
       ],
       true,
     ),
-    oneRing(
-      'nor if the promises name two different rings',
-      'Each of the two was accepted by somebody. Which of them may have been chosen?',
+    checkAgreement(
+      'one ring per epoch when the promises report two different rings',
+      'Each ring was accepted by some acceptor. Which of the two may have been chosen?',
       [[twoAccepted, 8]],
     ),
-    majority,
-    goesOn,
+    needsMajority,
+    decidesAfterRestart,
   ],
   planted: [
     {
-      bug: 'a voter forgets its vote when it restarts',
-      breaks: 'no epoch has two rings',
+      bug: 'an acceptor does not save its state',
+      breaks: 'one ring per epoch when acceptors',
       plant: ({ Ballot }) => ({
         Ballot: class extends Ballot {
-          protected override keep(then: () => void): void {
+          protected override persist(then: () => void): void {
             then()
           }
         },
@@ -140,71 +140,71 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'two proposers use the same ballot number',
-      breaks: 'nor if all five ask',
+      breaks: 'one ring per epoch when five',
       plant: ({ Ballot }) => ({
         Ballot: class extends Ballot {
-          protected override get place(): number {
-            return Math.min(0, super.place)
+          protected override get memberIndex(): number {
+            return Math.min(0, super.memberIndex)
           }
         },
       }),
     },
     {
-      bug: 'a proposer asks before its own promise is on the disk',
-      breaks: 'nor if answers come late',
+      bug: 'a proposer sends Prepare before its own promise is durable',
+      breaks: 'one ring per epoch when responses',
       plant: ({ Ballot }) => ({
         Ballot: class extends Ballot {
-          private isAsking = false
+          private isPreparing = false
 
           override due(now: number): void {
-            this.isAsking = true
+            this.isPreparing = true
             super.due(now)
-            this.isAsking = false
+            this.isPreparing = false
           }
 
-          protected override keep(then: () => void): void {
-            if (this.isAsking) then()
-            else super.keep(then)
+          protected override persist(then: () => void): void {
+            if (this.isPreparing) then()
+            else super.persist(then)
           }
         },
       }),
     },
     {
-      bug: 'of two accepted rings the one that is heard of first is taken',
-      breaks: 'nor if the promises name',
+      bug: 'a proposer takes the first accepted ring reported, not that of the highest ballot',
+      breaks: 'one ring per epoch when the promises',
       plant: ({ Ballot }) => ({
         Ballot: class extends Ballot {
           override receive(...[from, words, now]: Received): void {
-            const isLater = words[0] === 'promise' && (this.attempt?.best.ballot ?? 0) > 0
+            const isLater = words[0] === 'promise' && (this.attempt?.highest.ballot ?? 0) > 0
             super.receive(from, isLater ? words.slice(0, 3) : words, now)
           }
         },
       }),
     },
     {
-      bug: 'a vote on the disk is taken for one on the next epoch',
-      breaks: 'a ring is chosen, all restart',
+      bug: 'the saved state of a decided epoch is applied to the next one',
+      breaks: 'after all nodes restart',
       plant: ({ Ballot }) => ({
         Ballot: class extends Ballot {
           constructor(start: Start) {
             const vote = JSON.parse(start.disk.get('vote') ?? '{"promised":0}') as object
-            const kept = JSON.stringify({ ...vote, epoch: ringAt(start).epoch + 1 })
-            super({ ...start, disk: new Map(start.disk).set('vote', kept) })
+            const saved = JSON.stringify({ ...vote, epoch: ringAt(start).epoch + 1 })
+            super({ ...start, disk: new Map(start.disk).set('vote', saved) })
           }
         },
       }),
     },
     {
-      bug: 'an answer counts for whatever ballot is under way',
-      breaks: 'nor if answers come late',
+      bug: 'a response counts for the current ballot, whichever ballot it was for',
+      breaks: 'one ring per epoch when responses',
       plant: ({ Ballot }) => ({
         Ballot: class extends Ballot {
           override receive(...[from, words, now]: Received): void {
-            const [word = '', epoch = '', , ...rest] = words
-            const isAnswer = word === 'promise' || word === 'accepted'
+            const [kind = '', epoch = '', , ...rest] = words
+            const isResponse = kind === 'promise' || kind === 'accepted'
             super.receive(
               from,
-              isAnswer ? [word, epoch, String(this.attempt?.ballot), ...rest] : words,
+              isResponse ? [kind, epoch, String(this.attempt?.ballot), ...rest] : words,
               now,
             )
           }

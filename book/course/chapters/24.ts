@@ -1,4 +1,4 @@
-/** Five join at once: wishes spread, and each node proposes what follows from them. */
+/** Checks for chapter 24: concurrent change requests are each applied once, despite faults. */
 import type * as solution from '../solution/joining.js'
 import { Random } from '../../../src/base/random.js'
 import { chapterOf, type Check } from '../chapter.js'
@@ -9,8 +9,8 @@ import { namesIn } from '../given/ring.js'
 import type { Ballot } from '../solution/ballot.js'
 import { judge } from '../solution/judge.js'
 
-/** The first node whose last ring is another than the one of these members; undefined: all have it. */
-function whoDiffers(
+/** Describes the first node whose latest ring has other members, or returns undefined. */
+function findMismatch(
   { told, names, addressOf }: Cluster,
   members: readonly string[],
   asked = names,
@@ -19,48 +19,55 @@ function whoDiffers(
   const wanted = sorted(members.map(addressOf))
   const last = new Map<string, readonly string[]>()
   for (const { by, event } of told) if (event.kind === 'ring') last.set(by, namesIn(event.members))
-  const odd = asked.find((name) => sorted(last.get(name) ?? []) !== wanted)
-  if (odd === undefined) return undefined
-  const ring = last.get(odd)
-  return ring === undefined ? `${odd} told no ring` : `${odd} has a ring of ${ring.length}`
+  const mismatch = asked.find((name) => sorted(last.get(name) ?? []) !== wanted)
+  if (mismatch === undefined) return undefined
+  const ring = last.get(mismatch)
+  return ring === undefined
+    ? `${mismatch} has adopted no ring`
+    : `${mismatch} has a ring of ${ring.length}`
 }
 
-/** n1 to n5 are in the ring; the others were, and have left. */
-function fiveOf(cluster: MakeCluster, count: number, seed: number, loss = 0): Cluster {
+/** Starts a cluster in which all nodes but n1 to n5 have left the ring. */
+function startWithFiveMembers(
+  cluster: MakeCluster,
+  count: number,
+  seed: number,
+  loss = 0,
+): Cluster {
   const nodes = cluster(count, seed, { link: { loss } })
   for (const name of nodes.names.slice(5)) requestChange(nodes, name, 'leave')
   nodes.run(20_000)
   return nodes
 }
 
-const allAreIn: Check = {
-  promise: 'five leave at once, five join at once, and all know a ring of ten within 15 s',
-  question: 'Who knows of the five wishes, and who of the ring that came of them?',
+const appliesConcurrentRequests: Check = {
+  promise: 'five nodes leave at once, rejoin at once, and all know the ring within 15 s',
+  question: 'Which nodes learn of the five requests, and which of the resulting ring?',
   shipped: false,
   run: ({ cluster }, seed) => {
-    const nodes = fiveOf(cluster, 10, seed)
+    const nodes = startWithFiveMembers(cluster, 10, seed)
     const at = nodes.now
-    const before = whoDiffers(nodes, nodes.names.slice(0, 5))
+    const before = findMismatch(nodes, nodes.names.slice(0, 5))
     if (before !== undefined)
-      return { ok: false, saw: `five should be out, and ${before}`, at, node: 'n6' }
+      return { ok: false, saw: `five should have left, but ${before}`, at, node: 'n6' }
     for (const name of nodes.names.slice(5)) requestChange(nodes, name, 'join')
     nodes.run(15_000)
     const last = nodes.told.findLast(({ event }) => event.kind === 'ring')
     const took = `${(((last?.at ?? at) - at) / 1000).toFixed(1)} s`
-    const odd = whoDiffers(nodes, nodes.names)
-    const saw = odd ?? `the last after ${took}`
-    return { ok: odd === undefined, saw, at: nodes.now, node: 'n6' }
+    const mismatch = findMismatch(nodes, nodes.names)
+    const saw = mismatch ?? `the last after ${took}`
+    return { ok: mismatch === undefined, saw, at: nodes.now, node: 'n6' }
   },
 }
 
-const nobodyIsPutOut: Check = {
-  promise: 'these five wishes make at most ten new rings',
+const batchesRequests: Check = {
+  promise: 'five concurrent joins take at most ten epochs',
   question:
-    'A node has the new ring, but not the wish that led to it. How does it know that it was granted?',
+    'A node has the new ring but an older request. How does it know that this one is obsolete?',
   shipped: false,
   isSlow: true,
   run: ({ cluster }, seed) => {
-    const nodes = fiveOf(cluster, 10, seed)
+    const nodes = startWithFiveMembers(cluster, 10, seed)
     const newest = (): number =>
       Math.max(0, ...nodes.told.map(({ event }) => (event.kind === 'ring' ? event.epoch : 0)))
     const before = newest()
@@ -72,11 +79,11 @@ const nobodyIsPutOut: Check = {
 }
 
 const minorityWaits: Check = {
-  promise: 'nothing changes in a minority, and what was wished there is granted later',
-  question: 'Two of five hear a wish. May they grant it? Do they still know it afterwards?',
+  promise: 'a request made in a minority partition is applied only after it heals',
+  question: 'Two of five members receive a request. May they apply it? Do they retry?',
   shipped: false,
   run: ({ cluster }, seed) => {
-    const nodes = fiveOf(cluster, 6, seed)
+    const nodes = startWithFiveMembers(cluster, 6, seed)
     const at = nodes.now
     const sides = [
       ['n1', 'n2', 'n6'],
@@ -87,15 +94,15 @@ const minorityWaits: Check = {
     nodes.run(14_000)
     const early = nodes.told.filter((each) => each.at > at && each.event.kind === 'ring').length
     nodes.run(15_000)
-    const odd = whoDiffers(nodes, nodes.names)
-    const saw = `${early} rings told before it healed; afterwards ${odd ?? 'all six are in'}`
-    return { ok: early === 0 && odd === undefined, saw, at: nodes.now, node: 'n6' }
+    const mismatch = findMismatch(nodes, nodes.names)
+    const saw = `${early} rings adopted during the partition; afterwards ${mismatch ?? 'all six are members'}`
+    return { ok: early === 0 && mismatch === undefined, saw, at: nodes.now, node: 'n6' }
   },
 }
 
-const operatorsRing: Check = {
-  promise: 'a ring that an operator has listed is chosen, though no node wishes for anything',
-  question: 'An operator asked for a ring by `change`. Who forgets it, and when?',
+const appliesMemberList: Check = {
+  promise: 'an explicit member list is chosen, although no request is pending',
+  question: 'An operator sent `change`. Does that ring reach the proposer?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(5, seed)
@@ -103,31 +110,39 @@ const operatorsRing: Check = {
     const members = ['n1', 'n2', 'n3']
     requestChange(nodes, 'n1', 'change', members.map(nodes.addressOf).join(','))
     nodes.run(10_000)
-    const odd = whoDiffers(nodes, members)
-    return { ok: odd === undefined, saw: odd ?? 'all know it', at: nodes.now, node: 'n1' }
+    const mismatch = findMismatch(nodes, members)
+    return {
+      ok: mismatch === undefined,
+      saw: mismatch ?? 'all nodes know it',
+      at: nodes.now,
+      node: 'n1',
+    }
   },
 }
 
-const forTheDead: Check = {
-  promise: 'a dead node is put out when another is asked to',
-  question: '`leave` names a node. Whose wish is that, and who proposes it?',
+const removesCrashedNode: Check = {
+  promise: 'a crashed node is removed at the request of another node',
+  question: '`leave` names a node. Which node is the request for, and which one proposes it?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(4, seed)
-    const living = ['n1', 'n2', 'n3']
+    const survivors = ['n1', 'n2', 'n3']
     nodes.fault({ kind: 'crash', nodes: ['n4'] })
     requestChange(nodes, 'n1', 'leave', nodes.addressOf('n4'))
     nodes.run(5000)
-    const odd = whoDiffers(nodes, living, living)
-    const saw = odd === undefined ? 'the three others know it' : `only n4 should be out, and ${odd}`
-    return { ok: odd === undefined, saw, node: 'n1' }
+    const mismatch = findMismatch(nodes, survivors, survivors)
+    const saw =
+      mismatch === undefined
+        ? 'the three others know it'
+        : `only n4 should be removed, but ${mismatch}`
+    return { ok: mismatch === undefined, saw, node: 'n1' }
   },
 }
 
-/** Neither wish is published, so n1 knows the earlier one for ever. */
-const grantedOnce: Check = {
-  promise: 'n1 has n4 put out, n2 has it let in, and then the ring stays as it is',
-  question: 'n1 still has the wish that n4 should go. How does it know that this one is over?',
+/** Neither request is published, so n1 never learns of the later one by gossip. */
+const appliesOnce: Check = {
+  promise: 'after n1 removes n4 and n2 adds it again, the ring stays unchanged',
+  question: 'n1 still has its request to remove n4. How does it know that this was applied?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(4, seed)
@@ -138,18 +153,18 @@ const grantedOnce: Check = {
     const { epochs } = judge(nodes.told)
     nodes.run(4000)
     const more = judge(nodes.told).epochs - epochs
-    const saw = more > 0 ? `${more} more rings` : whoDiffers(nodes, nodes.names)
-    return { ok: saw === undefined, saw: saw ?? 'all four are in', node: 'n1' }
+    const saw = more > 0 ? `${more} more rings` : findMismatch(nodes, nodes.names)
+    return { ok: saw === undefined, saw: saw ?? 'all four are members', node: 'n1' }
   },
 }
 
-const oneRing: Check = {
-  promise: 'no epoch has two rings, though nodes restart and one message in five is lost',
-  question: 'What does a node still know of its vote, and of its wish, when it starts again?',
+const convergesUnderFaults: Check = {
+  promise: 'requests converge, with one ring per epoch, despite restarts and 20 % message loss',
+  question: 'What does a restarted node remember of its acceptor state and of its own request?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const random = Random.from(seed)
-    const nodes = fiveOf(cluster, 8, seed, 0.2)
+    const nodes = startWithFiveMembers(cluster, 8, seed, 0.2)
     for (let step = 0; step < 60; step++) {
       const name = random.pick(nodes.names.slice(1))
       const what = random.pick(['join', 'leave', 'restart'])
@@ -161,9 +176,9 @@ const oneRing: Check = {
     nodes.run(30_000)
     const { epochs, wrong } = judge(nodes.told)
     if (wrong !== undefined) return { ok: false, saw: wrong.saw, at: wrong.at, node: wrong.by }
-    const odd = whoDiffers(nodes, nodes.names)
-    const saw = `${epochs} epochs, and in the end ${odd ?? 'all are in'}`
-    return { ok: epochs > 5 && odd === undefined, saw }
+    const mismatch = findMismatch(nodes, nodes.names)
+    const saw = `${epochs} epochs, and in the end ${mismatch ?? 'all are members'}`
+    return { ok: epochs > 5 && mismatch === undefined, saw }
   },
 }
 
@@ -177,41 +192,41 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Joining }, start, { ballot }) => new Joining(start, ballot as Ballot),
   },
   checks: [
-    allAreIn,
-    nobodyIsPutOut,
+    appliesConcurrentRequests,
+    batchesRequests,
     minorityWaits,
-    operatorsRing,
-    forTheDead,
-    grantedOnce,
-    oneRing,
+    appliesMemberList,
+    removesCrashedNode,
+    appliesOnce,
+    convergesUnderFaults,
   ],
   planted: [
     {
-      bug: 'nobody listens to the wishes of others',
-      breaks: 'five leave at once',
+      bug: 'requests gossiped by other nodes are ignored',
+      breaks: 'five nodes leave',
       plant: ({ Joining }) => ({
         Joining: class extends Joining {
-          override noticed(told: Told): void {
-            if (told.kind !== 'fact' || told.of === this.self) super.noticed(told)
+          override noticed(event: Told): void {
+            if (event.kind !== 'fact' || event.of === this.self) super.noticed(event)
           }
         },
       }),
     },
     {
-      bug: 'what the ring has granted is not looked at',
-      breaks: 'n1 has n4 put out',
+      bug: 'the `granted` field of the ring is ignored',
+      breaks: 'after n1 removes',
       plant: ({ Joining }) => ({
         Joining: class extends Joining {
-          override noticed(told: Told): void {
-            super.noticed(told)
+          override noticed(event: Told): void {
+            super.noticed(event)
             this.ring = { ...this.ring, granted: {} }
           }
         },
       }),
     },
     {
-      bug: 'a node wishes only for itself',
-      breaks: 'a dead node is put out',
+      bug: 'the address after `leave` is ignored',
+      breaks: 'a crashed node',
       plant: ({ Joining }) => ({
         Joining: class extends Joining {
           override command(words: readonly string[], now: number): void {
@@ -221,12 +236,12 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'whoever is behind is shown no ring',
-      breaks: 'five leave at once',
+      bug: 'a node that is behind is not sent the ring',
+      breaks: 'five nodes leave',
       plant: ({ Joining }) => ({
         Joining: class extends Joining {
           override receive(): void {
-            // It does not answer.
+            // `ring?` gets no response.
           }
         },
       }),

@@ -56,7 +56,8 @@ const readsLatest: Check = {
 
 const ignoresClocks: Check = {
   promise: 'a later write wins, even if the clock of its coordinator is a minute behind',
-  question: 'Each node has its own `now`. Where else can a coordinator get a high enough timestamp?',
+  question:
+    'Each node has its own `now`. Where else can a coordinator get a high enough timestamp?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(5, seed)

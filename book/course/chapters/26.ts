@@ -56,8 +56,10 @@ const readsQuorumOfSources: Check = {
   run: ({ cluster }, seed) => {
     const { nodes, clients } = startOnOldMembers(cluster, seed)
     const upToDate = ['n2', 'n3']
-    nodes.fault({ kind: 'cut', from: upToDate, to: ['n1'], span: 14_000 })
+    nodes.fault({ kind: 'cut', from: upToDate, to: ['n1'], span: 18_000 })
     clients.write(upToDate, 400)
+    // Let the requests expire first, or the hints of chapter 28 would go to the new replicas.
+    nodes.run(3500)
     nodes.fault({ kind: 'cut', from: NEW_MEMBERS, to: upToDate, span: 4000 })
     clients.change('n2', NEW_MEMBERS)
     nodes.run(200)

@@ -33,8 +33,7 @@ function explainStuckMove(nodes: Cluster, verdict: Verdict): Verdict {
 
 const survivesChanges: Check = {
   promise: 'no acknowledged write is lost through a join, a crash and a cancelled join',
-  question:
-    'A row is written while its range moves. Which replicas must acknowledge it?',
+  question: 'A row is written while its range moves. Which replicas must acknowledge it?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(7, seed, { link: { loss: 0.01 } })
@@ -176,7 +175,11 @@ const restartsMove: Check = {
     const ring = getLatestRing(nodes)
     const { length } = namesIn(ring)
     const isRolledBack = stageIn(ring) === undefined && length === OLD_MEMBERS.length
-    return explainStuckMove(nodes, { ok: ok && isRolledBack, saw: `${length} members, ${saw}`, node: 'n1' })
+    return explainStuckMove(nodes, {
+      ok: ok && isRolledBack,
+      saw: `${length} members, ${saw}`,
+      node: 'n1',
+    })
   },
 }
 
@@ -197,7 +200,14 @@ export const chapter = chapterOf<typeof solution>({
         new (file as { Joining: typeof Joining }).Joining(start, moving as solution.Moving),
     },
   },
-  checks: [survivesChanges, movesUnderLoad, waitsForSources, waitsForDisk, waitsForOldReplicas, restartsMove],
+  checks: [
+    survivesChanges,
+    movesUnderLoad,
+    waitsForSources,
+    waitsForDisk,
+    waitsForOldReplicas,
+    restartsMove,
+  ],
   planted: [
     {
       bug: 'the ring changes in one step',
@@ -257,7 +267,10 @@ export const chapter = chapterOf<typeof solution>({
         Moving: class extends file.Moving {
           override propose(next: Ring, now: number): void {
             const { stage, members, old } = this.ring
-            this.ballot.propose({ ...next, old: stage === 'settled' ? members : old, stage: 1 }, now)
+            this.ballot.propose(
+              { ...next, old: stage === 'settled' ? members : old, stage: 1 },
+              now,
+            )
           }
         },
       }),

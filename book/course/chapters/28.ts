@@ -260,7 +260,11 @@ export const chapter = chapterOf<typeof solution>({
       isSlow: true,
       plant: ({ Repair }) => ({
         Repair: class extends Repair {
-          protected override compareChildren(peer: Address, prefix: string, theirs: number[]): void {
+          protected override compareChildren(
+            peer: Address,
+            prefix: string,
+            theirs: number[],
+          ): void {
             super.compareChildren(peer, prefix, prefix.length < 2 ? [] : theirs)
           }
         },

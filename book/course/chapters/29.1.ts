@@ -1,85 +1,86 @@
-/** The leader that slept: a token for whoever has not heard that it is over. */
+/** Checks for chapter 29.1: fencing tokens prevent lost updates by a leader that was paused. */
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import { chapterOf, type Check, type Subject } from '../chapter.js'
 import type * as solution from '../solution/shard.js'
 import { findLeader, OUTAGE_MS, NODE_COUNT } from './29.js'
 
-const STEP = 20
-const PAUSES = 5
+const STEP_MS = 20
+const PAUSE_COUNT = 5
 
-interface Program {
+interface Application {
   readonly token: number
   /** Undefined until it has read something. */
   read: number | undefined
-  /** It thinks or stands still until then. */
+  /** The time of its next step. */
   until: Millis
 }
 
 /**
- * Beside each node runs a program. While its node leads it adds one to the value of the shard, again
- * and again: it reads, thinks and writes. Now and then a leader stands still, and so does its program;
- * that goes on a moment after another leads, and works until it hears from its node.
- * @param shown the token that a program shows to the shard
- * @returns how many additions succeeded, and how many of them the value lacks, in the end and on the way
+ * Runs an application beside each node, which increments the shard's value while its node leads.
+ * Several times, the leader and its application are paused. The application resumes shortly after
+ * the next election, and works until its node steps down.
+ * @param mapToken gives the token that an application presents to the shard
+ * @returns the number of acknowledged increments, and how many were lost, in total and over time
  */
-export function additions(
+export function runIncrements(
   { cluster, file }: Subject,
   seed: number,
-  shown: (token: number) => number,
-): { done: number; lost: number; course: [at: Millis, lost: number][] } {
+  mapToken: (token: number) => number,
+): { done: number; lost: number; history: [at: Millis, lost: number][] } {
   const random = Random.from(seed)
   const nodes = cluster(NODE_COUNT, seed)
   const shard = new (file('shard') as typeof solution).Shard()
-  const programs = new Map<string, Program>()
-  let [done, heard, value] = [0, 0, 0]
-  const course: [Millis, number][] = [[0, 0]]
-  const work = (program: Program): void => {
-    const token = shown(program.token)
-    if (program.read !== undefined && shard.write(token, program.read + 1)) {
-      value = program.read + 1
-      if (++done - value !== course.at(-1)?.[1]) course.push([nodes.now, done - value])
+  const applications = new Map<string, Application>()
+  let [done, eventCount, value] = [0, 0, 0]
+  const history: [Millis, number][] = [[0, 0]]
+  const work = (application: Application): void => {
+    const token = mapToken(application.token)
+    if (application.read !== undefined && shard.write(token, application.read + 1)) {
+      value = application.read + 1
+      if (++done - value !== history.at(-1)?.[1]) history.push([nodes.now, done - value])
     }
-    program.read = shard.read(token)
-    program.until = nodes.now + random.between(STEP, 200)
+    application.read = shard.read(token)
+    application.until = nodes.now + random.between(STEP_MS, 200)
   }
-  const listen = (): void => {
-    for (const { by, event } of nodes.told.slice(heard)) {
-      if (event.kind === 'stops') programs.delete(by)
+  const processEvents = (): void => {
+    for (const { by, event } of nodes.told.slice(eventCount)) {
+      if (event.kind === 'stops') applications.delete(by)
       if (event.kind !== 'leads') continue
-      for (const old of programs.values()) old.until = nodes.now + random.int(300)
-      programs.set(by, { token: event.token, read: undefined, until: 0 })
+      for (const old of applications.values()) old.until = nodes.now + random.int(300)
+      applications.set(by, { token: event.token, read: undefined, until: 0 })
     }
-    heard = nodes.told.length
+    eventCount = nodes.told.length
   }
-  for (let pause = 0; pause < PAUSES; pause++) {
+  for (let pause = 0; pause < PAUSE_COUNT; pause++) {
     const end = nodes.now + OUTAGE_MS + 3000
     while (nodes.now < end) {
-      nodes.run(STEP)
-      listen()
-      for (const program of programs.values()) if (nodes.now >= program.until) work(program)
+      nodes.run(STEP_MS)
+      processEvents()
+      for (const application of applications.values())
+        if (nodes.now >= application.until) work(application)
     }
     const leader = findLeader(nodes)
     nodes.fault({ kind: 'stall', nodes: [leader], span: OUTAGE_MS })
-    const program = programs.get(leader)
-    if (program !== undefined) program.until = Infinity
+    const application = applications.get(leader)
+    if (application !== undefined) application.until = Infinity
   }
   return {
     done,
     lost: done - (shard.read(Infinity) ?? 0),
-    course: [...course, [nodes.now, done - value]],
+    history: [...history, [nodes.now, done - value]],
   }
 }
 
 const nothingLost: Check = {
-  promise: 'leaders pause for longer than their lease, and nothing is lost',
-  question: 'The old leader wakes up and writes before it looks at the clock. Who can refuse it?',
+  promise: 'no update is lost when leaders pause for longer than their lease',
+  question: 'The old leader resumes and writes before it reads its clock. What can reject it?',
   shipped: false,
   run: (subject, seed) => {
-    const naive = additions(subject, seed, () => 1)
-    const { done, lost } = additions(subject, seed, (token) => token)
-    const saw = `${lost} of ${done} additions, and ${naive.lost} of ${naive.done} without tokens`
-    return { ok: lost === 0 && naive.lost > 0 && done > 10 * PAUSES, saw }
+    const unfenced = runIncrements(subject, seed, () => 1)
+    const { done, lost } = runIncrements(subject, seed, (token) => token)
+    const saw = `${lost} of ${done} increments lost, and ${unfenced.lost} of ${unfenced.done} without tokens`
+    return { ok: lost === 0 && unfenced.lost > 0 && done > 10 * PAUSE_COUNT, saw }
   },
 }
 
@@ -90,8 +91,8 @@ export const chapter = chapterOf<typeof solution>({
   checks: [nothingLost],
   planted: [
     {
-      bug: 'the shard takes every token',
-      breaks: 'leaders pause',
+      bug: 'the shard accepts every token',
+      breaks: 'no update is lost',
       plant: (file) => ({
         ...file,
         Shard: class extends file.Shard {
@@ -102,8 +103,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'who only reads need not show its token',
-      breaks: 'leaders pause',
+      bug: 'reads are not fenced',
+      breaks: 'no update is lost',
       plant: (file) => ({
         ...file,
         Shard: class extends file.Shard {

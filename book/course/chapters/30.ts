@@ -1,4 +1,4 @@
-/** Out of the simulator: the disk and the socket under the reader's node. */
+/** Checks for chapter 30: crash recovery of the WAL, the UDP socket, and encryption. */
 import { existsSync, linkSync, mkdtempSync, readFileSync } from 'node:fs'
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createSocket } from 'node:dgram'
@@ -12,7 +12,7 @@ import { keepsContract } from '../contract.js'
 import type { Wal } from '../given/log.js'
 import { answerOf } from '../waiting.js'
 
-/** A folder that is gone afterwards. */
+/** Runs a check in a temporary directory. */
 async function inFolder(judge: (folder: string) => Promise<Verdict>): Promise<Verdict> {
   const folder = mkdtempSync(join(tmpdir(), 'mine-disk-'))
   try {
@@ -22,9 +22,9 @@ async function inFolder(judge: (folder: string) => Promise<Verdict>): Promise<Ve
   }
 }
 
-const remembers: Check<Promise<Verdict>> = {
-  promise: 'the log keeps the contract of chapter 13 over new starts too',
-  question: 'Read the name of the case: what has the next process lost?',
+const meetsContract: Check<Promise<Verdict>> = {
+  promise: 'the WAL meets the contract of chapter 13, also across restarts',
+  question: 'Read the name of the failing case. What does the reopened log lack?',
   shipped: false,
   run: ({ file }, seed) =>
     inFolder(async (folder) => {
@@ -43,17 +43,16 @@ const remembers: Check<Promise<Verdict>> = {
     }),
 }
 
-/** How many bytes of a call reach the disk: none, some, all. */
-const torn: Check<Promise<Verdict>> = {
-  promise:
-    'a process ends in the midst of a write, and all of it is there or nothing, and the log goes on',
-  question: 'The last line has no end. What becomes of it, and of the next line that is written?',
+/** Truncates the file at every byte of the last append. */
+const recoversTornWrite: Check<Promise<Verdict>> = {
+  promise: 'a torn append is recovered completely or not at all, and later appends work',
+  question: 'The last line has no newline. What happens to it, and to the next line appended?',
   shipped: false,
   run: ({ file }) =>
     inFolder(async (folder) => {
       const { DiskLog } = file('outside') as typeof solution
       const [path, copy] = [join(folder, 'log'), join(folder, 'copy')]
-      const recordsOf = async (log: Wal): Promise<string> => {
+      const readRecords = async (log: Wal): Promise<string> => {
         const found: string[] = []
         for await (const { record } of log.read(0)) found.push(Buffer.from(record).toString())
         return found.join(' ')
@@ -67,22 +66,22 @@ const torn: Check<Promise<Verdict>> = {
       for (let length = before; length <= whole.length; length++) {
         writeFileSync(copy, whole.subarray(0, length))
         const next = new DiskLog(copy)
-        const kept = await recordsOf(next)
+        const kept = await readRecords(next)
         await next.append([Buffer.from('d')])
-        const then = await recordsOf(new DiskLog(copy))
-        const isWhole = kept === 'a' || kept === 'a b c'
-        if (isWhole && then === `${kept} d` && (length < whole.length || kept === 'a b c')) right++
+        const then = await readRecords(new DiskLog(copy))
+        const isIntact = kept === 'a' || kept === 'a b c'
+        if (isIntact && then === `${kept} d` && (length < whole.length || kept === 'a b c')) right++
       }
       const count = whole.length - before + 1
-      const saw = count > 1 ? `${right} of ${count} places` : 'nothing was written'
+      const saw = count > 1 ? `${right} of ${count} truncation points` : 'nothing was written'
       return { ok: count > 1 && right === count, saw }
     }),
 }
 
-/** A second name for the old file shows what becomes of it: it changes if it is written over. */
-const neverHalf: Check<Promise<Verdict>> = {
-  promise: 'when the log is written anew, the old file stays whole until the new one is',
-  question: 'The process ends while it tidies up. What will the next one read?',
+/** A hard link to the old file reveals whether that file is overwritten in place. */
+const compactsAtomically: Check<Promise<Verdict>> = {
+  promise: 'compaction replaces the file atomically',
+  question: 'The process crashes during compaction. What will the next one read?',
   shipped: false,
   run: ({ file }) =>
     inFolder(async (folder) => {
@@ -95,16 +94,19 @@ const neverHalf: Check<Promise<Verdict>> = {
       linkSync(path, second)
       const next = new DiskLog(path)
       const isShorter = readFileSync(path).length < old.length && next.next === 9
-      const isWhole = readFileSync(second).equals(old)
-      const saw = isWhole ? 'the old file stayed whole' : 'the old file was written over'
-      return { ok: isWhole && isShorter, saw: isShorter ? saw : 'what was trimmed is still there' }
+      const isIntact = readFileSync(second).equals(old)
+      const saw = isIntact ? 'the old file stayed intact' : 'the old file was overwritten'
+      return {
+        ok: isIntact && isShorter,
+        saw: isShorter ? saw : 'the trimmed records are still there',
+      }
     }),
 }
 
-/** The process ended when the new file was written, and had not yet given it the name. */
-const leftOver: Check<Promise<Verdict>> = {
-  promise: 'a new file that an earlier start has left behind does no harm',
-  question: '`addLines` adds. What is in the file before you begin?',
+/** The process crashed after it wrote the temporary file, and before the rename. */
+const ignoresLeftover: Check<Promise<Verdict>> = {
+  promise: 'a temporary file left by a crash does no harm',
+  question: '`addLines` appends. What may the temporary file already contain?',
   shipped: false,
   run: ({ file }) =>
     inFolder(async (folder) => {
@@ -118,7 +120,7 @@ const leftOver: Check<Promise<Verdict>> = {
     }),
 }
 
-/** A port of this machine that nobody uses now. */
+/** Returns a loopback address whose port is currently free. */
 async function freeAddress(): Promise<string> {
   const socket = createSocket('udp4')
   await new Promise<void>((resolve) => socket.bind(0, '127.0.0.1', resolve))
@@ -127,9 +129,9 @@ async function freeAddress(): Promise<string> {
   return `127.0.0.1:${port}`
 }
 
-const carries: Check<Promise<Verdict>> = {
-  promise: 'messages arrive whole, from the address that an answer reaches',
-  question: 'A node is known by the address that it listens at. By which one does it send?',
+const deliversMessages: Check<Promise<Verdict>> = {
+  promise: 'messages arrive intact, from the address on which the sender listens',
+  question: 'A node is identified by its listening address. Which socket does it send from?',
   shipped: false,
   run: async ({ file }) => {
     const { Wire } = file('outside') as typeof solution
@@ -145,87 +147,89 @@ const carries: Check<Promise<Verdict>> = {
       let arrived: (text: string) => void = () => undefined
       const echo = new Promise<string>((resolve) => (arrived = resolve))
       await open(here, (from, bytes) => arrived(`${from} ${Buffer.from(bytes).toString()}`))
-      // Nobody is there: to a node this is a lost message like any other.
+      // Nothing listens there. The sender must treat this as a lost message.
       wires[1]?.send(nowhere, Buffer.from('anybody?'))
       wires[1]?.send(there, Buffer.from('swim ping ключ'))
       const isBack = (await answerOf(echo, 'an echo')) === `${there} swim ping ключ`
-      return { ok: isBack, saw: isBack ? 'there and back' : 'another text, or another address' }
+      return {
+        ok: isBack,
+        saw: isBack ? 'the echo arrived' : 'the echo has the wrong content or sender',
+      }
     } finally {
       for (const wire of wires) wire.close()
     }
   },
 }
 
-/** 32 bytes that follow from the seed: a failure comes back. */
-function keyOf(random: Random): Uint8Array {
+/** Derives a key from the seed, so that a failure is reproducible. */
+function createKey(random: Random): Uint8Array {
   return Uint8Array.from({ length: 32 }, () => random.int(256))
 }
 
-const hides: Check = {
-  promise: 'who knows the key reads a message, and nobody else does',
-  question:
-    'What does a stranger see who reads the network? What does he hear who has another key?',
+const encrypts: Check = {
+  promise: 'a message can be read with the key, and only with it',
+  question: 'What does an eavesdropper see? What does `open` return with a different key?',
   shipped: false,
   run: ({ file }, seed) => {
     const { Seal } = file('outside') as typeof solution
     const random = Random.from(seed)
-    const key = keyOf(random)
-    const [a, b, stranger] = [new Seal(key), new Seal(key), new Seal(keyOf(random))]
+    const key = createKey(random)
+    const [a, b, outsider] = [new Seal(key), new Seal(key), new Seal(createKey(random))]
     const messages = ['', 'swim ping 17', 'ключ '.repeat(200)].map((text) => Buffer.from(text))
     const sealed = messages.map((message) => a.seal(message))
     const read = sealed.filter((each, i) => messages[i]?.equals(b.open(each) ?? Buffer.from('?')))
     const plain = sealed.filter((each, i) => i > 0 && Buffer.from(each).includes(messages[i] ?? ''))
-    const heard = sealed.filter((each) => stranger.open(each) !== undefined)
+    const heard = sealed.filter((each) => outsider.open(each) !== undefined)
     const ok = read.length === messages.length && plain.length + heard.length === 0
     const saw = `${read.length} of ${messages.length} read with the key, ${heard.length} with another, ${plain.length} without any`
     return { ok, saw }
   },
 }
 
-const proves: Check = {
-  promise: 'a message that was changed on its way is not heard',
-  question: 'Somebody turns one bit, or sends what was never sealed. Does `open` say undefined?',
+const authenticates: Check = {
+  promise: 'a modified or truncated message is rejected',
+  question: 'One bit is flipped, or the message is cut short. Does `open` return undefined?',
   shipped: false,
   run: ({ file }, seed) => {
     const { Seal } = file('outside') as typeof solution
     const random = Random.from(seed)
-    const seal = new Seal(keyOf(random))
+    const seal = new Seal(createKey(random))
     const sealed = Buffer.from(seal.seal(Buffer.from('down n3')))
-    const turned = Array.from(sealed, (byte, i) => {
+    const flipped = Array.from(sealed, (byte, i) => {
       const copy = Buffer.from(sealed)
       copy[i] = byte ^ (1 << random.int(8))
       return copy
     })
     const cut = Array.from(sealed, (_, length) => sealed.subarray(0, length))
-    const all = [...turned, ...cut]
+    const all = [...flipped, ...cut]
     const heard = all.filter((each) => seal.open(each) !== undefined)
-    const saw = `${heard.length} of ${all.length} changed messages were heard`
+    const saw = `${heard.length} of ${all.length} were accepted`
     return { ok: heard.length === 0, saw }
   },
 }
 
-const varies: Check = {
-  promise: 'the same message never looks the same twice',
-  question: 'A nonce is used once. Where do yours come from, also after a new start?',
+const usesFreshNonces: Check = {
+  promise: 'sealing the same message twice gives different ciphertexts',
+  question: 'A nonce must never repeat. Where do yours come from after a restart?',
   shipped: false,
   run: ({ file }, seed) => {
     const { Seal } = file('outside') as typeof solution
-    const key = keyOf(Random.from(seed))
+    const key = createKey(Random.from(seed))
     const message = Buffer.from('swim ping 17')
-    // Each process begins anew.
+    // Each instance stands for a restarted process.
     const seen = Array.from({ length: 100 }, () => {
       const seal = new Seal(key)
       return [seal.seal(message), seal.seal(message)].map((each) =>
         Buffer.from(each).toString('hex'),
       )
     }).flat()
-    const looks = new Set(seen).size
-    return { ok: looks === seen.length, saw: `${looks} looks of ${seen.length} equal messages` }
+    const distinct = new Set(seen).size
+    return { ok: distinct === seen.length, saw: `${distinct} distinct among ${seen.length}` }
   },
 }
 
-/** What it seals first is always sealed in the same way. */
-function sameAtFirst(Seal: typeof solution.Seal): typeof solution.Seal {
+/** Imitates nonces from a counter that restarts at zero in each process. */
+function withRepeatingNonces(Seal: typeof solution.Seal): typeof solution.Seal {
   const first = new Map<string, Uint8Array>()
   return class extends Seal {
     private sealed = 0
@@ -243,11 +247,20 @@ export const chapter = chapterOf<typeof solution>({
   number: 30,
   title: 'Real disks, sockets and encryption',
   file: 'outside',
-  checks: [remembers, torn, neverHalf, leftOver, carries, hides, proves, varies],
+  checks: [
+    meetsContract,
+    recoversTornWrite,
+    compactsAtomically,
+    ignoresLeftover,
+    deliversMessages,
+    encrypts,
+    authenticates,
+    usesFreshNonces,
+  ],
   planted: [
     {
-      bug: 'the next line is written behind half a line',
-      breaks: 'a process ends in the midst',
+      bug: 'a new line is appended after a torn one',
+      breaks: 'a torn append',
       plant: (file) => ({
         ...file,
         DiskLog: class extends file.DiskLog {
@@ -260,8 +273,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'the log is written over in place',
-      breaks: 'when the log is written anew',
+      bug: 'the log is overwritten in place',
+      breaks: 'compaction replaces',
       plant: (file) => ({
         ...file,
         DiskLog: class extends file.DiskLog {
@@ -277,8 +290,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'the new file is written behind what an earlier start has left of it',
-      breaks: 'a new file that an earlier',
+      bug: 'a leftover temporary file is appended to',
+      breaks: 'a temporary file',
       plant: (file) => ({
         ...file,
         DiskLog: class extends file.DiskLog {
@@ -291,8 +304,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'messages leave by another socket than the one that listens',
-      breaks: 'messages arrive whole',
+      bug: 'messages are sent from a socket other than the listening one',
+      breaks: 'messages arrive intact',
       isSlow: true,
       plant: (file) => ({
         ...file,
@@ -306,9 +319,9 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'nonces that begin anew with each process',
-      breaks: 'the same message',
-      plant: (file) => ({ ...file, Seal: sameAtFirst(file.Seal) }),
+      bug: 'nonces repeat after a restart',
+      breaks: 'sealing the same',
+      plant: (file) => ({ ...file, Seal: withRepeatingNonces(file.Seal) }),
     },
   ],
 })

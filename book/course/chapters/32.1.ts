@@ -1,12 +1,12 @@
-/** Sold once: the reader's own API between a till and its buyers. The checks never read a message. */
+/** Checks for chapter 32.1. The reader designs the messages, so no check parses one. */
 import type { Millis } from '../../../src/base/machine.js'
 import { chapterOf, type Check, type Subject } from '../chapter.js'
 import type { Cluster, ClusterOptions } from '../given/cluster.js'
 import type { Outcome } from '../given/node.js'
 import type * as solution from '../solution/orders.js'
 
-/** n1 is the till, with so many packets, and the others buy. */
-function shop(
+/** Starts n1 as the server with the given stock, and the other nodes as clients. */
+function startShop(
   { cluster, file }: Subject,
   seed: number,
   count: number,
@@ -27,24 +27,24 @@ function shop(
   return nodes
 }
 
-function stockOf(nodes: Cluster): number {
+function readStock(nodes: Cluster): number {
   nodes.ask('n1', 'shop', 'stock')
   nodes.run(100)
   const event = nodes.told.findLast((told) => told.event.kind === 'answer')?.event
   return event?.kind === 'answer' ? Number(event.text) : NaN
 }
 
-function outcomesOf({ told }: Cluster): Outcome[] {
+function getOutcomes({ told }: Cluster): Outcome[] {
   return told.flatMap(({ event }) => (event.kind === 'order' ? [event.outcome] : []))
 }
 
-const once: Check = {
-  promise: 'messages are lost and repeated, the till restarts, and each order is sold once',
+const appliesOnce: Check = {
+  promise: 'each order takes effect once, despite loss, duplicates and server restarts',
   question:
-    'An order comes that was sold already. By what does the till know it, and for how long?',
+    'A completed order arrives again. How does the server recognize it, even after a restart?',
   shipped: false,
   run: (subject, seed) => {
-    const nodes = shop(subject, seed, 3, 1000, {
+    const nodes = startShop(subject, seed, 3, 1000, {
       link: { loss: 0.1, repeated: 0.5, lateMax: 1000 },
     })
     for (let n = 0; n < 30; n++) {
@@ -53,37 +53,37 @@ const once: Check = {
       if (n % 10 === 5) nodes.fault({ kind: 'restart', nodes: ['n1'], disk: 'kept' })
     }
     nodes.run(10_000)
-    const outcomes = outcomesOf(nodes)
+    const outcomes = getOutcomes(nodes)
     const sold = outcomes.filter((outcome) => outcome === 'sold').length
     const unknown = outcomes.filter((outcome) => outcome === 'unknown').length
-    const gone = 1000 - stockOf(nodes)
-    const saw = `${outcomes.length} of 60 orders ended, ${sold} as sold, and ${gone} packets are gone`
+    const gone = 1000 - readStock(nodes)
+    const saw = `${outcomes.length} of 60 orders completed, ${sold} as sold, and the stock fell by ${gone}`
     const ok = outcomes.length === 60 && sold >= 55 && gone >= sold && gone <= sold + unknown
     return { ok, saw, at: nodes.now }
   },
 }
 
-const refusalStays: Check = {
-  promise: 'an order is refused at once, and stays so when a copy of it comes after a delivery',
-  question: 'The buyer has heard "sold out" and has gone. What does the till remember of that?',
+const recordsRejections: Check = {
+  promise: 'a rejected order stays rejected when a duplicate arrives after new stock',
+  question: 'The client was told "sold out". What does the server record of that?',
   shipped: false,
   run: (subject, seed) => {
-    const nodes = shop(subject, seed, 2, 0)
+    const nodes = startShop(subject, seed, 2, 0)
     nodes.fault({ kind: 'link', link: { repeated: 1, lateMax: 5000 }, span: 1000 })
     for (let n = 0; n < 5; n++) nodes.ask('n2', 'shop', 'order', `o${n}`, '1')
     nodes.run(1000)
-    const refused = outcomesOf(nodes).filter((outcome) => outcome === 'sold out').length
+    const refused = getOutcomes(nodes).filter((outcome) => outcome === 'sold out').length
     nodes.ask('n1', 'shop', 'deliver', '10')
     nodes.run(10_000)
-    const left = stockOf(nodes)
+    const left = readStock(nodes)
     const saw = `${refused} of 5 are sold out, and ${left} of 10 new packets are left`
     return { ok: refused === 5 && left === 10, saw, at: nodes.now }
   },
 }
 
-/** Eight buyers order in the same moment. The till hears them, and nobody hears the till. */
-export function unanswered(subject: Subject, seed: number): Cluster {
-  const nodes = shop(subject, seed, 9, 100)
+/** Eight clients order at the same moment, and all responses are lost. */
+export function runWithoutResponses(subject: Subject, seed: number): Cluster {
+  const nodes = startShop(subject, seed, 9, 100)
   const buyers = nodes.names.slice(1)
   nodes.fault({ kind: 'cut', from: ['n1'], to: buyers, span: 20_000 })
   for (const buyer of buyers) nodes.ask(buyer, 'shop', 'order', 'o1', '1')
@@ -91,26 +91,26 @@ export function unanswered(subject: Subject, seed: number): Cluster {
   return nodes
 }
 
-const silence: Check = {
+const backsOff: Check = {
   promise:
-    'no answer comes: buyers ask at most 8 times, not in step, and say `unknown` within 10 s',
-  question: 'The till may be overloaded, and may have sold. What helps it, and what is true?',
+    'without responses, clients try at most 8 times, with jitter, and report `unknown` in 10 s',
+  question: 'The server may be overloaded, and may have made the sale. What should a client do?',
   shipped: false,
   run: (subject, seed) => {
-    const nodes = unanswered(subject, seed)
+    const nodes = runWithoutResponses(subject, seed)
     const times = nodes.names
       .slice(1)
       .map((buyer) => nodes.messages.filter(({ from }) => from === buyer).map(({ at }) => at))
     const most = Math.max(...times.map(({ length }) => length))
     const lasts = times.map((each): Millis => each.at(-1) ?? 0)
     const spread = Math.round(Math.max(...lasts) - Math.min(...lasts))
-    const unknown = outcomesOf(nodes).filter((outcome) => outcome === 'unknown').length
-    const saw = `${most} times, the last ones ${spread} ms apart, and ${unknown} of 8 say so`
+    const unknown = getOutcomes(nodes).filter((outcome) => outcome === 'unknown').length
+    const saw = `${most} attempts, the last ones ${spread} ms apart, and ${unknown} of 8 report it`
     return { ok: most <= 8 && spread >= 50 && unknown === 8, saw, at: nodes.now }
   },
 }
 
-const MEETINGS = [
+const VERSION_CASES = [
   { buyer: 1, till: 2, limit: [], wanted: 'sold' },
   { buyer: 2, till: 1, limit: [], wanted: 'sold' },
   { buyer: 2, till: 2, limit: ['4'], wanted: 'sold' },
@@ -118,22 +118,22 @@ const MEETINGS = [
   { buyer: 2, till: 1, limit: ['3'], wanted: 'unsupported' },
 ] as const
 
-const versions: Check = {
-  promise: 'old and new programs trade with each other, and no limit is overlooked',
-  question: 'What does a new buyer send that an old till cannot know? Must it, for this order?',
+const interoperates: Check = {
+  promise: 'old and new versions interoperate, and no price limit is ignored',
+  question: 'What does a new client send that an old server cannot know? Does this order need it?',
   shipped: false,
   run: (subject, seed) => {
-    for (const { buyer, till, limit, wanted } of MEETINGS) {
+    for (const { buyer, till, limit, wanted } of VERSION_CASES) {
       const programOf = (name: string): number => (name === 'n1' ? till : buyer)
-      const nodes = shop(subject, seed, 2, 10, { programOf })
+      const nodes = startShop(subject, seed, 2, 10, { programOf })
       nodes.ask('n2', 'shop', 'order', 'o1', '2', ...limit)
       nodes.run(1000)
-      const found = `${outcomesOf(nodes).join() || 'nothing'} with ${stockOf(nodes)} left`
+      const found = `${getOutcomes(nodes).join() || 'nothing'} with ${readStock(nodes)} left`
       const right = `${wanted} with ${wanted === 'sold' ? 8 : 10} left`
-      const saw = `buyer ${buyer}, till ${till}, limit ${limit[0] ?? 'none'}: ${found}, not ${right}`
+      const saw = `client v${buyer}, server v${till}, limit ${limit[0] ?? 'none'}: ${found}, not ${right}`
       if (found !== right) return { ok: false, saw, at: nodes.now }
     }
-    return { ok: true, saw: `${MEETINGS.length} meetings` }
+    return { ok: true, saw: `${VERSION_CASES.length} combinations` }
   },
 }
 
@@ -141,63 +141,63 @@ export const chapter = chapterOf<typeof solution>({
   number: 32.1,
   title: 'The client API: retries and idempotency keys',
   file: 'orders',
-  checks: [once, refusalStays, silence, versions],
+  checks: [appliesOnce, recordsRejections, backsOff, interoperates],
   planted: [
     {
-      bug: 'the till remembers no order',
-      breaks: 'messages are lost',
+      bug: 'the server records no outcome',
+      breaks: 'each order takes',
       plant: (file) => ({
         ...file,
         Till: class extends file.Till {
-          protected override remember(): void {
+          protected override recordOutcome(): void {
             // Each message is a new order.
           }
         },
       }),
     },
     {
-      bug: 'orders of two buyers are told apart by their id alone',
-      breaks: 'messages are lost',
+      bug: 'the idempotency key does not include the client',
+      breaks: 'each order takes',
       plant: (file) => ({
         ...file,
         Till: class extends file.Till {
-          protected override keyOf(_buyer: string, id: string): string {
+          protected override getIdempotencyKey(_buyer: string, id: string): string {
             return id
           }
         },
       }),
     },
     {
-      bug: 'only sales are remembered',
-      breaks: 'an order is refused',
+      bug: 'rejections are not recorded',
+      breaks: 'a rejected order',
       plant: (file) => ({
         ...file,
         Till: class extends file.Till {
-          protected override remember(key: string, outcome: Outcome): void {
-            if (outcome === 'sold') super.remember(key, outcome)
+          protected override recordOutcome(key: string, outcome: Outcome): void {
+            if (outcome === 'sold') super.recordOutcome(key, outcome)
           }
         },
       }),
     },
     {
-      bug: 'all buyers wait equally long',
-      breaks: 'no answer comes',
+      bug: 'the backoff has no jitter',
+      breaks: 'without responses',
       plant: (file) => ({
         ...file,
         Buyer: class extends file.Buyer {
-          protected override pauseAfter(tries: number): Millis {
-            return 2 ** tries * 100
+          protected override getBackoff(attempts: number): Millis {
+            return 2 ** attempts * 100
           }
         },
       }),
     },
     {
-      bug: 'an old till overlooks what it does not know',
-      breaks: 'old and new programs',
+      bug: 'an old server ignores unknown fields',
+      breaks: 'old and new versions',
       plant: (file) => ({
         ...file,
         Till: class extends file.Till {
-          protected override understands(): boolean {
+          protected override hasOnlyKnownFields(): boolean {
             return true
           }
         },

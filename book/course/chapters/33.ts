@@ -1,4 +1,4 @@
-/** Old beside new: a cluster gets another program, one node after the other, while clients write. */
+/** Checks for chapter 33: a rolling upgrade under load, with feature levels and a canary. */
 import type { Millis } from '../../../src/base/machine.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
 import { Clients } from '../clients.js'
@@ -9,12 +9,12 @@ import type { Rows } from '../solution/rows.js'
 import type * as solution from '../solution/running.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4', 'n5']
-/** Far apart: requests are under way for a while. */
-const FAR = { delay: { kind: 'uniform', from: 40, to: 80 } } as const
-/** Between the end of the old process and the first moment of the new one. */
-const AWAY: Millis = 6000
+/** Slow enough that requests are in flight when a node stops. */
+const SLOW_LINK = { delay: { kind: 'uniform', from: 40, to: 80 } } as const
+/** The time between the stop of the old process and the start of the new one. */
+const RESTART_MS: Millis = 6000
 
-function metricsOf(nodes: Cluster, name: string): Metrics | undefined {
+function readMetrics(nodes: Cluster, name: string): Metrics | undefined {
   const from = nodes.told.length
   nodes.ask(name, 'running', 'metrics')
   const [answer] = nodes.told
@@ -23,48 +23,49 @@ function metricsOf(nodes: Cluster, name: string): Metrics | undefined {
   return answer === undefined ? undefined : (JSON.parse(answer) as Metrics)
 }
 
-/** Obeys the reader's orders, each second one, until there are none for long. */
+/** Runs a controller once a second, and performs its actions while clients write. */
 export class Rollout {
   readonly nodes: Cluster
   readonly clients: Clients
   private readonly programs = new Map<string, number>()
   private readonly drained = new Map<string, Millis>()
-  private readonly away = new Map<string, Millis>()
-  /** Most nodes that were away at the same time. */
-  most = 0
-  /** When a node said that all understand more than some member did; undefined: never. */
-  early: string | undefined
+  private readonly downSince = new Map<string, Millis>()
+  /** The highest number of nodes that were down at once. */
+  maxDown = 0
+  /** A node that reported a feature level which some member did not support, if any. */
+  prematureNode: string | undefined
 
   constructor(cluster: MakeCluster, seed: number) {
     const programOf = (name: string): number => this.programs.get(name) ?? 1
-    this.nodes = cluster(NAMES.length, seed, { link: FAR, programOf })
+    this.nodes = cluster(NAMES.length, seed, { link: SLOW_LINK, programOf })
     this.clients = new Clients(this.nodes, seed)
     this.nodes.run(8000)
   }
 
   run(nextOrder: (seen: readonly Seen[]) => Order | undefined, seconds: number): void {
     for (let second = 0; second < seconds; second++) {
-      const seen = NAMES.map((name) => this.look(name))
+      const seen = NAMES.map((name) => this.observe(name))
       const least = Math.min(...NAMES.map((name) => this.programs.get(name) ?? 1))
       const wrong = seen.find(({ metrics }) => (metrics?.level ?? 1) > least)
-      if (wrong !== undefined) this.early = wrong.name
+      if (wrong !== undefined) this.prematureNode = wrong.name
       const order = nextOrder(seen)
-      if (order !== undefined) this.obey(order)
+      if (order !== undefined) this.perform(order)
       this.clients.write(
         NAMES.filter((name) => !this.drained.has(name)),
         1000,
         100,
       )
-      for (const [name, since] of this.away) if (this.nodes.now >= since + AWAY) this.start(name)
+      for (const [name, since] of this.downSince)
+        if (this.nodes.now >= since + RESTART_MS) this.start(name)
     }
   }
 
   get levels(): string {
-    return NAMES.map((name) => metricsOf(this.nodes, name)?.level ?? '-').join(' ')
+    return NAMES.map((name) => readMetrics(this.nodes, name)?.level ?? '-').join(' ')
   }
 
-  private look(name: string): Seen {
-    const [metrics, since] = [metricsOf(this.nodes, name), this.drained.get(name)]
+  private observe(name: string): Seen {
+    const [metrics, since] = [readMetrics(this.nodes, name), this.drained.get(name)]
     return {
       name,
       ...(metrics !== undefined && { metrics }),
@@ -72,26 +73,26 @@ export class Rollout {
     }
   }
 
-  private obey(order: Order): void {
+  private perform(order: Order): void {
     if ('drain' in order) return void this.drained.set(order.drain, this.nodes.now)
     this.nodes.fault({ kind: 'crash', nodes: [order.replace] })
-    this.away.set(order.replace, this.nodes.now)
-    // Its clients have noticed by themselves.
+    this.downSince.set(order.replace, this.nodes.now)
+    // Clients stop using a node that is down.
     this.drained.set(order.replace, this.nodes.now)
-    this.most = Math.max(this.most, this.away.size)
+    this.maxDown = Math.max(this.maxDown, this.downSince.size)
   }
 
   private start(name: string): void {
     this.programs.set(name, 2)
     this.nodes.fault({ kind: 'start', nodes: [name] })
-    this.away.delete(name)
+    this.downSince.delete(name)
     this.drained.delete(name)
   }
 }
 
-const measures: Check = {
-  promise: 'each node says what it has answered, who leads, and that a member is down',
-  question: 'Which part knows it, and does it tell it to the others of this node?',
+const reportsMetrics: Check = {
+  promise: 'the metrics report completed requests, leadership and down members',
+  question: 'Which event of another module carries each of these?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(NAMES.length, seed)
@@ -103,23 +104,23 @@ const measures: Check = {
       by === name && (event.kind === 'acked' || event.kind === 'read')
     const wrong = NAMES.find(
       (name) =>
-        metricsOf(nodes, name)?.answered !==
+        readMetrics(nodes, name)?.answered !==
         nodes.told.filter((told) => isAnswer(told, name)).length,
     )
-    if (wrong !== undefined) return { ok: false, saw: `${wrong} has counted something else` }
-    const leaders = NAMES.filter((name) => metricsOf(nodes, name)?.leads === true).length
-    const before = NAMES.filter((name) => metricsOf(nodes, name)?.isWhole === true).length
+    if (wrong !== undefined) return { ok: false, saw: `${wrong} reports a wrong request count` }
+    const leaders = NAMES.filter((name) => readMetrics(nodes, name)?.leads === true).length
+    const before = NAMES.filter((name) => readMetrics(nodes, name)?.isWhole === true).length
     nodes.fault({ kind: 'crash', nodes: ['n5'] })
     nodes.run(15_000)
-    const after = NAMES.filter((name) => metricsOf(nodes, name)?.isWhole === false).length
-    const saw = `${leaders} leads, ${before} of 5 saw nobody down, then ${after} of 4 somebody`
+    const after = NAMES.filter((name) => readMetrics(nodes, name)?.isWhole === false).length
+    const saw = `${leaders} leader, ${before} of 5 saw all members up, then ${after} of 4 saw the crash`
     return { ok: leaders === 1 && before === 5 && after === 4, saw }
   },
 }
 
-const replaced: Check = {
-  promise: 'five nodes get a new program one by one, and every request is answered meanwhile',
-  question: 'A node is stopped. Who was still waiting for its answer, and who else was away?',
+const upgradesUnderLoad: Check = {
+  promise: 'five nodes are upgraded one at a time, with one failover and no failed write',
+  question: 'A node is stopped. Did it have requests in flight, and was another node still down?',
   shipped: false,
   isSlow: true,
   run: ({ cluster, file }, seed): Verdict => {
@@ -127,24 +128,24 @@ const replaced: Check = {
     const rollout = new Rollout(cluster, seed)
     const { nodes, clients } = rollout
     rollout.run(nextOrder, 62)
-    // Until the last request is answered.
+    // Let the last requests complete.
     nodes.run(3000)
     const leaders = nodes.told.filter(({ event }) => event.kind === 'leads').length - 1
-    const isNew = NAMES.filter((name) => metricsOf(nodes, name)?.program === 2).length
+    const isNew = NAMES.filter((name) => readMetrics(nodes, name)?.program === 2).length
     const found = clients.verdict(NAMES, 1)
-    const saw = `${isNew} of 5 are new, at most ${rollout.most} away, ${leaders} new leaders; ${found.saw}`
-    return { ok: found.ok && isNew === 5 && rollout.most === 1 && leaders <= 1, saw }
+    const saw = `${isNew} of 5 upgraded, at most ${rollout.maxDown} down, failovers: ${leaders}; ${found.saw}`
+    return { ok: found.ok && isNew === 5 && rollout.maxDown === 1 && leaders <= 1, saw }
   },
 }
 
-const levels: Check = {
-  promise: 'nobody says that all understand the new messages before all do, and then all say so',
-  question: 'A node has said nothing yet. Is it new, or does it not know the question?',
+const raisesLevelSafely: Check = {
+  promise: 'the feature level rises only when every member supports it',
+  question: 'A member advertises no version. Which version must you assume?',
   shipped: false,
   isSlow: true,
   run: ({ cluster }, seed) => {
     const rollout = new Rollout(cluster, seed)
-    // This one is not the reader's: the order does not matter here.
+    // A minimal controller, so that this check does not depend on the reader's.
     rollout.run((seen) => {
       const old = seen.find(({ metrics }) => metrics?.program === 1)
       return old !== undefined && seen.every(({ metrics }) => metrics !== undefined)
@@ -152,16 +153,16 @@ const levels: Check = {
         : undefined
     }, 45)
     const saw =
-      rollout.early === undefined
-        ? `in the end they say ${rollout.levels}`
-        : `${rollout.early} said so too early`
-    return { ok: rollout.early === undefined && rollout.levels === '2 2 2 2 2', saw }
+      rollout.prematureNode === undefined
+        ? `the final levels are ${rollout.levels}`
+        : `${rollout.prematureNode} raised it too early`
+    return { ok: rollout.prematureNode === undefined && rollout.levels === '2 2 2 2 2', saw }
   },
 }
 
-const sick: Check = {
-  promise: 'if the new program fails, one node has it and no second one gets it',
-  question: 'Which number says that a node answers, but not well?',
+const haltsOnFailures: Check = {
+  promise: 'the upgrade halts if requests fail on the canary',
+  question: 'Which metric shows that a node responds but does not work?',
   shipped: false,
   run: ({ file }) => {
     const { nextOrder } = file('running') as typeof solution
@@ -179,11 +180,11 @@ const sick: Check = {
     })
     const old = NAMES.slice(1).map((name) => node(name, 1, 0))
     const after = (failed: number): Order | undefined => nextOrder([node('n1', 2, failed), ...old])
-    const [well, ill] = [after(0), after(40)]
-    const saw = `after 40 failures ${ill === undefined ? 'it waits' : JSON.stringify(ill)}`
+    const [healthy, failing] = [after(0), after(40)]
+    const saw = `after 40 failures ${failing === undefined ? 'it waits' : JSON.stringify(failing)}`
     return {
-      ok: well !== undefined && ill === undefined,
-      saw: well === undefined ? 'it always waits' : saw,
+      ok: healthy !== undefined && failing === undefined,
+      saw: healthy === undefined ? 'it always waits' : saw,
     }
   },
 }
@@ -197,11 +198,11 @@ export const chapter = chapterOf<typeof solution>({
     line: 'running: new Running(start, rows)',
     make: ({ Running }, start, { rows }) => new Running(start, rows as Rows),
   },
-  checks: [measures, replaced, levels, sick],
+  checks: [reportsMetrics, upgradesUnderLoad, raisesLevelSafely, haltsOnFailures],
   planted: [
     {
-      bug: 'failures of the new program stop nothing',
-      breaks: 'if the new program fails',
+      bug: 'failures on the canary are ignored',
+      breaks: 'the upgrade halts',
       plant: (file) => ({
         ...file,
         nextOrder: (seen: readonly Seen[]) =>
@@ -213,8 +214,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'the next one is stopped while the last one is still away',
-      breaks: 'five nodes get',
+      bug: 'a node is stopped while the previous one is still down',
+      breaks: 'five nodes are upgraded',
       plant: (file) => ({
         ...file,
         nextOrder: (seen: readonly Seen[]) =>
@@ -222,8 +223,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a node is stopped with requests under way',
-      breaks: 'five nodes get',
+      bug: 'a node is stopped with requests in flight',
+      breaks: 'five nodes are upgraded',
       plant: (file) => ({
         ...file,
         nextOrder: (seen: readonly Seen[]) => {
@@ -233,8 +234,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'the leader comes first',
-      breaks: 'five nodes get',
+      bug: 'the leader is upgraded first',
+      breaks: 'five nodes are upgraded',
       plant: (file) => ({
         ...file,
         nextOrder: (seen: readonly Seen[]) =>
@@ -248,14 +249,14 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'whoever has said nothing is taken for new',
-      breaks: 'nobody says',
+      bug: 'a member that advertises no version counts as upgraded',
+      breaks: 'the feature level',
       plant: (file) => ({
         ...file,
         Running: class extends file.Running {
           constructor(start: Start, rows: Rows) {
             super(start, rows)
-            for (const { name } of rows.ring.members) this.speaks.set(name, start.program)
+            for (const { name } of rows.ring.members) this.versions.set(name, start.program)
           }
         },
       }),

@@ -1,4 +1,4 @@
-/** Who is woken? Nights of the reader's cluster, measured minute by minute, and the promises of chapter 11. */
+/** Checks for chapter 34.1: alert rules, applied to per-minute measurements of a cluster. */
 import type { Millis } from '../../../src/base/machine.js'
 import type { Disturbance } from '../../../simulations/disturbance.js'
 import { chapterOf, type Check } from '../chapter.js'
@@ -7,34 +7,45 @@ import type { Minute } from '../given/minute.js'
 import type * as solution from '../solution/alerts.js'
 import type { Promises } from '../solution/promises.js'
 
-const MINUTE: Millis = 60_000
+const MINUTE_MS: Millis = 60_000
 const WRITES = 120
 const NAMES = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
 
-/** What begins with each minute. */
-type Night = readonly (readonly Disturbance[])[]
+/** The faults that start with each minute. */
+type FaultSchedule = readonly (readonly Disturbance[])[]
 
-/** All that n3 sends comes late. Writes that others take need no answer of it. */
-const slow: Disturbance = { kind: 'lag', from: ['n3'], to: NAMES, by: 400, span: MINUTE }
-export const SLOW_NIGHT: Night = [[], [slow], [slow], [slow], [slow]]
+/** Delays everything that n3 sends. Other coordinators reach a quorum without it. */
+const slow: Disturbance = { kind: 'lag', from: ['n3'], to: NAMES, by: 400, span: MINUTE_MS }
+export const SLOW_NODE_SCHEDULE: FaultSchedule = [[], [slow], [slow], [slow], [slow]]
 
-export function minutesOf(cluster: MakeCluster, seed: number, night: Night): Minute[] {
+export function measureMinutes(
+  cluster: MakeCluster,
+  seed: number,
+  schedule: FaultSchedule,
+): Minute[] {
   const nodes = cluster(NAMES.length, seed)
   nodes.run(10_000)
   const dead = new Map<string, Millis>()
-  return night.map((faults, minute) => {
+  return schedule.map((faults, minute) => {
     const [from, heard, sent] = [nodes.now, nodes.told.length, nodes.bytes()]
     for (const fault of faults) {
       nodes.fault(fault)
       if (fault.kind === 'crash')
         for (const name of fault.nodes) dead.set(nodes.addressOf(name), from)
     }
-    // Buyers are sent to the living only.
-    const living = NAMES.filter((name) => !dead.has(nodes.addressOf(name)))
+    // Clients use only the nodes that have not crashed.
+    const survivors = NAMES.filter((name) => !dead.has(nodes.addressOf(name)))
     const asked = Array.from({ length: WRITES }, (_, n) => {
       const write = { id: `w${minute}-${n}`, at: nodes.now }
-      nodes.ask(living[n % living.length] ?? '', 'rows', 'write', write.id, `k${n % 7}`, write.id)
-      nodes.run(MINUTE / WRITES)
+      nodes.ask(
+        survivors[n % survivors.length] ?? '',
+        'rows',
+        'write',
+        write.id,
+        `k${n % 7}`,
+        write.id,
+      )
+      nodes.run(MINUTE_MS / WRITES)
       return write
     })
     const told = nodes.told.slice(heard)
@@ -48,13 +59,13 @@ export function minutesOf(cluster: MakeCluster, seed: number, night: Night): Min
       writes: asked.map(({ id, at }) => (acked.get(id) ?? Infinity) - at),
       notice: Math.max(0, ...downs.map(({ at, died = at }) => (at - died) / 1000)),
       alarms: downs.filter(({ died }) => died === undefined).length,
-      bytes: ownBytes(nodes, from, nodes.bytes() - sent) / living.length / 60,
+      bytes: countControlBytes(nodes, from, nodes.bytes() - sent) / survivors.length / 60,
     }
   })
 }
 
-/** Of all bytes since a time, with their headers: what the rows of buyers take is no cost of the cluster manager. */
-function ownBytes({ messages }: Cluster, from: Millis, bytes: number): number {
+/** Estimates the control plane's part of the bytes sent since `from`, headers included. */
+function countControlBytes({ messages }: Cluster, from: Millis, bytes: number): number {
   const all = messages.filter(({ at }) => at >= from)
   const own = all.filter(({ text }) => !/^(rows|repair|copying) /.test(text))
   const lengthOf = (some: typeof all): number =>
@@ -62,13 +73,18 @@ function ownBytes({ messages }: Cluster, from: Millis, bytes: number): number {
   return lengthOf(own) + (own.length * (bytes - lengthOf(all))) / all.length
 }
 
-/** After which minute somebody is woken first; 0: nobody is. */
-function wokenAfter({ wakes }: typeof solution, minutes: readonly Minute[]): number {
+/** Returns the minute after which the first page is sent, or 0 if there is none. */
+function findFirstPage({ wakes }: typeof solution, minutes: readonly Minute[]): number {
   return minutes.findIndex((_, i) => wakes(minutes.slice(0, i + 1))) + 1
 }
 
 const HUNDRED = Array.from({ length: 100 }, (_, i) => ((i * 37) % 100) + 1)
-const CASES: readonly [what: string, writes: readonly Millis[], share: number, wanted: Millis][] = [
+const CASES: readonly [
+  what: string,
+  writes: readonly Millis[],
+  fraction: number,
+  wanted: Millis,
+][] = [
   ['half of 1 to 100 ms', HUNDRED, 0.5, 50],
   ['99 % of 1 to 100 ms', HUNDRED, 0.99, 99],
   ['99 % of three writes', [9, 200, 10], 0.99, 200],
@@ -77,63 +93,63 @@ const CASES: readonly [what: string, writes: readonly Millis[], share: number, w
 ]
 
 const percentiles: Check = {
-  promise: 'a percentile is the time of a real write, and a failed write is the slowest',
-  question: 'Sort them. At which place stands the one that just completes the share?',
+  promise: 'a percentile is an observed latency, and failed writes count as slowest',
+  question: 'In sorted order, which element is the first to cover the fraction?',
   shipped: false,
   run: ({ file }) => {
     const { percentile } = file('alerts') as typeof solution
-    for (const [what, writes, share, wanted] of CASES) {
-      const found = percentile([...writes], share)
+    for (const [what, writes, fraction, wanted] of CASES) {
+      const found = percentile([...writes], fraction)
       if (found !== wanted) return { ok: false, saw: `${what}: ${found}, not ${wanted}` }
     }
     return { ok: true, saw: `${CASES.length} cases` }
   },
 }
 
-const wakesInTime: Check = {
-  promise: 'one node of six is slow from minute 2 on, and somebody is woken by minute 4',
-  question: 'Five writes of six are as quick as ever. Which number shows the sixth?',
+const pagesInTime: Check = {
+  promise: 'a node that is slow from minute 2 causes a page by minute 4',
+  question: 'Five of six writes are as fast as before. Which statistic shows the sixth?',
   shipped: false,
   isSlow: true,
   run: ({ cluster, file }, seed) => {
-    const minutes = minutesOf(cluster, seed, SLOW_NIGHT.slice(0, 4))
-    const after = wokenAfter(file('alerts') as typeof solution, minutes)
+    const minutes = measureMinutes(cluster, seed, SLOW_NODE_SCHEDULE.slice(0, 4))
+    const after = findFirstPage(file('alerts') as typeof solution, minutes)
     const writes = minutes.at(-1)?.writes ?? []
     const mean = writes.reduce((a, b) => a + b, 0) / writes.length
-    const woken = after === 0 ? 'nobody is' : `after minute ${after}`
-    return { ok: after >= 2, saw: `${woken}; the mean is ${mean.toFixed(0)} ms` }
+    const page = after === 0 ? 'no page' : `after minute ${after}`
+    return { ok: after >= 2, saw: `${page}; the mean is ${mean.toFixed(0)} ms` }
   },
 }
 
 const stall: Disturbance = { kind: 'stall', nodes: ['n4'], span: 12_000 }
-/** It mends itself: a node stands still, twice, and between the two another one dies. */
-const RESTLESS: Night = [[stall], [{ kind: 'crash', nodes: ['n2'] }], [stall], []]
-const NOTED = ['notice', 'alarms', 'bytes'] as const
+/** Faults that need no operator: a node pauses twice, and another crashes in between. */
+const TRANSIENT_FAULTS: FaultSchedule = [[stall], [{ kind: 'crash', nodes: ['n2'] }], [stall], []]
+const TICKET_SLOS = ['notice', 'alarms', 'bytes'] as const
 
-const sleeps: Check = {
-  promise: 'a node stands still twice and one dies: nobody is woken, and broken promises are noted',
-  question: 'What could somebody do at night that the cluster has not done by then?',
+const ignoresTransients: Check = {
+  promise: 'two pauses and a crash cause no page, and violated SLOs get a ticket',
+  question: 'What could an operator do that the cluster has not already done?',
   shipped: false,
   isSlow: true,
   run: ({ cluster, file }, seed) => {
     const alerts = file('alerts') as typeof solution
     const { promises } = file('promises') as { promises: Promises }
-    const minutes = minutesOf(cluster, seed, RESTLESS)
-    const after = wokenAfter(alerts, minutes)
-    if (after > 0) return { ok: false, saw: `somebody is woken after minute ${after}` }
-    const worst = (name: (typeof NOTED)[number]): number =>
+    const minutes = measureMinutes(cluster, seed, TRANSIENT_FAULTS)
+    const after = findFirstPage(alerts, minutes)
+    if (after > 0) return { ok: false, saw: `a page after minute ${after}` }
+    const worst = (name: (typeof TICKET_SLOS)[number]): number =>
       Math.max(...minutes.map((each) => each[name]))
-    // By the reader's own numbers, and by some that no night keeps.
-    for (const held of [promises, { ...promises, notice: 0, alarms: 0, bytes: 0 }]) {
-      const wanted = NOTED.filter((name) => worst(name) > held[name])
+    // Try the reader's own SLOs, and then SLOs that are always violated.
+    for (const slos of [promises, { ...promises, notice: 0, alarms: 0, bytes: 0 }]) {
+      const wanted = TICKET_SLOS.filter((name) => worst(name) > slos[name])
         .sort()
         .join()
-      const found = alerts.notes(minutes, held).toSorted().join()
-      if (found !== wanted) return { ok: false, saw: `the notes are "${found}", not "${wanted}"` }
+      const found = alerts.notes(minutes, slos).toSorted().join()
+      if (found !== wanted) return { ok: false, saw: `the tickets are "${found}", not "${wanted}"` }
     }
-    const lines = NOTED.map(
+    const lines = TICKET_SLOS.map(
       (name) =>
-        `${name} ${worst(name).toFixed(0)} of ${promises[name]}${worst(name) > promises[name] ? ' (noted)' : ''}`,
+        `${name} ${worst(name).toFixed(0)} of ${promises[name]}${worst(name) > promises[name] ? ' (ticket)' : ''}`,
     )
     return { ok: true, saw: lines.join(', ') }
   },
@@ -143,20 +159,20 @@ export const chapter = chapterOf<typeof solution>({
   number: 34.1,
   title: 'Latency and alerting',
   file: 'alerts',
-  checks: [percentiles, wakesInTime, sleeps],
+  checks: [percentiles, pagesInTime, ignoresTransients],
   planted: [
     {
       bug: 'failed writes are left out',
       breaks: 'a percentile is',
       plant: (file) => ({
         ...file,
-        percentile: (writes: readonly Millis[], share: number) =>
-          file.percentile(writes.filter(Number.isFinite), share),
+        percentile: (writes: readonly Millis[], fraction: number) =>
+          file.percentile(writes.filter(Number.isFinite), fraction),
       }),
     },
     {
-      bug: 'the mean is looked at',
-      breaks: 'one node of six',
+      bug: 'the alert uses the mean',
+      breaks: 'a node that is slow',
       plant: (file) => ({
         ...file,
         wakes: (minutes: readonly Minute[]) =>
@@ -169,8 +185,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'one bad minute wakes somebody',
-      breaks: 'a node stands still twice',
+      bug: 'one bad minute causes a page',
+      breaks: 'two pauses',
       plant: (file) => ({
         ...file,
         wakes: (minutes: readonly Minute[]) =>

@@ -1,4 +1,4 @@
-/** Three in the morning: sick clusters, of which the reader's doctor sees only what nodes count. */
+/** Checks for chapter 34: the reader's function diagnoses injected faults from counters alone. */
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type { Disturbance } from '../../../simulations/disturbance.js'
@@ -8,86 +8,88 @@ import type { Cluster } from '../given/cluster.js'
 import type { Report } from '../given/counters.js'
 
 type Cause = solution.Cause
-/** What befalls the first of these, or the first two, every STEP anew. */
-type Illness = (names: readonly string[]) => readonly Disturbance[]
+/** The faults for the first one or two of these nodes. They are injected again at every step. */
+type FaultPlan = (names: readonly string[]) => readonly Disturbance[]
 
-const NODES = 6
-const STEP: Millis = 5000
-/** Half a minute until the operator asks. */
-const STEPS = 6
+const NODE_COUNT = 6
+const STEP_MS: Millis = 5000
+/** The reports cover half a minute. */
+const STEP_COUNT = 6
 
-const illnesses: Readonly<Record<Cause, Illness>> = {
-  ended: ([ill = '']) => [{ kind: 'crash', nodes: [ill] }],
-  off: ([ill = '']) => [{ kind: 'outage', nodes: [ill] }],
-  restarts: ([ill = '']) => [{ kind: 'restart', nodes: [ill], disk: 'kept' }],
-  stalls: ([ill = '']) => [{ kind: 'stall', nodes: [ill], span: 3000 }],
-  clock: ([ill = '']) => [{ kind: 'drift', nodes: [ill], rate: 1.5, span: STEP }],
-  deaf: ([ill = '', ...others]) => [{ kind: 'cut', from: others, to: [ill], span: STEP }],
-  mute: ([ill = '', ...others]) => [{ kind: 'cut', from: [ill], to: others, span: STEP }],
-  lossy: ([ill = '']) => [{ kind: 'lossy', nodes: [ill], way: 'both', share: 0.5, span: STEP }],
-  wire: ([one = '', other = '']) => [
-    { kind: 'cut', from: [one], to: [other], span: STEP },
-    { kind: 'cut', from: [other], to: [one], span: STEP },
+const FAULT_PLANS: Readonly<Record<Cause, FaultPlan>> = {
+  ended: ([target = '']) => [{ kind: 'crash', nodes: [target] }],
+  off: ([target = '']) => [{ kind: 'outage', nodes: [target] }],
+  restarts: ([target = '']) => [{ kind: 'restart', nodes: [target], disk: 'kept' }],
+  stalls: ([target = '']) => [{ kind: 'stall', nodes: [target], span: 3000 }],
+  clock: ([target = '']) => [{ kind: 'drift', nodes: [target], rate: 1.5, span: STEP_MS }],
+  deaf: ([target = '', ...others]) => [{ kind: 'cut', from: others, to: [target], span: STEP_MS }],
+  mute: ([target = '', ...others]) => [{ kind: 'cut', from: [target], to: others, span: STEP_MS }],
+  lossy: ([target = '']) => [
+    { kind: 'lossy', nodes: [target], way: 'both', share: 0.5, span: STEP_MS },
   ],
-  parted: ([one = '', other = '']) => [{ kind: 'partition', sides: [[one, other]], span: STEP }],
+  wire: ([one = '', other = '']) => [
+    { kind: 'cut', from: [one], to: [other], span: STEP_MS },
+    { kind: 'cut', from: [other], to: [one], span: STEP_MS },
+  ],
+  parted: ([one = '', other = '']) => [{ kind: 'partition', sides: [[one, other]], span: STEP_MS }],
 }
 
-function reportsOf(nodes: Cluster, faults: readonly Disturbance[]): readonly Report[] {
-  nodes.run(2 * STEP)
+function collectReports(nodes: Cluster, faults: readonly Disturbance[]): readonly Report[] {
+  nodes.run(2 * STEP_MS)
   nodes.reports()
-  for (let step = 0; step < STEPS; step++) {
+  for (let step = 0; step < STEP_COUNT; step++) {
     faults.forEach(nodes.fault)
-    nodes.run(STEP)
+    nodes.run(STEP_MS)
   }
   return nodes.reports()
 }
 
-const said = (found: solution.Diagnosis | undefined): string =>
+const formatDiagnosis = (found: solution.Diagnosis | undefined): string =>
   found === undefined ? 'nothing' : `${found.cause} ${found.nodes.join(' ')}`
 
-/** Shows the doctor one cluster that is well, and one with each of these. */
-function exam(causes: readonly Cause[]): Check['run'] {
+/** Tests the diagnosis on a healthy cluster, and on one cluster for each cause. */
+function checkCauses(causes: readonly Cause[]): Check['run'] {
   return ({ file, cluster }, seed) => {
     const { diagnose } = file('doctor') as typeof solution
     const random = Random.from(seed)
-    const well = said(diagnose(reportsOf(cluster(NODES, seed), [])))
-    if (well !== 'nothing') return { ok: false, saw: `a healthy cluster: "${well}"` }
+    const baseline = formatDiagnosis(diagnose(collectReports(cluster(NODE_COUNT, seed), [])))
+    if (baseline !== 'nothing') return { ok: false, saw: `a healthy cluster: "${baseline}"` }
     for (const cause of causes) {
-      const nodes = cluster(NODES, seed)
+      const nodes = cluster(NODE_COUNT, seed)
       const names = [...nodes.names]
       random.shuffle(names)
-      const ill = names.slice(0, cause === 'wire' || cause === 'parted' ? 2 : 1)
-      const wanted = `${cause} ${ill.sort().join(' ')}`
-      const found = said(diagnose(reportsOf(nodes, illnesses[cause](names))))
-      if (found !== wanted) return { ok: false, saw: `"${found}" was "${wanted}"` }
+      const target = names.slice(0, cause === 'wire' || cause === 'parted' ? 2 : 1)
+      const wanted = `${cause} ${target.sort().join(' ')}`
+      const found = formatDiagnosis(diagnose(collectReports(nodes, FAULT_PLANS[cause](names))))
+      if (found !== wanted) return { ok: false, saw: `got "${found}", expected "${wanted}"` }
     }
-    return { ok: true, saw: `all ${causes.length}, and nothing in a healthy one` }
+    return { ok: true, saw: `all ${causes.length} causes, and no false alarm` }
   }
 }
 
-const namesProcesses: Check = {
-  promise: 'it names the node, and what is wrong with its process or its machine',
-  question: 'Which of its numbers would be the same if only the network were ill?',
+const diagnosesProcesses: Check = {
+  promise: 'faults of a process, a host or a clock are diagnosed',
+  question: 'Which fields of a report would be normal if only the network had failed?',
   shipped: false,
-  run: exam(['ended', 'off', 'restarts', 'stalls', 'clock']),
+  run: checkCauses(['ended', 'off', 'restarts', 'stalls', 'clock']),
 }
 
-const namesWires: Check = {
-  promise: 'it names who cannot hear, who is not heard, and where nothing passes',
-  question: 'Every way has two ends. What has the one sent, and what has the other heard?',
+const diagnosesNetwork: Check = {
+  promise: 'network faults are diagnosed',
+  question: 'For each link, what did one end send, and what did the other receive?',
   shipped: false,
-  run: exam(['deaf', 'mute', 'lossy', 'wire', 'parted']),
+  run: checkCauses(['deaf', 'mute', 'lossy', 'wire', 'parted']),
 }
 
 export const chapter = chapterOf<typeof solution>({
   number: 34,
   title: 'Diagnosing failures',
   file: 'doctor',
-  checks: [namesProcesses, namesWires],
+  checks: [diagnosesProcesses, diagnosesNetwork],
   planted: [
     {
-      bug: 'who hears nothing is said to be silent',
-      breaks: 'it names who cannot hear',
+      bug: 'blocked inbound traffic is diagnosed as blocked outbound traffic',
+      breaks: 'network faults',
       plant: ({ diagnose }) => ({
         diagnose: (reports: readonly Report[]) => {
           const found = diagnose(reports)
@@ -96,8 +98,8 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'something is wrong with every cluster',
-      breaks: 'it names the node',
+      bug: 'a healthy cluster gets a diagnosis',
+      breaks: 'faults of a process',
       plant: ({ diagnose }) => ({
         diagnose: (reports: readonly Report[]) =>
           diagnose(reports) ?? { cause: 'lossy', nodes: [reports[0]?.name ?? ''] },

@@ -1,4 +1,4 @@
-/** Break it: the reader's own fault and promise, in a small swarm of whole nodes. */
+/** Checks for chapter 35: the reader's own fault and property, run with several seeds. */
 import { Random } from '../../../src/base/random.js'
 import type * as solution from '../solution/trouble.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
@@ -8,9 +8,13 @@ import { shipped } from '../given/shipped.js'
 const RUNS = 3
 const NODES = 8
 
-/** In each run another node is struck, at another moment of its work. */
-function swarm({ strike, broken }: typeof solution, cluster: MakeCluster, seed: number): Verdict {
-  let traces = 0
+/** Runs the fault and the property with several seeds. */
+function runSeeds(
+  { strike, broken }: typeof solution,
+  cluster: MakeCluster,
+  seed: number,
+): Verdict {
+  let affectedRuns = 0
   for (let run = 0; run < RUNS; run++) {
     const nodes = cluster(NODES, seed * 100 + run)
     nodes.run(10_000)
@@ -26,29 +30,29 @@ function swarm({ strike, broken }: typeof solution, cluster: MakeCluster, seed: 
         node: nodes.names[0] ?? '',
       }
     const noticed = nodes.told.slice(before).some(({ event }) => event.kind === 'down')
-    if (noticed) traces++
+    if (noticed) affectedRuns++
   }
-  // A fault that nobody notices proves nothing.
-  return { ok: traces > 0, saw: `${RUNS} runs, and in ${traces} of them the fault was noticed` }
+  // A fault without any effect would test nothing.
+  return { ok: affectedRuns > 0, saw: `${RUNS} runs, ${affectedRuns} with a \`down\` event` }
 }
 
-const mine: Check = {
-  promise: 'your promise holds for your whole node, whoever is struck',
-  question: 'Which part of the node is to mend this? Draw the run with --show.',
+const holdsForReader: Check = {
+  promise: 'your property holds for your node under your fault',
+  question: 'Which module should recover from this? Draw the run with --show.',
   shipped: false,
-  run: ({ file, cluster }, seed) => swarm(file('trouble') as typeof solution, cluster, seed),
+  run: ({ file, cluster }, seed) => runSeeds(file('trouble') as typeof solution, cluster, seed),
 }
 
-const theirs: Check = {
-  promise: 'it holds for the shipped node under the same faults',
-  question: 'Have you found a fault of Murmuration, or does the promise ask for too much?',
+const holdsForReference: Check = {
+  promise: 'it holds for the reference implementation under the same fault',
+  question: 'Have you found a bug in Murmuration, or is the property too strict?',
   shipped: false,
   isSlow: true,
-  run: ({ file }, seed) => swarm(file('trouble') as typeof solution, shipped, seed),
+  run: ({ file }, seed) => runSeeds(file('trouble') as typeof solution, shipped, seed),
 }
 
-/** Never takes back that somebody is dead. */
-function stubborn(cluster: MakeCluster): MakeCluster {
+/** Plants a bug: the cluster's `up` events are dropped. */
+function withoutUpEvents(cluster: MakeCluster): MakeCluster {
   return (...how) => {
     const nodes = cluster(...how)
     const without = (): Cluster['told'] => nodes.told.filter(({ event }) => event.kind !== 'up')
@@ -56,14 +60,14 @@ function stubborn(cluster: MakeCluster): MakeCluster {
   }
 }
 
-const bites: Check = {
-  promise: 'it convicts a node that never takes back a death',
-  question: 'A promise that nothing can break is none. Does yours look at what the nodes told?',
+const detectsPlantedBug: Check = {
+  promise: 'it detects a node that never marks a peer as up again',
+  question: 'A property that cannot fail tests nothing. Does yours examine the events?',
   shipped: false,
   run: ({ file, cluster }, seed) => {
-    const { ok, saw } = swarm(file('trouble') as typeof solution, stubborn(cluster), seed)
-    const isConvicted = !ok && saw.startsWith('run ')
-    return { ok: isConvicted, saw: isConvicted ? 'convicted' : 'acquitted' }
+    const { ok, saw } = runSeeds(file('trouble') as typeof solution, withoutUpEvents(cluster), seed)
+    const isDetected = !ok && saw.startsWith('run ')
+    return { ok: isDetected, saw: isDetected ? 'detected' : 'not detected' }
   },
 }
 
@@ -71,16 +75,16 @@ export const chapter = chapterOf<typeof solution>({
   number: 35,
   title: 'Fault injection',
   file: 'trouble',
-  checks: [mine, theirs, bites],
+  checks: [holdsForReader, holdsForReference, detectsPlantedBug],
   planted: [
     {
-      bug: 'a promise that nothing can break',
-      breaks: 'it convicts',
+      bug: 'the property cannot fail',
+      breaks: 'it detects',
       plant: (file) => ({ ...file, broken: () => undefined }),
     },
     {
-      bug: 'a fault that nobody notices',
-      breaks: 'your promise holds',
+      bug: 'the fault has no effect',
+      breaks: 'your property holds',
       plant: (file) => ({ ...file, strike: () => undefined }),
     },
   ],

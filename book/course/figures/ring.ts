@@ -140,7 +140,7 @@ export const ofRing: Figures = {
       )
     nodes.run(100)
     return lanes({
-      title: 'Five nodes propose five rings in the same moment, and one is chosen',
+      title: 'Five nodes propose different rings at once, and one is chosen',
       states: ['promise?', 'accept?', 'has the ring'],
       lanes: nodes.names.map((name) => {
         const asked = ['promise?', 'accept?'].flatMap((state) => {
@@ -172,8 +172,7 @@ export const ofRing: Figures = {
       'n5, n2': nextRing(last, new Map(wishes.toReversed())),
     }
     return lanes({
-      title:
-        'n2 wants out and n5 wants in: the next ring is the same in whichever order this was heard',
+      title: 'n2 leaves and n5 joins: the next ring does not depend on the order of the requests',
       states: ['n1', 'n2', 'n3', 'n4', 'n5'],
       lanes: Object.entries(rings).map(([name, each]) => [
         name,
@@ -197,7 +196,7 @@ export const ofRing: Figures = {
     nodes.run(12_000)
     return lanes({
       title:
-        'n6 leaves and joins again; n9 is cut off meanwhile, and catches up without putting it out again',
+        'n6 leaves and rejoins; n9 is partitioned meanwhile, and catches up without removing it again',
       states: MEMBERSHIP,
       lanes: membership(nodes, 'n6', ['n1', 'n2', 'n6', 'n9'], 0),
       to: 20,

@@ -1,30 +1,35 @@
 /** Figures of chapters 25 to 29.1. */
 import type { Series } from '../../../simulations/lessons/plot.js'
-import { additions } from '../chapters/29.1.js'
+import { runIncrements } from '../chapters/29.1.js'
 import { findLeader } from '../chapters/29.js'
 import { Clients } from '../clients.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { stageIn } from '../given/ring.js'
 import { curves, lanes, reigns, turnsOf, type Figures } from './draw.js'
 
-const FAR = { delay: { kind: 'uniform', from: 40, to: 80 } } as const
-const OLDS = ['n1', 'n2', 'n3']
-const NEWS = ['n4', 'n5', 'n6']
+const SLOW_LINK = { delay: { kind: 'uniform', from: 40, to: 80 } } as const
+const OLD_MEMBERS = ['n1', 'n2', 'n3']
+const NEW_MEMBERS = ['n4', 'n5', 'n6']
 
-/** 300 rows are on the first three of six nodes, and the ring is asked to move to the others. */
-function moving(cluster: MakeCluster, seed: number): { nodes: Cluster; clients: Clients } {
-  const nodes = cluster(6, seed, { link: FAR })
+/** Writes 300 rows to the first three of six nodes, then requests a move to the others. */
+function startMove(cluster: MakeCluster, seed: number): { nodes: Cluster; clients: Clients } {
+  const nodes = cluster(6, seed, { link: SLOW_LINK })
   const clients = new Clients(nodes, seed)
-  clients.change('n1', OLDS)
+  clients.change('n1', OLD_MEMBERS)
   nodes.run(8000)
-  clients.write(OLDS, 3000, 10)
+  clients.write(OLD_MEMBERS, 3000, 10)
   nodes.run(1000)
-  clients.change('n1', NEWS)
+  clients.change('n1', NEW_MEMBERS)
   return { nodes, clients }
 }
 
-/** How many of 60 rows n3 lacks after it was down for them. */
-function catchingUp(cluster: MakeCluster, seed: number, name: string, hasHints: boolean): Series {
+/** Measures the repair traffic after n3 has missed 60 writes. */
+function measureCatchUp(
+  cluster: MakeCluster,
+  seed: number,
+  name: string,
+  hasHints: boolean,
+): Series {
   const nodes = cluster(3, seed)
   const keys = Array.from({ length: 60 }, (_, i) => `k${i}`)
   nodes.fault({ kind: 'crash', nodes: ['n3'] })
@@ -58,21 +63,21 @@ export const ofRows: Figures = {
       return since === undefined ? [] : [[since / 1000, at - since] as const]
     })
     return curves(
-      'How long each write takes while one message in five is lost',
-      ['asked at second', 'milliseconds'],
+      'Write latency with 20 % message loss',
+      ['seconds', 'latency in ms'],
       [{ name: 'a write', as: 'dots', points }],
-      [{ x: 3, label: 'n2 dies' }],
+      [{ x: 3, label: 'n2 crashes' }],
     )
   },
 
   26: ({ cluster }, seed) => {
-    const { nodes } = moving(cluster, seed)
+    const { nodes } = startMove(cluster, seed)
     const from = nodes.now
     nodes.run(6000)
     return curves(
-      'What three new copies fetch, page by page',
-      ['seconds', 'kB fetched'],
-      NEWS.map((name) => {
+      'Data streamed to three new replicas, page by page',
+      ['seconds', 'kB received'],
+      NEW_MEMBERS.map((name) => {
         let sum = 0
         const pages = nodes.messages.filter(
           ({ at, to, text }) => at >= from && to === name && text.startsWith('copying '),
@@ -86,7 +91,7 @@ export const ofRows: Figures = {
   },
 
   27: ({ cluster }, seed) => {
-    const { nodes, clients } = moving(cluster, seed)
+    const { nodes, clients } = startMove(cluster, seed)
     const from = nodes.now
     clients.write(['n1'], 8000)
     const stages = turnsOf(nodes, 'n1', from, { state: undefined }, (event) =>
@@ -101,7 +106,7 @@ export const ofRows: Figures = {
         return isThen && to === name && text.startsWith(`rows ${word} `)
       })
     return lanes({
-      title: 'To whom n1 sends writes and reads, stage by stage, while all rows move',
+      title: 'The replicas that n1 writes to and reads from in each stage of a move',
       states: ['written and read', 'only written', 'stage'],
       lanes: [
         ['ring', stages],
@@ -120,11 +125,11 @@ export const ofRows: Figures = {
 
   28: ({ cluster }, seed) =>
     curves(
-      'What is sent until a copy has the 60 rows that it missed',
-      ['seconds since it is back', 'kB sent'],
+      'Repair traffic for a replica that missed 60 writes',
+      ['seconds since its restart', 'kB sent'],
       [
-        catchingUp(cluster, seed, 'hints and tree', true),
-        catchingUp(cluster, seed, 'the tree alone', false),
+        measureCatchUp(cluster, seed, 'hints and tree', true),
+        measureCatchUp(cluster, seed, 'tree only', false),
       ],
     ),
 
@@ -136,25 +141,28 @@ export const ofRows: Figures = {
     }
     nodes.run(10_000)
     return lanes({
-      title: 'A leader is cut off, twice: each time it stops before the next one begins',
+      title: 'Two leaders are partitioned: each steps down before its successor is elected',
       states: ['leads'],
       lanes: nodes.names.map((name) => [name, reigns(nodes, name, 'token')]),
       to: 24,
       axis: 'seconds',
-      marks: [4, 14].map((x) => ({ x, label: 'cut off' })),
+      marks: [4, 14].map((x) => ({ x, label: 'partition' })),
     })
   },
 
   29.1: (subject, seed) => {
-    const lost = (name: string, shown: (token: number) => number): Series => ({
+    const lost = (name: string, mapToken: (token: number) => number): Series => ({
       name,
       as: 'steps',
-      points: additions(subject, seed, shown).course.map(([at, count]) => [at / 1000, count]),
+      points: runIncrements(subject, seed, mapToken).history.map(([at, count]) => [
+        at / 1000,
+        count,
+      ]),
     })
     return curves(
-      'Additions that are lost when leaders wake up late',
-      ['seconds', 'additions lost'],
-      [lost('with tokens', (token) => token), lost('without', () => 1)],
+      'Increments lost when paused leaders resume',
+      ['seconds', 'increments lost'],
+      [lost('with tokens', (token) => token), lost('without tokens', () => 1)],
     )
   },
 }

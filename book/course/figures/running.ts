@@ -3,15 +3,16 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Random } from '../../../src/base/random.js'
-import { unanswered } from '../chapters/32.1.js'
-import { asked } from '../chapters/32.js'
+import { runWithoutResponses } from '../chapters/32.1.js'
+import { CONFIG_CLIENTS, getChanges, startConfigService } from '../chapters/32.2.js'
+import { callAdminApi } from '../chapters/32.js'
 import { Rollout } from '../chapters/33.js'
-import { minutesOf, SLOW_NIGHT } from '../chapters/34.1.js'
+import { measureMinutes, SLOW_NODE_SCHEDULE } from '../chapters/34.1.js'
 import type * as alerts from '../solution/alerts.js'
 import type * as outside from '../solution/outside.js'
 import type * as running from '../solution/running.js'
 import type * as trouble from '../solution/trouble.js'
-import { curves, lanes, turnsOf, type Figures, type Turn } from './draw.js'
+import { counted, curves, lanes, turnsOf, type Figures, type Turn } from './draw.js'
 import { MEMBERSHIP, membership } from './ring.js'
 
 export const ofRunning: Figures = {
@@ -29,9 +30,9 @@ export const ofRunning: Figures = {
         return [length, new DiskLog(path).next] as const
       })
       return curves(
-        'A file that ends after any byte gives back whole calls only',
+        'Records recovered from a file truncated at each byte: appends are atomic',
         ['bytes that reached the disk', 'records'],
-        [{ name: 'found at the next start', as: 'dots', points }],
+        [{ name: 'recovered', as: 'dots', points }],
       )
     } finally {
       rmSync(folder, { recursive: true })
@@ -46,24 +47,24 @@ export const ofRunning: Figures = {
     nodes.fault({ kind: 'start', nodes: ['n3'] })
     nodes.run(15_000)
     const peer = nodes.addressOf('n3')
-    const opinion = turnsOf(nodes, 'n1', 0, { state: 'in', label: 'up' }, (event) =>
+    const view = turnsOf(nodes, 'n1', 0, { state: 'in', label: 'up' }, (event) =>
       'peer' in event && event.peer === peer
         ? { state: event.kind === 'up' ? 'in' : 'out', label: event.kind }
         : undefined,
     )
     const ring = membership(nodes, 'n3', ['n1'], 0)[0]?.[1] ?? []
     return lanes({
-      title: 'n3 dies and comes back: the opinion of n1 changes first, and its ring much later',
+      title: 'n3 crashes and restarts: the local view of n1 changes first, and the ring much later',
       states: MEMBERSHIP,
       lanes: [
-        ['opinion', opinion],
+        ['view', view],
         ['ring', ring],
       ],
       to: 60,
       axis: 'seconds',
       marks: [
-        { x: 5, label: 'n3 dies' },
-        { x: 45, label: 'starts' },
+        { x: 5, label: 'n3 crashes' },
+        { x: 45, label: 'restarts' },
       ],
     })
   },
@@ -72,18 +73,18 @@ export const ofRunning: Figures = {
     const nodes = cluster(6, seed)
     const first = { node: 'n6', to: 'out', seen: 0 }
     const requests = [
-      { x: 2, label: 'out', by: 'n1', wanted: first },
-      { x: 8, label: 'again', by: 'n2', wanted: first },
-      { x: 13, label: 'in', by: 'n3', wanted: { node: 'n6', to: 'in' } },
-      { x: 22, label: 'out again', by: 'n2', wanted: first },
+      { x: 2, label: 'out', by: 'n1', request: first },
+      { x: 8, label: 'again', by: 'n2', request: first },
+      { x: 13, label: 'in', by: 'n3', request: { node: 'n6', to: 'in' } },
+      { x: 22, label: 'out again', by: 'n2', request: first },
     ]
-    for (const { x, by, wanted } of requests) {
+    for (const { x, by, request } of requests) {
       nodes.run(x * 1000 - nodes.now)
-      asked(nodes, by, wanted)
+      callAdminApi(nodes, by, request)
     }
     nodes.run(8000)
     return lanes({
-      title: 'The same request comes three times, and changes the ring once',
+      title: 'The same request arrives three times, and changes the ring once',
       states: MEMBERSHIP,
       lanes: membership(nodes, 'n6', ['n1', 'n2', 'n6'], 0),
       to: 30,
@@ -93,16 +94,16 @@ export const ofRunning: Figures = {
   },
 
   32.1: (subject, seed) => {
-    const nodes = unanswered(subject, seed)
+    const nodes = runWithoutResponses(subject, seed)
     return lanes({
-      title: 'When eight buyers ask a till that does not answer',
-      states: ['waits for an answer', 'unknown'],
+      title: 'The attempts of eight clients whose responses are all lost',
+      states: ['awaiting a response', 'unknown'],
       lanes: nodes.names.slice(1).map((name) => {
         const tries = nodes.messages
           .filter(({ from }) => from === name)
           .map(({ at }, i) => ({
             at: at / 1000,
-            state: 'waits for an answer',
+            state: 'awaiting a response',
             label: String(i + 1),
           }))
         const [, ...ended] = turnsOf(nodes, name, 0, { state: undefined }, () => ({
@@ -113,6 +114,25 @@ export const ofRunning: Figures = {
       to: 10,
       axis: 'seconds',
     })
+  },
+
+  32.2: (subject, seed) => {
+    const nodes = startConfigService(subject, seed)
+    const start = nodes.now
+    for (let i = 0; i < 20; i++) {
+      if (i === 6) nodes.fault({ kind: 'partition', sides: [['n6']], span: 4000 })
+      nodes.ask('n4', 'config', 'put', `p${i}`, `key${i}`, 'on', '0')
+      nodes.run(500)
+    }
+    return curves(
+      'The revision that two watchers have reached; n6 is partitioned for four seconds',
+      ['seconds', 'revision'],
+      CONFIG_CLIENTS.slice(1).map((name) => {
+        const times = getChanges(nodes, name).map(({ at }) => at)
+        return counted(name, times, start, nodes.now)
+      }),
+      [{ x: 3, label: 'partition' }],
+    )
   },
 
   33: ({ cluster, file }, seed) => {
@@ -131,7 +151,7 @@ export const ofRunning: Figures = {
       return nextOrder(seen)
     }, 62)
     return lanes({
-      title: 'Five nodes get a new program one after the other, the leader last',
+      title: 'Five nodes are upgraded one at a time, the leader last',
       states: ['old', 'drained', 'new'],
       lanes: [...turns],
       to: 62,
@@ -152,14 +172,13 @@ export const ofRunning: Figures = {
     nodes.run(30_000)
     const reports = nodes.reports()
     return lanes({
-      title:
-        'Messages heard, of those that were sent, on each way between six nodes: nothing reaches n3',
-      states: ['heard of sent', 'silent'],
+      title: 'Messages received and sent on each link between six nodes: nothing reaches n3',
+      states: ['received/sent', 'dead link'],
       lanes: reports.map(({ name, sent }) => [
         name,
         reports.map((other, at) => {
           const heard = other.heard.get(name) ?? 0
-          const state = heard > 1 ? 'heard of sent' : 'silent'
+          const state = heard > 1 ? 'received/sent' : 'dead link'
           return {
             at,
             state: other.name === name ? undefined : state,
@@ -174,15 +193,15 @@ export const ofRunning: Figures = {
 
   34.1: ({ cluster, file }, seed) => {
     const { percentile } = file('alerts') as typeof alerts
-    const minutes = minutesOf(cluster, seed, SLOW_NIGHT)
+    const minutes = measureMinutes(cluster, seed, SLOW_NODE_SCHEDULE)
     const measures: Record<string, (writes: readonly number[]) => number> = {
       median: (writes) => percentile(writes, 0.5),
       '99th percentile': (writes) => percentile(writes, 0.99),
       mean: (writes) => writes.reduce((a, b) => a + b) / writes.length,
-      promised: () => 250,
+      SLO: () => 250,
     }
     return curves(
-      'Three ways to say how long writes take, while one node of six is slow from the second minute on',
+      'Three statistics of write latency while one of six nodes is slow from minute 2',
       ['minute', 'milliseconds'],
       Object.entries(measures).map(([name, measure]) => ({
         name,
@@ -197,17 +216,17 @@ export const ofRunning: Figures = {
     ;(file('trouble') as typeof trouble).strike(nodes, Random.from(seed))
     nodes.run(40_000)
     return lanes({
-      title: 'How many others each node calls down, from the moment of the fault',
-      states: ['nobody', 'calls so many down'],
+      title: 'The number of peers that each node sees as down, from the start of the fault',
+      states: ['all up', 'peers down'],
       lanes: nodes.names.map((name) => {
         const down = new Set<string>()
-        const turns = turnsOf(nodes, name, 10_000, { state: 'nobody' }, (event) => {
+        const turns = turnsOf(nodes, name, 10_000, { state: 'all up' }, (event) => {
           if (!('peer' in event)) return undefined
           if (event.kind === 'down') down.add(event.peer)
           else down.delete(event.peer)
           return down.size === 0
-            ? { state: 'nobody' }
-            : { state: 'calls so many down', label: String(down.size) }
+            ? { state: 'all up' }
+            : { state: 'peers down', label: String(down.size) }
         })
         return [name, turns]
       }),

@@ -1,22 +1,22 @@
-/** The one ring of a cluster: the ballot chooses it, and rows, repairs and leases follow it. */
+/** The agreed ring: Paxos chooses it, and replication, repair and leader election follow it. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Start, Told } from './node.js'
 
 // ANCHOR: ring
 export interface Ring {
-  /** Its number: one more than that of the ring before. */
+  /** The version of the ring: one more than that of the previous ring. */
   readonly epoch: number
-  /** Who is in. They vote on the next ring. */
+  /** The members. They are the acceptors for the next epoch. */
   readonly members: readonly Seat[]
-  /** The last wish of each node that was granted: chapter 23.1. */
+  /** The last change request that was applied for each node (chapter 23.1). */
   readonly granted: Readonly<Record<Address, Wish>>
-  /** Who was in before. Rows move from there: chapter 26. */
+  /** The previous members, from which rows are streamed (chapter 26). */
   readonly old: readonly Seat[]
-  /** How far that move is, as a place in your table of stages: chapter 27. */
+  /** The progress of that move, as an index into your table of stages (chapter 27). */
   readonly stage: number | 'settled'
 }
 
-/** The same as a `Member` of chapter 21. */
+/** A member with its tokens. It has the same fields as `Member` in chapter 21. */
 export interface Seat {
   readonly name: Address
   readonly rack: string
@@ -25,30 +25,31 @@ export interface Seat {
 // ANCHOR_END: ring
 
 // ANCHOR: wish
+/** A change request: one node asks to be in the ring, or out of it. */
 export interface Wish {
   readonly to: 'in' | 'out'
-  /** Counts the wishes of one node: the higher number is the later wish. */
+  /** The sequence number among the requests for this node. A higher one supersedes a lower. */
   readonly number: number
 }
 
-/** The latest wish of each node, as far as it is known here. */
+/** The latest change request known for each node. */
 export type Wishes = ReadonlyMap<Address, Wish>
 // ANCHOR_END: wish
 
 // ANCHOR: proposer
-/** Whoever can have a ring chosen. Your `Ballot` can. */
+/** Submits a ring to consensus. Your `Ballot` implements this. */
 export interface Proposer {
   propose(next: Ring, now: Millis): void
 }
 // ANCHOR_END: proposer
 
-const TOKENS = 16
+const TOKENS_PER_NODE = 16
 
-/** Equal slices of the ring, dealt in turn. */
+/** Divides the token space into equal ranges, and assigns them round-robin. */
 export function seatsFor(names: readonly Address[]): Seat[] {
-  const slice = 2 ** 32 / (TOKENS * names.length)
+  const slice = 2 ** 32 / (TOKENS_PER_NODE * names.length)
   return names.map((name, i) => {
-    const turns = Array.from({ length: TOKENS }, (_, turn) => turn * names.length + i)
+    const turns = Array.from({ length: TOKENS_PER_NODE }, (_, turn) => turn * names.length + i)
     return { name, rack: '', tokens: turns.map((place) => Math.floor(place * slice)) }
   })
 }
@@ -57,34 +58,34 @@ export function firstRing(names: readonly Address[]): Ring {
   return { epoch: 0, members: seatsFor(names), granted: {}, old: [], stage: 'settled' }
 }
 
-/** The ring after this one, with the members that an operator has listed: `A,B,C`. */
+/** Returns the next ring, with the members of a comma-separated list. */
 export function listed({ epoch, members, granted }: Ring, list: string): Ring {
   return { ...firstRing(list.split(',')), epoch: epoch + 1, granted, old: members }
 }
 
-/** What a node begins with: the ring that it has saved as `ring`, or the first of all. */
+/** Returns the ring that a node has saved under `ring`, or else the initial ring. */
 export function ringAt({ disk, founders }: Start): Ring {
-  const kept = disk.get('ring')
-  return kept === undefined ? firstRing(founders) : ringFrom(kept)
+  const saved = disk.get('ring')
+  return saved === undefined ? firstRing(founders) : ringFrom(saved)
 }
 
 export function namesOf(seats: readonly Seat[]): Address[] {
   return seats.map(({ name }) => name)
 }
 
-/** Who speaks of a ring to the others: three members of before, and three of now. */
+/** Returns the announcers of a ring: three previous members and three current ones. */
 export function speakersOf({ old, members }: Ring): Set<Address> {
   return new Set(namesOf([...old.slice(0, 3), ...members.slice(0, 3)]))
 }
 
-/** What a table of stages says of a ring. A settled ring is at the end of the table. */
+/** Returns the current stage of a ring. A settled ring is in the last stage of the table. */
 export function stageOf<Stage>({ stage }: Ring, stages: readonly Stage[]): Stage {
   const found = stages[stage === 'settled' ? stages.length - 1 : stage]
   if (found === undefined) throw new Error(`the table has no stage ${stage}`)
   return found
 }
 
-/** As one word, for a message, a fact or the disk. */
+/** Encodes a value without spaces, for a message, node metadata or the disk. */
 export function wordOf(value: Ring | Wish): string {
   return JSON.stringify(value)
 }
@@ -97,12 +98,12 @@ export function wishFrom(word: string): Wish {
   return JSON.parse(word) as Wish
 }
 
-/** What to tell when a ring is chosen. The judge of chapter 16 compares the text. */
+/** Returns the event for a chosen ring. The checker of chapter 16 compares its encoding. */
 export function chosen(ring: Ring): Told {
   return { kind: 'ring', epoch: ring.epoch, members: wordOf(ring) }
 }
 
-/** The ring that another part has told; undefined where it has told something else. */
-export function ringIn(told: Told): Ring | undefined {
-  return told.kind === 'ring' ? ringFrom(told.members) : undefined
+/** Returns the ring of a `ring` event, or undefined for any other event. */
+export function ringIn(event: Told): Ring | undefined {
+  return event.kind === 'ring' ? ringFrom(event.members) : undefined
 }

@@ -1,35 +1,36 @@
-/** What an operator writes at the door of chapter 32, and what comes back: each in JSON. */
+/** The JSON requests and responses of the admin API of chapter 32. */
 import type { Address } from '../../../src/base/machine.js'
 
 // ANCHOR: change
-/** What is asked. Without `to` it is a question, and changes nothing. */
+/** A request. Without `to` it is a query, and changes nothing. */
 export interface Asked {
   readonly node: Address
-  /** What shall be, and not what shall be done. */
+  /** The desired state. */
   readonly to?: 'in' | 'out'
-  /** The number of the last change that the operator has seen. */
+  /** The precondition: the version of the node that the caller last saw. */
   readonly seen?: number
-  /** Say what would happen, and do nothing. */
+  /** Report the plan without applying it. */
   readonly dry?: boolean
 }
 
-/** How things stand. A change is followed by asking for this again. */
+/** The status of a node. A caller polls it to follow a change. */
 export interface Standing {
   readonly node: Address
   readonly is: 'in' | 'out'
-  /** The number of its last change: `granted` of the ring. */
+  /** Its version: the sequence number of its entry in the ring's `granted`, or 0. */
   readonly seen: number
-  /** Whether rows are still on their way. */
+  /** Whether a move is in progress. */
   readonly moving: boolean
-  /** Of a dry run: how many members there would be, and which share of all keys gets a new copy. */
+  /** For a dry run: the member count, and the fraction of keys that would get a new replica. */
   readonly plan?: { readonly members: number; readonly moved: number }
 }
 
+/** An error response. */
 export interface Refusal {
   readonly error: {
-    /** For programs: it never changes. */
+    /** For programs. Codes are stable. */
     readonly code: 'request.unknown' | 'node.unknown' | 'change.overtaken' | 'ring.small'
-    /** For people: what is wrong, and what to do next. */
+    /** For people: what is wrong, and what to do about it. */
     readonly message: string
     readonly next: string
   }

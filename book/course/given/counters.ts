@@ -1,28 +1,28 @@
-/** What every node counts about itself, and what an operator reads who asks all of them. */
+/** The counters of a node, and the report that an operator collects from each. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 
 // ANCHOR: report
-/** All numbers are those since the node was asked last. */
+/** All values cover the interval since the previous report. */
 export interface Report {
   readonly name: string
   /**
-   * `refused`: the machine says that no such process runs there. `silence`: nobody says anything.
-   * All numbers but `starts` are 0 then.
+   * `refused`: the host refused the connection. `silence`: the request timed out.
+   * In both cases, all values except `starts` are 0.
    */
   readonly answer: 'counters' | 'refused' | 'silence'
-  /** How often its process was started. */
+  /** The number of process starts. */
   readonly starts: number
-  /** Seconds of its clock for each second of yours. */
+  /** The rate of its clock, relative to the operator's. */
   readonly clock: number
-  /** The longest that one of its deadlines had passed before it looked. */
+  /** The longest delay with which one of its timers fired. */
   readonly late: Millis
-  /** Messages to each of the others, by name, and messages that came from each. */
+  /** The messages sent to each peer and received from each, by name. */
   readonly sent: ReadonlyMap<string, number>
   readonly heard: ReadonlyMap<string, number>
 }
 // ANCHOR_END: report
 
-/** What one process counts. */
+/** The counters of one process. */
 export class Counters {
   late: Millis = 0
   /** Bounded by the addresses that the node talks to. */

@@ -1,4 +1,4 @@
-/** The reader's own node on a real network: one process a node. `npm run mine -- up 5` starts it. */
+/** Runs the reader's node as a real process. `npm run mine -- up 5` starts five of these. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -13,7 +13,7 @@ import { Mistake } from './cluster.js'
 import { Journal } from './journal.js'
 import { Node } from './node.js'
 
-// Of a part that is a program the sentence says all; a stack would lead into the course.
+// The message of a `Mistake` is complete. Its stack would only point into the course's code.
 process.on('uncaughtException', (error) => {
   console.error(error instanceof Mistake ? error.message : error)
   process.exit(1)
@@ -21,11 +21,11 @@ process.on('uncaughtException', (error) => {
 
 const [whose = 'mine', folder = '', self = '', ...peers] = process.argv.slice(2)
 const written = await subjectCalled(whose)
-const { DiskLog, Seal, Wire } = outsideOf(written)
+const { DiskLog, Seal, Wire } = loadIoClasses(written)
 
 // ANCHOR: host
 const journal = await new Journal(new DiskLog(join(folder, 'log'))).read()
-// A file that all nodes of the cluster read, and nobody else.
+// All nodes of the cluster share this key.
 const seal = new Seal(readFileSync(join(folder, '../key')))
 const random = Random.from(splitAddress(self)?.port ?? 0)
 const founders = [self, ...peers].sort()
@@ -52,11 +52,11 @@ const wire = new Wire(
   () => driver.command(['start']),
 )
 // ANCHOR_END: host
-// What is typed for this node: `rows read 1 breakfast`.
+// Commands arrive on standard input, such as `rows read 1 breakfast`.
 createInterface({ input: process.stdin }).on('line', (line) => driver.command(line.split(' ')))
 
-/** The reader's own from chapter 30 on; before that, and for what it lacks, the book's. */
-function outsideOf({ file }: Written): typeof solution {
+/** Returns the reader's classes of chapter 30, with the book's in place of any that are missing. */
+function loadIoClasses({ file }: Written): typeof solution {
   try {
     return { ...solution, ...(file('outside') as typeof solution) }
   } catch {

@@ -1,14 +1,14 @@
-/** What a node has saved, kept in the reader's log: `npm run mine -- up` begins each process with it. */
+/** A node's saved state in the reader's WAL. `npm run mine -- up` restores it at startup. */
 import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.js'
 import type { Wal } from '../../../src/features/kv/core/wal.js'
 
-/** Records that the log may hold besides one for each key. */
-const SPARE = 1000
+/** The log is compacted when it holds this many superseded records. */
+const MAX_OBSOLETE_RECORDS = 1000
 
 // ANCHOR: journal
 export class Journal {
   private readonly log: Wal
-  /** Of each key the last text. */
+  /** The latest value of each key. */
   readonly texts = new Map<string, string>()
 
   constructor(log: Wal) {
@@ -23,18 +23,18 @@ export class Journal {
     return this
   }
 
-  /** Resolves once it is on the disk. */
+  /** Resolves once the value is durable. */
   async save(key: string, text: string): Promise<void> {
     this.texts.set(key, text)
-    await this.log.append([recordOf([key, text])])
-    if (this.log.next - this.log.first < this.texts.size + SPARE) return
-    // All that holds now, once more at the end: what stands before it may go.
-    const from = await this.log.append([...this.texts].map(recordOf))
+    await this.log.append([encodeRecord([key, text])])
+    if (this.log.next - this.log.first < this.texts.size + MAX_OBSOLETE_RECORDS) return
+    // Append a snapshot of the current state. All earlier records can then be trimmed.
+    const from = await this.log.append([...this.texts].map(encodeRecord))
     await this.log.trim(from)
   }
 }
 // ANCHOR_END: journal
 
-function recordOf(entry: readonly [key: string, text: string]): Uint8Array {
+function encodeRecord(entry: readonly [key: string, text: string]): Uint8Array {
   return encodeUtf8(JSON.stringify(entry))
 }

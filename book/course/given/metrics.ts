@@ -1,30 +1,32 @@
-/** What an operator reads of each node, and what a machine does with it: chapter 33. */
+/** The metrics of a node, and the actions of the upgrade controller of chapter 33. */
 import type { Millis } from '../../../src/base/machine.js'
 
 // ANCHOR: metrics
-/** What a node says of itself, in JSON. */
+/** What a node reports about itself, in JSON. */
 export interface Metrics {
-  /** Which program this process runs: 1 is that of today, 2 that of tomorrow. */
+  /** The software version of this process: 1 is the old one, 2 the new one. */
   readonly program: number
-  /** What every member understands. */
+  /** The feature level: the highest version that every member supports. */
   readonly level: number
-  /** Whether it calls nobody down, whether rows are on their way, and whether it leads the shard. */
+  /** Whether it sees no member of the ring as down. */
   readonly isWhole: boolean
+  /** Whether a move is in progress. */
   readonly moving: boolean
+  /** Whether it is the leader of the shard. */
   readonly leads: boolean
-  /** Requests that it has answered, and that it had to give up, since its start. */
+  /** The client requests that succeeded and that failed since the process started. */
   readonly answered: number
   readonly failed: number
 }
 
-/** A node as the operator's program sees it; without metrics nobody answers there. */
+/** A node as the controller sees it. A node that does not respond has no metrics. */
 export interface Seen {
   readonly name: string
   readonly metrics?: Metrics
-  /** For how long clients have been sent elsewhere; undefined: they are not. */
+  /** How long ago it was drained; undefined if it still receives client requests. */
   readonly drained?: Millis
 }
 
-/** Send the clients of a node elsewhere; or end its process, and start the new program. */
+/** An action: send a node's clients elsewhere, or restart it with the new version. */
 export type Order = { readonly drain: string } | { readonly replace: string }
 // ANCHOR_END: metrics

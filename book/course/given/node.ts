@@ -36,6 +36,13 @@ export type Told =
   | { readonly kind: 'entry'; readonly place: number; readonly command: string }
   /** The outcome of an order (chapter 32.1). */
   | { readonly kind: 'order'; readonly id: string; readonly outcome: Outcome }
+  /** A watch has delivered a change of the configuration (chapter 32.2). */
+  | {
+      readonly kind: 'config'
+      readonly revision: number
+      readonly key: string
+      readonly value: string
+    }
   /** A response to an admin command. */
   | { readonly kind: 'answer'; readonly text: string }
 

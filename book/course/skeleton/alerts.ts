@@ -1,24 +1,24 @@
-/** What wakes somebody, and what can wait for the morning. */
+/** Alerting: which symptoms page an operator, and which only open a ticket. */
 import type { Millis } from '../../../src/base/machine.js'
 import type { Minute } from '../given/minute.js'
 import type { Promises } from './promises.js'
 
 // ANCHOR: alerts
-/** The least time within which this share of all writes was done; 0 where there were none. */
-export function percentile(_writes: readonly Millis[], _share: number): Millis {
-  // 1. Of 200 writes and the share 0.99 it is the 198th, counted from the quickest.
+/** Returns the lowest latency within which this fraction of the writes completed; 0 if none. */
+export function percentile(_writes: readonly Millis[], _fraction: number): Millis {
+  // 1. For 200 writes and the fraction 0.99, it is the 198th fastest.
   return NaN
 }
 
-/** Whether to wake somebody now. The last minute is the one that has just ended. */
+/** Returns whether to page an operator now. The last element is the most recent minute. */
 export function wakes(_minutes: readonly Minute[]): boolean {
-  // 2. Buyers feel it, and it does not end by itself.
+  // 2. Page for a symptom that users notice and that persists.
   return false
 }
 
-/** For the morning: the promises that were broken in any minute of the night. */
-export function notes(_minutes: readonly Minute[], _promises: Promises): string[] {
-  // 3. Of `notice`, `alarms` and `bytes`.
+/** Returns the SLOs that need a ticket: those violated in any of these minutes. */
+export function notes(_minutes: readonly Minute[], _slos: Promises): string[] {
+  // 3. Consider `notice`, `alarms` and `bytes`.
   return []
 }
 // ANCHOR_END: alerts

@@ -1,4 +1,4 @@
-/** One next ring: a ballot an epoch, voted on by the members of the last ring. */
+/** Consensus on the next ring: one Paxos instance per epoch, among the current members. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { chosen, listed, ringAt, ringFrom, wordOf, type Ring } from '../given/agreed.js'
@@ -8,50 +8,50 @@ import { Part, type Start } from '../given/node.js'
 export class Ballot extends Part {
   protected readonly self: Address
   protected readonly random: Random
-  /** The last ring that was chosen. Its members vote on the next one. */
+  /** The last chosen ring. Its members are the acceptors for the next epoch. */
   protected ring: Ring
-  /** What this node would like the next ring to be. */
-  protected wish: Ring | undefined
+  /** The ring that this node wants to propose for the next epoch. */
+  protected pending: Ring | undefined
 
   constructor(start: Start) {
     super()
     this.self = start.self
     this.random = start.random
     this.ring = ringAt(start)
-    // 2. The vote as it was kept: start.disk.get('vote').
+    // 8. Restore the acceptor's state from start.disk.get('vote').
   }
 
-  /** Later parts call this. A ballot that is under way is not disturbed. */
+  /** Later modules call this. It does not interrupt a ballot in progress. */
   propose(next: Ring, now: Millis): void {
     if (next.epoch !== this.ring.epoch + 1) return
-    this.wish = next
+    this.pending = next
     if (this.wakeAt === NEVER) this.wakeAt = now
   }
 
-  /** `change A,B,C`: an operator wants these members. `show A`: A is behind. */
-  override command([word, whom = '']: readonly string[], now: Millis): void {
-    if (word === 'change') this.propose(listed(this.ring, whom), now)
-    if (word === 'show') this.showRing(whom)
+  /** `change A,B,C` proposes a ring of these members. `show A` sends the current ring to A. */
+  override command([kind, argument = '']: readonly string[], now: Millis): void {
+    if (kind === 'change') this.propose(listed(this.ring, argument), now)
+    if (kind === 'show') this.showRing(argument)
   }
 
   override due(_now: Millis): void {
     this.wakeAt = NEVER
-    // 1. With a wish: ask every member for a promise, in a ballot higher than any before.
+    // 1, 2. If a ring is pending, send Prepare with a new, higher ballot.
   }
 
-  override receive(_from: Address, [word, first = '']: readonly string[], _now: Millis): void {
-    if (word === 'ring') this.adopt(ringFrom(first))
-    // 2. As a voter: promise and accept, unless a higher ballot was promised; on the disk first.
-    // 3. Whoever speaks of an epoch that is over is shown the ring.
-    // 4. As a proposer: with a majority of promises ask for acceptance.
-    // 5. With a majority of acceptances the ring is chosen: adopt it, and show it to the others.
+  override receive(_from: Address, [kind, first = '']: readonly string[], _now: Millis): void {
+    if (kind === 'ring') this.adopt(ringFrom(first))
+    // 3. Check the epoch.
+    // 4, 5. As an acceptor: handle Prepare and Accept. Save before you respond.
+    // 6. As a proposer: with promises from a majority, send Accept.
+    // 7. Once a majority has accepted, adopt the ring and send it to the other acceptors.
   }
 
   protected adopt(ring: Ring): void {
     if (ring.epoch <= this.ring.epoch) return
     this.ring = ring
-    this.wish = undefined
-    // 6. The vote on the next epoch begins anew.
+    this.pending = undefined
+    // 8. Reset the acceptor's and the proposer's state for the next epoch.
     this.save('ring', wordOf(ring), () => this.tell(chosen(ring)))
   }
 

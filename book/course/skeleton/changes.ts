@@ -1,4 +1,4 @@
-/** The operator's door: a change that can be asked for twice, tried dry, followed and refused. */
+/** The admin API: declarative, conditional topology changes, with a dry run. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Refusal, Standing } from '../given/change.js'
 import { Part, type Start, type Told } from '../given/node.js'
@@ -7,15 +7,15 @@ import { replicasOf, ringOf } from './ring.js'
 import type { Rows } from './rows.js'
 
 // ANCHOR: moved
-/** The share of all keys that get a copy on a node that had none: asked at a thousand places. */
+/** Estimates the fraction of keys that get a new replica, from 1,000 sample tokens. */
 export function movedBetween(before: Pick<Ring, 'members'>, after: Pick<Ring, 'members'>): number {
   const [old, next] = [ringOf(before.members), ringOf(after.members)]
-  const places = Array.from({ length: 1000 }, (_, i) => (i * 2 ** 32) / 1000)
-  const moved = places.filter((place) => {
-    const had = replicasOf(old, place, 3)
-    return replicasOf(next, place, 3).some((name) => !had.includes(name))
+  const tokens = Array.from({ length: 1000 }, (_, i) => (i * 2 ** 32) / 1000)
+  const moved = tokens.filter((token) => {
+    const had = replicasOf(old, token, 3)
+    return replicasOf(next, token, 3).some((name) => !had.includes(name))
   })
-  return moved.length / places.length
+  return moved.length / tokens.length
 }
 // ANCHOR_END: moved
 
@@ -23,7 +23,7 @@ export function movedBetween(before: Pick<Ring, 'members'>, after: Pick<Ring, 'm
 export class Changes extends Part {
   protected readonly self: Address
   protected readonly rows: Rows
-  /** Whom this node has heard of. */
+  /** The addresses of all nodes that this node knows of. */
   protected readonly known: Set<Address>
 
   constructor({ self, peers }: Start, rows: Rows) {
@@ -33,32 +33,32 @@ export class Changes extends Part {
     this.known = new Set([self, ...peers])
   }
 
-  override noticed(told: Told): void {
-    if (told.kind === 'fact') this.known.add(told.of)
+  override noticed(event: Told): void {
+    if (event.kind === 'fact') this.known.add(event.of)
   }
 
   override command(words: readonly string[], now: Millis): void {
-    this.tell({ kind: 'answer', text: JSON.stringify(this.answerTo(words.join(' '), now)) })
+    this.tell({ kind: 'answer', text: JSON.stringify(this.handleRequest(words.join(' '), now)) })
   }
 
-  protected answerTo(_text: string, _now: Millis): Standing | Refusal {
-    // 1. Read it. Refuse what is no JSON, and a change in which you do not understand every word.
-    // 2. Refuse a node that nobody knows. A question, and a wish that is so already, get the standing.
-    // 3. Refuse whoever has seen another number than the one that stands here now.
-    // 4. The plan: what `nextRing` gives with this one wish. Refuse it if fewer than 3 members are left.
-    // 5. In a dry run answer with the plan. Else remember what is wanted, and answer with the standing.
-    return this.standingOf(this.self)
+  protected handleRequest(_text: string, _now: Millis): Standing | Refusal {
+    // 1. Parse it. Reject invalid JSON, and a change with an unknown field or value.
+    // 2. Reject an unknown node. Return the status for a query, or if there is nothing to do.
+    // 3. Check the precondition.
+    // 4. Plan the change with `nextRing`. Reject it if fewer than 3 members would remain.
+    // 5. Return the plan for a dry run. Otherwise record the change, and return the status.
+    return this.getStatus(this.self)
   }
 
   override due(_now: Millis): void {
-    // 6. Tell each node what is wanted of it, again and again, until its number has changed.
+    // 6. Forward each pending change to its node, and retry until the node's version changes.
   }
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // 7. Whoever asks by the number that stands here gets `join` or `leave`: this.pass('joining', ...).
+    // 7. If the version still matches, pass `join` or `leave` to the module `joining`.
   }
 
-  protected standingOf(node: Address): Standing {
+  protected getStatus(node: Address): Standing {
     const { members, granted, stage } = this.rows.ring
     const is = members.some(({ name }) => name === node) ? 'in' : 'out'
     return { node, is, seen: granted[node]?.number ?? 0, moving: stage !== 'settled' }

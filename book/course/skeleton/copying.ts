@@ -1,4 +1,4 @@
-/** When the ring has changed, each node fetches the rows that it is to keep from now on. */
+/** Streaming: after a ring change, each node fetches the rows for which it is a new replica. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type Told } from '../given/node.js'
 import type { Row } from '../given/row.js'
@@ -14,23 +14,23 @@ export class Copying extends Part {
     this.wakeAt = now + 300
   }
 
-  override noticed(told: Told): void {
-    if (told.kind === 'ring') this.wakeAt = 0
+  override noticed(event: Told): void {
+    if (event.kind === 'ring') this.wakeAt = 0
   }
 
   override due(_now: Millis): void {
-    // 1. A new ring: ask each member of `this.rows.ring.old`, and ask again until it answers.
+    // 1. Request a page from each member of `this.rows.ring.old`, and retry until it responds.
     this.wakeAt = NEVER
   }
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // 2. Answer `copy?` with the next fifty rows.
-    // 3. Keep what comes, and ask for the rows behind it.
-    // 4. All old members but one have nothing more: this.pass('moving', ['copied', epoch], now).
+    // 2. As a source: respond to `copy?` with the next page.
+    // 3. Store a page, and request the next one.
+    // 4. Once all sources but one have finished and the rows are durable, report completion.
   }
 
-  /** The next rows that a member keeps from now on, and did not before. */
-  protected pageFor(_member: Address, _after: string): Row[] {
+  /** Returns the next page of the rows for which `member` is a new replica. */
+  protected pageFor(_member: Address, _cursor: string): Row[] {
     return []
   }
 }

@@ -1,20 +1,20 @@
-/** What is wrong with a cluster, from what its nodes count. */
+/** Diagnoses a fault from the nodes' counters. */
 import type { Report } from '../given/counters.js'
 
 // ANCHOR: doctor
 export type Cause =
-  /** Of one process: it has ended, its machine is off, it starts again and again, it stands still. */
+  /** The process has exited; its host is down; it is in a crash loop; it pauses. */
   | 'ended'
   | 'off'
   | 'restarts'
   | 'stalls'
-  /** Its clock is too fast or too slow. */
+  /** Its clock runs too fast or too slow. */
   | 'clock'
-  /** Nothing reaches it; nothing comes from it; a part of everything is lost at its network card. */
+  /** Its inbound traffic is blocked; its outbound traffic is blocked; it loses packets. */
   | 'deaf'
   | 'mute'
   | 'lossy'
-  /** Nothing passes between two nodes, or between two groups; of these name the smaller. */
+  /** The link between two nodes is down; a partition, reported by its smaller side. */
   | 'wire'
   | 'parted'
 
@@ -24,13 +24,13 @@ export interface Diagnosis {
   readonly nodes: readonly string[]
 }
 
-/** undefined: nothing is wrong. */
+/** Returns undefined for a healthy cluster. */
 export function diagnose(_reports: readonly Report[]): Diagnosis | undefined {
-  // 1. A process that does not answer, or was started, or has looked at a deadline too late.
-  // 2. A clock that does not go as yours.
-  // 3. For each way from one node to another: how much was sent, and how much was heard?
-  // 4. Nothing was heard on some ways. What do they have in common?
-  // 5. Something was lost on many ways. Which node is at one end of all of them?
+  // 1. A process that does not respond, restarts repeatedly, or pauses.
+  // 2. A clock with the wrong rate.
+  // 3. For each directed link, compare the messages sent with those received.
+  // 4. Some links delivered nothing. Do they share a sender or a receiver?
+  // 5. Many links lost some messages. Which node do they have in common?
   return undefined
 }
 // ANCHOR_END: doctor

@@ -1,4 +1,4 @@
-/** Has a member put out that has been dead for long, and comes back after it was put out itself. */
+/** Removes members that a majority has long seen as down, and rejoins after its own removal. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type Told } from '../given/node.js'
 import type { Rows } from './rows.js'
@@ -15,17 +15,17 @@ export class Healer extends Part {
     this.wakeAt = now + 1000
   }
 
-  override noticed(_told: Told): void {
-    // 1. Who is down, and who is up again?
-    // 3. The fact `missed` of each member says whom it misses.
-    // 4. The fact `wish` of this node says whether it has left on purpose.
+  override noticed(_event: Told): void {
+    // 1. Track the `down` and `up` events.
+    // 3. The metadata key `missed` lists the nodes that a member reports as down.
+    // 4. This node's own metadata key `wish` shows whether it left on purpose.
   }
 
   override due(now: Millis): void {
     this.wakeAt = now + 1000
-    // 2. Whom have you missed for 20 s? Publish it as the fact `missed`.
-    // 3. A majority misses a member, and so do you: this.pass('joining', ['leave', member], now).
-    // 4. This node was put out, and wants to be in: this.pass('joining', ['join'], now).
+    // 2. Publish the nodes that have been down for 20 s under the key `missed`.
+    // 3. If a majority agrees with this node: this.pass('joining', ['leave', member], now).
+    // 4. If this node was removed against its will: this.pass('joining', ['join'], now).
   }
 }
 // ANCHOR_END: healer

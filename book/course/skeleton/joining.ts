@@ -1,4 +1,4 @@
-/** Lets many join and leave at once: wishes spread as facts, and each node proposes what follows from them. */
+/** Concurrent joins and leaves: requests spread by gossip, and any member proposes the result. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { ringAt, ringIn, type Proposer, type Ring, type Wish } from '../given/agreed.js'
@@ -10,7 +10,7 @@ export class Joining extends Part {
   protected readonly random: Random
   protected readonly proposer: Proposer
   protected ring: Ring
-  protected readonly wishes = new Map<Address, Wish>()
+  protected readonly requests = new Map<Address, Wish>()
   private readonly published = new Map<string, string>()
 
   constructor(start: Start, proposer: Proposer) {
@@ -19,35 +19,35 @@ export class Joining extends Part {
     this.random = start.random
     this.proposer = proposer
     this.ring = ringAt(start)
-    // 2. Its own wish as it was kept: start.disk.get('wish').
+    // 2. Restore this node's own request from start.disk.get('wish').
     this.wakeAt = start.now + this.random.between(300, 900)
   }
 
-  /** `join` or `leave`, for this node or for the one that is named; `change A,B,C` as before. */
+  /** `join [ADDRESS]` or `leave [ADDRESS]`, by default for this node; or `change A,B,C`. */
   override command(_words: readonly string[], _now: Millis): void {
-    // 1. A new wish, with a number above the last one of that node.
-    // 4. An operator's list goes to the proposer.
+    // 1. Create a request with the next sequence number for that node.
+    // 4. Pass the ring for an explicit member list to the proposer.
   }
 
-  override noticed(told: Told): void {
-    this.ring = ringIn(told) ?? this.ring
-    // 3. The fact `wish` of other nodes.
-    // 5. The fact `ring` of other nodes.
+  override noticed(event: Told): void {
+    this.ring = ringIn(event) ?? this.ring
+    // 3. Learn change requests from the metadata key `wish`.
+    // 5. Learn of higher epochs from the metadata key `ring`.
   }
 
   override due(now: Millis): void {
     this.wakeAt = now + this.random.between(300, 900)
-    // 3. Publish your own wish.
-    // 4. Propose the ring that follows.
-    // 5. A speaker publishes its epoch. Whoever is behind sends `ring?`.
+    // 3. Publish this node's own request.
+    // 4. Propose the result of the planner.
+    // 5. An announcer publishes its epoch. A node that is behind sends `ring?`.
   }
 
-  /** `ring?` is the only message of this part. */
+  /** `ring?` is the only message of this module. */
   override receive(from: Address, _words: readonly string[], now: Millis): void {
     this.pass('ballot', ['show', from], now)
   }
 
-  /** A fact that is published again is gossiped again, so only what has changed is. */
+  /** Publishes node metadata if it has changed, since every new version is gossiped. */
   protected publish(key: string, value: string, now: Millis): void {
     if (this.published.get(key) === value) return
     this.published.set(key, value)

@@ -1,40 +1,40 @@
-/** One leader at a time: a lease from a majority of voters. */
+/** Leader election: a node leads while it holds a lease from a majority of the voters. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Part, type Start } from '../given/node.js'
 import type { Rows } from './rows.js'
 
 // ANCHOR: voter
-/** What a voter must not forget. */
+/** The durable state of a voter. */
 export interface Voted {
-  /** For whom it voted last. */
+  /** The node that it last voted for. */
   readonly for: Address
-  /** The highest token of all its votes. */
+  /** The highest fencing token that it has voted for. */
   readonly highest: number
 }
 
 export class Voter {
   voted: Voted
 
-  constructor(kept: Voted | undefined, _now: Millis) {
-    this.voted = kept ?? { for: '', highest: 0 }
-    // 3. It has voted in an earlier life, and does not know when.
+  constructor(saved: Voted | undefined, _now: Millis) {
+    this.voted = saved ?? { for: '', highest: 0 }
+    // 3. It may have granted a lease just before it crashed.
   }
 
   isFree(_now: Millis): boolean {
-    // 1. Has its last yes run out?
+    // 1. Has its last vote expired?
     return false
   }
 
-  /** Whether it says yes to a candidate. */
-  vote(_who: Address, _token: number, _now: Millis): boolean {
-    // 2. The second line of the table.
+  /** Handles a candidate's `vote?`, and returns whether the vote is granted. */
+  vote(_candidate: Address, _token: number, _now: Millis): boolean {
+    // 2. See the second row of the table.
     return false
   }
 
-  /** Whether it says yes to one that leads already. */
-  renew(_who: Address, _token: number, _now: Millis): boolean {
-    // 2. The third line of the table.
+  /** Handles a leader's `renew?`, and returns whether the renewal is granted. */
+  renew(_leader: Address, _token: number, _now: Millis): boolean {
+    // 2. See the third row of the table.
     return false
   }
 }
@@ -44,31 +44,32 @@ export class Voter {
 export class Lease extends Part {
   protected readonly self: Address
   protected readonly random: Random
-  /** Who keeps the key `shard` votes: this.rows.copiesFor('write', 'shard'). */
+  /** The voters are the replicas of the key `shard`: this.rows.copiesFor('write', 'shard'). */
   protected readonly rows: Rows
   protected readonly voter: Voter
-  protected state: 'looks' | 'stands' | 'leads' = 'looks'
+  protected role: 'follower' | 'candidate' | 'leader' = 'follower'
 
   constructor({ self, random, disk, now }: Start, rows: Rows) {
     super()
     this.self = self
     this.random = random
     this.rows = rows
-    const kept = disk.get('voted')
-    this.voter = new Voter(kept === undefined ? undefined : (JSON.parse(kept) as Voted), now)
+    const saved = disk.get('voted')
+    this.voter = new Voter(saved === undefined ? undefined : (JSON.parse(saved) as Voted), now)
     this.wakeAt = now + random.between(1, 300)
   }
 
   override due(now: Millis): void {
-    // 8. A leader renews its lease, or tells that it is over.
+    // 9. A leader renews its lease, or steps down if it has expired.
     this.wakeAt = now + this.random.between(300, 600)
-    // 5. Else it looks: are the voters free?
+    // 6. Any other node asks whether the voters are free.
   }
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // 4. The three questions go to `this.voter`.
-    // 6. `free`: with a majority it stands.
-    // 7. `yes`: with a majority it leads.
+    // 4. Ignore other epochs.
+    // 5, 10. Pass the three requests to `this.voter`, except elections in a grace period.
+    // 7. `free` from a quorum: become a candidate.
+    // 8. `yes` from a quorum: become the leader, or extend the lease.
   }
 }
 // ANCHOR_END: lease

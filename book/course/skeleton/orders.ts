@@ -1,30 +1,30 @@
-/** An API between a till and its buyers. What they say to each other is yours to design. */
+/** A client API: `Till` is the server and `Buyer` the client. You design the messages. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Part, type Start } from '../given/node.js'
 
 // ANCHOR: orders
 export class Till extends Part {
-  /** 1 knows no price limit, 2 does. A packet costs 4. */
+  /** The software version. Only version 2 supports price limits. A packet costs 4. */
   protected readonly program: number
-  /** All that it must not forget. Add what you need. */
-  protected readonly books: { stock: number }
+  /** The server's durable state. Add what you need. */
+  protected readonly state: { stock: number }
 
   constructor({ program, disk }: Start) {
     super()
     this.program = program
-    this.books = JSON.parse(disk.get('books') ?? '{"stock":0}') as typeof this.books
+    this.state = JSON.parse(disk.get('books') ?? '{"stock":0}') as typeof this.state
   }
 
-  /** `deliver COUNT` brings tea. This and `stock` are answered with the number of packets. */
-  override command([word, count]: readonly string[]): void {
-    if (word === 'deliver') this.books.stock += Number(count)
-    const text = String(this.books.stock)
-    this.save('books', JSON.stringify(this.books), () => this.tell({ kind: 'answer', text }))
+  /** `deliver COUNT` adds stock. Both it and `stock` respond with the number of packets. */
+  override command([kind, count]: readonly string[]): void {
+    if (kind === 'deliver') this.state.stock += Number(count)
+    const text = String(this.state.stock)
+    this.save('books', JSON.stringify(this.state), () => this.tell({ kind: 'answer', text }))
   }
 
   override receive(_from: Address, _words: readonly string[]): void {
-    // An order of yours.
+    // Handle an order.
   }
 }
 
@@ -38,17 +38,17 @@ export class Buyer extends Part {
     this.till = till
   }
 
-  /** `order ID COUNT`, and from program 2 on also `order ID COUNT LIMIT`. */
+  /** `order ID COUNT`, and from version 2 also `order ID COUNT LIMIT`. */
   override command(_words: readonly string[], _now: Millis): void {
-    // Ask the till. In the end tell { kind: 'order', id, outcome }, once.
+    // Send the order. Emit { kind: 'order', id, outcome } exactly once for it.
   }
 
   override due(_now: Millis): void {
-    // No answer so far.
+    // Retry, or give up.
   }
 
   override receive(_from: Address, _words: readonly string[]): void {
-    // An answer of yours.
+    // Handle a response.
   }
 }
 // ANCHOR_END: orders

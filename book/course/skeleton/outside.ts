@@ -1,10 +1,10 @@
-/** What a node needs outside of the simulator: a log that survives a kill, and a socket. */
+/** What a node needs outside the simulator: a durable WAL, a UDP socket, and encryption. */
 import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs'
 import type { Address } from '../../../src/base/machine.js'
 import { Log } from './doors.js'
 
 // ANCHOR: outside
-/** Adds lines to a file, and returns when the disk has them. */
+/** Appends one line of JSON for each entry, and returns once they are durable. */
 export function addLines(path: string, ...entries: readonly unknown[]): void {
   const file = openSync(path, 'a')
   writeSync(file, entries.map((entry) => `${JSON.stringify(entry)}\n`).join(''))
@@ -12,43 +12,52 @@ export function addLines(path: string, ...entries: readonly unknown[]): void {
   closeSync(file)
 }
 
-/** The log of chapter 13, in a file. */
+/** Makes the creation or renaming of the files in a directory durable. */
+export function syncDirectory(path: string): void {
+  // Windows cannot sync a directory.
+  if (process.platform === 'win32') return
+  const directory = openSync(path, 'r')
+  fsyncSync(directory)
+  closeSync(directory)
+}
+
+/** The write-ahead log of chapter 13, stored in a file. */
 export class DiskLog extends Log {
   protected readonly path: string
 
   constructor(path: string) {
-    // 1. Read the lines that are whole, and begin with what they say: super(first, records).
+    // 1. Recover the complete lines, and pass the result on: super(first, records).
     super()
     this.path = path
-    // 2. Write a new file with what holds now, and give it the name of the old one.
+    // 2. Write the live records to a new file, rename it over the old one, and sync the directory.
   }
 
-  // 3. Override `append` and `trim`: add a line, and answer when it is on the disk.
+  // 3. Override `append` and `trim`: add a line, and resolve once it is durable.
 }
 
-/** Datagrams to and from one address, such as `127.0.0.1:7960`. */
+/** A UDP socket that is bound to one address, such as `127.0.0.1:7960`. */
 export class Wire {
   protected readonly self: Address
 
   constructor(
     self: Address,
-    _heard: (from: Address, bytes: Uint8Array) => void,
-    _ready: () => void,
+    _onMessage: (from: Address, bytes: Uint8Array) => void,
+    _onReady: () => void,
   ) {
     this.self = self
-    // 4. Open a socket: createSocket('udp4') of node:dgram. Call `ready` once it is bound.
+    // 4. Open a socket: createSocket('udp4') of node:dgram. Call `onReady` once it is bound.
   }
 
   send(_to: Address, _bytes: Uint8Array): void {
-    // 5. Send, and go on if nobody is there.
+    // 5. Send. Treat any error as a lost message.
   }
 
   close(): void {
-    // 6. Close the socket, or the process does not end.
+    // 6. Close the socket, or the process cannot exit.
   }
 }
 
-/** Hides messages from all who do not know the key, which is 32 bytes long. */
+/** Authenticated encryption of messages with a shared key of 32 bytes. */
 export class Seal {
   protected readonly key: Uint8Array
 
@@ -57,13 +66,13 @@ export class Seal {
   }
 
   seal(message: Uint8Array): Uint8Array {
-    // 7. createCipheriv('aes-256-gcm', ...) of node:crypto, with 12 random bytes that no message had before.
+    // 7. createCipheriv('aes-256-gcm', ...) of node:crypto, with a nonce of 12 random bytes.
     return message
   }
 
-  /** The message, or undefined for what nobody with this key has sealed. */
+  /** Returns the plaintext, or undefined if the message fails authentication. */
   open(sealed: Uint8Array): Uint8Array | undefined {
-    // 8. createDecipheriv, with the tag that `getAuthTag` gave. `final` throws where a bit was changed.
+    // 8. createDecipheriv, with the tag from `getAuthTag`. `final` throws if it does not match.
     return sealed
   }
 }

@@ -1,14 +1,14 @@
-/** The next ring is a calculation: the last ring and the wishes in, the same ring out on every node. */
+/** The planner: a pure function from a ring and the known change requests to the next ring. */
 import type { Ring, Wishes } from '../given/agreed.js'
 
 // ANCHOR: plan
-/** The ring with all open wishes granted; undefined where none is open. */
-export function nextRing(_ring: Ring, _wishes: Wishes): Ring | undefined {
-  // 1. Which wishes are open?
-  // 2. Take them by address: the order in which they were heard differs.
-  // 3. Leave out who wants out, and `level` the others.
-  // 4. Give each newcomer its `tokensFor`.
-  // 5. Note what you have granted.
+/** Returns the ring with all pending requests applied, or undefined if there is nothing to do. */
+export function nextRing(_ring: Ring, _requests: Wishes): Ring | undefined {
+  // 1. Find the pending requests.
+  // 2. Sort them by address, because their order of arrival differs between nodes.
+  // 3. Remove the leaving nodes, and rebalance the others with `level`.
+  // 4. Add the joining nodes, with tokens from `tokensFor`.
+  // 5. Record the applied requests in `granted`.
   return undefined
 }
 // ANCHOR_END: plan

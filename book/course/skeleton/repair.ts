@@ -1,4 +1,4 @@
-/** What the dead missed: hints for what is remembered, a tree of hashes for the rest. */
+/** Repair of stale replicas: hinted handoff, and anti-entropy with a Merkle tree. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type Told } from '../given/node.js'
 import type { Row } from '../given/row.js'
@@ -16,28 +16,29 @@ export class Repair extends Part {
     this.wakeAt = now + random.between(0, 1000)
   }
 
-  /** `look ID KEY`: what this one copy has. The checks ask for it. */
+  /** `look ID KEY` reads the local replica only. The checks use it. */
   override command([, id = '', key = '']: readonly string[]): void {
     this.tell({ kind: 'read', id, value: this.rows.rows.get(key)?.value ?? '' })
   }
 
-  override noticed(_told: Told): void {
-    // 1. { kind: 'missed', copy, key }: a row counts, and this copy has not confirmed it.
+  override noticed(_event: Told): void {
+    // 1. Record a hint for each event { kind: 'missed', copy, key }.
   }
 
   override due(now: Millis): void {
     this.wakeAt = now + 1000
-    // 2. Give each copy a row that it has missed.
-    // 3. Show another member one number for all rows that you both keep.
+    // 2. Send one hinted row to each replica that has hints.
+    // 6. Send the root hash of the shared rows to the next peer.
   }
 
   override receive(_from: Address, _words: readonly string[]): void {
-    // 2. Keep a row with this.rows.keep, and confirm it.
-    // 4. Compare the numbers, and open the branches that differ. At a leaf exchange the rows.
+    // 3. Store a row with this.rows.keep, and acknowledge it.
+    // 7, 8. Compare hashes, descend into the subtrees that differ, and exchange rows at a leaf.
   }
 
-  /** The rows behind a way that this node and another one keep. */
-  protected behind(_other: Address, _way: string): Row[] {
+  /** Returns the rows of a subtree for which both this node and the peer are replicas. */
+  protected getSharedRows(_peer: Address, _prefix: string): Row[] {
+    // 4. Filter by the replicas of each key, and by its path.
     return []
   }
 }

@@ -1,4 +1,4 @@
-/** What a node says of itself, and how a cluster gets a new program by it while clients write. */
+/** Node metrics, the cluster's feature level, and a controller for rolling upgrades. */
 import { NEVER, type Millis } from '../../../src/base/machine.js'
 import type { Metrics, Order, Seen } from '../given/metrics.js'
 import { Part, type Start, type Told } from '../given/node.js'
@@ -13,22 +13,22 @@ export class Running extends Part {
     super()
     this.rows = rows
     this.program = program
-    // A program of yesterday does not know the word `speaks`, so it says nothing.
+    // Version 1 predates the metadata key `speaks`, so it advertises nothing.
     if (program > 1) this.wakeAt = now
   }
 
   override due(_now: Millis): void {
     this.wakeAt = NEVER
-    // 2. Publish the fact `speaks` with the number of your program.
+    // 2. Publish this node's version under the key `speaks`.
   }
 
-  override noticed(_told: Told): void {
-    // 1. Count what the other parts tell: acked, read, failed, up, down, leads, stops.
-    // 2. The fact `speaks` of each node.
+  override noticed(_event: Told): void {
+    // 1. Track the events of the other modules: acked, read, failed, up, down, leads, stops.
+    // 2. Record the version that each node advertises.
   }
 
   override command(): void {
-    // 1. Say all of it, whatever the words are.
+    // 1. Respond to any command with the current metrics.
     const metrics: Metrics = {
       program: this.program,
       level: this.level,
@@ -41,20 +41,20 @@ export class Running extends Part {
     this.tell({ kind: 'answer', text: JSON.stringify(metrics) })
   }
 
-  /** Other parts ask this before they send something new. */
+  /** The feature level. Other modules check it before they use a new message. */
   get level(): number {
-    // 2. What every member of the ring understands.
+    // 2. The lowest version among the members of the ring.
     return this.program
   }
 }
 // ANCHOR_END: running
 
 // ANCHOR: order
-/** What to do next, so that all nodes run program 2 in the end; undefined: nothing now. */
+/** Returns the next action of the upgrade to version 2, or undefined to wait. */
 export function nextOrder(_nodes: readonly Seen[]): Order | undefined {
-  // 3. Wait while anything is wrong, or a node is away.
-  // 4. Drain a node with the old program, and replace it when its last request is over.
-  // 5. The leader comes last.
+  // 3. Wait while the cluster is unhealthy, or a node does not respond.
+  // 4. Drain an old node, and replace it once its requests have ended.
+  // 5. Upgrade the leader last.
   return undefined
 }
 // ANCHOR_END: order

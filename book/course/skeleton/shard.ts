@@ -1,16 +1,16 @@
-/** A shard that refuses a leader who has not heard that it is over. */
+/** A resource that uses fencing tokens to reject a deposed leader. */
 
 // ANCHOR: shard
-/** What only the leader may change. It has no clock and knows no leader, only tokens. */
+/** A value that only the leader may change. It sees tokens, but no clock and no election. */
 export class Shard {
   private value = 0
 
-  /** Undefined: refused. */
+  /** Returns the value, or undefined if the token is rejected. */
   read(token: number): number | undefined {
     return this.admits(token) ? this.value : undefined
   }
 
-  /** Whether it was written. */
+  /** Returns whether the write was accepted. */
   write(token: number, value: number): boolean {
     const isAdmitted = this.admits(token)
     if (isAdmitted) this.value = value
@@ -18,7 +18,7 @@ export class Shard {
   }
 
   protected admits(_token: number): boolean {
-    // Refuse who is no longer the leader.
+    // Reject the token of a deposed leader.
     return true
   }
 }

@@ -1,16 +1,16 @@
-/** A fault that no chapter had, and a promise that is to hold through it. */
+/** A randomized fault, and a property that must hold once the cluster has recovered. */
 import type { Random } from '../../../src/base/random.js'
 import type { Cluster } from '../given/cluster.js'
 
 // ANCHOR: trouble
-/** Is called ten seconds after the start. The cluster then has a minute to recover. */
+/** Injects the fault, ten seconds after the start. The run then goes on for a minute. */
 export function strike(_nodes: Cluster, _random: Random): void {
-  // 1. Draw whom it befalls, and for how long: nodes.fault({ kind: ..., nodes: [...] }).
+  // 1. Pick a target and a duration at random: nodes.fault({ kind: ..., nodes: [...] }).
 }
 
-/** Is called at the end. */
+/** Checks the property at the end of the run. */
 export function broken(_nodes: Cluster): string | undefined {
-  // 2. Look through nodes.told. Say what is wrong in a sentence, or give back undefined.
+  // 2. Examine nodes.told. Describe a violation in one sentence, or return undefined.
   return undefined
 }
 // ANCHOR_END: trouble

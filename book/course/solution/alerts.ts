@@ -1,23 +1,23 @@
-/** What wakes somebody, and what can wait for the morning. */
+/** Alerting: which symptoms page an operator, and which only open a ticket. */
 import type { Millis } from '../../../src/base/machine.js'
 import type { Minute } from '../given/minute.js'
 import type { Promises } from './promises.js'
 
 // ANCHOR: alerts
-/** The least time within which this share of all writes was done; 0 where there were none. */
-export function percentile(writes: readonly Millis[], share: number): Millis {
-  return writes.toSorted((a, b) => a - b)[Math.ceil(share * writes.length) - 1] ?? 0
+/** Returns the lowest latency within which this fraction of the writes completed; 0 if none. */
+export function percentile(writes: readonly Millis[], fraction: number): Millis {
+  return writes.toSorted((a, b) => a - b)[Math.ceil(fraction * writes.length) - 1] ?? 0
 }
 
-/** Whether to wake somebody now. The last minute is the one that has just ended. */
+/** Returns whether to page an operator now. The last element is the most recent minute. */
 export function wakes(minutes: readonly Minute[]): boolean {
   const last = minutes.slice(-3)
   return last.length === 3 && last.every(({ writes }) => percentile(writes, 0.99) > 250)
 }
 
-/** For the morning: the promises that were broken in any minute of the night. */
-export function notes(minutes: readonly Minute[], promises: Promises): string[] {
+/** Returns the SLOs that need a ticket: those violated in any of these minutes. */
+export function notes(minutes: readonly Minute[], slos: Promises): string[] {
   const names = ['notice', 'alarms', 'bytes'] as const
-  return names.filter((name) => minutes.some((minute) => minute[name] > promises[name]))
+  return names.filter((name) => minutes.some((minute) => minute[name] > slos[name]))
 }
 // ANCHOR_END: alerts

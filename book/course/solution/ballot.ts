@@ -1,31 +1,34 @@
-/** Agrees on the next ring: one ballot (Paxos) an epoch, voted on by the members of the last ring. */
+/** Consensus on the next ring: one Paxos instance per epoch, among the current members. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { chosen, listed, namesOf, ringAt, ringFrom, wordOf, type Ring } from '../given/agreed.js'
 import { Part, type Start } from '../given/node.js'
 
 // ANCHOR: vote
-/** A ring, and the ballot in which a voter accepted it. */
-interface Accepted {
+/** Ballots are numbered round * MAX_MEMBERS + member index, so no two proposers share one. */
+const MAX_MEMBERS = 100
+
+interface Proposal {
   readonly ballot: number
   readonly ring: Ring
 }
 
-/** The voter's: it survives a crash. */
-interface Vote {
+/** An acceptor's state for one epoch. It must be durable. */
+interface AcceptorState {
   readonly epoch: number
-  /** No lower ballot counts any more. */
+  /** Lower ballots are ignored. */
   readonly promised: number
-  readonly accepted?: Accepted
+  readonly accepted?: Proposal
 }
 
-/** The proposer's: it may be forgotten. */
+/** A proposer's state for one ballot. It is kept in memory only. */
 interface Attempt {
   readonly ballot: number
+  /** The response that the current phase collects. */
   awaits: 'promise' | 'accepted'
-  readonly yes: Set<Address>
-  /** Its own wish, until it hears of a ring that was accepted. */
-  best: Accepted
+  readonly responders: Set<Address>
+  /** The highest accepted proposal reported so far, or else the proposer's own ring. */
+  highest: Proposal
 }
 // ANCHOR_END: vote
 
@@ -34,8 +37,8 @@ export class Ballot extends Part {
   protected readonly self: Address
   private readonly random: Random
   private ring: Ring
-  private wish: Ring | undefined
-  private vote: Vote
+  private pending: Ring | undefined
+  private state: AcceptorState
   protected attempt: Attempt | undefined
 
   constructor(start: Start) {
@@ -44,88 +47,100 @@ export class Ballot extends Part {
     this.random = start.random
     this.ring = ringAt(start)
     const epoch = this.ring.epoch + 1
-    const kept = JSON.parse(start.disk.get('vote') ?? 'null') as Vote | null
-    this.vote = kept?.epoch === epoch ? kept : { epoch, promised: 0 }
+    const saved = JSON.parse(start.disk.get('vote') ?? 'null') as AcceptorState | null
+    this.state = saved?.epoch === epoch ? saved : { epoch, promised: 0 }
   }
 
   propose(next: Ring, now: Millis): void {
     if (next.epoch !== this.ring.epoch + 1) return
-    this.wish = next
+    this.pending = next
     if (this.wakeAt === NEVER) this.wakeAt = now
   }
 
-  override command([word, whom = '']: readonly string[], now: Millis): void {
-    if (word === 'change') this.propose(listed(this.ring, whom), now)
-    if (word === 'show') this.showRing(whom)
+  override command([kind, argument = '']: readonly string[], now: Millis): void {
+    if (kind === 'change') this.propose(listed(this.ring, argument), now)
+    if (kind === 'show') this.showRing(argument)
   }
 
-  /** Asks for promises; again after a while, in a higher ballot, if nothing comes of it. */
+  /** Starts phase 1, and schedules a retry with a higher ballot. */
   override due(now: Millis): void {
-    const { wish, place, voters } = this
+    const { pending, memberIndex, acceptors } = this
     this.wakeAt = NEVER
-    if (wish === undefined || place < 0) return
+    if (pending === undefined || memberIndex < 0) return
     this.wakeAt = now + this.random.between(300, 900)
-    // Rounds of a hundred ballots: no two members ever use the same one.
-    const ballot = (Math.floor(this.vote.promised / 100) + 1) * 100 + place
-    this.attempt = { ballot, awaits: 'promise', yes: new Set(), best: { ballot: 0, ring: wish } }
-    // Its own promise first: after a restart it must not use this ballot for another wish.
-    this.vote = { ...this.vote, promised: ballot }
-    this.keep(() => {
-      for (const voter of voters) this.send(voter, 'promise?', wish.epoch, ballot)
+    const ballot = (Math.floor(this.state.promised / MAX_MEMBERS) + 1) * MAX_MEMBERS + memberIndex
+    const highest = { ballot: 0, ring: pending }
+    this.attempt = { ballot, awaits: 'promise', responders: new Set(), highest }
+    // Its own promise is saved first, so that it never reuses the ballot after a restart.
+    this.state = { ...this.state, promised: ballot }
+    this.persist(() => {
+      for (const acceptor of acceptors) this.send(acceptor, 'promise?', pending.epoch, ballot)
     })
   }
 
   override receive(from: Address, words: readonly string[], _now: Millis): void {
-    const [word, first = '', second, ...rest] = words
-    if (word === 'ring') return this.adopt(ringFrom(first))
+    const [kind, first = '', second, ...rest] = words
+    if (kind === 'ring') return this.adopt(ringFrom(first))
     const [epoch, ballot] = [Number(first), Number(second)]
     if (epoch <= this.ring.epoch) return this.showRing(from)
-    if (epoch !== this.vote.epoch) return
-    if (word === 'promise?' && ballot >= this.vote.promised) {
-      this.vote = { ...this.vote, promised: ballot }
-      const { accepted } = this.vote
-      const before = accepted === undefined ? [] : [accepted.ballot, wordOf(accepted.ring)]
-      this.keep(() => this.send(from, 'promise', epoch, ballot, ...before))
-    }
-    if (word === 'accept?' && ballot >= this.vote.promised) {
-      this.vote = { epoch, promised: ballot, accepted: { ballot, ring: ringFrom(rest[0] ?? '') } }
-      this.keep(() => this.send(from, 'accepted', epoch, ballot))
-    }
+    if (epoch !== this.state.epoch) return
+    if (kind === 'promise?') this.handlePrepare(from, ballot)
+    if (kind === 'accept?') this.handleAccept(from, { ballot, ring: ringFrom(rest[0] ?? '') })
     const { attempt } = this
-    if (attempt?.ballot === ballot && attempt.awaits === word) this.count(attempt, from, rest)
+    if (attempt?.ballot === ballot && attempt.awaits === kind)
+      this.handleResponse(attempt, from, rest)
   }
 
-  /** A vote must be on the disk before anybody hears of it. */
-  protected keep(then: () => void): void {
-    this.save('vote', JSON.stringify(this.vote), then)
+  // ANCHOR: acceptor
+  private handlePrepare(proposer: Address, ballot: number): void {
+    if (ballot < this.state.promised) return
+    this.state = { ...this.state, promised: ballot }
+    const { epoch, accepted } = this.state
+    const report = accepted === undefined ? [] : [accepted.ballot, wordOf(accepted.ring)]
+    this.persist(() => this.send(proposer, 'promise', epoch, ballot, ...report))
   }
 
-  private count(attempt: Attempt, from: Address, [before, word = '']: readonly string[]): void {
-    const { voters } = this
-    // What may have been chosen already must be chosen again.
-    if (Number(before) > attempt.best.ballot)
-      attempt.best = { ballot: Number(before), ring: ringFrom(word) }
-    if (attempt.yes.add(from).size <= voters.length / 2) return
-    const { ring } = attempt.best
+  private handleAccept(proposer: Address, proposal: Proposal): void {
+    const { epoch, promised } = this.state
+    if (proposal.ballot < promised) return
+    this.state = { epoch, promised: proposal.ballot, accepted: proposal }
+    this.persist(() => this.send(proposer, 'accepted', epoch, proposal.ballot))
+  }
+  // ANCHOR_END: acceptor
+
+  /** Every message that depends on the acceptor's state is sent from `then`. */
+  protected persist(then: () => void): void {
+    this.save('vote', JSON.stringify(this.state), then)
+  }
+
+  private handleResponse(attempt: Attempt, from: Address, report: readonly string[]): void {
+    const { acceptors } = this
+    const [acceptedBallot, acceptedRing = ''] = report
+    // A ring that may already have been chosen must be proposed again.
+    if (Number(acceptedBallot) > attempt.highest.ballot)
+      attempt.highest = { ballot: Number(acceptedBallot), ring: ringFrom(acceptedRing) }
+    attempt.responders.add(from)
+    if (attempt.responders.size <= acceptors.length / 2) return
+    const { ring } = attempt.highest
     if (attempt.awaits === 'promise') {
       attempt.awaits = 'accepted'
-      attempt.yes.clear()
-      for (const voter of voters)
-        this.send(voter, 'accept?', ring.epoch, attempt.ballot, wordOf(ring))
+      attempt.responders.clear()
+      for (const acceptor of acceptors)
+        this.send(acceptor, 'accept?', ring.epoch, attempt.ballot, wordOf(ring))
     } else {
       this.adopt(ring)
-      for (const voter of voters) this.showRing(voter)
+      for (const acceptor of acceptors) this.showRing(acceptor)
     }
   }
 
   private adopt(ring: Ring): void {
     if (ring.epoch <= this.ring.epoch) return
     this.ring = ring
-    // It was a wish for this epoch: whoever still has one looks at the new ring first.
-    this.wish = undefined
+    // The pending ring was for an epoch that is now decided. Its caller must plan again.
+    this.pending = undefined
     this.attempt = undefined
-    this.vote = { epoch: ring.epoch + 1, promised: 0 }
-    // On the disk first: other parts act by it, and must not fall back behind it.
+    this.state = { epoch: ring.epoch + 1, promised: 0 }
+    // Other modules act on the event, so a restart must not take the node back to an older ring.
     this.save('ring', wordOf(ring), () => this.tell(chosen(ring)))
   }
 
@@ -133,12 +148,12 @@ export class Ballot extends Part {
     this.send(to, 'ring', wordOf(this.ring))
   }
 
-  private get voters(): readonly Address[] {
+  private get acceptors(): readonly Address[] {
     return namesOf(this.ring.members)
   }
 
-  protected get place(): number {
-    return this.voters.indexOf(this.self)
+  protected get memberIndex(): number {
+    return this.acceptors.indexOf(this.self)
   }
 }
 // ANCHOR_END: ballot

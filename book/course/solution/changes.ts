@@ -1,4 +1,4 @@
-/** The operator's door: a change that can be asked for twice, tried dry, followed and refused. */
+/** The admin API: declarative, conditional topology changes, with a dry run. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { refusal, type Asked, type Refusal, type Standing } from '../given/change.js'
 import { Part, type Start, type Told } from '../given/node.js'
@@ -8,35 +8,36 @@ import { replicasOf, ringOf } from './ring.js'
 import type { Rows } from './rows.js'
 
 const FIELDS = ['node', 'to', 'seen', 'dry']
-const [TICK, PATIENCE] = [500, 10_000]
+const RETRY_INTERVAL_MS = 500
+const FORWARD_TIMEOUT_MS = 10_000
 
 // ANCHOR: moved
-/** The share of all keys that get a copy on a node that had none: asked at a thousand places. */
+/** Estimates the fraction of keys that get a new replica, from 1,000 sample tokens. */
 export function movedBetween(before: Pick<Ring, 'members'>, after: Pick<Ring, 'members'>): number {
   const [old, next] = [ringOf(before.members), ringOf(after.members)]
-  const places = Array.from({ length: 1000 }, (_, i) => (i * 2 ** 32) / 1000)
-  const moved = places.filter((place) => {
-    const had = replicasOf(old, place, 3)
-    return replicasOf(next, place, 3).some((name) => !had.includes(name))
+  const tokens = Array.from({ length: 1000 }, (_, i) => (i * 2 ** 32) / 1000)
+  const moved = tokens.filter((token) => {
+    const had = replicasOf(old, token, 3)
+    return replicasOf(next, token, 3).some((name) => !had.includes(name))
   })
-  return moved.length / places.length
+  return moved.length / tokens.length
 }
 // ANCHOR_END: moved
 
-interface Open {
+interface PendingChange {
   readonly to: string
   readonly seen: number
-  readonly until: Millis
+  readonly deadline: Millis
 }
 
 // ANCHOR: changes
 export class Changes extends Part {
   protected readonly self: Address
   protected readonly rows: Rows
-  /** Whom this node has heard of. */
+  /** The addresses of all nodes that this node knows of. */
   protected readonly known: Set<Address>
-  /** What was asked for here and is not so yet, by node. */
-  private readonly open = new Map<Address, Open>()
+  /** The changes that were accepted here and are not yet applied, by node. */
+  private readonly pending = new Map<Address, PendingChange>()
 
   constructor({ self, peers }: Start, rows: Rows) {
     super()
@@ -45,62 +46,80 @@ export class Changes extends Part {
     this.known = new Set([self, ...peers])
   }
 
-  override noticed(told: Told): void {
-    if (told.kind === 'fact') this.known.add(told.of)
+  override noticed(event: Told): void {
+    if (event.kind === 'fact') this.known.add(event.of)
   }
 
   override command(words: readonly string[], now: Millis): void {
-    this.tell({ kind: 'answer', text: JSON.stringify(this.answerTo(words.join(' '), now)) })
+    this.tell({ kind: 'answer', text: JSON.stringify(this.handleRequest(words.join(' '), now)) })
   }
 
-  protected answerTo(text: string, now: Millis): Standing | Refusal {
-    let asked: Asked
+  // ANCHOR: handle
+  protected handleRequest(text: string, now: Millis): Standing | Refusal {
+    let request: Asked
     try {
-      asked = JSON.parse(text) as Asked
+      request = JSON.parse(text) as Asked
     } catch {
-      return refusal('request.unknown', 'This is no JSON.', 'Write {"node":"10.0.0.6:7946"}.')
+      return refusal(
+        'request.unknown',
+        'The request is not valid JSON.',
+        'Write {"node":"10.0.0.6:7946"}.',
+      )
     }
-    const { node, to, dry } = asked
-    const strange = Object.keys(asked).find((field) => !FIELDS.includes(field))
-    if (to !== undefined && (strange !== undefined || !['in', 'out'].includes(to)))
-      return refusal('request.unknown', `What is "${strange ?? to}"?`, 'Write "to":"in" or "out".')
+    const { node, to, dry } = request
+    const unknownField = Object.keys(request).find((field) => !FIELDS.includes(field))
+    if (to !== undefined && (unknownField !== undefined || !['in', 'out'].includes(to)))
+      return refusal(
+        'request.unknown',
+        `Unknown field or value "${unknownField ?? to}".`,
+        'Use only node, to ("in" or "out"), seen and dry.',
+      )
     if (!this.known.has(node))
       return refusal(
         'node.unknown',
-        `Nobody here knows ${node}.`,
-        'Start it, or look for a typing error.',
+        `Unknown node ${node}.`,
+        'Start the node, or check its address.',
       )
-    const standing = this.standingOf(node)
-    const { seen = standing.seen } = asked
-    if (to === undefined || (to === standing.is && !this.open.has(node))) return standing
-    if (to !== standing.is && seen !== standing.seen)
-      return refusal('change.overtaken', `Change ${standing.seen} came since.`, 'Look again.')
-    const wish = { to, number: standing.seen + 1 }
-    const next = nextRing(this.rows.ring, new Map([[node, wish]])) ?? this.rows.ring
+    const status = this.getStatus(node)
+    const { seen = status.seen } = request
+    if (to === undefined || (to === status.is && !this.pending.has(node))) return status
+    if (to !== status.is && seen !== status.seen)
+      return refusal(
+        'change.overtaken',
+        `The node is now at version ${status.seen}.`,
+        'Query its status again.',
+      )
+    const change = { to, number: status.seen + 1 }
+    const next = nextRing(this.rows.ring, new Map([[node, change]])) ?? this.rows.ring
     if (to === 'out' && next.members.length < 3)
-      return refusal('ring.small', 'A row would have fewer than three copies.', 'Add a node first.')
+      return refusal(
+        'ring.small',
+        'A row would have fewer than three replicas.',
+        'Add a node first.',
+      )
     const plan = { members: next.members.length, moved: movedBetween(this.rows.ring, next) }
-    if (dry === true) return { ...standing, plan }
-    this.open.set(node, { to, seen, until: now + PATIENCE })
+    if (dry === true) return { ...status, plan }
+    this.pending.set(node, { to, seen, deadline: now + FORWARD_TIMEOUT_MS })
     this.wakeAt = now
-    return standing
+    return status
   }
+  // ANCHOR_END: handle
 
-  /** The node itself has to wish for it. Until its number has changed, it may not have heard. */
+  /** The target must make the request itself, or its healer would undo a removal. */
   override due(now: Millis): void {
-    for (const [node, { to, seen, until }] of this.open)
-      if (now >= until || this.standingOf(node).seen !== seen) this.open.delete(node)
+    for (const [node, { to, seen, deadline }] of this.pending)
+      if (now >= deadline || this.getStatus(node).seen !== seen) this.pending.delete(node)
       else this.send(node, to, seen)
-    this.wakeAt = this.open.size > 0 ? now + TICK : NEVER
+    this.wakeAt = this.pending.size > 0 ? now + RETRY_INTERVAL_MS : NEVER
   }
 
-  /** What comes twice or late was asked of another ring. */
+  /** A duplicated or delayed message carries an outdated version, and is ignored. */
   override receive(_from: Address, [to, seen]: readonly string[], now: Millis): void {
-    if (Number(seen) !== this.standingOf(this.self).seen) return
+    if (Number(seen) !== this.getStatus(this.self).seen) return
     this.pass('joining', [to === 'in' ? 'join' : 'leave'], now)
   }
 
-  protected standingOf(node: Address): Standing {
+  protected getStatus(node: Address): Standing {
     const { members, granted, stage } = this.rows.ring
     const is = members.some(({ name }) => name === node) ? 'in' : 'out'
     return { node, is, seen: granted[node]?.number ?? 0, moving: stage !== 'settled' }

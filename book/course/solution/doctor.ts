@@ -1,19 +1,19 @@
-/** What is wrong with a cluster, from what its nodes count: first processes, then clocks, then wires. */
+/** Diagnoses a fault from the nodes' counters: processes first, then clocks, then links. */
 import type { Report } from '../given/counters.js'
 
 export type Cause =
-  /** Of one process: it has ended, its machine is off, it starts again and again, it stands still. */
+  /** The process has exited; its host is down; it is in a crash loop; it pauses. */
   | 'ended'
   | 'off'
   | 'restarts'
   | 'stalls'
-  /** Its clock is too fast or too slow. */
+  /** Its clock runs too fast or too slow. */
   | 'clock'
-  /** Nothing reaches it; nothing comes from it; a part of everything is lost at its network card. */
+  /** Its inbound traffic is blocked; its outbound traffic is blocked; it loses packets. */
   | 'deaf'
   | 'mute'
   | 'lossy'
-  /** Nothing passes between two nodes, or between two groups; of these name the smaller. */
+  /** The link between two nodes is down; a partition, reported by its smaller side. */
   | 'wire'
   | 'parted'
 
@@ -23,33 +23,33 @@ export interface Diagnosis {
   readonly nodes: readonly string[]
 }
 
-interface Way {
+interface Link {
   readonly from: string
   readonly to: string
   readonly sent: number
   readonly heard: number
 }
 
-/** undefined: nothing is wrong. */
+/** Returns undefined for a healthy cluster. */
 // ANCHOR: doctor
 export function diagnose(reports: readonly Report[]): Diagnosis | undefined {
-  const one = (cause: Cause, is: (report: Report) => boolean): Diagnosis | undefined => {
-    const ill = reports.find(is)
-    return ill && { cause, nodes: [ill.name] }
+  const findNode = (cause: Cause, is: (report: Report) => boolean): Diagnosis | undefined => {
+    const faulty = reports.find(is)
+    return faulty && { cause, nodes: [faulty.name] }
   }
   return (
-    one('off', ({ answer }) => answer === 'silence') ??
-    one('restarts', ({ starts }) => starts > 1) ??
-    one('ended', ({ answer }) => answer === 'refused') ??
-    one('clock', ({ clock }) => Math.abs(clock - 1) > 0.1) ??
-    one('stalls', ({ late }) => late > 500) ??
-    silence(reports) ??
-    loss(reports)
+    findNode('off', ({ answer }) => answer === 'silence') ??
+    findNode('restarts', ({ starts }) => starts > 1) ??
+    findNode('ended', ({ answer }) => answer === 'refused') ??
+    findNode('clock', ({ clock }) => Math.abs(clock - 1) > 0.1) ??
+    findNode('stalls', ({ late }) => late > 500) ??
+    diagnoseDeadLinks(reports) ??
+    diagnosePacketLoss(reports)
   )
 }
 
-/** Each way between two nodes has two ends, and both have counted. */
-function waysOf(reports: readonly Report[]): Way[] {
+/** Pairs the sender's and the receiver's count for each directed link. */
+function getLinks(reports: readonly Report[]): Link[] {
   return reports.flatMap(({ name: from, sent }) =>
     reports
       .filter(({ name }) => name !== from)
@@ -62,29 +62,32 @@ function waysOf(reports: readonly Report[]): Way[] {
   )
 }
 
-/** Ways on which nothing arrives: their pattern tells what they have in common. */
-function silence(reports: readonly Report[]): Diagnosis | undefined {
-  const silent = waysOf(reports).filter(({ sent, heard }) => sent > 2 && heard < sent / 10)
-  const [first] = silent
+/** Classifies the links that delivered nothing by the endpoints that they share. */
+function diagnoseDeadLinks(reports: readonly Report[]): Diagnosis | undefined {
+  const dead = getLinks(reports).filter(({ sent, heard }) => sent > 2 && heard < sent / 10)
+  const [first] = dead
   if (first === undefined) return undefined
   const { from, to } = first
-  const senders = new Set(silent.map((way) => way.from))
-  const receivers = new Set(silent.map((way) => way.to))
+  const senders = new Set(dead.map((link) => link.from))
+  const receivers = new Set(dead.map((link) => link.to))
   if (receivers.size === 1 && senders.size > 1) return { cause: 'deaf', nodes: [to] }
   if (senders.size === 1 && receivers.size > 1) return { cause: 'mute', nodes: [from] }
   if (senders.size === 2) return { cause: 'wire', nodes: inOrder(reports, senders) }
-  const there = new Set(silent.filter((way) => way.from === from).map((way) => way.to))
-  const here = new Set([...senders].filter((name) => !there.has(name)))
-  return { cause: 'parted', nodes: inOrder(reports, here.size < there.size ? here : there) }
+  const farSide = new Set(dead.filter((link) => link.from === from).map((link) => link.to))
+  const nearSide = new Set([...senders].filter((name) => !farSide.has(name)))
+  return {
+    cause: 'parted',
+    nodes: inOrder(reports, nearSide.size < farSide.size ? nearSide : farSide),
+  }
 }
 
-/** The node that has a part in most of what was lost. */
-function loss(reports: readonly Report[]): Diagnosis | undefined {
-  const ways = waysOf(reports)
+/** Finds a node whose links, taken together, lose more than 30 % of their messages. */
+function diagnosePacketLoss(reports: readonly Report[]): Diagnosis | undefined {
+  const links = getLinks(reports)
   for (const { name } of reports) {
-    const own = ways.filter(({ from, to }) => from === name || to === name)
-    const sent = own.reduce((sum, way) => sum + way.sent, 0)
-    const heard = own.reduce((sum, way) => sum + way.heard, 0)
+    const own = links.filter(({ from, to }) => from === name || to === name)
+    const sent = own.reduce((sum, link) => sum + link.sent, 0)
+    const heard = own.reduce((sum, link) => sum + link.heard, 0)
     if (heard < 0.7 * sent) return { cause: 'lossy', nodes: [name] }
   }
   return undefined

@@ -1,61 +1,66 @@
-/** Has a member put out that has been dead for long, and comes back after it was put out itself. */
+/** Removes members that a majority has long seen as down, and rejoins after its own removal. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { wishFrom } from '../given/agreed.js'
 import { Part, type Start, type Told } from '../given/node.js'
 import type { Rows } from './rows.js'
 
-/** A short absence changes nothing: to copy all rows of a node is expensive. */
-const PATIENCE = 20_000
-const TICK = 1000
+/** Removal streams all the rows of a node, so a short outage must not trigger it. */
+const REMOVAL_TIMEOUT_MS = 20_000
+const TICK_MS = 1000
 
 // ANCHOR: healer
 export class Healer extends Part {
   private readonly self: Address
   private readonly rows: Rows
-  /** Since when each is called down; 0 until the next tick. */
-  private readonly down = new Map<Address, Millis>()
-  /** Whom each member has missed for long, by its own word. */
-  private readonly voices = new Map<Address, readonly Address[]>()
-  private said = ''
-  protected wantsIn = true
+  /** When each peer was declared dead; 0 until the next tick supplies the time. */
+  private readonly downSince = new Map<Address, Millis>()
+  /** The nodes that each member reports as down for longer than the timeout. */
+  private readonly reports = new Map<Address, readonly Address[]>()
+  private published = ''
+  protected wantsMembership = true
 
   constructor({ self, now }: Start, rows: Rows) {
     super()
     this.self = self
     this.rows = rows
-    this.wakeAt = now + TICK
+    this.wakeAt = now + TICK_MS
   }
 
-  override noticed(told: Told): void {
-    if (told.kind === 'up') this.down.delete(told.peer)
-    if (told.kind === 'down') this.down.set(told.peer, 0)
-    if (told.kind !== 'fact') return
-    if (told.key === 'missed') this.voices.set(told.of, told.value.split(','))
-    // Who has left on purpose stays out.
-    if (told.key === 'wish' && told.of === this.self)
-      this.wantsIn = wishFrom(told.value).to === 'in'
+  override noticed(event: Told): void {
+    if (event.kind === 'up') this.downSince.delete(event.peer)
+    if (event.kind === 'down') this.downSince.set(event.peer, 0)
+    if (event.kind !== 'fact') return
+    if (event.key === 'missed') this.reports.set(event.of, event.value.split(','))
+    // A node that left on purpose does not rejoin.
+    if (event.key === 'wish' && event.of === this.self)
+      this.wantsMembership = wishFrom(event.value).to === 'in'
   }
 
+  // ANCHOR: tick
   override due(now: Millis): void {
-    this.wakeAt = now + TICK
+    this.wakeAt = now + TICK_MS
     const { members, granted } = this.rows.ring
-    const isPutOut = granted[this.self]?.to === 'out'
-    if (isPutOut && this.wantsIn) this.pass('joining', ['join'], now)
-    // Who is out is not missed: it may be let in again before this node has met it.
-    for (const [peer, since] of this.down)
-      if (since === 0 || granted[peer]?.to === 'out') this.down.set(peer, now)
-    const gone = [...this.down].flatMap(([peer, since]) => (now - since < PATIENCE ? [] : [peer]))
-    const text = gone.sort().join(',')
-    if (text !== this.said) this.pass('facts', ['publish', 'missed', text], now)
-    this.said = text
-    for (const peer of gone) {
-      const voices = members.filter(({ name }) => this.voices.get(name)?.includes(peer))
-      if (this.isMajority(voices.length, members.length)) this.pass('joining', ['leave', peer], now)
+    const isRemoved = granted[this.self]?.to === 'out'
+    if (isRemoved && this.wantsMembership) this.pass('joining', ['join'], now)
+    // The timer of a removed node is held at zero: it may rejoin before this node sees it as up.
+    for (const [peer, since] of this.downSince)
+      if (since === 0 || granted[peer]?.to === 'out') this.downSince.set(peer, now)
+    const overdue = [...this.downSince].flatMap(([peer, since]) =>
+      now - since < REMOVAL_TIMEOUT_MS ? [] : [peer],
+    )
+    const text = overdue.sort().join(',')
+    if (text !== this.published) this.pass('facts', ['publish', 'missed', text], now)
+    this.published = text
+    for (const peer of overdue) {
+      const reporters = members.filter(({ name }) => this.reports.get(name)?.includes(peer))
+      if (this.isMajority(reporters.length, members.length))
+        this.pass('joining', ['leave', peer], now)
     }
   }
+  // ANCHOR_END: tick
 
-  protected isMajority(voices: number, members: number): boolean {
-    return voices > members / 2
+  protected isMajority(count: number, members: number): boolean {
+    return count > members / 2
   }
 }
 // ANCHOR_END: healer

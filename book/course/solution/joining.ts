@@ -1,4 +1,4 @@
-/** Lets many join and leave at once: wishes spread as facts, and each node proposes what follows from them. */
+/** Concurrent joins and leaves: requests spread by gossip, and any member proposes the result. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { listed, ringAt, ringIn, speakersOf, wishFrom, wordOf } from '../given/agreed.js'
@@ -12,11 +12,11 @@ export class Joining extends Part {
   private readonly random: Random
   private readonly proposer: Proposer
   protected ring: Ring
-  private readonly wishes = new Map<Address, Wish>()
-  /** What it has published in this life. */
+  private readonly requests = new Map<Address, Wish>()
+  /** The node metadata that this process has published. */
   private readonly published = new Map<string, string>()
-  /** Who knows the latest ring. */
-  private ahead = { who: '', epoch: 0 }
+  /** The node that has announced the highest epoch. */
+  private latest = { node: '', epoch: 0 }
 
   constructor(start: Start, proposer: Proposer) {
     super()
@@ -25,54 +25,56 @@ export class Joining extends Part {
     this.proposer = proposer
     this.ring = ringAt(start)
     const own = start.disk.get('wish')
-    if (own !== undefined) this.wishes.set(this.self, wishFrom(own))
+    if (own !== undefined) this.requests.set(this.self, wishFrom(own))
     this.wakeAt = start.now + this.random.between(300, 900)
   }
 
-  override command([word, who = this.self]: readonly string[], now: Millis): void {
-    if (word === 'change') this.proposer.propose(listed(this.ring, who), now)
-    if (word === 'join') this.wishFor(who, 'in')
-    if (word === 'leave') this.wishFor(who, 'out')
+  override command([kind, node = this.self]: readonly string[], now: Millis): void {
+    if (kind === 'change') this.proposer.propose(listed(this.ring, node), now)
+    if (kind === 'join') this.createRequest(node, 'in')
+    if (kind === 'leave') this.createRequest(node, 'out')
   }
 
-  override noticed(told: Told): void {
-    this.ring = ringIn(told) ?? this.ring
-    if (told.kind !== 'fact') return
-    if (told.key === 'wish') this.learn(told.of, wishFrom(told.value))
-    if (told.key === 'ring' && Number(told.value) > this.ahead.epoch)
-      this.ahead = { who: told.of, epoch: Number(told.value) }
+  override noticed(event: Told): void {
+    this.ring = ringIn(event) ?? this.ring
+    if (event.kind !== 'fact') return
+    if (event.key === 'wish') this.learn(event.of, wishFrom(event.value))
+    if (event.key === 'ring' && Number(event.value) > this.latest.epoch)
+      this.latest = { node: event.of, epoch: Number(event.value) }
   }
 
+  // ANCHOR: tick
   override due(now: Millis): void {
     this.wakeAt = now + this.random.between(300, 900)
-    const { ring, ahead } = this
-    const own = this.wishes.get(this.self)
+    const { ring, latest } = this
+    const own = this.requests.get(this.self)
     if (own !== undefined) this.publish('wish', wordOf(own), now)
-    const next = nextRing(ring, this.wishes)
+    const next = nextRing(ring, this.requests)
     if (next !== undefined) this.proposer.propose(next, now)
     if (ring.epoch > 0 && speakersOf(ring).has(this.self))
       this.publish('ring', String(ring.epoch), now)
-    if (ahead.epoch > ring.epoch) this.send(ahead.who, 'ring?')
+    if (latest.epoch > ring.epoch) this.send(latest.node, 'ring?')
   }
+  // ANCHOR_END: tick
 
   override receive(from: Address, _words: readonly string[], now: Millis): void {
     this.pass('ballot', ['show', from], now)
   }
 
-  private wishFor(who: Address, to: Wish['to']): void {
-    const [known, granted] = [this.wishes.get(who), this.ring.granted[who]]
+  private createRequest(node: Address, to: Wish['to']): void {
+    const [known, granted] = [this.requests.get(node), this.ring.granted[node]]
     const last = (known?.number ?? 0) > (granted?.number ?? 0) ? known : granted
     if (last?.to === to) return
-    const wish = { to, number: (last?.number ?? 0) + 1 }
-    this.wishes.set(who, wish)
-    if (who === this.self) this.save('wish', wordOf(wish))
+    const request = { to, number: (last?.number ?? 0) + 1 }
+    this.requests.set(node, request)
+    if (node === this.self) this.save('wish', wordOf(request))
   }
 
-  private learn(who: Address, wish: Wish): void {
-    if (wish.number > (this.wishes.get(who)?.number ?? 0)) this.wishes.set(who, wish)
+  private learn(node: Address, request: Wish): void {
+    if (request.number > (this.requests.get(node)?.number ?? 0)) this.requests.set(node, request)
   }
 
-  /** A fact that is published again is gossiped again, so only what has changed is. */
+  /** Publishes node metadata if it has changed, since every new version is gossiped. */
   private publish(key: string, value: string, now: Millis): void {
     if (this.published.get(key) === value) return
     this.published.set(key, value)

@@ -64,7 +64,8 @@ export class Moving extends Part {
     this.wakeAt = NEVER
     if (ring.stage === 'settled') return
     this.wakeAt = now + this.random.between(300, 900)
-    if (this.hasCompletedStage()) for (const to of speakersOf(ring)) this.send(to, 'done', ring.epoch)
+    if (this.hasCompletedStage())
+      for (const to of speakersOf(ring)) this.send(to, 'done', ring.epoch)
     const next = nextStage(ring, this.done)
     if (next !== undefined) this.ballot.propose(next, now)
   }

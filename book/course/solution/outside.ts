@@ -1,4 +1,4 @@
-/** What a node needs outside of the simulator: a log that survives a kill, and a socket. */
+/** What a node needs outside the simulator: a durable WAL, a UDP socket, and encryption. */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs'
@@ -8,13 +8,13 @@ import type { Address } from '../../../src/base/machine.js'
 import type { Position } from '../given/log.js'
 import { Log } from './doors.js'
 
-const UNFINISHED = '.new'
+const TEMP_SUFFIX = '.new'
 const CIPHER = 'aes-256-gcm'
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
 
 // ANCHOR: disk
-/** The log of chapter 13, in a file: a line for each call, records as a list and the end of a trim as a number. */
+/** The WAL of chapter 13 in a file, with one line per call: a list of records, or a new `first`. */
 export class DiskLog extends Log {
   private readonly path: string
 
@@ -22,7 +22,7 @@ export class DiskLog extends Log {
     mkdirSync(dirname(path), { recursive: true })
     const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : []
     let [first, records]: [Position, Uint8Array[]] = [0, []]
-    // Behind the last end of a line stands nothing, or half of what an earlier process was writing.
+    // Anything after the last newline is a torn write.
     for (const line of lines.slice(0, -1)) {
       const entry = JSON.parse(line) as number | string[]
       if (typeof entry !== 'number') records.push(...entry.map((hex) => Buffer.from(hex, 'hex')))
@@ -30,15 +30,19 @@ export class DiskLog extends Log {
     }
     super(first, records)
     this.path = path
-    // The old file is there until the new one is whole.
-    rmSync(path + UNFINISHED, { force: true })
-    addLines(path + UNFINISHED, first, records.map(hexOf))
-    renameSync(path + UNFINISHED, path)
+    // The old file stays in place until the new one is complete and durable.
+    rmSync(path + TEMP_SUFFIX, { force: true })
+    addLines(path + TEMP_SUFFIX, first, records.map(toHex))
+    renameSync(path + TEMP_SUFFIX, path)
+    // Otherwise a power loss could bring the old file back, without the records appended since.
+    syncDirectory(dirname(path))
+    // The directory itself may have just been created.
+    syncDirectory(dirname(dirname(path)))
   }
 
   override async append(records: readonly Uint8Array[]): Promise<Position> {
     const position = await super.append(records)
-    addLines(this.path, records.map(hexOf))
+    addLines(this.path, records.map(toHex))
     return position
   }
 
@@ -55,29 +59,42 @@ function addLines(path: string, ...entries: readonly (number | string[])[]): voi
   closeSync(file)
 }
 
-function hexOf(record: Uint8Array): string {
+/** Makes the creation or renaming of the files in a directory durable. */
+function syncDirectory(path: string): void {
+  // Windows cannot sync a directory.
+  if (process.platform === 'win32') return
+  const directory = openSync(path, 'r')
+  fsyncSync(directory)
+  closeSync(directory)
+}
+
+function toHex(record: Uint8Array): string {
   return Buffer.from(record).toString('hex')
 }
 // ANCHOR_END: disk
 
 // ANCHOR: wire
-/** Datagrams to and from one address, such as `127.0.0.1:7960`. */
+/** A UDP socket that is bound to one address, such as `127.0.0.1:7960`. */
 export class Wire {
   private readonly socket = createSocket('udp4')
 
-  constructor(self: Address, heard: (from: Address, bytes: Uint8Array) => void, ready: () => void) {
-    // An address that is taken ends the process. Whatever else goes wrong is a lost message.
+  constructor(
+    self: Address,
+    onMessage: (from: Address, bytes: Uint8Array) => void,
+    onReady: () => void,
+  ) {
+    // A failure to bind is fatal. Any other error amounts to a lost message.
     this.socket.on('error', (error: NodeJS.ErrnoException) => {
       if (error.syscall === 'bind') throw error
     })
-    this.socket.on('message', (bytes, { address, port }) => heard(`${address}:${port}`, bytes))
+    this.socket.on('message', (bytes, { address, port }) => onMessage(`${address}:${port}`, bytes))
     const [host, port] = self.split(':')
-    this.socket.bind(Number(port), host, ready)
+    this.socket.bind(Number(port), host, onReady)
   }
 
   send(to: Address, bytes: Uint8Array): void {
     const [host, port] = to.split(':')
-    // With a callback a message that cannot be sent is lost, as one on its way may be.
+    // The callback discards a send error: the protocols already tolerate lost messages.
     this.socket.send(bytes, Number(port), host, () => undefined)
   }
 
@@ -88,7 +105,7 @@ export class Wire {
 // ANCHOR_END: wire
 
 // ANCHOR: seal
-/** A sealed message is a nonce, the hidden text, and a tag that proves both. */
+/** Authenticated encryption. A sealed message is the nonce, the ciphertext and the tag. */
 export class Seal {
   private readonly key: Uint8Array
 
@@ -105,11 +122,11 @@ export class Seal {
   open(sealed: Uint8Array): Uint8Array | undefined {
     if (sealed.length < NONCE_BYTES + TAG_BYTES) return undefined
     const nonce = sealed.subarray(0, NONCE_BYTES)
-    const hidden = sealed.subarray(NONCE_BYTES, -TAG_BYTES)
+    const ciphertext = sealed.subarray(NONCE_BYTES, -TAG_BYTES)
     const decipher = createDecipheriv(CIPHER, this.key, nonce, { authTagLength: TAG_BYTES })
     decipher.setAuthTag(sealed.subarray(-TAG_BYTES))
     try {
-      return Buffer.concat([decipher.update(hidden), decipher.final()])
+      return Buffer.concat([decipher.update(ciphertext), decipher.final()])
     } catch {
       return undefined
     }

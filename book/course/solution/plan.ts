@@ -1,25 +1,25 @@
-/** The next ring is a calculation: the last ring and the wishes in, the same ring out on every node. */
+/** The planner: a pure function from a ring and the known change requests to the next ring. */
 import type { Address } from '../../../src/base/machine.js'
 import { namesOf, type Ring, type Wish, type Wishes } from '../given/agreed.js'
 import { level, tokensFor } from './balance.js'
 
 // ANCHOR: plan
-/** Whether a wish is later than the one that was granted, and would change something. */
-function isOpen(ring: Ring, who: Address, { to, number }: Wish): boolean {
-  const is = namesOf(ring.members).includes(who) ? 'in' : 'out'
-  return number > (ring.granted[who]?.number ?? 0) && to !== is
+/** Returns whether a request is newer than the last applied one, and would change the ring. */
+function isPending(ring: Ring, node: Address, { to, number }: Wish): boolean {
+  const current = namesOf(ring.members).includes(node) ? 'in' : 'out'
+  return number > (ring.granted[node]?.number ?? 0) && to !== current
 }
 
-/** The ring with all open wishes granted; undefined where none is open. */
-export function nextRing(ring: Ring, wishes: Wishes): Ring | undefined {
-  const open = [...wishes].filter(([who, wish]) => isOpen(ring, who, wish))
-  const wanted = new Map(open.sort(([a], [b]) => (a < b ? -1 : 1)))
-  const stay = ring.members.filter(({ name }) => !wanted.has(name))
-  if (wanted.size === 0 || stay.length === 0) return undefined
-  let members = stay.length < ring.members.length ? level(stay) : stay
-  for (const [name, { to }] of wanted)
+/** Returns the ring with all pending requests applied, or undefined if there is nothing to do. */
+export function nextRing(ring: Ring, requests: Wishes): Ring | undefined {
+  const unsorted = [...requests].filter(([node, request]) => isPending(ring, node, request))
+  const pending = new Map(unsorted.sort(([a], [b]) => (a < b ? -1 : 1)))
+  const remaining = ring.members.filter(({ name }) => !pending.has(name))
+  if (pending.size === 0 || remaining.length === 0) return undefined
+  let members = remaining.length < ring.members.length ? level(remaining) : remaining
+  for (const [name, { to }] of pending)
     if (to === 'in') members = [...members, { name, rack: '', tokens: tokensFor(members) }]
-  const granted = { ...ring.granted, ...Object.fromEntries(wanted) }
+  const granted = { ...ring.granted, ...Object.fromEntries(pending) }
   return { epoch: ring.epoch + 1, members, granted, old: ring.members, stage: 'settled' }
 }
 // ANCHOR_END: plan

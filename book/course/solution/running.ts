@@ -1,4 +1,4 @@
-/** What a node says of itself, and how a cluster gets a new program by it while clients write. */
+/** Node metrics, the cluster's feature level, and a controller for rolling upgrades. */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Metrics, Order, Seen } from '../given/metrics.js'
 import { Part, type Start, type Told } from '../given/node.js'
@@ -9,15 +9,15 @@ export class Running extends Part {
   protected readonly rows: Rows
   private readonly program: number
   private readonly down = new Set<Address>()
-  /** What each node understands, by its own word. */
-  protected readonly speaks = new Map<Address, number>()
+  /** The version that each node advertises. */
+  protected readonly versions = new Map<Address, number>()
   private counts = { leads: false, answered: 0, failed: 0 }
 
   constructor({ program, now }: Start, rows: Rows) {
     super()
     this.rows = rows
     this.program = program
-    // A program of yesterday does not know this word, so it says nothing.
+    // Version 1 predates the metadata key `speaks`, so it advertises nothing.
     if (program > 1) this.wakeAt = now
   }
 
@@ -26,14 +26,15 @@ export class Running extends Part {
     this.pass('facts', ['publish', 'speaks', String(this.program)], now)
   }
 
-  override noticed(told: Told): void {
+  override noticed(event: Told): void {
     const { counts } = this
-    if (told.kind === 'down') this.down.add(told.peer)
-    if (told.kind === 'up') this.down.delete(told.peer)
-    if (told.kind === 'leads' || told.kind === 'stops') counts.leads = told.kind === 'leads'
-    if (told.kind === 'acked' || told.kind === 'read') counts.answered++
-    if (told.kind === 'failed') counts.failed++
-    if (told.kind === 'fact' && told.key === 'speaks') this.speaks.set(told.of, Number(told.value))
+    if (event.kind === 'down') this.down.add(event.peer)
+    if (event.kind === 'up') this.down.delete(event.peer)
+    if (event.kind === 'leads' || event.kind === 'stops') counts.leads = event.kind === 'leads'
+    if (event.kind === 'acked' || event.kind === 'read') counts.answered++
+    if (event.kind === 'failed') counts.failed++
+    if (event.kind === 'fact' && event.key === 'speaks')
+      this.versions.set(event.of, Number(event.value))
   }
 
   override command(): void {
@@ -48,26 +49,26 @@ export class Running extends Part {
     this.tell({ kind: 'answer', text: JSON.stringify(metrics) })
   }
 
-  /** Other parts ask this before they send something new. Whoever has said nothing is old. */
+  /** The feature level. A member that advertises no version counts as version 1. */
   get level(): number {
-    return Math.min(...this.rows.ring.members.map(({ name }) => this.speaks.get(name) ?? 1))
+    return Math.min(...this.rows.ring.members.map(({ name }) => this.versions.get(name) ?? 1))
   }
 }
 // ANCHOR_END: running
 
 // ANCHOR: order
-/** A request lives for three seconds. */
-const PATIENCE = 3000
+/** Every request ends within three seconds. */
+const DRAIN_MS = 3000
 
-/** What to do next, so that all nodes run program 2 in the end; undefined: nothing now. */
+/** Returns the next action of the upgrade to version 2, or undefined to wait. */
 export function nextOrder(nodes: readonly Seen[]): Order | undefined {
-  const isWell = nodes.every(({ metrics }) => metrics?.isWhole === true && !metrics.moving)
-  const isWorse = nodes.some(({ metrics }) => metrics?.program === 2 && metrics.failed > 0)
-  if (!isWell || isWorse) return undefined
+  const isHealthy = nodes.every(({ metrics }) => metrics?.isWhole === true && !metrics.moving)
+  const isCanaryFailing = nodes.some(({ metrics }) => metrics?.program === 2 && metrics.failed > 0)
+  if (!isHealthy || isCanaryFailing) return undefined
   const old = nodes.filter(({ metrics }) => metrics?.program === 1)
   const [next] = old.filter(({ drained }) => drained !== undefined)
-  if (next !== undefined) return (next.drained ?? 0) < PATIENCE ? undefined : { replace: next.name }
-  // The leader last: with each new one the shard stands still for some seconds.
+  if (next !== undefined) return (next.drained ?? 0) < DRAIN_MS ? undefined : { replace: next.name }
+  // The leader goes last, because each election leaves the shard without one for seconds.
   const first = old.find(({ metrics }) => metrics?.leads === false) ?? old[0]
   return first && { drain: first.name }
 }

@@ -1,18 +1,18 @@
-/** A shard that refuses a leader who has not heard that it is over. */
+/** A resource that uses fencing tokens to reject a deposed leader. */
 
 // ANCHOR: shard
-/** What only the leader may change. It has no clock and knows no leader, only tokens. */
+/** A value that only the leader may change. It sees tokens, but no clock and no election. */
 export class Shard {
   private value = 0
-  /** Kept with the value, wherever that is kept. */
-  private newest = 0
+  /** A real resource stores this durably, in the same transaction as the value. */
+  private highestToken = 0
 
-  /** Undefined: refused. */
+  /** Returns the value, or undefined if the token is rejected. */
   read(token: number): number | undefined {
     return this.admits(token) ? this.value : undefined
   }
 
-  /** Whether it was written. */
+  /** Returns whether the write was accepted. */
   write(token: number, value: number): boolean {
     const isAdmitted = this.admits(token)
     if (isAdmitted) this.value = value
@@ -20,8 +20,8 @@ export class Shard {
   }
 
   protected admits(token: number): boolean {
-    this.newest = Math.max(this.newest, token)
-    return token === this.newest
+    this.highestToken = Math.max(this.highestToken, token)
+    return token === this.highestToken
   }
 }
 // ANCHOR_END: shard

@@ -1,25 +1,25 @@
-/** A fault that no chapter had, and a promise that is to hold through it. */
+/** A randomized fault, and a property that must hold once the cluster has recovered. */
 import type { Address } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import type { Cluster } from '../given/cluster.js'
 
 // ANCHOR: trouble
-/** One node speaks and hears nothing, as behind a firewall that lets only one way pass. */
+/** Blocks all inbound traffic of one node, as a misconfigured firewall would. */
 export function strike({ names, fault }: Cluster, random: Random): void {
-  const deaf = random.pick(names)
-  const others = names.filter((name) => name !== deaf)
-  fault({ kind: 'cut', from: others, to: [deaf], span: random.between(15_000, 25_000) })
+  const target = random.pick(names)
+  const others = names.filter((name) => name !== target)
+  fault({ kind: 'cut', from: others, to: [target], span: random.between(15_000, 25_000) })
 }
 
-/** Nobody has died, so a minute later nobody is called dead. What is wrong, or undefined. */
+/** No node has crashed, so in the end none may be seen as down. Returns a violation, if any. */
 export function broken({ told, names, addressOf }: Cluster): string | undefined {
-  const called = new Map<string, { by: string; peer: Address; kind: string }>()
+  const lastEvents = new Map<string, { by: string; peer: Address; kind: string }>()
   for (const { by, event } of told)
     if (event.kind === 'up' || event.kind === 'down')
-      called.set(`${by} ${event.peer}`, { by, peer: event.peer, kind: event.kind })
-  const wrong = [...called.values()].find(({ kind }) => kind === 'down')
-  if (wrong === undefined) return undefined
-  const dead = names.find((name) => addressOf(name) === wrong.peer) ?? wrong.peer
-  return `${wrong.by} still calls ${dead} dead`
+      lastEvents.set(`${by} ${event.peer}`, { by, peer: event.peer, kind: event.kind })
+  const violation = [...lastEvents.values()].find(({ kind }) => kind === 'down')
+  if (violation === undefined) return undefined
+  const peer = names.find((name) => addressOf(name) === violation.peer) ?? violation.peer
+  return `${violation.by} still sees ${peer} as down`
 }
 // ANCHOR_END: trouble
