@@ -11,8 +11,8 @@ const SECTIONS = [
   'Run it',
   'Try it',
   'In production',
-  'Questions',
-  'What is still missing',
+  'Review questions',
+  'Next',
 ] as const
 
 const QUESTIONS = 3
@@ -49,7 +49,7 @@ function missingSections(page: string, text: string): Breach[] {
 }
 
 function fewAnswers(page: string, text: string): Breach[] {
-  const section = text.slice(text.indexOf('\n## Questions'))
+  const section = text.slice(text.indexOf('\n## Review questions'))
   const answers =
     section.match(/^<details>\n<summary>.+<\/summary>\n\n[\s\S]*?^<\/details>$/gm) ?? []
   return answers.length >= QUESTIONS

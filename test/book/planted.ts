@@ -55,10 +55,10 @@ They [say so](https://example.org/).
 - One does [this](https://example.org/one),
   and that.
 
-## Questions
+## Review questions
 
 ${['A', 'B', 'C'].map((each) => `<details>\n<summary>${each}?</summary>\n\nYes.\n\n</details>\n`).join('\n')}
-## What is still missing
+## Next
 
 More.
 `
@@ -168,7 +168,7 @@ const faults: readonly [rule: string, fault: string, PlantedBookFault['plant'], 
     replaceInPage('- [Two](two.md)', '- [Two](two.md)\n- [Two](two.md)', 'SUMMARY.md'),
     /twice/,
   ],
-  [SHAPE_RULE, 'a section left out', replaceInPage('## Questions\n', ''), /no section "Questions"/],
+  [SHAPE_RULE, 'a section left out', replaceInPage('## Review questions\n', ''), /no section "Review questions"/],
   [
     SHAPE_RULE,
     'too few answers',
