@@ -227,7 +227,7 @@ describeIfAvailable(
 
       /** Runs an exercise with the keyboard shortcut and returns the final status message. */
       async function runExercise(box: Locator, lines?: string): Promise<string | null> {
-        const editor = box.getByLabel('In its place')
+        const editor = box.getByLabel('Replacement')
         if (lines !== undefined) await editor.fill(lines)
         await editor.press('Control+Enter')
         await box.getByRole('button', { name: 'Run' }).waitFor()
@@ -287,7 +287,7 @@ describeIfAvailable(
 
       test('runs the original code and shows the result next to the prediction', async () => {
         const box = await openExercise(first)
-        await box.getByRole('button', { name: 'As it was' }).click()
+        await box.getByRole('button', { name: 'Use the original' }).click()
         await box.getByLabel('Your prediction').fill('4')
         expect(await runExercise(box)).toBe(
           'Done. Seconds in which they disagree: 8. You predicted 4.',
@@ -301,9 +301,7 @@ describeIfAvailable(
         const own = await newPage()
         await own.clock.install()
         const box = await openExercise(first, own)
-        await box
-          .getByLabel('In its place')
-          .fill('const f = (n) => n && f(n - 1) + f(n - 1); f(99)')
+        await box.getByLabel('Replacement').fill('const f = (n) => n && f(n - 1) + f(n - 1); f(99)')
         const begun = own.waitForEvent('worker')
         await box.getByRole('button', { name: 'Run' }).click()
         await begun
@@ -327,7 +325,7 @@ describeIfAvailable(
         const text = await (await openExercise(first, own)).innerText()
         expect(text).toContain(`--- ${first.path}`)
         expect(text).toContain('node scripts/lesson.mjs opinions')
-        expect(text).not.toMatch(/Your prediction|In its place/)
+        expect(text).not.toMatch(/Your prediction|Replacement/)
         await own.close()
       })
     })

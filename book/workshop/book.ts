@@ -1,6 +1,6 @@
 /**
- * The book as data: its pages and what stands beside them, read once, so that every rule looks at the
- * same thing and can be tried on a small book that exists only in a test.
+ * The book as data. The lint rules read it through this interface, so that tests can also run them
+ * on a small in-memory book.
  */
 import { existsSync, readFileSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
@@ -11,13 +11,13 @@ export const root = fileURLToPath(new URL('../../', import.meta.url))
 export interface Book {
   /** Markdown under book/src by path, such as `03-epidemics.md`. */
   readonly pages: ReadonlyMap<string, string>
-  /** What else stands under book/src, by path, such as `figures/moved.svg`. */
+  /** The other files under book/src by path, such as `figures/moved.svg`. */
   readonly parts: ReadonlyMap<string, string>
-  /** The text of a file of the repository; undefined where there is none, '' for a folder. */
+  /** Reads a file of the repository. Returns '' for a folder, and undefined if it is missing. */
   readonly file: (path: string) => string | undefined
 }
 
-/** One place where a rule is broken, as `page:line what`. */
+/** A violation of a rule, formatted as `page:line description`. */
 export type Breach = string
 
 export interface Rule {
@@ -60,7 +60,7 @@ export function hasExercise(page: string): boolean {
   return isAfterPartOne(page) && !page.startsWith('11.2-')
 }
 
-/** Where a link of a page leads, relative to book/src. */
+/** Resolves a link on a page to a path relative to book/src. */
 export function resolveFrom(page: string, target: string): string {
   return posix.normalize(posix.join(dirname(page), target))
 }
@@ -74,7 +74,7 @@ export function breach(page: string, text: string, index: number, what: string):
 }
 
 export interface Fence {
-  /** What stands after the three marks. */
+  /** The info string after the opening backticks. */
   readonly kind: string
   readonly body: string
   readonly index: number
@@ -89,7 +89,7 @@ export function fences(text: string): Fence[] {
   }))
 }
 
-/** The page with its code blanked out, so that nothing in code is taken for prose; same length. */
+/** Replaces code with spaces, so that it is not mistaken for prose. Offsets are preserved. */
 export function withoutCode(text: string): string {
   const blank = (code: string): string => code.replace(/[^\n]/g, ' ')
   return text.replace(/^```[^\n]*\n[\s\S]*?^```$/gm, blank).replace(/`[^`\n]*`/g, blank)

@@ -1,8 +1,8 @@
 /**
- * What a reader is asked to change in a toy or in the book's node, and what comes of it. The page shows the
- * change as a difference with its command. Behind the answer stands `<!-- changed: epidemic: pullAll = 1 -->`,
- * or for the checks of a chapter `<!-- fails: 3: 10 of them are lost -->` or `<!-- fails: none -->`. The
- * difference is made in a copy, which is asked. The suite tries the first of the book, the soak all.
+ * Verifies the "Change it" exercises. Each shows a diff and a command. Its answer is followed by
+ * `<!-- changed: epidemic: pullAll = 1 -->`, or for a chapter's checks by `<!-- fails: 3: TEXT -->`
+ * or `<!-- fails: none -->`. The rule applies the diff to a copy and runs the command. The test
+ * suite does that for the first exercise, and the soak run for all.
  */
 import { build } from 'esbuild'
 import { execFile } from 'node:child_process'
@@ -18,9 +18,9 @@ import { claimsOf, untrue } from './claims.js'
 export interface Asked extends Change {
   readonly page: string
   readonly index: number
-  /** The page from the difference up to the next one. */
+  /** The text from this diff to the next one. */
   readonly behind: string
-  /** What the file holds; undefined where there is none. */
+  /** The content of the file to change; undefined if it is missing. */
   readonly source: string | undefined
 }
 
@@ -40,7 +40,7 @@ export const changeRule: Rule = {
   },
 }
 
-/** Every difference of the book, in its order. */
+/** Returns every diff in the book, in order. */
 export function changesIn(book: Book): Asked[] {
   return chapters(book).flatMap(([page, text]) => {
     const shown = fences(text).filter(({ kind }) => kind === 'diff')
@@ -91,7 +91,7 @@ export async function inTerminal(change: Asked, ...flags: readonly string[]): Pr
     const program = join(folder, 'program.mjs')
     await bundle(join(root, entry), program, change)
     return await new Promise((resolve, reject) => {
-      // A check that fails ends the program with 1, and complains of nothing.
+      // A failed check exits with 1 and leaves stderr empty.
       execFile(process.execPath, [program, ...call, ...flags], (error, out, complaint) =>
         error === null || (error.code === 1 && complaint === '')
           ? resolve(out)

@@ -1,15 +1,15 @@
 /**
- * Numbers in prose that are claims: `<!-- claim: epidemic --nodes 100: rounds = 9 -->` stands behind
- * the paragraph that says 9, and the lesson is asked again whether it is so.
+ * Verifies numbers in the text. A comment such as `<!-- claim: epidemic --nodes 100: rounds = 9
+ * -->` follows the paragraph that states the number, and this rule runs the lesson to confirm it.
  */
 import { breach, chapters, type Breach, type Rule } from './book.js'
 import { answer } from './answer.js'
 import { isLeft } from './slow.js'
 
-/** Of the book as it is, or of what is so after a change that the reader makes. */
+/** A claim about the unmodified lesson, or about the lesson after the reader's change. */
 type Kind = 'claim' | 'changed'
 
-/** Words in brackets at its end say in the page what the reader is to predict. */
+/** An optional label in parentheses names the quantity that the reader should predict. */
 const FIGURE = '(.+?): (\\w+) (=|<=|>=|<|>) (-?[\\d.]+)(?: \\(.+\\))?'
 
 export interface Claim {
@@ -62,7 +62,7 @@ export const claimRule: Rule = {
   },
 }
 
-/** What is wrong with a claim, when the lesson measures this. */
+/** Describes why a claim is false for these measurements, or returns undefined. */
 export function untrue(
   claim: Claim,
   measures: Readonly<Record<string, number | null>> = {},

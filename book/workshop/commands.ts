@@ -1,7 +1,4 @@
-/**
- * The commands that the book shows, and what they print: a lesson or an offline command of murmur, run
- * in this very process, so that a hundred of them are compared in seconds.
- */
+/** Runs the commands that the book shows. They run in this process, which is much faster. */
 import { runCli } from '../../src/cli/run.js'
 import type { Output } from '../../src/cli/command-context.js'
 import { figureOf } from '../course/figure.js'
@@ -14,7 +11,7 @@ export const LESSON = 'node scripts/lesson.mjs'
 const MURMUR = 'murmur'
 const MINE = 'npm run mine --'
 
-/** What a shown command prints, and the figure that it draws. @throws when it is not one of them */
+/** Returns a command's output and figure. Throws if the command is not supported. */
 export async function perform(line: string): Promise<Answer> {
   if (line.startsWith(`${LESSON} `)) return answer(words(line.slice(LESSON.length)))
   if (line.startsWith(`${MURMUR} `)) return { text: await murmur(words(line.slice(MURMUR.length))) }
@@ -22,7 +19,7 @@ export async function perform(line: string): Promise<Answer> {
   throw new Error(`${line}: the book shows only \`${LESSON} ...\` and \`${MURMUR} ...\``)
 }
 
-/** `CHAPTER --as solution`: what its checks say of the book's own node, and the figure of the chapter. */
+/** Handles `CHAPTER --as solution`: checks the book's solution, and draws the chapter's figure. */
 async function checked([number, ...how]: readonly string[]): Promise<Answer> {
   const all = await chapters()
   const last = all.find((chapter) => String(chapter.number) === number)

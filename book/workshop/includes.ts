@@ -1,7 +1,6 @@
 /**
- * Listings are the source itself: an include names an anchor that is there exactly once, closed, not
- * empty and around whole declarations. mdBook prints nothing for a missing anchor and still ends well,
- * so it is asked here.
+ * Checks the listings, which are included from the source. An anchor must exist exactly once and
+ * enclose whole declarations. mdBook silently prints nothing for a missing anchor.
  */
 import { posix } from 'node:path'
 import ts from 'typescript'
@@ -37,7 +36,7 @@ function wrong(book: Book, page: string, verb: string, target: string): string |
   return anchorProblem(source, text, name)
 }
 
-/** What is wrong with an anchor of a source, or undefined. */
+/** Describes the problem with an anchor, or returns undefined if it is valid. */
 export function anchorProblem(path: string, text: string, name: string): string | undefined {
   const starts = marks(text, `ANCHOR: ${name}`)
   const ends = marks(text, `ANCHOR_END: ${name}`)
@@ -61,7 +60,7 @@ function marks(text: string, mark: string): { before: number; after: number }[] 
   }))
 }
 
-/** Whether every declaration lies wholly inside or wholly outside, and one at least inside. */
+/** Whether the region contains at least one declaration, and cuts through none. */
 function isWhole(path: string, text: string, from: number, to: number): boolean {
   const tree = ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true)
   return holdsWhole(tree.statements, tree, from, to)
@@ -76,7 +75,7 @@ function holdsWhole(
   let inside = 0
   for (const node of list) {
     const [documented, end] = [node.getStart(tree, true), node.getEnd()]
-    // The comment that opens a file is no part of its first declaration.
+    // A file's header comment does not belong to its first declaration.
     const start = documented < from ? node.getStart(tree) : documented
     if (end <= from || start >= to) continue
     if (start >= from && end <= to) inside++

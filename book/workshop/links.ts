@@ -1,6 +1,6 @@
 /**
- * Every link leads somewhere: to a page, a heading of it, or a file of the repository that the prose
- * names. Links to the outside are not followed, but have to be complete.
+ * Checks links to pages and headings, and the repository files that the text names. External links
+ * are checked for their form only.
  */
 import {
   breach,
@@ -79,7 +79,7 @@ function missing(book: Book, page: string, text: string, match: RegExpExecArray)
     : []
 }
 
-/** Each item says something of another system, and links what it was read in. */
+/** Each statement about another system must link to its source. */
 export const sourceRule: Rule = {
   name: 'every chapter on other systems names its sources',
   check: (book) =>

@@ -1,4 +1,4 @@
-/** A chapter that the reader writes says how long it takes, shows a run, and asks for one small step at a time. */
+/** Checks that each exercise chapter has a time estimate, a figure and short steps. */
 import { breach, chapters, hasExercise, withoutCode, type Rule } from './book.js'
 
 const TIME = /^\*About .+ (minutes|hours?)\.\*$/m

@@ -1,4 +1,4 @@
-/** The scripts of the figures that one can play with are what their sources make now. */
+/** Checks that the bundles of the interactive figures are up to date. */
 import { buildFigureScripts } from '../../scripts/interactive.mjs'
 import type { Rule } from './book.js'
 

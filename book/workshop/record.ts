@@ -1,7 +1,6 @@
 /**
- * Rewrites what the book records: outputs, figures, scripts of figures and generated appendices. A new
- * output begins as a file under book/src/outputs that holds `$ ` and its command. Look at the difference
- * before you commit.
+ * Regenerates the book's outputs, figures, figure scripts and generated appendices. To add an
+ * output, create a file in book/src/outputs that contains `$ ` and its command.
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

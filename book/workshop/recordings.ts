@@ -1,7 +1,7 @@
 /**
- * What is recorded: outputs, each beginning with the command that made it, and the figures those
- * commands draw. An experiment is a command that the reader is asked to try, and has to change a figure
- * that is shown: the suite tries the first of a few chapters, the soak all.
+ * Checks the recorded outputs, each of which starts with its command, and the figures that those
+ * commands draw. An experiment is a command for the reader to try, and must change a figure on its
+ * page. The test suite runs a few experiments, and the soak run all.
  */
 import { sample } from '../../test/soak.js'
 import { breach, chapters, fences, type Book, type Breach, type Rule } from './book.js'
@@ -9,7 +9,7 @@ import { perform } from './commands.js'
 import { isOneInclude } from './includes.js'
 import { isLeftCommand } from './slow.js'
 
-/** What checks say of the solution of a chapter, and its figure: test/course.test.ts compares them. */
+/** Whether a path is a chapter's check output or figure, which test/course.test.ts verifies. */
 const isReport = (path: string): boolean => /^(outputs|figures)\/mine-/.test(path)
 
 /**
@@ -99,7 +99,7 @@ export function experimentsOf(page: string, text: string): Experiment[] {
   })
 }
 
-/** What else an experiment runs is held by the outputs that are recorded of the same lessons. */
+/** The recorded outputs of the same lessons cover the remaining experiments. */
 const TRIED_PAGES = 3
 
 export const experimentRule: Rule = {
@@ -131,7 +131,7 @@ async function withoutEffect(
     : undefined
 }
 
-/** What runs the reader's own code prints what the reader wrote; its checks have tests of their own. */
+/** Commands that run the reader's code, whose output cannot be recorded. */
 const READERS = /^(\$ npm run mine\b.*\n)+$/
 
 export const consoleRule: Rule = {

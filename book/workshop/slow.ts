@@ -1,4 +1,4 @@
-/** Lessons that simulate for seconds: of the tests only the soak tells them again. */
+/** Lessons that take seconds to simulate, and are verified only by the soak run. */
 import { soaking } from '../../test/soak.js'
 import { LESSON } from './commands.js'
 

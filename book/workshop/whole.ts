@@ -1,4 +1,4 @@
-/** The picture of the whole node, drawn once: each chapter of Parts II and III shows it with its own part marked. */
+/** Checks that each exercise chapter highlights its module in the diagram of the node. */
 import { chapters, hasExercise, type Rule } from './book.js'
 
 const SHOWN =

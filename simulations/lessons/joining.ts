@@ -76,7 +76,7 @@ export const joiningLesson = defineLesson(
       text: formatLessonText(
         [
           `${nodes} nodes, ${1000 / WRITE_INTERVAL_MS} writes a second,`,
-          `${formatFixed(loss * 100, 0)} % of messages lost, one node deaf for ${deaf / 1000} s.`,
+          `${formatFixed(loss * 100, 0)} % of messages lost, one node receives nothing for ${deaf / 1000} s.`,
         ],
         [['copy after', 'had not heard', 'lost', 'fenced: lost', 'refused'], ...rows],
       ),

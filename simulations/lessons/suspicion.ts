@@ -82,7 +82,7 @@ export const suspicionLesson = defineLesson(
           `${nodes} nodes, ${formatFixed(loss * 100, 0)} % of all messages lost,`,
           'one minute without failures; then one node dies. Messages: per second and node.',
         ],
-        [['', 'false deaths', 'all know after', 'messages'], ...rows],
+        [['', 'false positives', 'all know after', 'messages'], ...rows],
       ),
       measures: Object.fromEntries(
         ['alone', 'relays', 'suspicion', 'both'].flatMap((name, i) => [

@@ -120,11 +120,11 @@
     const element = made(
       "div",
       "editor",
-      made("div", "caption", "In ", made("span", "path", path), " stands"),
+      made("div", "caption", "Original code in ", made("span", "path", path)),
       made("div", "was", flush(before)),
-      made("label", "", made("span", "caption", "In its place (you can edit this)"), lines),
+      made("label", "", made("span", "caption", "Replacement (you can edit this)"), lines),
       row(
-        button("As it was", () => put(before)),
+        button("Use the original", () => put(before)),
         button("The book's change", () => put(after))
       )
     );

@@ -349,17 +349,25 @@
     return problem === void 0 ? { value } : { value: setting.default, problem };
   }
   function parseList(setting, input) {
-    const parts = typeof input === "string" ? splitList(input, setting.between) : input;
-    if (!isStringArray(parts)) return rejectValue(setting, input);
-    for (const part of parts) {
-      const problem = setting.problem?.(part);
+    const items = typeof input === "string" ? splitList(input, setting.between) : [input].flat();
+    const values = [];
+    for (const item of items) {
+      const value = typeof item === "string" ? item : convertMapping(setting, item);
+      if (value === void 0) return rejectValue(setting, input);
+      if (typeof value !== "string") return { value: setting.default, problem: value.problem };
+      const problem = setting.problem?.(value);
       if (problem !== void 0) return { value: setting.default, problem };
+      values.push(value);
     }
-    return { value: parts };
+    return { value: values };
   }
-  function splitList(list, separator = ",") {
-    const parts = list.split(separator).map((part) => part.trim());
-    return parts.filter((part) => part !== "");
+  function convertMapping({ fromMapping }, item) {
+    const isMapping = typeof item === "object" && item !== null && !Array.isArray(item);
+    return isMapping ? fromMapping?.({ ...item }) : void 0;
+  }
+  function splitList(list, between = /,/) {
+    const parts = typeof between === "function" ? between(list) : list.split(between);
+    return parts.map((part) => part.trim()).filter((part) => part !== "");
   }
   function rejectValue(setting, input, suffix = "") {
     const what = input === null ? "has no value" : `${quoteValue(input)} is not valid`;
@@ -386,9 +394,6 @@
       ...Object.keys(declarations)
     ]);
     return suggestion === void 0 ? void 0 : declarations[suggestion]?.name ?? suggestion;
-  }
-  function isStringArray(value) {
-    return Array.isArray(value) && value.every((part) => typeof part === "string");
   }
 
   // simulations/lessons/lesson.ts
