@@ -63,12 +63,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   ],
   // The dashboard shares response types and formatting with the CLI. Code that needs Node does not
   // compile there.
-  'src/features/dashboard/page': [
-    'src/base',
-    'src/client',
-    'src/cli/layout',
-    'src/features/kv/cli/replicas-layout.ts',
-  ],
+  'src/features/dashboard/page': ['src/base', 'src/client', 'src/cli/layout'],
   'src/compose': [...AGENT_LAYERS, 'src/features'],
   simulations: [...CORE_LAYERS, 'simulations/data', 'src/features/kv/core'],
   // The ring swarm loads the key-value store, and follows the doctor's advice.

@@ -25,5 +25,5 @@ export const featureCommands: readonly FeatureCommands[] = [
   security,
   planner,
   recording,
-  localCluster,
+  localCluster, // requires security
 ]

@@ -1,6 +1,6 @@
 /** Implements the `murmur local` commands. */
 import { relative, resolve } from 'node:path'
-import { withFileLock } from '../../security/cli/file-lock.js'
+import { withFileLock } from '../../../cli/file-lock.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { runAbortable, type CommandContext } from '../../../cli/command-context.js'
 import {

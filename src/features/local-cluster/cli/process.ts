@@ -13,6 +13,7 @@ import {
   type AgentFiles,
   type CommandLineReader,
 } from '../../../cli/client/local-agents.js'
+import type { Invocation } from '../../../cli/self-invocation.js'
 import { CommandFailure } from '../../../cli/failure.js'
 import type { LocalAgent, LocalState } from '../../../cli/client/local-cluster-state.js'
 
@@ -21,17 +22,6 @@ export const LOCAL_CLUSTER_NAME = 'local'
 const SEEDS_PER_AGENT = 2
 /** A log is rotated once it exceeds this size. */
 const MAX_LOG_BYTES = 4 * 1024 * 1024
-
-/** The executable and arguments that start another instance of this CLI. */
-export interface Invocation {
-  readonly program: string
-  readonly args: readonly string[]
-}
-
-export const getSelfInvocation = (): Invocation => ({
-  program: process.execPath,
-  args: [...process.execArgv, ...process.argv.slice(1, 2)],
-})
 
 /**
  * Builds the `murmur` arguments for one agent. Its seeds are two other agents, preferably running

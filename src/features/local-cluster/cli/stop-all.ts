@@ -1,4 +1,4 @@
-import { withFileLock } from '../../security/cli/file-lock.js'
+import { withFileLock } from '../../../cli/file-lock.js'
 import { formatNameList } from '../../../cli/layout/names.js'
 import { listRunningAgents, stopAgents } from './cluster.js'
 

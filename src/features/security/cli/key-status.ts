@@ -10,7 +10,7 @@ import {
 import { callAgent } from '../../../cli/client/api.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { compareNatural } from '../../../base/natural-order.js'
-import { formatProblems } from '../../doctor/cli/doctor-layout.js'
+import { formatProblems } from '../../../cli/layout/doctor.js'
 import { getTextFormat } from '../../../cli/queries/print-response.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'

@@ -4,7 +4,7 @@ import {
   describeReplicaVersion,
   formatReplicaValue,
   getWriteTime,
-} from '../../../kv/cli/replicas-layout.js'
+} from '../../../../cli/layout/replicas.js'
 import { ChangeButton, useRole } from '../changes/operate.js'
 import { deleteRowDraft, writeRowDraft, type RowRef } from '../changes/row-drafts.js'
 import { groupBy } from '../../../../base/group-by.js'

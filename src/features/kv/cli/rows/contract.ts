@@ -28,7 +28,7 @@ import {
 import { StorageError, ALL_KEYS, type Engine } from '../../../../base/storage.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, EXIT_FAILURE, usageError } from '../../../../cli/failure.js'
-import { getSelfInvocation } from '../../../local-cluster/cli/process.js'
+import { getSelfInvocation } from '../../../../cli/self-invocation.js'
 
 export interface ContractOptions {
   readonly keyBytes: number
