@@ -1,4 +1,4 @@
-/** Everything that the book is held to, in one list. */
+/** All lint rules of the book. */
 import { appendixRule } from './appendices.js'
 import type { Rule } from './book.js'
 import { changeRule } from './changes.js'
@@ -9,12 +9,14 @@ import { paceRule } from './pace.js'
 import { playedRule } from './played.js'
 import { consoleRule, experimentRule, recordingRule } from './recordings.js'
 import { shapeRule } from './shape.js'
+import { structureRule } from './structure.js'
 import { summaryRule } from './summary.js'
 import { wholeRule } from './whole.js'
 
 export const rules: readonly Rule[] = [
   summaryRule,
   shapeRule,
+  structureRule,
   wholeRule,
   paceRule,
   linkRule,

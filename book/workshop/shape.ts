@@ -1,7 +1,6 @@
 /**
- * Every chapter of Part I has the same shape, so that a reader knows where to look: the question, the
- * run, what to try and to change, what others do, questions with their answers folded away, and what is missing.
- * Later chapters are written by the reader, and have a shape of their own.
+ * Checks that each chapter of Part I has the same sections, a prediction, a figure, an experiment
+ * and review questions. `structure.ts` checks the later parts.
  */
 import { chapters, type Breach, type Rule } from './book.js'
 import { experimentsOf } from './recordings.js'
@@ -15,7 +14,7 @@ const SECTIONS = [
   'Next',
 ] as const
 
-const QUESTIONS = 3
+const MIN_QUESTIONS = 3
 
 /** The pages of chapters 1 to 10, with 9.1, whose name has no number. */
 export const PART_ONE = /^(0[1-9]|10|placement)-/
@@ -26,33 +25,38 @@ export const shapeRule: Rule = {
     chapters(book)
       .filter(([page]) => PART_ONE.test(page))
       .flatMap(([page, text]) => [
-        ...missingSections(page, text),
+        ...listMissingSections(page, text, SECTIONS),
         ...(experimentsOf(page, text).length > 0 ? [] : [`${page}: nothing to try`]),
         ...(text.includes('{{#include figures/') ? [] : [`${page}: no figure`]),
         ...(text.includes('**Predict.**') ? [] : [`${page}: no prediction to make`]),
         ...(/^\*\*Change it\.\*\*[\s\S]*^```diff$/m.test(text)
           ? []
           : [`${page}: nothing to change`]),
-        ...fewAnswers(page, text),
+        ...checkQuestions(page, text),
       ]),
 }
 
-function missingSections(page: string, text: string): Breach[] {
+/** Reports each of the sections that is absent or out of order. */
+export function listMissingSections(
+  page: string,
+  text: string,
+  sections: readonly string[],
+): Breach[] {
   const found = [...text.matchAll(/^## (.+)$/gm)].map(([, heading]) => heading)
   let from = 0
-  return SECTIONS.flatMap((section) => {
-    const place = found.indexOf(section, from)
-    if (place < 0) return [`${page}: no section "${section}" in its place`]
-    from = place + 1
+  return sections.flatMap((section) => {
+    const position = found.indexOf(section, from)
+    if (position < 0) return [`${page}: no section "${section}" in its place`]
+    from = position + 1
     return []
   })
 }
 
-function fewAnswers(page: string, text: string): Breach[] {
+function checkQuestions(page: string, text: string): Breach[] {
   const section = text.slice(text.indexOf('\n## Review questions'))
   const answers =
     section.match(/^<details>\n<summary>.+<\/summary>\n\n[\s\S]*?^<\/details>$/gm) ?? []
-  return answers.length >= QUESTIONS
+  return answers.length >= MIN_QUESTIONS
     ? []
-    : [`${page}: ${answers.length} questions with folded answers, ${QUESTIONS} are wanted`]
+    : [`${page}: ${answers.length} questions with folded answers, ${MIN_QUESTIONS} are wanted`]
 }

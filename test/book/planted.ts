@@ -135,6 +135,8 @@ const PACING_RULE =
   'every chapter that the reader writes has a time, a figure from a run and short steps'
 const OVERVIEW_RULE =
   'every chapter that the reader writes marks its part in the picture of the node'
+const STRUCTURE_RULE =
+  'every chapter of Parts II and III has goals, review questions and further reading'
 const LINK_RULE = 'every link and fragment resolves'
 const INCLUDE_RULE = 'every include names an anchor that is whole, once there and not empty'
 const RECORDING_RULE = 'outputs and figures are what their commands make now'
@@ -168,7 +170,12 @@ const faults: readonly [rule: string, fault: string, PlantedBookFault['plant'], 
     replaceInPage('- [Two](two.md)', '- [Two](two.md)\n- [Two](two.md)', 'SUMMARY.md'),
     /twice/,
   ],
-  [SHAPE_RULE, 'a section left out', replaceInPage('## Review questions\n', ''), /no section "Review questions"/],
+  [
+    SHAPE_RULE,
+    'a section left out',
+    replaceInPage('## Review questions\n', ''),
+    /no section "Review questions"/,
+  ],
   [
     SHAPE_RULE,
     'too few answers',
@@ -201,6 +208,14 @@ const faults: readonly [rule: string, fault: string, PlantedBookFault['plant'], 
     'a part that is not drawn',
     withPage('11-a.md', PICTURE),
     /has no part of this chapter/,
+  ],
+  [STRUCTURE_RULE, 'no goals', withPage('11-a.md', '# A\n'), /"What you will build"/],
+  [STRUCTURE_RULE, 'no code tour in Part III', withPage('17-a.md', '# A\n'), /"Code tour"/],
+  [
+    STRUCTURE_RULE,
+    'a code tour without code',
+    withPage('17-a.md', '## Code tour\n\n## Next\n'),
+    /shows no code/,
   ],
   [PACING_RULE, 'no time', withPage('11-a.md', PICTURE), /how long it takes/],
   [PACING_RULE, 'no figure', withPage('11.1-a.md', PICTURE), /11\.1-a\.md: no figure/],
