@@ -91,7 +91,7 @@ async function documentSettings() {
     .filter(([, { name }]) => name !== undefined)
     .map(
       ([key, setting]) =>
-        `${formatComment(setting)}    ${String(setting.name)}: Table['${key}'];\n`,
+        `${formatComment(setting)}    ${String(setting.name)}: SettingsTable['${key}'];\n`,
     )
   const aliasPath = join(folder, 'agent-settings.d.ts')
   const expanded = `type StandardNames = {\n${aliases.join('')}};`

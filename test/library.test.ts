@@ -36,6 +36,10 @@ const PROGRAMS: Readonly<Record<string, readonly [text: string, says: RegExp | u
   ],
   'a mistyped choice': [`configurationOf({ profile: 'lna' })`, /'"lna"' is not assignable/],
   'text that is no number': [`configurationOf({ tokens: 'many' })`, /'"many"' is not assignable/],
+  'text that is no number, under a standard name': [
+    `configurationOf({ streamThroughput: 'fast' })`,
+    /'"fast"' is not assignable/,
+  ],
   'a value of the wrong kind': [`configurationOf({ seeds: 7946 })`, /is not assignable/],
   'an event and its details': [
     `declare const agent: Agent
