@@ -11,7 +11,7 @@ import type { MemberMetadata } from './metadata.js'
 
 /** An immutable snapshot of one member, which may be a full agent. */
 export interface ClusterMember {
-  /** The host ID, a UUID. Each call of `createMembership` generates a new one. */
+  /** The host ID. Each call of `createMembership` generates a new one. */
   readonly id: string
   /** A display name, which need not be unique. */
   readonly name: string

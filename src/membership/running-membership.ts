@@ -2,7 +2,6 @@
  * Runs the gossip state machine on the agent's driver and sockets, without a ring, a disk or an API.
  * The member has no tokens, which tells agents that it will never join their ring.
  */
-import { randomUUID } from 'node:crypto'
 import { EventEmitter } from 'node:events'
 import { Driver } from '../agent/driver.js'
 import { watchWallClock } from '../agent/health/wall-clock-watch.js'
@@ -10,7 +9,6 @@ import { SeedLookup, systemResolver } from '../agent/net/seeds.js'
 import type { AgentTransport } from '../agent/net/transport.js'
 import { readBothClocks } from '../agent/system/clock.js'
 import { deferred, within } from '../agent/system/deferred.js'
-import { createSystemRandom } from '../agent/system/entropy.js'
 import { assertDefined } from '../base/assert.js'
 import type { Address, Millis } from '../base/machine.js'
 import type { GossipCommand } from '../gossip/command.js'
@@ -20,6 +18,7 @@ import { GOSSIP_ONLY_TOKENS, type HostId } from '../gossip/identity.js'
 import type { GossipSettings } from '../gossip/settings.js'
 import type { GossipView } from '../gossip/view.js'
 import { MembershipError } from './error.js'
+import { generateHostId } from './host-id.js'
 import { MemberList, type ClusterMember } from './member-list.js'
 import type { Membership, MembershipEvents } from './membership.js'
 import { planMetadataUpdates, type MemberMetadata } from './metadata.js'
@@ -53,7 +52,7 @@ interface RunningMembershipDeps {
 }
 
 export class RunningMembership extends EventEmitter<MembershipEvents> implements Membership {
-  private readonly hostId: HostId = randomUUID()
+  private readonly hostId: HostId
   private readonly settings: GossipSettings
   private readonly transport: AgentTransport
   private readonly encryption: MemberEncryption | undefined
@@ -76,10 +75,12 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
     this.transport = transport
     this.encryption = encryption
 
+    const { hostId, random } = generateHostId(address)
+    this.hostId = hostId
     const name = options.name === '' ? address : options.name
-    const identity = { cluster, hostId: this.hostId, name, address, dc, rack }
+    const identity = { cluster, hostId, name, address, dc, rack }
     const { wall, now } = readBothClocks()
-    const environment = { settings, restored: null, wall, random: createSystemRandom() }
+    const environment = { settings, restored: null, wall, random }
     this.gossip = new Gossip({ ...identity, ...GOSSIP_ONLY_TOKENS, ...environment }, now)
     this.driver = new Driver(this.gossip, {
       send: (to, bytes) => transport.datagrams.send(to, bytes),
