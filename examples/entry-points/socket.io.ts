@@ -1,4 +1,5 @@
 /** Connects two socket.io servers through their agents, and sends an event from one to the other. */
+import { createServer } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { configurationOf, runAgent } from 'murmuration-cluster'
 import { createAdapter } from 'murmuration-cluster/socket.io'
@@ -8,7 +9,7 @@ async function startServer(seeds: readonly string[]) {
   const agent = await runAgent(
     configurationOf({ bind: '127.0.0.1:0', api: 'off', ephemeral: true, seeds }),
   )
-  return { agent, io: new Server({ adapter: createAdapter(agent) }) }
+  return { agent, io: new Server(createServer(), { adapter: createAdapter(agent) }) }
 }
 
 const sender = await startServer([])
@@ -20,4 +21,7 @@ while ((await sender.io.of('/').adapter.serverCount()) < 2) await sleep(50)
 sender.io.serverSideEmit('greeting', 'hello')
 console.log(`the other server says: ${await greeting}`)
 
-await Promise.all([sender.agent.stop(), receiver.agent.stop()])
+for (const { agent, io } of [sender, receiver]) {
+  await io.close()
+  await agent.stop()
+}
