@@ -3,7 +3,8 @@
  * importing the library, next to a released build and a bare Node process. Linux only. It takes
  * about five minutes, and exits with 1 if a target is missed.
  *
- *   npm run bench:footprint -- [--released FOLDER] [--nodes 30] [--idle 45] [--base-port 28000]
+ *   npm run bench:footprint -- [members] [agents] [import] [--released FOLDER] [--nodes 30]
+ *                              [--idle 45] [--base-port 28000]
  *
  * FOLDER is a built checkout of the release; by default it is built from the git history. Each
  * cluster runs alone on loopback, one process per node. Memory is the mean resident set size of its
@@ -29,8 +30,10 @@ const MAX_MEMBER_MIB = 12
 const MAX_AGENT_MIB = 18
 const MAX_IMPORT_RATIO = 0.25
 const IMPORT_RUNS = 15
+const PARTS = ['members', 'agents', 'import']
 
-const { values } = parseArgs({
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
   options: {
     released: { type: 'string' },
     nodes: { type: 'string', default: '30' },
@@ -38,6 +41,10 @@ const { values } = parseArgs({
     'base-port': { type: 'string', default: '28000' },
   },
 })
+const unknownPart = positionals.find((part) => !PARTS.includes(part))
+if (unknownPart !== undefined)
+  throw new RangeError(`${unknownPart} is not one of ${PARTS.join(', ')}`)
+const isSelected = (part: string): boolean => positionals.length === 0 || positionals.includes(part)
 const nodeCount = Number(values.nodes)
 const getAddress = (offset: number): string => `127.0.0.1:${Number(values['base-port']) + offset}`
 /** A small environment: for example, NODE_EXTRA_CA_CERTS would make every process load OpenSSL. */
@@ -60,7 +67,8 @@ interface Memory {
 const folder = mkdtempSync(join(tmpdir(), 'murmur-footprint-'))
 try {
   const released = resolve(values.released ?? buildRelease())
-  const isMet = [...(await reportMemory(released)), reportImportTime(released)]
+  const isMet = await reportMemory(released)
+  if (isSelected('import')) isMet.push(reportImportTime(released))
   process.exitCode = isMet.every(Boolean) ? 0 : 1
 } finally {
   rmSync(folder, { recursive: true, force: true })
@@ -85,13 +93,18 @@ async function reportMemory(released: string): Promise<boolean[]> {
     return extra <= target
   }
   const key = randomBytes(32).toString('hex')
-  return [
-    printRow('Bare Node', bare),
-    printRow('`/gossip` member', await measureCluster(defineMembers()), MAX_MEMBER_MIB),
-    printRow('`/gossip` member with a key', await measureCluster(defineMembers(key))),
-    printRow('Agent', await measureCluster(defineAgents('.')), MAX_AGENT_MIB),
-    printRow(`Agent of ${RELEASED_COMMIT}`, await measureCluster(defineAgents(released))),
-  ]
+  const isMet = [printRow('Bare Node', bare)]
+  if (isSelected('members'))
+    isMet.push(
+      printRow('`/gossip` member', await measureCluster(defineMembers()), MAX_MEMBER_MIB),
+      printRow('`/gossip` member with a key', await measureCluster(defineMembers(key))),
+    )
+  if (isSelected('agents'))
+    isMet.push(
+      printRow('Agent', await measureCluster(defineAgents('.')), MAX_AGENT_MIB),
+      printRow(`Agent of ${RELEASED_COMMIT}`, await measureCluster(defineAgents(released))),
+    )
+  return isMet
 }
 
 function defineMembers(...key: readonly string[]): ClusterKind {

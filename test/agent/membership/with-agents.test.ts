@@ -42,8 +42,12 @@ test('a forced bootstrap leaves out gossip-only members, and the ring settles', 
   await expectHealthyRing(agent, ['agent'])
 
   agent.command({ kind: 'publish', key: 'tag.role', value: Buffer.from('db') })
-  await until(() => findMetadata(member, 'agent') !== undefined)
   await until(() => JSON.stringify(findMetadata(member, 'agent')) === '{"role":"db"}')
+
+  // The agent ignores what one member says about another, so this one must introduce itself.
+  await startMember('indirect', { seeds: [member.address] })
+  await until(() => findLiveness(agent, 'indirect') === 'up')
+  await expectHealthyRing(agent, ['agent'])
 })
 
 test('members of an encrypted ring follow a key rotation, which a failed one does not block', async () => {
