@@ -8,5 +8,7 @@ import { createMembership } from 'murmuration-cluster/gossip'
 
 const [bind = '', seed = '', key] = process.argv.slice(2)
 const membership = await createMembership({ bind, seeds: [seed], key })
-const printCount = () => console.log(`members ${membership.members().length}`)
+// Prints like the bare process. `console` and an import of `node:fs` would add memory of their own.
+const { writeSync } = process.getBuiltinModule('node:fs')
+const printCount = () => writeSync(1, `members ${membership.members().length}\n`)
 membership.on('join', printCount).on('failure', printCount)

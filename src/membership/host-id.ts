@@ -1,6 +1,6 @@
 /**
  * Generates a gossip-only member's host ID and random generator. Neither is a secret, so they do not
- * come from `node:crypto`, which would add a sixth to the memory of a member without a key.
+ * come from `node:crypto`, which a member without a key never has to load.
  */
 import type { Address } from '../base/machine.js'
 import { Random } from '../base/random.js'
