@@ -276,7 +276,7 @@ for (const language of LANGUAGES) {
   describeIfInstalled(asked[0], asked[1])(`the course in ${language.name}`, () => {
     test('the ported Doubt part can pause the clock of a TypeScript inner part', async () => {
       const subject = await createMixedNode(19, compileChapters('solution', [chapter(19)]))
-      const checks = chapter(19).checks.filter(({ promise }) => promise.includes('hears nobody'))
+      const checks = chapter(19).checks.filter(({ promise }) => promise.includes('waits 3 s'))
       expect(checks).toHaveLength(1)
       expect(await findFailedChecks(subject, checks)).toEqual([])
     })

@@ -30,7 +30,9 @@ test('start writes a skeleton that compiles and fails its checks, and never over
   expect(readMine('swim.ts')).not.toContain('ANCHOR')
   const checked = runMine('18', '--only')
   expect(checked.status).toBe(1)
-  expect(checked.stdout.match(/^ {2}FAIL /gm)).toHaveLength(6)
+  // The example module's messages satisfy the checks for false positives and for determinism.
+  const results = checked.stdout.match(/(?<=^ {2})(ok|FAIL)/gm)
+  expect(results).toEqual(['FAIL', 'ok', 'FAIL', 'FAIL', 'FAIL', 'ok'])
 
   writeFileSync(join(checkout, 'mine/swim.ts'), '// edited')
   expect(runMine('start', '18').status).toBe(2)
