@@ -28,7 +28,7 @@ export interface ApiResponse {
 
 interface HealthEntry {
   readonly Node: { readonly Node: string }
-  readonly Service: { readonly ID: string; readonly Address: string }
+  readonly Service: { readonly ID: string; readonly Tags: readonly string[] }
 }
 
 export interface CheckEntry {

@@ -2,6 +2,7 @@
  * The intended differences between an agent and Consul 1.7.3. The differential test fails on any
  * other. docs/consul.md summarizes them for users.
  */
+import { until } from '../../until.js'
 import type { ScenarioContext } from './scenarios.js'
 
 /** Fields that are left out of the comparison of responses. */
@@ -102,6 +103,29 @@ export const BEHAVIOUR_DIFFERENCES: readonly BehaviourDifference[] = [
     },
     agent: ['service:web passing', '_service_state:web critical'],
     consul: ['service:web passing'],
+  },
+  {
+    name: 'a flapping service stays critical for up to a minute',
+    async run({ peer, register }) {
+      await register({ Name: 'web', Check: { TTL } })
+      for (let outage = 0; outage < 10; outage++)
+        for (const action of ['fail', 'pass']) await peer.put(`agent/check/${action}/service:web`)
+      return (await peer.get('agent/health/service/id/web?format=text')).body
+    },
+    agent: 'critical',
+    consul: 'passing',
+  },
+  {
+    name: 'a certificate is verified only on request',
+    async run({ peer, tlsPort, register }) {
+      const HTTP = `https://127.0.0.1:${tlsPort}/200`
+      await register({ Name: 'web', Check: { HTTP, Interval: '1s', Status: 'warning' } })
+      const getStatus = async () => (await peer.listChecks('web'))[0]?.Status
+      await until(async () => (await getStatus()) !== 'warning')
+      return getStatus()
+    },
+    agent: 'passing',
+    consul: 'critical',
   },
   {
     name: 'Interval has a default',

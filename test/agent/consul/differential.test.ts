@@ -4,7 +4,10 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { createServer } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
 import { assertDefined } from '../../../src/base/assert.js'
+import { sample } from '../../soak.js'
+import { initialPem } from '../api/certificates.js'
 import { listen } from '../services/servers.js'
 import {
   consulProgram,
@@ -14,25 +17,30 @@ import {
   type RunningPeer,
 } from './consul-peers.js'
 import { BEHAVIOUR_DIFFERENCES, normalize } from './differences.js'
-import { handleCheckRequest, SCENARIOS, type ScenarioContext } from './scenarios.js'
+import { createCheckHandler, SCENARIOS, type ScenarioContext } from './scenarios.js'
 
 /** The discard port, which no test can be assigned. */
 const CLOSED_PORT = 9
 
-const service = createServer(handleCheckRequest)
-let port = 0
+/** In the soak, longer than the default timeout of the agent's own checks. */
+const SLOW_RESPONSE_MS = sample(6000, 100)
+
+const service = createServer(createCheckHandler(SLOW_RESPONSE_MS))
+const tlsService = createTlsServer(initialPem, createCheckHandler(SLOW_RESPONSE_MS))
+let [port, tlsPort] = [0, 0]
 let agent: RunningPeer | undefined
 let consul: RunningPeer | undefined
 
 beforeAll(async () => {
   port = await listen(service)
+  tlsPort = await listen(tlsService)
   agent = await startAgentPeer()
   if (consulProgram !== null) consul = await startRealConsul(consulProgram)
 })
 
 afterAll(async () => {
   await Promise.all([agent?.stop(), consul?.stop()])
-  service.close().closeAllConnections()
+  for (const server of [service, tlsService]) server.close().closeAllConnections()
 })
 
 /** Runs a sequence on a server without services. Returns its result and the recorded responses. */
@@ -55,6 +63,7 @@ async function runSequence(
   const result = await run({
     peer,
     port,
+    tlsPort,
     closedPort: CLOSED_PORT,
     put,
     register: async (body, query = '') =>

@@ -5,14 +5,15 @@
 import { expect } from '@jest/globals'
 import type { RequestListener } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { sample } from '../../soak.js'
 import { until } from '../../until.js'
 import type { ConsulPeer } from './consul-peers.js'
 
 export interface ScenarioContext {
   readonly peer: ConsulPeer
-  /** The port of a server on 127.0.0.1 that runs `handleCheckRequest`. */
+  /** The port of a server on 127.0.0.1 that runs `createCheckHandler`. */
   readonly port: number
+  /** The same over HTTPS, with a self-signed certificate. */
+  readonly tlsPort: number
   /** A port on which nothing listens. */
   readonly closedPort: number
   /** Sends a PUT request, and records the response for the comparison. Returns the status. */
@@ -30,24 +31,27 @@ export interface Scenario {
 
 /** Long enough that no TTL expires during a test. */
 const TTL = '1h'
-/** In the soak, longer than the default timeout of the agent's own checks. */
-const SLOW_RESPONSE_MS = sample(6000, 100)
 
-/** Plays a service. `/expect?NAME=VALUE` passes if the method, body or header has that value. */
-export const handleCheckRequest: RequestListener = (request, response) => {
-  const { pathname, searchParams } = new URL(request.url ?? '', 'http://service')
-  void text(request).then((body) => {
-    const actual: Record<string, unknown> = { ...request.headers, method: request.method, body }
-    const location = searchParams.get('to')
-    if (pathname === '/slow') setTimeout(() => response.end(), SLOW_RESPONSE_MS)
-    else if (pathname === '/loop') response.writeHead(302, { location: '/loop' }).end()
-    else if (pathname === '/expect')
-      response
-        .writeHead([...searchParams].every(([key, value]) => actual[key] === value) ? 200 : 503)
-        .end()
-    else if (pathname !== '/silent')
-      response.writeHead(Number(pathname.slice(1)) || 200, location ? { location } : {}).end()
-  })
+/**
+ * Plays a service. `/STATUS?to=LOCATION` responds with that status, and `/expect?NAME=VALUE` passes
+ * if the method, body or header has that value.
+ */
+export function createCheckHandler(slowResponseMs: number): RequestListener {
+  return (request, response) => {
+    const { pathname, searchParams } = new URL(request.url ?? '', 'http://service')
+    void text(request).then((body) => {
+      const actual: Record<string, unknown> = { ...request.headers, method: request.method, body }
+      const location = searchParams.get('to')
+      if (pathname === '/slow') setTimeout(() => response.end(), slowResponseMs)
+      else if (pathname === '/loop') response.writeHead(302, { location: '/loop' }).end()
+      else if (pathname === '/expect')
+        response
+          .writeHead([...searchParams].every(([key, value]) => actual[key] === value) ? 200 : 503)
+          .end()
+      else if (pathname !== '/silent')
+        response.writeHead(Number(pathname.slice(1)) || 200, location ? { location } : {}).end()
+    })
+  }
 }
 
 /** Waits until the checks of a service have exactly these IDs and statuses. */
@@ -119,6 +123,31 @@ export const SCENARIOS: readonly Scenario[] = [
       await put('agent/service/deregister/missing')
       await put('agent/check/deregister/missing')
       expect(await put('agent/service/maintenance/missing?enable=true')).toBe(404)
+    },
+  },
+  {
+    name: 'the agent describes itself with the fields that strict clients require',
+    async run({ peer, register }) {
+      const [string, number] = [expect.any(String), expect.any(Number)]
+      const versions = ['Protocol', 'Delegate'].flatMap((prefix) =>
+        ['Min', 'Max', 'Cur'].map((suffix) => [prefix + suffix, number] as const),
+      )
+      const Member = {
+        Name: 'n1',
+        Addr: '127.0.0.1',
+        Port: number,
+        Status: 1,
+        ...Object.fromEntries(versions),
+      }
+      const Config = { Datacenter: 'dc1', NodeName: 'n1', Version: '1.7.3', Revision: string }
+      expect((await peer.get('agent/members')).body).toMatchObject([Member])
+      expect((await peer.get('agent/self')).body).toMatchObject({
+        Config: { ...Config, Server: expect.any(Boolean) },
+        DebugConfig: {},
+        Member,
+      })
+      await register({ Name: 'web' })
+      expect((await peer.get('agent/service/web')).body).toMatchObject({ ContentHash: string })
     },
   },
   {
@@ -229,7 +258,7 @@ export const SCENARIOS: readonly Scenario[] = [
       await observe(...listViews('kept'))
     },
   },
-  createProbeScenario('HTTP and TCP checks are run as given', ({ port, closedPort }) => {
+  createProbeScenario('HTTP and TCP checks are run as given', ({ port, tlsPort, closedPort }) => {
     const url = `http://127.0.0.1:${port}`
     const post = { Method: 'POST', Body: 'ping' }
     const passing = [
@@ -244,6 +273,7 @@ export const SCENARIOS: readonly Scenario[] = [
       { HTTP: `${url}/302?to=/expect%3Fmethod=GET`, ...post },
       { HTTP: `${url}/307?to=/expect%3Fbody=ping`, ...post },
       { HTTP: `${url}/slow` },
+      { HTTP: `https://127.0.0.1:${tlsPort}/200`, TLSSkipVerify: true },
       { TCP: `localhost:${port}` },
     ]
     const critical = [
@@ -252,6 +282,7 @@ export const SCENARIOS: readonly Scenario[] = [
       { HTTP: `${url}/304` },
       { HTTP: `${url}/301?to=/503` },
       { HTTP: `${url}/loop` },
+      { HTTP: `https://127.0.0.1:${tlsPort}/200`, TLSSkipVerify: false },
       { HTTP: `${url}/silent`, Timeout: '100ms' },
       { HTTP: `https://127.0.0.1:${port}/`, TLSSkipVerify: true },
       { HTTP: `http://127.0.0.1:${closedPort}/` },

@@ -1,4 +1,5 @@
 /** Consul's read-only `agent` and `status` routes, which describe the local agent. */
+import { createHash } from 'node:crypto'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { DetailedServiceInstance } from '../../../cluster/reports/service-metadata.js'
 import type { CatalogueNode } from '../../services/agent/catalogue.js'
@@ -13,6 +14,10 @@ import {
   renderServiceChecks,
 } from './responses.js'
 import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.js'
+
+/** The version of Consul with which this API is compared. Clients choose features by it. */
+const CONSUL_VERSION = '1.7.3'
+const CONTENT_HASH_DIGITS = 16
 
 /** Load balancers use the `agent/health` routes as health checks, so the status code matters. */
 const HTTP_STATUS_BY_HEALTH = { passing: 200, warning: 429, critical: 503, maintenance: 503 }
@@ -32,8 +37,12 @@ export const AGENT_ROUTES: DiscoveryRoutes = {
       Datacenter: node.dc,
       NodeName: node.name,
       NodeID: node.hostId,
+      Server: false,
+      Version: CONSUL_VERSION,
+      Revision: 'murmuration',
       SessionTTLMin: MIN_SESSION_TTL_MS * NANOS_PER_MS,
     },
+    DebugConfig: {},
     Member: renderMember(node),
     Meta: {},
   })),
@@ -44,7 +53,9 @@ export const AGENT_ROUTES: DiscoveryRoutes = {
   'agent/service/ID': localQuery(({ instances }, { argument }) => {
     const instance = instances.find(({ id }) => id === argument)
     if (instance === undefined) throw unknownServiceError(argument)
-    return renderService(instance)
+    const service = renderService(instance)
+    const hash = createHash('sha256').update(JSON.stringify(service)).digest('hex')
+    return { ...service, ContentHash: hash.slice(0, CONTENT_HASH_DIGITS) }
   }),
   'agent/checks': localQuery((local) =>
     Object.fromEntries(renderLocalChecks(local).map((check) => [check.CheckID, check])),

@@ -21,6 +21,15 @@ const SERVICE_STATE_PREFIX = '_service_state:'
 
 /** Serf's numbers for the states of a member. */
 const [MEMBER_ALIVE, MEMBER_FAILED] = [1, 4]
+/** Java clients require these fields. The agent does not speak Serf, so they are zero. */
+const SERF_VERSIONS = {
+  ProtocolMin: 0,
+  ProtocolMax: 0,
+  ProtocolCur: 0,
+  DelegateMin: 0,
+  DelegateMax: 0,
+  DelegateCur: 0,
+}
 
 export interface ConsulCheck {
   readonly Node: string
@@ -62,6 +71,7 @@ export function renderMember({ hostId, name, address, dc, isDown }: CatalogueNod
     Port: port,
     Tags: { dc, id: hostId, role: 'node' },
     Status: isDown ? MEMBER_FAILED : MEMBER_ALIVE,
+    ...SERF_VERSIONS,
   }
 }
 
