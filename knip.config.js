@@ -20,6 +20,7 @@ const config = {
     'test/swarm/thread.ts',
     'test/agent/{programs/socket,process/http}-instance.ts',
     'test/judge/{run.ts,share.mjs}',
+    'test/agent/consul/clients/lifecycle.mjs',
     'test/**/*.soak.ts',
     'book/workshop/{lesson,record,references}.ts',
     'test/released/{exports,record}-*.ts',
@@ -36,13 +37,14 @@ const config = {
   ],
   ignoreExportsUsedInFile: true,
   // Dependencies whose use knip cannot see. The benchmarks load their baseline libraries by name.
-  // markdown-it and jest-circus are loaded through `createRequire`, axe-core is read as files, and
+  // consul, markdown-it and jest-circus are loaded through `createRequire`, axe-core is read as files, and
   // oxfmt is run by path. Users of the socket.io adapter already have socket.io-adapter.
   ignoreDependencies: [
     'swim',
     'consistent-hash',
     'hashring',
     'cassandra-driver',
+    'consul',
     'axe-core',
     'jest-circus',
     'markdown-it',
