@@ -6,13 +6,13 @@ import { feature as servicesFeature } from '../services/index.js'
 export const feature: Feature = {
   async listen({ configuration, host: started, scope }) {
     const zoneData = started.then(async ({ sources }) => {
-      const { known } = sources.features.get(servicesFeature).services
-      await known.warmedUp
+      const { catalogue } = sources.features.get(servicesFeature).services
+      await catalogue.warmedUp
       return {
         zone: configuration.dnsZone.toLowerCase(),
-        getInstances: (service: string) => known.getInstances(service),
-        getNodeHost: (node: string, dc?: string) => known.getNodeHost(node, dc),
-        getSelf: () => known.self,
+        getInstances: (service: string) => catalogue.getInstances(service),
+        getNodeHost: (node: string, dc?: string) => catalogue.getNodeHost(node, dc),
+        getSelf: () => catalogue.self,
       }
     })
     const [host, port] = splitValidAddress(configuration.dns)

@@ -47,7 +47,7 @@ export const feature: Feature<ServicesState> = {
   routes: ({ features }) => [{ handlers: createServiceHandlers(features.get(feature).services) }],
 
   evidence({ features }, { hostId, name }) {
-    const { all } = features.get(feature).services.known
+    const { all } = features.get(feature).services.catalogue
     // Skip services in the state `down`: they are down only because their node is.
     return all
       .filter((each) => each.hostId === hostId && !['up', 'down'].includes(each.state))
@@ -58,7 +58,7 @@ export const feature: Feature<ServicesState> = {
   },
 
   metrics({ features }, report) {
-    const { all } = features.get(feature).services.known
+    const { all } = features.get(feature).services.catalogue
     report(
       'services',
       [...groupBy(all, ({ name, state }) => `${state} ${name}`)].map(([, instances]) => {
@@ -88,7 +88,7 @@ function openServices(host: Host): ServicesState {
   })
   scope.defer(() => host.storageScope.spawn(() => local.close()))
   return {
-    services: { known: catalogue, own: local },
+    services: { catalogue, local },
     facade: createFacade(catalogue, local),
     start() {
       for (const text of configuration.service) addService(local, parseServiceSetting(text))

@@ -4,7 +4,7 @@ import type { ServiceSources } from '../../../src/features/services/agent/servic
 const self = { name: 'n1', hostId: 'h1', address: '127.0.0.1:7946', dc: 'dc1', rack: 'r1' }
 
 export const noServices: ServiceSources = {
-  known: {
+  catalogue: {
     all: [],
     nodes: [{ ...self, isDown: false, isSelf: true, maintenance: undefined }],
     self: { node: 'n1', dc: 'dc1', dcs: ['dc1', 'dc2'] },
@@ -14,7 +14,7 @@ export const noServices: ServiceSources = {
     getInstances: () => [],
     waitForChange: () => Promise.resolve(),
   },
-  own: {
+  local: {
     add: () => undefined,
     remove: () => false,
     verifyCheckTargets: () => Promise.resolve(),

@@ -46,7 +46,7 @@ export const AGENT_ROUTES: DiscoveryRoutes = {
     Member: renderMember(node),
     Meta: {},
   })),
-  'agent/members': localQuery((_local, { known }) => known.nodes.map(renderMember)),
+  'agent/members': localQuery((_local, { catalogue }) => catalogue.nodes.map(renderMember)),
   'agent/services': localQuery(({ instances }) =>
     Object.fromEntries(instances.map((instance) => [instance.id, renderService(instance)])),
   ),
@@ -106,10 +106,10 @@ function localHealthQuery(key: 'id' | 'name'): DiscoveryRoute {
   return { parameters: ['format'], handle }
 }
 
-function getLocalCatalogue({ known }: DiscoveryRequest): LocalCatalogue {
-  const node = known.nodes.find(({ isSelf }) => isSelf)
+function getLocalCatalogue({ catalogue }: DiscoveryRequest): LocalCatalogue {
+  const node = catalogue.nodes.find(({ isSelf }) => isSelf)
   if (node === undefined) throw new ConsulError(500, 'This agent has left the cluster.')
-  return { node, instances: known.all.filter(({ hostId }) => hostId === node.hostId) }
+  return { node, instances: catalogue.all.filter(({ hostId }) => hostId === node.hostId) }
 }
 
 function renderLocalChecks({ node, instances }: LocalCatalogue) {

@@ -31,7 +31,10 @@ interface NodeEntry {
 }
 
 export const CATALOGUE_ROUTES: DiscoveryRoutes = {
-  'catalog/datacenters': blockingQuery('everything', (_entries, { known }) => known.self.dcs),
+  'catalog/datacenters': blockingQuery(
+    'everything',
+    (_entries, { catalogue }) => catalogue.self.dcs,
+  ),
   'catalog/nodes': blockingQuery('everything', (entries) =>
     entries.map(({ node }) => renderNode(node)),
   ),
@@ -98,26 +101,26 @@ function blockingQuery(
   render: (entries: readonly NodeEntry[], request: DiscoveryRequest) => unknown,
 ): DiscoveryRoute {
   const handle = async (request: DiscoveryRequest): Promise<HttpResponse> => {
-    const { call, argument, known, getParameter } = request
-    await known.warmedUp
+    const { call, argument, catalogue, getParameter } = request
+    await catalogue.warmedUp
     const dc = getParameter(QUERY_PARAMETERS.dc)
-    if (dc && !known.self.dcs.includes(dc))
+    if (dc && !catalogue.self.dcs.includes(dc))
       throw new ConsulError(
         500,
-        `No path to datacenter ${dc}. Known datacenters: ${known.self.dcs.join(', ')}`,
+        `No path to datacenter ${dc}. Known datacenters: ${catalogue.self.dcs.join(', ')}`,
       )
     const scope: IndexScope = dependsOn === 'service' ? { service: argument } : dependsOn
     // An index issued by another agent is not comparable, so any other gets an immediate response.
-    if (getParameter(QUERY_PARAMETERS.index) === known.getIndex(scope)) {
+    if (getParameter(QUERY_PARAMETERS.index) === catalogue.getIndex(scope)) {
       const waitMs = Math.ceil(getParameter(QUERY_PARAMETERS.wait) ?? 0) || DEFAULT_BLOCKING_WAIT_MS
-      await known.waitForChange(scope, Math.min(waitMs, MAX_BLOCKING_WAIT_MS), call.signal)
+      await catalogue.waitForChange(scope, Math.min(waitMs, MAX_BLOCKING_WAIT_MS), call.signal)
     }
     const entries =
       dependsOn === 'service'
-        ? selectEntries(request, known.getInstances(argument))
-        : selectEntries(request, known.all)
+        ? selectEntries(request, catalogue.getInstances(argument))
+        : selectEntries(request, catalogue.all)
     const body = formatJson(call, render(entries, request))
-    return new HttpResponse(200, body, blockingQueryHeaders(known.getIndex(scope)))
+    return new HttpResponse(200, body, blockingQueryHeaders(catalogue.getIndex(scope)))
   }
   return { parameters: ['index', 'wait', 'tag', 'passing', 'near'], handle }
 }
@@ -127,7 +130,7 @@ function blockingQuery(
  * successive responses by position.
  */
 function selectEntries(
-  { call, known, getParameter }: DiscoveryRequest,
+  { call, catalogue, getParameter }: DiscoveryRequest,
   instances: readonly DetailedServiceInstance[],
 ): NodeEntry[] {
   const dc = getParameter(QUERY_PARAMETERS.dc)
@@ -137,7 +140,7 @@ function selectEntries(
     tags.every((tag) => instance.tags.some((each) => equalsIgnoreCase(each, tag))) &&
     (!onlyPassing || aggregateStatus(renderChecks({ node, instances: [instance] })) === 'passing')
   const byHost = groupBy(instances, ({ hostId }) => hostId)
-  return sortNodes(known.nodes, getParameter(QUERY_PARAMETERS.near))
+  return sortNodes(catalogue.nodes, getParameter(QUERY_PARAMETERS.near))
     .filter((node) => !dc || node.dc === dc)
     .map((node) => ({
       node,

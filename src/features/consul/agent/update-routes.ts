@@ -19,20 +19,24 @@ export const UPDATE_ROUTES: DiscoveryRoutes = {
   'agent/service/register': durableUpdate(['replace-existing-checks'], registerService),
   'agent/service/deregister/ID': durableUpdate(
     [],
-    ({ own, argument }) => void own.remove(argument),
+    ({ local, argument }) => void local.remove(argument),
   ),
   'agent/service/maintenance/ID': durableUpdate(['enable', 'reason'], (request) => {
-    const { own, argument: id } = request
+    const { local, argument: id } = request
     const reason = parseMaintenance(request)
     const exists =
-      reason === undefined ? own.reportStatus(id, 'resumed', '') : own.startMaintenance(id, reason)
+      reason === undefined
+        ? local.reportStatus(id, 'resumed', '')
+        : local.startMaintenance(id, reason)
     if (!exists) throw unknownServiceError(id)
   }),
   'agent/maintenance': durableUpdate(['enable', 'reason'], (request) =>
-    request.own.setNodeMaintenance(parseMaintenance(request)),
+    request.local.setNodeMaintenance(parseMaintenance(request)),
   ),
   'agent/check/register': durableUpdate([], registerCheck),
-  'agent/check/deregister/ID': durableUpdate([], ({ own, argument }) => own.removeCheck(argument)),
+  'agent/check/deregister/ID': durableUpdate([], ({ local, argument }) =>
+    local.removeCheck(argument),
+  ),
   'agent/check/pass/ID': heartbeat('passing'),
   'agent/check/warn/ID': heartbeat('warning'),
   'agent/check/fail/ID': heartbeat('critical'),
@@ -59,21 +63,21 @@ function durableUpdate(
       if (!(error instanceof OperatorError)) throw error
       throw new ConsulError(400, `${error.message} ${error.next}`)
     }
-    await request.own.flush()
+    await request.local.flush()
     return new HttpResponse(200, '')
   }
   return { parameters, handle }
 }
 
 async function registerService(request: DiscoveryRequest): Promise<void> {
-  const { call, own, getParameter } = request
+  const { call, local, getParameter } = request
   const { id, registration } = parseService(parseJsonBody(call))
-  await own.verifyCheckTargets(registration)
-  const previous = own.getApiRegistration(id)
+  await local.verifyCheckTargets(registration)
+  const previous = local.getApiRegistration(id)
   // As in Consul, checks that the request does not mention stay, unless it asks to replace them.
   const replacesChecks = getParameter(QUERY_PARAMETERS['replace-existing-checks']) === true
   const checks = mergeChecks(replacesChecks ? undefined : previous, registration.checks ?? [])
-  own.add(id, { ...registration, checks })
+  local.add(id, { ...registration, checks })
   const { name } = registration
   if (name !== previous?.name && !HOST_NAME_LABEL_PATTERN.test(name))
     request.warn(
@@ -82,20 +86,20 @@ async function registerService(request: DiscoveryRequest): Promise<void> {
     )
 }
 
-async function registerCheck({ call, own }: DiscoveryRequest): Promise<void> {
+async function registerCheck({ call, local }: DiscoveryRequest): Promise<void> {
   const { serviceId, check } = parseStandaloneCheck(parseJsonBody(call))
   const getService = (): ServiceRegistration => {
-    const registration = own.getApiRegistration(serviceId)
+    const registration = local.getApiRegistration(serviceId)
     if (registration !== undefined) return registration
     throw new ConsulError(
       400,
       `Invalid ServiceID: no service ${JSON.stringify(serviceId)} was registered through the API`,
     )
   }
-  await own.verifyCheckTargets({ ...getService(), checks: [check] })
+  await local.verifyCheckTargets({ ...getService(), checks: [check] })
   // The service may have changed during the name lookup.
   const service = getService()
-  own.add(serviceId, { ...service, checks: mergeChecks(service, [check]) })
+  local.add(serviceId, { ...service, checks: mergeChecks(service, [check]) })
 }
 
 function mergeChecks(
@@ -127,17 +131,17 @@ function heartbeat(status: CheckStatus): DiscoveryRoute {
  * so that it can report on one without named checks.
  */
 function updateCheck(
-  { own, argument: checkId }: DiscoveryRequest,
+  { local, argument: checkId }: DiscoveryRequest,
   { status, output }: CheckResult,
 ): HttpResponse {
   const result = { status, output: output.slice(0, MAX_OUTPUT_CHARS) }
-  const serviceId = own.findServiceOfCheck(checkId)
-  const checks = serviceId === undefined ? [] : own.getApiRegistration(serviceId)?.checks
+  const serviceId = local.findServiceOfCheck(checkId)
+  const checks = serviceId === undefined ? [] : local.getApiRegistration(serviceId)?.checks
   const isTtl = checks?.some(({ id, probe }) => id === checkId && probe.type === 'ttl') === true
   const isUpdated =
     serviceId !== undefined && isTtl
-      ? own.reportResult(serviceId, result, checkId)
-      : own.reportResult(checkId.replace(/^service:/, ''), result)
+      ? local.reportResult(serviceId, result, checkId)
+      : local.reportResult(checkId.replace(/^service:/, ''), result)
   if (isUpdated) return new HttpResponse(200, '')
   // Clients recognize the end of this sentence, and then register their service again.
   throw new ConsulError(404, `CheckID ${JSON.stringify(checkId)} does not have associated TTL`)

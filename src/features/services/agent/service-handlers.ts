@@ -14,8 +14,8 @@ type ServiceRoute = Extract<keyof Handlers, `${string} /v1/services${string}`>
 export function createServiceHandlers(services: ServiceSources): Pick<Handlers, ServiceRoute> {
   const respondIfFound = (isFound: boolean, id: string): HttpResponse => {
     if (isFound) return new HttpResponse(204)
-    const { known } = services
-    const candidates = known.getInstances(id).filter(({ node }) => node === known.self.node)
+    const { catalogue } = services
+    const candidates = catalogue.getInstances(id).filter(({ node }) => node === catalogue.self.node)
     const next =
       candidates.length === 0
         ? msg`Find the service's ID and node with ${command('services --json')}, then send the
@@ -33,7 +33,7 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
   }
   return {
     'GET /v1/services': ({ query: { name, tag } }) => {
-      const found = services.known.all.filter(
+      const found = services.catalogue.all.filter(
         (each) =>
           (name === undefined || each.name.toLowerCase() === name.toLowerCase()) &&
           (tag === undefined || each.tags.includes(tag)),
@@ -44,8 +44,8 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
     },
     'PUT /v1/services/:id': async ({ names: { id }, body }) => {
       try {
-        await services.own.verifyCheckTargets(body)
-        services.own.add(id, body)
+        await services.local.verifyCheckTargets(body)
+        services.local.add(id, body)
         return new HttpResponse(204)
       } catch (error) {
         if (!(error instanceof OperatorError)) throw error
@@ -57,9 +57,9 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
         )
       }
     },
-    'DELETE /v1/services/:id': ({ names: { id } }) => respondIfFound(services.own.remove(id), id),
+    'DELETE /v1/services/:id': ({ names: { id } }) => respondIfFound(services.local.remove(id), id),
     'PUT /v1/services/:id/health': ({ names: { id }, body: { state, words } }) =>
-      respondIfFound(services.own.reportStatus(id, state, words), id),
+      respondIfFound(services.local.reportStatus(id, state, words), id),
   }
 }
 

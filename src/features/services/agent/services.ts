@@ -58,8 +58,8 @@ export interface LocalServicesDeps {
 
 /** What request handlers need: the cluster's service catalogue, and this agent's own services. */
 export interface ServiceSources {
-  readonly known: Omit<Catalogue, 'handleMemberEvent' | 'close'>
-  readonly own: Omit<LocalServices, 'restore' | 'drain' | 'close'>
+  readonly catalogue: Omit<Catalogue, 'handleMemberEvent' | 'close'>
+  readonly local: Omit<LocalServices, 'restore' | 'drain' | 'close'>
 }
 
 export class LocalServices {
