@@ -2,19 +2,19 @@
 import { describe, expect, test } from '@jest/globals'
 import { decode, encode, type OptAnswer, type Packet, type RecordType } from 'dns-packet'
 import { Random } from '../../../src/base/random.js'
-import type { ServiceInstance } from '../../../src/cluster/reports/service-metadata.js'
+import type { DetailedServiceInstance } from '../../../src/cluster/reports/service-metadata.js'
 import type { DnsZoneData } from '../../../src/features/dns/agent/names.js'
 import { buildDnsResponse, type DnsTransport } from '../../../src/features/dns/agent/responder.js'
 
 const [FORMERR, NXDOMAIN, REFUSED] = [1, 3, 5]
 
-function createInstance(host: string, fields: Partial<ServiceInstance> = {}): ServiceInstance {
+function createInstance(host: string, fields: Partial<DetailedServiceInstance> = {}): DetailedServiceInstance {
   const service = { id: 'web:8080', name: 'web', port: 8080, tags: [], texts: [], words: '' }
   const location = { node: 'n', hostId: host, dc: 'dc1', rack: 'r1' }
   return { ...service, ...location, state: 'up', host, ...fields }
 }
 
-function createFleet(name: string, length: number): ServiceInstance[] {
+function createFleet(name: string, length: number): DetailedServiceInstance[] {
   return Array.from({ length }, (_, i) => createInstance(`10.1.${i >> 8}.${i & 255}`, { name }))
 }
 
@@ -39,6 +39,10 @@ const INSTANCES = [
   createInstance('db.example.com', { name: 'unresolved' }),
   createInstance('db.example.com.', { name: 'rooted' }),
   createInstance('no host\n', { name: 'invalid' }),
+  createInstance('10.0.0.1', {
+    name: 'heavy',
+    options: { weights: { passing: 10, warning: 2 }, taggedAddresses: [], enableTagOverride: false },
+  }),
   ...createFleet('hundred', 100),
   ...createFleet('huge', 1400),
 ]
@@ -172,6 +176,11 @@ describe('a DNS name', () => {
 
   test('of a service with an invalid host has no SRV record', async () => {
     expect((await query('invalid.murmur.internal', { type: 'SRV' })).answers).toEqual([])
+  })
+
+  test('has SRV records with the weights of its instances', async () => {
+    const { answers } = await query('heavy.murmur.internal', { type: 'SRV' })
+    expect(answers).toMatchObject([{ data: { weight: 10 } }])
   })
 
   test('at the apex has SOA and NS records', async () => {

@@ -10,7 +10,7 @@
  * `[.service][.DATACENTER].consul`, and means the local datacenter unless it names another.
  */
 import { isIP, isIPv4 } from 'node:net'
-import type { ServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { DetailedServiceInstance } from '../../../cluster/reports/service-metadata.js'
 
 /** The data that the DNS server serves. All names that it is asked for are in lower case. */
 export interface DnsZoneData {
@@ -18,7 +18,7 @@ export interface DnsZoneData {
   readonly zone: string
   /** This agent's name and datacenter, and all datacenters that it knows. */
   getSelf(): { readonly node: string; readonly dc: string; readonly dcs: readonly string[] }
-  getInstances(name: string): readonly ServiceInstance[]
+  getInstances(name: string): readonly DetailedServiceInstance[]
   /**
    * Returns a node's host if the node is up, '' if it is not, and undefined if it is unknown.
    * @param dc limits the search to one datacenter
@@ -32,7 +32,7 @@ export type NameMatch =
   | {
       readonly kind: 'service'
       /** Includes those that are not up. */
-      readonly instances: readonly ServiceInstance[]
+      readonly instances: readonly DetailedServiceInstance[]
       /** An RFC 2782 name has no address records. */
       readonly isSrvOnly: boolean
     }
@@ -83,7 +83,7 @@ function matchRelativeName(
   data: DnsZoneData,
   dc: string | undefined,
 ): NameMatch | undefined {
-  const getInstances = (service: string): readonly ServiceInstance[] =>
+  const getInstances = (service: string): readonly DetailedServiceInstance[] =>
     data.getInstances(service).filter((each) => dc === undefined || each.dc.toLowerCase() === dc)
   const [node, address] = [removeSuffix(name, 'node'), removeSuffix(name, 'addr')]
   // If no node or address matches, fall through: a service may be named `node` or `addr`.
@@ -103,12 +103,12 @@ function matchHost(host: string | undefined): NameMatch | undefined {
 /** A tag's name exists even if no instance has the tag now, like `primary` during a failover. */
 function matchService(
   name: string,
-  getInstances: (service: string) => readonly ServiceInstance[],
+  getInstances: (service: string) => readonly DetailedServiceInstance[],
 ): NameMatch | undefined {
   for (const { service, tag, isSrvOnly } of listServiceReadings(name)) {
     const all = getInstances(service)
     if (all.length === 0) continue
-    const hasTag = ({ tags }: ServiceInstance): boolean =>
+    const hasTag = ({ tags }: DetailedServiceInstance): boolean =>
       tag === '' || tags.some((each) => each.toLowerCase() === tag)
     return { kind: 'service', instances: all.filter(hasTag), isSrvOnly }
   }

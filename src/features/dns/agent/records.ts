@@ -2,7 +2,7 @@
 import { isIP } from 'node:net'
 import type { Answer, Question, RecordType } from 'dns-packet'
 import { Random } from '../../../base/random.js'
-import type { ServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { DetailedServiceInstance } from '../../../cluster/reports/service-metadata.js'
 import { findApex, formatAddressName, type DnsZoneData, type NameMatch } from './names.js'
 
 export interface RecordSource {
@@ -75,19 +75,16 @@ async function buildAddressRecords(
 
 async function buildSrvRecords(
   { name }: Question,
-  instances: readonly ServiceInstance[],
+  instances: readonly DetailedServiceInstance[],
   source: RecordSource,
 ): Promise<RecordSet> {
   const { data } = source
-  const answers = rankEndpoints(instances, data.getSelf().node).flatMap(
-    ({ host, port }): Answer[] => {
-      const target = getTargetName(host, data)
-      if (target === undefined) return []
-      return [
-        { type: 'SRV', name, ttl: RECORD_TTL_S, data: { priority: 1, weight: 1, port, target } },
-      ]
-    },
-  )
+  const answers = rankEndpoints(instances, data.getSelf().node).flatMap((instance): Answer[] => {
+    const target = getTargetName(instance.host, data)
+    if (target === undefined) return []
+    const fields = { priority: 1, weight: getWeight(instance), port: instance.port, target }
+    return [{ type: 'SRV', name, ttl: RECORD_TTL_S, data: fields }]
+  })
   const additionals = await Promise.all(
     [...new Set(instances.map(({ host }) => host))].map(async (host) => {
       const target = getTargetName(host, data)
@@ -103,13 +100,19 @@ async function buildSrvRecords(
  * agents. HAProxy takes a truncated response for the whole list, and would keep removing healthy
  * servers if each response had a different sample.
  */
-function rankEndpoints(instances: readonly ServiceInstance[], agent: string): ServiceInstance[] {
+function rankEndpoints(instances: readonly DetailedServiceInstance[], agent: string): DetailedServiceInstance[] {
   const byEndpoint = new Map(instances.map((each) => [`${each.host} ${each.port}`, each]))
   const random = Random.from(0).fork(agent)
   return [...byEndpoint]
     .map(([endpoint, instance]) => ({ instance, rank: random.fork(endpoint).bits() }))
     .sort((a, b) => a.rank - b.rank)
     .map(({ instance }) => instance)
+}
+
+/** Only the Consul-compatible API can set weights. */
+function getWeight({ options, checks = [] }: DetailedServiceInstance): number {
+  const hasWarning = checks.some(({ status }) => status === 'warning')
+  return options?.weights[hasWarning ? 'warning' : 'passing'] ?? 1
 }
 
 async function resolveHost(host: string, source: RecordSource): Promise<readonly string[]> {
