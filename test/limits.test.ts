@@ -26,6 +26,7 @@ import {
   MAX_CHANNELS,
   MAX_CHANNEL_MESSAGE_BYTES,
 } from '../src/features/channels/agent/channel-codec.js'
+import { MAX_QUEUED_BYTES } from '../src/features/channels/agent/outbox.js'
 import { MAX_IN_FLIGHT_BYTES } from '../src/features/channels/agent/channels.js'
 import { MAX_RPC_PAYLOAD_BYTES } from '../src/base/rpc.js'
 import { coreAgentSettings } from '../src/agent/configuration/settings.js'
@@ -90,6 +91,7 @@ const limits: Readonly<Record<string, string>> = {
   'Shard request or response': formatBytes(MAX_SHARE_PAYLOAD_BYTES),
   Channels: formatCount(MAX_CHANNELS),
   'Channel message': formatBytes(MAX_CHANNEL_MESSAGE_BYTES),
+  'Queued socket.io messages to one instance': formatBytes(MAX_QUEUED_BYTES),
   'Channel response': formatBytes(MAX_RPC_PAYLOAD_BYTES),
   'Unanswered messages to one instance': formatBytes(MAX_IN_FLIGHT_BYTES),
   'Ring record': formatBytes(MAX_RING_MESSAGE_BYTES),

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 /** Tests that need a browser, a database or another program that npm does not provide. */
 const TESTS_WITH_SYSTEM_PACKAGES = [
+  'agent/programs/socket-io-redis',
   ...['agent/api/dashboard', 'agent/api/prometheus', 'agent/consul/libraries'],
   ...['agent/consul/differential', 'book/languages', 'book/print', 'deploy/chart'],
   ...['site', 'spec/search', 'spec/trace'],

@@ -1,23 +1,24 @@
 /**
  * A socket.io adapter without Redis: rooms, broadcasts, `fetchSockets`, `serverSideEmit` and the
- * rest reach the sockets of all application instances. socket.io-adapter implements the protocol.
- * This module carries its messages over a channel, and reports instances that the failure detector
- * finds gone. A server's uid is its agent's initial host ID.
+ * rest reach the sockets of all application instances. socket.io-adapter implements the protocol,
+ * and `AdapterHub` carries its messages.
  */
 import {
-  type Adapter,
+  Adapter,
   ClusterAdapterWithHeartbeat,
   MessageType,
+  type BroadcastOptions,
   type ClusterAdapterOptions,
   type ClusterMessage,
   type ClusterResponse,
+  type Room,
 } from 'socket.io-adapter'
-import { errorMessage } from '../../../base/error-details.js'
 import type { AgentCore } from '../../../agent/agent-interface.js'
+import { deferred, within, type Deferred } from '../../../agent/system/deferred.js'
+import type { Millis } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
 import type { ChannelsFacade } from '../index.js'
-import { ChannelError, type ChannelErrorCode } from './channel-error.js'
-import type { ProgramChannel } from './channels.js'
-import { encodeBinaryJson, decodeBinaryJson } from './binary-json.js'
+import { AdapterHub, warn, type NamespaceAdapter } from './socket-io-hub.js'
 
 /** The required subset of a socket.io namespace. */
 interface Namespace {
@@ -29,6 +30,9 @@ export interface SocketAdapterOptions extends ClusterAdapterOptions {
   /** The channel name. Each socket.io server in an application needs its own. */
   readonly channel?: string
 }
+
+/** How long a request waits for instances to answer a greeting. It is socket.io's usual timeout. */
+const DISCOVERY_TIMEOUT_MS: Millis = 5000
 
 /**
  * Creates the value for the `adapter` option of a socket.io server.
@@ -42,115 +46,34 @@ export function createAdapter(
 ): (namespace: Namespace) => Adapter {
   const hub = new AdapterHub(agent, options.channel ?? 'socket.io')
   // socket.io calls it with `new`.
-  return function adapterOf(namespace) {
+  return function createNamespaceAdapter(namespace) {
+    if (namespace.name === '/' && usesStateRecovery(namespace))
+      warn('connectionStateRecovery has no effect, because this adapter stores no messages.')
     return new AgentAdapter(namespace, hub, options)
   }
 }
 
-/** Rate limit for warnings about undelivered messages. */
-const WARNING_INTERVAL_MS = 60_000
-
-/** These need no warning: an instance that is gone or unresponsive has lost its sockets too. */
-const EXPECTED_ERROR_CODES: ReadonlySet<ChannelErrorCode> = new Set([
-  'channel.absent',
-  'channel.unsure',
-  'channel.closed',
-])
-
-/** The channel shared by all namespaces of one socket.io server. */
-class AdapterHub {
-  readonly hostId: string
-  private readonly agent: Pick<ChannelsFacade, 'channel'>
-  private readonly name: string
-  /** By namespace. Bounded by the server's namespaces. */
-  private readonly adapters = new Map<string, AgentAdapter>()
-  /**
-   * Each peer server's current host ID, which an ephemeral agent can change. Bounded: one per live
-   * instance.
-   */
-  private readonly hostIdByUid = new Map<string, string>()
-  /** Open while at least one namespace exists. */
-  private channel: ProgramChannel | undefined
-  private warnedAt = -WARNING_INTERVAL_MS
-
-  constructor(agent: Pick<AgentCore & ChannelsFacade, 'channel' | 'hostId'>, name: string) {
-    this.agent = agent
-    this.hostId = agent.hostId
-    this.name = name
-  }
-
-  add(adapter: AgentAdapter): void {
-    this.adapters.set(adapter.namespace, adapter)
-    this.channel ??= this.agent.channel(this.name, {
-      answer: (bytes, from) => {
-        const message = decodeBinaryJson(bytes)
-        if (!isClusterMessage(message)) throw new Error('not a socket.io adapter message')
-        this.hostIdByUid.set(message.uid, from)
-        this.adapters.get(message.nsp)?.onMessage(message)
-      },
-      joined: ({ hostId }) => {
-        for (const each of this.adapters.values()) each.sendInitialHeartbeat(hostId)
-      },
-      left: ({ hostId }) => {
-        for (const [uid, at] of this.hostIdByUid) {
-          if (at !== hostId) continue
-          this.hostIdByUid.delete(uid)
-          for (const each of this.adapters.values()) each.handlePeerLeft(uid)
-        }
-      },
-    })
-  }
-
-  remove(adapter: AgentAdapter): void {
-    // `io.adapter` may have replaced this adapter without closing it.
-    if (this.adapters.get(adapter.namespace) === adapter) this.adapters.delete(adapter.namespace)
-    if (this.adapters.size > 0) return
-    this.channel?.close()
-    this.channel = undefined
-  }
-
-  /**
-   * Sends to one instance or to all, without awaiting responses, so that a paused instance cannot
-   * delay the others.
-   */
-  send(message: object, to?: string): void {
-    this.deliver(message, to).catch((error: unknown) => this.warnOfError(error))
-  }
-
-  private async deliver(message: object, to: string | undefined): Promise<void> {
-    if (this.channel === undefined) return
-    const bytes = encodeBinaryJson(message)
-    if (to !== undefined) await this.channel.send(this.hostIdByUid.get(to) ?? to, bytes)
-    else for (const { error } of await this.channel.sendAll(bytes)) this.warnOfError(error)
-  }
-
-  private warnOfError(error: unknown): void {
-    if (
-      error === undefined ||
-      (error instanceof ChannelError && EXPECTED_ERROR_CODES.has(error.code))
-    )
-      return
-    if (performance.now() - this.warnedAt < WARNING_INTERVAL_MS) return
-    this.warnedAt = performance.now()
-    const why =
-      error instanceof ChannelError ? `${error.message} ${error.next}` : errorMessage(error)
-    process.emitWarning(`socket.io: ${why}`, { type: 'MurmurationWarning' })
-  }
+function usesStateRecovery(
+  namespace: Namespace & { server?: { _opts?: { connectionStateRecovery?: unknown } } },
+): boolean {
+  return Boolean(namespace.server?._opts?.connectionStateRecovery)
 }
 
-/** A shallow check, because cluster members are trusted. */
-function isClusterMessage(value: unknown): value is ClusterMessage {
-  return typeof value === 'object' && value !== null && 'nsp' in value && 'type' in value
-}
-
-class AgentAdapter extends ClusterAdapterWithHeartbeat {
+/**
+ * The base class applies an operation to local sockets only after it has awaited the publication.
+ * This one applies it during the call, like socket.io's default adapter, so that `emit` followed by
+ * `leave` or `disconnect` still delivers.
+ */
+class AgentAdapter extends ClusterAdapterWithHeartbeat implements NamespaceAdapter {
   protected override readonly uid: string
   readonly namespace: string
   private readonly hub: AdapterHub
+  /** The instances that have not answered a greeting yet. Bounded by the live instances. */
+  private readonly pendingGreetings = new Map<HostId, Deferred<undefined>>()
 
   constructor(namespace: Namespace, hub: AdapterHub, options: SocketAdapterOptions) {
     super(namespace, options)
-    this.uid = hub.hostId
+    this.uid = hub.uid
     this.namespace = namespace.name
     this.hub = hub
     hub.add(this)
@@ -159,15 +82,79 @@ class AgentAdapter extends ClusterAdapterWithHeartbeat {
     this.publish({ type: MessageType.INITIAL_HEARTBEAT })
   }
 
-  override close(): void {
+  // socket.io awaits the result, as `Adapter` declares. Only the cluster base class returns void.
+  // oxlint-disable-next-line typescript/no-misused-promises
+  override close(): Promise<void> {
     super.close()
-    this.hub.remove(this)
+    return this.hub.remove(this)
   }
 
-  /** Asks a new instance whether it has this namespace. */
-  sendInitialHeartbeat(hostId: string): void {
-    const greeting = { type: MessageType.INITIAL_HEARTBEAT, uid: this.uid, nsp: this.namespace }
-    this.hub.send(greeting, hostId)
+  override broadcast(packet: unknown, opts: BroadcastOptions): Promise<void> {
+    if (opts.flags?.local !== true)
+      this.publish({ type: MessageType.BROADCAST, data: { packet, opts: encodeOptions(opts) } })
+    this.broadcastLocally(packet, opts)
+    return Promise.resolve()
+  }
+
+  override addSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
+    if (opts.flags?.local !== true)
+      this.publish({ type: MessageType.SOCKETS_JOIN, data: { opts: encodeOptions(opts), rooms } })
+    Adapter.prototype.addSockets.call(this, opts, rooms)
+    return Promise.resolve()
+  }
+
+  override delSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
+    if (opts.flags?.local !== true)
+      this.publish({ type: MessageType.SOCKETS_LEAVE, data: { opts: encodeOptions(opts), rooms } })
+    Adapter.prototype.delSockets.call(this, opts, rooms)
+    return Promise.resolve()
+  }
+
+  override disconnectSockets(opts: BroadcastOptions, close: boolean): Promise<void> {
+    const data = { opts: encodeOptions(opts), close }
+    if (opts.flags?.local !== true) this.publish({ type: MessageType.DISCONNECT_SOCKETS, data })
+    Adapter.prototype.disconnectSockets.call(this, opts, close)
+    return Promise.resolve()
+  }
+
+  /** `emitWithAck` waits for as many servers as this returns. */
+  override async serverCount(): Promise<number> {
+    await this.waitForDiscovery()
+    return super.serverCount()
+  }
+
+  override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
+    // The base class would wait for `serverCount` even if only local sockets are wanted.
+    if (opts.flags?.local === true) return Adapter.prototype.fetchSockets.call(this, opts)
+    return super.fetchSockets(opts)
+  }
+
+  override async serverSideEmit(packet: unknown[]): Promise<unknown> {
+    const wantsAcks = typeof packet.at(-1) === 'function'
+    if (wantsAcks && this.pendingGreetings.size > 0) await this.waitForDiscovery()
+    return super.serverSideEmit(packet)
+  }
+
+  handleMessage(message: ClusterMessage, from: HostId): void {
+    this.endGreeting(from)
+    if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined)
+      return this.onMessage(message)
+    // With connectionStateRecovery, the base class would append an offset to the event's arguments.
+    this.markPeerAlive(message.uid)
+    const { packet, opts } = message.data
+    this.broadcastLocally(packet, { ...opts, rooms: new Set(opts.rooms), except: new Set(opts.except) })
+  }
+
+  /** Asks an instance whether it has this namespace. */
+  handlePeerJoined(hostId: HostId): void {
+    const greeting = this.pendingGreetings.get(hostId) ?? deferred()
+    this.pendingGreetings.set(hostId, greeting)
+    this.hub.greet(hostId, this.namespace, (uid) => {
+      // A message from the instance, such as ADAPTER_CLOSE, may be newer than this response.
+      if (this.pendingGreetings.get(hostId) !== greeting) return
+      if (uid !== undefined) this.markPeerAlive(uid)
+      this.endGreeting(hostId)
+    })
   }
 
   /** Stops waiting for responses from an instance that is gone. */
@@ -176,13 +163,39 @@ class AgentAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   protected override doPublish(message: ClusterMessage): Promise<string> {
-    this.hub.send(message)
+    if (message.type !== MessageType.INITIAL_HEARTBEAT) this.hub.sendToAll(message)
+    else for (const hostId of this.hub.peers) this.handlePeerJoined(hostId)
     // No offset, because there is no message log for connection state recovery.
     return Promise.resolve('')
   }
 
-  protected override doPublishResponse(to: string, response: ClusterResponse): Promise<void> {
-    this.hub.send(response, to)
+  protected override doPublishResponse(uid: string, response: ClusterResponse): Promise<void> {
+    this.hub.sendToServer(uid, response)
     return Promise.resolve()
   }
+
+  private broadcastLocally(packet: unknown, opts: BroadcastOptions): void {
+    // Most rooms are on other instances, and encoding the packet would be wasted.
+    if (opts.rooms.size > 0 && ![...opts.rooms].some((room) => this.rooms.has(room))) return
+    Adapter.prototype.broadcast.call(this, packet, opts)
+  }
+
+  private markPeerAlive(uid: string): void {
+    this.onMessage({ type: MessageType.HEARTBEAT, uid, nsp: this.namespace })
+  }
+
+  private endGreeting(hostId: HostId): void {
+    this.pendingGreetings.get(hostId)?.resolve(undefined)
+    this.pendingGreetings.delete(hostId)
+  }
+
+  /** Without this, the first request in a namespace would succeed with a partial result. */
+  private async waitForDiscovery(): Promise<void> {
+    const greetings = [...this.pendingGreetings.values()].map(({ promise }) => promise)
+    if (greetings.length > 0) await within(Promise.all(greetings), DISCOVERY_TIMEOUT_MS)
+  }
+}
+
+function encodeOptions({ rooms, except = new Set(), flags = {} }: BroadcastOptions) {
+  return { rooms: [...rooms], except: [...except], flags }
 }
