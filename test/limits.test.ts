@@ -38,7 +38,7 @@ import { MAX_CONNECTIONS, MAX_PARTIAL_FRAME_BYTES } from '../src/agent/net/strea
 import { MAX_GROUP_COMMIT_BYTES } from '../src/features/kv/core/store/versioned-store.js'
 import { MAX_CONFIGURATION_BYTES } from '../src/agent/configuration/configuration-file.js'
 import { MAX_NESTING_DEPTH } from '../src/base/json.js'
-import { MAX_TOPOLOGY_BYTES } from '../src/features/planner/cli/plan-actions.js'
+import { MAX_TOPOLOGY_BYTES } from '../src/features/planner/cli/topology-source.js'
 import { MAX_SCENARIO_BYTES } from '../simulations/laboratory/scenario-file.js'
 import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../src/base/machine.js'
 import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../src/features/kv/core/row.js'

@@ -1,12 +1,13 @@
 /**
  * Validates a topology file, which lists nodes with their tokens and the replication. All problems
- * are reported at once.
+ * are reported at once. A node that has a count instead of a list gets its tokens allocated.
  */
 import { findClosestName } from '../base/closest-name.js'
 import { truncateText } from '../base/escape-text.js'
+import { allocateTokensForAll } from './allocate.js'
 import { DEFAULT_RACK, type TokenAssignment } from './member.js'
 import { parseReplication, type Replication, type Strategy } from './replication.js'
-import { MAX_RING_MEMBERS } from './ring.js'
+import { MAX_RING_MEMBERS, Ring } from './ring.js'
 import { formatToken, parseToken, type Token } from './token.js'
 
 export interface Topology {
@@ -28,11 +29,15 @@ export type TopologyParseResult =
 
 /** About twice the tokens of 1,000 nodes with 256 each. */
 export const MAX_TOPOLOGY_TOKENS = 524288
+/** Cassandra's limit for `num_tokens`. */
+const MAX_TOKEN_COUNT = 1536
 const STRATEGIES: readonly Strategy[] = ['SimpleStrategy', 'NetworkTopologyStrategy']
 const FILE_KEYS = ['strategy', 'replication', 'nodes']
 const NODE_KEYS = ['name', 'dc', 'rack', 'weight', 'tokens']
 
 type PlainObject = Readonly<Record<string, unknown>>
+/** A node whose tokens are still to be allocated has their `count`. */
+type ParsedNode = TokenAssignment & { readonly count?: number }
 type ReportProblem = (path: string, message: string) => void
 
 /**
@@ -55,12 +60,26 @@ export function parseTopology(input: unknown): TopologyParseResult {
     strategy === undefined
       ? undefined
       : parseReplicationField(strategy, input['replication'], nodes, report)
-  return strategy === undefined || replication === undefined || problems.length > 0
-    ? { kind: 'refused', problems }
-    : { kind: 'topology', topology: { strategy, replication, nodes } }
+  if (strategy === undefined || replication === undefined || problems.length > 0)
+    return { kind: 'refused', problems }
+  const topology = { strategy, replication, nodes: allocateCountedTokens(nodes, replication) }
+  return { kind: 'topology', topology }
 }
 
-function parseNodes(input: unknown, report: ReportProblem): TokenAssignment[] {
+/** The nodes with a count join the ring of the others. */
+function allocateCountedTokens(
+  nodes: readonly ParsedNode[],
+  replication: Replication,
+): readonly TokenAssignment[] {
+  const requests = nodes.flatMap(({ count, ...joiner }) => (count === undefined ? [] : [{ joiner, count }]))
+  if (requests.length === 0) return nodes
+  const ring = Ring.of(nodes.filter(({ count }) => count === undefined))
+  const allocated = allocateTokensForAll(ring, replication, requests)
+  const byId = new Map(allocated.map((node) => [node.id, node]))
+  return nodes.map((node) => byId.get(node.id) ?? node)
+}
+
+function parseNodes(input: unknown, report: ReportProblem): ParsedNode[] {
   if (!isList(input) || input.length === 0) {
     report('nodes', 'expected a list of at least one node')
     return []
@@ -81,7 +100,12 @@ function parseNodes(input: unknown, report: ReportProblem): TokenAssignment[] {
 
 function tokenCount(node: unknown): number {
   const tokens = isPlainObject(node) ? node['tokens'] : undefined
+  if (isTokenCount(tokens)) return tokens
   return isList(tokens) ? tokens.length : 0
+}
+
+function isTokenCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= MAX_TOKEN_COUNT
 }
 
 function parseNode(
@@ -90,7 +114,7 @@ function parseNode(
   names: Map<string, string>,
   owners: Map<string, string>,
   report: ReportProblem,
-): TokenAssignment {
+): ParsedNode {
   if (!isPlainObject(input)) {
     report(path, `a node must be an object with the keys ${NODE_KEYS.join(', ')}`)
     return { id: '', dc: '', rack: '', tokens: [] }
@@ -102,16 +126,17 @@ function parseNode(
   else if (id !== '') names.set(id, path)
   const dc = parseName(input['dc'], `${path}.dc`, 'dc1', report)
   const rack = parseName(input['rack'], `${path}.rack`, DEFAULT_RACK, report)
-  const tokens = parseNodeTokens(input['tokens'], path, owners, report)
-  const { weight } = input
-  if (weight === undefined) return { id, dc, rack, tokens }
-  if (typeof weight === 'number' && weight > 0 && weight <= 1000)
-    return { id, dc, rack, weight, tokens }
+  const { tokens, weight } = input
+  const node = isTokenCount(tokens)
+    ? { id, dc, rack, tokens: [], count: tokens }
+    : { id, dc, rack, tokens: parseNodeTokens(tokens, path, owners, report) }
+  if (weight === undefined) return node
+  if (typeof weight === 'number' && weight > 0 && weight <= 1000) return { ...node, weight }
   report(
     `${path}.weight`,
     `${excerpt(weight)} is not a valid weight; expected a number above 0, up to 1000`,
   )
-  return { id, dc, rack, tokens }
+  return node
 }
 
 function parseName(
@@ -133,7 +158,7 @@ function parseNodeTokens(
   report: ReportProblem,
 ): Token[] {
   if (!isList(input) || input.length === 0) {
-    report(`${node}.tokens`, 'expected a list of at least one token')
+    report(`${node}.tokens`, `expected a list of at least one token, or a count from 1 to ${MAX_TOKEN_COUNT}`)
     return []
   }
   const tokens: Token[] = []

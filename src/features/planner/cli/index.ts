@@ -1,5 +1,5 @@
 /**
- * Defines `murmur plan`, which runs what-if analyses on a topology file. The implementations are
+ * Defines `murmur plan`, which runs what-if analyses on a ring. The implementations are
  * imported lazily.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
@@ -7,18 +7,22 @@ import { DEFAULT_RACK } from '../../../ring/member.js'
 import type { WhatIf } from '../../../ring/plan.js'
 import { parseFactor } from '../../../ring/replication.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
-import { jsonOption } from '../../../cli/query-command.js'
+import { replicationOption } from '../../../cli/queries/ring-commands.js'
+import { apiOption, jsonOption } from '../../../cli/query-command.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import type { FeatureCommands } from '../../../cli/feature-commands.js'
 
 const NOTES = `
-A topology file looks like this (for SimpleStrategy, write "replication": 3):
+The ring comes from an agent, or from --topology FILE (- for standard input). FILE is the output of
+nodetool ring or status, murmur ring or murmur ring --json, a cassandra-topology.properties, or a
+topology file like this. "tokens" may be a count. For SimpleStrategy, write "replication": 3.
   { "strategy": "NetworkTopologyStrategy", "replication": { "dc1": 3 },
     "nodes": [ { "name": "n1", "dc": "dc1", "rack": "r1", "tokens": ["-42"] } ] }
 
 Examples:
   murmur plan ownership --topology ring.json
-  murmur plan replicas --topology ring.json --json
+  murmur plan replicas --keyspace orders --json
+  murmur plan ownership --topology nodetool-ring.txt --replication dc1=3
   murmur plan change --topology ring.json --add n7:dc1:r2 --html out.html
   murmur plan change --topology ring.json --remove n3 --rebalance --data 2TiB --rate 50MiB
 `
@@ -28,7 +32,7 @@ export const commands: FeatureCommands = { groups: { Plan: [addPlanCommands] } }
 function addPlanCommands(program: Command, context: CommandContext): void {
   const plan = program
     .command('plan')
-    .description('analyze a ring offline, from a topology file')
+    .description('analyze a ring and changes to it, without applying them')
     .addHelpText('after', NOTES)
   addPlanSubcommand(plan, 'replicas', 'list the replicas of every range').action(
     async (options: PlanOptions) => {
@@ -57,7 +61,13 @@ function addPlanSubcommand(plan: Command, name: string, description: string): Co
   const command = plan
     .command(name)
     .description(description)
-    .requiredOption('--topology <FILE>', 'topology file (JSON)')
+    .addOption(
+      new Option('--topology <FILE>', 'read the ring from a file').conflicts(['api', 'keyspace']),
+    )
+    .addOption(apiOption())
+    .option('--keyspace <NAME>', "use this keyspace's replication")
+    .addOption(replicationOption())
+    .option('--num-tokens <COUNT>', 'tokens per node of a properties file (default: 16)', parseTokenCount)
     .addOption(jsonOption())
   if (name === 'replicas' || name === 'failures') return command
   return command

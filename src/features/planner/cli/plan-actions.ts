@@ -1,11 +1,10 @@
 /**
- * Implements the `murmur plan` commands. Each reads a topology file, computes its result, and
+ * Implements the `murmur plan` commands. Each loads a topology, computes its result, and
  * prints or draws it.
  */
 import { toSentence } from '../../../base/sentence.js'
-import { isTooDeep, TOO_DEEP_MESSAGE } from '../../../base/json.js'
 import { escapeDeep, escapeText } from '../../../base/escape-text.js'
-import { basename, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { errorMessage } from '../../../base/error-details.js'
 import { getRackOwnership, getImbalance } from '../../../ring/ownership.js'
 import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
@@ -22,32 +21,25 @@ import {
 import { parseTopology as readTopology, type Topology } from '../../../ring/topology.js'
 import { findPlacementWarnings } from '../../../ring/warnings.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
-import { describeInvisibleSpace } from '../../../client/text-file.js'
-import {
-  errorAsOneLine,
-  readTextFile,
-  errorAsSentence,
-  writeFileAtomically,
-} from '../../../cli/text-files.js'
+import { writeFileAtomically } from '../../../cli/text-files.js'
 import { formatPlan, formatOwnership, formatRangeReplicas } from './plan-layout.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
 import { planToJson, ownershipToJson, listRangeRows, formatTopologyFile } from './plan-json.js'
+import { loadTopology, type TopologySource } from './topology-source.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 
 /** Problems beyond this number are only counted. */
 const MAX_PRINTED_PROBLEMS = 100
-/** Four times the size of a topology with the maximum number of tokens. */
-export const MAX_TOPOLOGY_BYTES = 64 * 1024 * 1024
 
 export async function planReplicas(options: PlanOptions, context: CommandContext): Promise<void> {
-  const topology = parseTopology(await readTopologyJson(options.topology, context), options)
+  const topology = parseTopology(await loadTopology(options, context), options)
   const ranges = listRangeRows(createPlacement(topology))
   print(options.json ? JSON.stringify({ ranges }) : formatRangeReplicas(ranges), context)
 }
 
 export async function planOwnership(options: PlanOptions, context: CommandContext): Promise<void> {
   const placement = createPlacement(
-    parseTopology(await readTopologyJson(options.topology, context), options),
+    parseTopology(await loadTopology(options, context), options),
   )
   await writeDrawings(
     comparePlacements(placement, placement),
@@ -89,18 +81,18 @@ export async function planChanges(
     throw usageError(
       'no change given: use --add, --remove, --replace, --rf, --rack or --rebalance.',
     )
-  const file = await readTopologyJson(options.topology, context)
+  const source = await loadTopology(options, context)
   const { tokens, data, rate } = options
   const sized = tokens === undefined ? changes : changes.map((one) => ({ ...one, tokens }))
   // Escape the names as `parseTopology` does, so that they match.
   const named = options.json ? sized : escapeDeep(sized)
-  const plan = computePlan(parseTopology(file, options), named, options)
+  const plan = computePlan(parseTopology(source, options), named, source.seed)
   const sizes = data === undefined ? undefined : { data, rate }
   const title = named.map(describeChange).join(', ')
   await writeDrawings(plan, title, sizes, options, context)
   if (options.write !== undefined) {
     // The file gets the exact names, even if the text output escapes invisible characters in them.
-    const exact = computePlan(parseTopology(file, { ...options, json: true }), sized, options)
+    const exact = computePlan(parseTopology(source, { json: true }), sized, source.seed)
     await writeOutputFile(options.write, formatTopologyFile(exact.after), context)
   }
   const text = options.json
@@ -110,28 +102,10 @@ export async function planChanges(
 }
 
 /** @throws {CommandFailure} if a change is impossible */
-function computePlan(from: Topology, changes: readonly WhatIf[], { topology }: PlanOptions): Plan {
-  const found = planChange(from, changes, basename(topology))
+function computePlan(from: Topology, changes: readonly WhatIf[], seed: string): Plan {
+  const found = planChange(from, changes, seed)
   if (found.kind === 'refused') throw usageError(toSentence(found.says))
   return found.plan
-}
-
-async function readTopologyJson(file: string, { cwd }: CommandContext): Promise<unknown> {
-  const text = await readTextFile(resolve(cwd, file), MAX_TOPOLOGY_BYTES).catch(
-    (thrown: unknown) => {
-      throw usageError(`cannot read the topology: ${errorAsSentence(thrown)}`)
-    },
-  )
-  let found: unknown
-  try {
-    found = JSON.parse(text)
-  } catch (thrown) {
-    throw usageError(
-      `${file} is not JSON: ${errorAsOneLine(thrown)}${describeInvisibleSpace(text)}.`,
-    )
-  }
-  if (isTooDeep(found)) throw usageError(`${file} is not a valid topology: ${TOO_DEEP_MESSAGE}.`)
-  return found
 }
 
 /** Writes the SVG drawing and the HTML report, if requested. */
@@ -157,13 +131,13 @@ function print(text: string, { out }: CommandContext): void {
 }
 
 /**
- * Validates a parsed topology file. With --json the names stay exact; for text output their
+ * Validates a topology. With --json the names stay exact; for text output their
  * invisible characters are escaped.
  *
  * @throws {CommandFailure} listing the problems of the file
  */
-function parseTopology(file: unknown, { topology: name, json }: PlanOptions): Topology {
-  const read = readTopology(json ? file : escapeDeep(file))
+function parseTopology({ name, content }: TopologySource, { json }: PlanOptions): Topology {
+  const read = readTopology(json ? content : escapeDeep(content))
   if (read.kind === 'topology') return read.topology
   const { problems } = read
   const lines = problems

@@ -1,7 +1,14 @@
 /** The options of `murmur plan`. */
 
 export interface PlanOptions {
-  readonly topology: string
+  /** A file, or `-` for standard input. Without it, the ring comes from an agent. */
+  readonly topology?: string
+  readonly api?: string
+  readonly keyspace?: string
+  /** Such as `3` or `dc1=3,dc2=2`, for sources other than a topology file. */
+  readonly replication?: string
+  /** The tokens per node, for a source that has no counts. */
+  readonly numTokens?: number
   readonly json?: true
   readonly svg?: string
   readonly html?: string

@@ -1,0 +1,124 @@
+/**
+ * Reads the nodes of a cluster from the text that Cassandra's operators have: the output of
+ * `nodetool ring` or `nodetool status`, which `murmur` prints too, and
+ * `cassandra-topology.properties`.
+ */
+import { parseToken } from '../../../ring/token.js'
+
+export interface ImportedNode {
+  readonly name: string
+  readonly dc: string
+  readonly rack: string
+  /** The tokens, their number, or undefined if the text has neither. */
+  readonly tokens: string[] | number | undefined
+}
+
+export interface ImportedRing {
+  readonly nodes: readonly ImportedNode[]
+  /** Such as `NetworkTopologyStrategy {dc1=3}`, if the text names it. */
+  readonly replication?: string | undefined
+}
+
+/** The text has a known format, but one of its lines does not. */
+export class LineError extends Error {
+  constructor(index: number, problem: string) {
+    super(`line ${index + 1} ${problem}`)
+  }
+}
+
+const DATACENTER_LINE = /^Datacenter: (.*)$/
+const RING_HEADER = /^Address\s.*\bStatus\s+State\b.*\bToken$/
+/** A long rack name touches the status, and a narrow table has no load. */
+const RING_ROW = /^(\S.*?)(?:Up|Down|\?)\s+(?:Normal|Joining|Leaving|Moving)\s.*?(-?\d+)$/
+const STATUS_HEADER = /^--\s+Address\s.*\bTokens\s.*\bHost ID\s+Rack\b/
+const STATUS_ROW = /^[UD?][NLJM]\s+(\S+)\s.*?\s(\d+)\s+(?:[\d.,]+ ?%|\?)\s+\S+\s+(\S+(?: \S+)*)/
+/** Java's properties: the key ends at an unescaped `=`, `:` or space. */
+const PROPERTY_LINE = /^((?:\\.|[^\s=:\\])+)\s*[=:\s]\s*([^:]+):([^:]+)$/
+
+/**
+ * @returns undefined if the text has none of the formats
+ * @throws {LineError}
+ */
+export function parseCassandraText(text: string): ImportedRing | undefined {
+  const lines = text.split('\n').map((line) => line.trim())
+  if (lines.some((line) => RING_HEADER.test(line))) return parseRingTable(lines)
+  if (lines.some((line) => STATUS_HEADER.test(line))) return parseStatusTable(lines)
+  const firstEntry = lines.find((line) => !isPropertiesComment(line)) ?? ''
+  return /^[\w.\\:-]+\s*=\s*[^:=]+:/.test(firstEntry) ? parseProperties(lines) : undefined
+}
+
+interface TableLine {
+  readonly index: number
+  readonly text: string
+  readonly dc: string
+}
+
+/**
+ * Yields the lines that must be rows: those from a header to the next blank line or datacenter,
+ * and any others that look like rows. Shell prompts, notes and warnings around them are skipped.
+ */
+function* listTableLines(lines: readonly string[], header: RegExp, row: RegExp): Generator<TableLine> {
+  let dc = 'dc1'
+  let isInTable = false
+  for (const [index, text] of lines.entries()) {
+    const title = DATACENTER_LINE.exec(text)?.[1]
+    dc = title ?? dc
+    if (text === '' || title !== undefined) isInTable = false
+    else if (header.test(text)) isInTable = true
+    else if (isInTable || row.test(text)) yield { index, text, dc }
+  }
+}
+
+function parseRingTable(lines: readonly string[]): ImportedRing {
+  const nodes = new Map<string, ImportedNode & { tokens: string[] }>()
+  /** A table starts with its highest token on a line of its own. Its row shows that none is cut. */
+  const expectedTokens = new Map<string, number>()
+  for (const { index, text, dc } of listTableLines(lines, RING_HEADER, RING_ROW)) {
+    if (/^-?\d+$/.test(text)) {
+      expectedTokens.set(text, index)
+      continue
+    }
+    const [, location = '', token = ''] = RING_ROW.exec(text) ?? []
+    // Two spaces follow the address, unless the text was reflowed. Names may contain single ones.
+    const [, name, rack] = /^(.+?)\s{2,}(.+)$/.exec(location.trim()) ?? /^(\S+)\s(.+)$/.exec(location.trim()) ?? []
+    if (name === undefined || rack === undefined) throw new LineError(index, 'is not a row of a ring')
+    if (parseToken(token) === undefined)
+      throw new LineError(index, 'has no 64-bit token; only Murmur3Partitioner is supported')
+    const key = JSON.stringify([name, dc, rack])
+    const node = nodes.get(key) ?? { name, dc, rack, tokens: [] }
+    nodes.set(key, node)
+    node.tokens.push(token)
+    expectedTokens.delete(token)
+  }
+  const [missing] = expectedTokens.values()
+  if (missing !== undefined) throw new LineError(missing, 'has a token without a row; the table is incomplete')
+  const replication = /; effective ownership in \S+ (\w+ \{.*?\})/.exec(lines.join(' '))?.[1]
+  return { nodes: [...nodes.values()], replication }
+}
+
+function parseStatusTable(lines: readonly string[]): ImportedRing {
+  const nodes = [...listTableLines(lines, STATUS_HEADER, STATUS_ROW)].map(({ index, text, dc }) => {
+    const [, name, count, rack] = STATUS_ROW.exec(text) ?? []
+    if (name === undefined || rack === undefined) throw new LineError(index, 'is not a row of a node')
+    return { name, dc, rack, tokens: Number(count) }
+  })
+  return { nodes: nodes.filter(({ tokens }) => tokens > 0) }
+}
+
+function parseProperties(lines: readonly string[]): ImportedRing {
+  const nodes = new Map<string, ImportedNode>()
+  for (const [index, text] of lines.entries()) {
+    if (isPropertiesComment(text)) continue
+    const [, key, dc, rack] = PROPERTY_LINE.exec(text) ?? []
+    if (key === undefined || dc === undefined || rack === undefined)
+      throw new LineError(index, 'is not of the form ADDRESS=DATACENTER:RACK')
+    // As in Java, the last entry for a key wins. `default` is the location of unlisted nodes.
+    const name = key.replace(/\\(.)/g, '$1')
+    if (name !== 'default') nodes.set(name, { name, dc: dc.trim(), rack: rack.trim(), tokens: undefined })
+  }
+  return { nodes: [...nodes.values()] }
+}
+
+function isPropertiesComment(line: string): boolean {
+  return /^(?:[#!]|$)/.test(line)
+}

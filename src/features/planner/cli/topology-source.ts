@@ -1,0 +1,157 @@
+/**
+ * Loads the ring that `murmur plan` analyzes, from a file, standard input or a running agent. Every
+ * source is converted to the form of a topology file, which `parseTopology` then validates.
+ */
+import { basename, resolve } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import * as v from 'valibot'
+import { escapeText } from '../../../base/escape-text.js'
+import { groupBy } from '../../../base/group-by.js'
+import { isTooDeep, TOO_DEEP_MESSAGE } from '../../../base/json.js'
+import { callAgentWithBody } from '../../../cli/client/api.js'
+import { resolveTargetUrl } from '../../../cli/client/target.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+import { usageError } from '../../../cli/failure.js'
+import { errorAsOneLine, errorAsSentence, readTextFile } from '../../../cli/text-files.js'
+import { formatReplicationError, parseReplicationFactors } from '../../../client/replication-factors.js'
+import { decodeTextFile, describeInvisibleSpace } from '../../../client/text-file.js'
+import { DEFAULT_TOKENS } from '../../../ring/allocate.js'
+import { LineError, parseCassandraText, type ImportedRing } from './cassandra-formats.js'
+import type { PlanOptions } from './plan-options.js'
+
+/** Four times the size of a topology with the maximum number of tokens. */
+export const MAX_TOPOLOGY_BYTES = 64 * 1024 * 1024
+const DEFAULT_REPLICATION = '3'
+
+export interface TopologySource {
+  /** Names the source in messages. */
+  readonly name: string
+  /** Determines the tokens of the first node of a new datacenter. */
+  readonly seed: string
+  /** The content of an equivalent topology file, not yet validated. */
+  readonly content: unknown
+}
+
+/** What the planner needs of `GET /v1/ring`, which `murmur ring --json` prints. */
+const RingJson = v.object({
+  replication: v.nullish(v.string()),
+  nodes: v.array(
+    v.object({
+      hostId: v.string(),
+      name: v.string(),
+      dc: v.string(),
+      rack: v.string(),
+      tokens: v.array(v.string()),
+    }),
+  ),
+})
+
+/** @throws {CommandFailure} if the source cannot be read */
+export async function loadTopology(
+  options: PlanOptions,
+  context: CommandContext,
+): Promise<TopologySource> {
+  const { topology: file, keyspace } = options
+  if (file === undefined) {
+    const url = resolveTargetUrl(options.api, context)
+    const { answer } = await callAgentWithBody(url, 'GET /v1/ring', { keyspace })
+    const content = convertRing(importRingJson(answer), options, context)
+    return { name: `the ring at ${url}`, seed: '', content }
+  }
+  const name = file === '-' ? 'standard input' : file
+  const text = await readSource(file, context).catch((thrown: unknown) => {
+    throw usageError(`cannot read the topology: ${errorAsSentence(thrown)}`)
+  })
+  return { name, seed: basename(file), content: parseSource(text, name, options, context) }
+}
+
+async function readSource(file: string, { cwd, input }: CommandContext): Promise<string> {
+  if (file !== '-' || input === undefined) return readTextFile(resolve(cwd, file), MAX_TOPOLOGY_BYTES)
+  return decodeTextFile(await buffer(takeBytes(input, MAX_TOPOLOGY_BYTES + 1)), MAX_TOPOLOGY_BYTES)
+}
+
+/** Yields chunks until they have at least this many bytes. */
+async function* takeBytes(chunks: AsyncIterable<Uint8Array>, limit: number) {
+  let size = 0
+  for await (const chunk of chunks) {
+    yield chunk
+    size += chunk.length
+    if (size >= limit) return
+  }
+}
+
+function parseSource(text: string, name: string, options: PlanOptions, context: CommandContext): unknown {
+  const ring = /^\s*\{/.test(text) ? undefined : parseText(text, name)
+  if (ring !== undefined) return convertRing(ring, options, context)
+  const json = parseJson(text, name)
+  if (v.is(RingJson, json) && json.nodes.length > 0) return convertRing(importRingJson(json), options, context)
+  for (const [flag, value] of [['--replication', options.replication], ['--num-tokens', options.numTokens]])
+    if (value !== undefined) throw usageError(`${flag} does not apply to ${name}, which is a topology file.`)
+  return json
+}
+
+function parseText(text: string, name: string): ImportedRing | undefined {
+  try {
+    return parseCassandraText(text)
+  } catch (thrown) {
+    throw thrown instanceof LineError ? usageError(`${name}: ${thrown.message}.`) : thrown
+  }
+}
+
+function parseJson(text: string, name: string): unknown {
+  let json: unknown
+  try {
+    json = JSON.parse(text)
+  } catch (thrown) {
+    throw usageError(
+      `${name} is not JSON: ${errorAsOneLine(thrown)}${describeInvisibleSpace(text)}. Nor is it ` +
+        'the output of nodetool ring or status, or a cassandra-topology.properties.',
+    )
+  }
+  if (isTooDeep(json)) throw usageError(`${name} is not a valid topology: ${TOO_DEEP_MESSAGE}.`)
+  return json
+}
+
+/** Nodes that share a name are identified by their host IDs. */
+function importRingJson({ nodes, replication }: v.InferOutput<typeof RingJson>): ImportedRing {
+  const owners = nodes.filter(({ tokens }) => tokens.length > 0)
+  const byName = groupBy(owners, ({ name }) => name)
+  return {
+    nodes: owners.map(({ hostId, name, dc, rack, tokens }) => {
+      return { name: byName.get(name)?.length === 1 ? name : hostId, dc, rack, tokens }
+    }),
+    replication: replication ?? undefined,
+  }
+}
+
+/** Fills in what the source lacks, and reports each assumption on standard error. */
+function convertRing(ring: ImportedRing, options: PlanOptions, { err }: CommandContext): object {
+  const { numTokens } = options
+  if (numTokens !== undefined && ring.nodes.every(({ tokens }) => tokens !== undefined))
+    throw usageError('--num-tokens applies only to a cassandra-topology.properties.')
+  const nodes = ring.nodes.map((node) => ({ ...node, tokens: node.tokens ?? numTokens ?? DEFAULT_TOKENS }))
+  if (nodes.some(({ tokens }) => typeof tokens === 'number'))
+    err.write('The input lists no tokens, so the plan uses newly allocated ones.\n')
+
+  const factors = options.replication ?? toReplicationOption(ring.replication)
+  if (factors === undefined)
+    err.write(`Assuming ${DEFAULT_REPLICATION} replicas per datacenter. Use --replication to change that.\n`)
+  const dcs = [...new Set(nodes.map(({ dc }) => dc))]
+  const replication = parseFactors(factors ?? DEFAULT_REPLICATION, dcs)
+  const strategy = 'replication_factor' in replication ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
+  return { strategy, replication, nodes }
+}
+
+/** Converts `SimpleStrategy {2}` to `simple:2`, and `NetworkTopologyStrategy {a=3}` to `a=3`. */
+function toReplicationOption(description: string | undefined): string | undefined {
+  const [, strategy, factors] = /^(\w+) \{(.+)\}$/.exec(description ?? '') ?? []
+  return strategy === 'SimpleStrategy' ? `simple:${factors}` : factors
+}
+
+/** @param text `3` for every datacenter, `dc1=3,dc2=2` or `simple:3` */
+function parseFactors(text: string, dcs: readonly string[]): Readonly<Record<string, string>> {
+  if (/^[\d/]+$/.test(text)) return Object.fromEntries(dcs.map((dc) => [dc, text]))
+  const factors = parseReplicationFactors(text)
+  if (factors === undefined) throw usageError(escapeText(formatReplicationError(text)))
+  return factors
+}
