@@ -71,7 +71,9 @@ function allocateCountedTokens(
   nodes: readonly ParsedNode[],
   replication: Replication,
 ): readonly TokenAssignment[] {
-  const requests = nodes.flatMap(({ count, ...joiner }) => (count === undefined ? [] : [{ joiner, count }]))
+  const requests = nodes.flatMap(({ count, ...joiner }) =>
+    count === undefined ? [] : [{ joiner, count }],
+  )
   if (requests.length === 0) return nodes
   const ring = Ring.of(nodes.filter(({ count }) => count === undefined))
   const allocated = allocateTokensForAll(ring, replication, requests)
@@ -105,7 +107,9 @@ function tokenCount(node: unknown): number {
 }
 
 function isTokenCount(value: unknown): value is number {
-  return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= MAX_TOKEN_COUNT
+  return (
+    typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= MAX_TOKEN_COUNT
+  )
 }
 
 function parseNode(
@@ -158,7 +162,10 @@ function parseNodeTokens(
   report: ReportProblem,
 ): Token[] {
   if (!isList(input) || input.length === 0) {
-    report(`${node}.tokens`, `expected a list of at least one token, or a count from 1 to ${MAX_TOKEN_COUNT}`)
+    report(
+      `${node}.tokens`,
+      `expected a list of at least one token, or a count from 1 to ${MAX_TOKEN_COUNT}`,
+    )
     return []
   }
   const tokens: Token[] = []

@@ -8,7 +8,10 @@ import { buildDnsResponse, type DnsTransport } from '../../../src/features/dns/a
 
 const [FORMERR, NXDOMAIN, REFUSED] = [1, 3, 5]
 
-function createInstance(host: string, fields: Partial<DetailedServiceInstance> = {}): DetailedServiceInstance {
+function createInstance(
+  host: string,
+  fields: Partial<DetailedServiceInstance> = {},
+): DetailedServiceInstance {
   const service = { id: 'web:8080', name: 'web', port: 8080, tags: [], texts: [], words: '' }
   const location = { node: 'n', hostId: host, dc: 'dc1', rack: 'r1' }
   return { ...service, ...location, state: 'up', host, ...fields }
@@ -41,7 +44,11 @@ const INSTANCES = [
   createInstance('no host\n', { name: 'invalid' }),
   createInstance('10.0.0.1', {
     name: 'heavy',
-    options: { weights: { passing: 10, warning: 2 }, taggedAddresses: [], enableTagOverride: false },
+    options: {
+      weights: { passing: 10, warning: 2 },
+      taggedAddresses: [],
+      enableTagOverride: false,
+    },
   }),
   ...createFleet('hundred', 100),
   ...createFleet('huge', 1400),
@@ -247,7 +254,9 @@ describe('the size of a DNS response', () => {
 
   test('allows 100 SRV records with their addresses in the 8,192 bytes of HAProxy', async () => {
     const response = await query('_hundred._tcp.murmur.internal', { type: 'SRV', size: 8192 })
-    const addresses = response.additionals.flatMap((record) => (record.type === 'A' ? [record] : []))
+    const addresses = response.additionals.flatMap((record) =>
+      record.type === 'A' ? [record] : [],
+    )
     expect(addresses.map(({ name }) => `${name}:8080`).sort()).toEqual(response.values)
     expect(addresses).toHaveLength(100)
     for (const { name, data } of addresses) expect((await query(name)).values).toEqual([data])

@@ -2,7 +2,11 @@
 import { expect, jest, test } from '@jest/globals'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
-import { decodeBatch, MAX_QUEUED_BYTES, Outbox } from '../../../src/features/channels/agent/outbox.js'
+import {
+  decodeBatch,
+  MAX_QUEUED_BYTES,
+  Outbox,
+} from '../../../src/features/channels/agent/outbox.js'
 
 const NUMBERS = Array.from({ length: 1000 }, (_, i) => [i])
 

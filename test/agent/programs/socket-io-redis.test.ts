@@ -220,13 +220,20 @@ for (const [backend, start, describeBackend] of [
       const sides = await openSides()
       const returned = act(...sides)
       await flush(sides)
-      expect([await returned, sides[0].received, sides[1].received]).toEqual([result, local, remote])
+      expect([await returned, sides[0].received, sides[1].received]).toEqual([
+        result,
+        local,
+        remote,
+      ])
     })
 
     test.each([
       { request: 'fetchSockets', send: (io: Namespace) => io.fetchSockets() },
       { request: 'emitWithAck', send: (io: Namespace) => io.timeout(60_000).emitWithAck('ping') },
-      { request: 'serverSideEmitWithAck', send: (io: Namespace) => io.serverSideEmitWithAck('ping') },
+      {
+        request: 'serverSideEmitWithAck',
+        send: (io: Namespace) => io.serverSideEmitWithAck('ping'),
+      },
     ])('the first $request in a namespace reaches the other server', async ({ send }) => {
       const namespace = `/${++namespaceCount}`
       const remote = await openSide(1, namespace)

@@ -131,7 +131,9 @@ export class Outbox {
 
 function encodeBatch(messages: readonly Uint8Array[]): Uint8Array {
   const [first] = messages
-  return messages.length === 1 && first !== undefined ? first : encodeBinaryJson({ batch: messages })
+  return messages.length === 1 && first !== undefined
+    ? first
+    : encodeBinaryJson({ batch: messages })
 }
 
 /** Decodes a request of an `Outbox` whose messages were encoded with `encodeBinaryJson`. */

@@ -112,7 +112,11 @@ export class AdapterHub {
     })
   }
 
-  private send(message: object, recipients: readonly HostId[], onDelivery?: DeliveryListener): void {
+  private send(
+    message: object,
+    recipients: readonly HostId[],
+    onDelivery?: DeliveryListener,
+  ): void {
     const { channel } = this
     if (channel === undefined || recipients.length === 0) return onDelivery?.(undefined)
     try {

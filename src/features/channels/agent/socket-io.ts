@@ -142,7 +142,11 @@ class AgentAdapter extends ClusterAdapterWithHeartbeat implements NamespaceAdapt
     // With connectionStateRecovery, the base class would append an offset to the event's arguments.
     this.markPeerAlive(message.uid)
     const { packet, opts } = message.data
-    this.broadcastLocally(packet, { ...opts, rooms: new Set(opts.rooms), except: new Set(opts.except) })
+    this.broadcastLocally(packet, {
+      ...opts,
+      rooms: new Set(opts.rooms),
+      except: new Set(opts.except),
+    })
   }
 
   /** Asks an instance whether it has this namespace. */

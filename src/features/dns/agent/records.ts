@@ -100,7 +100,10 @@ async function buildSrvRecords(
  * agents. HAProxy takes a truncated response for the whole list, and would keep removing healthy
  * servers if each response had a different sample.
  */
-function rankEndpoints(instances: readonly DetailedServiceInstance[], agent: string): DetailedServiceInstance[] {
+function rankEndpoints(
+  instances: readonly DetailedServiceInstance[],
+  agent: string,
+): DetailedServiceInstance[] {
   const byEndpoint = new Map(instances.map((each) => [`${each.host} ${each.port}`, each]))
   const random = Random.from(0).fork(agent)
   return [...byEndpoint]

@@ -57,7 +57,11 @@ interface TableLine {
  * Yields the lines that must be rows: those from a header to the next blank line or datacenter,
  * and any others that look like rows. Shell prompts, notes and warnings around them are skipped.
  */
-function* listTableLines(lines: readonly string[], header: RegExp, row: RegExp): Generator<TableLine> {
+function* listTableLines(
+  lines: readonly string[],
+  header: RegExp,
+  row: RegExp,
+): Generator<TableLine> {
   let dc = 'dc1'
   let isInTable = false
   for (const [index, text] of lines.entries()) {
@@ -80,8 +84,10 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
     }
     const [, location = '', token = ''] = RING_ROW.exec(text) ?? []
     // Two spaces follow the address, unless the text was reflowed. Names may contain single ones.
-    const [, name, rack] = /^(.+?)\s{2,}(.+)$/.exec(location.trim()) ?? /^(\S+)\s(.+)$/.exec(location.trim()) ?? []
-    if (name === undefined || rack === undefined) throw new LineError(index, 'is not a row of a ring')
+    const [, name, rack] =
+      /^(.+?)\s{2,}(.+)$/.exec(location.trim()) ?? /^(\S+)\s(.+)$/.exec(location.trim()) ?? []
+    if (name === undefined || rack === undefined)
+      throw new LineError(index, 'is not a row of a ring')
     if (parseToken(token) === undefined)
       throw new LineError(index, 'has no 64-bit token; only Murmur3Partitioner is supported')
     const key = JSON.stringify([name, dc, rack])
@@ -91,7 +97,8 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
     expectedTokens.delete(token)
   }
   const [missing] = expectedTokens.values()
-  if (missing !== undefined) throw new LineError(missing, 'has a token without a row; the table is incomplete')
+  if (missing !== undefined)
+    throw new LineError(missing, 'has a token without a row; the table is incomplete')
   const replication = /; effective ownership in \S+ (\w+ \{.*?\})/.exec(lines.join(' '))?.[1]
   return { nodes: [...nodes.values()], replication }
 }
@@ -99,7 +106,8 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
 function parseStatusTable(lines: readonly string[]): ImportedRing {
   const nodes = [...listTableLines(lines, STATUS_HEADER, STATUS_ROW)].map(({ index, text, dc }) => {
     const [, name, count, rack] = STATUS_ROW.exec(text) ?? []
-    if (name === undefined || rack === undefined) throw new LineError(index, 'is not a row of a node')
+    if (name === undefined || rack === undefined)
+      throw new LineError(index, 'is not a row of a node')
     return { name, dc, rack, tokens: Number(count) }
   })
   return { nodes: nodes.filter(({ tokens }) => tokens > 0) }
@@ -114,7 +122,8 @@ function parseProperties(lines: readonly string[]): ImportedRing {
       throw new LineError(index, 'is not of the form ADDRESS=DATACENTER:RACK')
     // As in Java, the last entry for a key wins. `default` is the location of unlisted nodes.
     const name = key.replace(/\\(.)/g, '$1')
-    if (name !== 'default') nodes.set(name, { name, dc: dc.trim(), rack: rack.trim(), tokens: undefined })
+    if (name !== 'default')
+      nodes.set(name, { name, dc: dc.trim(), rack: rack.trim(), tokens: undefined })
   }
   return { nodes: [...nodes.values()] }
 }

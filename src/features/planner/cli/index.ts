@@ -67,7 +67,11 @@ function addPlanSubcommand(plan: Command, name: string, description: string): Co
     .addOption(apiOption())
     .option('--keyspace <NAME>', "use this keyspace's replication")
     .addOption(replicationOption())
-    .option('--num-tokens <COUNT>', 'tokens per node of a properties file (default: 16)', parseTokenCount)
+    .option(
+      '--num-tokens <COUNT>',
+      'tokens per node of a properties file (default: 16)',
+      parseTokenCount,
+    )
     .addOption(jsonOption())
   if (name === 'replicas' || name === 'failures') return command
   return command

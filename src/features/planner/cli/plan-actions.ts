@@ -38,9 +38,7 @@ export async function planReplicas(options: PlanOptions, context: CommandContext
 }
 
 export async function planOwnership(options: PlanOptions, context: CommandContext): Promise<void> {
-  const placement = createPlacement(
-    parseTopology(await loadTopology(options, context), options),
-  )
+  const placement = createPlacement(parseTopology(await loadTopology(options, context), options))
   await writeDrawings(
     comparePlacements(placement, placement),
     'Ring ownership',

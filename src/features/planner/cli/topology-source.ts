@@ -13,7 +13,10 @@ import { resolveTargetUrl } from '../../../cli/client/target.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { usageError } from '../../../cli/failure.js'
 import { errorAsOneLine, errorAsSentence, readTextFile } from '../../../cli/text-files.js'
-import { formatReplicationError, parseReplicationFactors } from '../../../client/replication-factors.js'
+import {
+  formatReplicationError,
+  parseReplicationFactors,
+} from '../../../client/replication-factors.js'
 import { decodeTextFile, describeInvisibleSpace } from '../../../client/text-file.js'
 import { DEFAULT_TOKENS } from '../../../ring/allocate.js'
 import { LineError, parseCassandraText, type ImportedRing } from './cassandra-formats.js'
@@ -66,7 +69,8 @@ export async function loadTopology(
 }
 
 async function readSource(file: string, { cwd, input }: CommandContext): Promise<string> {
-  if (file !== '-' || input === undefined) return readTextFile(resolve(cwd, file), MAX_TOPOLOGY_BYTES)
+  if (file !== '-' || input === undefined)
+    return readTextFile(resolve(cwd, file), MAX_TOPOLOGY_BYTES)
   return decodeTextFile(await buffer(takeBytes(input, MAX_TOPOLOGY_BYTES + 1)), MAX_TOPOLOGY_BYTES)
 }
 
@@ -80,13 +84,23 @@ async function* takeBytes(chunks: AsyncIterable<Uint8Array>, limit: number) {
   }
 }
 
-function parseSource(text: string, name: string, options: PlanOptions, context: CommandContext): unknown {
+function parseSource(
+  text: string,
+  name: string,
+  options: PlanOptions,
+  context: CommandContext,
+): unknown {
   const ring = /^\s*\{/.test(text) ? undefined : parseText(text, name)
   if (ring !== undefined) return convertRing(ring, options, context)
   const json = parseJson(text, name)
-  if (v.is(RingJson, json) && json.nodes.length > 0) return convertRing(importRingJson(json), options, context)
-  for (const [flag, value] of [['--replication', options.replication], ['--num-tokens', options.numTokens]])
-    if (value !== undefined) throw usageError(`${flag} does not apply to ${name}, which is a topology file.`)
+  if (v.is(RingJson, json) && json.nodes.length > 0)
+    return convertRing(importRingJson(json), options, context)
+  for (const [flag, value] of [
+    ['--replication', options.replication],
+    ['--num-tokens', options.numTokens],
+  ])
+    if (value !== undefined)
+      throw usageError(`${flag} does not apply to ${name}, which is a topology file.`)
   return json
 }
 
@@ -129,16 +143,22 @@ function convertRing(ring: ImportedRing, options: PlanOptions, { err }: CommandC
   const { numTokens } = options
   if (numTokens !== undefined && ring.nodes.every(({ tokens }) => tokens !== undefined))
     throw usageError('--num-tokens applies only to a cassandra-topology.properties.')
-  const nodes = ring.nodes.map((node) => ({ ...node, tokens: node.tokens ?? numTokens ?? DEFAULT_TOKENS }))
+  const nodes = ring.nodes.map((node) => ({
+    ...node,
+    tokens: node.tokens ?? numTokens ?? DEFAULT_TOKENS,
+  }))
   if (nodes.some(({ tokens }) => typeof tokens === 'number'))
     err.write('The input lists no tokens, so the plan uses newly allocated ones.\n')
 
   const factors = options.replication ?? toReplicationOption(ring.replication)
   if (factors === undefined)
-    err.write(`Assuming ${DEFAULT_REPLICATION} replicas per datacenter. Use --replication to change that.\n`)
+    err.write(
+      `Assuming ${DEFAULT_REPLICATION} replicas per datacenter. Use --replication to change that.\n`,
+    )
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
   const replication = parseFactors(factors ?? DEFAULT_REPLICATION, dcs)
-  const strategy = 'replication_factor' in replication ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
+  const strategy =
+    'replication_factor' in replication ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
   return { strategy, replication, nodes }
 }
 
