@@ -1,7 +1,8 @@
 /**
  * Measures how fast a burst of emits reaches a client of another socket.io server, with this
  * project's adapter and with the Redis adapter. The sender, the receiver with its client, and Redis
- * are separate processes. Needs `redis-server`.
+ * are separate processes. CPU time is that of the sender and the receiver, without Redis. Needs
+ * `redis-server`.
  *
  *   node --import tsx bench/socket-io.ts [EMITS] [ROUNDS]
  */
@@ -28,6 +29,8 @@ const WORKLOADS = [
   { name: '1 in 100 on the receiver', spacing: 100 },
 ] as const
 
+const Report = v.object({ received: v.number(), cpu: v.number() })
+
 const [first = '100000', ...rest] = process.argv.slice(2)
 if (first === 'receiver') await runReceiver(rest)
 else await compare(Number(first), Number(rest[0] ?? 5))
@@ -41,12 +44,11 @@ async function compare(emits: number, rounds: number): Promise<void> {
   try {
     await once(redis.stdout, 'data')
     for (const { name, spacing } of WORKLOADS) {
-      const rates: Record<Backend, number[]> = { murmur: [], redis: [] }
       for (let round = 0; round < rounds; round++)
-        for (const backend of ['murmur', 'redis'] as const)
-          rates[backend].push(await measureRate(backend, socket, emits, spacing))
-      for (const [backend, each] of Object.entries(rates))
-        console.log(`${name}, ${backend}: ${each.toSorted((a, b) => a - b).join(' ')} emits/s`)
+        for (const backend of ['murmur', 'redis'] as const) {
+          const { rate, cpu } = await measureBurst(backend, socket, emits, spacing)
+          console.log(`${name}, ${backend}: ${rate} emits/s, ${cpu.toFixed(1)} µs of CPU each`)
+        }
     }
   } finally {
     redis.kill('SIGKILL')
@@ -55,24 +57,25 @@ async function compare(emits: number, rounds: number): Promise<void> {
 }
 
 /** @throws if the client has not received exactly its messages */
-async function measureRate(
+async function measureBurst(
   backend: Backend,
   redisSocket: string,
   emits: number,
   spacing: number,
-): Promise<number> {
+): Promise<{ rate: number; cpu: number }> {
   const { io, address, close } = await startServer(backend, backend === 'redis' ? redisSocket : '')
   const args = ['receiver', backend, address, String(emits), String(spacing)]
   const receiver = fork(new URL(import.meta.url), args)
   try {
     await once(receiver, 'message')
     while ((await io.sockets.adapter.serverCount()) < 2) await sleep(100)
-    const start = performance.now()
+    const [start, cpuBefore] = [performance.now(), getCpuMicros()]
     for (let user = 0; user < emits; user++) io.to(`user:${user}`).emit('news', { user })
     io.emit('end')
-    const received: unknown = (await once(receiver, 'message'))[0]
+    const { received, cpu } = v.parse(Report, (await once(receiver, 'message'))[0])
     if (received !== Math.ceil(emits / spacing)) throw new Error(`${backend} has lost messages`)
-    return Math.round((1000 * emits) / (performance.now() - start))
+    const rate = Math.round((1000 * emits) / (performance.now() - start))
+    return { rate, cpu: (cpu + getCpuMicros() - cpuBefore) / emits }
   } finally {
     await close()
     receiver.kill('SIGKILL')
@@ -82,15 +85,21 @@ async function measureRate(
 async function runReceiver([backend, address = '', emits, spacing]: string[]): Promise<void> {
   const { io, httpServer } = await startServer(backend === 'redis' ? 'redis' : 'murmur', address)
   const { port } = v.parse(v.object({ port: v.number() }), httpServer.address())
+  let [received, cpuBefore] = [0, 0]
   io.on('connection', async (socket) => {
     for (let user = 0; user < Number(emits); user += Number(spacing))
       await socket.join(`user:${user}`)
+    cpuBefore = getCpuMicros()
     process.send?.('ready')
   })
-  let received = 0
   connect(`http://127.0.0.1:${port}`, { transports: ['websocket'] })
     .on('news', () => received++)
-    .on('end', () => process.send?.(received))
+    .on('end', () => process.send?.({ received, cpu: getCpuMicros() - cpuBefore }))
+}
+
+function getCpuMicros(): number {
+  const { user, system } = process.cpuUsage()
+  return user + system
 }
 
 /** @param peer the socket of Redis, or the address of the other agent if there is one yet */

@@ -19,7 +19,7 @@ const BinaryJsonCodec = struct({ json: blob(Infinity), binary: list(blob(Infinit
 /** @throws {TypeError} for values that JSON cannot represent, such as a BigInt */
 export function encodeBinaryJson(value: object): Uint8Array {
   const binary: Uint8Array[] = []
-  const json = Buffer.from(JSON.stringify(extractBinary(binary, value)))
+  const json = Buffer.from(JSON.stringify(isPlainJson(value) ? value : extractBinary(binary, value)))
   const size = [json, ...binary].reduce(
     (sum, { length }) => sum + length + MAX_LENGTH_PREFIX_BYTES,
     MAX_LENGTH_PREFIX_BYTES,
@@ -31,13 +31,22 @@ export function encodeBinaryJson(value: object): Uint8Array {
 export function decodeBinaryJson(bytes: Uint8Array): unknown {
   const packed = decodePrefix(BinaryJsonCodec, bytes)
   if (packed === undefined) return undefined
-  const text = Buffer.from(packed.json).toString()
+  const text = Buffer.from(packed.json.buffer, packed.json.byteOffset, packed.json.length).toString()
   const value = tryParseJson(text)
   // Most messages have no placeholder.
   if (!text.includes('"\\u0000')) return value
   // Use Buffers, as socket.io does for local binary data.
   const buffers = packed.binary.map((each) => Buffer.from(each))
   return restoreBinary(buffers, value)
+}
+
+/** Whether a value needs no placeholders. Most do not, and checking is cheaper than copying. */
+function isPlainJson(value: unknown): boolean {
+  if (typeof value === 'string') return !value.startsWith(PLACEHOLDER_PREFIX)
+  if (typeof value !== 'object' || value === null) return typeof value !== 'function'
+  if (Array.isArray(value)) return !('toJSON' in value) && value.every(isPlainJson)
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer || 'toJSON' in value) return false
+  return Object.values(value).every(isPlainJson)
 }
 
 /**

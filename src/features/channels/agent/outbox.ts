@@ -120,7 +120,10 @@ export class Outbox {
     this.windowBytes += size
     const response = await this.deps
       .send(encodeBatch(messages.map(({ bytes }) => bytes)))
-      .catch((error: unknown) => void this.deps.onError(error))
+      .catch((error: unknown) => {
+ this.deps.onError(error)
+ return undefined
+})
     this.windowBytes -= size
     // After a failure, the instance may come back as an older version.
     this.acceptsBatches = response !== undefined && response.length > 0

@@ -61,7 +61,7 @@ export async function planOwnership(options: PlanOptions, context: CommandContex
 }
 
 export async function planFailures(options: PlanOptions, context: CommandContext): Promise<void> {
-  const topology = parseTopology(await readTopologyJson(options.topology, context), options)
+  const topology = parseTopology(await loadTopology(options, context), options)
   const failures = predictHarmfulFailures(topology)
   const sentences = describeFailures(failures).map(escapeText)
   const text =
