@@ -84,6 +84,16 @@ groups:
           runbook: docs/runbook.md#nodestalled
           agents: '{{ $value }}'
 
+      - alert: log.unwritable
+        expr: count by (cluster, node, grave) (murmur_findings{code="log.unwritable"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot write or rotate its log file'
+          runbook: docs/runbook.md#logunwritable
+          agents: '{{ $value }}'
+
       - alert: name.shared
         expr: count by (cluster, node, grave) (murmur_findings{code="name.shared"})
         for: 1h

@@ -8,9 +8,9 @@ import type { CommandContext } from '../command-context.js'
 
 /** Commands that contact no agent, or work on local files. */
 const OFFLINE_COMMANDS =
-  /^(agent|local|plan|contract|access|simulate|replay|version|token|completion|settings|cluster recover|key (new|check)|snapshot (list|status))\b/
-/** Commands that already name an agent, only print help, or run another program. */
-const NO_API_FLAG_NEEDED = /^-|(^| )(help|--(api|help|version|))( |$)/
+  /^(agent|local|contract|access|simulate|replay|version|token|completion|settings|cluster recover|key (new|check)|snapshot (list|status))\b/
+/** Commands that already name an agent or a ring, only print help, or run another program. */
+const NO_API_FLAG_NEEDED = /^-|(^| )(help|--(api|topology|help|version|))( |$)/
 
 /** Adds `api`, the `--api` of this invocation, to each command that would contact an agent. */
 export function createCommandStyle(api: string | undefined): MessageStyle {

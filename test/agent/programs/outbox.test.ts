@@ -5,7 +5,7 @@ import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-js
 import {
   decodeBatch,
   MAX_QUEUED_BYTES,
-  Outbox,
+  InstanceOutbox,
 } from '../../../src/features/channels/agent/outbox.js'
 
 const NUMBERS = Array.from({ length: 1000 }, (_, i) => [i])
@@ -17,7 +17,7 @@ async function sendNumbers(response: Uint8Array): Promise<unknown[][]> {
     requests.push(decodeBatch(bytes))
     return nextTurn(response)
   }
-  const outbox = new Outbox({ send, onError: jest.fn() })
+  const outbox = new InstanceOutbox({ send, onError: jest.fn() })
   for (const number of NUMBERS) outbox.push(encodeBinaryJson(number))
   await outbox.drain()
   return requests
@@ -36,7 +36,7 @@ test('an older instance, whose responses are empty, gets one message per request
 test('messages for a stalled instance are bounded, and the excess is reported', () => {
   const send = jest.fn(() => new Promise<never>(() => undefined))
   const [onError, onDelivery] = [jest.fn(), jest.fn()]
-  const outbox = new Outbox({ send, onError })
+  const outbox = new InstanceOutbox({ send, onError })
   const message = new Uint8Array(MAX_QUEUED_BYTES / 64)
   for (let i = 0; i < 65; i++) outbox.push(message, onDelivery)
   outbox.flush()

@@ -51,7 +51,10 @@ test('an idle namespace sends heartbeats, although socket.io up to 4.8.1 does no
 test('connectionStateRecovery causes a warning, and adds no argument to events', async () => {
   const emitWarning = jest.spyOn(process, 'emitWarning').mockReturnValue()
   const broadcast = jest.spyOn(Adapter.prototype, 'broadcast').mockReturnValue()
-  const channel = jest.fn((_name: string, _options: ChannelOptions) => ({ others: [], close: jest.fn() }))
+  const channel = jest.fn((_name: string, _options: ChannelOptions) => ({
+    others: [],
+    close: jest.fn(),
+  }))
   const adapter = createAdapter({ hostId: 'a', channel } as unknown as Agent)
   const io = new Server({ adapter, connectionStateRecovery: {} })
   io.emit('local', 1)

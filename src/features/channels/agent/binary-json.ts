@@ -19,7 +19,9 @@ const BinaryJsonCodec = struct({ json: blob(Infinity), binary: list(blob(Infinit
 /** @throws {TypeError} for values that JSON cannot represent, such as a BigInt */
 export function encodeBinaryJson(value: object): Uint8Array {
   const binary: Uint8Array[] = []
-  const json = Buffer.from(JSON.stringify(isPlainJson(value) ? value : extractBinary(binary, value)))
+  const json = Buffer.from(
+    JSON.stringify(isPlainJson(value) ? value : extractBinary(binary, value)),
+  )
   const size = [json, ...binary].reduce(
     (sum, { length }) => sum + length + MAX_LENGTH_PREFIX_BYTES,
     MAX_LENGTH_PREFIX_BYTES,
@@ -31,7 +33,11 @@ export function encodeBinaryJson(value: object): Uint8Array {
 export function decodeBinaryJson(bytes: Uint8Array): unknown {
   const packed = decodePrefix(BinaryJsonCodec, bytes)
   if (packed === undefined) return undefined
-  const text = Buffer.from(packed.json.buffer, packed.json.byteOffset, packed.json.length).toString()
+  const text = Buffer.from(
+    packed.json.buffer,
+    packed.json.byteOffset,
+    packed.json.length,
+  ).toString()
   const value = tryParseJson(text)
   // Most messages have no placeholder.
   if (!text.includes('"\\u0000')) return value

@@ -28,13 +28,13 @@ interface QueuedMessage {
   readonly onDelivery: DeliveryListener | undefined
 }
 
-export interface OutboxDeps {
+export interface InstanceOutboxDeps {
   send(bytes: Uint8Array): Promise<Uint8Array>
   onError(error: unknown): void
 }
 
-export class Outbox {
-  private readonly deps: OutboxDeps
+export class InstanceOutbox {
+  private readonly deps: InstanceOutboxDeps
   /** The messages from `head` on are unsent. Bounded by `MAX_QUEUED_BYTES`. */
   private queue: QueuedMessage[] = []
   private head = 0
@@ -45,7 +45,7 @@ export class Outbox {
   private acceptsBatches = false
   private isFlushScheduled = false
 
-  constructor(deps: OutboxDeps) {
+  constructor(deps: InstanceOutboxDeps) {
     this.deps = deps
   }
 
@@ -121,9 +121,9 @@ export class Outbox {
     const response = await this.deps
       .send(encodeBatch(messages.map(({ bytes }) => bytes)))
       .catch((error: unknown) => {
- this.deps.onError(error)
- return undefined
-})
+        this.deps.onError(error)
+        return undefined
+      })
     this.windowBytes -= size
     // After a failure, the instance may come back as an older version.
     this.acceptsBatches = response !== undefined && response.length > 0
@@ -139,7 +139,7 @@ function encodeBatch(messages: readonly Uint8Array[]): Uint8Array {
     : encodeBinaryJson({ batch: messages })
 }
 
-/** Decodes a request of an `Outbox` whose messages were encoded with `encodeBinaryJson`. */
+/** Decodes a request of an `InstanceOutbox` whose messages were encoded with `encodeBinaryJson`. */
 export function decodeBatch(request: Uint8Array): unknown[] {
   const value = decodeBinaryJson(request)
   const batch = typeof value === 'object' && value !== null && 'batch' in value && value.batch

@@ -15,7 +15,7 @@ import type { ChannelsFacade } from '../index.js'
 import { decodeBinaryJson, encodeBinaryJson } from './binary-json.js'
 import { ChannelError, type ChannelErrorCode } from './channel-error.js'
 import type { ProgramChannel } from './channels.js'
-import { decodeBatch, Outbox, type DeliveryListener } from './outbox.js'
+import { decodeBatch, InstanceOutbox, type DeliveryListener } from './outbox.js'
 
 /** The adapter of one namespace, as the hub sees it. */
 export interface NamespaceAdapter {
@@ -48,7 +48,7 @@ export class AdapterHub {
   /** An ephemeral agent can change its host ID. Bounded: one entry per live instance. */
   private readonly hostIdByUid = new Map<string, HostId>()
   /** Bounded: one per live instance. */
-  private readonly outboxes = new Map<HostId, Outbox>()
+  private readonly outboxes = new Map<HostId, InstanceOutbox>()
   /** Open while at least one namespace exists. */
   private channel: ProgramChannel | undefined
   private warnedAt: Millis = -Infinity
@@ -128,10 +128,10 @@ export class AdapterHub {
     }
   }
 
-  private openOutbox(channel: ProgramChannel, hostId: HostId): Outbox {
+  private openOutbox(channel: ProgramChannel, hostId: HostId): InstanceOutbox {
     let outbox = this.outboxes.get(hostId)
     if (outbox === undefined) {
-      outbox = new Outbox({
+      outbox = new InstanceOutbox({
         send: (bytes) => channel.send(hostId, bytes),
         onError: (error) => this.warnOfError(error),
       })
