@@ -9,6 +9,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, createServer, type Socket as Connection } from 'node:net'
+import { BOOTSTRAP_METADATA_KEY, RING_METADATA_KEY, SERVICES_METADATA_KEY, TOKENS_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { createInitialRecord } from '../../simulations/preloaded-ring.js'
 import { FrameReader, encodeFrameHeader } from '../../src/agent/net/frames.js'
 import { at, assertDefined } from '../../src/base/assert.js'
@@ -20,23 +21,12 @@ import {
   encodeRingMessage,
   decodeRingMessage,
 } from '../../src/cluster/changes/message.js'
-import {
-  hashTokens,
-  generateInitialTokens,
-  TOKENS_METADATA_KEY,
-} from '../../src/cluster/initial-tokens.js'
+import { hashTokens, generateInitialTokens } from '../../src/cluster/initial-tokens.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import {
-  SERVICES_METADATA_KEY,
-  encodeServices,
-} from '../../src/cluster/reports/service-metadata.js'
-import {
-  hashRequestIds,
-  RING_METADATA_KEY,
-  encodeRingState,
-} from '../../src/cluster/ring-metadata.js'
-import { BOOTSTRAP_METADATA_KEY, encodeBootstrapOffer } from '../../src/cluster/ring-metadata.js'
+import { encodeServices } from '../../src/cluster/reports/service-metadata.js'
+import { hashRequestIds, encodeRingState } from '../../src/cluster/ring-metadata.js'
+import { encodeBootstrapOffer } from '../../src/cluster/ring-metadata.js'
 import { Counters } from '../../src/gossip/counters.js'
 import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../../src/gossip/dissemination/message-sender.js'

@@ -2,6 +2,7 @@
  * Combines a node and its data plane into one simulated state machine. Both are the production
  * classes.
  */
+import { FINDINGS_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { createFinding } from '../../src/cluster/reports/finding.js'
 import type { Address, Channel, Effect, StreamCloseReason, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -14,10 +15,7 @@ import type { NodeCommand, NodeEvent, NodeOptions } from '../../src/cluster/node
 import type { ReplicaRowRequest } from '../../src/features/kv/core/requests/request.js'
 import type { EpochFenceDecision } from '../../src/features/kv/core/requests/epoch-fence.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import {
-  FINDINGS_METADATA_KEY,
-  encodeFindings,
-} from '../../src/cluster/reports/findings-metadata.js'
+import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { ExternalStoreView } from '../../src/features/kv/core/repair/external-store.js'
 import { STREAM_TIMEOUT_MS } from '../links.js'
 import { isDataFrame, decodeStoreFrame } from './frames.js'

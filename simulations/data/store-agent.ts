@@ -2,6 +2,7 @@
  * Simulates the agent of an external store with production code: it sends commands to the store,
  * handles the responses, and drives repair. A coordinator for clients runs alongside the store.
  */
+import { EXTERNAL_STORE_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
@@ -26,11 +27,7 @@ import type {
   RepairRoundRequest,
   RepairResponse,
 } from '../../src/features/kv/core/repair/repair-messages.js'
-import {
-  EXTERNAL_STORE_METADATA_KEY,
-  ExternalStore,
-  type ExternalStoreView,
-} from '../../src/features/kv/core/repair/external-store.js'
+import { ExternalStore, type ExternalStoreView } from '../../src/features/kv/core/repair/external-store.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { findKeyspace } from '../../src/cluster/keyspace.js'

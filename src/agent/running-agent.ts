@@ -5,6 +5,7 @@
  */
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { API_METADATA_KEY, BUILD_METADATA_KEY, RING_METADATA_KEY, SCHEME_METADATA_KEY } from '../base/metadata-keys.js'
 import {
   createAdvice,
   formatRejection,
@@ -14,13 +15,12 @@ import {
 import { describeValue } from '../base/describe-value.js'
 import type { Address, Millis, Ticket } from '../base/machine.js'
 import { msg, setting, type MessageText } from '../base/message.js'
-import { API_METADATA_KEY, SCHEME_METADATA_KEY } from '../client/address.js'
 import { warnOnce } from '../client/warn-once.js'
 import { getCustomSettings, type CustomSettings } from '../cluster/cluster-settings.js'
 import { isLockEvent } from '../cluster/locks/lock-event.js'
 import type { Node, NodeCommand, NodeEvent } from '../cluster/node.js'
 import { findBannedNode, findRingMember, type BannedNode } from '../cluster/record/record.js'
-import { BUILD_METADATA_KEY, encodeBuild } from '../cluster/reports/build-info.js'
+import { encodeBuild } from '../cluster/reports/build-info.js'
 import { createFinding, type Finding, type FindingEvidence } from '../cluster/reports/finding.js'
 import { encodeFindings } from '../cluster/reports/findings-metadata.js'
 import {
@@ -34,7 +34,6 @@ import {
   describeBannedNode,
   isStartAgentStep,
 } from '../cluster/reports/start-flags.js'
-import { RING_METADATA_KEY } from '../cluster/ring-metadata.js'
 import type { HostId } from '../gossip/identity.js'
 import type { Ring } from '../ring/ring.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'

@@ -4,13 +4,6 @@
 export const DEFAULT_API = '127.0.0.1:7980'
 const DEFAULT_PORT = 7980
 
-/** The metadata key under which a node gossips its API address. */
-export const API_METADATA_KEY = 'apiAddress'
-/**
- * The metadata key whose value is `https` if the API uses TLS. Absent otherwise, and on older
- * agents.
- */
-export const SCHEME_METADATA_KEY = 'apiScheme'
 
 /**
  * Converts HOST:PORT, a bare host or an HTTP URL to a URL without a trailing slash. `unix:PATH` is

@@ -1,6 +1,7 @@
 /** Derives the API URLs of other agents from one agent's gossip table. */
+import { API_METADATA_KEY, SCHEME_METADATA_KEY } from '../base/metadata-keys.js'
 import { isLoopback, isSameHost, splitAddress } from '../base/address.js'
-import { parseAgentUrl, API_METADATA_KEY, SCHEME_METADATA_KEY, parseSocketPath } from './address.js'
+import { parseAgentUrl, parseSocketPath } from './address.js'
 import type { GossipMember, GossipTable } from './response-schemas.js'
 
 /**

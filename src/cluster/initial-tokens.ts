@@ -7,11 +7,6 @@ import { Random, scramble } from '../base/random.js'
 import { hostIdWords, type HostId } from '../gossip/identity.js'
 import type { Token } from '../ring/token.js'
 
-/**
- * Gossip metadata key for the tokens: 8 bytes each, big-endian two's complement, in the order
- * generated.
- */
-export const TOKENS_METADATA_KEY = 'tokens'
 
 export function generateInitialTokens(hostId: HostId, count: number): Uint8Array {
   const seed = hostIdWords(hostId).reduce(scramble)

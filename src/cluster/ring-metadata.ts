@@ -18,17 +18,6 @@ import {
 import { digestHex, NO_DIGEST } from './record/digest.js'
 import { encodeOrThrow, count, digest, name } from './record/fields.js'
 
-export const RING_METADATA_KEY = 'ring'
-export const REQUESTS_METADATA_KEY = 'intents'
-export const STREAMED_METADATA_KEY = 'copied'
-export const BOOTSTRAP_METADATA_KEY = 'found'
-/** The epoch that a node's external store has applied. Published only if the store reports one. */
-export const STORE_EPOCH_METADATA_KEY = 'served'
-/**
- * Published by ephemeral nodes, which never return once stopped. Prefixed because an application
- * may use the key `ephemeral`.
- */
-export const EPHEMERAL_METADATA_KEY = 'ring.ephemeral'
 
 /** One entry for each of `MAX_CONCURRENT_MOVES` movements, plus one for the locks. */
 export const MAX_STREAMED_MOVES = 65

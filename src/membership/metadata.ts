@@ -1,7 +1,7 @@
 /** Translates a member's metadata object into updates of its gossiped tags. */
+import { RESERVED_METADATA_KEYS } from '../base/metadata-keys.js'
 import { describeValue } from '../base/describe-value.js'
 import { encodeUtf8 } from '../base/utf8.js'
-import { RESERVED_METADATA_KEYS } from '../gossip/dissemination/reserved-metadata.js'
 import { decodeTags, TAG_KEY_PATTERN, TAG_METADATA_PREFIX } from '../gossip/tags.js'
 import { MAX_METADATA_VALUE_BYTES } from '../gossip/wire/member-update.js'
 import { findMetadataEntry, metadataEntrySize, metadataSize } from '../gossip/wire/metadata-set.js'

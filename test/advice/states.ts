@@ -2,22 +2,16 @@
  * Failure states in which an operator would consult the doctor, built in virtual time. Each lists
  * the findings that must be reported and the steps that must never be advised.
  */
+import { ENCRYPTION_METADATA_KEY, FINDINGS_METADATA_KEY, MISSED_WRITES_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { createAdvice } from '../../src/base/advice.js'
 import { reportRejection } from '../../src/agent/joining/rejection.js'
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import {
-  FINDINGS_METADATA_KEY,
-  encodeFindings,
-} from '../../src/cluster/reports/findings-metadata.js'
+import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import {
-  MISSED_WRITES_METADATA_KEY,
-  encodeMissedWrites,
-} from '../../src/cluster/reports/missed-writes-metadata.js'
-import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
+import { encodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
 import { createFinding, type Finding, type FindingCode } from '../../src/cluster/reports/finding.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { assertDefined } from '../../src/base/assert.js'

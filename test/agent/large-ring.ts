@@ -2,6 +2,7 @@
  * Fake API sources for a large ring in three datacenters, used to test the dashboard. The ring
  * record comes from the real planner.
  */
+import { LOAD_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { noServices } from './services/no-services.js'
 import { Journal } from '../../src/agent/events/journal.js'
 import { silentLog } from '../../src/agent/events/log.js'
@@ -9,7 +10,7 @@ import { AgentLocks } from '../../src/features/locks/agent/locks.js'
 import type { FakeSources } from './fake-sources.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { LOAD_METADATA_KEY, encodeLoad } from '../../src/cluster/changes/load-metadata.js'
+import { encodeLoad } from '../../src/cluster/changes/load-metadata.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingView } from '../../src/cluster/reports/ring-view.js'
 import { createIdentity } from '../../src/gossip/identity.js'

@@ -4,7 +4,7 @@
  */
 import { expect, jest, test } from '@jest/globals'
 import fc from 'fast-check'
-import { API_METADATA_KEY } from '../../src/client/address.js'
+import { API_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { HOST_ID_HEADER } from '../../src/client/identity-headers.js'
 import { Client } from '../../src/client/index.js'
 

@@ -1,12 +1,8 @@
 /** The gossiped build of an agent. */
 import { expect, test } from '@jest/globals'
+import { BUILD_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import {
-  BUILD_METADATA_KEY,
-  encodeBuild,
-  findBuild,
-  groupByBuild,
-} from '../../src/cluster/reports/build-info.js'
+import { encodeBuild, findBuild, groupByBuild } from '../../src/cluster/reports/build-info.js'
 
 const build = { version: '0.2.0', commit: '1a2b3c4d', featureLevel: 5 }
 

@@ -3,8 +3,8 @@
  * block progress, and what to do next.
  */
 import { expect, test } from '@jest/globals'
+import { ENCRYPTION_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
 import { checkEncryptionRollout } from '../../src/features/doctor/core/encryption-findings.js'
 import type { MemberView } from '../../src/gossip/view.js'
 

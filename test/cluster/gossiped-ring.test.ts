@@ -3,11 +3,12 @@
  * tolerate malformed or missing metadata.
  */
 import { describe, expect, test } from '@jest/globals'
+import { TOKENS_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { createEndpointsReport } from '../../src/cluster/reports/endpoints.js'
 import { parseKeyspace, type Keyspace } from '../../src/cluster/keyspace.js'
 import { createRingStatus } from '../../src/cluster/reports/ring-status.js'
 import { createClusterStatus } from '../../src/cluster/reports/status.js'
-import { TOKENS_METADATA_KEY, generateInitialTokens } from '../../src/cluster/initial-tokens.js'
+import { generateInitialTokens } from '../../src/cluster/initial-tokens.js'
 import { resolveKnownRing } from '../../src/cluster/reports/known-ring.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../src/gossip/view.js'
 import { describeReplication } from '../../src/ring/replication.js'

@@ -3,6 +3,7 @@
  * with advice.
  */
 import { describe, expect, test } from '@jest/globals'
+import { BOOTSTRAP_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { RingEvidence } from '../../src/cluster/changes/ring-evidence.js'
@@ -18,7 +19,7 @@ import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import type { RecordMember, RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { compareTokens } from '../../src/ring/token.js'
-import { BOOTSTRAP_METADATA_KEY, encodeBootstrapOffer } from '../../src/cluster/ring-metadata.js'
+import { encodeBootstrapOffer } from '../../src/cluster/ring-metadata.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
 import { createIdentity, type Identity } from '../../src/gossip/identity.js'

@@ -3,19 +3,13 @@
  * the sum of hints per node.
  */
 import { expect, test } from '@jest/globals'
+import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { createRepairStatus } from '../../src/cluster/reports/repair-status.js'
 import { checkOverdueRepairs } from '../../src/features/doctor/core/doctor.js'
-import {
-  CAUGHT_UP_METADATA_KEY,
-  encodeCaughtUpGeneration,
-} from '../../src/cluster/reports/caught-up-metadata.js'
-import {
-  REPAIR_METADATA_KEY,
-  encodeRepairMetadata,
-  type RepairMetadata,
-} from '../../src/cluster/reports/repair-metadata.js'
+import { encodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
+import { encodeRepairMetadata, type RepairMetadata } from '../../src/cluster/reports/repair-metadata.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'

@@ -1,5 +1,6 @@
 /** Tests how an agent tracks, gossips and cancels its change requests. */
 import { expect, jest, test } from '@jest/globals'
+import { REQUESTS_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { assertDefined } from '../../src/base/assert.js'
 import {
   MAX_HOSTS_PER_REQUEST,
@@ -16,7 +17,6 @@ import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
-import { REQUESTS_METADATA_KEY } from '../../src/cluster/ring-metadata.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'

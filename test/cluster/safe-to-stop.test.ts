@@ -3,7 +3,7 @@
  * lose without it.
  */
 import { expect, test } from '@jest/globals'
-import { STORE_KIND_METADATA_KEY } from '../../src/cluster/changes/streaming-metadata.js'
+import { FINDINGS_METADATA_KEY, SERVICES_METADATA_KEY, STORE_KIND_METADATA_KEY, UNHEALTHY_SERVICES_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { PeerView, RingView } from '../../src/cluster/reports/ring-view.js'
 import {
@@ -11,20 +11,10 @@ import {
   computeFailureTolerance,
   type RecentObservations,
 } from '../../src/cluster/reports/stop-safety.js'
-import {
-  FINDINGS_METADATA_KEY,
-  encodeFindings,
-} from '../../src/cluster/reports/findings-metadata.js'
+import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import {
-  canPublishServices,
-  decodeServiceHealth,
-  SERVICES_METADATA_KEY,
-  encodeServices,
-  UNHEALTHY_SERVICES_METADATA_KEY,
-  encodeServiceHealth,
-} from '../../src/cluster/reports/service-metadata.js'
+import { canPublishServices, decodeServiceHealth, encodeServices, encodeServiceHealth } from '../../src/cluster/reports/service-metadata.js'
 import {
   applyChanges,
   bootstrapRing,

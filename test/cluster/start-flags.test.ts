@@ -3,8 +3,8 @@
  * cluster.
  */
 import { expect, test } from '@jest/globals'
+import { ENCRYPTION_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { getStepCommand } from '../../src/base/advice.js'
-import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
 import { addClusterFlags } from '../../src/cluster/reports/start-flags.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 

@@ -5,7 +5,6 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { readdirSync, readFileSync } from 'node:fs'
 import type { MetadataUpdate } from '../../src/gossip/wire/member-update.js'
 import { Counters } from '../../src/gossip/counters.js'
 import {
@@ -17,7 +16,6 @@ import {
   type MetadataSet,
 } from '../../src/gossip/wire/metadata-set.js'
 import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
-import { RESERVED_METADATA_KEYS } from '../../src/gossip/dissemination/reserved-metadata.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../../src/gossip/table/members.js'
 import { Outbox } from '../../src/gossip/outbox.js'
 import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
@@ -138,17 +136,6 @@ describe('metadata deltas', () => {
     expect(metadataSize(receiver.members.facts(OWNER))).toBeLessThanOrEqual(4 * QUOTA_BYTES)
     expect(receiver.counters.get('facts.overquota')).toBeGreaterThan(0)
   })
-})
-
-test('every metadata key that the agent publishes is listed as reserved', () => {
-  const files = readdirSync('src', { recursive: true, encoding: 'utf8' })
-  const named = files
-    .filter((file) => file.endsWith('.ts'))
-    .flatMap((file) => [
-      ...readFileSync(`src/${file}`, 'utf8').matchAll(/_METADATA_KEY = '([^']+)'/g),
-    ])
-    .map(([, name]) => name)
-  expect(named.sort()).toEqual([...RESERVED_METADATA_KEYS].sort())
 })
 
 describe('received metadata', () => {

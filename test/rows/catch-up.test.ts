@@ -4,6 +4,7 @@
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
+import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { machineClock } from '../../src/agent/system/clock.js'
 import { deferred } from '../../src/agent/system/deferred.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -14,16 +15,10 @@ import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { CatchUp } from '../../src/features/kv/core/repair/catch-up.js'
 import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
 import { RpcError, UNKNOWN_SERVICE_CODE } from '../../src/base/rpc.js'
-import {
-  CAUGHT_UP_METADATA_KEY,
-  decodeCaughtUpGeneration,
-} from '../../src/cluster/reports/caught-up-metadata.js'
+import { decodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
 import { Hints } from '../../src/features/kv/core/repair/hints.js'
 import type { RepairProgress } from '../../src/cluster/reports/repair-progress.js'
-import {
-  REPAIR_METADATA_KEY,
-  encodeRepairMetadata,
-} from '../../src/cluster/reports/repair-metadata.js'
+import { encodeRepairMetadata } from '../../src/cluster/reports/repair-metadata.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
 import { StreamingJournal } from '../../src/features/kv/core/streaming/streaming-journal.js'
 import { ClusterView } from '../../src/features/kv/core/cluster-view.js'

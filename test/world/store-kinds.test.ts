@@ -3,9 +3,9 @@
  * must not join a ring that holds data, or acknowledge streaming.
  */
 import { expect, test } from '@jest/globals'
+import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { STORE_KIND_METADATA_KEY } from '../../src/cluster/changes/streaming-metadata.js'
 import { Node } from '../../src/cluster/node.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
 import type { VirtualHost } from '../../simulations/host.js'

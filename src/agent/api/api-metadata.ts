@@ -2,10 +2,10 @@
  * Each node gossips the address of its API, so that a CLI command can contact the node that it
  * names.
  */
+import { API_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { joinAddress, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
 import { readUtf8 } from '../../base/utf8.js'
-import { API_METADATA_KEY } from '../../client/address.js'
 import type { MemberView } from '../../gossip/view.js'
 
 /**
@@ -37,6 +37,6 @@ export function getReachableAddress(listenAddress: Address, address: Address): A
  * Returns a member's API address, or undefined if its API is disabled or the address is unknown.
  */
 export function getMemberApiAddress({ facts }: Pick<MemberView, 'facts'>): string | undefined {
-  const encoded = facts.find(({ key }) => key === API_METADATA_KEY)?.value
+  const encoded = findMetadataValue(facts, API_METADATA_KEY)
   return encoded && readUtf8(encoded)
 }

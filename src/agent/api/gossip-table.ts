@@ -1,5 +1,6 @@
 /** `GET /v1/gossip`: the gossip state and metadata of every member. */
-import { decodeRingState, RING_METADATA_KEY } from '../../cluster/ring-metadata.js'
+import { RING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
+import { decodeRingState } from '../../cluster/ring-metadata.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../gossip/view.js'
 
@@ -14,7 +15,7 @@ export function createGossipTable(view: GossipView) {
 
 function toMemberJson(member: MemberView) {
   const { facts, since, ...rest } = member
-  const ring = decodeRingState(facts.find(({ key }) => key === RING_METADATA_KEY)?.value ?? null)
+  const ring = decodeRingState(findMetadataValue(facts, RING_METADATA_KEY) ?? null)
   return {
     ...rest,
     ring: ring === undefined ? null : { epoch: ring.epoch, digest: ring.digest },

@@ -2,13 +2,9 @@
  * The handlers of the kernel's routes in `client/routes.ts`; features handle the others. Handlers
  * run after the request has been authorized and its parameters and body validated.
  */
+import { RESERVED_METADATA_KEYS } from '../../base/metadata-keys.js'
 import { command, msg, setting } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
-import {
-  RESERVED_METADATA_KEYS,
-  RING_METADATA_KEYS,
-  DATA_PLANE_METADATA_KEYS,
-} from '../../gossip/dissemination/reserved-metadata.js'
 import { ROLES } from '../../client/route.js'
 import { coreAgentSettings } from '../configuration/settings.js'
 import type { AgentSources, RouteSet } from '../feature.js'
@@ -162,13 +158,14 @@ function handleStop(
 
 function publishMetadata(sources: ApiSources, key: string, value: Uint8Array | null): HttpResponse {
   const storesRows = sources.dataPlane() !== undefined
-  if (RING_METADATA_KEYS.has(key) || (storesRows && DATA_PLANE_METADATA_KEYS.has(key))) {
+  const role = RESERVED_METADATA_KEYS.get(key)
+  if (role === 'ring' || (storesRows && role === 'dataPlane')) {
     const message = `The metadata key ${key} is reserved for the agent.`
     return errorResponse(409, 'fact.refused', message, `Use another key, such as tag.${key}.`)
   }
   // Allowed for backward compatibility. It is harmless as long as the agent does not publish this
   // key itself.
-  if (RESERVED_METADATA_KEYS.has(key))
+  if (role !== undefined)
     sources.log.say(
       'warn',
       `A client set the metadata key ${key}, which the agent ` +

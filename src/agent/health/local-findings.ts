@@ -3,8 +3,9 @@
  * are gossiped as metadata, so that the doctor on every agent lists them
  * (`src/cluster/reports/findings-metadata.ts`).
  */
+import { FINDINGS_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { Finding, FindingCode } from '../../cluster/reports/finding.js'
-import { FINDINGS_METADATA_KEY, encodeFindings } from '../../cluster/reports/findings-metadata.js'
+import { encodeFindings } from '../../cluster/reports/findings-metadata.js'
 import type { NodeCommand } from '../../cluster/node.js'
 import type { Millis } from '../../base/machine.js'
 

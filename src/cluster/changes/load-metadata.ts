@@ -2,11 +2,11 @@
  * Gossip metadata with the size of a node's data, shown in the Load column. Republished only after
  * a change of more than 10 %.
  */
+import { LOAD_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { decodePrefix, encodeToBytes, varint } from '../../base/codec.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 
-export const LOAD_METADATA_KEY = 'load'
 
 /** The smallest change worth gossiping, as a fraction of the last published size. */
 const MIN_RELATIVE_CHANGE = 0.1
@@ -40,6 +40,6 @@ export function getMemberLoads({ members }: Pick<GossipView, 'members'>): Map<Ho
 
 /** Returns the data size in bytes that a member publishes, or null if it publishes none. */
 export function getMemberLoad({ facts }: Pick<MemberView, 'facts'>): number | null {
-  const value = facts.find(({ key }) => key === LOAD_METADATA_KEY)?.value
+  const value = findMetadataValue(facts, LOAD_METADATA_KEY)
   return (value && decodePrefix(varint, value)) ?? null
 }

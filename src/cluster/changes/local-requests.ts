@@ -4,6 +4,7 @@
  * A request is persisted before it is gossiped, so the agent cannot forget something that others
  * may decide. It stays on disk during its movement, so that it can be resubmitted after a rollback.
  */
+import { REQUESTS_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { Millis } from '../../base/machine.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../gossip/wire/member-update.js'
 import {
@@ -14,7 +15,6 @@ import {
 } from '../change-request.js'
 import { ringKeys } from '../durable-ring.js'
 import { MAX_RING_MESSAGE_BYTES } from '../record/fields.js'
-import { REQUESTS_METADATA_KEY } from '../ring-metadata.js'
 import { DurableMetadata, type RingOutbox } from '../ring-outbox.js'
 import type { RequestHistory } from './request-history.js'
 import { containsRequest, isOverwrittenBy } from './request-predicates.js'

@@ -8,6 +8,7 @@
  * `requests.ts` tracks change requests, and `stream-tasks.ts` drives streaming and cleanup. This
  * file dispatches messages, completed disk writes and timer deadlines to those components.
  */
+import { BOOTSTRAP_METADATA_KEY, RING_METADATA_KEY } from '../../base/metadata-keys.js'
 import { NEVER, type Address, type Millis, type Ticket } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -29,13 +30,7 @@ import type { OperationRejection } from '../plan/step.js'
 import type { RecordDigest } from '../record/digest.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../record/record.js'
 import { decodeRecord, exceedsDecoderLimits, type EncodedRecord } from '../record/record-codec.js'
-import {
-  BOOTSTRAP_METADATA_KEY,
-  encodeBootstrapOffer,
-  hashRequestIds,
-  RING_METADATA_KEY,
-  encodeRingState,
-} from '../ring-metadata.js'
+import { encodeBootstrapOffer, hashRequestIds, encodeRingState } from '../ring-metadata.js'
 import type { RingOutbox, CompletedWrite } from '../ring-outbox.js'
 import type { RingSettings } from '../ring-settings.js'
 import { RingBootstrap } from './bootstrap.js'

@@ -15,6 +15,7 @@
  * - a majority of the voters is up, since a partitioned node may have missed a newer record;
  * - the grace period `dropGrace` has passed since then.
  */
+import { STORE_EPOCH_METADATA_KEY, STREAMED_METADATA_KEY } from '../../base/metadata-keys.js'
 import { groupBy } from '../../base/group-by.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -54,12 +55,7 @@ import type {
   SourceQuorum,
   ObsoleteRange,
 } from '../ring-event.js'
-import {
-  STREAMED_METADATA_KEY,
-  encodeStreamedMoves,
-  encodeEpoch,
-  STORE_EPOCH_METADATA_KEY,
-} from '../ring-metadata.js'
+import { encodeStreamedMoves, encodeEpoch } from '../ring-metadata.js'
 import { type RingOutbox, DurableMetadata } from '../ring-outbox.js'
 import { getAppliedEpoch, type LocalAcks } from './acks.js'
 

@@ -2,6 +2,7 @@
  * Gossip metadata in which a node publishes its streaming progress, so that every agent can display
  * it.
  */
+import { STORE_KIND_METADATA_KEY, STREAMING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import {
   mapCodec,
   decodePrefix,
@@ -20,13 +21,7 @@ import { readUtf8 } from '../../base/utf8.js'
 import type { GossipView } from '../../gossip/view.js'
 import type { HostId } from '../../gossip/identity.js'
 
-export const STREAMING_METADATA_KEY = 'copying'
 
-/**
- * Metadata key for the kind of store that a node runs: `kv` for the built-in store, `own` for an
- * external one. Not published by a node without a data plane.
- */
-export const STORE_KIND_METADATA_KEY = 'keeps'
 
 /**
  * Every member stores this entry for every node, so the number of movements and reasons is limited.
@@ -128,7 +123,7 @@ export function getStoreKinds({ members }: GossipView): Map<HostId, string> {
   const current = members.filter(({ gone }) => gone === null)
   return new Map(
     current.map(({ hostId, facts }) => {
-      const value = facts.find(({ key }) => key === STORE_KIND_METADATA_KEY)?.value
+      const value = findMetadataValue(facts, STORE_KIND_METADATA_KEY)
       return [hostId, (value && readUtf8(value)) ?? '']
     }),
   )

@@ -2,10 +2,10 @@
  * The build that an agent runs. Each agent gossips its own, so that an operator can follow a
  * rolling upgrade from any node. The value is text, which `gossipinfo` of any version can show.
  */
+import { BUILD_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { encodeUtf8, readUtf8 } from '../../base/utf8.js'
 import type { MemberView } from '../../gossip/view.js'
 
-export const BUILD_METADATA_KEY = 'murmur.build'
 
 /** Identifies a build of Murmuration. */
 export interface BuildInfo {
@@ -26,7 +26,7 @@ export function encodeBuild({ version, commit, featureLevel }: BuildInfo): Uint8
 
 /** Returns null if the member has not gossiped its build. Version 0.1.0 never does. */
 export function findBuild({ facts }: Pick<MemberView, 'facts'>): BuildInfo | null {
-  const value = facts.find(({ key }) => key === BUILD_METADATA_KEY)?.value
+  const value = findMetadataValue(facts, BUILD_METADATA_KEY)
   const [, version, commit, level] = ENCODED_BUILD.exec((value && readUtf8(value)) ?? '') ?? []
   if (version === undefined || commit === undefined) return null
   return { version, commit: commit === NO_COMMIT ? null : commit, featureLevel: Number(level) }

@@ -3,10 +3,10 @@
  * mode followed by the ID and fingerprint of each key, starting with the key used for encryption.
  * The keys themselves are never published. A node without a keyring has no entry.
  */
+import { ENCRYPTION_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { MetadataEntryView } from '../../gossip/view.js'
 
-export const ENCRYPTION_METADATA_KEY = 'encryption'
 
 /** A key ID takes one byte in a message. */
 export const MAX_KEY_ID = 255
@@ -33,7 +33,7 @@ export function formatEncryptionState({ mode, keys }: EncryptionState): string {
 }
 
 export function findEncryptionState(facts: readonly MetadataEntryView[]): EncryptionState {
-  const value = facts.find(({ key }) => key === ENCRYPTION_METADATA_KEY)?.value
+  const value = findMetadataValue(facts, ENCRYPTION_METADATA_KEY)
   return parseEncryptionState(value === undefined ? undefined : readUtf8(value))
 }
 

@@ -2,6 +2,7 @@
  * The findings that a node reports about itself. No other node can see its disk, its certificate or
  * its rows, so it gossips them for the doctor of every agent.
  */
+import { FINDINGS_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { createAdvice, type AdvisedStep } from '../../base/advice.js'
 import {
   decodePrefix,
@@ -23,7 +24,6 @@ import type { GossipView, MemberView } from '../../gossip/view.js'
 import { hasFeature } from '../record/features.js'
 import { getFixedImpact, type Finding, type FindingCode } from './finding.js'
 
-export const FINDINGS_METADATA_KEY = 'findings'
 
 const MAX_FINDINGS = 12
 /** The most bytes that all findings of a node may take. Twelve without details take fewer. */
@@ -129,7 +129,7 @@ export function getSelfReportedFindings(member: MemberView): Finding<string>[] {
 export function decodeMemberFindings({
   facts,
 }: Pick<MemberView, 'facts'>): readonly Finding<string>[] {
-  const value = facts.find(({ key }) => key === FINDINGS_METADATA_KEY)?.value
+  const value = findMetadataValue(facts, FINDINGS_METADATA_KEY)
   return value === undefined ? [] : decodeFindings(value)
 }
 

@@ -4,6 +4,7 @@
  * metadata see the same ring. A node that is down keeps its tokens in it; a node that left or was
  * removed has none.
  */
+import { TOKENS_METADATA_KEY } from '../../base/metadata-keys.js'
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
@@ -12,7 +13,7 @@ import { MAX_RING_MEMBERS, Ring } from '../../ring/ring.js'
 import { MAX_RING_TOKENS } from '../../ring/sorted-tokens.js'
 import { getTokenRing } from '../plan/layout.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { decodeInitialTokens, TOKENS_METADATA_KEY } from '../initial-tokens.js'
+import { decodeInitialTokens } from '../initial-tokens.js'
 
 export interface KnownRing {
   /** The record that defines the ring, or undefined while the ring is provisional. */

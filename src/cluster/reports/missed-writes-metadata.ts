@@ -3,6 +3,7 @@
  * writes, and any agent can merge these metadata entries. The entry of a coordinator that is down
  * or stopped still counts; that of one that left the ring or lost its disk does not.
  */
+import { MISSED_WRITES_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import {
   mapCodec,
   decodePrefix,
@@ -36,7 +37,6 @@ export interface MissedWrites {
   readonly hinted?: boolean
 }
 
-export const MISSED_WRITES_METADATA_KEY = 'missed'
 
 /** Maximum number of replicas in one coordinator's entry. */
 const MAX_ABSENCES = 256
@@ -73,7 +73,7 @@ export function collectMissedWrites(
   record?: RingRecord,
 ): { readonly hostId: HostId; readonly from: number; readonly away: number }[] {
   const absences = members.flatMap(({ hostId, gone, liveness, facts }) => {
-    const value = facts.find(({ key }) => key === MISSED_WRITES_METADATA_KEY)?.value
+    const value = findMetadataValue(facts, MISSED_WRITES_METADATA_KEY)
     const hasLeft = gone !== null && (record && findRingMember(record, hostId)) === undefined
     if (hasLeft || value === undefined) return []
     return decodeMissedWrites(value).map(({ since, away, ...each }) => {

@@ -1,11 +1,11 @@
 /** Findings that explain why an agent belongs to no ring, including problems with its seeds. */
+import { EPHEMERAL_METADATA_KEY } from '../../base/metadata-keys.js'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import { EPHEMERAL_METADATA_KEY } from '../ring-metadata.js'
 import { createFinding, type Finding } from './finding.js'
 import { formatCount } from './findings/definition.js'
 import type { UnresponsiveSeed } from './findings/ring-findings.js'

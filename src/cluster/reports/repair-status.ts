@@ -1,4 +1,5 @@
 /** Summarizes the repair progress of each keyspace, and which nodes lack writes. */
+import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
@@ -10,13 +11,9 @@ import {
   type RingRecord,
 } from '../record/record.js'
 import { hasFeature } from '../record/features.js'
-import { CAUGHT_UP_METADATA_KEY, decodeCaughtUpGeneration } from './caught-up-metadata.js'
+import { decodeCaughtUpGeneration } from './caught-up-metadata.js'
 import type { RepairProgress } from './repair-progress.js'
-import {
-  MAX_REPORTED_KEYSPACES,
-  decodeRepairMetadata,
-  REPAIR_METADATA_KEY,
-} from './repair-metadata.js'
+import { MAX_REPORTED_KEYSPACES, decodeRepairMetadata } from './repair-metadata.js'
 
 /** The repair progress of a keyspace, which is that of its least recently repaired node. */
 export interface KeyspaceRepairStatus {
@@ -53,7 +50,7 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
   const reports = members
     .filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
     .map((member) => {
-      const entry = findMetadata(member, REPAIR_METADATA_KEY)
+      const entry = (findMetadataValue(member.facts, REPAIR_METADATA_KEY) ?? null)
       return entry === null ? { proofs: [], hints: [] } : decodeRepairMetadata(entry)
     })
   const hints = reports.flatMap((each) => each.hints)
@@ -102,14 +99,10 @@ function findKeyspaceProgress(
 function isCatchingUp(member: MemberView, { features }: RingRecord): boolean {
   if (
     !hasFeature(features, 'replicaFreshness') ||
-    findMetadata(member, REPAIR_METADATA_KEY) === null
+    (findMetadataValue(member.facts, REPAIR_METADATA_KEY) ?? null) === null
   )
     return false
   return (
-    decodeCaughtUpGeneration(findMetadata(member, CAUGHT_UP_METADATA_KEY)) !== member.generation
+    decodeCaughtUpGeneration((findMetadataValue(member.facts, CAUGHT_UP_METADATA_KEY) ?? null)) !== member.generation
   )
-}
-
-function findMetadata({ facts }: MemberView, key: string): Uint8Array | null {
-  return facts.find((entry) => entry.key === key)?.value ?? null
 }

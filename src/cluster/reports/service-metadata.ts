@@ -6,6 +6,7 @@
  * Each entry is a base part followed by an optional extension. Older agents read only the base
  * part, and discard all of it if one value exceeds their limits, so those limits must not change.
  */
+import { SERVICES_METADATA_KEY, UNHEALTHY_SERVICES_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import {
   choice,
   decodePrefix,
@@ -31,10 +32,6 @@ import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../gossip/wire/member-update.js'
 
-/** The entry with the definitions of an agent's services. */
-export const SERVICES_METADATA_KEY = 'services'
-/** The entry that lists an agent's services that are not up, and why. */
-export const UNHEALTHY_SERVICES_METADATA_KEY = 'services.unwell'
 
 /**
  * Delay between announcing that services are draining and letting them stop. Traefik, the slowest
@@ -317,7 +314,7 @@ type ServiceHost = Pick<
 
 /** Returns the services of one member. Empty for a member that left or was removed. */
 export function listMemberServices(member: ServiceHost): readonly DetailedServiceInstance[] {
-  const servicesEntry = findEntry(member, SERVICES_METADATA_KEY)
+  const servicesEntry = findMetadataValue(member.facts, SERVICES_METADATA_KEY)
   if (servicesEntry === undefined || member.gone !== null) return []
   const health = getMemberHealth(member)
   const unhealthy = new Map(health.unhealthy.map((service) => [service.id, service]))
@@ -346,9 +343,5 @@ export function listMemberServices(member: ServiceHost): readonly DetailedServic
 }
 
 export function getMemberHealth(member: Pick<MemberView, 'facts'>): Required<AgentHealth> {
-  return decodeServiceHealth(findEntry(member, UNHEALTHY_SERVICES_METADATA_KEY))
-}
-
-function findEntry({ facts }: Pick<MemberView, 'facts'>, wanted: string): Uint8Array | undefined {
-  return facts.find(({ key }) => key === wanted)?.value
+  return decodeServiceHealth(findMetadataValue(member.facts, UNHEALTHY_SERVICES_METADATA_KEY))
 }

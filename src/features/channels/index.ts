@@ -1,7 +1,8 @@
 /** Messages between the instances of an application, and the URLs of those instances. */
+import { APPLICATION_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
 import { openApplicationRpc, type ApplicationRpc } from './agent/application-rpc.js'
-import { APPLICATION_METADATA_KEY, decodeApplicationMetadata } from './agent/channel-codec.js'
+import { decodeApplicationMetadata } from './agent/channel-codec.js'
 import { ChannelError } from './agent/channel-error.js'
 import { Channels, type ChannelOptions, type ProgramChannel } from './agent/channels.js'
 import { publishServerUrl } from './agent/server-url.js'

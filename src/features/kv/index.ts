@@ -1,6 +1,6 @@
 /** Stores this node's rows: in the built-in key-value store, or in an external one. */
+import { STORE_KIND_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { DataPlaneHooks, Feature, FeatureState, Host } from '../../agent/feature.js'
-import { STORE_KIND_METADATA_KEY } from '../../cluster/changes/streaming-metadata.js'
 import { isLockEvent } from '../../cluster/locks/lock-event.js'
 import type { AgentDataPlane } from './agent/agent-data-plane.js'
 import type { RowStores } from './agent/kv-sources.js'

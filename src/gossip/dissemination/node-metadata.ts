@@ -3,6 +3,7 @@
  * in Cassandra). This file publishes the local entries, applies those of other members in version
  * order, and queues fetches to fill gaps.
  */
+import { RESERVED_METADATA_KEYS } from '../../base/metadata-keys.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import { utf8Length } from '../../base/utf8.js'
 import {
@@ -23,7 +24,6 @@ import type { FetchRequest } from '../wire/message.js'
 import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
 import { gossipSettings } from '../settings.js'
-import { RESERVED_METADATA_KEYS } from './reserved-metadata.js'
 import { RUMOR_CONTENT, type RumorQueue } from './rumors.js'
 
 /**

@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { IncomingMessage, request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
+import { LOAD_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { noServices } from '../services/no-services.js'
 import { openApi, type Api } from '../../../src/agent/api/server.js'
 import { monotonic } from '../../../src/agent/system/clock.js'
@@ -15,12 +16,8 @@ import { requestSchemas } from '../../../src/client/request-schemas.js'
 import { listScrapeTargets } from '../../../src/features/monitoring/agent/scrape-targets.js'
 import { withFeatures, type FakeSources } from '../fake-sources.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import {
-  listStreamProgress,
-  encodeStreamProgress,
-  STREAMING_METADATA_KEY,
-} from '../../../src/cluster/changes/streaming-metadata.js'
-import { LOAD_METADATA_KEY, encodeLoad } from '../../../src/cluster/changes/load-metadata.js'
+import { listStreamProgress, encodeStreamProgress } from '../../../src/cluster/changes/streaming-metadata.js'
+import { encodeLoad } from '../../../src/cluster/changes/load-metadata.js'
 import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import { computeRepairSegments } from '../../../src/features/kv/core/repair/segment.js'
 import { StoreReplica } from '../../../src/features/kv/core/repair/store-replica.js'

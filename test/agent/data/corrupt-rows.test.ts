@@ -4,6 +4,7 @@
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { syncBuiltinESMExports } from 'node:module'
+import { STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { HttpResponse } from '../../../src/agent/api/http-response.js'
 import { getRow, putRow, parseRowQuery } from '../../../src/features/kv/agent/kv-handlers.js'
 import { machineClock } from '../../../src/agent/system/clock.js'
@@ -43,10 +44,7 @@ import {
 } from '../../../src/features/kv/core/row.js'
 import { encodeRowVersion } from '../../../src/features/kv/core/version.js'
 import { DamagedRow, type Change, type Entry, type Span } from '../../../src/base/storage.js'
-import {
-  STREAMING_METADATA_KEY,
-  encodeStreamProgress,
-} from '../../../src/cluster/changes/streaming-metadata.js'
+import { encodeStreamProgress } from '../../../src/cluster/changes/streaming-metadata.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { MIN_TOKEN } from '../../../src/ring/token.js'

@@ -4,17 +4,11 @@
  */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import {
-  KEY_OFFER_METADATA_KEY,
-  encodeKeyOffer,
-  computeRotationStep,
-} from '../../../src/features/security/encryption/key-rotation.js'
+import { ENCRYPTION_METADATA_KEY, KEY_OFFER_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { encodeKeyOffer, computeRotationStep } from '../../../src/features/security/encryption/key-rotation.js'
 import { generateKey, type Key, type Keyring } from '../../../src/agent/keys/keyring.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import {
-  ENCRYPTION_METADATA_KEY,
-  formatEncryptionState,
-} from '../../../src/cluster/reports/encryption-metadata.js'
+import { formatEncryptionState } from '../../../src/cluster/reports/encryption-metadata.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../../src/gossip/view.js'
 
 type PeerState = Pick<MemberView, 'facts' | 'gone'>

@@ -1,4 +1,5 @@
 /** Tests how an agent gossips findings about itself, so that the doctor on any node shows them. */
+import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { createAdvice, type AdvisedStep } from '../../../src/base/advice.js'
 import { expect, jest, test } from '@jest/globals'
 import { decodeAdviceSteps } from '../../../src/base/advice-json.js'
@@ -7,12 +8,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { reportRejection } from '../../../src/agent/joining/rejection.js'
 import { LocalFindings } from '../../../src/agent/health/local-findings.js'
 import { createFinding, type Finding } from '../../../src/cluster/reports/finding.js'
-import {
-  FINDINGS_METADATA_KEY,
-  encodeFindings,
-  collectSelfReportedFindings,
-  getMismatchedAddresses,
-} from '../../../src/cluster/reports/findings-metadata.js'
+import { encodeFindings, collectSelfReportedFindings, getMismatchedAddresses } from '../../../src/cluster/reports/findings-metadata.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
 import type { MemberView } from '../../../src/gossip/view.js'
 

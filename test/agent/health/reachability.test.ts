@@ -2,16 +2,14 @@
 import { describe, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
+import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { EndpointParser } from '../../../src/agent/net/endpoints.js'
 import {
   ConnectivityMonitor,
   type KeyringOwner,
 } from '../../../src/agent/health/connectivity-monitor.js'
 import type { Finding, FindingCode } from '../../../src/cluster/reports/finding.js'
-import {
-  FINDINGS_METADATA_KEY,
-  encodeFindings,
-} from '../../../src/cluster/reports/findings-metadata.js'
+import { encodeFindings } from '../../../src/cluster/reports/findings-metadata.js'
 import { checkFlappingMembers } from '../../../src/cluster/reports/suspected.js'
 import type { Identity } from '../../../src/gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../../../src/gossip/view.js'

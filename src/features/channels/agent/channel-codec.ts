@@ -16,8 +16,6 @@ import {
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.js'
 import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
 
-/** The metadata entry with the application's URL and open channels. */
-export const APPLICATION_METADATA_KEY = 'ownProgram'
 
 export const MAX_URL_BYTES = 2048
 /** Per application instance. */

@@ -5,6 +5,7 @@
  * Messages from one instance to another share a connection and are delivered in order. Delivery is
  * at most once: a message without a response may have arrived, and is never resent.
  */
+import { APPLICATION_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { describeValue } from '../../../base/describe-value.js'
 import type { Millis } from '../../../base/machine.js'
 import {
@@ -21,17 +22,7 @@ import { utf8Length } from '../../../base/utf8.js'
 import type { ProgramNode } from '../../../agent/key-owners.js'
 import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
 import { callListenerSafely, type Listener } from '../../../agent/events/journal.js'
-import {
-  MAX_CHANNELS,
-  MAX_CHANNEL_MESSAGE_BYTES,
-  encodeMessageChunks,
-  APPLICATION_METADATA_KEY,
-  encodeApplicationMetadata,
-  decodeChannelChunk,
-  decodeApplicationMetadata,
-  MAX_URL_BYTES,
-  type ChannelChunk,
-} from './channel-codec.js'
+import { MAX_CHANNELS, MAX_CHANNEL_MESSAGE_BYTES, encodeMessageChunks, encodeApplicationMetadata, decodeChannelChunk, decodeApplicationMetadata, MAX_URL_BYTES, type ChannelChunk } from './channel-codec.js'
 import { ChannelError } from './channel-error.js'
 import type { ApplicationRpc } from './application-rpc.js'
 

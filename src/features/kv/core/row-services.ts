@@ -3,6 +3,7 @@
  * streaming and cleaning up ranges, hinted handoff, and repair. Storage, transport and clock are
  * injected, so that the simulator can run the same code in virtual time.
  */
+import { CLEANED_METADATA_KEY } from '../../../base/metadata-keys.js'
 import type { Millis } from '../../../base/machine.js'
 import type { DataPlane } from './requests/data-plane.js'
 import type { VersionedStore } from './store/versioned-store.js'
@@ -11,7 +12,7 @@ import type { Rpc, Service } from '../../../base/rpc.js'
 import type { Hash } from './digester.js'
 import type { Storage } from '../../../base/storage.js'
 import type { NodeCommand, NodeEvent } from '../../../cluster/node.js'
-import { CLEANED_METADATA_KEY, encodeNumberMetadata } from './repair/cleanup-metadata.js'
+import { encodeNumberMetadata } from './repair/cleanup-metadata.js'
 import type { Hints } from './repair/hints.js'
 import type { Finding } from '../../../cluster/reports/finding.js'
 import { CatchUp } from './repair/catch-up.js'

@@ -2,9 +2,9 @@
  * `GET /v1/sd`: the metrics endpoints of all agents, in the format of Prometheus `http_sd`. Agents
  * that are down stay listed, so that Prometheus reports them through `up`.
  */
+import { SCHEME_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { isLoopback, isSameHost, splitAddress } from '../../../base/address.js'
 import { assertDefined } from '../../../base/assert.js'
-import { SCHEME_METADATA_KEY } from '../../../client/address.js'
 import { findBuild } from '../../../cluster/reports/build-info.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
 import { getMemberApiAddress } from '../../../agent/api/api-metadata.js'

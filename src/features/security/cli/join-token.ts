@@ -3,16 +3,13 @@
  * never send their keys, so the key is read from the keyring file on this host, which the user must
  * be able to read.
  */
+import { ENCRYPTION_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { openKeyring } from '../../../agent/disk/keyring-file.js'
 import { formatJoinInstructions, encodeJoinToken, type JoinToken } from '../../../agent/keys/join-token.js'
 import { formatKeyLabel, generateKey, type Key } from '../../../agent/keys/keyring.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { coreAgentSettings } from '../../../agent/configuration/settings.js'
-import {
-  ENCRYPTION_METADATA_KEY,
-  parseEncryptionState,
-} from '../../../cluster/reports/encryption-metadata.js'
-import { STORE_KIND_METADATA_KEY } from '../../../cluster/changes/streaming-metadata.js'
+import { parseEncryptionState } from '../../../cluster/reports/encryption-metadata.js'
 import {
   FLAG_BY_STORE_KIND,
   getTokenlessJoinFlags,

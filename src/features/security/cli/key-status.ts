@@ -2,11 +2,9 @@
  * Implements `murmur key status`: each node's keys, and what blocks the next step of a key
  * rotation.
  */
+import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { escapeDeep } from '../../../base/escape-text.js'
-import {
-  ENCRYPTION_METADATA_KEY,
-  parseEncryptionState,
-} from '../../../cluster/reports/encryption-metadata.js'
+import { parseEncryptionState } from '../../../cluster/reports/encryption-metadata.js'
 import { callAgent } from '../../../cli/client/api.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { compareNatural } from '../../../base/natural-order.js'

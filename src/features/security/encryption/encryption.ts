@@ -3,6 +3,7 @@
  * encryption mode and key labels. Imported only if a keyring is configured.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ENCRYPTION_METADATA_KEY, NEXT_KEY_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import {
@@ -12,13 +13,7 @@ import {
   type FindingCode,
 } from '../../../cluster/reports/finding.js'
 import type { KeyMismatch } from '../../../cluster/reports/findings/security-findings.js'
-import {
-  areKeyringsIncompatible,
-  ENCRYPTION_METADATA_KEY,
-  formatEncryptionState,
-  findEncryptionState,
-  type EncryptionState,
-} from '../../../cluster/reports/encryption-metadata.js'
+import { areKeyringsIncompatible, formatEncryptionState, findEncryptionState, type EncryptionState } from '../../../cluster/reports/encryption-metadata.js'
 import type { Counter } from '../../../agent/system/counter.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Configuration } from '../../../agent/configuration/configuration.js'
@@ -86,11 +81,6 @@ const SEED_RETRY_DELAY_MS: Millis = 2000
 const MAX_REJECTION_AGE_MS: Millis = 30_000
 /** Limit on the addresses in one finding. */
 const MAX_REPORTED_PEERS = 3
-/**
- * Published while a new keyring is pending because it shares no key with the current one. The value
- * is the label of its first key.
- */
-const NEXT_KEY_METADATA_KEY = 'encryption.next'
 
 export class Encryption {
   readonly shield: KeyringCipher

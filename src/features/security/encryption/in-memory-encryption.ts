@@ -3,11 +3,9 @@
  * key labels and follows the agents' online key rotation, so it neither blocks a rotation nor is cut
  * off by one.
  */
+import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
-import {
-  ENCRYPTION_METADATA_KEY,
-  formatEncryptionState,
-} from '../../../cluster/reports/encryption-metadata.js'
+import { formatEncryptionState } from '../../../cluster/reports/encryption-metadata.js'
 import type {
   MemberEncryption,
   MemberEncryptionHost,

@@ -8,6 +8,7 @@
  * this way.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
+import { KEY_OFFER_METADATA_KEY, findMetadataValue } from '../../../base/metadata-keys.js'
 import type { Millis } from '../../../base/machine.js'
 import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
 import type { HostId } from '../../../gossip/identity.js'
@@ -22,11 +23,6 @@ import {
   type Keyring,
 } from '../../../agent/keys/keyring.js'
 
-/**
- * The metadata entry that offers a key. Layout: ID of the wrapping key, ID of the offered key,
- * nonce, encrypted key, tag.
- */
-export const KEY_OFFER_METADATA_KEY = 'key.offer'
 
 const CIPHER = 'aes-256-gcm'
 /** Nonce and tag sizes of AES-GCM (RFC 5116, 5.2). */
@@ -170,7 +166,7 @@ export function encodeKeyOffer({ id, bytes }: Key, primary: Key): Buffer {
 }
 
 function findKeyOffer({ facts }: Pick<MemberView, 'facts'>, localKeys: Keys): Key | undefined {
-  const value = facts.find(({ key }) => key === KEY_OFFER_METADATA_KEY)?.value
+  const value = findMetadataValue(facts, KEY_OFFER_METADATA_KEY)
   return value === undefined ? undefined : decodeKeyOffer(value, localKeys)
 }
 

@@ -148,8 +148,6 @@ function computeShardStart(shard: number, shardCount: number): number {
   return shard * (UINT32_RANGE / shardCount) - UINT32_RANGE / 2
 }
 
-/** The metadata key under which an agent lists the groups that its application has joined. */
-export const SHARES_METADATA_KEY = 'shares'
 
 export const MAX_SHARED_GROUPS = 64
 

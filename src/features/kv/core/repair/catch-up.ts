@@ -10,6 +10,7 @@
  * A node that is behind still serves requests. Other replicas have the writes that it lacks, and
  * without it no quorum read could succeed while one more replica is down.
  */
+import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../base/metadata-keys.js'
 import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../../../base/codec.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { ClusterView } from '../cluster-view.js'
@@ -21,14 +22,8 @@ import {
   type Service,
 } from '../../../../base/rpc.js'
 import { hostId as hostIdCodec } from '../../../../cluster/record/fields.js'
-import {
-  encodeCaughtUpGeneration,
-  CAUGHT_UP_METADATA_KEY,
-} from '../../../../cluster/reports/caught-up-metadata.js'
-import {
-  decodeRepairMetadata,
-  REPAIR_METADATA_KEY,
-} from '../../../../cluster/reports/repair-metadata.js'
+import { encodeCaughtUpGeneration } from '../../../../cluster/reports/caught-up-metadata.js'
+import { decodeRepairMetadata } from '../../../../cluster/reports/repair-metadata.js'
 import { computeRepairSegments } from './segment.js'
 import type { Hints } from './hints.js'
 import type { RepairControl } from '../../../../cluster/reports/repair-progress.js'

@@ -3,18 +3,12 @@
  * Publishes whether the local store is connected, whether it is up to date, and for which epoch it
  * has handed over the rows that it no longer owns. Also reads the entries of other nodes.
  */
+import { CAUGHT_UP_METADATA_KEY, CLEANED_METADATA_KEY, EXTERNAL_STORE_METADATA_KEY } from '../../../../base/metadata-keys.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import {
-  CAUGHT_UP_METADATA_KEY,
-  encodeCaughtUpGeneration,
-} from '../../../../cluster/reports/caught-up-metadata.js'
+import { encodeCaughtUpGeneration } from '../../../../cluster/reports/caught-up-metadata.js'
 import { ClusterView } from '../cluster-view.js'
 import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
-import {
-  CLEANED_METADATA_KEY,
-  encodeNumberMetadata,
-  decodeNumberMetadata,
-} from './cleanup-metadata.js'
+import { encodeNumberMetadata, decodeNumberMetadata } from './cleanup-metadata.js'
 import type { RepairSegment } from './segment.js'
 import { StoreReplica, type StoreReplicaDeps } from './store-replica.js'
 
@@ -116,9 +110,3 @@ export class ExternalStore {
   }
 }
 
-/**
- * Published while a node's external store is connected and takes part in repair. The value is the
- * store's session ID, which changes with every reconnection, because the store may have missed
- * writes in between.
- */
-export const EXTERNAL_STORE_METADATA_KEY = 'ownStore'

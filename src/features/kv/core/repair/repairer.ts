@@ -3,13 +3,14 @@
  * sends each replica the rows that it lacks. `RepairSchedule` picks the next segment, and
  * `RepairLeader` runs the round.
  */
+import { CLEANED_METADATA_KEY } from '../../../../base/metadata-keys.js'
 import type { Address, Millis } from '../../../../base/machine.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { decodeRowLocation, getRangeSpans } from '../row.js'
 import type { ClusterView } from '../cluster-view.js'
 import type { Rpc } from '../../../../base/rpc.js'
 import { WatermarkMap } from '../store/repair-watermarks.js'
-import { CLEANED_METADATA_KEY, findMembersPendingCleanup } from './cleanup-metadata.js'
+import { findMembersPendingCleanup } from './cleanup-metadata.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
 import type { RepairSegment } from './segment.js'
 import type { RepairProgress, RepairControl } from '../../../../cluster/reports/repair-progress.js'

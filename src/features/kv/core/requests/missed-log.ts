@@ -2,12 +2,9 @@
  * Persists which replicas missed writes from this agent, and publishes that as node metadata. The
  * entries change when a replica goes down or comes back, not on every write.
  */
+import { MISSED_WRITES_METADATA_KEY } from '../../../../base/metadata-keys.js'
 import { MissedWriteTracker } from './missed-write-tracker.js'
-import {
-  MISSED_WRITES_METADATA_KEY,
-  encodeMissedWrites,
-  type MissedWrites,
-} from '../../../../cluster/reports/missed-writes-metadata.js'
+import { encodeMissedWrites, type MissedWrites } from '../../../../cluster/reports/missed-writes-metadata.js'
 import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
 import type { RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
