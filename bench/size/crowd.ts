@@ -9,7 +9,12 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, createServer, type Socket as Connection } from 'node:net'
-import { BOOTSTRAP_METADATA_KEY, RING_METADATA_KEY, SERVICES_METADATA_KEY, TOKENS_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import {
+  BOOTSTRAP_METADATA_KEY,
+  RING_METADATA_KEY,
+  SERVICES_METADATA_KEY,
+  TOKENS_METADATA_KEY,
+} from '../../src/base/metadata-keys.js'
 import { createInitialRecord } from '../../simulations/preloaded-ring.js'
 import { FrameReader, encodeFrameHeader } from '../../src/agent/net/frames.js'
 import { at, assertDefined } from '../../src/base/assert.js'

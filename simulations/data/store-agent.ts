@@ -27,7 +27,10 @@ import type {
   RepairRoundRequest,
   RepairResponse,
 } from '../../src/features/kv/core/repair/repair-messages.js'
-import { ExternalStore, type ExternalStoreView } from '../../src/features/kv/core/repair/external-store.js'
+import {
+  ExternalStore,
+  type ExternalStoreView,
+} from '../../src/features/kv/core/repair/external-store.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { findKeyspace } from '../../src/cluster/keyspace.js'

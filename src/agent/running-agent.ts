@@ -5,7 +5,12 @@
  */
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { API_METADATA_KEY, BUILD_METADATA_KEY, RING_METADATA_KEY, SCHEME_METADATA_KEY } from '../base/metadata-keys.js'
+import {
+  API_METADATA_KEY,
+  BUILD_METADATA_KEY,
+  RING_METADATA_KEY,
+  SCHEME_METADATA_KEY,
+} from '../base/metadata-keys.js'
 import {
   createAdvice,
   formatRejection,

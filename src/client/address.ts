@@ -4,7 +4,6 @@
 export const DEFAULT_API = '127.0.0.1:7980'
 const DEFAULT_PORT = 7980
 
-
 /**
  * Converts HOST:PORT, a bare host or an HTTP URL to a URL without a trailing slash. `unix:PATH` is
  * returned unchanged. Only a URL may have a path, for a proxy in front of the agent.

@@ -7,7 +7,6 @@ import { Random, scramble } from '../base/random.js'
 import { hostIdWords, type HostId } from '../gossip/identity.js'
 import type { Token } from '../ring/token.js'
 
-
 export function generateInitialTokens(hostId: HostId, count: number): Uint8Array {
   const seed = hostIdWords(hostId).reduce(scramble)
   const random = Random.from(seed).fork('tokens')

@@ -18,7 +18,6 @@ import {
 import { digestHex, NO_DIGEST } from './record/digest.js'
 import { encodeOrThrow, count, digest, name } from './record/fields.js'
 
-
 /** One entry for each of `MAX_CONCURRENT_MOVES` movements, plus one for the locks. */
 export const MAX_STREAMED_MOVES = 65
 

@@ -2,7 +2,11 @@
  * Failure states in which an operator would consult the doctor, built in virtual time. Each lists
  * the findings that must be reported and the steps that must never be advised.
  */
-import { ENCRYPTION_METADATA_KEY, FINDINGS_METADATA_KEY, MISSED_WRITES_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import {
+  ENCRYPTION_METADATA_KEY,
+  FINDINGS_METADATA_KEY,
+  MISSED_WRITES_METADATA_KEY,
+} from '../../src/base/metadata-keys.js'
 import { createAdvice } from '../../src/base/advice.js'
 import { reportRejection } from '../../src/agent/joining/rejection.js'
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'

@@ -9,7 +9,10 @@ import { assertDefined } from '../../src/base/assert.js'
 import { createRepairStatus } from '../../src/cluster/reports/repair-status.js'
 import { checkOverdueRepairs } from '../../src/features/doctor/core/doctor.js'
 import { encodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
-import { encodeRepairMetadata, type RepairMetadata } from '../../src/cluster/reports/repair-metadata.js'
+import {
+  encodeRepairMetadata,
+  type RepairMetadata,
+} from '../../src/cluster/reports/repair-metadata.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'

@@ -3,7 +3,12 @@
  * lose without it.
  */
 import { expect, test } from '@jest/globals'
-import { FINDINGS_METADATA_KEY, SERVICES_METADATA_KEY, STORE_KIND_METADATA_KEY, UNHEALTHY_SERVICES_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import {
+  FINDINGS_METADATA_KEY,
+  SERVICES_METADATA_KEY,
+  STORE_KIND_METADATA_KEY,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+} from '../../src/base/metadata-keys.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { PeerView, RingView } from '../../src/cluster/reports/ring-view.js'
 import {
@@ -14,7 +19,12 @@ import {
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { canPublishServices, decodeServiceHealth, encodeServices, encodeServiceHealth } from '../../src/cluster/reports/service-metadata.js'
+import {
+  canPublishServices,
+  decodeServiceHealth,
+  encodeServices,
+  encodeServiceHealth,
+} from '../../src/cluster/reports/service-metadata.js'
 import {
   applyChanges,
   bootstrapRing,

@@ -3,12 +3,19 @@
  * was reported.
  */
 import { expect, test } from '@jest/globals'
-import { CAUGHT_UP_METADATA_KEY, CLEANED_METADATA_KEY, EXTERNAL_STORE_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  CLEANED_METADATA_KEY,
+  EXTERNAL_STORE_METADATA_KEY,
+} from '../../src/base/metadata-keys.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { NodeCommand } from '../../src/cluster/node.js'
 import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { computeRepairSegments } from '../../src/features/kv/core/repair/segment.js'
-import { ExternalStore, ExternalStoreView } from '../../src/features/kv/core/repair/external-store.js'
+import {
+  ExternalStore,
+  ExternalStoreView,
+} from '../../src/features/kv/core/repair/external-store.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 const NOW = 1_000_000

@@ -1,4 +1,5 @@
 /** `GET /v1/info`: information about this agent, like `nodetool info`. */
+import { getMemberStatus } from '../../gossip/member-status.js'
 import { assertDefined } from '../../base/assert.js'
 import { getMemberLoad } from '../../cluster/changes/load-metadata.js'
 import { findBannedNode } from '../../cluster/record/record.js'
@@ -18,7 +19,7 @@ export function createInfoReport(sources: ApiSources) {
   const record = encoded?.record
   const banned = record && findBannedNode(record, hostId)
   const count = (liveness: string): number =>
-    view.members.filter((member) => member.gone === null && member.liveness === liveness).length
+    view.members.filter((member) => getMemberStatus(member) === liveness).length
   return {
     ...{ hostId, name, cluster: view.cluster, address, dc, rack, generation, incarnation },
     tokens: self.tokenCount,

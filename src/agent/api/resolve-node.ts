@@ -1,32 +1,12 @@
 /** Resolves a host ID, name or address in a request to a node. */
 import { command, msg } from '../../base/message.js'
-import type { MemberView } from '../../gossip/view.js'
+import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.js'
 import type { HttpResponse } from './http-response.js'
 import { errorResponse } from './error-response.js'
-
-type NodeIdentifiers = Pick<MemberView, 'hostId' | 'name' | 'address' | 'gone'>
 
 /** The candidate nodes, such as the members of a `GossipView`. */
 interface NodeList<N extends NodeIdentifiers> {
   readonly members: readonly N[]
-}
-
-/**
- * Returns the members with the given host ID, name or address. Names and addresses are not
- * necessarily unique.
- */
-export function findMatchingMembers<N extends NodeIdentifiers>(
-  view: NodeList<N>,
-  reference: string,
-): readonly N[] {
-  const byId = view.members.filter((member) => member.hostId === reference.toLowerCase())
-  if (byId.length > 0) return byId
-  const matches = view.members.filter(
-    ({ name, address }) => name === reference || address === reference,
-  )
-  // Prefer current members to those that left or were removed.
-  const present = matches.filter((member) => member.gone === null)
-  return present.length > 0 ? present : matches
 }
 
 /** Returns the single matching node, or an error response if none or several match. */
@@ -34,7 +14,7 @@ export function resolveNode<N extends NodeIdentifiers>(
   view: NodeList<N>,
   reference: string,
 ): N | HttpResponse {
-  const found = findMatchingMembers(view, reference)
+  const found = findMatchingNodes(view.members, reference)
   const [only] = found
   if (only === undefined) {
     const message = `Unknown node ${reference}.`

@@ -1,4 +1,5 @@
 /** Computes whether an agent is ready and, if not, the reasons. */
+import { isLiveMember } from '../../gossip/member-status.js'
 import { describeUnresponsiveSeed } from '../../cluster/reports/findings/ring-findings.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { SeedState } from '../net/seeds.js'
@@ -58,7 +59,7 @@ export function computeReadiness(inputs: ReadinessInputs): Readiness {
 }
 
 export function isLivePeer(member: MemberView): boolean {
-  return !member.self && member.liveness !== 'down'
+  return !member.self && isLiveMember(member)
 }
 
 function listNotReadyReasons({

@@ -7,7 +7,6 @@ import { decodePrefix, encodeToBytes, varint } from '../../base/codec.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 
-
 /** The smallest change worth gossiping, as a fraction of the last published size. */
 const MIN_RELATIVE_CHANGE = 0.1
 /** The smallest absolute change worth gossiping. The size of even an empty store fluctuates. */

@@ -2,7 +2,12 @@
  * Gossip metadata in which a node publishes its streaming progress, so that every agent can display
  * it.
  */
-import { STORE_KIND_METADATA_KEY, STREAMING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
+import { isLiveMember } from '../../gossip/member-status.js'
+import {
+  STORE_KIND_METADATA_KEY,
+  STREAMING_METADATA_KEY,
+  findMetadataValue,
+} from '../../base/metadata-keys.js'
 import {
   mapCodec,
   decodePrefix,
@@ -20,8 +25,6 @@ import {
 import { readUtf8 } from '../../base/utf8.js'
 import type { GossipView } from '../../gossip/view.js'
 import type { HostId } from '../../gossip/identity.js'
-
-
 
 /**
  * Every member stores this entry for every node, so the number of movements and reasons is limited.
@@ -136,7 +139,7 @@ export function getStoreKinds({ members }: GossipView): Map<HostId, string> {
 export function listStreamProgress({ members }: GossipView): NodeStreamProgress[] {
   return members.flatMap(({ name, hostId, gone, liveness, facts }) => {
     const entry = facts.find(({ key }) => key === STREAMING_METADATA_KEY)
-    if (entry === undefined || gone !== null || liveness === 'down') return []
+    if (entry === undefined || !isLiveMember({ liveness, gone })) return []
     return decodeStreamProgress(entry.value).map((each) => ({ name, hostId, ...each }))
   })
 }

@@ -6,7 +6,6 @@ import { BUILD_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.
 import { encodeUtf8, readUtf8 } from '../../base/utf8.js'
 import type { MemberView } from '../../gossip/view.js'
 
-
 /** Identifies a build of Murmuration. */
 export interface BuildInfo {
   readonly version: string

@@ -5,7 +5,6 @@
  */
 import { decodePrefix, encodeToBytes, varint } from '../../base/codec.js'
 
-
 export function encodeCaughtUpGeneration(generation: number): Uint8Array {
   return encodeToBytes(varint, generation, 8)
 }

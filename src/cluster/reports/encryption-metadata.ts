@@ -7,7 +7,6 @@ import { ENCRYPTION_METADATA_KEY, findMetadataValue } from '../../base/metadata-
 import { readUtf8 } from '../../base/utf8.js'
 import type { MetadataEntryView } from '../../gossip/view.js'
 
-
 /** A key ID takes one byte in a message. */
 export const MAX_KEY_ID = 255
 

@@ -2,6 +2,7 @@
  * The findings that a node reports about itself. No other node can see its disk, its certificate or
  * its rows, so it gossips them for the doctor of every agent.
  */
+import { isLiveMember } from '../../gossip/member-status.js'
 import { FINDINGS_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { createAdvice, type AdvisedStep } from '../../base/advice.js'
 import {
@@ -23,7 +24,6 @@ import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { hasFeature } from '../record/features.js'
 import { getFixedImpact, type Finding, type FindingCode } from './finding.js'
-
 
 const MAX_FINDINGS = 12
 /** The most bytes that all findings of a node may take. Twelve without details take fewer. */
@@ -120,7 +120,7 @@ export function collectSelfReportedFindings({
 
 /** The findings that a running member reports about itself, each prefixed with its name. */
 export function getSelfReportedFindings(member: MemberView): Finding<string>[] {
-  if (member.gone !== null || member.liveness === 'down') return []
+  if (!isLiveMember(member)) return []
   return decodeMemberFindings(member).map((each) => {
     return { ...each, node: member.name, what: `${member.name}: ${each.what}` }
   })
@@ -149,7 +149,7 @@ function findReporters(
 ): ReadonlySet<HostId> {
   const reporters = members.filter(
     (member) =>
-      member.liveness !== 'down' && decodeMemberFindings(member).some((each) => each.code === code),
+      isLiveMember(member) && decodeMemberFindings(member).some((each) => each.code === code),
   )
   return new Set(reporters.map(({ hostId }) => hostId))
 }

@@ -37,7 +37,6 @@ export interface MissedWrites {
   readonly hinted?: boolean
 }
 
-
 /** Maximum number of replicas in one coordinator's entry. */
 const MAX_ABSENCES = 256
 /** A host ID and three times. */

@@ -1,4 +1,5 @@
 /** Findings that explain why an agent belongs to no ring, including problems with its seeds. */
+import { isLiveMember } from '../../gossip/member-status.js'
 import { EPHEMERAL_METADATA_KEY } from '../../base/metadata-keys.js'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
@@ -167,9 +168,7 @@ export function createPendingBootstrapFinding(
   { members }: GossipView,
   { pledged, founders }: RingView,
 ): Finding {
-  const up = new Set(
-    members.filter(({ liveness }) => liveness !== 'down').map((each) => each.hostId),
-  )
+  const up = new Set(members.filter(isLiveMember).map((each) => each.hostId))
   const down = founders.filter(({ hostId }) => !up.has(hostId))
   const names = down.map(({ name }) => name)
   const evidence = { clusterId: pledged, down: down.map(({ name, hostId }) => ({ name, hostId })) }

@@ -2,6 +2,7 @@
  * Determines which ring members are down, which quorums are lost without them, and what the
  * operator should do.
  */
+import { isLiveMember } from '../../gossip/member-status.js'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
@@ -180,7 +181,7 @@ function adviseOnKeyMismatch(
   able: number,
 ): AdvisedStep[] | undefined {
   const reported = members
-    .filter(({ liveness }) => liveness !== 'down')
+    .filter(isLiveMember)
     .flatMap((member) => decodeMemberFindings(member).filter(({ code }) => code === 'key.unknown'))
     .flatMap(getMismatchedAddresses)
   const mismatched = record.members.filter((each) => {
@@ -240,7 +241,7 @@ function adviseOnOutdatedKeyrings(
   down: ReadonlySet<HostId>,
 ): AdvisedStep[] {
   const known = members.filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
-  const live = known.filter(({ liveness }) => liveness !== 'down')
+  const live = known.filter(isLiveMember)
   const [from] = live
   if (from === undefined) return []
   const mismatched = known.filter(({ hostId, facts }) => {
@@ -354,7 +355,7 @@ function findSuccessor(
   if (old === undefined) return undefined
   return members.find((each) => {
     const { hostId, liveness, gone, address, name } = each
-    if (liveness === 'down' || gone !== null) return false
+    if (!isLiveMember({ liveness, gone })) return false
     const isOutside = findRingMember(record, hostId) === undefined
     const isSameAddress = address === old.address
     const reported = decodeMemberFindings(each)

@@ -18,7 +18,6 @@ import type { Millis } from '../../base/machine.js'
 import { hostId } from '../record/fields.js'
 import type { RepairProgress } from './repair-progress.js'
 
-
 // Every member stores this entry for every node, so its lists are short. Items beyond the limits
 // are omitted.
 /** The keyspaces with the oldest repairs are reported first. */

@@ -1,5 +1,9 @@
 /** Summarizes the repair progress of each keyspace, and which nodes lack writes. */
-import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  REPAIR_METADATA_KEY,
+  findMetadataValue,
+} from '../../base/metadata-keys.js'
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
@@ -50,7 +54,7 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
   const reports = members
     .filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
     .map((member) => {
-      const entry = (findMetadataValue(member.facts, REPAIR_METADATA_KEY) ?? null)
+      const entry = findMetadataValue(member.facts, REPAIR_METADATA_KEY) ?? null
       return entry === null ? { proofs: [], hints: [] } : decodeRepairMetadata(entry)
     })
   const hints = reports.flatMap((each) => each.hints)
@@ -103,6 +107,7 @@ function isCatchingUp(member: MemberView, { features }: RingRecord): boolean {
   )
     return false
   return (
-    decodeCaughtUpGeneration((findMetadataValue(member.facts, CAUGHT_UP_METADATA_KEY) ?? null)) !== member.generation
+    decodeCaughtUpGeneration(findMetadataValue(member.facts, CAUGHT_UP_METADATA_KEY) ?? null) !==
+    member.generation
   )
 }

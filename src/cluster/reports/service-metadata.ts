@@ -6,7 +6,11 @@
  * Each entry is a base part followed by an optional extension. Older agents read only the base
  * part, and discard all of it if one value exceeds their limits, so those limits must not change.
  */
-import { SERVICES_METADATA_KEY, UNHEALTHY_SERVICES_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
+import {
+  SERVICES_METADATA_KEY,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+  findMetadataValue,
+} from '../../base/metadata-keys.js'
 import {
   choice,
   decodePrefix,
@@ -31,7 +35,6 @@ import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../gossip/wire/member-update.js'
-
 
 /**
  * Delay between announcing that services are draining and letting them stop. Traefik, the slowest

@@ -2,6 +2,7 @@
  * Completes advice with the flags that a new agent needs to join this particular cluster, which the
  * ring record alone does not provide.
  */
+import { getMemberStatus } from '../../gossip/member-status.js'
 import { formatSteps, type AdvisedStep } from '../../base/advice.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
@@ -47,9 +48,7 @@ export function addClusterFlags(
   view: GossipView,
 ): readonly AdvisedStep[] {
   if (!steps.some(isStartAgentStep)) return steps
-  const live = withoutGossipOnly(view).members.filter(
-    ({ liveness, gone }) => liveness === 'up' && gone === null,
-  )
+  const live = withoutGossipOnly(view).members.filter((member) => getMemberStatus(member) === 'up')
   const self = live.find((member) => member.self)
   const known = [...(self ? [self] : []), ...live.filter((member) => !member.self)]
   const hasKeys = self !== undefined && findEncryptionState(self.facts).keys.length > 0

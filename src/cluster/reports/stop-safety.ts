@@ -5,6 +5,7 @@
  * at a lucky moment. A member that rejects writes, or whose database is not up, does not count as a
  * replica. A lock voter that has just restarted does not count for locks.
  */
+import { getMemberStatus } from '../../gossip/member-status.js'
 import { at } from '../../base/assert.js'
 import { groupBy } from '../../base/group-by.js'
 import { formatList } from '../../base/format-list.js'
@@ -24,16 +25,10 @@ import {
   type RecordKeyspace,
   type RingRecord,
 } from '../record/record.js'
-import {
-  findStaleLockVoters,
-  findWriteRejectingNodes,
-} from './findings-metadata.js'
+import { findStaleLockVoters, findWriteRejectingNodes } from './findings-metadata.js'
 import { findNonVotingMembers } from './quorum-loss.js'
 import type { RingView } from './ring-view.js'
-import {
-  listClusterServices,
-  type ServiceInstance,
-} from './service-metadata.js'
+import { listClusterServices, type ServiceInstance } from './service-metadata.js'
 
 export interface StopObjection {
   readonly code:
@@ -88,8 +83,9 @@ export function computeFailureTolerance(
   recent?: RecentObservations,
 ): FailureTolerance {
   const up = view.members.filter(
-    ({ liveness, gone, hostId, self }) =>
-      liveness === 'up' && gone === null && (self || hasNoRecentSuspicion(hostId, recent)),
+    (member) =>
+      getMemberStatus(member) === 'up' &&
+      (member.self || hasNoRecentSuspicion(member.hostId, recent)),
   )
   const available = new Set(up.map(({ hostId }) => hostId))
   const nonVoting = findNonVotingMembers(ring)

@@ -4,6 +4,7 @@
  * a TCP connection to the member's advertised address failed, or the member itself reports process
  * pauses.
  */
+import { isLiveMember } from '../../gossip/member-status.js'
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../../gossip/view.js'
@@ -64,6 +65,6 @@ export function checkFlappingMembers(
   now: number,
 ): Finding[] {
   return members
-    .filter(({ gone, liveness }) => gone === null && liveness !== 'down')
+    .filter(isLiveMember)
     .flatMap((member) => checkFlappingMember(member, observations, now) ?? [])
 }

@@ -16,7 +16,10 @@ import { requestSchemas } from '../../../src/client/request-schemas.js'
 import { listScrapeTargets } from '../../../src/features/monitoring/agent/scrape-targets.js'
 import { withFeatures, type FakeSources } from '../fake-sources.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { listStreamProgress, encodeStreamProgress } from '../../../src/cluster/changes/streaming-metadata.js'
+import {
+  listStreamProgress,
+  encodeStreamProgress,
+} from '../../../src/cluster/changes/streaming-metadata.js'
 import { encodeLoad } from '../../../src/cluster/changes/load-metadata.js'
 import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import { computeRepairSegments } from '../../../src/features/kv/core/repair/segment.js'

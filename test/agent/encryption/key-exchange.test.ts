@@ -5,7 +5,10 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { ENCRYPTION_METADATA_KEY, KEY_OFFER_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { encodeKeyOffer, computeRotationStep } from '../../../src/features/security/encryption/key-rotation.js'
+import {
+  encodeKeyOffer,
+  computeRotationStep,
+} from '../../../src/features/security/encryption/key-rotation.js'
 import { generateKey, type Key, type Keyring } from '../../../src/agent/keys/keyring.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { formatEncryptionState } from '../../../src/cluster/reports/encryption-metadata.js'

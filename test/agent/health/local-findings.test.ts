@@ -8,7 +8,11 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { reportRejection } from '../../../src/agent/joining/rejection.js'
 import { LocalFindings } from '../../../src/agent/health/local-findings.js'
 import { createFinding, type Finding } from '../../../src/cluster/reports/finding.js'
-import { encodeFindings, collectSelfReportedFindings, getMismatchedAddresses } from '../../../src/cluster/reports/findings-metadata.js'
+import {
+  encodeFindings,
+  collectSelfReportedFindings,
+  getMismatchedAddresses,
+} from '../../../src/cluster/reports/findings-metadata.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
 import type { MemberView } from '../../../src/gossip/view.js'
 

@@ -4,13 +4,19 @@
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
-import { SERVICES_METADATA_KEY, UNHEALTHY_SERVICES_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import {
+  SERVICES_METADATA_KEY,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+} from '../../../src/base/metadata-keys.js'
 import { World } from '../../../simulations/world.js'
 import { toEventPayload } from '../../../src/agent/events/events.js'
 import { Catalogue } from '../../../src/features/services/agent/catalogue.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { isLockEvent } from '../../../src/cluster/locks/lock-event.js'
-import { encodeServices, encodeServiceHealth } from '../../../src/cluster/reports/service-metadata.js'
+import {
+  encodeServices,
+  encodeServiceHealth,
+} from '../../../src/cluster/reports/service-metadata.js'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
 

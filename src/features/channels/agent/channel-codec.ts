@@ -16,7 +16,6 @@ import {
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.js'
 import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
 
-
 export const MAX_URL_BYTES = 2048
 /** Per application instance. */
 export const MAX_CHANNELS = 64

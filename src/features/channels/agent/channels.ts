@@ -22,7 +22,16 @@ import { utf8Length } from '../../../base/utf8.js'
 import type { ProgramNode } from '../../../agent/key-owners.js'
 import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
 import { callListenerSafely, type Listener } from '../../../agent/events/journal.js'
-import { MAX_CHANNELS, MAX_CHANNEL_MESSAGE_BYTES, encodeMessageChunks, encodeApplicationMetadata, decodeChannelChunk, decodeApplicationMetadata, MAX_URL_BYTES, type ChannelChunk } from './channel-codec.js'
+import {
+  MAX_CHANNELS,
+  MAX_CHANNEL_MESSAGE_BYTES,
+  encodeMessageChunks,
+  encodeApplicationMetadata,
+  decodeChannelChunk,
+  decodeApplicationMetadata,
+  MAX_URL_BYTES,
+  type ChannelChunk,
+} from './channel-codec.js'
 import { ChannelError } from './channel-error.js'
 import type { ApplicationRpc } from './application-rpc.js'
 

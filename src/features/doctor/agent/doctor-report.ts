@@ -1,4 +1,5 @@
 /** `GET /v1/doctor` */
+import { isLiveMember } from '../../../gossip/member-status.js'
 import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
 import { toApiStep } from '../../../base/advice.js'
@@ -28,11 +29,9 @@ export function createDoctorReport(sources: AgentSources) {
     mayFail: reserve?.mayFail ?? null,
     singleFailures: record === undefined ? [] : findHarmfulFailures(toClusterLayout(record)),
     removalLoses: away !== undefined && away.lacking !== 'nothing',
-    needed: view.members
-      .filter(({ liveness, gone }) => liveness !== 'down' && gone === null)
-      .flatMap(({ name, hostId }) => {
-        const reasons = reserve?.needed.get(hostId)
-        return reasons === undefined ? [] : [{ name, hostId, reasons }]
-      }),
+    needed: view.members.filter(isLiveMember).flatMap(({ name, hostId }) => {
+      const reasons = reserve?.needed.get(hostId)
+      return reasons === undefined ? [] : [{ name, hostId, reasons }]
+    }),
   }
 }

@@ -1,4 +1,5 @@
 /** Finds everything that blocks or endangers the ring. The text of findings is in `findings/`. */
+import { isLiveMember } from '../../../gossip/member-status.js'
 import { createAdvice, manualStep, type Advice, type AdvisedStep } from '../../../base/advice.js'
 import { groupBy } from '../../../base/group-by.js'
 import { withoutGossipOnly } from '../../../gossip/gossip-only.js'
@@ -465,7 +466,7 @@ function checkLockQuorum(record: RingRecord, outage: Outage, view: GossipView): 
 // ---- Clocks ----
 
 function checkClocks({ clocks, members, self }: GossipView): Finding[] {
-  const liveMembers = members.filter(({ liveness, gone }) => liveness !== 'down' && gone === null)
+  const liveMembers = members.filter(isLiveMember)
   return clocks.map(({ name: node, hostId, ahead: aheadMs, refused }) =>
     refused
       ? createFinding('clock.refused', { node, aheadMs })

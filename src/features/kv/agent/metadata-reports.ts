@@ -2,11 +2,21 @@
  * Publishes the data plane's streaming progress, repair progress and load as node metadata. The
  * node gossips an entry only when its value changes.
  */
-import { LOAD_METADATA_KEY, REPAIR_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../base/metadata-keys.js'
-import { encodeStreamProgress, type StreamProgress } from '../../../cluster/changes/streaming-metadata.js'
+import {
+  LOAD_METADATA_KEY,
+  REPAIR_METADATA_KEY,
+  STREAMING_METADATA_KEY,
+} from '../../../base/metadata-keys.js'
+import {
+  encodeStreamProgress,
+  type StreamProgress,
+} from '../../../cluster/changes/streaming-metadata.js'
 import { shouldPublishLoad, encodeLoad } from '../../../cluster/changes/load-metadata.js'
 import type { NodeCommand } from '../../../cluster/node.js'
-import { encodeRepairMetadata, type RepairMetadata } from '../../../cluster/reports/repair-metadata.js'
+import {
+  encodeRepairMetadata,
+  type RepairMetadata,
+} from '../../../cluster/reports/repair-metadata.js'
 import { monotonic } from '../../../agent/system/clock.js'
 
 type SendCommand = (sendCommand: NodeCommand) => void

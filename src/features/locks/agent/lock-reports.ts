@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ServerResponse } from 'node:http'
+import { findMatchingNodes } from '../../../gossip/member-status.js'
 import type { Millis } from '../../../base/machine.js'
 import type { DeepReadonly, KnownFields } from '../../../client/response-types.js'
 import type { HeldLockEntry, LockPage } from '../../../client/lock-schemas.js'
@@ -101,7 +102,7 @@ function toHeldLock(lock: ListedLock, record: ReturnType<AgentLocks['host']['rec
 }
 
 function isHeldBy({ holder }: HeldLock, nameOrHostId: string): boolean {
-  return holder.name === nameOrHostId || holder.hostId === nameOrHostId.toLowerCase()
+  return findMatchingNodes([holder], nameOrHostId).length > 0
 }
 
 // ---- Watching ----

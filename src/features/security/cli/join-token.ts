@@ -5,7 +5,11 @@
  */
 import { ENCRYPTION_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { openKeyring } from '../../../agent/disk/keyring-file.js'
-import { formatJoinInstructions, encodeJoinToken, type JoinToken } from '../../../agent/keys/join-token.js'
+import {
+  formatJoinInstructions,
+  encodeJoinToken,
+  type JoinToken,
+} from '../../../agent/keys/join-token.js'
 import { formatKeyLabel, generateKey, type Key } from '../../../agent/keys/keyring.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { coreAgentSettings } from '../../../agent/configuration/settings.js'

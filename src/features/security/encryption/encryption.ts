@@ -13,7 +13,12 @@ import {
   type FindingCode,
 } from '../../../cluster/reports/finding.js'
 import type { KeyMismatch } from '../../../cluster/reports/findings/security-findings.js'
-import { areKeyringsIncompatible, formatEncryptionState, findEncryptionState, type EncryptionState } from '../../../cluster/reports/encryption-metadata.js'
+import {
+  areKeyringsIncompatible,
+  formatEncryptionState,
+  findEncryptionState,
+  type EncryptionState,
+} from '../../../cluster/reports/encryption-metadata.js'
 import type { Counter } from '../../../agent/system/counter.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Configuration } from '../../../agent/configuration/configuration.js'

@@ -23,7 +23,6 @@ import {
   type Keyring,
 } from '../../../agent/keys/keyring.js'
 
-
 const CIPHER = 'aes-256-gcm'
 /** Nonce and tag sizes of AES-GCM (RFC 5116, 5.2). */
 const NONCE_BYTES = 12

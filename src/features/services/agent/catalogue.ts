@@ -3,11 +3,20 @@
  * `service.down`.
  */
 import { EventEmitter, once } from 'node:events'
-import { SERVICES_METADATA_KEY, UNHEALTHY_SERVICES_METADATA_KEY } from '../../../base/metadata-keys.js'
+import {
+  SERVICES_METADATA_KEY,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+} from '../../../base/metadata-keys.js'
 import { joinAddress, splitAddress } from '../../../base/address.js'
 import { groupBy } from '../../../base/group-by.js'
 import type { Address, Millis } from '../../../base/machine.js'
-import { getMemberHealth, listClusterServices, listMemberServices, type DetailedServiceInstance, type ServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import {
+  getMemberHealth,
+  listClusterServices,
+  listMemberServices,
+  type DetailedServiceInstance,
+  type ServiceInstance,
+} from '../../../cluster/reports/service-metadata.js'
 import { anySignal } from '../../../client/any-signal.js'
 import type { Node } from '../../../cluster/node.js'
 import type { HostId } from '../../../gossip/identity.js'

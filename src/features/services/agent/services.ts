@@ -4,13 +4,24 @@
  */
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { SERVICES_METADATA_KEY, UNHEALTHY_SERVICES_METADATA_KEY } from '../../../base/metadata-keys.js'
+import {
+  SERVICES_METADATA_KEY,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+} from '../../../base/metadata-keys.js'
 import { createFinding } from '../../../cluster/reports/finding.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { utf8Length } from '../../../base/utf8.js'
-import { canPublishServices, SERVICE_DRAIN_DELAY_MS, MAX_SERVICES, encodeServices, MAX_SERVICE_TEXT_BYTES, type PublishedService, type UnhealthyService } from '../../../cluster/reports/service-metadata.js'
+import {
+  canPublishServices,
+  SERVICE_DRAIN_DELAY_MS,
+  MAX_SERVICES,
+  encodeServices,
+  MAX_SERVICE_TEXT_BYTES,
+  type PublishedService,
+  type UnhealthyService,
+} from '../../../cluster/reports/service-metadata.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.js'
 import { OperatorError } from '../../../agent/failure.js'
 import type { FindingReporter } from '../../../agent/health/local-findings.js'

@@ -148,7 +148,6 @@ function computeShardStart(shard: number, shardCount: number): number {
   return shard * (UINT32_RANGE / shardCount) - UINT32_RANGE / 2
 }
 
-
 export const MAX_SHARED_GROUPS = 64
 
 /** A participant's published membership in one group. */

@@ -5,7 +5,14 @@
 import { SHARES_METADATA_KEY } from '../../../base/metadata-keys.js'
 import type { Address } from '../../../base/machine.js'
 import type { Service } from '../../../base/rpc.js'
-import { MAX_SHARED_GROUPS, isValidShardCount, MAX_SHARDS, decodeGroupMemberships, encodeGroupMemberships, type GroupMembership } from './shard-assignment.js'
+import {
+  MAX_SHARED_GROUPS,
+  isValidShardCount,
+  MAX_SHARDS,
+  decodeGroupMemberships,
+  encodeGroupMemberships,
+  type GroupMembership,
+} from './shard-assignment.js'
 import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
 import type { Ring } from '../../../ring/ring.js'
 import type { ApplicationRpc } from '../../channels/agent/application-rpc.js'

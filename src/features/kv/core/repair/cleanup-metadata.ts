@@ -8,7 +8,6 @@ import { decodePrefix, encodeToBytes, varint } from '../../../../base/codec.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { RingRecord } from '../../../../cluster/record/record.js'
 
-
 export function encodeNumberMetadata(number: number): Uint8Array {
   return encodeToBytes(varint, number, 8)
 }

@@ -3,7 +3,11 @@
  * Publishes whether the local store is connected, whether it is up to date, and for which epoch it
  * has handed over the rows that it no longer owns. Also reads the entries of other nodes.
  */
-import { CAUGHT_UP_METADATA_KEY, CLEANED_METADATA_KEY, EXTERNAL_STORE_METADATA_KEY } from '../../../../base/metadata-keys.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  CLEANED_METADATA_KEY,
+  EXTERNAL_STORE_METADATA_KEY,
+} from '../../../../base/metadata-keys.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { encodeCaughtUpGeneration } from '../../../../cluster/reports/caught-up-metadata.js'
 import { ClusterView } from '../cluster-view.js'
@@ -109,4 +113,3 @@ export class ExternalStore {
     this.deps.sendCommand({ kind: 'publish', key, value })
   }
 }
-

@@ -4,7 +4,10 @@
  */
 import { MISSED_WRITES_METADATA_KEY } from '../../../../base/metadata-keys.js'
 import { MissedWriteTracker } from './missed-write-tracker.js'
-import { encodeMissedWrites, type MissedWrites } from '../../../../cluster/reports/missed-writes-metadata.js'
+import {
+  encodeMissedWrites,
+  type MissedWrites,
+} from '../../../../cluster/reports/missed-writes-metadata.js'
 import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
 import type { RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'

@@ -1,0 +1,48 @@
+/** Answers two questions about the members of a view: what is a member's status, and who is meant? */
+import type { HostId } from './identity.js'
+import type { MemberView } from './view.js'
+
+/** A member is up, suspected or down until it departs in one of three ways. */
+export type MemberStatus = 'up' | 'suspect' | 'down' | 'left' | 'removed' | 'replaced'
+
+type StatusFields = Pick<MemberView, 'liveness' | 'gone'>
+
+/** Tells a departed member from one that has failed. The liveness of both is `down`. */
+export function getMemberStatus({ liveness, gone }: StatusFields): MemberStatus {
+  return gone ?? liveness
+}
+
+/** Whether a member counts as running. A suspected member does, until it is declared down. */
+export function isLiveMember(member: StatusFields): boolean {
+  switch (getMemberStatus(member)) {
+    case 'up':
+    case 'suspect':
+      return true
+    case 'down':
+    case 'left':
+    case 'removed':
+    case 'replaced':
+      return false
+  }
+}
+
+/** A node as gossip, the ring record or a lock describes it. */
+export interface NodeIdentifiers extends Partial<Pick<MemberView, 'address' | 'gone'>> {
+  readonly hostId: HostId
+  readonly name: string
+}
+
+/**
+ * Returns the nodes that a user means by a host ID, name or address. Names and addresses need not be
+ * unique; departed members match only if no current member does.
+ */
+export function findMatchingNodes<N extends NodeIdentifiers>(
+  nodes: readonly N[],
+  reference: string,
+): readonly N[] {
+  const byId = nodes.filter(({ hostId }) => hostId === reference.toLowerCase())
+  if (byId.length > 0) return byId
+  const matches = nodes.filter(({ name, address }) => name === reference || address === reference)
+  const current = matches.filter(({ gone = null }) => gone === null)
+  return current.length > 0 ? current : matches
+}
