@@ -25,7 +25,7 @@ async function emitModules() {
   const staging = mkdtempSync(join(tmpdir(), 'murmur-library-'))
   try {
     // `npm test` checks the types; this step only emits files.
-    const args = ['-p', 'tsconfig.build.json', '--noCheck', '--outDir', staging]
+    const args = ['-p', 'tsconfig.build.json', '--noCheck', '--rootDir', '.', '--outDir', staging]
     if (!(await runTool('tsc', args)).ok) return false
     for (const path of listFiles(staging)) {
       const segments = relative(staging, path).split(sep)
