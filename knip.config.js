@@ -10,7 +10,7 @@ const config = {
     'src/features/channels/agent/socket-io.ts',
     'src/cli/main.ts',
     'src/features/locks/cli/watcher.ts',
-    'simulations/laboratory/{swarm,sweep}/worker.ts',
+    'simulations/laboratory/{swarm,runner}/worker.ts',
     'src/features/dashboard/page/main.tsx',
     'scripts/*.mjs',
     'scripts/jest/{environment,framework,order,runner}.mjs',

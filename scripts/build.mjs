@@ -63,7 +63,7 @@ async function buildBundle() {
   const threads = {
     'lock-watcher': 'src/features/locks/cli/watcher.ts',
     'swarm-worker': 'simulations/laboratory/swarm/worker.ts',
-    'sweep-worker': 'simulations/laboratory/sweep/worker.ts',
+    'simulation-worker': 'simulations/laboratory/runner/worker.ts',
   }
   const bundles = [launcherOptions(), commandsOptions(threads), agentOptions()]
   const built = await Promise.all([

@@ -11,7 +11,7 @@ import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
 import { maxConcurrentRuns } from './memory.js'
 import type { SimulateOptions } from './options.js'
-import { runInThreads } from './sweep/threads.js'
+import { runInThreads } from './runner/runner.js'
 
 const MAX_LINE_COLUMNS = 100
 

@@ -1,51 +1,21 @@
-/**
- * Reads a scenario file in YAML or JSON. It validates each field and then the whole, and reports
- * all problems at once.
- */
+/** Reads a scenario file in YAML or JSON, of any kind: gossip, ring changes or locks. */
 import { basename, extname, resolve } from 'node:path'
-import * as v from 'valibot'
 import { errorMessage } from '../../src/base/error-details.js'
 import { findClosestName } from '../../src/base/closest-name.js'
-import { Random } from '../../src/base/random.js'
-import { resolveOverrides } from '../../src/base/settings.js'
-import { gossipSettings, type Profile } from '../../src/gossip/settings.js'
 import type { RingScenario } from '../data/ring-scenario.js'
 import type { LockScenario } from '../locks/lock-scenario.js'
-import type { FaultStep } from '../fault.js'
-import type { PlannedNode, Scenario } from '../scenario.js'
 import { namedScenarios } from '../scenarios/catalogue.js'
-import { createNodes } from '../scenarios/cluster.js'
-import { drawPoissonChurn } from '../scenarios/poisson-churn.js'
 import { describeInvisibleSpace } from '../../src/client/text-file.js'
 import { parseYamlDocument, toPlainValue } from '../../src/agent/configuration/bounded-yaml.js'
 import { readTextFile, errorAsSentence } from '../../src/cli/text-files.js'
 import { usageError } from '../../src/cli/failure.js'
-import {
-  toNodeReferences,
-  listFaultNodes,
-  toFileProblem,
-  validateNodeNames,
-  type FileProblem,
-} from './file-problems.js'
+import { parseGossipScenario, type GossipFileResult } from './gossip-file.js'
 import { isLockScenario, parseLockScenario, type LockFileResult } from './lock-file.js'
 import { isRingScenario, parseRingScenario, type RingFileResult } from './ring-file.js'
-import { STEP_KIND_NAMES, gossipScenarioSchema } from './scenario-schema.js'
-import type { GossipScenarioFile } from './scenario-schema.js'
-
-export type GossipFileResult =
-  | {
-      readonly kind: 'scenario'
-      /** Builds the scenario for a seed, which determines the churn. */
-      readonly scenarioOf: (seed: number) => Scenario
-    }
-  | { readonly kind: 'broken'; readonly problems: readonly FileProblem[] }
 
 const MAX_PRINTED_PROBLEMS = 50
 /** Twenty times what the swarm writes for a thousand nodes. */
 export const MAX_SCENARIO_BYTES = 4 * 1024 * 1024
-/** Per churn step. All churn events are scheduled before the run starts. */
-const MAX_CHURN_EVENTS = 100_000
-const PROFILES: readonly Profile[] = ['lan', 'calm', 'wan']
 
 export type LoadedScenario =
   | Exclude<GossipFileResult, { kind: 'broken' }>
@@ -78,70 +48,6 @@ export async function readScenarioFile(file: string, cwd: string): Promise<Loade
   throw usageError(`${file} has ${count}:\n${lines.join('\n')}`)
 }
 
-/** @param fallback the scenario's name if the file gives none */
-export function parseGossipScenario(value: unknown, fallback: string): GossipFileResult {
-  const checked = v.safeParse(gossipScenarioSchema, value)
-  if (!checked.success)
-    return {
-      kind: 'broken',
-      problems: checked.issues.map((issue) => toFileProblem(issue, STEP_KIND_NAMES)),
-    }
-  const nodes = expandNodes(checked.output.nodes)
-  const problems = [
-    ...validateNodeNames(nodes, listNodeReferences(checked.output)),
-    ...validateChurn(checked.output),
-    ...validateSettings(checked.output),
-  ]
-  if (problems.length > 0) return { kind: 'broken', problems }
-  const scenarioOf = (seed: number): Scenario =>
-    buildScenario(checked.output, nodes, fallback, Random.from(seed).fork('churn'))
-  return { kind: 'scenario', scenarioOf }
-}
-
-/** Returns the node names used in steps and links, with their paths. */
-function listNodeReferences({ steps, links }: GossipScenarioFile) {
-  const ofSteps = steps.map(({ fault }, i) => ({
-    path: `steps.${i}.fault`,
-    names:
-      fault.kind === 'churn' ? toNodeReferences('nodes', fault.nodes ?? []) : listFaultNodes(fault),
-  }))
-  const ofLinks = links.map(({ from = [], to = [] }, i) => ({
-    path: `links.${i}`,
-    names: [...toNodeReferences('from', from), ...toNodeReferences('to', to)],
-  }))
-  return [...ofSteps, ...ofLinks]
-}
-
-/**
- * Warns about links to datacenters that have no nodes. Released versions accept such files, so this
- * is not an error.
- */
-export function listDatacenterWarnings({ nodes, links }: Scenario): string[] {
-  const dcs = [...new Set(nodes.map(({ dc }) => dc))]
-  return links.flatMap(({ between = [] }, i) =>
-    between
-      .filter((name) => !dcs.includes(name))
-      .map((name) => {
-        const near = findClosestName(name, dcs)
-        const hint = near === undefined ? 'the link has no effect.' : `did you mean ${near}?`
-        return `links.${i}.between: no node is in the datacenter ${name}, ${hint}`
-      }),
-  )
-}
-
-function validateChurn({ steps }: GossipScenarioFile): FileProblem[] {
-  return steps.flatMap(({ fault }, i) =>
-    fault.kind !== 'churn' || fault.span / fault.every <= MAX_CHURN_EVENTS
-      ? []
-      : [
-          {
-            path: `steps.${i}.fault.every`,
-            says: `this gives more than ${MAX_CHURN_EVENTS} churn events`,
-          },
-        ],
-  )
-}
-
 function parseDocument(text: string, file: string): unknown {
   try {
     // YAML is a superset of JSON.
@@ -166,63 +72,3 @@ function createUnknownScenarioError(given: string): Error {
   return usageError(`unknown scenario ${given}: ${next}`)
 }
 
-function expandNodes(nodes: GossipScenarioFile['nodes']): readonly PlannedNode[] {
-  if (typeof nodes === 'number') return createNodes(nodes)
-  return 'count' in nodes ? createNodes(nodes.count, nodes) : nodes
-}
-
-/** Separates the profile from the other settings, which share one field, and validates them. */
-function resolveFileSettings({ settings }: GossipScenarioFile) {
-  const { profile = 'lan', ...given } = settings
-  const { values: chosen, problems } = resolveOverrides(gossipSettings, given)
-  return { profile: PROFILES.find((each) => each === profile), chosen, problems }
-}
-
-function validateSettings(shape: GossipScenarioFile): FileProblem[] {
-  const { profile, problems } = resolveFileSettings(shape)
-  const invalid = problems.map(({ setting, says }) => ({
-    path: `settings.${setting}`,
-    says: says.slice(setting.length + 2),
-  }))
-  if (profile !== undefined) return invalid
-  return [{ path: 'settings.profile', says: `must be one of ${PROFILES.join(', ')}` }, ...invalid]
-}
-
-function buildScenario(
-  shape: GossipScenarioFile,
-  nodes: readonly PlannedNode[],
-  fallback: string,
-  random: Random,
-): Scenario {
-  const { name = fallback, settled, links, calm } = shape
-  const { profile = 'lan', chosen } = resolveFileSettings(shape)
-  const churns = shape.steps.flatMap(({ at, fault }) =>
-    fault.kind === 'churn' ? [{ at, churn: fault }] : [],
-  )
-  const steps = shape.steps.flatMap(({ at, fault }) =>
-    fault.kind === 'churn' ? [] : [{ at, fault }],
-  )
-  const others = findUnreferencedNodes(nodes, steps)
-  // Use the latest possible end of each churn, so that the duration is the same for all seeds.
-  const churnEnds = churns.map(({ at, churn }) => at + churn.span + churn.away)
-  const times = [
-    ...nodes.map(({ startAt }) => startAt ?? 0),
-    ...shape.steps.map(({ at }) => at),
-    ...churnEnds,
-  ]
-  const churnSteps = churns.flatMap(({ at, churn }) =>
-    drawPoissonChurn(churn.nodes ?? others, churn, at, random),
-  )
-  const trouble = shape.trouble ?? times.reduce((a, b) => Math.max(a, b), 0)
-  const settings = { profile, ...chosen }
-  return { name, nodes, settled, links, settings, steps: [...steps, ...churnSteps], trouble, calm }
-}
-
-/** A churn without `nodes` affects the nodes that no other step references. */
-function findUnreferencedNodes(
-  nodes: readonly PlannedNode[],
-  steps: readonly FaultStep[],
-): string[] {
-  const named = new Set(steps.flatMap(({ fault }) => listFaultNodes(fault).map(([, name]) => name)))
-  return nodes.flatMap(({ name }) => (named.has(name) ? [] : [name]))
-}

@@ -80,7 +80,8 @@ export async function simulateFile(
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { readScenarioFile, listDatacenterWarnings } = await import('./scenario-file.js')
+  const { readScenarioFile } = await import('./scenario-file.js')
+  const { listDatacenterWarnings } = await import('./gossip-file.js')
   const read = await readScenarioFile(file, context.cwd)
   if (read.kind !== 'scenario') {
     if (options.seeds !== undefined)

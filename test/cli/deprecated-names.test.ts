@@ -4,7 +4,7 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { selectVariants, applySettingOptions } from '../../simulations/laboratory/plan.js'
-import { parseGossipScenario } from '../../simulations/laboratory/scenario-file.js'
+import { parseGossipScenario } from '../../simulations/laboratory/gossip-file.js'
 import { configurationOf, loadConfiguration } from '../../src/agent/configuration/configuration.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { agentSettings } from '../../src/agent/configuration/settings.js'

@@ -21,8 +21,8 @@ import { DataFolder, type RunRow } from './data-folder.js'
 import { formatSweepResult } from './sweep-text.js'
 import type { Sweep, SweepOutcome } from './plan.js'
 import { GroupTally } from './tally.js'
-import type { SweepResult, SweepTask } from './task.js'
-import { runInThreads } from './threads.js'
+import type { SweepResult, SweepTask } from '../runner/task.js'
+import { runInThreads } from '../runner/runner.js'
 
 /** Further failures usually have the same cause. */
 const MAX_REPORTED_FAILURES = 10

@@ -22,7 +22,7 @@ const TASKS_PER_THREAD = 4
 
 /** In the bundle, this code is in a chunk one directory below the worker's file. */
 const WORKER_URL = new URL(
-  import.meta.url.endsWith('.ts') ? './worker.ts' : '../sweep-worker.js',
+  import.meta.url.endsWith('.ts') ? './worker.ts' : '../simulation-worker.js',
   import.meta.url,
 )
 
