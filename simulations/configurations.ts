@@ -4,6 +4,7 @@
  * protocol without liveness connections or without one use of phi. All are settings of the same
  * code.
  */
+import type { SimulatedProtocol } from '../src/base/simulated-protocol.js'
 import type { GossipSettings } from '../src/gossip/settings.js'
 import { lifeguardParts, plainSwim } from './variants.js'
 
@@ -18,13 +19,14 @@ export interface ProtocolVariant {
 }
 
 /**
- * A protocol's module URL or built-in name, with its settings. It is plain data, so that worker
- * threads can load the protocol themselves.
+ * A protocol's code with its settings. A worker thread can load the code from a URL or a built-in
+ * name. An already loaded module can only run in the calling thread.
  */
 export type CustomProtocolSource = CustomProtocolCode & {
   readonly settings: Readonly<Record<string, unknown>>
 }
-export type CustomProtocolCode = { readonly url: string } | { readonly builtIn: string }
+export type CustomProtocolCode =
+  { readonly url: string } | { readonly builtIn: string } | { readonly module: SimulatedProtocol }
 
 /** The default protocol, in the profile of the run. */
 export const DEFAULT_VARIANT: ProtocolVariant = {

@@ -108,6 +108,8 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   readonly network: Network<M>
   /** The total number of steps of all machines. */
   steps = 0
+  /** The source address of the message that is being delivered, if any. */
+  private deliveringFrom: Address | undefined
   protected readonly random: Random
   private readonly options: KernelOptions<M, E>
   /** The hosts by name; bounded by the run. */
@@ -146,6 +148,11 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   get now(): Millis {
     return this.micros / 1000
+  }
+
+  /** The host whose message caused the current step; undefined for timers and commands. */
+  get sender(): VirtualHost<M> | undefined {
+    return this.deliveringFrom === undefined ? undefined : this.network.at(this.deliveringFrom)
   }
 
   /** A hash of all events so far, as 16 hexadecimal digits. */
@@ -362,7 +369,9 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     if (node === undefined) return
     const pausedUntil = Math.max(host.heldUntil, host.blockedUntil)
     if (this.micros < pausedUntil) return host.keep({ kind: 'arrive', from, bytes, via })
+    this.deliveringFrom = from
     this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.micros)))
+    this.deliveringFrom = undefined
   }
 
   private handleInput(host: VirtualHost<M>, input: ProcessInput): void {

@@ -42,6 +42,7 @@ export interface Check {
   ended?(hosts: readonly VirtualHost[], now: Millis): void
 }
 
+/** A broken invariant: when, which check, at which node, and a description. */
 export interface Violation {
   readonly at: Millis
   readonly check: string

@@ -67,6 +67,10 @@ export class CustomProtocolRun implements MeasurableRun {
     return this.kernel.now
   }
 
+  get steps(): number {
+    return this.kernel.steps
+  }
+
   step(span: Millis, maxEvents = Infinity): boolean {
     this.kernel.run(Math.min(span, this.end - this.now), maxEvents)
     return this.now < this.end
@@ -88,7 +92,7 @@ export class CustomProtocolRun implements MeasurableRun {
     const { kernel, recorder, scenario } = this
     const { nodes, steps } = scenario
     const hosts = nodes.map(({ name, dc, rack }) => kernel.add(name, { dc, rack }))
-    recorder.setHosts(hosts)
+    recorder.observe(kernel)
     const isFirst = (i: number): boolean => scenario.settled === true && nodes[i]?.startAt === 0
     const first = hosts.filter((_, i) => isFirst(i))
     this.preloaded = first.map(({ name, address }) => ({ name, address }))

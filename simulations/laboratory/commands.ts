@@ -3,11 +3,13 @@
  * one for scenario files, and the swarm. Their implementations are imported lazily.
  */
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
+import { usageError } from '../../src/cli/failure.js'
 import { namedScenarios } from '../scenarios/catalogue.js'
 import type { NamedScenario } from '../scenarios/named.js'
 import { createSettingOption } from '../../src/cli/agent-command.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
 import type { SimulateOptions } from './options.js'
+import { addScenarioHelp } from './scenario-help.js'
 import { addShowOptions } from './show.js'
 import { parseSeeds, type SeedSeries } from './sweep/seeds.js'
 import type { SwarmOptions } from './swarm/options.js'
@@ -62,10 +64,21 @@ function addScenarioCommand(
   const command = simulate.command(scenario.name).description(scenario.asks)
   for (const [key, setting] of Object.entries(scenario.options))
     command.addOption(createSettingOption(key, setting))
+  addScenarioHelp(command, scenario)
   addCommonOptions(command).action(async (options: SimulateOptions & Record<string, unknown>) => {
     const { simulateNamed } = await import('./simulation.js')
-    await simulateNamed(scenario, options, context)
+    await simulateNamed(scenario, applyShorthands(options, command), context)
   })
+}
+
+/** Expands `--fanout`, and notes whether `--seed` was given or is the default. */
+function applyShorthands<O extends SimulateOptions>(options: O, command: Command): O {
+  const { fanout, set = [] } = options
+  const hasSeed = command.getOptionValueSource('seed') !== 'default'
+  if (fanout === undefined) return { ...options, hasSeed }
+  if (set.some((text) => text.startsWith('gossipFanout=')))
+    throw usageError('--fanout and --set gossipFanout name the same setting: use only one.')
+  return { ...options, hasSeed, set: [`gossipFanout=${fanout}`, ...set] }
 }
 
 function addFileCommand(simulate: Command, context: CommandContext): void {
@@ -81,7 +94,7 @@ function addFileCommand(simulate: Command, context: CommandContext): void {
       return
     }
     const { simulateFile } = await import('./simulation.js')
-    await simulateFile(file, options, context)
+    await simulateFile(file, applyShorthands(options, command), context)
   })
 }
 
@@ -89,13 +102,21 @@ function addCommonOptions(command: Command): Command {
   const common = command
     .optionsGroup('Options for every scenario:')
     .option('--seed <N>', 'random seed (0 to 9007199254740991)', parseSeedOption, 1)
-    .option('--seeds <N-N>', 'run a sweep with one run per seed, such as 1-100', parseSeedsOption)
+    .option(
+      '--seeds <N-N>',
+      'run a sweep with one run per seed, such as 1-100 (default for the plot of a sweep: 1-5)',
+      parseSeedsOption,
+    )
     .addOption(
       new Option('--profile <lan|calm|wan>', 'failure detection profile of the nodes').choices([
         'lan',
         'calm',
         'wan',
       ]),
+    )
+    .option(
+      '--fanout <N,...>',
+      'members that receive each gossip round; short for --set gossipFanout',
     )
     .option(
       '--set <KEY=VALUE>',
@@ -107,6 +128,12 @@ function addCommonOptions(command: Command): Command {
       '--compare <all|none|NAME,...>',
       'other protocols to run, with optional settings: swim:suspicionMult=4,cassandra,rapid ' +
         '(default: all up to 128 nodes; none above that and in sweeps)',
+    )
+    .option('--measure <NAME>', 'run a sweep, and print and plot this measure')
+    .addOption(
+      new Option('--all-measures', 'print every measure, not only the main ones').conflicts(
+        'measure',
+      ),
     )
     .option('--dry-run', 'describe the scenario without running it')
     .option('--json', 'print JSON (stable; see docs/simulations.md)')

@@ -1,7 +1,6 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
 import type { Summary } from '../measures/summary.js'
 import { formatMeasureValue, measureLabels } from '../measures/labels.js'
-import type { PlotKind } from '../scenarios/named.js'
 
 /** The results of murmur, and of the protocol that it is compared with, if any. */
 export interface Results {
@@ -10,38 +9,39 @@ export interface Results {
 }
 
 /** The measures that a conclusion can cite, each as a phrase around its value. */
-const PHRASES = {
-  detectionLastMs: (value: string) => `crash detected within ${value}`,
-  arrivalLastMs: (value: string) => `join propagated within ${value}`,
-  factLastMs: (value: string) => `metadata propagated within ${value}`,
-  wholeMs: (value: string) => `cluster formed in ${value}`,
-  agreedMs: (value: string) => `converged ${value} after the last fault`,
-  falseAlarms: (value: string) => `${value} false ${value === '1' ? 'alarm' : 'alarms'}`,
+const PHRASES: Readonly<Record<string, (value: string) => string>> = {
+  detectionLastMs: (value) => `the crash was detected within ${value}`,
+  arrivalLastMs: (value) => `the join spread within ${value}`,
+  factLastMs: (value) => `the update reached the last node after ${value}`,
+  wholeMs: (value) => `the cluster formed in ${value}`,
+  agreedMs: (value) => `all nodes agreed ${value} after the last fault`,
+  falseAlarms: (value) =>
+    `there ${value === '1' ? 'was 1 false alarm' : `were ${value} false alarms`}`,
 }
 
-type Measure = keyof typeof PHRASES
-
-/** The most relevant measures for each kind of scenario, best first. */
-const KEY_MEASURES: Readonly<Record<PlotKind, readonly Measure[]>> = {
-  detection: ['detectionLastMs', 'agreedMs'],
-  infection: ['arrivalLastMs', 'factLastMs', 'agreedMs'],
-  alarms: ['detectionLastMs'],
-  tables: ['wholeMs', 'agreedMs'],
-  traffic: ['agreedMs'],
-  phi: ['detectionLastMs', 'agreedMs'],
-}
-
-/** Returns one line with the scenario's key measure and the number of false alarms. */
-export function describeConclusion(figure: PlotKind, results: Results): string {
-  const answer = KEY_MEASURES[figure].find((key) => typeof results.ours[key] === 'number')
-  const keys: Measure[] = answer === undefined ? ['falseAlarms'] : [answer, 'falseAlarms']
-  const phrases = keys.map(
-    (key) => `${PHRASES[key](formatMeasure(results.ours, key))}${formatBaseline(results, key)}`,
+/**
+ * Returns one sentence with the first of the measures that has a value. It adds the false alarms
+ * if they are among the measures or there were any.
+ *
+ * @param measures the scenario's main measures, the most important first
+ */
+export function describeConclusion(measures: readonly string[], results: Results): string {
+  const { ours } = results
+  const answer = measures.find((key) => key in PHRASES && typeof ours[key] === 'number')
+  const citesAlarms =
+    answer === undefined || measures.includes('falseAlarms') || (ours['falseAlarms'] ?? 0) > 0
+  const keys = new Set([...(answer ? [answer] : []), ...(citesAlarms ? ['falseAlarms'] : [])])
+  const phrases = [...keys].map(
+    (key) => `${PHRASES[key]?.(formatMeasure(ours, key))}${formatBaseline(results, key)}`,
   )
   // A time covers only the nodes that got the update, so it must not stand alone if some did not.
-  const missed = answer?.endsWith('LastMs') ? results.ours[answer.replace('LastMs', 'Missed')] : 0
-  const caveat = (missed ?? 0) > 0 ? [`missed by ${missed} nodes`] : []
-  return `Conclusion: ${[...phrases, ...caveat].join('; ')}.`
+  const missed = answer?.endsWith('LastMs') ? ours[answer.replace('LastMs', 'Missed')] : 0
+  const caveat = (missed ?? 0) > 0 ? `, but ${missed} nodes never learned of it` : ''
+  return `${capitalize(phrases.join(', and '))}${caveat}.`
+}
+
+export function capitalize(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}`
 }
 
 /** One paragraph for each known cost of fast detection that shows in these results. */

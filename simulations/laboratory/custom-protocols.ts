@@ -2,7 +2,7 @@
 import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { errorMessage } from '../../src/base/error-details.js'
-import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
+import { importProtocol } from '../custom/import-protocol.js'
 import { configureCustomProtocol } from '../protocol-names.js'
 import { usageError } from '../../src/cli/failure.js'
 import { parseComparedProtocols, type ComparedProtocol, type ProtocolModules } from './plan.js'
@@ -33,17 +33,4 @@ export async function loadComparedModules(
     return [file, tune] as const
   })
   return new Map(await Promise.all(modules))
-}
-
-/** @throws {Error} if the module is missing or exports no protocol */
-export async function importProtocol(url: string): Promise<SimulatedProtocol> {
-  const found: unknown = await import(url)
-  if (isProtocol(found)) return found
-  throw new Error('it does not `export function start(node) { ... }`, see docs/scenarios.md')
-}
-
-function isProtocol(value: unknown): value is SimulatedProtocol {
-  return (
-    typeof value === 'object' && value !== null && typeof Reflect.get(value, 'start') === 'function'
-  )
 }

@@ -2,6 +2,7 @@
 import { formatList } from '../../src/base/format-list.js'
 import { getFaultPhaseEnd, type Scenario } from '../scenario.js'
 import { formatTable } from '../../src/cli/layout/table.js'
+import { capitalize } from './conclusion.js'
 import { describeFault, describeLink, formatScenarioTime } from './describe-fault.js'
 import type { SimulationPlan } from './plan.js'
 
@@ -65,8 +66,4 @@ function formatSteps({ steps }: Scenario, which: string): string[] {
 
 function getDuration(scenario: Scenario): number {
   return getFaultPhaseEnd(scenario) + scenario.calm
-}
-
-function capitalize(words: string): string {
-  return `${words.charAt(0).toUpperCase()}${words.slice(1)}`
 }

@@ -33,7 +33,6 @@ export type GossipFileResult =
 const MAX_CHURN_EVENTS = 100_000
 const PROFILES: readonly Profile[] = ['lan', 'calm', 'wan']
 
-
 /** @param fallback the scenario's name if the file gives none */
 export function parseGossipScenario(value: unknown, fallback: string): GossipFileResult {
   const checked = v.safeParse(gossipScenarioSchema, value)

@@ -1,98 +1,101 @@
 /**
- * Estimates a simulation's memory use, and rejects it up front if it does not fit. Nodes that start
- * as a formed cluster share one member table. A node that joins later has its own entry for every
- * other node, in memory and on its virtual disk.
+ * Estimates a simulation's memory use, so that a run that cannot fit is rejected up front. Nodes
+ * that start as a formed cluster share one member table. Once a member joins or changes its state,
+ * every node has its own entry for it, in memory and on its virtual disk.
  */
 import { freemem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import type { ProtocolVariant } from '../configurations.js'
+import { getExpectedUpdates } from '../measures/announce.js'
 import type { Scenario } from '../scenario.js'
-import { usageError } from '../../src/cli/failure.js'
 
-/**
- * Fitted to the peak process size of these runs: `detection` with 300 and 1,500 nodes, a crash
- * among 10,000, and `bootstrap` with 100 and 220.
- */
+/** Fitted to the peak process size of `convergence`, `detection` and `bootstrap`. */
 const PROCESS_BYTES = 110e6
 const NODE_BYTES = 120_000
-const SHARED_ROW_BYTES = 12
-const PRIVATE_ROW_BYTES = 4000
+/** The following are per pair of nodes. */
+const SHARED_ENTRY_BYTES = 1
+const CHANGED_ENTRY_BYTES = 1500
+const PRIVATE_ENTRY_BYTES = 4000
+/** The simulator's own record of what a custom node knows. The protocol's state is unknown. */
+const CUSTOM_ENTRY_BYTES = 50
 
-/**
- * The fraction of memory that is on the heap, which Node.js limits; the rest is in typed arrays.
- */
-const HEAP_SHARE = 0.6
+/** The fraction of memory that is on the heap, which Node.js limits. */
+const HEAP_FRACTION = 0.6
 
-type Cluster = Pick<Scenario, 'nodes' | 'settled'>
+type Cluster = Pick<Scenario, 'nodes' | 'settled' | 'steps'>
+type Protocols = readonly Pick<ProtocolVariant, 'own'>[]
 
-/**
- * Returns the cluster to use for the estimate. Nodes of the built-in third-party protocols share no
- * table.
- */
-export function getWorstCaseCluster(
+/** Returns the peak bytes of one run with the most demanding of the protocols. */
+export function estimateMemory(cluster: Cluster, protocols: Protocols): number {
+  return computeBytes(cluster.nodes.length, estimateBytesPerPair(cluster, protocols))
+}
+
+/** If a run cannot fit, returns a message with the estimate, the limit and a size that fits. */
+export function findMemoryProblem(
   cluster: Cluster,
-  protocols: readonly ProtocolVariant[],
-): Cluster {
-  const sharesNone = protocols.some(({ own }) => own !== undefined && 'builtIn' in own)
-  return sharesNone ? { nodes: cluster.nodes, settled: false } : cluster
-}
-
-/** @throws {CommandFailure} stating the required memory, the limit, and how many nodes fit */
-export function assertFitsInMemory(cluster: Cluster, limit = memoryLimit()): void {
+  protocols: Protocols,
+  limit = getMemoryLimit(),
+): string | undefined {
   const nodes = cluster.nodes.length
-  const share = preloadedFraction(cluster)
-  const needed = estimateMemory(nodes, share)
-  if (needed <= limit) return
-  const fits = maxNodesWithin(limit, share)
-  throw usageError(
-    `${nodes} nodes need about ${formatGigabytes(needed)} of memory, but only ` +
-      `${formatGigabytes(limit)} is available: at most ${fits} nodes fit. Use fewer nodes, a ` +
-      'larger machine, or a larger heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES).',
-  )
-}
-
-/**
- * The number of simulations of a cluster that fit into memory at once. At least 1, which
- * `assertFitsInMemory` verifies.
- */
-export function maxConcurrentRuns(cluster: Cluster, free = freeMemory()): number {
-  return Math.max(
-    1,
-    Math.floor(free / estimateMemory(cluster.nodes.length, preloadedFraction(cluster))),
-  )
-}
-
-/** @param share the fraction of nodes that start as a formed cluster, 0..1 */
-function estimateMemory(nodes: number, share: number): number {
-  const known = nodes * share
-  const shared = known * known
-  const unshared = nodes * nodes - shared
+  const bytesPerPair = estimateBytesPerPair(cluster, protocols)
+  const needed = computeBytes(nodes, bytesPerPair)
+  if (needed <= limit) return undefined
+  let fits = nodes
+  while (fits > 1 && computeBytes(fits, bytesPerPair) > limit) fits--
   return (
-    PROCESS_BYTES + nodes * NODE_BYTES + shared * SHARED_ROW_BYTES + unshared * PRIVATE_ROW_BYTES
+    `${nodes} nodes need about ${formatGigabytes(needed)} of memory, but only ` +
+    `${formatGigabytes(limit)} is available: at most ${fits} nodes fit. Use fewer nodes, a ` +
+    'larger machine, or a larger heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES).'
   )
 }
 
-function preloadedFraction({ nodes, settled }: Cluster): number {
-  return settled === true ? nodes.filter(({ startAt }) => startAt === 0).length / nodes.length : 0
+/** The number of runs of this size that fit into memory at once; at least 1. */
+export function maxConcurrentRuns(bytesPerRun: number, free = getFreeMemory()): number {
+  return Math.max(1, Math.floor(free / bytesPerRun))
+}
+
+function computeBytes(nodes: number, bytesPerPair: number): number {
+  return PROCESS_BYTES + nodes * NODE_BYTES + nodes * nodes * bytesPerPair
+}
+
+function estimateBytesPerPair(cluster: Cluster, protocols: Protocols): number {
+  const sources = protocols.flatMap(({ own }) => own ?? [])
+  // The nodes of the built-in reference protocols share nothing.
+  if (cluster.settled !== true || sources.some((source) => 'builtIn' in source))
+    return PRIVATE_ENTRY_BYTES
+  const { nodes } = cluster
+  const preloaded = nodes.filter(({ startAt }) => startAt === 0).length / nodes.length
+  const shared =
+    SHARED_ENTRY_BYTES +
+    CHANGED_ENTRY_BYTES * computeChangedFraction(cluster) +
+    (sources.length > 0 ? CUSTOM_ENTRY_BYTES : 0)
+  const preloadedPairs = preloaded * preloaded
+  return preloadedPairs * shared + (1 - preloadedPairs) * PRIVATE_ENTRY_BYTES
+}
+
+/** The fraction of all table entries whose state the scenario's faults change. */
+function computeChangedFraction({ nodes, steps }: Cluster): number {
+  const stopped = new Set<string>()
+  let separated = 0
+  for (const { fault } of steps) {
+    const updates = getExpectedUpdates(fault)
+    if (updates?.kind === 'fall' || updates?.kind === 'departure')
+      for (const name of updates.nodes) stopped.add(name)
+    if (fault.kind !== 'partition') continue
+    const side = (fault.sides[0]?.length ?? 0) / nodes.length
+    separated = Math.max(separated, 2 * side * (1 - side))
+  }
+  return Math.max(stopped.size / nodes.length, separated)
 }
 
 /** The smaller of the free memory and what the heap limit allows. */
-function memoryLimit(): number {
-  return Math.min(freeMemory(), getHeapStatistics().heap_size_limit / HEAP_SHARE)
+function getMemoryLimit(): number {
+  return Math.min(getFreeMemory(), getHeapStatistics().heap_size_limit / HEAP_FRACTION)
 }
 
-function freeMemory(): number {
-  return freemem() + process.memoryUsage().rss
-}
-
-function maxNodesWithin(limit: number, share: number): number {
-  let [fits, tooMany] = [1, 1_000_000]
-  while (tooMany - fits > 1) {
-    const middle = Math.floor((fits + tooMany) / 2)
-    if (estimateMemory(middle, share) <= limit) fits = middle
-    else tooMany = middle
-  }
-  return fits
+/** Includes what this process already uses, and respects the limit of a container. */
+function getFreeMemory(): number {
+  return Math.min(freemem() + process.memoryUsage().rss, process.constrainedMemory() || Infinity)
 }
 
 function formatGigabytes(bytes: number): string {

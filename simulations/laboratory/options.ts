@@ -9,11 +9,17 @@ import type { SeedSeries } from './sweep/seeds.js'
 
 export interface SimulateOptions extends ShowOptions {
   readonly seed: number
+  /** Whether `seed` was given, and is not the default. */
+  readonly hasSeed?: boolean
   /** If set, runs a sweep over these seeds. */
   readonly seeds?: SeedSeries | undefined
   readonly profile?: 'lan' | 'calm' | 'wan'
   /** `key=value`, in the order given. */
   readonly set?: readonly string[]
+  /** Short for `--set gossipFanout=`. */
+  readonly fanout?: string | undefined
+  readonly measure?: string
+  readonly allMeasures?: true
   readonly compare?: string | undefined
   readonly dryRun?: true
   readonly json?: true

@@ -4,14 +4,15 @@
 import { papers } from '../papers/catalogue.js'
 import type { Paper } from '../papers/paper.js'
 import type { Summary } from '../measures/summary.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { findClosestName } from '../../src/base/closest-name.js'
 import { createColours, type CommandContext } from '../../src/cli/command-context.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
-import { maxConcurrentRuns } from './memory.js'
 import type { SimulateOptions } from './options.js'
-import { runInThreads } from './runner/runner.js'
+import { limitThreadsByMemory, runBatch } from './run-plan.js'
+import { estimateWork, type RunBatch } from './runner/runner.js'
 
 const MAX_LINE_COLUMNS = 100
 
@@ -29,23 +30,22 @@ export async function simulatePaper(
     return
   }
   const paper = findPaper(name)
-  const summaries: Summary[] = []
   const { runs } = paper
-  await runInThreads(
-    {
-      from: 0,
-      runs: runs.length,
-      sideBySide: Math.min(...runs.map(({ scenario }) => maxConcurrentRuns(scenario))),
-      createTask: (run) => {
-        const each = runs[run]
-        if (each === undefined) throw new RangeError(`there is no run ${run}`)
-        return { ...each, checked: false, series: false }
-      },
-      onResult: (_, { summary }) => void summaries.push(summary),
+  const results = new Map<number, Summary>()
+  const batch: RunBatch = {
+    tasks: runs.map((run) => ({ ...run, checked: false })).entries(),
+    totalWork: runs.reduce((sum, run) => sum + estimateWork(run), 0),
+    maxThreads: limitThreadsByMemory(
+      runs.map(({ scenario }) => scenario),
+      [],
+    ),
+    onResult: (run, { complete, summary }) => {
+      if (complete) results.set(run, summary)
     },
-    context,
-  )
-  if (summaries.length < runs.length) throw new CommandFailure('interrupted.')
+  }
+  await runBatch(batch, () => `${results.size} of ${runs.length} runs`, context)
+  if (results.size < runs.length) throw new CommandFailure('interrupted.')
+  const summaries = runs.map((_, run) => assertDefined(results.get(run), 'a result of each run'))
   const { source, shows, setting, differs } = paper
   const table = paper.table(summaries)
   if (options.figure !== undefined) {

@@ -18,6 +18,8 @@ export interface SimulationPlan {
   readonly asks: string
   /** The scenario's main plot. */
   readonly figure: PlotKind
+  /** The few measures that answer the question, the most important first. */
+  readonly measures: readonly string[]
   readonly seed: number
   /** The options of the scenario and their values, as text. */
   readonly options: readonly (readonly [name: string, value: string])[]

@@ -1,28 +1,27 @@
 /**
  * Reports the progress of simulations on stderr: a bar in a terminal, otherwise an occasional line.
  */
-import type { CommandContext } from '../../src/cli/command-context.js'
+import { runAbortable, type CommandContext } from '../../src/cli/command-context.js'
 import { createProgress, type Progress } from '../../src/cli/terminal/progress.js'
 
 /** Also the delay before the first line, so that short runs print nothing. */
 const LOG_INTERVAL_MS = 10_000
 
-/** Runs `work` with a progress display. Its `stopped` argument returns true after Ctrl-C. */
-export async function withProgress<T>(
+/** Runs `work` with a progress display, and with a signal that SIGINT and SIGTERM abort. */
+export function withProgress<T>(
   context: CommandContext,
-  work: (progress: Pick<Progress, 'update'>, stopped: () => boolean) => Promise<T>,
+  work: (progress: Pick<Progress, 'update'>, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  let isStopped = false
-  const unsubscribe = context.onStop(() => (isStopped = true))
-  const progress = context.err.terminal
-    ? await createProgress(context)
-    : createLineProgress(context)
-  try {
-    return await work(progress, () => isStopped)
-  } finally {
-    progress.end()
-    unsubscribe()
-  }
+  return runAbortable(context, async (signal) => {
+    const progress = context.err.terminal
+      ? await createProgress(context)
+      : createLineProgress(context)
+    try {
+      return await work(progress, signal)
+    } finally {
+      progress.end()
+    }
+  })
 }
 
 function createLineProgress(context: CommandContext): Progress {

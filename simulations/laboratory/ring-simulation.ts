@@ -14,7 +14,10 @@ import { formatCounts } from './swarm/swarm-text.js'
 
 const GOSSIP_ONLY_OPTIONS = [
   'profile',
+  'fanout',
   'set',
+  'measure',
+  'allMeasures',
   'compare',
   'report',
   'figure',

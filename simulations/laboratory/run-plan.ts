@@ -1,82 +1,103 @@
-/**
- * Runs a plan in short slices, so that progress can be drawn and Ctrl-C handled in between. An
- * interrupted run keeps its measurements so far, marked as incomplete.
- */
-import { setImmediate as nextTurn } from 'node:timers/promises'
-import { DEFAULT_VARIANT, type ProtocolVariant } from '../configurations.js'
-import type { RunMeasurements } from '../measures/measured.js'
-import type { Transcript } from '../transcript.js'
+/** Executes simulation runs for the command line, with a progress display and Ctrl-C. */
+import { errorCodes } from '../../src/base/error-details.js'
+import type { CommandContext } from '../../src/cli/command-context.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
+import type { ProtocolVariant } from '../configurations.js'
+import { ProtocolError } from '../custom/custom-node.js'
+import type { Scenario } from '../scenario.js'
+import type { TranscriptFilter } from '../transcript.js'
+import { estimateMemory, findMemoryProblem, maxConcurrentRuns } from './memory.js'
 import type { SimulationPlan } from './plan.js'
-import { startRun } from './start-run.js'
+import { withProgress } from './progress.js'
+import { estimateWork, executeBatch, type RunBatch } from './runner/runner.js'
+import { createRunTask, type RunResult } from './runner/task.js'
+
+/**
+ * V8 spends a third of a medium run on optimizing code, and less inlining halves that. Larger
+ * semi-spaces save garbage collections.
+ */
+const V8_FLAGS = [
+  '--max-inlined-bytecode-size-cumulative=150',
+  '--min-semi-space-size=16',
+  '--max-semi-space-size=32',
+]
 
 /** The measurements of one protocol variant. */
 export interface VariantResult {
   readonly configuration: ProtocolVariant
-  readonly measured: RunMeasurements
-}
-
-export interface PlanObserver {
-  /** Receives the completed fraction of the plan, 0..1, and the name of the running variant. */
-  readonly at: (share: number, name: string) => void
-  readonly stopped: () => boolean
+  readonly measured: RunResult
 }
 
 /**
- * A slice ends after this many events (tens of milliseconds of work), or after `SLICE_SPAN_MS` of
- * virtual time.
- */
-const SLICE_EVENTS = 1000
-const SLICE_SPAN_MS = 2000
-
-/**
- * Runs each variant of a plan, the default protocol first.
+ * Runs each variant of a plan. An interrupted run keeps its measurements so far, marked as
+ * incomplete.
  *
- * @param transcript records the messages of that first run
- * @returns fewer results than planned if interrupted
+ * @param transcript selects the messages to record in the run of the default protocol
+ * @returns the default protocol's result first; fewer results than planned if interrupted
+ * @throws {CommandFailure} if interrupted before that run has any result
  */
 export async function runPlan(
-  plan: SimulationPlan,
-  transcript: Transcript | undefined,
-  observer: PlanObserver,
+  { scenario, seed, configurations }: SimulationPlan,
+  transcript: TranscriptFilter | undefined,
+  context: CommandContext,
 ): Promise<VariantResult[]> {
-  const results: VariantResult[] = []
-  for (const configuration of plan.configurations) {
-    if (observer.stopped() && results.length > 0) break
-    const progress = (share: number): void => {
-      observer.at((results.length + share) / plan.configurations.length, configuration.name)
-    }
-    const variantTranscript = configuration === DEFAULT_VARIANT ? transcript : undefined
-    const measured = await runVariant(
-      plan,
-      { configuration, transcript: variantTranscript },
-      progress,
-      observer,
-    )
-    results.push({ configuration, measured })
+  const tasks = configurations.map((variant, index) => ({
+    ...createRunTask(scenario, seed, variant),
+    transcript: index === 0 ? transcript : undefined,
+  }))
+  const results = new Map<number, RunResult>()
+  const batch: RunBatch = {
+    tasks: tasks.entries(),
+    totalWork: tasks.length * estimateWork({ scenario }),
+    maxThreads: limitThreadsByMemory([scenario], configurations),
+    onResult: (run, result) => void results.set(run, result),
   }
-  return results
+  await runBatch(batch, () => scenario.name, context)
+  if (!results.has(0)) throw new CommandFailure('interrupted.')
+  return configurations.flatMap((configuration, run) => {
+    const measured = results.get(run)
+    return measured === undefined ? [] : [{ configuration, measured }]
+  })
 }
 
-async function runVariant(
-  { scenario, seed }: SimulationPlan,
-  {
-    configuration,
-    transcript,
-  }: Pick<VariantResult, 'configuration'> & { readonly transcript: Transcript | undefined },
-  progress: (share: number) => void,
-  observer: PlanObserver,
-): Promise<RunMeasurements> {
-  const settings = { ...scenario.settings, ...configuration.settings }
-  const checked = configuration === DEFAULT_VARIANT
-  const { own } = configuration
-  const run = await startRun(
-    { scenario: { ...scenario, settings }, seed, checked, own },
-    transcript,
-  )
-  for (let more = true; more && !observer.stopped();) {
-    more = run.step(SLICE_SPAN_MS, SLICE_EVENTS)
-    progress(run.now / run.end)
-    await nextTurn()
+/**
+ * Returns how many runs of the largest scenario fit into memory at once.
+ * @throws {CommandFailure} if not even one does
+ */
+export function limitThreadsByMemory(
+  scenarios: Iterable<Scenario>,
+  protocols: readonly Pick<ProtocolVariant, 'own'>[],
+): number {
+  let threads = Infinity
+  for (const scenario of scenarios) {
+    const problem = findMemoryProblem(scenario, protocols)
+    if (problem !== undefined) throw usageError(problem)
+    threads = Math.min(threads, maxConcurrentRuns(estimateMemory(scenario, protocols)))
   }
-  return run.measured
+  return threads
+}
+
+/**
+ * Executes a batch until it is complete or interrupted.
+ * @param getLabel returns the text beside the progress bar
+ */
+export async function runBatch(
+  batch: RunBatch,
+  getLabel: () => string,
+  context: CommandContext,
+): Promise<void> {
+  await withProgress(context, (progress, signal) =>
+    executeBatch(batch, {
+      signal,
+      v8Flags: V8_FLAGS,
+      onProgress: (done) => progress.update(done, getLabel()),
+    }),
+  ).catch((thrown: unknown) => {
+    if (thrown instanceof ProtocolError) throw new CommandFailure(thrown.message)
+    if (!errorCodes(thrown).includes('ERR_WORKER_OUT_OF_MEMORY')) throw thrown
+    throw new CommandFailure(
+      'the simulation ran out of memory. Use fewer nodes, or a larger heap ' +
+        '(NODE_OPTIONS=--max-old-space-size=MEGABYTES).',
+    )
+  })
 }

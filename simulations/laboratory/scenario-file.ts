@@ -71,4 +71,3 @@ function createUnknownScenarioError(given: string): Error {
       : `did you mean ${near}?`
   return usageError(`unknown scenario ${given}: ${next}`)
 }
-

@@ -1,6 +1,7 @@
 /** `--csv`: all time series of a simulation, one value per line, for other tools to plot. */
 import type { RunRecording } from '../measures/recorder.js'
-import type { VariantResult } from './run-plan.js'
+import type { ProtocolVariant } from '../configurations.js'
+import type { RunMeasurements } from '../measures/measured.js'
 
 export type SeriesLine = readonly [
   measure: string,
@@ -11,7 +12,9 @@ export type SeriesLine = readonly [
 
 export const SERIES_COLUMNS = ['measure', 'about', 'ms', 'value'] as const
 
-export function formatSeriesCsv(results: readonly VariantResult[]): string {
+export function formatSeriesCsv(
+  results: readonly { configuration: ProtocolVariant; measured: RunMeasurements }[],
+): string {
   const lines = results.flatMap(({ configuration, measured }) =>
     [...toSummaryLines(measured.summary), ...toSeriesLines(measured.recorded)].map((line) =>
       formatCsvLine([configuration.name, ...line]),

@@ -2,13 +2,11 @@
 import { Random } from '../../src/base/random.js'
 import { flagName } from '../../src/base/settings.js'
 import { DEFAULT_VARIANT } from '../configurations.js'
-import { ProtocolError } from '../custom/custom-node.js'
 import type { Scenario } from '../scenario.js'
 import type { NamedScenario } from '../scenarios/named.js'
-import { Transcript } from '../transcript.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../src/cli/command-context.js'
-import { getWorstCaseCluster, assertFitsInMemory } from './memory.js'
+import { INFORMED_CURVE, resolveMeasure } from './measure-option.js'
 import { writeReport, type SimulateOptions } from './options.js'
 import { createJsonOutcome } from './outcome.js'
 import { loadComparedModules } from './custom-protocols.js'
@@ -20,15 +18,27 @@ import {
   type SimulationPlan,
 } from './plan.js'
 import { expandCombinations, type Combination } from './sweep/combinations.js'
-import { singleSeed } from './sweep/seeds.js'
+import { parseSeeds, singleSeed } from './sweep/seeds.js'
 import type { Sweep } from './sweep/plan.js'
-import { withProgress } from './progress.js'
 import { runPlan } from './run-plan.js'
 import { formatSeriesCsv } from './series.js'
 import { formatTranscript, toTranscriptFilter } from './show.js'
 import { formatSummary } from './summary-table.js'
 
 type CommandOptions = SimulateOptions & Readonly<Record<string, unknown>>
+
+/** A plot needs several runs per point for its confidence intervals. */
+const DEFAULT_PLOT_SEEDS = parseSeeds('1-5')
+
+/** The main measures of a scenario file. Those that its steps do not produce are skipped. */
+const FILE_MEASURES = [
+  'wholeMs',
+  'agreedMs',
+  'detectionLastMs',
+  'factLastMs',
+  'falseAlarms',
+  'troubledCalledDown',
+]
 
 /**
  * Runs a scenario from the catalogue.
@@ -47,7 +57,7 @@ export async function simulateNamed(
   ): SimulationPlan => {
     const built = named.build(combination.given, Random.from(seed))
     if (built.kind === 'refused') throw usageError(formatProblems(built.problems))
-    const { name, asks, figure } = named
+    const { name, asks, figure, measures } = named
     const optionValues = Object.entries(named.options).map(
       ([key, setting]) =>
         [key, formatOptionValue(combination.given[key] ?? setting.default)] as const,
@@ -55,7 +65,13 @@ export async function simulateNamed(
     const units = Object.entries(named.options).flatMap(([key, setting]) =>
       setting.kind === 'number' ? [[key, setting.unit] as const] : [],
     )
-    const described = { asks, figure, options: optionValues, units: Object.fromEntries(units) }
+    const described = {
+      asks,
+      figure,
+      measures,
+      options: optionValues,
+      units: Object.fromEntries(units),
+    }
     return createPlan(
       described,
       built.scenario,
@@ -64,11 +80,12 @@ export async function simulateNamed(
     )
   }
   const combinations = expandCombinations(named.options, given, options.set ?? [])
-  await simulateAll(
-    { combinations, buildPlan, command: formatReproCommand(named.name, given, options) },
+  // The order of runs follows the declarations, but the axes of a plot follow the command line.
+  const typed = pickDefined(
     options,
-    context,
+    Object.keys(options).filter((key) => key in given),
   )
+  await simulateAll({ name: named.name, given, typed, combinations, buildPlan }, options, context)
 }
 
 /**
@@ -101,6 +118,7 @@ export async function simulateFile(
   const described = {
     asks: `${file}, ${scenario.steps.length} steps`,
     figure: 'tables',
+    measures: FILE_MEASURES,
     options: [['nodes', String(scenario.nodes.length)]],
   } as const
   const buildPlan = (
@@ -115,15 +133,11 @@ export async function simulateFile(
       (all) => formatReproCommand(file, {}, all),
     )
   const combinations = expandCombinations({}, {}, options.set ?? [])
-  await simulateAll(
-    { combinations, buildPlan, command: formatReproCommand(file, {}, options) },
-    options,
-    context,
-  )
+  await simulateAll({ name: file, given: {}, typed: {}, combinations, buildPlan }, options, context)
 }
 
 function createPlan(
-  described: Pick<SimulationPlan, 'asks' | 'figure' | 'options' | 'units'>,
+  described: Pick<SimulationPlan, 'asks' | 'figure' | 'measures' | 'options' | 'units'>,
   baseScenario: Scenario,
   options: SimulateOptions,
   command: (options: SimulateOptions) => string,
@@ -146,7 +160,12 @@ function createPlan(
 }
 
 /** One or more runs, and a function that plans each. */
-interface RunSet extends Pick<Sweep, 'combinations' | 'command'> {
+interface RunSet extends Pick<Sweep, 'combinations'> {
+  /** The name of the scenario or its file. */
+  readonly name: string
+  /** The scenario's options in the order of their declaration, and in the order typed. */
+  readonly given: Combination['given']
+  readonly typed: Combination['given']
   readonly buildPlan: (
     combination: Combination,
     seed: number,
@@ -156,19 +175,24 @@ interface RunSet extends Pick<Sweep, 'combinations' | 'command'> {
 
 /** Runs a single simulation, or a sweep if there are several seeds or values. */
 async function simulateAll(
-  { combinations, buildPlan, command }: RunSet,
+  { name, given, typed, combinations, buildPlan }: RunSet,
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
   const [first] = combinations
   if (first === undefined) return
-  const { seeds, seed, compare } = options
-  const isSweep = seeds !== undefined || combinations.length > 1
+  const { seed, compare } = options
+  const isSweep =
+    options.seeds !== undefined || options.measure !== undefined || combinations.length > 1
+  const isPlotted = options.figure !== undefined || options.report !== undefined
+  const seeds =
+    options.seeds ?? (isSweep && isPlotted && !options.hasSeed ? DEFAULT_PLOT_SEEDS : undefined)
   const effectiveCompare = compare ?? (isSweep ? 'none' : undefined)
   const firstPlan = buildPlan(first, seeds?.at(0) ?? seed, effectiveCompare)
   const modules = await loadComparedModules(effectiveCompare, context.cwd)
   const configurations = selectVariants(effectiveCompare, firstPlan.scenario.nodes.length, modules)
   const plan = { ...firstPlan, configurations }
+  const measure = selectMeasure(options, plan.scenario, isPlotted)
   for (const text of listIgnoredSettingWarnings(options.set ?? [], plan.configurations))
     context.err.write(`murmur: ${text}. Set it with --compare NAME:KEY=VALUE.\n`)
   if (options.dryRun === true) {
@@ -187,9 +211,30 @@ async function simulateAll(
     seeds: seeds ?? singleSeed(seed),
     configurations,
     buildPlan: (combination: Combination, of: number) => buildPlan(combination, of, 'none'),
-    command,
+    command: formatReproCommand(name, given, { ...options, seeds }),
+    parameters: [...new Set([...Object.keys(typed), ...Object.keys(first.varied)])].filter(
+      (key) => key in first.varied,
+    ),
+    measure,
   }
-  await runSweep(sweep, options, context)
+  const measureFlag = options.measure === undefined ? '' : ` --measure ${options.measure}`
+  const plotCommand = formatReproCommand(name, typed, { ...options, seeds }) + measureFlag
+  await runSweep(sweep, { ...options, plotCommand }, context)
+}
+
+/** Validates `--measure`. Returns its key, or undefined if it is not given. */
+function selectMeasure(
+  { measure, json, csv }: SimulateOptions,
+  scenario: Scenario,
+  isPlotted: boolean,
+): string | undefined {
+  if (measure === undefined) return undefined
+  const key = resolveMeasure(measure, scenario)
+  if (!isPlotted && key === INFORMED_CURVE)
+    throw usageError(`--measure ${measure} is a curve: add --figure FILE to plot it.`)
+  if (!isPlotted && (json || csv))
+    throw usageError('--measure has no effect on --json and --csv, which contain all measures.')
+  return key
 }
 
 async function simulateOnce(
@@ -197,14 +242,7 @@ async function simulateOnce(
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
-  assertFitsInMemory(getWorstCaseCluster(plan.scenario, plan.configurations))
-  const filter = toTranscriptFilter(options)
-  const transcript = filter && new Transcript(filter)
-  const results = await withProgress(context, (progress, stopped) =>
-    runPlan(plan, transcript, { at: (share, name) => progress.update(share, name), stopped }),
-  ).catch((thrown: unknown) => {
-    throw thrown instanceof ProtocolError ? new CommandFailure(thrown.message) : thrown
-  })
+  const results = await runPlan(plan, toTranscriptFilter(options), context)
   const outcome = createJsonOutcome(plan, results)
   if (options.report !== undefined) {
     const { renderReport } = await import('./report/page.js')
@@ -218,8 +256,13 @@ async function simulateOnce(
   if (options.json) context.out.write(`${JSON.stringify(outcome)}\n`)
   else if (options.csv) context.out.write(formatSeriesCsv(results))
   else {
-    context.out.write(formatTranscript(transcript?.lines() ?? []))
-    context.out.write(formatSummary(plan, results, outcome, createColours(context)))
+    context.out.write(formatTranscript(results[0]?.measured.transcript ?? []))
+    context.out.write(
+      formatSummary(plan, results, outcome, {
+        colours: createColours(context),
+        allMeasures: options.allMeasures === true,
+      }),
+    )
   }
   if (outcome.measures['complete'] !== true) throw new CommandFailure('interrupted.')
   if (!outcome.passed) throw new CommandFailure(`${plan.scenario.name} failed: see the violations.`)

@@ -1,31 +1,60 @@
 /**
- * Formats the outcome of a simulation as text: measurements, a comparison of protocols, and the
+ * Formats the outcome of a simulation as text: the answer, the measurements behind it, and the
  * command that reproduces it.
  */
-import { measureLabels, selectComparisonColumns, formatMeasureValue } from '../measures/labels.js'
+import type { ProtocolVariant } from '../configurations.js'
+import {
+  formatMeasureValue,
+  getColumnHeader,
+  getMeasureLabel,
+  measureLabels,
+} from '../measures/labels.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
-import { describeConclusion, describeTradeOffs } from './conclusion.js'
+import { describeConclusion, describeTradeOffs, type Results } from './conclusion.js'
 import type { SimulateJson } from './outcome.js'
 import type { SimulationPlan } from './plan.js'
 import type { VariantResult } from './run-plan.js'
+
+/** Later violations are often consequences of the first. `--json` has all of them. */
+const MAX_PRINTED_VIOLATIONS = 5
+
+export interface TextStyle {
+  readonly colours: Colours
+  /** Whether to print every measure, instead of the scenario's main ones. */
+  readonly allMeasures: boolean
+}
 
 export function formatSummary(
   plan: SimulationPlan,
   variants: readonly VariantResult[],
   outcome: SimulateJson,
-  colours: Colours,
+  { colours, allMeasures }: TextStyle,
 ): string {
+  const isComplete = outcome.measures['complete'] === true
+  const keys = (allMeasures ? Object.keys(measureLabels) : plan.measures).filter((key) =>
+    variants.some(({ measured }) => measured.summary[key] !== undefined),
+  )
   const lines = [
-    `${colours.bold(plan.scenario.name)}: ${plan.asks}`,
+    ...(isComplete ? [...formatConclusion(plan, variants, colours), ''] : []),
+    `${plan.scenario.name}: ${plan.asks}`,
     colours.dim(formatRunDetails(plan, variants)),
     '',
-    ...formatMeasures(variants),
-    ...(variants.length > 1 ? ['', ...formatComparison(variants, colours)] : []),
-    ...(variants.length > 1 ? ['', ...formatLegend(variants).map(colours.dim)] : []),
+    ...(variants.length > 1 && !allMeasures
+      ? formatByProtocol(keys, variants, colours)
+      : formatByMeasure(keys, variants, colours)),
+    ...formatLegend(
+      variants.map(({ configuration }) => configuration),
+      colours,
+    ),
     '',
-    ...(outcome.measures['complete'] === true ? formatConclusion(plan, variants) : []),
+    ...(allMeasures ? [] : [colours.dim(MORE_MEASURES_HINT)]),
+    ...outcome.violations
+      .slice(0, MAX_PRINTED_VIOLATIONS)
+      .map(
+        ({ at, check, host, what }) => `  ${(at / 1000).toFixed(3)} s, ${check}: ${host} ${what}`,
+      ),
     formatVerdict(outcome, colours),
     `repeat with: ${plan.command}`,
   ]
@@ -43,49 +72,90 @@ function formatRunDetails(plan: SimulationPlan, variants: readonly VariantResult
   ].join(', ')
 }
 
-function formatMeasures(variants: readonly VariantResult[]): string[] {
-  const summary = variants[0]?.measured.summary ?? {}
-  const rows = Object.entries(measureLabels).flatMap(([key, { words, unit }]) =>
-    summary[key] === undefined ? [] : [[words, formatMeasureValue(summary[key], unit)]],
-  )
-  return formatPaddedTable(rows).map((line) => `  ${line}`)
+/** One row per measure, and one column per protocol. */
+function formatByMeasure(
+  keys: readonly string[],
+  variants: readonly VariantResult[],
+  colours: Colours,
+): string[] {
+  const head = ['', ...variants.map(({ configuration }) => configuration.name)]
+  const rows = keys.map((key) => [
+    getMeasureLabel(key).words,
+    ...variants.map((variant) => formatCell(variant, key)),
+  ])
+  return variants.length > 1
+    ? formatIndentedTable(head, rows, colours)
+    : formatPaddedTable(rows).map((line) => `  ${line}`)
 }
 
-function formatComparison(variants: readonly VariantResult[], colours: Colours): string[] {
-  const columns = selectComparisonColumns(variants.map(({ measured }) => measured.summary))
-  const head = ['', ...columns.map(([, short]) => short)]
-  const rows = variants.map(({ configuration, measured }) => [
-    configuration.name,
-    ...columns.map(([key]) =>
-      formatMeasureValue(measured.summary[key], measureLabels[key]?.unit ?? 'count'),
-    ),
+/** One row per protocol, and one column per measure. */
+function formatByProtocol(
+  keys: readonly string[],
+  variants: readonly VariantResult[],
+  colours: Colours,
+): string[] {
+  // A time covers only the nodes that got the update, so show the others beside it.
+  const columns = keys.flatMap((key) => {
+    const missed = key.replace('LastMs', 'Missed')
+    const hasMissed = variants.some(({ measured }) => (measured.summary[missed] ?? 0) > 0)
+    return missed !== key && hasMissed ? [key, missed] : [key]
+  })
+  const rows = variants.map((variant) => [
+    variant.configuration.name,
+    ...columns.map((key) => formatCell(variant, key)),
   ])
+  return formatIndentedTable(['', ...columns.map(getColumnHeader)], rows, colours)
+}
+
+function formatCell({ measured }: VariantResult, key: string): string {
+  return formatMeasureValue(measured.summary[key], getMeasureLabel(key).unit)
+}
+
+export function formatIndentedTable(
+  head: readonly string[],
+  rows: readonly (readonly string[])[],
+  colours: Colours,
+): string[] {
   const [first = '', ...rest] = formatPaddedTable([head, ...rows])
   return [colours.dim(first), ...rest].map((line) => `  ${line}`)
 }
 
-function formatLegend(variants: readonly VariantResult[]): string[] {
-  const rows = variants.map(({ configuration }) => [configuration.name, configuration.says])
-  return formatPaddedTable(rows).map((line) => `  ${line.trimEnd()}`)
+/** Explains the names of the protocols, if there are several. */
+export function formatLegend(protocols: readonly ProtocolVariant[], colours: Colours): string[] {
+  if (protocols.length < 2) return []
+  const rows = formatPaddedTable(protocols.map(({ name, says }) => [name, says]))
+  return ['', ...rows.map((line) => colours.dim(`  ${line.trimEnd()}`))]
 }
 
+export const MORE_MEASURES_HINT = '--all-measures prints the other measures.'
+
 /** Fixed, so that the output of a run is the same on every terminal. */
-const PARAGRAPH_COLUMNS = 80
+const PARAGRAPH_COLUMNS = 100
+
+/** Formats the answer to the scenario's question, followed by murmur's trade-offs. */
+export function formatAnswer(
+  sentence: string,
+  tradeOffs: readonly string[],
+  colours: Colours,
+): string[] {
+  return [
+    ...wrap(sentence, PARAGRAPH_COLUMNS).map((line) => colours.bold(line)),
+    ...tradeOffs.flatMap((text) => wrap(text, PARAGRAPH_COLUMNS)),
+  ]
+}
 
 /** Compares murmur with the first other protocol, which is plain SWIM by default. */
 function formatConclusion(
-  { figure }: SimulationPlan,
+  { measures }: SimulationPlan,
   [ours, other]: readonly VariantResult[],
+  colours: Colours,
 ): string[] {
   if (ours === undefined) return []
   const baseline = other && { name: other.configuration.name, summary: other.measured.summary }
-  const results = { ours: ours.measured.summary, baseline }
+  const results: Results = { ours: ours.measured.summary, baseline }
   // The trade-offs are those against SWIM's timeouts; other protocols differ for other reasons.
   const tradeOffs = other?.configuration.isSwim === true ? describeTradeOffs(results) : []
-  return [
-    describeConclusion(figure, results),
-    ...tradeOffs.flatMap((text) => wrap(text, PARAGRAPH_COLUMNS)),
-  ]
+  return formatAnswer(describeConclusion(measures, results), tradeOffs, colours)
 }
 
 function formatVerdict(
@@ -96,7 +166,7 @@ function formatVerdict(
   if (measures['complete'] !== true) {
     return `${c.yellow('STOPPED')} early: the results are partial.  ${hash}`
   }
-  if (passed) return `${c.green('PASSED')}  ${hash}`
+  if (passed) return `Invariant checks of murmur: ${c.green('PASSED')}  ${hash}`
   const count = `${violations.length} violation${violations.length === 1 ? '' : 's'}`
-  return `${c.red('FAILED')} with ${count}  ${hash}`
+  return `Invariant checks of murmur: ${c.red('FAILED')} with ${count}  ${hash}`
 }

@@ -12,7 +12,7 @@ import { assertDefined } from '../../src/base/assert.js'
  * must run six times as long before V8 optimizes it. Simulations also allocate many short-lived
  * objects, so larger semi-spaces save garbage collections.
  */
-const V8_FLAGS = [
+const SHORT_RUN_V8_FLAGS = [
   '--interrupt-budget=400000',
   '--min-semi-space-size=16',
   '--max-semi-space-size=32',
@@ -40,11 +40,12 @@ export class WorkerPool<Task, Answer> {
   /**
    * @param file the module that runs in each thread
    * @param threads the maximum number of threads, which are started on demand
+   * @param v8Flags flags for the threads; V8 applies them to the whole process
    */
-  constructor(file: URL, threads: number) {
+  constructor(file: URL, threads: number, v8Flags: readonly string[] = SHORT_RUN_V8_FLAGS) {
     this.file = file
     this.threads = threads
-    for (const flag of V8_FLAGS) setFlagsFromString(flag)
+    for (const flag of v8Flags) setFlagsFromString(flag)
   }
 
   /** Runs a task. Rejects if its worker dies; a new worker is started in its place. */
@@ -73,7 +74,8 @@ export class WorkerPool<Task, Answer> {
 
   private startWorker(): Worker | undefined {
     if (this.workers.size === this.threads) return undefined
-    const worker = new Worker(this.file)
+    // A thread inherits the flags of the process. With --input-type it could not start from a file.
+    const worker = new Worker(`import(${JSON.stringify(this.file.href)})`, { eval: true })
     this.workers.add(worker)
     worker.on('message', (result: Answer) => {
       const pending = this.busy.get(worker)

@@ -1,29 +1,38 @@
-/** Registers with a run's recorder which updates the nodes should learn as a result of a fault. */
+/** Determines which updates the nodes should receive as a result of a fault. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Fault } from '../fault.js'
 import type { RunRecorder } from './recorder.js'
 import type { UpdateKind } from './propagation.js'
 
-export function registerExpectedUpdates(recorder: RunRecorder, fault: Fault, now: Millis): void {
-  const expect = (news: UpdateKind, names: readonly string[]): void => {
-    for (const name of names) recorder.trackUpdate(news, name, now)
-  }
+interface ExpectedUpdates {
+  readonly kind: UpdateKind
+  /** There is one update about each of these nodes. */
+  readonly nodes: readonly string[]
+}
+
+export function getExpectedUpdates(fault: Fault): ExpectedUpdates | undefined {
   switch (fault.kind) {
     case 'crash':
     case 'outage':
     case 'drain':
-      recorder.markStopping(fault.nodes)
-      return expect('fall', fault.nodes)
+      return { kind: 'fall', nodes: fault.nodes }
     case 'leave':
-      recorder.markStopping(fault.nodes)
-      return expect('departure', fault.nodes)
+      return { kind: 'departure', nodes: fault.nodes }
     case 'start':
     case 'restart':
     case 'rejoin':
-      return expect('arrival', fault.nodes)
+      return { kind: 'arrival', nodes: fault.nodes }
     case 'publish':
-      return expect('fact', [fault.node])
+      return { kind: 'fact', nodes: [fault.node] }
     default:
-      return
+      return undefined
   }
+}
+
+export function registerExpectedUpdates(recorder: RunRecorder, fault: Fault, now: Millis): void {
+  const updates = getExpectedUpdates(fault)
+  if (updates === undefined) return
+  const { kind, nodes } = updates
+  if (kind === 'fall' || kind === 'departure') recorder.markStopping(nodes)
+  for (const name of nodes) recorder.trackUpdate(kind, name, now)
 }

@@ -1,7 +1,15 @@
 /** The printed labels and units of a run's measures. */
 import type { Summary } from './summary.js'
 
-export type MeasureUnit = 'ms' | 'bytes/s' | 'count'
+export type MeasureUnit = 'ms' | 'bytes/s' | 'count' | 'rounds' | 'hops'
+
+/**
+ * The name of a measure. The prefix `detection` stands for a crash, `departure` for a leave,
+ * `arrival` for a join, and `fact` for a metadata update.
+ */
+export type MeasureName =
+  | `${'detection' | 'departure' | 'arrival' | 'fact'}${'FirstMs' | 'MedianMs' | 'P99Ms' | 'LastMs' | 'Missed'}`
+  | keyof typeof OTHER_LABELS
 
 export interface MeasureLabel {
   readonly words: string
@@ -29,12 +37,10 @@ function createPropagationLabels(name: keyof typeof UPDATE_LABELS): Record<strin
   }
 }
 
-/** By summary key, in print order. */
-export const measureLabels: Readonly<Record<string, MeasureLabel>> = {
-  ...createPropagationLabels('detection'),
-  ...createPropagationLabels('departure'),
-  ...createPropagationLabels('arrival'),
-  ...createPropagationLabels('fact'),
+const OTHER_LABELS = {
+  factLastMs: { words: 'time until the last node has the update', unit: 'ms' },
+  factRounds: { words: 'gossip rounds until the last node has the update', unit: 'rounds' },
+  factHops: { words: 'hops on the longest path of the update', unit: 'hops' },
   wholeMs: { words: 'time until every node sees all others', unit: 'ms' },
   agreedMs: { words: 'convergence after the last fault', unit: 'ms' },
   falseAlarms: { words: 'false alarms: healthy nodes marked down', unit: 'count' },
@@ -47,6 +53,19 @@ export const measureLabels: Readonly<Record<string, MeasureLabel>> = {
   steadyBytesPerSecond: { words: 'traffic per node, median', unit: 'bytes/s' },
   bytesPerSecond: { words: 'traffic per node, mean', unit: 'bytes/s' },
   mostBytesPerSecond: { words: 'traffic per node, peak', unit: 'bytes/s' },
+} as const satisfies Record<string, MeasureLabel>
+
+/** By summary key, in print order. */
+export const measureLabels: Readonly<Record<string, MeasureLabel>> = {
+  ...createPropagationLabels('detection'),
+  ...createPropagationLabels('departure'),
+  ...createPropagationLabels('arrival'),
+  ...createPropagationLabels('fact'),
+  ...OTHER_LABELS,
+}
+
+export function getMeasureLabel(name: string): MeasureLabel {
+  return measureLabels[name] ?? { words: name, unit: 'count' }
 }
 
 /** The measures in a comparison of protocols, with short column headers. */
@@ -54,8 +73,8 @@ const COMPARISON_COLUMNS: readonly (readonly [key: string, short: string])[] = [
   ['detectionMedianMs', 'detect p50'],
   ['detectionLastMs', 'detect max'],
   ['detectionMissed', 'missed'],
-  ['arrivalLastMs', 'join'],
   ['factLastMs', 'metadata'],
+  ['arrivalLastMs', 'join'],
   ['wholeMs', 'formed'],
   ['agreedMs', 'converged'],
   ['falseAlarms', 'false alarms'],
@@ -63,6 +82,21 @@ const COMPARISON_COLUMNS: readonly (readonly [key: string, short: string])[] = [
   ['troubledCalledDown', 'impaired down'],
   ['steadyBytesPerSecond', 'traffic'],
 ]
+
+/** Short headers of the measures that are not in `COMPARISON_COLUMNS`. */
+const OTHER_HEADERS: Readonly<Record<string, string>> = {
+  departureLastMs: 'leave',
+  factRounds: 'rounds',
+  factHops: 'hops',
+  viewSizes: 'sizes seen',
+  mostTables: 'distinct tables',
+  mostBytesPerSecond: 'peak traffic',
+}
+
+export function getColumnHeader(key: string): string {
+  if (key.endsWith('Missed')) return 'missed'
+  return COMPARISON_COLUMNS.find(([each]) => each === key)?.[1] ?? OTHER_HEADERS[key] ?? key
+}
 
 /** Returns the columns that have a non-zero value in at least one run. */
 export function selectComparisonColumns(
@@ -84,6 +118,8 @@ export function formatMeasureValue(value: number | null | undefined, unit: Measu
     case 'bytes/s':
       return value < 10_000 ? `${value} B/s` : `${(value / 1000).toFixed(1)} KB/s`
     case 'count':
+    case 'rounds':
+    case 'hops':
       return String(value)
   }
 }

@@ -2,6 +2,7 @@
  * Runs and measures a scenario incrementally, so that the caller can show progress and stop early.
  */
 import type { Millis } from '../../src/base/machine.js'
+import { createGossipSettings } from '../../src/gossip/settings.js'
 import { GossipRun, type RunOutcome } from '../run.js'
 import type { Scenario } from '../scenario.js'
 import type { Transcript } from '../transcript.js'
@@ -31,6 +32,8 @@ export interface MeasuredOptions {
 export interface MeasurableRun {
   readonly now: Millis
   readonly end: Millis
+  /** The number of inputs that the nodes have handled so far. */
+  readonly steps: number
   /**
    * Advances by at most `span` of virtual time and `maxEvents` events.
    * @returns whether the run continues
@@ -51,7 +54,7 @@ export class MeasuredRun implements MeasurableRun {
       followed: pickPhiSubject(scenario),
     })
     this.run = new GossipRun(scenario, seed, { ...options, watchers: [() => this.recorder] })
-    this.recorder.setHosts(this.run.world.hosts)
+    this.recorder.observe(this.run.world)
     this.scheduleRecorder()
   }
 
@@ -63,6 +66,10 @@ export class MeasuredRun implements MeasurableRun {
     return this.run.end
   }
 
+  get steps(): number {
+    return this.run.world.steps
+  }
+
   step(span: Millis, maxEvents = Infinity): boolean {
     return this.run.step(span, maxEvents)
   }
@@ -70,11 +77,13 @@ export class MeasuredRun implements MeasurableRun {
   get measured(): RunMeasurements & { readonly outcome: RunOutcome } {
     const { recorded } = this.recorder
     const outcome = this.run.outcome()
+    const { profile, ...settings } = this.scenario.settings
+    const { gossipPeriod } = createGossipSettings(profile, settings)
     return {
       traceHash: outcome.traceHash,
       outcome,
       recorded,
-      summary: summarizeRun(recorded, this.scenario),
+      summary: summarizeRun(recorded, this.scenario, gossipPeriod),
       until: this.now,
       complete: this.now >= this.end,
     }

@@ -21,6 +21,8 @@ export interface Propagation {
   readonly took: readonly Millis[]
   /** The names of the receiving nodes, in the order of `took`. */
   readonly who: readonly string[]
+  /** The length of the longest chain of messages that carried the update; 0 if there was none. */
+  readonly hops: number
 }
 
 export class PropagationTracker {
@@ -35,6 +37,9 @@ export class PropagationTracker {
   private readonly took: Millis[] = []
   /** The node of each delay; bounded by the nodes of the world. */
   private readonly who: string[] = []
+  /** The number of messages between the origin and each node; bounded by the nodes of the world. */
+  private readonly hopsByNode = new Map<string, number>()
+  private maxHops = 0
 
   constructor(news: UpdateKind, about: string, since: Millis, audience: readonly string[]) {
     this.news = news
@@ -42,16 +47,23 @@ export class PropagationTracker {
     this.since = since
     this.waiting = new Set(audience)
     this.waiting.delete(about)
+    this.hopsByNode.set(about, 0)
   }
 
   /**
    * Records that a node received the update.
+   * @param sender the node whose message carried it, if any
    * @returns whether all nodes have it now
    */
-  recordReceipt(name: string, now: Millis): boolean {
+  recordReceipt(name: string, now: Millis, sender: string | undefined): boolean {
     if (!this.isSuperseded && this.waiting.delete(name)) {
       this.took.push(now - this.since)
       this.who.push(name)
+      const senderHops = sender === undefined ? undefined : this.hopsByNode.get(sender)
+      if (senderHops !== undefined) {
+        this.hopsByNode.set(name, senderHops + 1)
+        this.maxHops = Math.max(this.maxHops, senderHops + 1)
+      }
     }
     return this.waiting.size === 0
   }
@@ -68,7 +80,7 @@ export class PropagationTracker {
   }
 
   get result(): Propagation {
-    const { news, about, since, took, who, waiting } = this
-    return { news, about, since, audience: took.length + waiting.size, took, who }
+    const { news, about, since, took, who, waiting, maxHops: hops } = this
+    return { news, about, since, audience: took.length + waiting.size, took, who, hops }
   }
 }

@@ -24,6 +24,12 @@ export interface RecordedHost {
     | undefined
 }
 
+/** The subset of a kernel that the recorder reads. */
+interface RecordedWorld {
+  readonly hosts: readonly RecordedHost[]
+  readonly sender: RecordedHost | undefined
+}
+
 /** The recorded events, in a form that any protocol can emit. */
 export type RecordedEvent =
   | { readonly kind: 'gossip.started'; readonly self: Pick<Identity, 'generation'> }
@@ -77,6 +83,7 @@ const MIN_PHI_SAMPLES = 20
 
 export class RunRecorder implements Check {
   readonly name = 'recorder'
+  private world: RecordedWorld | undefined
   private hosts: readonly RecordedHost[] = [] // bounded by the hosts of the world
   private byName: ReadonlyMap<string, RecordedHost> = new Map() // bounded by the hosts of the world
   private readonly followed: string | undefined
@@ -103,7 +110,10 @@ export class RunRecorder implements Check {
     this.alarms = new FalseAlarmCounter(options.troubled)
   }
 
-  setHosts(hosts: readonly RecordedHost[]): void {
+  /** Must be called once all hosts have been added to the world. */
+  observe(world: RecordedWorld): void {
+    const { hosts } = world
+    this.world = world
     this.hosts = hosts
     this.byName = new Map(hosts.map((host) => [host.name, host]))
   }
@@ -194,7 +204,8 @@ export class RunRecorder implements Check {
 
   private recordReceipt(news: UpdateKind, by: string, about: string, now: Millis): void {
     const key = `${news} ${about}`
-    if (this.inProgress.get(key)?.recordReceipt(by, now) === true) this.inProgress.delete(key)
+    const isComplete = this.inProgress.get(key)?.recordReceipt(by, now, this.world?.sender?.name)
+    if (isComplete === true) this.inProgress.delete(key)
   }
 
   /**

@@ -11,14 +11,20 @@ import type { UpdateKind } from './propagation.js'
 /** A measure is null if the run had nothing to measure. */
 export type Summary = Readonly<Record<string, number | null>>
 
-const MEASURE_BY_UPDATE: readonly (readonly [news: UpdateKind, measure: string])[] = [
+/** The prefix of the measures for each kind of update. */
+export const MEASURE_BY_UPDATE: readonly (readonly [news: UpdateKind, measure: string])[] = [
   ['fall', 'detection'],
   ['departure', 'departure'],
   ['arrival', 'arrival'],
   ['fact', 'fact'],
 ]
 
-export function summarizeRun(recorded: RunRecording, scenario: Scenario): Summary {
+/** @param gossipPeriod the length of a round; undefined if the protocol's is unknown */
+export function summarizeRun(
+  recorded: RunRecording,
+  scenario: Scenario,
+  gossipPeriod?: Millis,
+): Summary {
   const faultsEndAt = getFaultPhaseEnd(scenario)
   const settled = scenario.settled === true
   const { alarms, traffic } = recorded
@@ -28,6 +34,7 @@ export function summarizeRun(recorded: RunRecording, scenario: Scenario): Summar
         Object.entries(summarizePropagation(recorded, news, name)),
       ),
     ),
+    ...countRoundsAndHops(recorded, gossipPeriod),
     ...(settled ? {} : { wholeMs: recorded.wholeAt }),
     agreedMs: roundOrNull(computeConvergenceTime(recorded, faultsEndAt)),
     falseAlarms: alarms.falseAlarms,
@@ -59,6 +66,21 @@ function summarizePropagation(recorded: RunRecording, news: UpdateKind, name: st
     [`${name}P99Ms`]: roundOrNull(quantile(all, 0.99)),
     [`${name}LastMs`]: roundOrNull(all.at(-1) ?? null),
     [`${name}Missed`]: missed,
+  }
+}
+
+/**
+ * Counts the rounds and hops of the slowest metadata update. The first round begins when the update
+ * is published.
+ */
+function countRoundsAndHops({ spreads }: RunRecording, gossipPeriod: Millis | undefined): Summary {
+  const updates = spreads.filter(({ news }) => news === 'fact')
+  const slowest = maximum(updates.flatMap(({ took }) => took.at(-1) ?? []))
+  if (slowest === null) return {}
+  const hops = maximum(updates.map((update) => update.hops))
+  return {
+    factRounds: gossipPeriod === undefined ? null : Math.floor(slowest / gossipPeriod) + 1,
+    factHops: hops === 0 ? null : hops,
   }
 }
 

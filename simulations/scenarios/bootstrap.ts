@@ -10,6 +10,8 @@ export const bootstrapScenario = defineScenario({
   name: 'bootstrap',
   asks: 'how fast does a cluster form when all nodes start at once, and in how many steps?',
   figure: 'tables',
+  measures: ['wholeMs', 'viewSizes', 'mostBytesPerSecond'],
+  settings: ['gossipFanout', 'gossipPeriod', 'retransmits', 'viewQuiet'],
   options: {
     nodes: nodesOption(100),
     spread: {

@@ -14,6 +14,8 @@ export const churnScenario = defineScenario({
   name: 'churn',
   asks: 'does membership stay consistent while nodes come and go?',
   figure: 'tables',
+  measures: ['agreedMs', 'detectionLastMs', 'arrivalLastMs', 'falseAlarms'],
+  settings: ['gossipFanout', 'gossipPeriod', 'suspicionFactor', 'syncWait'],
   options: {
     nodes: nodesOption(50, STABLE_SEED_COUNT + 2),
     every: {

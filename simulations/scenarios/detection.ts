@@ -9,6 +9,8 @@ export const detectionScenario = defineScenario({
   name: 'detection',
   asks: 'how fast does every survivor detect a crash?',
   figure: 'detection',
+  measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms', 'steadyBytesPerSecond'],
+  settings: ['crashWait', 'probePeriod', 'edges', 'suspicionFactor', 'confirmations'],
   options: {
     nodes: nodesOption(100),
     crash: {

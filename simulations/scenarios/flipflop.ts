@@ -15,6 +15,8 @@ export const flipflopScenario = defineScenario({
   name: 'flipflop',
   asks: 'do one-way network faults cause healthy nodes to be marked down?',
   figure: 'alarms',
+  measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'troubledCalledDown'],
+  settings: ['suspicionFactor', 'relays', 'healthMax', 'confirmations'],
   options: {
     nodes: nodesOption(100),
     fault: {

@@ -10,6 +10,8 @@ export const lossScenario = defineScenario({
   name: 'loss',
   asks: 'how does packet loss affect false alarms and detection time?',
   figure: 'alarms',
+  measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'detectionLastMs'],
+  settings: ['suspicionFactor', 'relays', 'streamPing', 'phiThreshold'],
   options: {
     nodes: nodesOption(50),
     loss: {

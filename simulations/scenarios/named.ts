@@ -10,6 +10,8 @@ import {
 } from '../../src/base/settings.js'
 import type { NumberSetting } from '../../src/base/settings.js'
 import type { Random } from '../../src/base/random.js'
+import type { GossipSettings } from '../../src/gossip/settings.js'
+import type { MeasureName } from '../measures/labels.js'
 import type { Scenario } from '../scenario.js'
 
 /** The plot that best shows a scenario's result. */
@@ -20,6 +22,10 @@ interface ScenarioInfo {
   /** The question that the scenario answers, in one line. */
   readonly asks: string
   readonly figure: PlotKind
+  /** The few measures that answer the question, the most important first. */
+  readonly measures: readonly MeasureName[]
+  /** The gossip settings that affect those measures most. */
+  readonly settings: readonly (keyof GossipSettings)[]
 }
 
 interface ScenarioDefinition<D extends SettingDeclarations> extends ScenarioInfo {
@@ -41,14 +47,14 @@ export type BuildResult =
 export function defineScenario<const D extends SettingDeclarations>(
   definition: ScenarioDefinition<D>,
 ): NamedScenario {
-  const { name, asks, figure, options, make } = definition
+  const { make, ...info } = definition
   const build = (given: Readonly<Record<string, unknown>>, random: Random): BuildResult => {
-    const { values, problems } = resolveSettings(options, given)
+    const { values, problems } = resolveSettings(info.options, given)
     return problems.length > 0
       ? { kind: 'refused', problems }
       : { kind: 'scenario', scenario: make(values, random) }
   }
-  return { name, asks, figure, options, build }
+  return { ...info, build }
 }
 
 /** Memory may impose a lower limit, which is estimated before the run. */

@@ -9,6 +9,8 @@ export const partitionScenario = defineScenario({
   name: 'partition',
   asks: 'how fast does membership converge after a partition heals?',
   figure: 'tables',
+  measures: ['agreedMs', 'mostTables', 'troubledCalledDown', 'falseAlarms'],
+  settings: ['reconnectPace', 'syncWait', 'gossipFanout'],
   options: {
     nodes: nodesOption(50),
     span: {

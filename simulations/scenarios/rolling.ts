@@ -7,6 +7,8 @@ export const rollingRestartScenario = defineScenario({
   name: 'rolling',
   asks: 'does a rolling restart cause false alarms?',
   figure: 'tables',
+  measures: ['falseAlarms', 'arrivalLastMs', 'agreedMs'],
+  settings: ['crashWait', 'leaveWait', 'suspicionFactor'],
   options: {
     nodes: nodesOption(20),
     down: {

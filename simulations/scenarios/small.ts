@@ -9,6 +9,8 @@ export const smallClusterScenario = defineScenario({
   name: 'small',
   asks: 'do clusters of one to three nodes handle a crash, a restart and a leave?',
   figure: 'detection',
+  measures: ['detectionLastMs', 'arrivalLastMs', 'departureLastMs', 'falseAlarms'],
+  settings: ['crashWait', 'probePeriod', 'suspicionFactor'],
   options: { nodes: nodesOption(3, 1, 3) },
   make: ({ nodes: count }) => {
     const nodes = [nodeName(count - 1)]

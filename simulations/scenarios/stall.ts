@@ -14,6 +14,8 @@ export const stallScenario = defineScenario({
   name: 'stall',
   asks: 'are healthy nodes marked down while other nodes pause repeatedly?',
   figure: 'alarms',
+  measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'troubledCalledDown', 'agreedMs'],
+  settings: ['suspicionFactor', 'suspicionRange', 'healthMax', 'confirmations'],
   options: {
     nodes: nodesOption(128),
     stalled: {

@@ -22,6 +22,8 @@ export const wanScenario = defineScenario({
   name: 'wan',
   asks: 'does a cluster work across three datacenters on three continents?',
   figure: 'infection',
+  measures: ['factLastMs', 'detectionLastMs', 'falseAlarms'],
+  settings: ['gossipFanout', 'gossipPeriod', 'probePeriod', 'suspicionFactor'],
   options: {
     nodes: nodesOption(60, 3),
     loss: {

@@ -353,9 +353,13 @@ export function suggestName(
   declarations: SettingDeclarations,
   mistyped: string,
 ): string | undefined {
-  const suggestion = findClosestName(mistyped, [
-    ...documentedNames(declarations),
-    ...Object.keys(declarations),
-  ])
+  const names = [...documentedNames(declarations), ...Object.keys(declarations)]
+  // People often type only the last word of a name, such as `fanout` for `gossipFanout`.
+  const ending = `${mistyped.charAt(0).toUpperCase()}${mistyped.slice(1)}`.replaceAll('-', '')
+  const byEnding = new Set(
+    names.filter((name) => name.endsWith(ending)).map((name) => findKey(declarations, name)),
+  )
+  const [only] = byEnding.size === 1 ? byEnding : []
+  const suggestion = findClosestName(mistyped, names) ?? only
   return suggestion === undefined ? undefined : (declarations[suggestion]?.name ?? suggestion)
 }

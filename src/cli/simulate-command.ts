@@ -10,6 +10,7 @@ machine. For comparison, a scenario also runs with plain SWIM, with parts of Lif
 single features of murmur turned off; choose among these with --compare.
 
 Examples:
+  murmur simulate convergence --nodes 10,100,1000 --fanout 1,2,3,6 --figure out.svg
   murmur simulate convergence --nodes 1000 --seed 7
   murmur simulate detection --crash rack --report detection.html
   murmur simulate stall --stalled 32 --stop 32768 --compare swim,lifeguard

@@ -1,21 +1,17 @@
 /** Plots how updates propagate through a cluster, next to the theoretical epidemic model. */
 import * as Plot from '@observablehq/plot'
-import { log10 } from '../../../src/base/math.js'
-import { createGossipSettings } from '../../../src/gossip/settings.js'
-import type { Delay } from '../../delay.js'
-import { FAULT_FREE_LINK } from '../../links.js'
 import {
   computeEpidemicCurve,
   computeLogisticCurve,
+  createEpidemicModel,
   type EpidemicModel,
   type CoverageSample,
 } from '../../measures/epidemic.js'
-import { sortAscending, quantile } from '../../measures/statistics.js'
 import type { Propagation } from '../../measures/propagation.js'
-import type { Scenario } from '../../scenario.js'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
 import { renderPlot, palette, type Drawing } from './drawing.js'
+import { createLegendMark, LABEL_OFFSET_PX, LEGEND_OFFSET_PX } from './value-axis.js'
 
 /** The plotted kinds of update: a node's join, and a metadata change. */
 const PLOTTED_UPDATES = ['arrival', 'fact'] as const
@@ -39,13 +35,15 @@ export function plotPropagation(
   })
   if (measured.length === 0) return undefined
   const svg = renderPlot(
-    { label: 'Fraction of nodes reached, by time since the update', height: 320 },
+    { label: 'Fraction of nodes reached, by time since the update', height: 344 },
     {
       marginRight: 90,
+      marginBottom: LEGEND_OFFSET_PX,
       x: {
         type: 'log',
         label: 'ms since the update (log scale)',
         labelArrow: 'none',
+        labelOffset: LABEL_OFFSET_PX,
         ticks: [0.2, 1, 10, 100, 1000, 10_000],
         tickFormat: (value: number) => String(value),
       },
@@ -75,6 +73,9 @@ function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel)
   const colour = ({ news }: CoveragePoint): string =>
     news === 'fact' ? palette.ours : palette.ablated
   return [
+    createLegendMark(
+      'Dashed: epidemic model. Dotted: gossip in rounds only. A joining node contacts all others.',
+    ),
     Plot.lineY(clampToAxis(computeLogisticCurve(setting)), {
       ...place,
       stroke: palette.other,
@@ -97,7 +98,7 @@ function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel)
       Plot.selectLast({
         ...place,
         z: 'news',
-        text: 'news',
+        text: ({ news }: CoveragePoint) => (news === 'fact' ? 'metadata' : 'join'),
         textAnchor: 'start',
         dx: 6,
         dy: 12,
@@ -116,34 +117,4 @@ function computeCoverageCurve(spreads: readonly Propagation[]): CoverageSample[]
 
 function clampToAxis(curve: readonly CoverageSample[]): CoverageSample[] {
   return curve.map(({ after, share }) => ({ after: Math.max(AXIS_MIN_MS, after), share }))
-}
-
-function createEpidemicModel({ nodes, links, settings }: Scenario): EpidemicModel {
-  const { profile, ...changed } = settings
-  const { gossipFanout, gossipPeriod, retransmits } = createGossipSettings(profile, changed)
-  const delays = links.map(({ link }) => typicalDelay(link.delay ?? FAULT_FREE_LINK.delay))
-  const meanDelay = delays.reduce((sum, each) => sum + each, 0) / Math.max(1, delays.length)
-  return {
-    nodes: Math.max(2, nodes.length),
-    fanout: gossipFanout,
-    period: gossipPeriod,
-    sends: retransmits * Math.ceil(log10(nodes.length + 1)),
-    delay: Math.max(typicalDelay(FAULT_FREE_LINK.delay), meanDelay),
-  }
-}
-
-/** The mean of a delay, or its median if that is what the distribution provides. */
-function typicalDelay(delay: Delay): number {
-  switch (delay.kind) {
-    case 'constant':
-      return delay.of
-    case 'uniform':
-      return (delay.from + delay.to) / 2
-    case 'exponential':
-      return delay.from + delay.mean
-    case 'lognormal':
-      return delay.median
-    case 'samples':
-      return quantile(sortAscending(delay.of), 0.5) ?? 0
-  }
 }

@@ -14,9 +14,10 @@ import { createSweepPlots } from './sweep-drawings.js'
 
 export function renderSweepReport(
   plan: SimulationPlan,
-  { command, seeds }: Sweep,
+  sweep: Sweep,
   outcome: SweepOutcome,
 ): string {
+  const { command, seeds } = sweep
   const { groups, runs, planned, failures } = outcome
   const { name } = plan.scenario
   const head = {
@@ -36,7 +37,7 @@ export function renderSweepReport(
   return renderReportHtml(head, [
     renderCard('This sweep', renderFactList(facts, command)),
     failed.length === 0 ? '' : renderCard('Failed runs', `<ul>${failed.join('')}</ul>`),
-    ...createSweepPlots(plan, groups).map((each) => renderPlotCard(each)),
+    ...createSweepPlots(plan, sweep, groups).map((each) => renderPlotCard(each)),
     renderCard('All measurements', groups.map(renderGroupTable).join('')),
   ])
 }

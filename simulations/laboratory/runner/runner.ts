@@ -1,66 +1,135 @@
-/** Runs simulations on all cores, and delivers their results in run order. */
+/**
+ * Executes simulation runs in worker threads. Even a single run gets one, so that the calling
+ * thread can report progress and handle a signal in every phase of the run.
+ */
+import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import type { CommandContext } from '../../../src/cli/command-context.js'
-import { CommandFailure } from '../../../src/cli/failure.js'
-import { withProgress } from '../progress.js'
+import { ProtocolError } from '../../custom/custom-node.js'
 import { WorkerPool } from '../worker-pool.js'
-import type { SweepResult, SweepTask } from './task.js'
+import { executeRun, RunControl, type RunResult, type RunTask } from './task.js'
+import { WorkEstimate } from './work-estimate.js'
+import type { RunRequest, RunResponse } from './worker.js'
 
-export interface ParallelRuns {
-  /** The first run to execute; earlier ones are already done. */
-  readonly from: number
-  /** The total number of runs, including those already done. */
-  readonly runs: number
-  /** The number of runs that fit into memory at once. */
-  readonly sideBySide: number
-  readonly createTask: (run: number) => SweepTask
-  readonly onResult: (run: number, result: SweepResult) => Promise<void> | void
+export interface RunBatch {
+  /** The runs with their numbers. They are taken one by one, as threads become free. */
+  readonly tasks: Iterable<readonly [run: number, task: RunTask]>
+  /** The sum of `estimateWork` over all tasks. */
+  readonly totalWork: number
+  /** The maximum number of runs at once. With 0, they run one by one in the calling thread. */
+  readonly maxThreads: number
+  /** Called in order of completion. After an abort, it may receive incomplete results. */
+  readonly onResult: (run: number, result: RunResult) => Promise<void> | void
 }
 
-/** Tasks are queued ahead, so that other threads do not idle during one long run. */
-const TASKS_PER_THREAD = 4
+export interface BatchOptions {
+  /** They affect the whole process, so a library must not set any. */
+  readonly v8Flags?: readonly string[]
+  readonly signal?: AbortSignal | undefined
+  /** @param fraction the completed fraction of the work, from 0 to 1 */
+  readonly onProgress?: ((fraction: number) => void) | undefined
+}
 
-/** In the bundle, this code is in a chunk one directory below the worker's file. */
-const WORKER_URL = new URL(
-  import.meta.url.endsWith('.ts') ? './worker.ts' : '../simulation-worker.js',
-  import.meta.url,
-)
+const PROGRESS_INTERVAL_MS = 100
 
-/** Executes the remaining runs. Returns early after Ctrl-C, with only some results delivered. */
-export async function runInThreads(
-  { from, runs, sideBySide, createTask, onResult }: ParallelRuns,
-  context: CommandContext,
-): Promise<void> {
-  const threads = Math.min(availableParallelism(), runs - from, sideBySide)
-  if (threads <= 0) return
-  const pool = new WorkerPool<SweepTask, SweepResult | string>(WORKER_URL, threads)
-  // A run may take minutes, so Ctrl-C must not wait for it.
-  let unsubscribe = (): void => undefined
-  const stop = new Promise<undefined>((done) => {
-    unsubscribe = context.onStop(() => done(undefined))
-  })
-  await withProgress(context, async (progress, stopped) => {
-    /**
-     * Each entry awaits one task's result, in run order; bounded by `TASKS_PER_THREAD` per thread.
-     */
-    const inFlight: (() => Promise<void>)[] = []
-    for (let run = from; run < runs && !stopped(); run++) {
-      const pending = pool.run(createTask(run))
-      // The rejection is handled when the result is awaited below.
-      pending.catch(() => undefined)
-      inFlight.push(async () => {
-        const result = await Promise.race([pending, stop])
-        if (result === undefined) return
-        if (typeof result === 'string') throw new CommandFailure(result)
-        await onResult(run, result)
-        progress.update((run + 1) / runs, `${run + 1} of ${runs} runs`)
-      })
-      if (inFlight.length >= threads * TASKS_PER_THREAD) await inFlight.shift()?.()
+/** After an abort, a thread that has not returned its partial result by then is terminated. */
+const STOP_GRACE_MS = 300
+
+export function estimateWork({ scenario }: Pick<RunTask, 'scenario'>): number {
+  return new WorkEstimate(scenario).total
+}
+
+/**
+ * Executes a batch. Returns early if the signal aborts.
+ *
+ * @throws {ProtocolError} if a custom protocol fails
+ */
+export async function executeBatch(batch: RunBatch, options: BatchOptions): Promise<void> {
+  const { signal, onProgress, v8Flags = [] } = options
+  const workerUrl = findWorkerUrl()
+  const threads = Math.min(batch.maxThreads, availableParallelism())
+  const pool =
+    threads > 0 && workerUrl !== undefined
+      ? new WorkerPool<RunRequest, RunResponse>(workerUrl, threads, v8Flags)
+      : undefined
+  const tasks = batch.tasks[Symbol.iterator]()
+  /** The estimated work of each active run; bounded by the threads. */
+  const active = new Map<RunControl, number>()
+  let finishedWork = 0
+  let isStopped = signal?.aborted === true
+
+  const executeTasks = async (): Promise<void> => {
+    while (!isStopped) {
+      const next = tasks.next()
+      if (next.done === true) return
+      const [run, task] = next.value
+      const [control, work] = [new RunControl(), estimateWork(task)]
+      active.set(control, work)
+      const result = await (pool ? executeInPool(pool, task, control) : executeRun(task, control))
+      active.delete(control)
+      if (result.complete) finishedWork += work
+      await batch.onResult(run, result)
     }
-    for (const finish of inFlight) if (!stopped()) await finish()
-  }).finally(async () => {
-    await pool.close()
-    // Unsubscribe last, or a second signal would kill the process before it prints its outcome.
-    unsubscribe()
+  }
+  const reportProgress = (): void => {
+    let work = finishedWork
+    for (const [{ progress }, total] of active) work += progress * total
+    if (!isStopped) onProgress?.(Math.min(1, work / batch.totalWork))
+  }
+  const stop = (): void => {
+    isStopped = true
+    for (const control of active.keys()) control.stop()
+  }
+
+  const progressTimer = setInterval(reportProgress, PROGRESS_INTERVAL_MS)
+  const grace = startGraceOnAbort(signal, stop)
+  try {
+    const done = Promise.all(Array.from({ length: pool ? threads : 1 }, executeTasks))
+    await (pool ? Promise.race([done, grace.expired]) : done)
+    reportProgress()
+  } finally {
+    stop()
+    clearInterval(progressTimer)
+    grace.cancel()
+    await pool?.close()
+  }
+}
+
+async function executeInPool(
+  pool: WorkerPool<RunRequest, RunResponse>,
+  task: RunTask,
+  { cells }: RunControl,
+): Promise<RunResult> {
+  const response = await pool.run({ task, cells })
+  if ('protocolError' in response) throw new ProtocolError(response.protocolError)
+  return response
+}
+
+/** Calls `stop` when the signal aborts, and resolves `expired` after the grace period. */
+function startGraceOnAbort(signal: AbortSignal | undefined, stop: () => void) {
+  let cancel = (): void => undefined
+  const expired = new Promise<void>((resolve) => {
+    let timer: NodeJS.Timeout | undefined
+    const onAbort = (): void => {
+      stop()
+      timer = setTimeout(resolve, STOP_GRACE_MS)
+    }
+    signal?.addEventListener('abort', onAbort)
+    cancel = () => {
+      signal?.removeEventListener('abort', onAbort)
+      clearTimeout(timer)
+    }
   })
+  return { expired, cancel }
+}
+
+/**
+ * Returns undefined if there is no compiled worker: in the TypeScript sources, or in an
+ * application's own bundle. Runs then use the calling thread.
+ */
+function findWorkerUrl(): URL | undefined {
+  const { url } = import.meta
+  // In the bundled command, this code is in a chunk one directory below the worker's file.
+  const path = url.endsWith('/runner/runner.js') ? './worker.js' : '../simulation-worker.js'
+  const worker = new URL(path, url)
+  return existsSync(worker) ? worker : undefined
 }

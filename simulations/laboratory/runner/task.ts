@@ -1,17 +1,103 @@
-/** The messages exchanged with the worker threads of a sweep. */
-import type { SeriesLine } from '../series.js'
-import type { RunSpec } from '../start-run.js'
-import type { Summary } from '../../measures/summary.js'
+/** One simulation run as plain data, and its execution in the current thread. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { assertDefined } from '../../../src/base/assert.js'
+import {
+  DEFAULT_VARIANT,
+  type CustomProtocolSource,
+  type ProtocolVariant,
+} from '../../configurations.js'
+import { CustomProtocolRun } from '../../custom/custom-run.js'
+import { importProtocol } from '../../custom/import-protocol.js'
+import { MeasuredRun, type MeasurableRun, type RunMeasurements } from '../../measures/measured.js'
+import { findBuiltInProtocol } from '../../protocols/catalogue.js'
+import type { Scenario } from '../../scenario.js'
+import { Transcript, type TranscriptFilter } from '../../transcript.js'
+import { WorkEstimate } from './work-estimate.js'
 
-export interface SweepTask extends RunSpec {
-  /** Whether the result includes the time series, which `--data` writes. */
-  readonly series: boolean
+export interface RunTask {
+  /** Includes the settings of the protocol variant. */
+  readonly scenario: Scenario
+  readonly seed: number
+  /** Whether to check safety and convergence, which only the default protocol guarantees. */
+  readonly checked: boolean
+  /** Set if the protocol has a separate implementation. */
+  readonly own: CustomProtocolSource | undefined
+  /** Selects the messages to return as text. */
+  readonly transcript?: TranscriptFilter | undefined
 }
 
-export interface SweepResult {
-  readonly summary: Summary
-  readonly traceHash: string
-  /** A description of the first violation; null if there was none. */
-  readonly violation: string | null
-  readonly series: readonly SeriesLine[]
+export interface RunResult extends RunMeasurements {
+  readonly transcript: readonly string[]
+}
+
+export function createRunTask(scenario: Scenario, seed: number, variant: ProtocolVariant): RunTask {
+  return {
+    scenario: { ...scenario, settings: { ...scenario.settings, ...variant.settings } },
+    seed,
+    checked: variant === DEFAULT_VARIANT,
+    own: variant.own,
+  }
+}
+
+const PROGRESS_CELL = 0
+const STOP_CELL = 1
+const PROGRESS_SCALE = 1_000_000
+
+/** The progress of a run and the request to stop it, in memory that two threads can share. */
+export class RunControl {
+  readonly cells: Int32Array
+
+  constructor(cells: Int32Array = new Int32Array(new SharedArrayBuffer(8))) {
+    this.cells = cells
+  }
+
+  /** The completed fraction of the work, from 0 to 1. It never decreases. */
+  get progress(): number {
+    return Atomics.load(this.cells, PROGRESS_CELL) / PROGRESS_SCALE
+  }
+
+  get isStopped(): boolean {
+    return Atomics.load(this.cells, STOP_CELL) === 1
+  }
+
+  advance(progress: number): void {
+    if (progress > this.progress)
+      Atomics.store(this.cells, PROGRESS_CELL, progress * PROGRESS_SCALE)
+  }
+
+  stop(): void {
+    Atomics.store(this.cells, STOP_CELL, 1)
+  }
+}
+
+/** A slice ends after this many events, which are some tens of milliseconds of work. */
+const SLICE_EVENTS = 1000
+
+/**
+ * Executes a run in slices, and yields to the event loop between them. A stopped run returns its
+ * measurements so far, marked as incomplete.
+ */
+export async function executeRun(task: RunTask, control: RunControl): Promise<RunResult> {
+  const transcript = task.transcript && new Transcript(task.transcript)
+  const run = await startRun(task, transcript)
+  const estimate = new WorkEstimate(task.scenario)
+  while (!control.isStopped && run.step(Infinity, SLICE_EVENTS)) {
+    control.advance(estimate.computeProgress(run.now, run.steps))
+    await nextTurn()
+  }
+  return { ...run.measured, transcript: transcript?.lines() ?? [] }
+}
+
+async function startRun(
+  { scenario, seed, checked, own }: RunTask,
+  transcript: Transcript | undefined,
+): Promise<MeasurableRun> {
+  if (own === undefined) return new MeasuredRun(scenario, seed, { checked, transcript })
+  const protocol =
+    'module' in own
+      ? own.module
+      : 'url' in own
+        ? await importProtocol(own.url)
+        : assertDefined(findBuiltInProtocol(own.builtIn), own.builtIn)
+  return new CustomProtocolRun(scenario, seed, { protocol, settings: own.settings })
 }

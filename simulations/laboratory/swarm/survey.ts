@@ -2,6 +2,7 @@
  * Runs many seeds in worker threads and aggregates the results: failures, and coverage counts that
  * show what was exercised.
  */
+import { once } from 'node:events'
 import type { SeedTrial } from '../../swarm/trial.js'
 import type { WorkerPool } from '../worker-pool.js'
 import type { SwarmResponse, SwarmKind, SwarmTask } from './task.js'
@@ -24,36 +25,36 @@ export interface SurveyOptions {
   readonly first: number
   readonly runs: number
   readonly threads: number
-  /**
-   * Called after each trial.
-   * @returns whether to continue
-   */
-  readonly onTrial?: (tried: number, failures: number) => boolean
+  /** Ends the survey at once, without the trials that are still running. */
+  readonly signal?: AbortSignal
+  /** Called after each trial. */
+  readonly onTrial?: (tried: number, failures: number) => void
 }
 
 /** A bug that causes more failures than this can be found from the first ones. */
 const MAX_FAILURES = 100
 
-/** Runs seeds until all are done or `onTrial` returns false. */
+/** Runs seeds until all are done or the signal aborts. */
 export async function surveySeeds(
   pool: WorkerPool<SwarmTask, SwarmResponse>,
   options: SurveyOptions,
 ): Promise<SwarmSurvey> {
   const aggregator = new TrialAggregator()
   let next = 0
-  let shouldContinue = true
+  const { signal } = options
   const work = async (): Promise<void> => {
-    while (shouldContinue && next < options.runs) {
+    while (signal?.aborted !== true && next < options.runs) {
       const response = await pool.run({
         kind: 'try',
         swarm: options.swarm,
         seed: options.first + next++,
       })
       if (response.kind === 'tried') aggregator.add(response.trial)
-      shouldContinue = options.onTrial?.(aggregator.runs, aggregator.failures.length) ?? true
+      options.onTrial?.(aggregator.runs, aggregator.failures.length)
     }
   }
-  await Promise.all(Array.from({ length: options.threads }, work))
+  const done = Promise.all(Array.from({ length: options.threads }, work))
+  await (signal === undefined ? done : Promise.race([done, once(signal, 'abort')]))
   return aggregator.toSurvey()
 }
 

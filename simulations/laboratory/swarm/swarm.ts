@@ -35,13 +35,15 @@ export async function runSwarm(options: SwarmOptions, context: CommandContext): 
   const pool = new WorkerPool<SwarmTask, SwarmResponse>(WORKER_URL, threads)
   try {
     const found = await surveyWithProgress(pool, options, threads, context)
-    const failures = await shrinkFailures(pool, found.failures, getSwarmKind(options), context)
     const complete = found.runs === options.runs
+    // After Ctrl-C no further runs start, neither to shrink failures nor for a transcript.
+    const shrinking = { swarm: getSwarmKind(options), limit: complete ? MAX_SHRUNK_FAILURES : 0 }
+    const failures = await shrinkFailures(pool, found.failures, shrinking, context)
     const idle = found.runs >= MIN_RUNS_FOR_COVERAGE[getSwarmKind(options)] ? found.idle : []
     const passed = complete && failures.length === 0 && idle.length === 0
     const json = { ...found, passed, complete, seed: options.seed, failures }
     const text = formatSwarmResult(options, found, failures, idle, createColours(context))
-    context.out.write(await collectTranscript(pool, found, options))
+    if (complete) context.out.write(await collectTranscript(pool, found, options))
     context.out.write(options.json ? `${JSON.stringify(json)}\n` : text)
     if (!complete) throw new CommandFailure('interrupted.')
     if (!passed) throw new CommandFailure('the swarm failed.')
@@ -61,15 +63,15 @@ async function surveyWithProgress(
   context: CommandContext,
 ): Promise<SwarmSurvey> {
   const { runs, seed } = options
-  return withProgress(context, (progress, stopped) =>
+  return withProgress(context, (progress, signal) =>
     surveySeeds(pool, {
       swarm: getSwarmKind(options),
       first: seed,
       runs,
       threads,
+      signal,
       onTrial: (tried, failed) => {
         progress.update(tried / runs, `${tried} runs, ${failed} failed`)
-        return !stopped()
       },
     }),
   )
@@ -89,20 +91,20 @@ async function collectTranscript(
 }
 
 /**
- * Adds a reproduction command to each failure. The first few are also shrunk and saved as scenario
+ * Adds a reproduction command to each failure. The first `limit` are also shrunk and saved as scenario
  * files.
  */
 async function shrinkFailures(
   pool: WorkerPool<SwarmTask, SwarmResponse>,
   trials: readonly SeedTrial[],
-  swarm: SwarmKind,
+  { swarm, limit }: { readonly swarm: SwarmKind; readonly limit: number },
   context: CommandContext,
 ): Promise<FailedSeed[]> {
   return Promise.all(
     trials.map(async ({ seed, nodes, violation }, index): Promise<FailedSeed> => {
       const flag = swarm === 'gossip' ? '' : ` --${swarm}`
       const repeat = `murmur simulate swarm${flag} --runs 1 --seed ${seed}`
-      if (index >= MAX_SHRUNK_FAILURES) return { seed, nodes, violation, repeat, file: null }
+      if (index >= limit) return { seed, nodes, violation, repeat, file: null }
       const response = await pool.run({ kind: 'shrink', swarm, seed })
       if (response.kind !== 'shrunk') return { seed, nodes, violation, repeat, file: null }
       const file = `${FILE_PREFIXES[swarm]}-${seed}.json`

@@ -11,6 +11,10 @@ export interface Sweep {
   readonly seeds: SeedSeries
   readonly configurations: readonly ProtocolVariant[]
   readonly buildPlan: (combination: Combination, seed: number) => SimulationPlan
+  /** The options and settings that vary. The first is the x axis of a plot. */
+  readonly parameters: readonly string[]
+  /** The key that `--measure` selects, if given. */
+  readonly measure: string | undefined
   /** The command that reproduces the sweep. */
   readonly command: string
 }

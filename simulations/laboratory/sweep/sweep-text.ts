@@ -1,43 +1,53 @@
 /** Formats the outcome of a sweep as text: the distributions of the scenario's key measures. */
-import { formatMeasureValue, measureLabels, type MeasureUnit } from '../../measures/labels.js'
-import type { PlotKind } from '../../scenarios/named.js'
+import {
+  formatMeasureValue,
+  getMeasureLabel,
+  measureLabels,
+  type MeasureUnit,
+} from '../../measures/labels.js'
+import { mean } from '../../measures/statistics.js'
+import type { Summary } from '../../measures/summary.js'
+import { at } from '../../../src/base/assert.js'
 import type { Colours } from '../../../src/cli/command-context.js'
-import { formatPaddedTable } from '../../../src/cli/layout/table.js'
+import { capitalize, describeTradeOffs } from '../conclusion.js'
+import { INFORMED_CURVE } from '../measure-option.js'
 import type { SimulationPlan } from '../plan.js'
+import {
+  formatAnswer,
+  formatIndentedTable,
+  formatLegend,
+  MORE_MEASURES_HINT,
+  type TextStyle,
+} from '../summary-table.js'
 import type { Sweep, SweepOutcome } from './plan.js'
 import type { RunGroup, Distribution } from './tally.js'
 
-/** The key measures of a scenario, by its main plot. */
-const KEY_MEASURES: Readonly<Record<PlotKind, readonly string[]>> = {
-  infection: ['arrivalLastMs', 'factMedianMs', 'factLastMs'],
-  detection: ['detectionMedianMs', 'detectionLastMs', 'falseAlarms'],
-  alarms: ['falseAlarms', 'falseAlarmsAtHealthy', 'detectionLastMs'],
-  tables: ['wholeMs', 'detectionLastMs', 'agreedMs', 'falseAlarms'],
-  phi: ['detectionMedianMs', 'detectionLastMs', 'falseAlarms'],
-  traffic: ['steadyBytesPerSecond', 'mostBytesPerSecond', 'detectionLastMs'],
-}
-
 const STRIP_WIDTH_CHARS = 24
 
-/**
- * Returns the non-zero key measures or, if there are none, the first three other non-zero measures.
- */
-export function selectKeyMeasures(figure: PlotKind, groups: readonly RunGroup[]): string[] {
-  const isNonZero = (name: string): boolean =>
-    groups.some(({ spreads }) => (spreads[name]?.worst ?? 0) > 0)
-  // Detection times exclude nodes that never detected the crash, which would flatter a protocol
-  // that has such nodes.
-  const missed = KEY_MEASURES[figure].includes('detectionLastMs') ? ['detectionMissed'] : []
-  const some = [...KEY_MEASURES[figure], ...missed].filter(isNonZero)
-  return some.length > 0 ? some : Object.keys(measureLabels).filter(isNonZero).slice(0, 3)
+/** Returns the measure that `--measure` selects, or else the scenario's main measures. */
+export function selectMeasures(
+  plan: SimulationPlan,
+  { measure }: Sweep,
+  groups: readonly RunGroup[],
+): string[] {
+  const main = measure === undefined || measure === INFORMED_CURVE ? plan.measures : [measure]
+  // A time covers only the nodes that got the update, which would flatter a protocol that misses
+  // some.
+  const missed = main
+    .filter((name) => name.endsWith('LastMs'))
+    .map((name) => name.replace('LastMs', 'Missed'))
+  return [
+    ...main.filter((name) => isMeasured(name, groups)),
+    ...missed.filter((name) => isEverPositive(name, groups)),
+  ]
 }
 
-/** Returns the key measures that were 0 in all runs, such as false alarms. */
-function findAllZeroMeasures(figure: PlotKind, groups: readonly RunGroup[]): string[] {
-  const isNone = (name: string): boolean =>
-    groups.some(({ spreads }) => spreads[name] !== undefined) &&
-    groups.every(({ spreads }) => (spreads[name]?.worst ?? 0) === 0)
-  return KEY_MEASURES[figure].filter(isNone)
+function isMeasured(name: string, groups: readonly RunGroup[]): boolean {
+  return groups.some(({ spreads }) => spreads[name] !== undefined)
+}
+
+export function isEverPositive(name: string, groups: readonly RunGroup[]): boolean {
+  return groups.some(({ spreads }) => (spreads[name]?.worst ?? 0) > 0)
 }
 
 /** Includes the commands that reproduce the sweep and its failed runs. */
@@ -45,28 +55,79 @@ export function formatSweepResult(
   plan: SimulationPlan,
   sweep: Sweep,
   outcome: SweepOutcome,
-  colours: Colours,
+  { colours, allMeasures }: TextStyle,
 ): string {
   const { groups, runs, planned, failures } = outcome
+  const main = selectMeasures(plan, sweep, groups)
+  const names = allMeasures
+    ? Object.keys(measureLabels).filter((name) => isMeasured(name, groups))
+    : main
+  const [answer] = main
   const lines = [
-    `${colours.bold(plan.scenario.name)}: ${plan.asks}`,
+    ...(answer === undefined || runs < planned
+      ? []
+      : [
+          ...formatAnswer(describeRange(answer, groups), listTradeOffs(sweep, groups), colours),
+          '',
+        ]),
+    `${plan.scenario.name}: ${plan.asks}`,
     colours.dim(`seeds ${sweep.seeds.text}, ${runs} runs`),
-    ...selectKeyMeasures(plan.figure, groups).flatMap((name) => [
-      '',
-      ...formatMeasureTable(name, groups, colours),
-    ]),
-    ...findAllZeroMeasures(plan.figure, groups).flatMap((name) => [
-      '',
-      `${describeMeasure(name)}: 0 in all runs`,
-    ]),
+    ...names.flatMap((name) => ['', ...formatMeasureTable(name, groups, colours)]),
+    ...formatLegend(sweep.configurations, colours),
     '',
+    ...(allMeasures ? [] : [colours.dim(MORE_MEASURES_HINT)]),
     ...failures.flatMap(({ what, repeat }) => [`${colours.red('FAILED')} ${what}`, `  ${repeat}`]),
     runs < planned
       ? colours.yellow(`STOPPED after ${runs} of ${planned} runs`)
-      : formatVerdict(outcome, colours),
+      : `Invariant checks of murmur: ${formatVerdict(outcome, colours)}`,
     `repeat with: ${sweep.command}`,
   ]
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
+}
+
+/** Returns one sentence with the lowest and the highest mean of a measure. */
+function describeRange(name: string, groups: readonly RunGroup[]): string {
+  const { words, unit } = getMeasureLabel(name)
+  const hasProtocols = new Set(groups.map(({ protocol }) => protocol)).size > 1
+  const means = groups
+    .flatMap(({ spreads, varied, protocol }) => {
+      const spread = spreads[name]
+      const values = Object.entries(varied).map(([key, value]) => formatParameter(key, value))
+      const label = [...values, ...(hasProtocols ? [protocol] : [])].join(', ')
+      return spread ? [{ value: spread.mean, text: formatMean(spread.mean, unit), label }] : []
+    })
+    .sort((one, other) => one.value - other.value)
+  const [low, high] = [at(means, 0), at(means, means.length - 1)]
+  const range =
+    low.text === high.text
+      ? low.text
+      : `from ${low.text} (${low.label}) to ${high.text} (${high.label})`
+  return `${capitalize(words)}, on average: ${range}.`
+}
+
+/** Compares murmur with a variant of SWIM, by their means over all combinations. */
+function listTradeOffs({ configurations }: Sweep, groups: readonly RunGroup[]): string[] {
+  const [ours, other] = configurations
+  if (ours === undefined || other?.isSwim !== true) return []
+  const average = (protocol: string): Summary => {
+    const own = groups.filter((group) => group.protocol === protocol)
+    const entries = Object.keys(measureLabels).map((name) => {
+      const value = mean(own.flatMap(({ spreads }) => spreads[name]?.mean ?? []))
+      return [name, value === null ? null : Math.round(value)] as const
+    })
+    return Object.fromEntries(entries)
+  }
+  const baseline = { name: other.name, summary: average(other.name) }
+  return describeTradeOffs({ ours: average(ours.name), baseline })
+}
+
+/** The name of a varied option or setting, for readers. */
+export function getParameterLabel(name: string): string {
+  return name === 'gossipFanout' ? 'fan-out' : name
+}
+
+export function formatParameter(name: string, value: string): string {
+  return name === 'nodes' ? `${value} nodes` : `${getParameterLabel(name)} ${value}`
 }
 
 function formatVerdict({ failures }: SweepOutcome, colours: Colours): string {
@@ -74,7 +135,8 @@ function formatVerdict({ failures }: SweepOutcome, colours: Colours): string {
 }
 
 function formatMeasureTable(name: string, groups: readonly RunGroup[], colours: Colours): string[] {
-  const { words, unit } = measureLabels[name] ?? { words: name, unit: 'count' }
+  const { words, unit } = getMeasureLabel(name)
+  if (!isEverPositive(name, groups)) return [`${words}: 0 in all runs`]
   const most = Math.max(...groups.map(({ spreads }) => spreads[name]?.worst ?? 0))
   const rows = groups.map((group) => {
     const spread = group.spreads[name]
@@ -87,12 +149,7 @@ function formatMeasureTable(name: string, groups: readonly RunGroup[], colours: 
     ]
   })
   const head = [...getLabelHeaders(groups[0]), ...MEAN_HEADERS, 'median', 'p95', 'worst', '']
-  const [first = '', ...rest] = formatPaddedTable([head, ...rows])
-  return [words, colours.dim(`  ${first}`), ...rest.map((line) => `  ${line}`)]
-}
-
-function describeMeasure(name: string): string {
-  return measureLabels[name]?.words ?? name
+  return [words, ...formatIndentedTable(head, rows, colours)]
 }
 
 export const MEAN_HEADERS = ['mean', '95 % interval']
@@ -100,10 +157,14 @@ export const MEAN_HEADERS = ['mean', '95 % interval']
 /** Returns the mean, and the half-width of its confidence interval. */
 export function formatMeanCells(spread: Distribution | undefined, unit: MeasureUnit): string[] {
   if (spread === undefined) return ['-', '-']
-  const { mean, meanHigh } = spread
-  const text = (value: number): string =>
-    formatMeasureValue(unit === 'count' ? Math.round(value * 100) / 100 : Math.round(value), unit)
-  return [text(mean), meanHigh === null ? '-' : `± ${text(meanHigh - mean)}`]
+  const margin =
+    spread.meanHigh === null ? '-' : `± ${formatMean(spread.meanHigh - spread.mean, unit)}`
+  return [formatMean(spread.mean, unit), margin]
+}
+
+function formatMean(value: number, unit: MeasureUnit): string {
+  const isCount = unit !== 'ms' && unit !== 'bytes/s'
+  return formatMeasureValue(isCount ? Math.round(value * 100) / 100 : Math.round(value), unit)
 }
 
 /** The values and the protocol that distinguish a group from the others. */
@@ -112,7 +173,7 @@ export function getGroupLabel({ varied, protocol }: RunGroup): string[] {
 }
 
 function getLabelHeaders(group: RunGroup | undefined): string[] {
-  return [...Object.keys(group?.varied ?? {}), 'protocol']
+  return [...Object.keys(group?.varied ?? {}).map(getParameterLabel), 'protocol']
 }
 
 /**
@@ -121,8 +182,12 @@ function getLabelHeaders(group: RunGroup | undefined): string[] {
  */
 function renderRangeStrip(spread: Distribution | undefined, most: number): string {
   if (spread === undefined || most === 0) return ''
-  const at = (value: number): number => Math.round((value / most) * (STRIP_WIDTH_CHARS - 1))
-  const [from, median, to] = [at(spread.least), at(spread.median), at(spread.worst)]
+  const toColumn = (value: number): number => Math.round((value / most) * (STRIP_WIDTH_CHARS - 1))
+  const [from, median, to] = [
+    toColumn(spread.least),
+    toColumn(spread.median),
+    toColumn(spread.worst),
+  ]
   return Array.from({ length: STRIP_WIDTH_CHARS }, (_, i) =>
     i === median ? '●' : i >= from && i <= to ? '─' : ' ',
   ).join('')

@@ -4,8 +4,11 @@
  */
 import { sortAscending, mean, quantile } from '../../measures/statistics.js'
 import { computeMeanInterval, type MeanInterval } from '../../measures/interval.js'
+import { InformedCurve, type InformedSample } from '../../measures/informed.js'
+import type { SeriesLine } from '../series.js'
 import type { Summary } from '../../measures/summary.js'
 
+/** The statistics of one measure over the runs of a group. */
 export interface Distribution extends MeanInterval {
   readonly least: number
   readonly median: number
@@ -28,6 +31,8 @@ export interface RunGroup {
   readonly varied: Readonly<Record<string, string>>
   readonly runs: number
   readonly spreads: Readonly<Record<string, Distribution>>
+  /** The mean fraction of nodes that have a metadata update, over time; empty without updates. */
+  readonly informed: readonly InformedSample[]
 }
 
 export class GroupTally {
@@ -36,6 +41,7 @@ export class GroupTally {
   private runs = 0
   /** The values of each measure; bounded by the runs of the sweep. */
   private readonly samples = new Map<string, number[]>()
+  private readonly informed = new InformedCurve()
 
   constructor(protocol: string, varied: Readonly<Record<string, string>>) {
     this.protocol = protocol
@@ -52,13 +58,25 @@ export class GroupTally {
     }
   }
 
+  /** Adds one value of a run's time series. The values of a run must come in their order. */
+  addSeriesLine(run: number, [measure, about, ms, value]: SeriesLine): void {
+    if (measure === 'fact known')
+      this.informed.add(`${run} ${about}`, { ms: Number(ms), fraction: Number(value) })
+  }
+
   get group(): RunGroup {
     const { protocol, varied, runs } = this
     const spreads = [...this.samples].map(([name, samples]): [string, Distribution] => [
       name,
       computeDistribution(samples),
     ])
-    return { protocol, varied, runs, spreads: Object.fromEntries(spreads) }
+    return {
+      protocol,
+      varied,
+      runs,
+      spreads: Object.fromEntries(spreads),
+      informed: this.informed.samples,
+    }
   }
 }
 

@@ -15,20 +15,23 @@ const numbersIn = (text: string): number[] => (text.match(/\d+(\.\d+)?/g) ?? [])
 
 describe('describeConclusion', () => {
   const ours = { detectionLastMs: 544, agreedMs: 750, falseAlarms: 0 }
+  const detection = ['detectionLastMs', 'agreedMs', 'falseAlarms']
 
   test("cites the scenario's main measure and the false alarms, each beside the baseline", () => {
     const results = versusSwim(ours, { detectionLastMs: 7850, agreedMs: 9000, falseAlarms: 3 })
-    expect(numbersIn(describeConclusion('detection', results))).toEqual([544, 7.85, 0, 3])
-    expect(numbersIn(describeConclusion('tables', results))).toEqual([750, 9, 0, 3])
+    expect(numbersIn(describeConclusion(detection, results))).toEqual([544, 7.85, 0, 3])
+    expect(numbersIn(describeConclusion(['wholeMs', 'agreedMs', 'falseAlarms'], results))).toEqual([
+      750, 9, 0, 3,
+    ])
   })
 
   test('falls back to convergence if the main measure has no value', () => {
-    const text = describeConclusion('detection', { ours: { ...ours, detectionLastMs: null } })
+    const text = describeConclusion(detection, { ours: { ...ours, detectionLastMs: null } })
     expect(numbersIn(text)).toEqual([750, 0])
   })
 
   test('adds the number of nodes that missed the update', () => {
-    const text = describeConclusion('detection', { ours: { ...ours, detectionMissed: 7 } })
+    const text = describeConclusion(detection, { ours: { ...ours, detectionMissed: 7 } })
     expect(numbersIn(text)).toEqual([544, 0, 7])
   })
 })

@@ -10,7 +10,10 @@ import { parse } from 'yaml'
 import { assertDefined } from '../../../src/base/assert.js'
 import { runCli } from '../../../src/cli/run.js'
 import { delays } from '../../../simulations/laboratory/common-schema.js'
-import { parseGossipScenario, listDatacenterWarnings } from '../../../simulations/laboratory/gossip-file.js'
+import {
+  parseGossipScenario,
+  listDatacenterWarnings,
+} from '../../../simulations/laboratory/gossip-file.js'
 import { stepSchemas } from '../../../simulations/laboratory/scenario-schema.js'
 import { scenarioSchema } from '../../../simulations/laboratory/schema.js'
 import type { Scenario } from '../../../simulations/scenario.js'

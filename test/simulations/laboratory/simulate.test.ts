@@ -9,7 +9,11 @@ import { join } from 'node:path'
 import { Script } from 'node:vm'
 import * as v from 'valibot'
 import { runCli } from '../../../src/cli/run.js'
-import { maxConcurrentRuns, assertFitsInMemory } from '../../../simulations/laboratory/memory.js'
+import {
+  estimateMemory,
+  findMemoryProblem,
+  maxConcurrentRuns,
+} from '../../../simulations/laboratory/memory.js'
 import { parseRingScenario } from '../../../simulations/laboratory/ring-file.js'
 import { parseGossipScenario } from '../../../simulations/laboratory/gossip-file.js'
 import { drawRingScenario } from '../../../simulations/data/draw-ring.js'
@@ -144,27 +148,49 @@ describe('simulate input validation', () => {
 
   test('rejects a cluster too large for memory, and names the size that would fit', () => {
     const told = /20000 nodes need about .* GB .* at most \d+/
-    expect(() => assertFitsInMemory(createClusterSpec(20_000, true), 2e9)).toThrow(told)
-    expect(() => assertFitsInMemory(createClusterSpec(10_000, true), 4e9)).not.toThrow()
+    expect(findMemoryProblem(createClusterSpec(20_000, true), [], 2e9)).toMatch(told)
+    expect(findMemoryProblem(createClusterSpec(10_000, true), [], 2e9)).toBeUndefined()
   })
 
   test('runs as many simulations in parallel as fit in memory, and at least one', () => {
-    expect(maxConcurrentRuns(createClusterSpec(10_000, true), 8e9)).toBe(3)
-    expect(maxConcurrentRuns(createClusterSpec(10_000, true), 1e9)).toBe(1)
+    const bytes = estimateMemory(createClusterSpec(10_000, true), [])
+    expect(maxConcurrentRuns(bytes, 8e9)).toBe(5)
+    expect(maxConcurrentRuns(bytes, 1e9)).toBe(1)
   })
 
   test('estimates far more memory for a forming cluster than for a converged one', () => {
-    expect(() => assertFitsInMemory(createClusterSpec(2000, false), 12e9)).toThrow(
+    expect(findMemoryProblem(createClusterSpec(2000, false), [], 12e9)).toMatch(
       /at most 1\d\d\d nodes/,
     )
-    expect(() => assertFitsInMemory(createClusterSpec(2000, true), 1e9)).not.toThrow()
-    expect(() => assertFitsInMemory(createClusterSpec(200, false), 1e9)).not.toThrow()
+    expect(findMemoryProblem(createClusterSpec(2000, true), [], 1e9)).toBeUndefined()
+    expect(findMemoryProblem(createClusterSpec(200, false), [], 1e9)).toBeUndefined()
+  })
+
+  test.each([
+    { words: 'detection --nodes 20000 --crash rack --dry-run', code: 0 },
+    { words: 'detection --nodes 20000 --crash rack', code: 2 },
+    { words: 'partition --nodes 10,20000', code: 2 },
+  ])('counts the table entries that faults change: $words', async ({ words, code }) => {
+    expect(await runCli(['simulate', ...words.split(' ')], new FakeContext())).toBe(code)
+  })
+
+  test.each([
+    { words: 'convergence --set fanout=2', names: 'gossipFanout' },
+    { words: 'convergence --gossip-period 50', names: '--set gossipPeriod=50' },
+    { words: 'convergence --measure round', names: 'rounds' },
+    { words: 'detection --measure hops', names: 'detectionLastMs' },
+    { words: 'convergence --measure informed', names: '--figure' },
+    { words: 'convergence --measure hops --json', names: '--json' },
+    { words: 'convergence --fanout 2 --set gossipFanout=3', names: '--fanout' },
+    { words: 'convergence --fanout 2,0', names: '1 to 16' },
+  ])('rejects $words before any run, and names $names', async ({ words, names }) => {
+    expect(await runExpectingUsageError(words)).toContain(names)
   })
 })
 
 function createClusterSpec(count: number, settled: boolean) {
   const node = { name: 'n', dc: 'dc1', rack: 'r1', startAt: 0 }
-  return { nodes: Array.from({ length: count }, () => node), settled }
+  return { nodes: Array.from({ length: count }, () => node), settled, steps: [] }
 }
 
 describe('a scenario file', () => {

@@ -13,6 +13,7 @@ function plan(): SimulationPlan {
     scenario: { ...built.scenario, name: 'stall' },
     asks: detectionScenario.asks,
     figure: detectionScenario.figure,
+    measures: detectionScenario.measures,
     seed: 1,
     options: [],
     settings: {},
@@ -31,6 +32,10 @@ test.each([
 ])('the report heading gives the outcome of a sweep: %s', (_, runs, failures, heading) => {
   const sweep = { combinations: [], seeds: singleSeed(1), configurations: [], buildPlan: plan }
   const outcome = { groups: [], runs, planned: 40, failures }
-  const page = renderSweepReport(plan(), { ...sweep, command: '' }, outcome)
+  const page = renderSweepReport(
+    plan(),
+    { ...sweep, command: '', parameters: [], measure: undefined },
+    outcome,
+  )
   expect(/<h1>(.*)<\/h1>/.exec(page)?.[1]).toBe(heading)
 })

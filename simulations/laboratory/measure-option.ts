@@ -1,0 +1,52 @@
+/** `--measure`: the names that it accepts, and their validation. */
+import { findClosestName } from '../../src/base/closest-name.js'
+import { usageError } from '../../src/cli/failure.js'
+import { getExpectedUpdates } from '../measures/announce.js'
+import { getMeasureLabel, measureLabels } from '../measures/labels.js'
+import { MEASURE_BY_UPDATE } from '../measures/summary.js'
+import type { Scenario } from '../scenario.js'
+
+/** The fraction of informed nodes over time. It is a curve, so it can be plotted but not printed. */
+export const INFORMED_CURVE = 'informed'
+
+const KEY_BY_SHORT_NAME: ReadonlyMap<string, string> = new Map([
+  ['rounds', 'factRounds'],
+  ['hops', 'factHops'],
+])
+
+/** Returns a name and a description for each measure, for help. */
+export function describeMeasures(measures: readonly string[]): string[][] {
+  const rows = measures.map((key) => [getShortName(key), getMeasureLabel(key).words])
+  const curve = [INFORMED_CURVE, 'fraction of nodes that have the update, over time']
+  return measures.includes('factLastMs') ? [...rows, curve] : rows
+}
+
+/**
+ * Returns the key of the named measure, or `INFORMED_CURVE`.
+ * @throws {CommandFailure} if the name is unknown, or the scenario does not measure it
+ */
+export function resolveMeasure(name: string, scenario: Scenario): string {
+  const key = KEY_BY_SHORT_NAME.get(name) ?? name
+  const available = listAvailableMeasures(scenario)
+  if (available.includes(key)) return key
+  const names = available.map(getShortName)
+  const isKnown = key === INFORMED_CURVE || Object.hasOwn(measureLabels, key)
+  const near = isKnown ? undefined : findClosestName(name, [...names, ...available])
+  const problem = isKnown ? `${scenario.name} does not measure ${name}` : `unknown measure ${name}`
+  const hint = near === undefined ? `expected one of ${names.join(', ')}.` : `did you mean ${near}?`
+  throw usageError(`--measure: ${problem}: ${hint}`)
+}
+
+function getShortName(key: string): string {
+  return [...KEY_BY_SHORT_NAME].find(([, each]) => each === key)?.[0] ?? key
+}
+
+function listAvailableMeasures({ steps, settled }: Scenario): string[] {
+  const kinds = new Set(steps.map(({ fault }) => getExpectedUpdates(fault)?.kind))
+  const absent = MEASURE_BY_UPDATE.flatMap(([kind, prefix]) => (kinds.has(kind) ? [] : [prefix]))
+  if (settled === true) absent.push('wholeMs')
+  const keys = Object.keys(measureLabels).filter(
+    (key) => !absent.some((prefix) => key.startsWith(prefix)),
+  )
+  return kinds.has('fact') ? [...keys, INFORMED_CURVE] : keys
+}

@@ -1,0 +1,186 @@
+/** What the plots of a sweep have in common: their points, the styles of curves, and labels. */
+import * as Plot from '@observablehq/plot'
+import { DEFAULT_VARIANT } from '../../configurations.js'
+import { getMeasureLabel, type MeasureUnit } from '../../measures/labels.js'
+import { capitalize } from '../conclusion.js'
+import { formatParameter } from '../sweep/sweep-text.js'
+import { toStatisticsColumns, type Distribution, type RunGroup } from '../sweep/tally.js'
+import { LETTER_WIDTH_PX, palette, type Datum } from './drawing.js'
+import { createLegendMark, createValueAxis, type ValueAxis } from './value-axis.js'
+
+/** The distribution of one measure in one group of runs, in the unit of the plot. */
+export interface SweepPoint extends Distribution {
+  readonly group: RunGroup
+}
+
+export interface MeasurePlotInput {
+  readonly measure: string
+  readonly title: string
+  readonly unit: string
+  readonly points: readonly SweepPoint[]
+}
+
+const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
+  ms: 'seconds',
+  'bytes/s': 'bytes/s',
+  count: 'count per run',
+  rounds: 'rounds',
+  hops: 'hops',
+}
+
+export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
+  const { words, unit } = getMeasureLabel(measure)
+  const points = groups.flatMap((group) => {
+    const spread = group.spreads[measure]
+    return spread === undefined ? [] : [{ ...toDisplayUnit(spread, unit), group }]
+  })
+  return { measure, title: capitalize(words), unit: UNIT_LABELS[unit], points }
+}
+
+function toDisplayUnit(spread: Distribution, unit: MeasureUnit): Distribution {
+  if (unit !== 'ms') return spread
+  const seconds = (value: number | null): number | null => (value === null ? null : value / 1000)
+  return {
+    least: spread.least / 1000,
+    median: spread.median / 1000,
+    p95: spread.p95 / 1000,
+    worst: spread.worst / 1000,
+    runs: spread.runs,
+    mean: spread.mean / 1000,
+    deviation: seconds(spread.deviation),
+    meanLow: seconds(spread.meanLow),
+    meanHigh: seconds(spread.meanHigh),
+    percentiles: spread.percentiles.map((value) => value / 1000),
+  }
+}
+
+export function toDataRows({ unit, points }: MeasurePlotInput): Datum[] {
+  return points.map((point) => ({
+    ...point.group.varied,
+    protocol: point.group.protocol,
+    unit,
+    ...toStatisticsColumns(point),
+  }))
+}
+
+/** The groups that form one curve, because they differ only in the parameter on the x axis. */
+export interface Curve {
+  readonly label: string
+  readonly groups: readonly RunGroup[]
+  readonly colour: string
+  /** The shapes keep curves distinct in greyscale. */
+  readonly shape: (typeof SHAPES)[number]
+}
+
+const COLOURS = [
+  palette.ours,
+  palette.ablated,
+  palette.theory,
+  palette.trouble,
+  palette.text,
+  palette.other,
+]
+const SHAPES = ['circle', 'square', 'triangle', 'diamond', 'cross', 'star', 'wye'] as const
+
+/** Forms one curve for each combination of a protocol and the values of the given parameters. */
+export function groupIntoCurves(
+  groups: readonly RunGroup[],
+  parameters: readonly string[],
+): Curve[] {
+  const namesProtocol =
+    parameters.length === 0 || groups.some(({ protocol }) => protocol !== DEFAULT_VARIANT.name)
+  const byLabel = new Map<string, RunGroup[]>()
+  for (const group of groups) {
+    const values = parameters.map((name) => formatParameter(name, group.varied[name] ?? ''))
+    const label = [...values, ...(namesProtocol ? [group.protocol] : [])].join(', ')
+    byLabel.set(label, [...(byLabel.get(label) ?? []), group])
+  }
+  return [...byLabel].map(([label, members], index) => ({
+    label,
+    groups: members,
+    colour: COLOURS[index % COLOURS.length] ?? palette.ours,
+    shape: SHAPES[index % SHAPES.length] ?? 'circle',
+  }))
+}
+
+/** @param extra further values that must fit on the axis */
+export function createMeasureAxis(
+  of: 'x' | 'y',
+  { measure, unit, points }: MeasurePlotInput,
+  extra: readonly number[],
+): ValueAxis {
+  const ends = points.flatMap(({ least, mean, meanLow, meanHigh }) => [
+    least,
+    meanHigh ?? mean,
+    ...(meanLow !== null && meanLow > 0 ? [meanLow] : []),
+  ])
+  // The spread of an update grows with log N, which is a straight line only on a linear axis.
+  const isLinear = of === 'y' && measure.startsWith('fact')
+  const typical = isLinear ? [1] : points.map(({ mean }) => mean)
+  return createValueAxis(of, unit, typical, [...ends, ...extra])
+}
+
+/** Returns the points that have a confidence interval, with its lower end clamped to the axis. */
+export function clampIntervals(points: readonly SweepPoint[], { floor }: ValueAxis): SweepPoint[] {
+  return points.flatMap((point) =>
+    point.meanLow === null ? [] : [{ ...point, meanLow: Math.max(floor, point.meanLow) }],
+  )
+}
+
+/** @param notes explanations of the plot's other marks */
+export function createMeanLegend(
+  points: readonly SweepPoint[],
+  notes: readonly string[],
+): Plot.Markish {
+  const runs = points.map((point) => point.runs)
+  const [fewest, most] = [Math.min(...runs), Math.max(...runs)]
+  const count = fewest === most ? `${most}` : `${fewest} to ${most}`
+  const mean =
+    most === 1 ? 'One run each' : `Mean of ${count} runs with its 95 % confidence interval`
+  return createLegendMark(`${[mean, ...notes].join('; ')}.`)
+}
+
+const LABEL_HEIGHT_PX = 15
+/** From the right edge of the plot area to a label's symbol, and on to its text. */
+const SYMBOL_OFFSET_PX = 14
+const TEXT_OFFSET_PX = 24
+
+/**
+ * Labels each curve to the right of the plot area, as near to its preferred height as the other
+ * labels allow.
+ *
+ * @param preferred the heights above the bottom of the plot area, in pixels
+ */
+export function labelCurves(
+  curves: readonly Curve[],
+  preferred: (curve: Curve) => number,
+  plotHeight: number,
+): Plot.Markish[] {
+  let free = 0
+  return curves
+    .toSorted((one, other) => preferred(one) - preferred(other))
+    .flatMap((curve, index) => {
+      const highest = plotHeight - (curves.length - 1 - index) * LABEL_HEIGHT_PX
+      const height = Math.max(Math.min(preferred(curve), highest), free)
+      free = height + LABEL_HEIGHT_PX
+      const common = {
+        frameAnchor: 'bottom-right',
+        dy: -Math.round(height),
+        fill: curve.colour,
+      } as const
+      return [
+        Plot.dot([0], { ...common, dx: SYMBOL_OFFSET_PX, symbol: curve.shape, r: 3.5 }),
+        Plot.text([curve.label], {
+          ...common,
+          dx: TEXT_OFFSET_PX,
+          textAnchor: 'start',
+          lineAnchor: 'middle',
+        }),
+      ]
+    })
+}
+
+/** The right margin that the labels of the curves need. */
+export function computeLabelMargin(curves: readonly Curve[]): number {
+  return TEXT_OFFSET_PX + 8 + LETTER_WIDTH_PX * Math.max(...curves.map(({ label }) => label.length))
+}

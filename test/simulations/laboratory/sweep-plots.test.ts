@@ -1,0 +1,56 @@
+/** Tests what the plots of a sweep show. From the sources, all runs use the calling thread. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { runCli } from '../../../src/cli/run.js'
+import { FakeContext } from '../../cli/fake-context.js'
+
+let folder = ''
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), 'murmur-plots-'))
+})
+afterAll(() => rmSync(folder, { recursive: true }))
+
+async function plot(words: string) {
+  const context = new FakeContext()
+  context.cwd = folder
+  expect(await runCli(['simulate', ...words.split(' '), '--figure', 'f.svg'], context)).toBe(0)
+  const svg = readFileSync(join(folder, 'f.svg'), 'utf8')
+  const axis = /aria-label="x-axis tick label".*?<\/g>/s.exec(svg)?.[0] ?? ''
+  const lines =
+    svg.match(/<g [^>]*aria-label="line".*?<\/g>/gs)?.filter((line) => line.includes('<path')) ?? []
+  const dashed = lines.filter((line) => line.includes('dasharray')).length
+  return {
+    xTicks: [...axis.matchAll(/>([^<]+)<\/text>/g)].map(([, text]) => text),
+    solid: lines.length - dashed,
+    dashed,
+    command: /<desc>(.*)<\/desc>/.exec(svg)?.[1],
+  }
+}
+
+// The data folder lets all plots of this sweep share its runs.
+const CONVERGENCE = 'convergence --nodes 3,6 --fanout 1,2 --data runs'
+
+test('a sweep of size and fan-out plots one curve per fan-out, from five seeds', async () => {
+  expect(await plot(CONVERGENCE)).toEqual({
+    xTicks: ['3', '6'],
+    solid: 2,
+    dashed: 0,
+    command: 'murmur simulate convergence --nodes 3,6 --seeds 1-5 --set gossipFanout=1,2',
+  })
+})
+
+test.each(['rounds', 'hops', 'informed'])(
+  '--measure %s adds a theoretical curve per fan-out',
+  async (measure) => {
+    expect(await plot(`${CONVERGENCE} --measure ${measure}`)).toMatchObject({ solid: 2, dashed: 2 })
+  },
+)
+
+test('the option that is typed first is the x axis, even if it is not a number', async () => {
+  expect(await plot('detection --crash one,tenth --nodes 3,4,5 --seed 1')).toMatchObject({
+    xTicks: ['one', 'tenth'],
+    solid: 3,
+  })
+})
