@@ -1,0 +1,150 @@
+/** Validates the library's options, and turns them into scenarios and protocol variants. */
+import { findClosestName } from '../../../src/base/closest-name.js'
+import { Random } from '../../../src/base/random.js'
+import {
+  findKey,
+  indexByKey,
+  resolveOverrides,
+  suggestName,
+  type SettingProblem,
+} from '../../../src/base/settings.js'
+import { createGossipSettings, gossipSettings } from '../../../src/gossip/settings.js'
+import { protocolVariants, type ProtocolVariant } from '../../configurations.js'
+import { importProtocol } from '../../custom/import-protocol.js'
+import {
+  configureCustomProtocol,
+  resolveProtocol,
+  type VariantOrProblems,
+} from '../../protocol-names.js'
+import { builtInProtocols } from '../../protocols/catalogue.js'
+import type { Scenario } from '../../scenario.js'
+import { namedScenarios } from '../../scenarios/catalogue.js'
+import { parseGossipScenario } from '../gossip-file.js'
+import type { ExperimentOptions, ParameterValues, ProtocolChoice } from './types.js'
+
+const PROFILES = ['lan', 'calm', 'wan']
+
+/** @throws {RangeError} if `options` has a field that is not listed */
+export function rejectUnknownFields(options: object, known: readonly string[]): void {
+  const unknown = Object.keys(options).find((field) => !known.includes(field))
+  if (unknown !== undefined) throw createUnknownNameError('field', unknown, known)
+}
+
+/**
+ * Builds the scenario of one run.
+ *
+ * @param varied overrides the experiment's gossip settings and options, by name
+ * @throws {RangeError} if a name or a value is invalid
+ */
+export function resolveScenario(
+  experiment: ExperimentOptions,
+  varied: ParameterValues,
+  seed: number,
+): Scenario {
+  const entries = Object.entries(varied)
+  const isSetting = (name: string): boolean => findKey(gossipSettings, name) !== undefined
+  const options = Object.fromEntries(entries.filter(([name]) => !isSetting(name)))
+  const scenario = buildScenario(experiment.scenario, { ...experiment.options, ...options }, seed)
+
+  const { values, problems } = resolveOverrides(gossipSettings, {
+    ...indexByKey(gossipSettings, experiment.settings ?? {}),
+    ...indexByKey(gossipSettings, Object.fromEntries(entries.filter(([name]) => isSetting(name)))),
+  })
+  if (problems.length > 0) throw createProblemsError(problems)
+  const { profile: ownProfile, ...ownSettings } = scenario.settings
+  const { profile = ownProfile } = experiment
+  if (!PROFILES.includes(profile)) throw createUnknownNameError('profile', profile, PROFILES)
+  const settings = { ...ownSettings, ...values }
+  // Throws here, instead of in a worker thread, if the settings contradict each other.
+  createGossipSettings(profile, settings)
+  return { ...scenario, settings: { ...settings, profile } }
+}
+
+function buildScenario(
+  source: ExperimentOptions['scenario'],
+  options: ParameterValues,
+  seed: number,
+): Scenario {
+  if (typeof source === 'string') return buildNamedScenario(source, options, seed)
+  const [option] = Object.keys(options)
+  if (typeof source !== 'function' && option !== undefined)
+    throw new RangeError(
+      `a scenario object has no option ${option}; pass a function that builds it`,
+    )
+  const parsed = parseGossipScenario(
+    typeof source === 'function' ? source(options) : source,
+    'custom',
+  )
+  if (parsed.kind === 'scenario') return parsed.scenarioOf(seed)
+  const problems = parsed.problems.map(({ path, says }) => `${path}: ${says}`)
+  throw new RangeError(`invalid scenario: ${problems.join('; ')}`)
+}
+
+function buildNamedScenario(name: string, options: ParameterValues, seed: number): Scenario {
+  const named = namedScenarios.find((each) => each.name === name)
+  if (named === undefined)
+    throw createUnknownNameError(
+      'scenario',
+      name,
+      namedScenarios.map((each) => each.name),
+    )
+  const unknown = Object.keys(options).find((key) => !Object.hasOwn(named.options, key))
+  if (unknown !== undefined) {
+    const near = suggestName({ ...gossipSettings, ...named.options }, unknown)
+    const hint =
+      near === undefined
+        ? `its options are ${Object.keys(named.options).join(', ')}`
+        : `did you mean the ${near in named.options ? 'option' : 'setting'} ${near}?`
+    throw new RangeError(`${name} has no option ${unknown}: ${hint}`)
+  }
+  const built = named.build(options, Random.from(seed))
+  if (built.kind === 'refused') throw createProblemsError(built.problems)
+  return built.scenario
+}
+
+/** A protocol variant with the name under which its results appear. */
+export interface ResolvedProtocol {
+  readonly name: string
+  readonly variant: ProtocolVariant
+}
+
+/** @throws {RangeError} if the protocol is unknown or a setting is invalid */
+export async function resolveProtocolChoice(
+  given: string | ProtocolChoice,
+): Promise<ResolvedProtocol> {
+  const choice = typeof given === 'string' ? { use: given } : given
+  rejectUnknownFields(choice, ['use', 'name', 'settings'])
+  const result = await configureProtocol(choice)
+  if (result.kind === 'refused') throw createProblemsError(result.problems)
+  return { name: choice.name ?? result.configuration.name, variant: result.configuration }
+}
+
+async function configureProtocol({
+  use,
+  settings = {},
+}: ProtocolChoice): Promise<VariantOrProblems> {
+  const texts = Object.fromEntries(
+    Object.entries(settings).map(([key, value]) => [key, String(value)]),
+  )
+  if (typeof use === 'string') {
+    const builtIn = resolveProtocol(use, texts)
+    if (builtIn !== undefined) return builtIn
+    const names = [...protocolVariants, ...builtInProtocols].map(({ name }) => name)
+    throw createUnknownNameError('protocol', use, names)
+  }
+  const isUrl = use instanceof URL
+  const protocol = isUrl ? await importProtocol(use.href) : use
+  const name = (isUrl ? /([^/]+)\.\w+$/.exec(use.pathname)?.[1] : undefined) ?? 'custom'
+  const description = { name, says: name, settings: protocol.settings ?? {}, conflicts: () => [] }
+  return configureCustomProtocol(description, isUrl ? { url: use.href } : { module: use }, texts)
+}
+
+function createProblemsError(problems: readonly SettingProblem[]): RangeError {
+  return new RangeError(problems.map(({ says }) => says).join('; '))
+}
+
+function createUnknownNameError(what: string, name: string, known: readonly string[]): RangeError {
+  const near = findClosestName(name, known)
+  const hint = near === undefined ? `expected one of ${known.join(', ')}` : `did you mean ${near}?`
+  return new RangeError(`unknown ${what} ${name}: ${hint}`)
+}
