@@ -4,7 +4,7 @@ import type * as solution from '../solution/rows.js'
 import { chapterOf, type Check } from '../chapter.js'
 import { Clients } from '../clients.js'
 import type { Cluster } from '../given/cluster.js'
-import type { Row } from '../given/row.js'
+import { isNewer, type Row } from '../given/row.js'
 
 /** Submits a request and runs until it ends. Returns the value read, `acked` or `failed`. */
 function perform(nodes: Cluster, by: string, operation: string, ...words: string[]): string {
@@ -76,6 +76,28 @@ const ignoresClocks: Check = {
   },
 }
 
+const ordersConcurrentWrites: Check = {
+  promise: 'two concurrent writes both succeed, and all coordinators read the same value',
+  question: 'A replica already has a newer version. Does it acknowledge? Are late ones recorded?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(3, seed)
+    const keys = Array.from({ length: 10 }, (_, i) => `k${i}`)
+    for (const key of keys)
+      for (const by of ['n1', 'n2']) nodes.ask(by, 'rows', 'write', `${by}-${key}`, key, by)
+    nodes.run(4000)
+    const count = (kind: string): number =>
+      nodes.told.filter(({ event }) => event.kind === kind).length
+    const [acked, missed] = [count('acked'), count('missed')]
+    const agreed = keys.filter((key) => {
+      const values = new Set(nodes.names.map((by) => perform(nodes, by, 'read', key)))
+      return values.size === 1 && (values.has('n1') || values.has('n2'))
+    }).length
+    const saw = `${acked} of 20 acknowledged, ${missed} \`missed\` events, ${agreed} of 10 keys agree`
+    return { ok: acked === 20 && missed === 0 && agreed === keys.length, saw, node: 'n1' }
+  },
+}
+
 const waitsForDisks: Check = {
   promise: 'with every message duplicated, a write succeeds once on two disks and fails on one',
   question: 'Which responses count toward the write quorum, and how often does each count?',
@@ -101,7 +123,7 @@ const waitsForDisks: Check = {
 }
 
 const checksEpoch: Check = {
-  promise: 'a coordinator that missed a ring change loses no write',
+  promise: 'a coordinator that missed a ring change catches up within 700 ms, and loses no write',
   question: 'The request reaches the old replicas. How do they know that its ring is outdated?',
   shipped: false,
   run: ({ cluster }, seed) => {
@@ -115,7 +137,7 @@ const checksEpoch: Check = {
     nodes.run(8001)
     // These writes start before gossip can tell n7 of the new ring.
     clients.write(['n7'], 10, 1)
-    nodes.run(3000)
+    nodes.run(700)
     return clients.verdict(newMembers, 1)
   },
 }
@@ -130,7 +152,7 @@ export const chapter = chapterOf<typeof solution>({
     line: 'rows',
     make: ({ Rows }, start) => new Rows(start),
   },
-  checks: [survivesCrash, readsLatest, ignoresClocks, waitsForDisks, checksEpoch],
+  checks: [survivesCrash, readsLatest, ignoresClocks, ordersConcurrentWrites, waitsForDisks, checksEpoch],
   planted: [
     {
       bug: "the timestamp is the coordinator's clock",
@@ -139,6 +161,17 @@ export const chapter = chapterOf<typeof solution>({
         Rows: class extends Rows {
           protected override pickTimestamp(_newest: Row, now: Millis): number {
             return now
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a replica does not acknowledge a write that is older than its own version',
+      breaks: 'two concurrent writes',
+      plant: ({ Rows }) => ({
+        Rows: class extends Rows {
+          override keep(row: Row, then?: () => void): void {
+            if (isNewer(row, this.rows.get(row.key))) super.keep(row, then)
           }
         },
       }),

@@ -23,10 +23,11 @@ function startOnOldMembers(cluster: MakeCluster, seed: number, options?: Cluster
   return { nodes, clients }
 }
 
-/** Lets the move finish, stops the old members, and reads every row from the new ones. */
+/** Lets the move finish, stops the old members, restarts the new ones, and reads every row. */
 function verifyOnNewMembers({ nodes, clients }: Scenario): Verdict {
   nodes.run(12_000)
   nodes.fault({ kind: 'crash', nodes: OLD_MEMBERS })
+  nodes.fault({ kind: 'restart', nodes: NEW_MEMBERS, disk: 'kept' })
   return clients.verdict(NEW_MEMBERS, 0.8)
 }
 

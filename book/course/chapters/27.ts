@@ -32,8 +32,8 @@ function explainStuckMove(nodes: Cluster, verdict: Verdict): Verdict {
 }
 
 const survivesChanges: Check = {
-  promise: 'no acknowledged write is lost through a join, a crash and a cancelled join',
-  question: 'A row is written while its range moves. Which replicas must acknowledge it?',
+  promise: 'a join, a removal and a cancelled join all finish without losing a write',
+  question: 'Which replicas must acknowledge a write during a move? May a barrier wait for a dead node?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(7, seed, { link: { loss: 0.01 } })
@@ -54,7 +54,9 @@ const survivesChanges: Check = {
     nodes.fault({ kind: 'crash', nodes: ['n7'] })
     requestChange(nodes, 'n3', 'leave', nodes.addressOf('n7'))
     clients.write(survivors, 5000)
-    return explainStuckMove(nodes, clients.verdict(survivors, 0.8))
+    const verdict = clients.verdict(survivors, 0.8)
+    const isSettled = describeStage(nodes) === 'settled'
+    return explainStuckMove(nodes, { ...verdict, ok: verdict.ok && isSettled })
   },
 }
 

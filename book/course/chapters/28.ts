@@ -76,8 +76,11 @@ class Workload {
   }
 }
 
+/** Allows each node one message of 100 bytes a second, for five seconds. */
+const MAX_IDLE_BYTES = 1500
+
 const catchesUp: Check = {
-  promise: 'a replica that missed 40 writes has them 5 s after its restart',
+  promise: 'a replica that missed 40 writes has them 5 s after its restart, and then repair is idle',
   question: 'The coordinators got no acknowledgement from one replica. What could they record?',
   shipped: false,
   run: ({ cluster }, seed) => {
@@ -85,7 +88,12 @@ const catchesUp: Check = {
     workload.write(ALL, 1, 40)
     workload.whileDown('n3', () => workload.write(SURVIVORS, 21, 60))
     workload.nodes.run(5000)
-    return workload.verifyReplica('n3')
+    const verdict = workload.verifyReplica('n3')
+    const before = countRepairBytes(workload.nodes)
+    workload.nodes.run(5000)
+    const idleBytes = countRepairBytes(workload.nodes) - before
+    const saw = `${verdict.saw}, then ${idleBytes} bytes in 5 s`
+    return { ...verdict, ok: verdict.ok && idleBytes <= MAX_IDLE_BYTES, saw }
   },
 }
 
@@ -193,6 +201,31 @@ const respectsPlacement: Check = {
   },
 }
 
+const resolvesTies: Check = {
+  promise: 'replicas converge when two versions of a row have the same timestamp',
+  question: 'Both replicas have the same key and timestamp. What else must the hash cover?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(3, seed, { link: { delay: { kind: 'uniform', from: 10, to: 10 } } })
+    // The read phase of n1 succeeds, but its write reaches only n1. n2 picks the same timestamp.
+    nodes.ask('n1', 'rows', 'write', 'first', 'breakfast', 'tea')
+    nodes.run(15)
+    nodes.fault({ kind: 'cut', from: ['n1'], to: ['n2', 'n3'], span: 4000 })
+    nodes.ask('n2', 'rows', 'write', 'second', 'breakfast', 'coffee')
+    nodes.run(3500)
+    nodes.fault({ kind: 'restart', nodes: ALL, disk: 'kept' })
+    nodes.run(6000)
+    const from = nodes.told.length
+    for (const name of ALL) nodes.ask(name, 'repair', 'look', name, 'breakfast')
+    nodes.run(1)
+    const values = nodes.told
+      .slice(from)
+      .flatMap(({ event }) => (event.kind === 'read' ? [event.value] : []))
+    const ok = values.length === ALL.length && new Set(values).size === 1 && values[0] !== ''
+    return { ok, saw: values.join(', '), node: 'n1' }
+  },
+}
+
 function countRepairBytes({ messages }: Cluster): number {
   return messages.reduce((sum, { text }) => sum + (text.startsWith('repair ') ? text.length : 0), 0)
 }
@@ -213,6 +246,7 @@ export const chapter = chapterOf<typeof solution>({
     sendsLittle,
     keepsDeletes,
     respectsPlacement,
+    resolvesTies,
   ],
   planted: [
     {

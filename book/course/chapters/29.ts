@@ -101,14 +101,24 @@ function runContestedElection(cluster: MakeCluster, seed: number): Term[] {
   return getTerms(nodes).filter(({ leader, start }) => leader !== paused || start > pausedAt)
 }
 
+/** Partitions the first leader as soon as it is elected, before it can renew its lease. */
+function runEarlyPartition(cluster: MakeCluster, seed: number): Term[] {
+  const nodes = cluster(3, seed)
+  while (nodes.now < 5000 && getTerms(nodes).length === 0) nodes.run(10)
+  nodes.fault({ kind: 'partition', sides: [[findLeader(nodes)]], span: 5000 })
+  nodes.run(5000)
+  return getTerms(nodes)
+}
+
 const FAILOVER_RUNS = 3
 
-function checkInvariant(invariant: Invariant, contestedRuns: number): Check['run'] {
+function checkInvariant(invariant: Invariant, shortRuns: number): Check['run'] {
   return ({ cluster }, seed) => {
-    const runs = FAILOVER_RUNS + contestedRuns
+    const runs = FAILOVER_RUNS + shortRuns
     let leaders = 0
     for (let run = 0; run < runs; run++) {
-      const scenario = run < FAILOVER_RUNS ? runFailovers : runContestedElection
+      const shortScenario = run % 4 === 2 ? runEarlyPartition : runContestedElection
+      const scenario = run < FAILOVER_RUNS ? runFailovers : shortScenario
       const terms = scenario(cluster, seed * 100 + run)
       leaders += terms.length
       const violation = findViolation(terms, invariant)
@@ -163,7 +173,7 @@ const hasOneLeader: Check = {
   promise: 'leases never overlap, despite 2 % clock drift, late responses and voter restarts',
   question: 'From which moment does the leader count its lease, and from which does a voter?',
   shipped: false,
-  run: checkInvariant(noOverlap, 30),
+  run: checkInvariant(noOverlap, 40),
 }
 
 const hasRisingTokens: Check = {
@@ -216,6 +226,44 @@ const survivesVoterChange: Check = {
   },
 }
 
+interface VoterStep {
+  readonly request: 'vote' | 'renew'
+  readonly from: string
+  readonly token: number
+  readonly at: Millis
+  readonly isGranted: boolean
+}
+
+/** Steps that are 20 s apart find the voter free again. */
+const VOTER_STEPS: readonly VoterStep[] = [
+  { request: 'vote', from: 'n1', token: 5, at: 0, isGranted: true },
+  { request: 'vote', from: 'n2', token: 6, at: 10, isGranted: false },
+  { request: 'renew', from: 'n2', token: 6, at: 20, isGranted: false },
+  { request: 'renew', from: 'n1', token: 5, at: 30, isGranted: true },
+  { request: 'vote', from: 'n2', token: 5, at: 20_000, isGranted: false },
+  { request: 'renew', from: 'n3', token: 2, at: 20_010, isGranted: true },
+  { request: 'vote', from: 'n2', token: 4, at: 40_000, isGranted: false },
+  { request: 'vote', from: 'n2', token: 6, at: 40_010, isGranted: true },
+]
+
+/** In a cluster, `free?` keeps most requests that a voter must reject from being sent at all. */
+const followsTable: Check = {
+  promise: 'the voter grants and rejects requests as the table says',
+  question: 'Is it bound to another node? Is the token above the highest that it has ever seen?',
+  shipped: false,
+  run: ({ file }) => {
+    const { Voter } = file('lease') as Partial<typeof solution>
+    if (Voter === undefined) return { ok: true, saw: 'not checked: this layout exports no Voter' }
+    const voter = new Voter(undefined, 0)
+    for (const [i, { request, from, token, at, isGranted }] of VOTER_STEPS.entries()) {
+      if (voter[request](from, token, at) === isGranted) continue
+      const call = `${request}('${from}', ${token}, ${at})`
+      return { ok: false, saw: `step ${i + 1}, ${call}, must be ${isGranted ? 'granted' : 'rejected'}` }
+    }
+    return { ok: true, saw: `${VOTER_STEPS.length} requests` }
+  },
+}
+
 /** Plants a bug in the voter of the book's solution. */
 function plantInVoter(addBug: (Voter: typeof solution.Voter) => typeof solution.Voter) {
   return (file: typeof solution): unknown => ({
@@ -245,6 +293,7 @@ export const chapter = chapterOf<typeof solution>({
     hasRisingTokens,
     persistsVotes,
     survivesVoterChange,
+    followsTable,
   ],
   planted: [
     {
