@@ -152,7 +152,14 @@ export const chapter = chapterOf<typeof solution>({
     line: 'rows',
     make: ({ Rows }, start) => new Rows(start),
   },
-  checks: [survivesCrash, readsLatest, ignoresClocks, ordersConcurrentWrites, waitsForDisks, checksEpoch],
+  checks: [
+    survivesCrash,
+    readsLatest,
+    ignoresClocks,
+    ordersConcurrentWrites,
+    waitsForDisks,
+    checksEpoch,
+  ],
   planted: [
     {
       bug: "the timestamp is the coordinator's clock",

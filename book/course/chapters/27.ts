@@ -33,7 +33,8 @@ function explainStuckMove(nodes: Cluster, verdict: Verdict): Verdict {
 
 const survivesChanges: Check = {
   promise: 'a join, a removal and a cancelled join all finish without losing a write',
-  question: 'Which replicas must acknowledge a write during a move? May a barrier wait for a dead node?',
+  question:
+    'Which replicas must acknowledge a write during a move? May a barrier wait for a dead node?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(7, seed, { link: { loss: 0.01 } })
@@ -54,6 +55,9 @@ const survivesChanges: Check = {
     nodes.fault({ kind: 'crash', nodes: ['n7'] })
     requestChange(nodes, 'n3', 'leave', nodes.addressOf('n7'))
     clients.write(survivors, 5000)
+    // The first request has no effect if it reached n3 before n7's request to join did.
+    requestChange(nodes, 'n3', 'leave', nodes.addressOf('n7'))
+    nodes.run(6000)
     const verdict = clients.verdict(survivors, 0.8)
     const isSettled = describeStage(nodes) === 'settled'
     return explainStuckMove(nodes, { ...verdict, ok: verdict.ok && isSettled })

@@ -80,7 +80,8 @@ class Workload {
 const MAX_IDLE_BYTES = 1500
 
 const catchesUp: Check = {
-  promise: 'a replica that missed 40 writes has them 5 s after its restart, and then repair is idle',
+  promise:
+    'a replica that missed 40 writes has them 5 s after its restart, and then repair is idle',
   question: 'The coordinators got no acknowledgement from one replica. What could they record?',
   shipped: false,
   run: ({ cluster }, seed) => {

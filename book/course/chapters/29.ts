@@ -258,7 +258,10 @@ const followsTable: Check = {
     for (const [i, { request, from, token, at, isGranted }] of VOTER_STEPS.entries()) {
       if (voter[request](from, token, at) === isGranted) continue
       const call = `${request}('${from}', ${token}, ${at})`
-      return { ok: false, saw: `step ${i + 1}, ${call}, must be ${isGranted ? 'granted' : 'rejected'}` }
+      return {
+        ok: false,
+        saw: `step ${i + 1}, ${call}, must be ${isGranted ? 'granted' : 'rejected'}`,
+      }
     }
     return { ok: true, saw: `${VOTER_STEPS.length} requests` }
   },
