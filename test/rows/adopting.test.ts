@@ -1,6 +1,6 @@
 /**
- * Tests how a new replica adopts its source's repair watermarks: the write barrier (`writeBarrier`)
- * and the tombstone purge watermark (`purgeWatermark`).
+ * Tests how a new replica adopts its source's repair watermarks: the write barrier and the
+ * tombstone purge watermark.
  */
 import { expect, test } from '@jest/globals'
 import {
@@ -30,14 +30,16 @@ test('the write barrier is adopted before streaming and the purge watermark afte
 test("rows below the source's purge watermark are dropped, but their fencing tokens are kept", () => {
   const stamp = { millis: 5, counter: 0, hostId: hostIdFor('n1') }
   const key = Uint8Array.of(7)
-  const old = encodeRowEntry({ keyspace: 'shop', key, value: key, stamp })
-  const bid = { lock: 'a', token: 2, stamp }
-  const shown = { key: old.key, value: withPresentedToken(null, bid) }
-  const guarded = { key: old.key, value: withPresentedToken(old.value, bid) }
+  const oldRow = encodeRowEntry({ keyspace: 'shop', key, value: key, stamp })
+  const fenceToken = { lock: 'a', token: 2, stamp }
+  const tokenOnly = { key: oldRow.key, value: withPresentedToken(null, fenceToken) }
+  const rowWithToken = { key: oldRow.key, value: withPresentedToken(oldRow.value, fenceToken) }
   const source = [
     { from: new Uint8Array(), to: null, watermarks: { writeBarrier: 9, purgeWatermark: 9 } },
   ]
-  expect(findPurgedRows([old], source)).toEqual([{ ...old, left: null }])
-  expect(findPurgedRows([shown], source)).toEqual([])
-  expect(findPurgedRows([guarded], source)).toEqual([{ ...guarded, left: shown.value }])
+  expect(findPurgedRows([oldRow], source)).toEqual([{ ...oldRow, left: null }])
+  expect(findPurgedRows([tokenOnly], source)).toEqual([])
+  expect(findPurgedRows([rowWithToken], source)).toEqual([
+    { ...rowWithToken, left: tokenOnly.value },
+  ])
 })

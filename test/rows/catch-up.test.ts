@@ -3,8 +3,8 @@
  * publishes that it is up to date.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { setImmediate as turn } from 'node:timers/promises'
 import { CAUGHT_UP_METADATA_KEY, REPAIR_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { machineClock } from '../../src/agent/system/clock.js'
 import { deferred } from '../../src/agent/system/deferred.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -36,8 +36,11 @@ const NOW = 1000
 const GENERATION = 7
 /** The node's start time according to the majority of cluster clocks. */
 const START_TIME = 1_000_000
-const started = { kind: 'gossip.started', self: { generation: GENERATION } } as unknown as NodeEvent
-const up = (name: string): NodeEvent =>
+const GOSSIP_STARTED = {
+  kind: 'gossip.started',
+  self: { generation: GENERATION },
+} as unknown as NodeEvent
+const createMemberUpEvent = (name: string): NodeEvent =>
   ({ kind: 'member.up', member: { hostId: hostIdFor(name) } }) as unknown as NodeEvent
 
 const running: CatchUp[] = []
@@ -47,36 +50,43 @@ afterEach(() => running.splice(0).forEach((each) => each.close()))
  * Creates the catch-up state of n1 and of its peer n2. Peer n3 rejects the RPC, like an older
  * build.
  */
-async function createFixture(earlier?: number, { record } = withKeyspace(ringWithoutKeyspace)) {
+async function createFixture(
+  staleRepairTarget?: number,
+  { record } = withKeyspace(ringWithoutKeyspace),
+) {
   const down = new Set<string>()
-  const facts = new Map<string, Uint8Array>()
-  const sight = {
-    ...{ self: hostIdFor('n1'), record, trusted: true, storesRows: () => true },
+  const metadata = new Map<string, Uint8Array>()
+  const cluster = {
+    self: hostIdFor('n1'),
+    record,
+    trusted: true,
+    storesRows: () => true,
     isPresent: (hostId: string) => !down.has(hostId),
     addressOf: (hostId: string) => hostId,
     time: () => START_TIME,
-    getMetadata: () => facts,
+    getMetadata: () => metadata,
   }
-  const proofs: RepairProgress[] = []
+  const repairProgress: RepairProgress[] = []
   const publishedGenerations: number[] = []
-  const filled: string[] = []
-  const others = new Map<string, CatchUp>()
+  const caughtUpReports: string[] = []
+  const peers = new Map<string, CatchUp>()
   const ask = (to: string, method: string, body: Uint8Array): Promise<Uint8Array> =>
-    others.get(to)?.answer(method, body) ??
-    Promise.reject(new RpcError('refused', `knows no ${method}`, undefined, UNKNOWN_SERVICE_CODE))
-  const open = async (): Promise<{ hints: Hints; node: CatchUp }> => {
+    peers.get(to)?.answer(method, body) ??
+    Promise.reject(
+      new RpcError('refused', `unknown method ${method}`, undefined, UNKNOWN_SERVICE_CODE),
+    )
+  const createCatchUp = async (): Promise<{ hints: Hints; node: CatchUp }> => {
     const pause = (): Promise<void> => Promise.resolve()
     const hints = await Hints.open(new MemoryStorage(), { pause, time: () => NOW, maxBytes: 30 })
     const node = new CatchUp({
-      ...{
-        cluster: sight,
-        hints,
-        rpc: { ask },
-        repairer: { progress: proofs },
-        startHintReplay: () => undefined,
-      },
-      ...{ time: machineClock, staleRepairTarget: earlier },
-      onCaughtUp: (hostId) => filled.push(hostId),
+      cluster,
+      hints,
+      rpc: { ask },
+      repairer: { progress: repairProgress },
+      startHintReplay: () => undefined,
+      time: machineClock,
+      staleRepairTarget,
+      onCaughtUp: (hostId) => caughtUpReports.push(hostId),
       sendCommand: (command) => {
         if (command.kind === 'publish' && command.key === CAUGHT_UP_METADATA_KEY)
           publishedGenerations.push(decodeCaughtUpGeneration(command.value))
@@ -85,176 +95,190 @@ async function createFixture(earlier?: number, { record } = withKeyspace(ringWit
     running.push(node)
     return { hints, node }
   }
-  const { node, hints: own } = await open()
-  const { hints, node: other } = await open()
-  others.set(hostIdFor('n2'), other)
-  return { node, own, other, hints, said: publishedGenerations, down, proofs, filled, facts }
+  const { node, hints: ownHints } = await createCatchUp()
+  const { hints, node: peer } = await createCatchUp()
+  peers.set(hostIdFor('n2'), peer)
+  return {
+    node,
+    ownHints,
+    peer,
+    hints,
+    publishedGenerations,
+    down,
+    repairProgress,
+    caughtUpReports,
+    metadata,
+  }
 }
 
 test('a node is up to date once no live peer holds hints for it, including peers on older builds', async () => {
-  const { node, hints, said: publishedGenerations, down } = await createFixture()
+  const { node, hints, publishedGenerations, down } = await createFixture()
   hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
   down.add(hostIdFor('n2'))
-  node.handleEvent(started)
-  await until(() => publishedGenerations.length > 0, 'n3 keeps none')
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
   expect(publishedGenerations).toEqual([GENERATION])
   // n2, which holds a hint for n1, comes back up.
   down.clear()
-  node.handleEvent(up('n2'))
-  await until(() => publishedGenerations.length > 1, 'n2 keeps one')
+  node.handleEvent(createMemberUpEvent('n2'))
+  await until(() => publishedGenerations.length > 1, 'the node to be stale')
   expect(publishedGenerations).toEqual([GENERATION, 0])
   await hints.forget(hostIdFor('n1'))
-  await until(() => publishedGenerations.length > 2, 'and no more')
+  await until(() => publishedGenerations.length > 2, 'the node to be up to date again')
   expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
 })
 
 test('a response requested before local health degraded is ignored', async () => {
-  const { node, other, hints, said: publishedGenerations } = await createFixture()
+  const { node, peer, hints, publishedGenerations } = await createFixture()
   const response = deferred<Uint8Array>()
-  const answer = jest.spyOn(other, 'answer').mockReturnValueOnce(response.promise)
-  node.handleEvent(started)
+  const peerHandler = jest.spyOn(peer, 'answer').mockReturnValueOnce(response.promise)
+  node.handleEvent(GOSSIP_STARTED)
   hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
   node.handleEvent({ kind: 'health.changed', score: 1 })
   response.resolve(Uint8Array.of(0))
   await until(
-    () => publishedGenerations.length > 0 || answer.mock.calls.length > 1,
-    'n2 is asked again',
+    () => publishedGenerations.length > 0 || peerHandler.mock.calls.length > 1,
+    'a second poll of n2',
   )
   expect(publishedGenerations).toEqual([])
   await hints.forget(hostIdFor('n1'))
-  await until(() => publishedGenerations.length > 0, 'n2 keeps none')
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
   expect(publishedGenerations).toEqual([GENERATION])
 })
 
 test("after a peer's hints overflow, the node is up to date once repair passes that time", async () => {
-  const { node, hints, said: publishedGenerations, proofs, filled } = await createFixture()
+  const { node, hints, publishedGenerations, repairProgress, caughtUpReports } =
+    await createFixture()
   hints.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
   await hints.close()
   expect(hints.getPending(hostIdFor('n1'))).toEqual({ count: 0, lastUnhintedMissAt: NOW })
-  node.handleEvent(started)
-  expect(filled).toEqual([])
-  proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
-  await until(() => publishedGenerations.length > 0, 'proved')
+  node.handleEvent(GOSSIP_STARTED)
+  expect(caughtUpReports).toEqual([])
+  repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
   expect(publishedGenerations).toEqual([GENERATION])
   expect(hints.all).toEqual([])
-  expect(filled).toContain(hostIdFor('n1'))
+  expect(caughtUpReports).toContain(hostIdFor('n1'))
 })
 
 test('a running node learns by gossip that it missed writes without hints', async () => {
-  const { node, hints, said: publishedGenerations, proofs, filled, facts } = await createFixture()
-  node.handleEvent(started)
-  await until(() => publishedGenerations.length > 0, 'nobody keeps hints')
-  filled.length = 0
+  const { node, hints, publishedGenerations, repairProgress, caughtUpReports, metadata } =
+    await createFixture()
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  caughtUpReports.length = 0
   hints.markHintsLost([hostIdFor('n1')])
   await hints.close()
-  const heaps = hints.all.map((heap) => ({ ...heap, more: START_TIME }))
-  facts.set(hostIdFor('n2'), encodeRepairMetadata({ proofs: [], hints: heaps }) ?? new Uint8Array())
-  proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
-  node.handleEvent({ ...up('n2'), kind: 'member.facts', keys: [REPAIR_METADATA_KEY] } as NodeEvent)
-  await until(() => filled.length > 0, 'n2 hears how far it is proved')
+  const hintTotals = hints.all.map((totals) => ({ ...totals, more: START_TIME }))
+  metadata.set(
+    hostIdFor('n2'),
+    encodeRepairMetadata({ proofs: [], hints: hintTotals }) ?? new Uint8Array(),
+  )
+  repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
+  node.handleEvent({
+    ...createMemberUpEvent('n2'),
+    kind: 'member.facts',
+    keys: [REPAIR_METADATA_KEY],
+  } as NodeEvent)
+  await until(() => caughtUpReports.length > 0, 'n2 to receive the repair progress')
   expect(hints.all).toEqual([])
 })
 
 test('after missing writes on its own full disk, the node is up to date once repair passes that time', async () => {
-  const { node, own, said: publishedGenerations, proofs, filled } = await createFixture()
-  node.handleEvent(started)
-  await until(() => publishedGenerations.length > 0, 'nobody keeps hints')
-  own.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
-  await own.close()
+  const { node, ownHints, publishedGenerations, repairProgress, caughtUpReports } =
+    await createFixture()
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  ownHints.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
+  await ownHints.close()
   // This entry was caused by the response from n2.
-  expect(filled.splice(0)).toEqual([hostIdFor('n1')])
+  expect(caughtUpReports.splice(0)).toEqual([hostIdFor('n1')])
   node.pollIfMissingOwnWrites()
-  await until(() => publishedGenerations.length > 1, 'it keeps one for itself')
-  expect(filled).toEqual([])
-  proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
-  await until(() => publishedGenerations.length > 2, 'proved')
+  await until(() => publishedGenerations.length > 1, 'the node to be stale')
+  expect(caughtUpReports).toEqual([])
+  repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
+  await until(() => publishedGenerations.length > 2, 'the node to be up to date')
   expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
-  expect(filled).toContain(hostIdFor('n1'))
+  expect(caughtUpReports).toContain(hostIdFor('n1'))
 })
 
 test('a node with a stale disk stays behind until repair passes its start time', async () => {
-  const { node, said: publishedGenerations, proofs } = await createFixture()
-  const proof = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
-  proofs.push({ ...proof, upTo: START_TIME - 600_000 })
-  node.handleEvent(started)
-  await until(() => publishedGenerations.length > 0, 'nobody keeps hints')
+  const { node, publishedGenerations, repairProgress } = await createFixture()
+  const progress = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
+  repairProgress.push({ ...progress, upTo: START_TIME - 600_000 })
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
   node.markStale()
   expect(publishedGenerations).toEqual([GENERATION, 0])
-  proofs[0] = { ...proof, upTo: START_TIME }
-  await until(() => publishedGenerations.length > 2, 'compared')
+  repairProgress[0] = { ...progress, upTo: START_TIME }
+  await until(() => publishedGenerations.length > 2, 'repair to complete')
   expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
 })
 
 test('a stale disk detected before a restart keeps the node behind until repair completes', async () => {
-  const { node, said: publishedGenerations, proofs } = await createFixture(START_TIME)
-  const proof = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
-  proofs.push({ ...proof, upTo: START_TIME - 1 })
-  node.handleEvent(started)
+  const { node, publishedGenerations, repairProgress } = await createFixture(START_TIME)
+  const progress = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
+  repairProgress.push({ ...progress, upTo: START_TIME - 1 })
+  node.handleEvent(GOSSIP_STARTED)
   expect(node.markStale()).toBeUndefined()
   node.pollIfMissingOwnWrites()
   expect(publishedGenerations).toEqual([])
-  proofs[0] = { ...proof, upTo: START_TIME }
-  await until(() => publishedGenerations.length > 0, 'compared')
+  repairProgress[0] = { ...progress, upTo: START_TIME }
+  await until(() => publishedGenerations.length > 0, 'repair to complete')
   expect(publishedGenerations).toEqual([GENERATION])
 })
 
 test('a node that owns no ranges does not wait for repair', async () => {
-  const {
-    node,
-    hints,
-    said: publishedGenerations,
-  } = await createFixture(undefined, ringWithoutKeyspace)
+  const { node, hints, publishedGenerations } = await createFixture(undefined, ringWithoutKeyspace)
   hints.markHintsLost([hostIdFor('n1')])
   await hints.close()
-  node.handleEvent(started)
-  await until(() => publishedGenerations.length > 0, 'it lacks nothing')
+  node.handleEvent(GOSSIP_STARTED)
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
   expect(publishedGenerations).toEqual([GENERATION])
 })
 
 /** Creates the row services of n1 with no reachable peers. */
 async function createRowServices(sleep: () => Promise<void>, clock?: WorkerClock) {
-  const nothing = (): undefined => undefined
+  const noop = (): undefined => undefined
   const node = {
     records: [withKeyspace(ringWithoutKeyspace)],
     trusted: true,
     isPresent: () => true,
   }
-  const sight = new ClusterView(
-    { ...node, addressOf: nothing, time: () => START_TIME },
+  const cluster = new ClusterView(
+    { ...node, addressOf: noop, time: () => START_TIME },
     hostIdFor('n1'),
     '',
   )
-  const stored = new MemoryStorage()
+  const storage = new MemoryStorage()
   const files = { write: () => Promise.resolve(), after: machineClock.after, wallTime: () => NOW }
   const services = new RowServices({
-    cluster: sight,
-    rawStorage: stored,
-    store: new VersionedStore(stored),
+    cluster,
+    rawStorage: storage,
+    store: new VersionedStore(storage),
     journal: await StreamingJournal.open(new MemoryWal()),
-    hints: await Hints.open(stored, { pause: sleep, time: () => NOW }),
+    hints: await Hints.open(storage, { pause: sleep, time: () => NOW }),
     missedLog: new MissedLog({ missed: [] }, files),
     rpc: new TcpRpc({ introduce: jest.fn<() => never>(), dial: jest.fn<() => never>() }),
     settings: { rate: 0, linkRate: 0, parallel: 1 },
     time: { ...machineClock, sleep, ...clock },
-    ...{
-      sessionId: 1,
-      getStoredBytes: () => 0,
-      sendCommand: nothing,
-      log: nothing,
-      reportFinding: nothing,
-    },
-    onStaleDisk: nothing,
+    sessionId: 1,
+    getStoredBytes: () => 0,
+    sendCommand: noop,
+    log: noop,
+    reportFinding: noop,
+    onStaleDisk: noop,
   })
-  return { services, sight }
+  return { services, cluster }
 }
 
 test('a repair round that started before data loss does not raise the purge watermark', async () => {
-  const { services, sight } = await createRowServices(turn)
+  const { services, cluster } = await createRowServices(yieldToEventLoop)
   const record = { ...withKeyspace(ringWithoutKeyspace).record, features: FEATURE_LEVELS.repair }
-  jest.spyOn(sight, 'record', 'get').mockReturnValue(record)
+  jest.spyOn(cluster, 'record', 'get').mockReturnValue(record)
   const { keyspace, range } = assertDefined(
     computeRepairSegments(record, hostIdFor('n1'), 1)[0],
-    'a piece',
+    'a segment',
   )
   const round = {
     epoch: record.epoch,
@@ -263,55 +287,60 @@ test('a repair round that started before data loss does not raise the purge wate
     keyspace,
     range,
   }
-  const times = { writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }
-  const raise = { ...round, ...times, sessionId: 1, operation: { kind: 'raiseWatermark' } } as const
-  expect(await services.repairReplica.handleRequest(raise)).toEqual({ kind: 'raised' })
+  const watermarks = { writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }
+  const raiseRequest = {
+    ...round,
+    ...watermarks,
+    sessionId: 1,
+    operation: { kind: 'raiseWatermark' },
+  } as const
+  expect(await services.repairReplica.handleRequest(raiseRequest)).toEqual({ kind: 'raised' })
   void services.recoverLostRows()
-  const answer = await services.repairReplica.handleRequest(raise)
+  const response = await services.repairReplica.handleRequest(raiseRequest)
   await services.close()
-  expect(answer).toBeUndefined()
+  expect(response).toBeUndefined()
 })
 
 test('recovery from data loss waits for range movements that were in flight', async () => {
   const { record } = withKeyspace(ringWithoutKeyspace)
-  const moving = (id: string): void => {
+  const setActiveMove = (id: string): void => {
     const moves = [{ id }] as unknown as typeof record.moves
-    jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...record, moves })
+    jest.spyOn(cluster, 'record', 'get').mockReturnValue({ ...record, moves })
   }
   let polls = 0
   const sleep = (): Promise<void> => {
     polls++
-    return turn()
+    return yieldToEventLoop()
   }
-  const { services, sight } = await createRowServices(sleep)
+  const { services, cluster } = await createRowServices(sleep)
   // Repair has completed for all ranges that the node currently owns.
-  const proof = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
-  jest.spyOn(services.repairer, 'progress', 'get').mockReturnValue([proof])
-  moving('under way')
+  const progress = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
+  jest.spyOn(services.repairer, 'progress', 'get').mockReturnValue([progress])
+  setActiveMove('in progress')
   let isRecovered: boolean | undefined
   void services.recoverLostRows().then((outcome) => (isRecovered = outcome))
-  await until(() => polls > 10 || isRecovered !== undefined, 'looks')
+  await until(() => polls > 10 || isRecovered !== undefined, 'several polls')
   expect(isRecovered).toBeUndefined()
-  moving('begun after the loss')
-  await until(() => isRecovered === true, 'whole')
+  setActiveMove('started after the loss')
+  await until(() => isRecovered === true, 'recovery')
   await services.close()
 })
 
 test('recovery from data loss also requires repair of the ranges gained in a movement', async () => {
   const time = new VirtualTime()
-  const { services, sight } = await createRowServices(turn, time.clock())
+  const { services, cluster } = await createRowServices(yieldToEventLoop, time.clock())
   const before = { ...withKeyspace(ringWithoutKeyspace, 1).record, features: FEATURE_LEVELS.repair }
-  const moves = [{ id: 'under way' }] as unknown as typeof before.moves
-  const record = jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...before, moves })
-  const isUnderWay = jest.spyOn(sight, 'isMoveInProgress').mockReturnValue(true)
+  const moves = [{ id: 'in progress' }] as unknown as typeof before.moves
+  const record = jest.spyOn(cluster, 'record', 'get').mockReturnValue({ ...before, moves })
+  const isMoveInProgress = jest.spyOn(cluster, 'isMoveInProgress').mockReturnValue(true)
   const cleaned = before.members.map(
     ({ hostId }) => [hostId, encodeNumberMetadata(before.epoch)] as const,
   )
-  jest.spyOn(sight, 'getMetadata').mockReturnValue(new Map(cleaned))
+  jest.spyOn(cluster, 'getMetadata').mockReturnValue(new Map(cleaned))
   let isRecovered = false
   void services.recoverLostRows().then((outcome) => (isRecovered = outcome))
   record.mockReturnValue(before)
-  await turn()
+  await yieldToEventLoop()
   services.repairer.start()
   await time.until(() => false, 5000)
   expect(services.repairer.progress).toMatchObject([{ upTo: expect.any(Number) }])
@@ -321,7 +350,7 @@ test('recovery from data loss also requires repair of the ranges gained in a mov
     epoch: before.epoch + 1,
     features: FEATURE_LEVELS.repair,
   })
-  isUnderWay.mockReturnValue(false)
+  isMoveInProgress.mockReturnValue(false)
   await time.until(() => isRecovered, 10_000)
   await services.close()
   expect(isRecovered).toBe(false)

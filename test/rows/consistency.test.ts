@@ -13,17 +13,17 @@ import {
   type Replication,
 } from '../../src/ring/replication.js'
 
-function member(id: string, dc: string): Member {
+function createMember(id: string, dc: string): Member {
   return { id, dc, rack: 'r' }
 }
 
-const localReplicas = ['a', 'b', 'c'].map((id) => member(id, 'dc1'))
-const remoteReplicas = ['x', 'y'].map((id) => member(id, 'dc2'))
+const localReplicas = ['a', 'b', 'c'].map((id) => createMember(id, 'dc1'))
+const remoteReplicas = ['x', 'y'].map((id) => createMember(id, 'dc2'))
 const twoDcReplication = networkTopologyStrategy({ dc1: 3, dc2: 2 })
 
 function isLevelMet(
   level: ConsistencyLevel,
-  yes: readonly string[],
+  acknowledged: readonly string[],
   replication: Replication = twoDcReplication,
 ): boolean {
   const tally = new AckTally(
@@ -33,7 +33,7 @@ function isLevelMet(
       'dc1',
     ),
   )
-  for (const id of yes) tally.accept(id)
+  for (const id of acknowledged) tally.accept(id)
   return tally.isMet
 }
 
@@ -50,8 +50,8 @@ describe('required acknowledgements with replicas a, b, c in dc1 and x, y in dc2
     ['EACH_QUORUM', 'abxy', true],
     ['ALL', 'abcx', false],
     ['ALL', 'abcxy', true],
-  ])('%s with acks from %s is met: %s', (level, yes, enough) => {
-    expect(isLevelMet(level, yes.split(''))).toBe(enough)
+  ])('%s with acks from %s is met: %s', (level, acknowledged, isMet) => {
+    expect(isLevelMet(level, acknowledged.split(''))).toBe(isMet)
   })
 
   test('SimpleStrategy ignores datacenters', () => {
@@ -69,32 +69,37 @@ test('no consistency level can be met without replicas', () => {
   }
 })
 
-const members = fc
+const anyReplicas = fc
   .uniqueArray(fc.nat(30), { minLength: 1, maxLength: 7 })
   .chain((ids) =>
-    fc.tuple(...ids.map((id) => fc.constantFrom('dc1', 'dc2').map((dc) => member(String(id), dc)))),
+    fc.tuple(
+      ...ids.map((id) => fc.constantFrom('dc1', 'dc2').map((dc) => createMember(String(id), dc))),
+    ),
   )
-const answers = fc.array(fc.constantFrom('yes', 'no', 'silent'), { minLength: 7, maxLength: 7 })
+const anyResponses = fc.array(fc.constantFrom('yes', 'no', 'silent'), {
+  minLength: 7,
+  maxLength: 7,
+})
 
 /** Reference implementation that follows the documented definition of each level. */
 function isEnoughByDefinition(
   level: ConsistencyLevel,
-  all: readonly Member[],
-  yes: readonly Member[],
+  replicas: readonly Member[],
+  acknowledged: readonly Member[],
 ): boolean {
-  const dcs = [...new Set(all.map(({ dc }) => dc))]
+  const dcs = [...new Set(replicas.map(({ dc }) => dc))]
   const hasMajority = (dc?: string): boolean => {
-    const among = (list: readonly Member[]): number =>
+    const countInDc = (list: readonly Member[]): number =>
       list.filter((each) => dc === undefined || each.dc === dc).length
-    return among(yes) * 2 > among(all)
+    return countInDc(acknowledged) * 2 > countInDc(replicas)
   }
   switch (level) {
     case 'ONE':
-      return yes.length >= 1
+      return acknowledged.length >= 1
     case 'TWO':
-      return yes.length >= 2
+      return acknowledged.length >= 2
     case 'ALL':
-      return yes.length === all.length
+      return acknowledged.length === replicas.length
     case 'QUORUM':
       return hasMajority()
     case 'LOCAL_QUORUM':
@@ -108,20 +113,20 @@ test('the tally agrees with the reference on whether a level is met or unreachab
   fc.assert(
     fc.property(
       fc.constantFrom(...CONSISTENCY_LEVELS),
-      members,
-      answers,
-      (level, all, responses) => {
+      anyReplicas,
+      anyResponses,
+      (level, replicas, responses) => {
         const tally = new AckTally(
-          getAckRequirements(level, { members: all, replication: twoDcReplication }, 'dc1'),
+          getAckRequirements(level, { members: replicas, replication: twoDcReplication }, 'dc1'),
         )
-        all.forEach(({ id }, i) => {
+        replicas.forEach(({ id }, i) => {
           if (responses[i] === 'yes') tally.accept(id)
           if (responses[i] === 'no') tally.reject(id)
         })
-        const yes = all.filter((_, i) => responses[i] === 'yes')
-        const possible = all.filter((_, i) => responses[i] !== 'no')
-        expect(tally.isMet).toBe(isEnoughByDefinition(level, all, yes))
-        expect(tally.isImpossible).toBe(!isEnoughByDefinition(level, all, possible))
+        const acknowledged = replicas.filter((_, i) => responses[i] === 'yes')
+        const possible = replicas.filter((_, i) => responses[i] !== 'no')
+        expect(tally.isMet).toBe(isEnoughByDefinition(level, replicas, acknowledged))
+        expect(tally.isImpossible).toBe(!isEnoughByDefinition(level, replicas, possible))
         expect(tally.isMet).toBe(tally.shortfalls.length === 0)
       },
     ),
@@ -130,12 +135,20 @@ test('the tally agrees with the reference on whether a level is met or unreachab
 
 test('any two quorums of the same replicas intersect', () => {
   fc.assert(
-    fc.property(members, answers, answers, (all, some, others) => {
-      const yes = (responses: readonly string[]): Member[] =>
-        all.filter((_, i) => responses[i] === 'yes')
-      const [one, two] = [yes(some), yes(others)]
-      fc.pre(isEnoughByDefinition('QUORUM', all, one) && isEnoughByDefinition('QUORUM', all, two))
-      expect(one.some((each) => two.includes(each))).toBe(true)
-    }),
+    fc.property(
+      anyReplicas,
+      anyResponses,
+      anyResponses,
+      (replicas, firstResponses, secondResponses) => {
+        const selectAcknowledged = (responses: readonly string[]): Member[] =>
+          replicas.filter((_, i) => responses[i] === 'yes')
+        const [one, two] = [selectAcknowledged(firstResponses), selectAcknowledged(secondResponses)]
+        fc.pre(
+          isEnoughByDefinition('QUORUM', replicas, one) &&
+            isEnoughByDefinition('QUORUM', replicas, two),
+        )
+        expect(one.some((each) => two.includes(each))).toBe(true)
+      },
+    ),
   )
 })

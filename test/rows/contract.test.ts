@@ -91,7 +91,7 @@ const faultyStores: Record<string, () => Storage> = {
 }
 
 test('the contract allows a scan to see concurrent writes', async () => {
-  const live = (): Storage =>
+  const createNonIsolatedStore = (): Storage =>
     new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         for (let { from } = span; ;) {
@@ -106,7 +106,7 @@ test('the contract allows a scan to see concurrent writes', async () => {
         }
       }
     })()
-  await expect(runStorageContract(live)).resolves.toBeUndefined()
+  await expect(runStorageContract(createNonIsolatedStore)).resolves.toBeUndefined()
 })
 
 describe('the contract fails a store that', () => {
@@ -115,20 +115,20 @@ describe('the contract fails a store that', () => {
 })
 
 test('the contract fails an engine that stores nothing, on reopening and in the batch check', async () => {
-  const nothing = (): Promise<void> => Promise.resolve()
+  const noop = (): Promise<void> => Promise.resolve()
   const engine: Engine = {
     get: () => Promise.resolve(undefined),
-    write: nothing,
+    write: noop,
     scan: async function* () {
       // Yields no rows.
     },
-    drop: nothing,
-    close: nothing,
+    drop: noop,
+    close: noop,
   }
   const reopen = (): Promise<Engine> => Promise.resolve(engine)
-  const cases = engineContract(() => Promise.resolve({ subject: engine, reopen, end: nothing }))
-  const reopening = cases.find(({ name }) => name === 'keeps all data when it is reopened')
-  await expect(reopening?.run()).rejects.toThrow(
+  const cases = engineContract(() => Promise.resolve({ subject: engine, reopen, end: noop }))
+  const reopenCase = cases.find(({ name }) => name === 'keeps all data when it is reopened')
+  await expect(reopenCase?.run()).rejects.toThrow(
     'expected the rows that were written, but found none',
   )
   await expect(checkBatches(engine, 3)).rejects.toThrow('batch 3 or a later one, but found no rows')
@@ -138,16 +138,16 @@ describe('the engine contract', () => {
   /** Returns the names of the contract cases that the engine fails. */
   async function findFailingCases(create: () => Engine, keyBytes?: number): Promise<string[]> {
     const all: string[] = []
-    const make = () => {
+    const createFixture = () => {
       const subject = create()
       return Promise.resolve({ subject, end: () => subject.close() })
     }
-    for (const { name, run } of engineContract(make, 1, keyBytes))
+    for (const { name, run } of engineContract(createFixture, 1, keyBytes))
       await run().catch(() => all.push(name))
     return all
   }
 
-  class FirstPage extends MemoryStorage {
+  class FirstPageOnlyEngine extends MemoryStorage {
     override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
       const all: Entry[] = []
       for await (const batch of super.scan(span)) all.push(...batch)
@@ -155,14 +155,14 @@ describe('the engine contract', () => {
     }
   }
 
-  class ShortKeys extends MemoryStorage {
+  class KeyLimitedEngine extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
       if (changes.every(({ key }) => key.length <= 255)) return super.write(changes)
       return Promise.reject(new Error('Data too long'))
     }
   }
 
-  class CutKeys extends MemoryStorage {
+  class KeyTruncatingEngine extends MemoryStorage {
     override get(key: Uint8Array): Promise<Uint8Array | undefined> {
       return super.get(key.subarray(0, 700))
     }
@@ -172,7 +172,7 @@ describe('the engine contract', () => {
     }
   }
 
-  class ShortWrites extends MemoryStorage {
+  class BatchLimitedEngine extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
       if (changes.length <= 1000) return super.write(changes)
       return Promise.reject(new Error('Too many rows in one statement'))
@@ -189,12 +189,14 @@ describe('the engine contract', () => {
    * Creates a store whose scans yield 2000 extra batches after the last row, more than any case
    * tolerates.
    */
-  function createEndlessScanStore(again: (last: readonly Entry[]) => readonly Entry[]): Storage {
+  function createEndlessScanStore(
+    getExtraBatch: (last: readonly Entry[]) => readonly Entry[],
+  ): Storage {
     return new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         let last: readonly Entry[] = []
         for await (const batch of super.scan(span)) yield (last = batch)
-        for (let i = 0; i < 2000; i++) yield again(last)
+        for (let i = 0; i < 2000; i++) yield getExtraBatch(last)
       }
     })()
   }
@@ -220,8 +222,8 @@ describe('the engine contract', () => {
 
   test('stops reading an endless scan in the batch size case', async () => {
     const cases = createStorageCases(() => createEndlessScanStore((last) => last))
-    const bounded = cases.find(({ name }) => name.startsWith('scans in bounded'))
-    await expect(bounded?.run()).rejects.toThrow('no more rows than were written')
+    const batchSizeCase = cases.find(({ name }) => name.startsWith('scans in bounded'))
+    await expect(batchSizeCase?.run()).rejects.toThrow('no more rows than were written')
   })
 
   test.each<[string, (change: Change) => readonly Change[]]>([
@@ -230,21 +232,21 @@ describe('the engine contract', () => {
       'text',
       ({ key, value }) => [{ key, value: value && Buffer.from(Buffer.from(value).toString()) }],
     ],
-  ])('fails an engine that persists %s', async (_, stored) => {
+  ])('fails an engine that persists %s', async (_, toPersisted) => {
     const disk = new MemoryStorage()
     const subject = new (class extends MemoryStorage {
       override async write(changes: readonly Change[]): Promise<void> {
-        await Promise.all([super.write(changes), disk.write(changes.flatMap(stored))])
+        await Promise.all([super.write(changes), disk.write(changes.flatMap(toPersisted))])
       }
 
       override async drop(span: Span): Promise<void> {
         await Promise.all([super.drop(span), disk.drop(span)])
       }
     })()
-    const trial = { subject, reopen: () => Promise.resolve(disk), end: () => disk.close() }
-    const cases = engineContract(() => Promise.resolve(trial))
-    const reopening = cases.find(({ name }) => name.endsWith('is reopened'))
-    await expect(reopening?.run()).rejects.toThrow('the rows after reopening')
+    const fixture = { subject, reopen: () => Promise.resolve(disk), end: () => disk.close() }
+    const cases = engineContract(() => Promise.resolve(fixture))
+    const reopenCase = cases.find(({ name }) => name.endsWith('is reopened'))
+    await expect(reopenCase?.run()).rejects.toThrow('the rows after reopening')
   })
 
   test('accepts a scan whose first batch is empty', async () => {
@@ -270,26 +272,26 @@ describe('the engine contract', () => {
   })
 
   test('fails an engine that accepts only 1000 changes per write', async () => {
-    expect(await findFailingCases(() => new ShortWrites())).toEqual([
+    expect(await findFailingCases(() => new BatchLimitedEngine())).toEqual([
       'accepts 10,000 changes in one write',
     ])
   })
 
   test('fails an engine that scans only the first page of a range', async () => {
     const name = 'scans and drops key ranges of thousands of rows'
-    expect(await findFailingCases(() => new FirstPage())).toEqual([name])
+    expect(await findFailingCases(() => new FirstPageOnlyEngine())).toEqual([name])
   })
 
   test('fails an engine that truncates long keys, whatever key limit it declares', async () => {
     const name = 'either stores a longer key intact or rejects its whole batch'
     for (const keyBytes of sample([100, 700], [700]))
-      expect(await findFailingCases(() => new CutKeys(), keyBytes)).toEqual([name])
+      expect(await findFailingCases(() => new KeyTruncatingEngine(), keyBytes)).toEqual([name])
   })
 
   test('accepts an engine with a 255-byte key limit unless it declares a higher one', async () => {
     for (const keyBytes of sample([254, 255], [255]))
-      expect(await findFailingCases(() => new ShortKeys(), keyBytes)).toEqual([])
-    expect(await findFailingCases(() => new ShortKeys(), 256)).toContain(
+      expect(await findFailingCases(() => new KeyLimitedEngine(), keyBytes)).toEqual([])
+    expect(await findFailingCases(() => new KeyLimitedEngine(), 256)).toContain(
       'accepts a key of 256 bytes',
     )
   })
@@ -305,9 +307,12 @@ test('MemoryStorage copies its input, so the caller may reuse the buffer', async
 
 test('the WAL contract fails a log whose reads include concurrent appends', async () => {
   const all: Uint8Array[] = []
-  const nothing = (): Promise<void> => Promise.resolve()
+  const noop = (): Promise<void> => Promise.resolve()
   const subject: Wal = {
-    ...{ first: 0, next: 0, trim: nothing, close: nothing },
+    first: 0,
+    next: 0,
+    trim: noop,
+    close: noop,
     append: (records) => Promise.resolve(all.push(...records) - records.length),
     read: async function* () {
       for (const [position, record] of all.entries()) {
@@ -316,37 +321,41 @@ test('the WAL contract fails a log whose reads include concurrent appends', asyn
       }
     },
   }
-  const cases = walContract(() => Promise.resolve({ subject, end: nothing }))
-  const reading = cases.find(({ name }) => name.startsWith('reads only'))
-  await expect(reading?.run()).rejects.toThrow('the records read during an append')
+  const cases = walContract(() => Promise.resolve({ subject, end: noop }))
+  const readCase = cases.find(({ name }) => name.startsWith('reads only'))
+  await expect(readCase?.run()).rejects.toThrow('the records read during an append')
 })
 
 test('the RPC contract fails a transport that does not notify the producer when the consumer leaves', async () => {
-  const nothing = (): Promise<void> => Promise.resolve()
+  const noop = (): Promise<void> => Promise.resolve()
   const rpc: Rpc = {
     serve: () => undefined,
-    close: nothing,
-    ask: () => Promise.reject(new RpcError('timeout', 'no answer in time')),
+    close: noop,
+    ask: () => Promise.reject(new RpcError('timeout', 'timed out')),
     open: async function* () {
       yield await Promise.resolve({ position: new Uint8Array(), bytes: Uint8Array.of(0, 0, 0, 3) })
     },
   }
   const subject = { asker: rpc, answerer: rpc, there: '', nowhere: '', cut: () => undefined }
-  const cases = rpcContract(() => Promise.resolve({ subject, end: nothing }))
-  const leaving = cases.find(({ name }) => name.startsWith('notifies the producer'))
-  await expect(leaving?.run()).rejects.toThrow('to be notified')
+  const cases = rpcContract(() => Promise.resolve({ subject, end: noop }))
+  const consumerLeavesCase = cases.find(({ name }) => name.startsWith('notifies the producer'))
+  await expect(consumerLeavesCase?.run()).rejects.toThrow('to be notified')
 })
 
 test('the WAL contract fails a log that repeats a record', async () => {
-  const nothing = (): Promise<void> => Promise.resolve()
+  const noop = (): Promise<void> => Promise.resolve()
   const subject: Wal = {
-    ...{ first: 0, next: 0, trim: nothing, close: nothing, append: () => Promise.resolve(0) },
+    first: 0,
+    next: 0,
+    trim: noop,
+    close: noop,
+    append: () => Promise.resolve(0),
     read: async function* () {
       for (let i = 0; i < 100; i++) yield { position: 0, record: Uint8Array.of(1) }
       await Promise.reject(new Error('it is still being read'))
     },
   }
-  const cases = walContract(() => Promise.resolve({ subject, end: nothing }))
-  const reading = cases.find(({ name }) => name.startsWith('accepts an empty record'))
-  await expect(reading?.run()).rejects.toThrow('each record once')
+  const cases = walContract(() => Promise.resolve({ subject, end: noop }))
+  const readCase = cases.find(({ name }) => name.startsWith('accepts an empty record'))
+  await expect(readCase?.run()).rejects.toThrow('each record once')
 })

@@ -28,10 +28,10 @@ import {
   withKeyspace,
 } from '../cluster/fixture.js'
 
-const [old, prepared, readNew] = createMovementStages()
+const [beforeMove, prepared, readNew] = createMovementStages()
 const key = encodeRowKey('shop@2', encodeUtf8('a key'))
-const write: ReplicaCommand = { kind: 'write', entry: { key, value: version(5) } }
-const read: ReplicaCommand = { kind: 'read', key }
+const WRITE: ReplicaCommand = { kind: 'write', entry: { key, value: createVersion(5) } }
+const READ: ReplicaCommand = { kind: 'read', key }
 
 /**
  * Returns the ring records while n4 replaces n3 in a three-node ring: before the move, writing to
@@ -49,7 +49,7 @@ function createMovementStages(): [RingRecord, RingRecord, RingRecord] {
   return [first.record, second.record, applyChanges(second, [], createAllAcks(second)).record]
 }
 
-function version(n: number): Uint8Array {
+function createVersion(n: number): Uint8Array {
   return Uint8Array.of(1, n)
 }
 
@@ -60,7 +60,7 @@ function version(n: number): Uint8Array {
 class Scenario {
   record: RingRecord | undefined
   readonly down = new Set<string>()
-  readonly behind = new Set<string>()
+  readonly staleReplicas = new Set<string>()
   readonly coordinator: Coordinator
   outcome: RowOperationOutcome | undefined
   /** Requests sent so far, in order, formatted like `n2 write`. */
@@ -68,27 +68,32 @@ class Scenario {
   requestedEpoch = 0
   private attempt = 0
 
-  /** @param fills for a read that replays a hint: the replica that missed the write */
+  /** @param hintedReplica for a read that replays a hint: the replica that missed the write */
   constructor(
-    ask: ReplicaCommand,
+    command: ReplicaCommand,
     level: ConsistencyLevel = 'QUORUM',
-    record: RingRecord | undefined = old,
-    fills?: string,
+    record: RingRecord | undefined = beforeMove,
+    hintedReplica?: string,
   ) {
     this.record = record
-    const outlook = {
+    const ringView = {
       self: hostIdFor('n1'),
       dc: 'dc1',
-      story: this,
+      scenario: this,
       get record() {
-        return this.story.record
+        return this.scenario.record
       },
       isPresent: (hostId: string) => ![...this.down].some((name) => hostIdFor(name) === hostId),
-      isBehind: (hostId: string) => [...this.behind].some((name) => hostIdFor(name) === hostId),
+      isBehind: (hostId: string) =>
+        [...this.staleReplicas].some((name) => hostIdFor(name) === hostId),
     }
     this.coordinator = new Coordinator(
-      { level, command: ask, ...(fills !== undefined && { hintedReplica: hostIdFor(fills) }) },
-      outlook,
+      {
+        level,
+        command,
+        ...(hintedReplica !== undefined && { hintedReplica: hostIdFor(hintedReplica) }),
+      },
+      ringView,
       1000,
     )
   }
@@ -98,12 +103,12 @@ class Scenario {
     return this
   }
 
-  respond(name: string, answer: ReplicaResponse, attempt = this.attempt): this {
-    this.applyEffects(this.coordinator.handleResponse(hostIdFor(name), attempt, answer, 1))
+  respond(name: string, response: ReplicaResponse, attempt = this.attempt): this {
+    this.applyEffects(this.coordinator.handleResponse(hostIdFor(name), attempt, response, 1))
     return this
   }
 
-  get isOver(): boolean {
+  get isDone(): boolean {
     return this.outcome !== undefined
   }
 
@@ -144,7 +149,7 @@ class Scenario {
 
 describe('a write', () => {
   test('is sent to all replicas and succeeds with a majority', () => {
-    const scenario = new Scenario(write).begin()
+    const scenario = new Scenario(WRITE).begin()
     expect(scenario.requests.sort()).toEqual(['n1 write', 'n2 write', 'n3 write'])
     expect(scenario.ackWrite('n2').outcome).toBeUndefined()
     expect(scenario.ackWrite('n3').outcome).toMatchObject({ kind: 'written' })
@@ -152,25 +157,25 @@ describe('a write', () => {
 
   test('stops waiting for a slow replica after another has rejected its fencing token', () => {
     const guard = { lock: 'till', token: 7, own: true, free: false }
-    const scenario = new Scenario(write)
+    const scenario = new Scenario(WRITE)
       .begin()
       .ackWrite('n1')
       .respond('n2', { kind: 'guarded', guard })
     expect(scenario.outcome).toBeUndefined()
-    scenario.advanceTo(assertDefined(scenario.coordinator.wakeAt, 'the end of its patience'))
+    scenario.advanceTo(assertDefined(scenario.coordinator.wakeAt, 'a wake-up time'))
     expect(scenario.outcome).toMatchObject({ trouble: 'guarded', guard, doubt: true })
-    const quick = new Scenario(write).begin().respond('n2', { kind: 'guarded', guard })
+    const quick = new Scenario(WRITE).begin().respond('n2', { kind: 'guarded', guard })
     expect(quick.ackWrite('n1').ackWrite('n3').outcome).toMatchObject({ kind: 'written' })
   })
 
   test('reports replicas that rejected it or are down as missed, but not slow ones', () => {
-    const slow = new Scenario(write).begin().ackWrite('n2').ackWrite('n3')
+    const slow = new Scenario(WRITE).begin().ackWrite('n2').ackWrite('n3')
     expect(slow.outcome).toMatchObject({ kind: 'written', missed: [] })
-    const refused = new Scenario(write).begin().respond('n1', { kind: 'refused', why: 'no room' })
+    const refused = new Scenario(WRITE).begin().respond('n1', { kind: 'refused', why: 'disk full' })
     expect(refused.ackWrite('n2').ackWrite('n3').outcome).toMatchObject({
       missed: [hostIdFor('n1')],
     })
-    const down = new Scenario(write)
+    const down = new Scenario(WRITE)
     down.down.add('n1')
     expect(down.begin().ackWrite('n2').ackWrite('n3').outcome).toMatchObject({
       missed: [hostIdFor('n1')],
@@ -178,19 +183,19 @@ describe('a write', () => {
   })
 
   test('needs the consistency level in both the old and the new replica set while a range moves', () => {
-    const scenario = new Scenario(write, 'QUORUM', prepared).begin()
+    const scenario = new Scenario(WRITE, 'QUORUM', prepared).begin()
     expect(scenario.requests).toContain('n4 write')
     expect(scenario.ackWrite('n3').ackWrite('n1').outcome).toBeUndefined()
     expect(scenario.ackWrite('n4').outcome).toMatchObject({ kind: 'written' })
   })
 
   test('does not succeed with one ack from the leaving and one from the joining replica', () => {
-    const scenario = new Scenario(write, 'QUORUM', prepared).begin()
+    const scenario = new Scenario(WRITE, 'QUORUM', prepared).begin()
     expect(scenario.ackWrite('n3').ackWrite('n4').outcome).toBeUndefined()
   })
 
   test('fails without sending requests if too many replicas are down, and names them', () => {
-    const scenario = new Scenario(write)
+    const scenario = new Scenario(WRITE)
     scenario.down.add('n2').add('n3')
     expect(scenario.begin().requests).toEqual([])
     expect(scenario.outcome).toMatchObject({
@@ -202,7 +207,7 @@ describe('a write', () => {
   })
 
   test('fails as soon as rejections make the consistency level unreachable', () => {
-    const scenario = new Scenario(write)
+    const scenario = new Scenario(WRITE)
       .begin()
       .respond('n2', { kind: 'refused', why: 'its disk failed' })
     expect(scenario.outcome).toBeUndefined()
@@ -213,7 +218,7 @@ describe('a write', () => {
   })
 
   test('times out at its deadline if replicas do not respond', () => {
-    const scenario = new Scenario(write).begin().ackWrite('n1')
+    const scenario = new Scenario(WRITE).begin().ackWrite('n1')
     expect(scenario.advanceTo(999).outcome).toBeUndefined()
     expect(scenario.advanceTo(1000).outcome).toMatchObject({
       trouble: 'timeout',
@@ -225,15 +230,15 @@ describe('a write', () => {
   test('fails if the keyspace or the ring does not exist', () => {
     const other: ReplicaCommand = { kind: 'read', key: encodeRowKey('none', encodeUtf8('a')) }
     expect(new Scenario(other).begin().outcome).toMatchObject({ trouble: 'no keyspace', epoch: 2 })
-    const lost = new Scenario(write, 'ONE')
-    lost.record = undefined
-    expect(lost.begin().outcome).toMatchObject({ trouble: 'no keyspace', epoch: 0 })
+    const withoutRing = new Scenario(WRITE, 'ONE')
+    withoutRing.record = undefined
+    expect(withoutRing.begin().outcome).toMatchObject({ trouble: 'no keyspace', epoch: 0 })
   })
 })
 
 describe('an operation during a ring change', () => {
   test('catches up and retries after a stale-epoch response, discarding earlier responses', () => {
-    const scenario = new Scenario(write).begin().ackWrite('n1')
+    const scenario = new Scenario(WRITE).begin().ackWrite('n1')
     scenario.respond('n2', { kind: 'stale', epoch: prepared.epoch })
     expect(scenario.requestedEpoch).toBe(prepared.epoch)
     expect(scenario.failCall('n3').outcome).toBeUndefined()
@@ -246,50 +251,52 @@ describe('an operation during a ring change', () => {
   })
 
   test('retries if the read replicas change before it completes', () => {
-    const scenario = new Scenario(read, 'QUORUM', prepared).begin()
-    scenario.respondWithRow('n1', version(1))
+    const scenario = new Scenario(READ, 'QUORUM', prepared).begin()
+    scenario.respondWithRow('n1', createVersion(1))
     scenario.record = readNew
-    scenario.respondWithRow('n2', version(1))
+    scenario.respondWithRow('n2', createVersion(1))
     expect(scenario.outcome).toBeUndefined()
     expect(scenario.requests.length).toBe(4)
     expect(
-      scenario.respondWithRow('n1', version(2)).respondWithRow('n2', version(2)).outcome,
+      scenario.respondWithRow('n1', createVersion(2)).respondWithRow('n2', createVersion(2))
+        .outcome,
     ).toMatchObject({
-      value: version(2),
+      value: createVersion(2),
       attempts: 2,
     })
   })
 
   test("does not retry if a new record leaves the key's replicas unchanged", () => {
-    const scenario = new Scenario(write).begin().ackWrite('n1')
-    scenario.applyRecord({ ...old, epoch: old.epoch + 1 })
+    const scenario = new Scenario(WRITE).begin().ackWrite('n1')
+    scenario.applyRecord({ ...beforeMove, epoch: beforeMove.epoch + 1 })
     expect(scenario.ackWrite('n2').outcome).toMatchObject({ attempts: 1 })
   })
 
   test('reads from the old replica set until the movement switches reads to the new one', () => {
-    const asked = (record: RingRecord): string[] =>
-      new Scenario(read, 'ALL', record).begin().requests.sort()
-    expect(asked(prepared)).toEqual(['n1 read', 'n2 read', 'n3 read'])
-    expect(asked(readNew)).toEqual(['n1 read', 'n2 read', 'n4 read'])
+    const listRequests = (record: RingRecord): string[] =>
+      new Scenario(READ, 'ALL', record).begin().requests.sort()
+    expect(listRequests(prepared)).toEqual(['n1 read', 'n2 read', 'n3 read'])
+    expect(listRequests(readNew)).toEqual(['n1 read', 'n2 read', 'n4 read'])
   })
 })
 
 describe('a read', () => {
   test('contacts only the required replicas, and the rest if those are slow or fail', () => {
-    const slow = new Scenario(read).begin()
+    const slow = new Scenario(READ).begin()
     const first = [...slow.requests]
     expect(first.length).toBe(2)
-    expect(slow.advanceTo(assertDefined(slow.coordinator.wakeAt, 'a hedge')).requests.length).toBe(
-      3,
-    )
-    const refused = new Scenario(read).begin()
-    expect(refused.failCall(assertDefined(first[0], 'the first').slice(0, 2)).requests.length).toBe(
-      3,
-    )
+    expect(
+      slow.advanceTo(assertDefined(slow.coordinator.wakeAt, 'the time of the hedged request'))
+        .requests.length,
+    ).toBe(3)
+    const refused = new Scenario(READ).begin()
+    expect(
+      refused.failCall(assertDefined(first[0], 'the first request').slice(0, 2)).requests.length,
+    ).toBe(3)
   })
 
   test('skips replicas that are down', () => {
-    const scenario = new Scenario(read)
+    const scenario = new Scenario(READ)
     scenario.down.add('n1')
     expect(scenario.begin().requests.sort()).toEqual(['n2 read', 'n3 read'])
   })
@@ -299,55 +306,60 @@ describe('a read', () => {
     ['QUORUM', 2],
   ] as const)('at %s uses stale replicas only as a last resort', (level, count) => {
     for (const name of ['n1', 'n2', 'n3']) {
-      const scenario = new Scenario(read, level)
-      scenario.behind.add(name)
+      const scenario = new Scenario(READ, level)
+      scenario.staleReplicas.add(name)
       expect(scenario.begin().requests.length).toBe(count)
       expect(scenario.requests).not.toContain(`${name} read`)
     }
-    const scenario = new Scenario(read, level)
-    for (const name of ['n1', 'n2', 'n3']) scenario.behind.add(name)
+    const scenario = new Scenario(READ, level)
+    for (const name of ['n1', 'n2', 'n3']) scenario.staleReplicas.add(name)
     expect(scenario.begin().requests.length).toBe(count)
   })
 
   test('returns the newest version after repairing outdated replicas', () => {
-    const scenario = new Scenario(read, 'ALL').begin()
+    const scenario = new Scenario(READ, 'ALL').begin()
     scenario
-      .respondWithRow('n1', version(3))
+      .respondWithRow('n1', createVersion(3))
       .respondWithRow('n2', null)
-      .respondWithRow('n3', version(3))
+      .respondWithRow('n3', createVersion(3))
     expect(scenario.requests.slice(3)).toEqual(['n2 write'])
     expect(scenario.outcome).toBeUndefined()
     expect(scenario.ackWrite('n2').outcome).toMatchObject({
-      value: version(3),
+      value: createVersion(3),
       repaired: [hostIdFor('n2')],
     })
   })
 
   test('does not wait for read repair if enough replicas already have the newest version', () => {
-    const scenario = new Scenario(read).begin()
+    const scenario = new Scenario(READ).begin()
     scenario.advanceTo(scenario.coordinator.wakeAt)
-    scenario.respondWithRow('n1', version(3)).respondWithRow('n2', version(2))
+    scenario.respondWithRow('n1', createVersion(3)).respondWithRow('n2', createVersion(2))
     expect(scenario.requests.slice(3)).toEqual(['n2 write'])
-    expect(scenario.respondWithRow('n3', version(3)).outcome).toMatchObject({ value: version(3) })
+    expect(scenario.respondWithRow('n3', createVersion(3)).outcome).toMatchObject({
+      value: createVersion(3),
+    })
   })
 
   test('fails if read repair fails and no other replica has the version', () => {
-    const scenario = new Scenario(read).begin()
-    scenario.respondWithRow('n1', version(3)).respondWithRow('n2', version(2)).failCall('n2')
+    const scenario = new Scenario(READ).begin()
+    scenario
+      .respondWithRow('n1', createVersion(3))
+      .respondWithRow('n2', createVersion(2))
+      .failCall('n2')
     expect(scenario.outcome).toBeUndefined()
     expect(scenario.failCall('n3').outcome).toMatchObject({ trouble: 'refused' })
   })
 
   test('replays a hinted write even if a majority missed it', () => {
-    const scenario = new Scenario(read, 'QUORUM', old, 'n3').begin()
+    const scenario = new Scenario(READ, 'QUORUM', beforeMove, 'n3').begin()
     expect(scenario.requests.sort()).toEqual(['n1 read', 'n2 read', 'n3 read'])
     expect(scenario.respondWithRow('n2', null).respondWithRow('n3', null).outcome).toBeUndefined()
-    expect(scenario.respondWithRow('n1', version(5)).requests).toContain('n3 write')
+    expect(scenario.respondWithRow('n1', createVersion(5)).requests).toContain('n3 write')
     expect(scenario.ackWrite('n3').ackWrite('n2').outcome).toMatchObject({ kind: 'row' })
   })
 
   test('returns null if no replica has the row', () => {
-    const scenario = new Scenario(read)
+    const scenario = new Scenario(READ)
       .begin()
       .respondWithRow('n1', null)
       .respondWithRow('n2', null)
@@ -358,45 +370,46 @@ describe('a read', () => {
 const responseKind = fc.constantFrom('yes', 'no', 'stale', 'lost')
 
 test('a write succeeds exactly when both replica sets reach the level, for any response order', () => {
-  const all = ['n1', 'n2', 'n3', 'n4']
-  const answers = fc
-    .shuffledSubarray(all)
+  const names = ['n1', 'n2', 'n3', 'n4']
+  const anyResponses = fc
+    .shuffledSubarray(names)
     .chain((order) =>
       fc.tuple(fc.constant(order), fc.array(responseKind, { minLength: 4, maxLength: 4 })),
     )
   fc.assert(
-    fc.property(answers, ([order, words]) => {
-      const scenario = new Scenario(write, 'QUORUM', prepared).begin()
-      const yes: string[] = []
+    fc.property(anyResponses, ([order, responseKinds]) => {
+      const scenario = new Scenario(WRITE, 'QUORUM', prepared).begin()
+      const acknowledged: string[] = []
       order.forEach((name, i) => {
-        if (scenario.isOver) return
-        if (words[i] === 'yes') yes.push(name)
-        if (words[i] === 'yes') scenario.ackWrite(name)
-        else if (words[i] === 'no') scenario.respond(name, { kind: 'refused', why: 'no' })
-        else if (words[i] === 'stale') scenario.respond(name, { kind: 'stale', epoch: 99 })
+        if (scenario.isDone) return
+        if (responseKinds[i] === 'yes') acknowledged.push(name)
+        if (responseKinds[i] === 'yes') scenario.ackWrite(name)
+        else if (responseKinds[i] === 'no') scenario.respond(name, { kind: 'refused', why: 'no' })
+        else if (responseKinds[i] === 'stale') scenario.respond(name, { kind: 'stale', epoch: 99 })
         else scenario.failCall(name)
-        const among = (set: string[]): number => set.filter((each) => yes.includes(each)).length
-        const enough = among(['n1', 'n2', 'n3']) >= 2 && among(['n1', 'n2', 'n4']) >= 2
-        expect(scenario.outcome?.kind === 'written').toBe(enough)
+        const countAcks = (set: string[]): number =>
+          set.filter((each) => acknowledged.includes(each)).length
+        const isLevelMet = countAcks(['n1', 'n2', 'n3']) >= 2 && countAcks(['n1', 'n2', 'n4']) >= 2
+        expect(scenario.outcome?.kind === 'written').toBe(isLevelMet)
       })
     }),
   )
 })
 
 test('a read returns the newest version received, and leaves it on a quorum', () => {
-  const stored = fc.array(fc.option(fc.nat(3).map(version)), { minLength: 3, maxLength: 3 })
+  const stored = fc.array(fc.option(fc.nat(3).map(createVersion)), { minLength: 3, maxLength: 3 })
   fc.assert(
     fc.property(
       stored,
       fc.shuffledSubarray(['n1', 'n2', 'n3'], { minLength: 3 }),
       (rows, order) => {
-        const scenario = new Scenario(read, 'QUORUM').begin()
+        const scenario = new Scenario(READ, 'QUORUM').begin()
         scenario.advanceTo(scenario.coordinator.wakeAt)
         const stored = new Map(order.map((name, i) => [name, rows[i] ?? null]))
         for (const name of order)
-          if (!scenario.isOver) scenario.respondWithRow(name, stored.get(name) ?? null)
+          if (!scenario.isDone) scenario.respondWithRow(name, stored.get(name) ?? null)
         for (const name of order)
-          if (scenario.requests.includes(`${name} write`) && !scenario.isOver)
+          if (scenario.requests.includes(`${name} write`) && !scenario.isDone)
             scenario.ackWrite(name)
         const { outcome } = scenario
         if (outcome?.kind !== 'row') throw new Error('no answer')
@@ -410,7 +423,7 @@ test('a read returns the newest version received, and leaves it on a quorum', ()
         expect(holders.length).toBeGreaterThanOrEqual(2)
         const first = rows.slice(0, 2).filter((row) => row !== null)
         for (const row of first)
-          expect(compareBytes(row, value ?? version(0))).toBeLessThanOrEqual(0)
+          expect(compareBytes(row, value ?? createVersion(0))).toBeLessThanOrEqual(0)
         expect(value === undefined || received.some((row) => compareBytes(row, value) === 0)).toBe(
           true,
         )

@@ -11,26 +11,38 @@ import { encodeRowKey } from '../../src/features/kv/core/row.js'
 
 const apple = encodeRowKey('shop@1', encodeUtf8('apple'))
 const pear = encodeRowKey('shop@1', encodeUtf8('pear'))
-const found: RowOperationOutcome = { kind: 'row', value: null, repaired: [], attempts: 1, epoch: 1 }
-const lost: RowOperationOutcome = { kind: 'failed', trouble: 'lost', epoch: 1, short: [], said: [] }
+const rowOutcome: RowOperationOutcome = {
+  kind: 'row',
+  value: null,
+  repaired: [],
+  attempts: 1,
+  epoch: 1,
+}
+const lostOutcome: RowOperationOutcome = {
+  kind: 'failed',
+  trouble: 'lost',
+  epoch: 1,
+  short: [],
+  said: [],
+}
 
 test('a corrupt row that a client overwrites during its repair counts as repaired once', async () => {
   let resolveRead: (outcome: RowOperationOutcome) => void = () => undefined
   const findings: Finding[] = []
-  const mender = new CorruptRowRepairer({
+  const repairer = new CorruptRowRepairer({
     store: { replace: () => Promise.resolve({ kind: 'written' }) },
     fetchFromReplicas: () => new Promise((resolve) => (resolveRead = resolve)),
     warn: () => undefined,
     time: () => 0,
   })
-  mender.reportFinding = (finding) => findings.push(finding)
-  const mending = mender.restore(apple)
-  mender.onOverwritten(apple)
-  resolveRead(found)
-  expect(await mending).toBe('restored')
-  expect(mender.counts).toEqual({ corrupt: 1, repaired: 1, lost: 0 })
-  const other = mender.restore(pear)
-  resolveRead(lost)
-  expect(await other).toBe('lost')
+  repairer.reportFinding = (finding) => findings.push(finding)
+  const restoring = repairer.restore(apple)
+  repairer.onOverwritten(apple)
+  resolveRead(rowOutcome)
+  expect(await restoring).toBe('restored')
+  expect(repairer.counts).toEqual({ corrupt: 1, repaired: 1, lost: 0 })
+  const restoringPear = repairer.restore(pear)
+  resolveRead(lostOutcome)
+  expect(await restoringPear).toBe('lost')
   expect(findings.at(-1)).toMatchObject({ grave: true })
 })

@@ -16,7 +16,7 @@ import {
   encodeRowVersion,
 } from '../../src/features/kv/core/version.js'
 import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
-import { NOON, createThreeReplicas, row } from './three-replicas.js'
+import { NOON, createThreeReplicas, createRow } from './three-replicas.js'
 
 const fence = { lock: 'till', token: 7 }
 
@@ -27,18 +27,21 @@ test.each([
   'a fenced read does not return a deleted row from a stale disk if %s',
   async (_, hasTombstone) => {
     const { a, b, c, get } = createThreeReplicas()
-    await c.versions.put(row(NOON - 9000, 'deleted'))
-    if (hasTombstone) await b.versions.put(row(NOON - 8000, null))
-    const proved = raiseWatermarksTo({ writeBarrier: NOON - 5000, purgeWatermark: NOON - 5000 })
-    for (const { versions } of [a, b]) await versions.updateWatermarks([ALL_ROWS], proved)
+    await c.store.put(createRow(NOON - 9000, 'deleted'))
+    if (hasTombstone) await b.store.put(createRow(NOON - 8000, null))
+    const raiseWatermarks = raiseWatermarksTo({
+      writeBarrier: NOON - 5000,
+      purgeWatermark: NOON - 5000,
+    })
+    for (const { store } of [a, b]) await store.updateWatermarks([ALL_ROWS], raiseWatermarks)
     expect([await get({ fence }), await get()]).toEqual([null, null])
   },
 )
 
 test('a fenced read returns a partial write stored only on the replica that is read last', async () => {
   const { c, get } = createThreeReplicas()
-  await c.versions.put(row(NOON - 9000, 'half done'))
-  expect([await get({ fence }), await get()]).toEqual(['half done', 'half done'])
+  await c.store.put(createRow(NOON - 9000, 'partial write'))
+  expect([await get({ fence }), await get()]).toEqual(['partial write', 'partial write'])
 })
 
 test.each([
@@ -48,8 +51,8 @@ test.each([
   'writes succeed when two replicas have write barriers far in the future and %s',
   async (_, isDown) => {
     const { a, b, down, put, get } = createThreeReplicas()
-    const promised = raiseWatermarksTo({ writeBarrier: NOON + 24 * MAX_CLOCK_AHEAD_MS })
-    for (const { versions } of [a, b]) await versions.updateWatermarks([ALL_ROWS], promised)
+    const raiseBarrier = raiseWatermarksTo({ writeBarrier: NOON + 24 * MAX_CLOCK_AHEAD_MS })
+    for (const { store } of [a, b]) await store.updateWatermarks([ALL_ROWS], raiseBarrier)
     if (isDown) down.add(b.id)
     expect([await put('0.80'), await put('0.95'), await get()]).toEqual([
       'written',
@@ -64,18 +67,18 @@ test.each([
   ['is rejected if a store does not know its latest timestamp', false, ['refused', '0.80']],
 ])(
   'a write over a corrupt row that may have a later timestamp %s',
-  async (_, isKnown, expected) => {
+  async (_, knowsLatestTimestamp, expected) => {
     const { a, b, c, down, put, get } = createThreeReplicas()
-    if (!isKnown) c.versions.getLatestTimestamp = () => MAX_HLC_TIME
-    for (const { versions } of [a, b])
-      await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
-    await a.versions.getLatestTimestamp()
-    a.storage.isDamaged = true
+    if (!knowsLatestTimestamp) c.store.getLatestTimestamp = () => MAX_HLC_TIME
+    for (const { store } of [a, b])
+      await store.put(createRow(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
+    await a.store.getLatestTimestamp()
+    a.storage.isCorrupt = true
     down.add(b.id)
     await put('0.90')
-    const wrote = await put('0.95')
+    const writeResult = await put('0.95')
     down.clear()
-    expect([wrote, await get()]).toEqual(expected)
+    expect([writeResult, await get()]).toEqual(expected)
     expect([await put('0.99'), await get()]).toEqual(['written', '0.99'])
   },
 )
@@ -83,7 +86,7 @@ test.each([
 test('no timestamp bound is persisted at feature level 3, which allows a downgrade', async () => {
   const { a, b, down, put } = createThreeReplicas({ features: 3 })
   await put('0.80')
-  a.storage.isDamaged = true
+  a.storage.isCorrupt = true
   down.add(b.id)
   await put('0.90')
   expect([await put('0.95'), await a.storage.get(TIMESTAMP_BOUND_KEY)]).toEqual([
@@ -110,26 +113,26 @@ test('a coordinator that has just started stores a fenced write before acknowled
   down.clear()
   a.node.trusted = false
   expect(await put('0.95', { fence })).toBe('written')
-  const stored = await a.storage.get(row(0, null).key)
+  const stored = await a.storage.get(createRow(0, null).key)
   expect(stored && decodeRowVersion(stored)?.value).toEqual(encodeUtf8('0.95'))
 })
 
 test('a late response to one step does not count for the next step', async () => {
   const { c, get } = createThreeReplicas({
-    delay: (to, ask) => {
-      if (ask.kind !== 'write') return undefined
-      if (isUnderLock(ask.entry.value)) return 1000
+    delay: (to, command) => {
+      if (command.kind !== 'write') return undefined
+      if (isUnderLock(command.entry.value)) return 1000
       return to === hostIdFor('n3') ? 30 : undefined
     },
   })
-  await c.versions.put(row(NOON - 9000, 'half done'))
+  await c.store.put(createRow(NOON - 9000, 'partial write'))
   expect(await get({ fence })).toBe('timeout')
 })
 
 test('at feature level 3, writes succeed when two replicas have write barriers minutes ahead', async () => {
   const { a, b, put, get } = createThreeReplicas({ features: 3 })
-  const promised = raiseWatermarksTo({ writeBarrier: NOON + MAX_CLOCK_AHEAD_MS / 2 })
-  for (const { versions } of [a, b]) await versions.updateWatermarks([ALL_ROWS], promised)
+  const raiseBarrier = raiseWatermarksTo({ writeBarrier: NOON + MAX_CLOCK_AHEAD_MS / 2 })
+  for (const { store } of [a, b]) await store.updateWatermarks([ALL_ROWS], raiseBarrier)
   expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
 })
 
@@ -137,11 +140,11 @@ test('a write supersedes a future timestamp that is readable only on a slow repl
   const { a, b, c, put, get } = createThreeReplicas({
     delay: (to) => (to === hostIdFor('n3') ? 20 : undefined),
   })
-  for (const { versions } of [a, b, c]) {
-    await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
-    await versions.getLatestTimestamp()
+  for (const { store } of [a, b, c]) {
+    await store.put(createRow(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
+    await store.getLatestTimestamp()
   }
-  a.storage.isDamaged = b.storage.isDamaged = true
+  a.storage.isCorrupt = b.storage.isCorrupt = true
   expect([await put('0.95'), await get({ level: 'ALL' })]).toEqual(['written', '0.95'])
 })
 
@@ -149,8 +152,8 @@ test('a read with a new token succeeds although the previous token has a timesta
   const { a, b, put, get } = createThreeReplicas()
   await put('0.80')
   const stamp = { millis: NOON + 24 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: a.id }
-  for (const { versions } of [a, b])
-    await versions.presentToken(row(0, null).key, { ...fence, stamp })
+  for (const { store } of [a, b])
+    await store.presentToken(createRow(0, null).key, { ...fence, stamp })
   expect(await get({ fence: { ...fence, token: 8 } })).toBe('0.80')
 })
 
@@ -159,30 +162,31 @@ test.each([
   ['does not arrive', 1000, ['timeout', 'refused']],
 ])(
   'a fencing token alone does not replace a lost row when its write %s',
-  async (_, millis, expected) => {
+  async (_, writeDelayMs, expected) => {
     const { a, b, c, put, get } = createThreeReplicas({
       features: 3,
-      delay: (_to, ask) => (ask.kind === 'write' && ask.repairs !== true ? millis : undefined),
+      delay: (_to, command) =>
+        command.kind === 'write' && command.repairs !== true ? writeDelayMs : undefined,
     })
-    await a.versions.put(row(NOON - 9000, 'deleted'))
-    for (const { versions, storage } of [b, c]) {
-      await versions.put(row(NOON - 8000, null))
-      storage.isDamaged = true
+    await a.store.put(createRow(NOON - 9000, 'deleted'))
+    for (const { store, storage } of [b, c]) {
+      await store.put(createRow(NOON - 8000, null))
+      storage.isCorrupt = true
     }
-    if (millis > 2) a.versions.put = () => new Promise(() => undefined)
+    if (writeDelayMs > 2) a.store.put = () => new Promise(() => undefined)
     expect([await put('0.95', { fence }), await get()]).toEqual(expected)
   },
 )
 
 test('a read keeps a row that a majority has, even if only one of them stored a fencing token', async () => {
   const { a, b, c, get } = createThreeReplicas()
-  const kept = row(NOON - 9000, 'kept')
-  for (const { versions } of [a, b]) await versions.put(kept)
-  await a.versions.presentToken(kept.key, {
+  const kept = createRow(NOON - 9000, 'kept')
+  for (const { store } of [a, b]) await store.put(kept)
+  await a.store.presentToken(kept.key, {
     ...fence,
     stamp: { millis: NOON, counter: 0, hostId: a.id },
   })
-  await c.versions.updateWatermarks(
+  await c.store.updateWatermarks(
     [ALL_ROWS],
     raiseWatermarksTo({ writeBarrier: NOON - 5000, purgeWatermark: NOON - 5000 }),
   )
@@ -206,8 +210,8 @@ test.each([
     const stamp = { millis: NOON + 100, counter: 0, hostId: b.id }
     const guard = { ...fence, token: 9, own: true, free: false }
     const value = encodeRowVersion({ stamp, guard, value: encodeUtf8('0.90') })
-    for (const { versions } of [b, c]) await versions.put({ ...row(0, null), value })
-    c.storage.isDamaged = true
+    for (const { store } of [b, c]) await store.put({ ...createRow(0, null), value })
+    c.storage.isCorrupt = true
     if (isDown) down.add(b.id)
     expect(await put('former holder', { fence })).toBe(expected)
     down.clear()
@@ -222,7 +226,7 @@ test('a write replaces a corrupt row on its only replica, even if the guarded-ro
   await put('0.70')
   for (const { storage } of [a, b, c]) {
     const read = storage.get.bind(storage)
-    storage.isDamaged = true
+    storage.isCorrupt = true
     storage.get = (key) =>
       readUtf8(key) === '!g' ? Promise.reject(new DamagedRow(key, 'wrong')) : read(key)
   }

@@ -28,27 +28,28 @@ import {
  * All ring records since bootstrap: n4 replaces n3, then n5 starts to join and the join is
  * cancelled.
  */
-const chain = makeChain()
+const ringHistory = createRingHistory()
 
-function makeChain(): readonly EncodedRecord[] {
+function createRingHistory(): readonly EncodedRecord[] {
   const first = bootstrapRing('n1', 'n2', 'n3')
-  const made = [first, withKeyspace(first)]
-  const last = (): EncodedRecord => assertDefined(made.at(-1), 'a record')
+  const history = [first, withKeyspace(first)]
+  const last = (): EncodedRecord => assertDefined(history.at(-1), 'a record')
   const change = {
     kind: 'replace',
     hostId: hostIdFor('n3'),
     by: createJoiningNode('n4'),
     loseData: false,
   } as const
-  made.push(applyChanges(last(), [change]))
-  while (last().record.moves.length > 0) made.push(applyChanges(last(), [], createAllAcks(last())))
-  made.push(applyChanges(last(), [{ kind: 'join', who: createJoiningNode('n5') }]))
+  history.push(applyChanges(last(), [change]))
+  while (last().record.moves.length > 0)
+    history.push(applyChanges(last(), [], createAllAcks(last())))
+  history.push(applyChanges(last(), [{ kind: 'join', who: createJoiningNode('n5') }]))
   const move = assertDefined(last().record.moves[0], 'a movement').id
-  made.push(applyChanges(last(), [{ kind: 'cancel', move }]))
-  return made
+  history.push(applyChanges(last(), [{ kind: 'cancel', move }]))
+  return history
 }
 
-const records = chain.map(({ record }) => record)
+const records = ringHistory.map(({ record }) => record)
 const keys = Array.from({ length: 40 }, (_, i) => encodeRowKey('shop@2', encodeUtf8(`key ${i}`)))
 
 function recordsUpTo(epoch: number): readonly RingRecord[] {
@@ -57,7 +58,7 @@ function recordsUpTo(epoch: number): readonly RingRecord[] {
 
 type UnaddressedRequest = Omit<ReplicaRowRequest, 'to'>
 
-function request(
+function createRequest(
   epoch: number,
   key: Uint8Array,
   kind: 'read' | 'write',
@@ -71,40 +72,45 @@ function request(
 }
 
 function applyFence(
-  asked: UnaddressedRequest,
+  pending: UnaddressedRequest,
   self: string,
   history: readonly RingRecord[],
 ): EpochFenceDecision {
-  return checkEpochFence({ ...asked, to: self }, self, history)
+  return checkEpochFence({ ...pending, to: self }, self, history)
 }
 
 function locateRow(key: Uint8Array): RowLocation {
-  return assertDefined(decodeRowLocation(key), 'the place of a row')
+  return assertDefined(decodeRowLocation(key), 'a row location')
 }
 
 /** Formats a key's write and read replica sets as a comparable string. */
 function formatReplicaSets(record: RingRecord, key: Uint8Array): string {
-  const places = getReplicaPlan(record, locateRow(key))
-  const ids = (list: readonly { id: string }[]): string =>
+  const plan = getReplicaPlan(record, locateRow(key))
+  const formatIds = (list: readonly { id: string }[]): string =>
     list
       .map(({ id }) => id)
       .sort()
       .join()
-  if (places === undefined) return 'nobody'
-  return [...places.writes.map(({ members }) => ids(members)), ids(places.reads.members)].join(' ')
+  if (plan === undefined) return 'no replicas'
+  return [
+    ...plan.writes.map(({ members }) => formatIds(members)),
+    formatIds(plan.reads.members),
+  ].join(' ')
 }
 
 test("a request is stale exactly if its key's replicas changed since its epoch", () => {
-  let stale = 0
+  let staleCount = 0
   for (const key of keys)
     for (const { epoch } of records)
-      for (const asked of records.filter((each) => each.epoch <= epoch)) {
-        const between = recordsUpTo(epoch).filter((each) => each.epoch >= asked.epoch)
+      for (const requestRecord of records.filter((each) => each.epoch <= epoch)) {
+        const between = recordsUpTo(epoch).filter((each) => each.epoch >= requestRecord.epoch)
         const changed = new Set(between.map((each) => formatReplicaSets(each, key))).size > 1
-        expect(hasPlanChangedSince(recordsUpTo(epoch), locateRow(key), asked.epoch)).toBe(changed)
-        if (changed) stale++
+        expect(hasPlanChangedSince(recordsUpTo(epoch), locateRow(key), requestRecord.epoch)).toBe(
+          changed,
+        )
+        if (changed) staleCount++
       }
-  expect(stale).toBeGreaterThan(100)
+  expect(staleCount).toBeGreaterThan(100)
 })
 
 test('a ring change makes old requests stale only for the ranges that it affects', () => {
@@ -113,60 +119,61 @@ test('a ring change makes old requests stale only for the ranges that it affects
     assertDefined(epochs.at(-2), 'join'),
     assertDefined(epochs.at(-1), 'cancel'),
   ]
-  const rulings = keys.map(
+  const decisions = keys.map(
     (key) =>
-      applyFence(request(join - 1, key, 'write'), hostIdFor('n1'), recordsUpTo(cancelled)).kind,
+      applyFence(createRequest(join - 1, key, 'write'), hostIdFor('n1'), recordsUpTo(cancelled))
+        .kind,
   )
-  expect(new Set(rulings)).toEqual(new Set(['serve', 'stale']))
+  expect(new Set(decisions)).toEqual(new Set(['serve', 'stale']))
 })
 
 describe('the epoch fence', () => {
   const [key] = keys
   const newest = assertDefined(records.at(-1), 'a record').epoch
-  const ask = (
+  const checkWrite = (
     epoch: number,
     self: string,
     history: readonly RingRecord[],
     by?: string,
   ): EpochFenceDecision =>
     applyFence(
-      request(epoch, assertDefined(key, 'a key'), 'write', by && hostIdFor(by)),
+      createRequest(epoch, assertDefined(key, 'a key'), 'write', by && hostIdFor(by)),
       hostIdFor(self),
       history,
     )
 
   test("rejects a request from before a change, and returns the replica's epoch", () => {
-    expect(ask(2, 'n1', recordsUpTo(3))).toEqual({ kind: 'stale', epoch: 3 })
+    expect(checkWrite(2, 'n1', recordsUpTo(3))).toEqual({ kind: 'stale', epoch: 3 })
   })
 
   test('rejects a request from before a movement that was started and cancelled', () => {
     const join = assertDefined(records.at(-2), 'join')
     const moved = keys.filter((each) => getReplicaPlan(join, locateRow(each))?.writes.length === 2)
-    const again = moved.map((each) =>
-      applyFence(request(newest - 2, each, 'read'), hostIdFor('n1'), records),
+    const decisions = moved.map((each) =>
+      applyFence(createRequest(newest - 2, each, 'read'), hostIdFor('n1'), records),
     )
-    expect(again.length).toBeGreaterThan(0)
-    expect(new Set(again.map(({ kind }) => kind))).toEqual(new Set(['stale']))
+    expect(decisions.length).toBeGreaterThan(0)
+    expect(new Set(decisions.map(({ kind }) => kind))).toEqual(new Set(['stale']))
   })
 
   test('rejects a request older than the retained history', () => {
-    expect(ask(2, 'n1', records.slice(-2))).toMatchObject({ kind: 'stale' })
+    expect(checkWrite(2, 'n1', records.slice(-2))).toMatchObject({ kind: 'stale' })
   })
 
   test('defers a request from a newer epoch, or if there is no ring record yet', () => {
-    expect(ask(4, 'n1', recordsUpTo(3))).toEqual({ kind: 'behind' })
-    expect(ask(1, 'n1', [])).toEqual({ kind: 'behind' })
+    expect(checkWrite(4, 'n1', recordsUpTo(3))).toEqual({ kind: 'behind' })
+    expect(checkWrite(1, 'n1', [])).toEqual({ kind: 'behind' })
   })
 
   test('rejects a request from a banned coordinator', () => {
-    expect(ask(newest, 'n1', records, 'n3')).toEqual({
+    expect(checkWrite(newest, 'n1', records, 'n3')).toEqual({
       kind: 'refuse',
       why: expect.stringContaining('replaced'),
     })
   })
 
   test('rejects a keyless timestamp request from any older epoch', () => {
-    const moment = (epoch: number, by = 'n1'): EpochFenceDecision => {
+    const checkTimestampRequest = (epoch: number, by = 'n1'): EpochFenceDecision => {
       const ask = { kind: 'moment', key: new Uint8Array() } as const
       return checkEpochFence(
         { epoch, by: hostIdFor(by), to: hostIdFor('n2'), ask },
@@ -174,22 +181,22 @@ describe('the epoch fence', () => {
         records,
       )
     }
-    expect(moment(newest - 1)).toEqual({ kind: 'stale', epoch: newest })
-    expect(moment(newest)).toEqual({ kind: 'serve' })
-    expect(moment(newest + 1)).toEqual({ kind: 'behind' })
-    expect(moment(newest, 'n3').kind).toBe('refuse')
+    expect(checkTimestampRequest(newest - 1)).toEqual({ kind: 'stale', epoch: newest })
+    expect(checkTimestampRequest(newest)).toEqual({ kind: 'serve' })
+    expect(checkTimestampRequest(newest + 1)).toEqual({ kind: 'behind' })
+    expect(checkTimestampRequest(newest, 'n3').kind).toBe('refuse')
   })
 
   test('rejects requests to a non-replica, and reads from a replica that is still joining', () => {
-    expect(ask(2, 'n4', recordsUpTo(2))).toMatchObject({ kind: 'refuse' })
+    expect(checkWrite(2, 'n4', recordsUpTo(2))).toMatchObject({ kind: 'refuse' })
     const prepared = 3
     const read = applyFence(
-      request(prepared, assertDefined(key, 'a key'), 'read'),
+      createRequest(prepared, assertDefined(key, 'a key'), 'read'),
       hostIdFor('n4'),
       recordsUpTo(prepared),
     )
     expect(read).toMatchObject({ kind: 'refuse' })
-    expect(ask(prepared, 'n4', recordsUpTo(prepared))).toEqual({ kind: 'serve' })
+    expect(checkWrite(prepared, 'n4', recordsUpTo(prepared))).toEqual({ kind: 'serve' })
   })
 })
 
@@ -198,7 +205,7 @@ test('a request addressed to another host ID is rejected', () => {
   const { epoch } = assertDefined(newest, 'a record')
   for (const key of keys)
     for (const kind of ['read', 'write'] as const) {
-      const asked = { ...request(epoch, key, kind), to: hostIdFor('n9') }
-      expect(checkEpochFence(asked, hostIdFor('n1'), records).kind).toBe('refuse')
+      const pending = { ...createRequest(epoch, key, kind), to: hostIdFor('n9') }
+      expect(checkEpochFence(pending, hostIdFor('n1'), records).kind).toBe('refuse')
     }
 })

@@ -24,25 +24,29 @@ test('a reconnected store must report again that it has cleaned up and is up to 
   const [self, other] = [hostIdFor('n1'), hostIdFor('n2')]
   const { record: shop } = withKeyspace(bootstrapRing('n1', 'n2'), 2)
   const encoded = assertDefined(encodeRecord({ ...shop, features: 2 }), 'a record')
-  const facts = new Map<string, Uint8Array>()
+  const metadata = new Map<string, Uint8Array>()
   const node = {
-    ...{ records: [encoded], trusted: true, isPresent: () => true, addressOf: () => undefined },
+    records: [encoded],
+    trusted: true,
+    isPresent: () => true,
+    addressOf: () => undefined,
     time: () => NOW,
-    said: (key: string) => new Map([...facts].flatMap(([k, v]) => (k === key ? [[self, v]] : []))),
+    said: (key: string) =>
+      new Map([...metadata].flatMap(([k, v]) => (k === key ? [[self, v]] : []))),
   }
   const publish = (command: NodeCommand): void => {
     if (command.kind !== 'publish') return
-    if (command.value === null) facts.delete(command.key)
-    else facts.set(command.key, command.value)
+    if (command.value === null) metadata.delete(command.key)
+    else metadata.set(command.key, command.value)
   }
-  const pieces = computeRepairSegments(encoded.record, self, 1)
+  const segments = computeRepairSegments(encoded.record, self, 1)
   const { replica } = new ExternalStore({
-    ...{
-      cluster: new ExternalStoreView(node, self, 'dc1'),
-      sendCommand: publish,
-      segments: () => pieces,
-    },
-    ...{ onReconnected: () => undefined, wallTime: () => NOW, after: () => () => undefined },
+    cluster: new ExternalStoreView(node, self, 'dc1'),
+    sendCommand: publish,
+    segments: () => segments,
+    onReconnected: () => undefined,
+    wallTime: () => NOW,
+    after: () => () => undefined,
   })
   const connectStore = () =>
     replica.subscribe((order) => {
@@ -57,17 +61,17 @@ test('a reconnected store must report again that it has cleaned up and is up to 
     sessionId: 0,
     purgeWatermark: 0,
   }
-  const request = { kind: 'sketch', buckets: 1 } as const
-  for (const { keyspace, range } of pieces)
+  const sketchOperation = { kind: 'sketch', buckets: 1 } as const
+  for (const { keyspace, range } of segments)
     replica.handleRequest(
-      { ...round, keyspace, range, writeBarrier: NOW, upTo: NOW, operation: request },
+      { ...round, keyspace, range, writeBarrier: NOW, upTo: NOW, operation: sketchOperation },
       () => undefined,
     )
-  expect([...facts.keys()].sort()).toEqual(
+  expect([...metadata.keys()].sort()).toEqual(
     [CLEANED_METADATA_KEY, CAUGHT_UP_METADATA_KEY, EXTERNAL_STORE_METADATA_KEY].sort(),
   )
   disconnect()
-  expect([...facts.keys()]).toEqual([])
+  expect([...metadata.keys()]).toEqual([])
   connectStore()
-  expect([...facts.keys()]).toEqual([EXTERNAL_STORE_METADATA_KEY])
+  expect([...metadata.keys()]).toEqual([EXTERNAL_STORE_METADATA_KEY])
 })

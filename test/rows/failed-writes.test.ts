@@ -21,7 +21,7 @@ const MAX_KEY_BYTES = 255
 const immediateOptions = { pause: () => Promise.resolve(), time: () => 1000 }
 
 /** An engine that rejects keys longer than `MAX_KEY_BYTES`, as the storage contract allows. */
-class ShortKeys extends MemoryStorage {
+class KeyLimitedEngine extends MemoryStorage {
   rejections = 0
 
   override write(changes: readonly Change[]): Promise<void> {
@@ -37,33 +37,33 @@ function createRow(key: string): Entry {
 }
 
 test('a row whose key is too long for the engine fails without affecting other rows', async () => {
-  const storage = new ShortKeys()
-  const versions = new VersionedStore(storage)
+  const storage = new KeyLimitedEngine()
+  const store = new VersionedStore(storage)
   const rows = Array.from({ length: 500 }, (_, i) =>
     createRow(i % 100 === 7 ? `${i}`.repeat(150) : `${i}`),
   )
-  const done = await Promise.allSettled(rows.map((row) => versions.put(row, 'client')))
-  const refused = done.flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))
-  expect(refused).toEqual([107, 207, 307, 407])
+  const results = await Promise.allSettled(rows.map((row) => store.put(row, 'client')))
+  const rejectedIndexes = results.flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))
+  expect(rejectedIndexes).toEqual([107, 207, 307, 407])
 })
 
 test('a store that fails every write is not retried row by row', async () => {
-  class Broken extends ShortKeys {
+  class FailingEngine extends KeyLimitedEngine {
     override write(): Promise<void> {
       this.rejections++
       return Promise.reject(new Error('the server is gone'))
     }
   }
-  const storage = new Broken()
-  const versions = new VersionedStore(storage)
+  const storage = new FailingEngine()
+  const store = new VersionedStore(storage)
   const rows = Array.from({ length: 1000 }, (_, i) => createRow(`${i}`))
-  const done = await Promise.allSettled(rows.map((row) => versions.put(row, 'client')))
-  expect(done.every(({ status }) => status === 'rejected')).toBe(true)
+  const results = await Promise.allSettled(rows.map((row) => store.put(row, 'client')))
+  expect(results.every(({ status }) => status === 'rejected')).toBe(true)
   expect(storage.rejections).toBeLessThan(50)
 })
 
 test("hints for long row keys fit within the engine's key limit", async () => {
-  const storage = new ShortKeys()
+  const storage = new KeyLimitedEngine()
   const hints = await Hints.open(storage, immediateOptions)
   const keys = [100, 200, MAX_KEY_BYTES - 15, 5000].map((length) =>
     encodeRowKey(SHOP, encodeUtf8('x'.repeat(length))),
@@ -72,23 +72,23 @@ test("hints for long row keys fit within the engine's key limit", async () => {
   for (const key of keys) hints.add(hostIdFor('n2'), key)
   await hints.close()
   expect(hints.getPending(hostIdFor('n2'))).toEqual({ count: keys.length, lastUnhintedMissAt: 0 })
-  const again = await Hints.open(storage, immediateOptions)
-  const found = await again.readBatch(hostIdFor('n2'))
+  const reopened = await Hints.open(storage, immediateOptions)
+  const found = await reopened.readBatch(hostIdFor('n2'))
   expect(found.map(String).sort()).toEqual(keys.map(String).sort())
-  await again.markDelivered(hostIdFor('n2'), found)
-  expect(again.getPending(hostIdFor('n2'))).toEqual({ count: 0, lastUnhintedMissAt: 0 })
+  await reopened.markDelivered(hostIdFor('n2'), found)
+  expect(reopened.getPending(hostIdFor('n2'))).toEqual({ count: 0, lastUnhintedMissAt: 0 })
   expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
 })
 
 test('a corrupt hint whose row key is lost is dropped, and the replica is marked for repair', async () => {
-  class CorruptStorage extends ShortKeys {
-    bad: Uint8Array | undefined
+  class CorruptStorage extends KeyLimitedEngine {
+    corruptKey: Uint8Array | undefined
     override async *scan(
       ...span: Parameters<MemoryStorage['scan']>
     ): AsyncIterable<readonly Entry[]> {
       for await (const batch of super.scan(...span))
         for (const entry of batch) {
-          if (entry.key.join() === this.bad?.join())
+          if (entry.key.join() === this.corruptKey?.join())
             throw new DamagedRow(entry.key, 'A row is damaged.')
           yield [entry]
         }
@@ -100,7 +100,7 @@ test('a corrupt hint whose row key is lost is dropped, and the replica is marked
     hints.add(hostIdFor('n2'), encodeRowKey(SHOP, encodeUtf8(name.repeat(100))))
   await hints.close()
   for await (const [entry] of storage.scan({ from: Uint8Array.of(0x21, 0x68), to: null })) {
-    storage.bad = entry?.key
+    storage.corruptKey = entry?.key
     break
   }
   expect(await hints.readBatch(hostIdFor('n2'))).toHaveLength(1)
@@ -109,26 +109,23 @@ test('a corrupt hint whose row key is lost is dropped, and the replica is marked
 
 test('a purge watermark that persisted despite a write error is removed with its range', async () => {
   const disk = new FullDiskStorage()
-  const versions = new VersionedStore(disk)
+  const store = new VersionedStore(disk)
   const span = getKeyspaceSpan(SHOP)
   const row = createRow('apple')
-  await versions.merge([row])
+  await store.merge([row])
   disk.isFull = true
   await expect(
-    versions.updateWatermarks(
-      [span],
-      raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
-    ),
+    store.updateWatermarks([span], raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 })),
   ).rejects.toThrow('space')
-  await versions.readWatermarks()
+  await store.readWatermarks()
   // Disk space is free again and the movement is cancelled, so the range is deleted: first its
   // watermarks, then its rows.
   disk.isFull = false
-  await versions.updateWatermarks([span], () => NO_WATERMARKS)
-  await versions.remove([row], () => true)
+  await store.updateWatermarks([span], () => NO_WATERMARKS)
+  await store.remove([row], () => true)
   // The agent restarts and the range is streamed back.
-  const next = new VersionedStore(disk)
-  await next.mergeSorted([row])
+  const restarted = new VersionedStore(disk)
+  await restarted.mergeSorted([row])
   expect(await disk.get(row.key)).toEqual(row.value)
 })
 

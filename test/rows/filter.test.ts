@@ -10,7 +10,7 @@ import {
 } from '../../src/features/kv/core/repair/invertible-bloom-filter.js'
 import { formatToken, type Token } from '../../src/ring/token.js'
 
-const PARTS = 256
+const BUCKET_COUNT = 256
 
 function randomToken(random: Random): Token {
   return { hi: random.bits() | 0, lo: random.bits() >>> 0 }
@@ -24,19 +24,19 @@ test.each([0, 1, 10, 100, 1000])(
     let decodedRuns = 0
     for (let run = 0; run < runs; run++) {
       const changed = Array.from({ length: count }, () => randomToken(random))
-      const different = new Set(changed.map(() => random.int(PARTS))).size
-      const [one, two] = [0, 0].map(
-        () => new InvertibleBloomFilter(estimateFilterCells(different, PARTS)),
+      const differingBuckets = new Set(changed.map(() => random.int(BUCKET_COUNT))).size
+      const [first, second] = [0, 0].map(
+        () => new InvertibleBloomFilter(estimateFilterCells(differingBuckets, BUCKET_COUNT)),
       )
-      if (one === undefined || two === undefined) throw new Error('two filters')
+      if (first === undefined || second === undefined) throw new Error('two filters')
       for (let same = 0; same < 500; same++) {
         const [token, hash] = [randomToken(random), randomToken(random)]
-        for (const filter of [one, two]) filter.toggle(token, hash)
+        for (const filter of [first, second]) filter.toggle(token, hash)
       }
       for (const token of changed) {
-        for (const filter of [one, two]) filter.toggle(token, randomToken(random))
+        for (const filter of [first, second]) filter.toggle(token, randomToken(random))
       }
-      const found = InvertibleBloomFilter.decode(one.bytes).findDifferingTokens(two)
+      const found = InvertibleBloomFilter.decode(first.bytes).findDifferingTokens(second)
       if (found === undefined) continue
       decodedRuns++
       expect(new Set(found.map(formatToken))).toEqual(new Set(changed.map(formatToken)))
@@ -48,11 +48,11 @@ test.each([0, 1, 10, 100, 1000])(
 
 test('comparing malformed, empty or mismatched filters terminates and reports failure', () => {
   const random = Random.from(1)
-  const junk = InvertibleBloomFilter.decode(
+  const malformed = InvertibleBloomFilter.decode(
     Uint8Array.from({ length: 2000 }, () => random.int(256)),
   )
-  expect(junk.findDifferingTokens(new InvertibleBloomFilter(100))).toBeUndefined()
-  expect(junk.findDifferingTokens(new InvertibleBloomFilter(4))).toBeUndefined()
+  expect(malformed.findDifferingTokens(new InvertibleBloomFilter(100))).toBeUndefined()
+  expect(malformed.findDifferingTokens(new InvertibleBloomFilter(4))).toBeUndefined()
   expect(
     InvertibleBloomFilter.decode(new Uint8Array()).findDifferingTokens(
       new InvertibleBloomFilter(0),

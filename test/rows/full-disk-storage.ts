@@ -12,7 +12,7 @@ export class FullDiskStorage extends MemoryStorage {
   override async write(changes: readonly Change[]): Promise<void> {
     if (this.isFull) {
       this.failedChanges = changes
-      throw new StorageError('full', 'no space left on device', 'Make room.')
+      throw new StorageError('full', 'no space left on device', 'Free disk space.')
     }
     const { failedChanges } = this
     this.failedChanges = []

@@ -37,7 +37,7 @@ const guarded = encodeRowVersion({ stamp: stampAt(1), value, guard: holderGuard(
 
 const stamp = fc.nat(4).map((millis) => stampAt(millis + 1))
 const token = fc.integer({ min: 1, max: 4 })
-const anyBid: fc.Arbitrary<FenceToken> = fc.record({ lock: fc.constant('a'), token, stamp })
+const anyFenceToken: fc.Arbitrary<FenceToken> = fc.record({ lock: fc.constant('a'), token, stamp })
 /**
  * The value is derived from the timestamp and token, because real versions with equal headers have
  * equal values.
@@ -46,7 +46,7 @@ const anyVersion: fc.Arbitrary<Uint8Array> = fc
   .record({
     stamp,
     guard: fc.option(fc.record({ token, own: fc.boolean() }), { nil: undefined }),
-    bid: fc.option(anyBid, { nil: undefined }),
+    bid: fc.option(anyFenceToken, { nil: undefined }),
   })
   .map(({ stamp, guard, bid }) => {
     const version = encodeRowVersion({
@@ -58,7 +58,7 @@ const anyVersion: fc.Arbitrary<Uint8Array> = fc
   })
 
 test('a version round-trips, and a truncated header does not decode', () => {
-  const versions: Version[] = [
+  const store: Version[] = [
     { stamp: stampAt(2 ** 48 - 1), value: null },
     { stamp: stampAt(1), value, guard: holderGuard(2 ** 53 - 1, 'doc:17') },
     {
@@ -69,7 +69,7 @@ test('a version round-trips, and a truncated header does not decode', () => {
     },
     { stamp: stampAt(0), value: null, bid: fencingToken(2 ** 48) },
   ]
-  for (const version of versions) {
+  for (const version of store) {
     const bytes = encodeRowVersion(version)
     expect(decodeRowVersion(bytes)).toEqual(version)
     const end = bytes.length - (version.value?.length ?? 0)
@@ -96,13 +96,13 @@ describe('merging row versions', () => {
 
   test('keeps the newer version, and rejects every token that either version rejected', () => {
     fc.assert(
-      fc.property(anyVersion, anyVersion, anyBid, (a, b, { lock, token }) => {
-        const both = mergeVersions(a, b)
+      fc.property(anyVersion, anyVersion, anyFenceToken, (a, b, { lock, token }) => {
+        const merged = mergeVersions(a, b)
         const newer = decodeRowVersion(compareBytes(a, b) > 0 ? a : b)
-        expect(decodeRowVersion(both)).toMatchObject({ value: newer?.value, stamp: newer?.stamp })
-        for (const one of [a, b])
-          if (findRejectingFence(one, { lock, token }))
-            expect(findRejectingFence(both, { lock, token })).toBeDefined()
+        expect(decodeRowVersion(merged)).toMatchObject({ value: newer?.value, stamp: newer?.stamp })
+        for (const version of [a, b])
+          if (findRejectingFence(version, { lock, token }))
+            expect(findRejectingFence(merged, { lock, token })).toBeDefined()
       }),
     )
   })
@@ -150,23 +150,23 @@ describe('a guarded row', () => {
       true,
     ],
   ]
-  test.each(cases)('%s', (_, held, shown, isAccepted) => {
-    expect(findRejectingFence(held, shown) === undefined).toBe(isAccepted)
+  test.each(cases)('%s', (_, stored, presented, isAccepted) => {
+    expect(findRejectingFence(stored, presented) === undefined).toBe(isAccepted)
   })
 
   test('reports the token it was written with, plus the timestamp if the holder only read it', () => {
     expect(getFenceToCheck(plain)).toBeUndefined()
     expect(getFenceToCheck(guarded)).toEqual({ lock: 'a', token: 3 })
-    const found = encodeRowVersion({
+    const rewritten = encodeRowVersion({
       stamp: stampAt(4),
       value,
       guard: { ...holderGuard(3), own: false },
     })
-    expect(getFenceToCheck(found)).toEqual({ lock: 'a', token: 3, stamp: stampAt(4) })
+    expect(getFenceToCheck(rewritten)).toEqual({ lock: 'a', token: 3, stamp: stampAt(4) })
   })
 
   test("drops another lock's token when merged with a guarded version", () => {
-    const raced = withPresentedToken(plain, fencingToken(9, 9, 'b'))
-    expect(mergeVersions(raced, guarded)).toBe(guarded)
+    const withOtherToken = withPresentedToken(plain, fencingToken(9, 9, 'b'))
+    expect(mergeVersions(withOtherToken, guarded)).toBe(guarded)
   })
 })

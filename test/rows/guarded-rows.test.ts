@@ -26,32 +26,42 @@ const RUNS = sample(300, 30)
  * Alternates feature levels 2 and 4, because below level 4 a coordinator reads the row before
  * writing.
  */
-function createCluster(seed: number, loses?: number): LossyCluster {
+function createCluster(seed: number, lossOneIn?: number): LossyCluster {
   const features = seed % 2 === 0 ? 2 : 4
   return new LossyCluster(
     seed,
     { ...record, features },
-    loses === undefined ? {} : { lossOneIn: loses },
+    lossOneIn === undefined ? {} : { lossOneIn },
   )
 }
 
 /** Returns a description of the first fencing violation in the client history, or undefined. */
-function findFencingViolation(all: readonly ClientOperation[]): string | undefined {
-  const writes = new Map(all.flatMap((one) => (one.put ? [[one.put, one] as const] : [])))
-  const completed = all.filter(({ completedAt }) => completedAt !== undefined)
-  for (const read of completed.filter(({ put }) => put === undefined)) {
-    const got = read.got ?? null
-    const by = got === null ? undefined : writes.get(got)
+function findFencingViolation(history: readonly ClientOperation[]): string | undefined {
+  const writes = new Map(
+    history.flatMap((operation) =>
+      operation.valueWritten ? [[operation.valueWritten, operation] as const] : [],
+    ),
+  )
+  const completed = history.filter(({ completedAt }) => completedAt !== undefined)
+  for (const read of completed.filter(({ valueWritten }) => valueWritten === undefined)) {
+    const got = read.valueRead ?? null
+    const writer = got === null ? undefined : writes.get(got)
     for (const before of completed.filter(
       ({ completedAt = Infinity }) => completedAt < read.startedAt,
     )) {
-      const seen = before.put === undefined ? (before.got ?? null) : before.put
+      const seen =
+        before.valueWritten === undefined ? (before.valueRead ?? null) : before.valueWritten
       // A null result cannot be attributed to a particular write, so it is not checked.
-      if (got !== null && got !== seen && (by?.token ?? 0) < before.token)
-        return `${got} of token ${by?.token} is read at ${read.startedAt} after ${seen} under ${before.token}`
-      const isOlder = (by?.completedAt ?? (by ? Infinity : -1)) < before.startedAt
-      if (got !== null && before.put !== undefined && isOlder && got !== before.put)
-        return `${got} is read at ${read.startedAt} where ${before.put} came later`
+      if (got !== null && got !== seen && (writer?.token ?? 0) < before.token)
+        return `${got} of token ${writer?.token} is read at ${read.startedAt} after ${seen} under ${before.token}`
+      const isOlder = (writer?.completedAt ?? (writer ? Infinity : -1)) < before.startedAt
+      if (
+        got !== null &&
+        before.valueWritten !== undefined &&
+        isOlder &&
+        got !== before.valueWritten
+      )
+        return `${got} is read at ${read.startedAt} where ${before.valueWritten} came later`
     }
   }
   return undefined
@@ -65,8 +75,8 @@ function runRandomWorkload(seed: number): LossyCluster {
   for (let steps = 0; steps < 400; steps++) {
     if (random.int(60) === 0) token++
     if (random.int(12) === 0) {
-      const shown = random.int(3) === 0 ? Math.max(1, token - 1) : token
-      const fence = random.int(8) === 0 ? undefined : { lock: 'a', token: shown }
+      const presentedToken = random.int(3) === 0 ? Math.max(1, token - 1) : token
+      const fence = random.int(8) === 0 ? undefined : { lock: 'a', token: presentedToken }
       if (random.int(2) === 0) cluster.submit(fence)
       else cluster.submit(fence, `v${++values}`)
     }
@@ -79,80 +89,80 @@ function runRandomWorkload(seed: number): LossyCluster {
 }
 
 test("a former holder's write never becomes visible after its successor's operation completes", () => {
-  const counts = { over: 0, refused: 0 }
+  const counts = { succeeded: 0, failed: 0 }
   for (let seed = 1; seed <= RUNS; seed++) {
     const { operations } = runRandomWorkload(seed)
     expect([seed, findFencingViolation(operations)]).toEqual([seed, undefined])
     for (const { outcome } of operations)
-      counts[outcome?.kind === 'failed' ? 'refused' : 'over'] += 1
+      counts[outcome?.kind === 'failed' ? 'failed' : 'succeeded'] += 1
   }
-  expect(counts.over).toBeGreaterThan(10 * RUNS)
-  expect(counts.refused).toBeGreaterThan(RUNS / 2)
+  expect(counts.succeeded).toBeGreaterThan(10 * RUNS)
+  expect(counts.failed).toBeGreaterThan(RUNS / 2)
 })
 
 test('a guarded row accepts only the current token until a holder deletes it', () => {
   const cluster = createCluster(1, 2 ** 30)
   const getOutcome = (lock: string, token: number, put?: string | null): unknown => {
-    const { outcome } = told(token === 0 ? undefined : { lock, token }, put)
+    const { outcome } = runOperation(token === 0 ? undefined : { lock, token }, put)
     return outcome?.kind === 'failed' ? outcome.guard : outcome?.kind
   }
-  const told = (fence: Fence | undefined, put?: string | null): ClientOperation => {
-    const one = cluster.submit(fence, put)
+  const runOperation = (fence: Fence | undefined, put?: string | null): ClientOperation => {
+    const operation = cluster.submit(fence, put)
     cluster.runUntilIdle()
-    return one
+    return operation
   }
   expect(getOutcome('', 0, 'plain')).toBe('written')
-  expect(told({ lock: 'a', token: 5 }).got).toBe('plain')
+  expect(runOperation({ lock: 'a', token: 5 }).valueRead).toBe('plain')
   expect(getOutcome('', 0, 'late')).toMatchObject({ lock: 'a', token: 5, free: false })
   expect(getOutcome('a', 4, 'late')).toMatchObject({ lock: 'a', token: 5 })
   expect(getOutcome('b', 9, 'late')).toMatchObject({ lock: 'a', token: 5 })
   expect(getOutcome('b', 9)).toMatchObject({ lock: 'a', token: 5 })
   expect(getOutcome('a', 6, 'mine')).toBe('written')
   expect(getOutcome('a', 5)).toMatchObject({ lock: 'a', token: 6 })
-  expect(told(undefined).got).toBe('mine')
+  expect(runOperation(undefined).valueRead).toBe('mine')
 
   expect(getOutcome('a', 6, null)).toBe('written')
   expect(getOutcome('', 0, 'anybody')).toBe('written')
   expect(getOutcome('', 0, 'anybody again')).toBe('written')
   expect(getOutcome('a', 5, 'late')).toMatchObject({ lock: 'a', token: 6 })
-  expect(told(undefined).got).toBe('anybody again')
-  expect(told({ lock: 'a', token: 7 }).got).toBe('anybody again')
+  expect(runOperation(undefined).valueRead).toBe('anybody again')
+  expect(runOperation({ lock: 'a', token: 7 }).valueRead).toBe('anybody again')
   expect(getOutcome('', 0, 'late')).toMatchObject({ lock: 'a', token: 7, free: false })
 })
 
 test("an unfenced write inherits the row's guard, so a write with an older token cannot supersede it", () => {
   const cluster = createCluster(1, 2 ** 30)
-  const told = (fence: Fence | undefined, put: string | null): ClientOperation => {
-    const one = cluster.submit(fence, put)
+  const runOperation = (fence: Fence | undefined, put: string | null): ClientOperation => {
+    const operation = cluster.submit(fence, put)
     cluster.runUntilIdle()
-    return one
+    return operation
   }
-  told({ lock: 'a', token: 6 }, null)
-  const { outcome } = told(undefined, 'anybody')
-  const taken = outcome?.kind === 'written' ? outcome.version : new Uint8Array()
+  runOperation({ lock: 'a', token: 6 }, null)
+  const { outcome } = runOperation(undefined, 'anybody')
+  const storedVersion = outcome?.kind === 'written' ? outcome.version : new Uint8Array()
   const guard = { lock: 'a', token: 6, own: true, free: true }
-  expect(decodeRowVersion(taken)).toMatchObject({ value: encodeUtf8('anybody'), guard })
+  expect(decodeRowVersion(storedVersion)).toMatchObject({ value: encodeUtf8('anybody'), guard })
 
   const stamp = { millis: 9 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: hostIdFor('n1') }
   const history = new ClientHistory('shop', ['dc1'])
-  const hidden = [5, 6].map((token) => {
+  const violations = [5, 6].map((token) => {
     const version = encodeRowVersion({ stamp, value: key, guard: { ...guard, token } })
-    return history.checkNotShadowed('row', { version, losses: 0 }, taken)
+    return history.checkNotShadowed('row', { version, losses: 0 }, storedVersion)
   })
-  expect(hidden).toEqual([undefined, expect.stringContaining('hidden')])
+  expect(violations).toEqual([undefined, expect.stringContaining('hidden')])
 })
 
 test('a fenced read fails below feature level 2', () => {
-  const old = { ...record, features: 1 }
-  const sight = {
+  const levelOneRecord = { ...record, features: 1 }
+  const cluster = {
     self: hostIdFor('n1'),
     dc: 'dc1',
-    record: old,
-    history: [old],
+    record: levelOneRecord,
+    history: [levelOneRecord],
     trusted: true,
     isPresent: () => true,
   }
-  const plane = new DataPlane<string>(sight, { at: (now) => now })
+  const plane = new DataPlane<string>(cluster, { at: (now) => now })
   const fence = { lock: 'a', token: 1 }
   const { effects } = plane.get({ keyspace: 'shop', key, level: 'QUORUM', fence }, 9, 0)
   expect(effects).toMatchObject([{ kind: 'done', outcome: { trouble: 'level' } }])

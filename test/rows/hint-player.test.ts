@@ -12,8 +12,8 @@ const HOUR_MS = 3_600_000
 const { record } = bootstrapRing('n1', 'n2', 'n3')
 const n2 = hostIdFor('n2')
 
-/** @param fill returns whether the row with the given index can be delivered */
-async function startReplay(count: number, fill: (row: number) => boolean) {
+/** @param canDeliver returns whether the row with the given index can be delivered */
+async function startReplay(count: number, canDeliver: (row: number) => boolean) {
   const time = new VirtualTime()
   const hints = await Hints.open(new MemoryStorage(), {
     pause: () => Promise.resolve(),
@@ -32,49 +32,49 @@ async function startReplay(count: number, fill: (row: number) => boolean) {
     keys = await hints.readBatch(n2, keys.at(-1))
   )
     for (const key of keys) indexByKey.set(key.join(), indexByKey.size)
-  const seen = { tries: 0, isThere: true }
-  const player = new HintReplayer({
+  const replica = { deliveryAttempts: 0, isUp: true }
+  const replayer = new HintReplayer({
     hints,
-    cluster: { record, isPresent: () => seen.isThere },
+    cluster: { record, isPresent: () => replica.isUp },
     rateLimiter: { acquire: () => time.clock().sleep(1) as Promise<void> },
     time: time.clock(),
     deliverRow: (_, key) => {
-      seen.tries++
-      return Promise.resolve(fill(indexByKey.get(key.join()) ?? -1))
+      replica.deliveryAttempts++
+      return Promise.resolve(canDeliver(indexByKey.get(key.join()) ?? -1))
     },
     onCaughtUp: () => undefined,
   })
-  player.startPendingReplays()
-  return { time, hints, player, seen }
+  replayer.startPendingReplays()
+  return { time, hints, replayer, replica }
 }
 
 test('deliverable hints are replayed even behind hundreds of undeliverable ones', async () => {
-  const { time, hints, player } = await startReplay(1000, (row) => row >= 700)
+  const { time, hints, replayer } = await startReplay(1000, (row) => row >= 700)
   expect(await time.until(() => hints.getPending(n2).count === 700, HOUR_MS)).toBe(true)
   expect(time.now).toBeLessThan(2000)
-  player.close()
+  replayer.close()
 })
 
 test('undeliverable hints are retried slowly, and replayed promptly once delivery is possible', async () => {
-  let isBack = false
-  const { time, hints, player, seen } = await startReplay(4000, () => isBack)
+  let isDeliverable = false
+  const { time, hints, replayer, replica } = await startReplay(4000, () => isDeliverable)
   await time.until(() => false, 60_000)
   // A pass takes half a second and is followed by a pause nine times as long.
-  expect(seen.tries / 4000).toBeGreaterThan(10)
-  expect(seen.tries / 4000).toBeLessThan(14)
-  isBack = true
+  expect(replica.deliveryAttempts / 4000).toBeGreaterThan(10)
+  expect(replica.deliveryAttempts / 4000).toBeLessThan(14)
+  isDeliverable = true
   const since = time.now
-  player.retryNow()
+  replayer.retryNow()
   expect(await time.until(() => hints.getPending(n2).count === 0, HOUR_MS)).toBe(true)
   expect(time.now - since).toBeLessThan(2000)
-  player.close()
+  replayer.close()
 })
 
 test('replay stops when the replica goes down again', async () => {
-  const { time, player, seen } = await startReplay(1000, () => false)
-  await time.until(() => seen.tries >= 8, HOUR_MS)
-  seen.isThere = false
+  const { time, replayer, replica } = await startReplay(1000, () => false)
+  await time.until(() => replica.deliveryAttempts >= 8, HOUR_MS)
+  replica.isUp = false
   await time.until(() => false, HOUR_MS)
-  expect(seen.tries).toBeLessThan(50)
-  player.close()
+  expect(replica.deliveryAttempts).toBeLessThan(50)
+  replayer.close()
 })

@@ -1,6 +1,6 @@
 /**
  * Tests the hint store: hints are deduplicated per row, bounded in size, and persist until
- * replayed. When hints are lost, `more` records the time that repair must pass.
+ * replayed. When hints are lost, `lastUnhintedMissAt` records the time that repair must pass.
  */
 import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
@@ -17,7 +17,7 @@ const [n1, n2] = [hostIdFor('n1'), hostIdFor('n2')]
 const NOW = 1000
 const immediateOptions = { pause: () => Promise.resolve(), time: () => NOW }
 
-function key(name: string): Uint8Array {
+function createKey(name: string): Uint8Array {
   return encodeRowKey('shop@2', encodeUtf8(name))
 }
 
@@ -35,10 +35,10 @@ async function listHintedRows(hints: Hints, hostId: string): Promise<string[]> {
 test('hints are deduplicated per row and replica, and survive a restart', async () => {
   const storage = new MemoryStorage()
   const first = await Hints.open(storage, immediateOptions)
-  for (const name of ['a', 'b', 'a']) first.add(n1, key(name))
-  first.add(n2, key('a'))
+  for (const name of ['a', 'b', 'a']) first.add(n1, createKey(name))
+  first.add(n2, createKey('a'))
   await first.close()
-  first.add(n1, key('b'))
+  first.add(n1, createKey('b'))
   await first.close()
   const hints = await Hints.open(storage, immediateOptions)
   expect(hints.all).toMatchObject([
@@ -54,7 +54,7 @@ test('hints are deduplicated per row and replica, and survive a restart', async 
 test('many hints are returned in batches, each exactly once', async () => {
   const hints = await Hints.open(new MemoryStorage(), immediateOptions)
   const names = Array.from({ length: 1000 }, (_, i) => `row ${i}`)
-  for (const name of names) hints.add(n1, key(name))
+  for (const name of names) hints.add(n1, createKey(name))
   await hints.close()
   expect((await hints.readBatch(n1)).length).toBeLessThan(1000)
   expect(await listHintedRows(hints, n1)).toEqual(names.sort())
@@ -63,11 +63,11 @@ test('many hints are returned in batches, each exactly once', async () => {
 test('replayed hints are deleted unless the row was hinted again during replay', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, immediateOptions)
-  for (const name of ['a', 'b', 'c']) hints.add(n1, key(name))
+  for (const name of ['a', 'b', 'c']) hints.add(n1, createKey(name))
   await hints.close()
   await hints.readBatch(n1)
-  hints.add(n1, key('b'))
-  await hints.markDelivered(n1, [key('a'), key('b')])
+  hints.add(n1, createKey('b'))
+  await hints.markDelivered(n1, [createKey('a'), createKey('b')])
   await hints.close()
   expect(await listHintedRows(hints, n1)).toEqual(['b', 'c'])
   await hints.markDelivered(n1, await hints.readBatch(n1))
@@ -77,9 +77,12 @@ test('replayed hints are deleted unless the row was hinted again during replay',
 
 test('hints beyond the size limit leave a persistent marker until repair passes it', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, { ...immediateOptions, maxBytes: 2 * key('a').length })
-  for (const name of ['a', 'b', 'c', 'd']) hints.add(n1, key(name))
-  hints.add(n2, key('a'))
+  const hints = await Hints.open(storage, {
+    ...immediateOptions,
+    maxBytes: 2 * createKey('a').length,
+  })
+  for (const name of ['a', 'b', 'c', 'd']) hints.add(n1, createKey(name))
+  hints.add(n2, createKey('a'))
   await hints.close()
   const all = (await Hints.open(storage, immediateOptions)).all
   expect(all).toMatchObject([
@@ -97,21 +100,21 @@ test('corrupt hint totals are recounted at startup', async () => {
   const storage = new MemoryStorage()
   const before = await Hints.open(storage, immediateOptions)
   const names = Array.from({ length: 300 }, (_, i) => `row ${i}`)
-  for (const name of names) before.add(n1, key(name))
-  before.add(n2, key('a'))
+  for (const name of names) before.add(n1, createKey(name))
+  before.add(n2, createKey('a'))
   await before.close()
-  const [lost, kept] = before.all
-  const { key: bad } = encodeHintTotals(assertDefined(lost, 'totals'))
+  const [corruptTotals, intactTotals] = before.all
+  const { key: corruptKey } = encodeHintTotals(assertDefined(corruptTotals, 'totals'))
   const scan = storage.scan.bind(storage)
   storage.scan = async function* (span) {
     for await (const batch of scan(span)) {
-      if (batch.some((entry) => compareBytes(entry.key, bad) === 0))
-        throw new DamagedRow(bad, 'rotten')
+      if (batch.some((entry) => compareBytes(entry.key, corruptKey) === 0))
+        throw new DamagedRow(corruptKey, 'checksum mismatch')
       yield batch
     }
   }
   const hints = await Hints.open(storage, immediateOptions)
-  expect(hints.all).toEqual([{ ...lost, lastUnhintedMissAt: NOW }, kept])
+  expect(hints.all).toEqual([{ ...corruptTotals, lastUnhintedMissAt: NOW }, intactTotals])
 })
 
 test('a replica whose hints may be lost stays marked until repair completes', async () => {
@@ -139,13 +142,13 @@ test('a new miss is kept when a concurrent repair covers only an earlier one', a
 test('a failed hint write marks the replica as needing repair', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, immediateOptions)
-  const full = new StorageError('full', 'no room', 'Make some.')
+  const full = new StorageError('full', 'disk full', 'Free disk space.')
   const write = jest.spyOn(storage, 'write').mockRejectedValueOnce(full)
-  hints.add(n1, key('a'))
+  hints.add(n1, createKey('a'))
   await hints.close()
   expect(hints.getPending(n1)).toEqual({ count: 0, lastUnhintedMissAt: NOW })
   expect(write).toHaveBeenCalledTimes(1)
-  hints.add(n1, key('b'))
+  hints.add(n1, createKey('b'))
   await hints.close()
   expect((await Hints.open(storage, immediateOptions)).all).toMatchObject([
     { count: 1, lastUnhintedMissAt: NOW },
@@ -155,11 +158,11 @@ test('a failed hint write marks the replica as needing repair', async () => {
 test('repair clears the marker of a failed hint write without waiting for another miss', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, immediateOptions)
-  const full = new StorageError('full', 'no room', 'Make some.')
+  const full = new StorageError('full', 'disk full', 'Free disk space.')
   jest.spyOn(storage, 'write').mockRejectedValueOnce(full)
   await new Promise<void>((resolve) => {
     hints.onWritten = resolve
-    hints.add(n1, key('a'))
+    hints.add(n1, createKey('a'))
   })
   await hints.markRepaired(n1, NOW - 1)
   expect(hints.all).toMatchObject([{ hostId: n1, count: 0, lastUnhintedMissAt: NOW }])
@@ -180,10 +183,10 @@ test('hints that reached the disk despite a write error are replayed', async () 
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, immediateOptions)
   failNextWriteAfterApplying(storage)
-  hints.add(n1, key('a'))
+  hints.add(n1, createKey('a'))
   await hints.close()
   await hints.markRepaired(n1, NOW)
-  hints.add(n1, key('a'))
+  hints.add(n1, createKey('a'))
   await hints.close()
   expect(hints.getPending(n1).count).toBe(1)
   await hints.markDelivered(n1, await hints.readBatch(n1))
@@ -193,7 +196,7 @@ test('hints that reached the disk despite a write error are replayed', async () 
 test('hints that were deleted despite a write error are no longer counted', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, immediateOptions)
-  hints.add(n1, key('a'))
+  hints.add(n1, createKey('a'))
   await hints.close()
   // Wait for the second flush that `add` scheduled.
   await hints.close()
@@ -208,7 +211,7 @@ test('a failed lookup is not treated as an existing hint', async () => {
   const hints = await Hints.open(storage, immediateOptions)
   const failed = new StorageError('failed', 'too many open files', 'Raise the limit.')
   jest.spyOn(storage, 'get').mockRejectedValueOnce(failed)
-  hints.add(n1, key('a'))
+  hints.add(n1, createKey('a'))
   await hints.close()
   expect(hints.getPending(n1)).not.toEqual({ count: 0, lastUnhintedMissAt: 0 })
 })
@@ -233,13 +236,13 @@ test.each([
   async (_, count) => {
     const storage = new MemoryStorage()
     const first = await Hints.open(storage, immediateOptions)
-    for (const name of ['a', 'b', 'c']) first.add(n1, key(name))
+    for (const name of ['a', 'b', 'c']) first.add(n1, createKey(name))
     await first.close()
     await storage.write([
       encodeHintTotals({
         hostId: n1,
         count,
-        bytes: count * key('a').length,
+        bytes: count * createKey('a').length,
         lastUnhintedMissAt: 0,
       }),
     ])

@@ -25,14 +25,14 @@ class LegacyHost {
   /** Timestamps that `put` returned when each write started. */
   readonly stamps: Stamp[] = []
   private readonly rows = new RowStore()
-  private readonly all: ReadonlyMap<string, LegacyHost>
+  private readonly hosts: ReadonlyMap<string, LegacyHost>
 
-  constructor(self: string, all: ReadonlyMap<string, LegacyHost>, ahead: number) {
-    this.all = all
-    const sight = { self, dc: 'dc1', record, history: [record], trusted: true }
+  constructor(self: string, hosts: ReadonlyMap<string, LegacyHost>, clockOffset: number) {
+    this.hosts = hosts
+    const cluster = { self, dc: 'dc1', record, history: [record], trusted: true }
     this.plane = new DataPlane<Caller>(
-      { ...sight, isPresent: () => true },
-      { at: (now) => 1e12 + ahead + now },
+      { ...cluster, isPresent: () => true },
+      { at: (now) => 1e12 + clockOffset + now },
     )
   }
 
@@ -42,18 +42,18 @@ class LegacyHost {
       switch (effect.kind) {
         case 'call': {
           const { call, to, request } = effect
-          const other = assertDefined(this.all.get(to), 'a node')
-          const answer = (reply: Reply): void =>
+          const other = assertDefined(this.hosts.get(to), 'a node')
+          const respond = (reply: Reply): void =>
             this.applyEffects(plane.handleReply(call, reply, 1))
-          other.applyEffects(other.plane.handleRequest(answer, request, 1))
+          other.applyEffects(other.plane.handleRequest(respond, request, 1))
           break
         }
         case 'reply':
           effect.to(effect.reply)
           break
         case 'write': {
-          const taken = rows.merge(effect.entry, effect.repairs === true ? 'copy' : 'client')
-          this.applyEffects(plane.handleWriteResult(effect.ticket, true, 1, undefined, taken))
+          const writeResult = rows.merge(effect.entry, effect.repairs === true ? 'copy' : 'client')
+          this.applyEffects(plane.handleWriteResult(effect.ticket, true, 1, undefined, writeResult))
           break
         }
         case 'read':
@@ -79,12 +79,12 @@ class LegacyHost {
 
   put(text: string, fence?: Fence): Outcome | undefined {
     const row = { keyspace: 'shop', key: encodeUtf8('a'), value: encodeUtf8(text) }
-    const what = { ...row, level: 'QUORUM', seen, ...(fence && { fence }) } as const
-    const begun = this.plane.put(what, 9, 1)
-    if (begun.kind !== 'begun') return undefined
-    this.applyEffects(begun.effects)
-    this.stamps.push(begun.stamp)
-    return this.outcomes.get(begun.operation)
+    const operation = { ...row, level: 'QUORUM', seen, ...(fence && { fence }) } as const
+    const started = this.plane.put(operation, 9, 1)
+    if (started.kind !== 'begun') return undefined
+    this.applyEffects(started.effects)
+    this.stamps.push(started.stamp)
+    return this.outcomes.get(started.operation)
   }
 
   get(): string | undefined {
@@ -98,12 +98,12 @@ class LegacyHost {
 }
 
 function createHosts(): readonly LegacyHost[] {
-  const all = new Map<string, LegacyHost>()
+  const hosts = new Map<string, LegacyHost>()
   // Each host's clock is a minute behind the previous host's.
   NAMES.forEach((name, i) =>
-    all.set(hostIdFor(name), new LegacyHost(hostIdFor(name), all, -60_000 * i)),
+    hosts.set(hostIdFor(name), new LegacyHost(hostIdFor(name), hosts, -60_000 * i)),
   )
-  return [...all.values()]
+  return [...hosts.values()]
 }
 
 test("a read returns the last write despite clock skew, and put returns the write's timestamp", () => {
@@ -127,11 +127,11 @@ test('a host can timestamp a write first and submit it later', () => {
   const [one, two] = createHosts()
   const plane = assertDefined(one, 'a host').plane
   const row = { keyspace: 'shop', key: encodeUtf8('a'), value: encodeUtf8('kept') }
-  const what = { ...row, level: 'QUORUM', seen } as const
-  const made = assertDefined(plane.prepareWrite(what, 1), 'a stamp')
-  expect(decodeVersionTimestamp(made.entry.value)).toEqual(made.stamp)
-  const begun = plane.put(what, 9, 1, made)
-  if (begun.kind === 'begun') one?.applyEffects(begun.effects)
-  expect(begun).toMatchObject({ kind: 'begun', stamp: made.stamp })
+  const operation = { ...row, level: 'QUORUM', seen } as const
+  const prepared = assertDefined(plane.prepareWrite(operation, 1), 'a timestamp')
+  expect(decodeVersionTimestamp(prepared.entry.value)).toEqual(prepared.stamp)
+  const started = plane.put(operation, 9, 1, prepared)
+  if (started.kind === 'begun') one?.applyEffects(started.effects)
+  expect(started).toMatchObject({ kind: 'begun', stamp: prepared.stamp })
   expect(two?.get()).toBe('kept')
 })

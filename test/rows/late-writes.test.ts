@@ -22,22 +22,22 @@ function createCoordinator(): DataPlane<string> {
 }
 
 /** Starts a write and responds to its timestamp requests. */
-function startWrite(plane: DataPlane<string>, until: number, now: number): Effects {
+function startWrite(plane: DataPlane<string>, deadline: number, now: number): Effects {
   const row = { keyspace: 'shop', key: KEY, value: KEY }
-  const begun = plane.put({ ...row, level: 'QUORUM', seen: MIN_HLC_TIME }, until, now)
-  const requests = 'effects' in begun ? begun.effects : []
+  const started = plane.put({ ...row, level: 'QUORUM', seen: MIN_HLC_TIME }, deadline, now)
+  const requests = 'effects' in started ? started.effects : []
   return respondToAll(plane, requests, { kind: 'moment', latest: MIN_HLC_TIME }, now)
 }
 
 function respondToAll(
   plane: DataPlane<string>,
   effects: Effects,
-  answer: ReplicaResponse,
+  response: ReplicaResponse,
   now = 1000,
 ): Effects {
   return effects.flatMap((effect) =>
     effect.kind === 'call'
-      ? plane.handleReply(effect.call, { answer, moment: MIN_HLC_TIME }, now)
+      ? plane.handleReply(effect.call, { answer: response, moment: MIN_HLC_TIME }, now)
       : [],
   )
 }
@@ -47,14 +47,14 @@ test.each([2000, 1000 + 2 * MAX_CLOCK_AHEAD_MS])(
   (upTo) => {
     const plane = createCoordinator()
     const first = startWrite(plane, 9000, 1000)
-    const again = respondToAll(plane, first, { kind: 'late', upTo })
-    const stamps = again.flatMap((effect) => {
+    const retry = respondToAll(plane, first, { kind: 'late', upTo })
+    const stamps = retry.flatMap((effect) => {
       const ask = effect.kind === 'call' ? effect.request.ask : undefined
       return ask?.kind === 'write' ? [decodeVersionTimestamp(ask.entry.value)] : []
     })
     expect(stamps).toHaveLength(3)
     for (const stamp of stamps) expect(stamp?.millis).toBeGreaterThan(upTo)
-    const [done] = respondToAll(plane, again, { kind: 'written' })
+    const [done] = respondToAll(plane, retry, { kind: 'written' })
     const outcome = done?.kind === 'done' ? done.outcome : undefined
     expect(outcome?.kind === 'written' && decodeVersionTimestamp(outcome.version)).toEqual(
       stamps[0],
@@ -66,9 +66,9 @@ test('a write is not retried after its deadline', () => {
   const plane = createCoordinator()
   const first = startWrite(plane, 900, 0)
   // The coordinator was paused past the deadline, so the client may have written a newer value.
-  const then = respondToAll(plane, first, { kind: 'late', upTo: 500 })
-  expect(then).toMatchObject([{ kind: 'done', outcome: { kind: 'failed', trouble: 'timeout' } }])
-  expect(then).toHaveLength(1)
+  const effects = respondToAll(plane, first, { kind: 'late', upTo: 500 })
+  expect(effects).toMatchObject([{ kind: 'done', outcome: { kind: 'failed', trouble: 'timeout' } }])
+  expect(effects).toHaveLength(1)
 })
 
 describe('a read in which one replica reports a version as purged', () => {
@@ -83,8 +83,8 @@ describe('a read in which one replica reports a version as purged', () => {
    */
   function startDisputedRead(): { readonly plane: DataPlane<string>; readonly third: Effects } {
     const plane = createCoordinator()
-    const what = { keyspace: 'shop', key: KEY, level: 'QUORUM' } as const
-    const requests = plane.get(what, 9000, 1000).effects
+    const read = { keyspace: 'shop', key: KEY, level: 'QUORUM' } as const
+    const requests = plane.get(read, 9000, 1000).effects
     respondToAll(plane, requests.slice(0, 1), { kind: 'row', value })
     const followUps = respondToAll(plane, requests.slice(1), { kind: 'row', value: null })
     return { plane, third: respondToAll(plane, followUps, { kind: 'gone' }) }
@@ -111,10 +111,12 @@ describe('a read in which one replica reports a version as purged', () => {
 
   test('fails if the third replica is unreachable', () => {
     const { plane, third } = startDisputedRead()
-    const lost = third.flatMap((effect) =>
+    const effects = third.flatMap((effect) =>
       effect.kind === 'call' ? plane.handleCallFailure(effect.call, 1000) : [],
     )
-    expect(lost).toMatchObject([{ kind: 'done', outcome: { kind: 'failed', trouble: 'refused' } }])
+    expect(effects).toMatchObject([
+      { kind: 'done', outcome: { kind: 'failed', trouble: 'refused' } },
+    ])
   })
 })
 

@@ -13,30 +13,30 @@ import { hostIdFor } from '../cluster/fixture.js'
 
 const NOON = 1_800_000_000_000
 
-function row(name: string, millis: number): Entry {
+function createRow(name: string, millis: number): Entry {
   const key = Buffer.from(name)
   const stamp = { millis, counter: 7, hostId: hostIdFor('n1') }
   return encodeRowEntry({ keyspace: 'shop', key, value: key, stamp })
 }
 
 /** Polls until the store has scanned the rows written by an older release. */
-async function waitForLatestTimestamp(versions: VersionedStore): Promise<HlcTime> {
-  for (let tries = 0; tries < 100; tries++) {
-    const moment = await versions.getLatestTimestamp()
-    if (moment.millis < MAX_HLC_TIME.millis) return moment
+async function waitForLatestTimestamp(store: VersionedStore): Promise<HlcTime> {
+  for (let attempts = 0; attempts < 100; attempts++) {
+    const latest = await store.getLatestTimestamp()
+    if (latest.millis < MAX_HLC_TIME.millis) return latest
   }
-  throw new Error('the store never knows')
+  throw new Error('the latest timestamp stayed unknown')
 }
 
 test('rows from an older release are scanned once, and a restart uses the persisted bound', async () => {
   const storage = new MemoryStorage()
-  await storage.write([row('a', NOON), row('b', 5)])
-  const versions = new VersionedStore(storage)
-  expect(await versions.getLatestTimestamp()).toEqual(MAX_HLC_TIME)
-  expect(await waitForLatestTimestamp(versions)).toEqual({ millis: NOON, counter: 7 })
+  await storage.write([createRow('a', NOON), createRow('b', 5)])
+  const store = new VersionedStore(storage)
+  expect(await store.getLatestTimestamp()).toEqual(MAX_HLC_TIME)
+  expect(await waitForLatestTimestamp(store)).toEqual({ millis: NOON, counter: 7 })
 
-  for (const millis of [NOON + 10, NOON + 90_000, 9]) await versions.merge([row('c', millis)])
-  expect(versions.getLatestTimestamp()).toEqual({ millis: NOON + 90_000, counter: 7 })
+  for (const millis of [NOON + 10, NOON + 90_000, 9]) await store.merge([createRow('c', millis)])
+  expect(store.getLatestTimestamp()).toEqual({ millis: NOON + 90_000, counter: 7 })
 
   const { millis } = await new VersionedStore(storage).getLatestTimestamp()
   expect(millis).toBeGreaterThan(NOON + 90_000)
@@ -44,28 +44,28 @@ test('rows from an older release are scanned once, and a restart uses the persis
 })
 
 test('the latest timestamp includes the write barrier set by repair', async () => {
-  const versions = new VersionedStore(new MemoryStorage())
-  await waitForLatestTimestamp(versions)
-  await versions.updateWatermarks(
+  const store = new VersionedStore(new MemoryStorage())
+  await waitForLatestTimestamp(store)
+  await store.updateWatermarks(
     [{ from: Buffer.from('shop'), to: null }],
     raiseWatermarksTo({ writeBarrier: NOON }),
   )
-  expect(versions.getLatestTimestamp()).toMatchObject({ millis: NOON })
+  expect(store.getLatestTimestamp()).toMatchObject({ millis: NOON })
 })
 
 test('a bound whose write failed is persisted with the next row', async () => {
-  class Failing extends MemoryStorage {
-    fails = false
-    override write(...what: Parameters<MemoryStorage['write']>): Promise<void> {
-      return this.fails ? Promise.reject(new Error('the disk fails')) : super.write(...what)
+  class FailingStorage extends MemoryStorage {
+    isFailing = false
+    override write(...args: Parameters<MemoryStorage['write']>): Promise<void> {
+      return this.isFailing ? Promise.reject(new Error('the disk fails')) : super.write(...args)
     }
   }
-  const storage = new Failing()
-  const versions = new VersionedStore(storage)
-  await waitForLatestTimestamp(versions)
-  storage.fails = true
-  await expect(versions.merge([row('a', NOON)])).rejects.toThrow('the disk fails')
-  storage.fails = false
-  await versions.merge([row('a', NOON)])
+  const storage = new FailingStorage()
+  const store = new VersionedStore(storage)
+  await waitForLatestTimestamp(store)
+  storage.isFailing = true
+  await expect(store.merge([createRow('a', NOON)])).rejects.toThrow('the disk fails')
+  storage.isFailing = false
+  await store.merge([createRow('a', NOON)])
   expect((await new VersionedStore(storage).getLatestTimestamp()).millis).toBeGreaterThan(NOON)
 })

@@ -27,10 +27,10 @@ interface Zone {
  * unique timestamp. The history is invalid if two groups must each precede the other (Gibbons and
  * Korach, "Testing shared memories", 1997).
  */
-function findLinearizabilityViolation(told: readonly ClientOperation[]): string | undefined {
+function findLinearizabilityViolation(history: readonly ClientOperation[]): string | undefined {
   const zones = new Map<string, Zone>([['none', { end: -1, begin: -1 }]])
-  for (const { stamp, startedAt, completedAt = Infinity, put } of told) {
-    if (stamp === undefined || (put === undefined && completedAt === Infinity)) continue
+  for (const { stamp, startedAt, completedAt = Infinity, valueWritten } of history) {
+    if (stamp === undefined || (valueWritten === undefined && completedAt === Infinity)) continue
     const zone = zones.get(stamp) ?? { end: Infinity, begin: -1 }
     zones.set(stamp, {
       end: Math.min(zone.end, completedAt),
@@ -46,11 +46,11 @@ function findLinearizabilityViolation(told: readonly ClientOperation[]): string 
 
 function runRandomWorkload(seed: number, features: number): readonly ClientOperation[] {
   const random = Random.from(seed).fork('clients')
-  const apart = random.pick([1, 40, 5000])
+  const maxClockSkew = random.pick([1, 40, 5000])
   const cluster = new LossyCluster(
     seed,
     { ...record, features },
-    { maxClockSkew: apart, lossOneIn: random.pick([12, 1000]) },
+    { maxClockSkew, lossOneIn: random.pick([12, 1000]) },
   )
   let values = 0
   for (let steps = 0; steps < 300; steps++) {
@@ -69,36 +69,36 @@ function runRandomWorkload(seed: number, features: number): readonly ClientOpera
 }
 
 test.each([3, 4])('random histories are linearizable at feature level %i', (features) => {
-  let answered = 0
+  let completedCount = 0
   for (let seed = 1; seed <= RUNS; seed++) {
-    const told = runRandomWorkload(seed, features)
-    expect([seed, findLinearizabilityViolation(told)]).toEqual([seed, undefined])
-    answered += told.filter(({ completedAt }) => completedAt !== undefined).length
+    const history = runRandomWorkload(seed, features)
+    expect([seed, findLinearizabilityViolation(history)]).toEqual([seed, undefined])
+    completedCount += history.filter(({ completedAt }) => completedAt !== undefined).length
   }
-  expect(answered).toBeGreaterThan(10 * RUNS)
+  expect(completedCount).toBeGreaterThan(10 * RUNS)
 })
 
 test.each([3, 4])(
   'retrying a write with its original timestamp does not undo a later write at feature level %i',
   (features) => {
     const cluster = new LossyCluster(1, { ...record, features }, { lossOneIn: 2 ** 30 })
-    const told = (put?: string, again?: RowTimestamp): ClientOperation => {
-      const one = cluster.submit(undefined, put, again)
+    const runOperation = (put?: string, retryTimestamp?: RowTimestamp): ClientOperation => {
+      const one = cluster.submit(undefined, put, retryTimestamp)
       cluster.runUntilIdle()
       return one
     }
-    const { stamp = '' } = told('first')
+    const { stamp = '' } = runOperation('first')
     cluster.now += 90_000
-    told('second')
-    const again = JSON.parse(stamp) as RowTimestamp
-    expect(told('first', again).outcome?.kind).toBe('written')
-    expect(told().got).toBe('second')
+    runOperation('second')
+    const retryTimestamp = JSON.parse(stamp) as RowTimestamp
+    expect(runOperation('first', retryTimestamp).outcome?.kind).toBe('written')
+    expect(runOperation().valueRead).toBe('second')
   },
 )
 
 test('the checker detects a stale read', () => {
-  const one = { token: 0, put: 'a', startedAt: 0, completedAt: 1, stamp: '1' }
-  const other = { token: 0, put: 'b', startedAt: 2, completedAt: 3, stamp: '2' }
-  const read = { token: 0, got: 'a', startedAt: 4, completedAt: 5, stamp: '1' }
+  const one = { token: 0, valueWritten: 'a', startedAt: 0, completedAt: 1, stamp: '1' }
+  const other = { token: 0, valueWritten: 'b', startedAt: 2, completedAt: 3, stamp: '2' }
+  const read = { token: 0, valueRead: 'a', startedAt: 4, completedAt: 5, stamp: '1' }
   expect(findLinearizabilityViolation([one, other, read])).toBe('1 and 2')
 })

@@ -25,11 +25,11 @@ export interface ClientOperation {
   readonly startedAt: number
   readonly token: number
   /** The value written, null for a delete, or undefined for a read. */
-  readonly put?: string | null
+  readonly valueWritten?: string | null
   /** When the operation succeeded. Unset if it is pending or failed. */
   completedAt?: number
   /** The value that was read. */
-  got?: string | null
+  valueRead?: string | null
   /** The timestamp of the version read or written, as JSON. */
   stamp?: string
   outcome?: RowOperationOutcome
@@ -46,7 +46,7 @@ interface Host {
   readonly self: string
   readonly plane: DataPlane<Caller>
   readonly disk: Disk
-  readonly waiting: Map<number, ClientOperation>
+  readonly pendingOperations: Map<number, ClientOperation>
 }
 
 interface Caller {
@@ -94,32 +94,41 @@ export class LossyCluster {
   /**
    * Submits a client operation to a random node.
    *
-   * @param put the value to write; omit it to read
-   * @param again the timestamp of an earlier attempt to reuse
+   * @param valueWritten the value to write; omit it to read
+   * @param retryTimestamp the timestamp of an earlier attempt to reuse
    */
-  submit(fence: Fence | undefined, put?: string | null, again?: RowTimestamp): ClientOperation {
+  submit(
+    fence: Fence | undefined,
+    valueWritten?: string | null,
+    retryTimestamp?: RowTimestamp,
+  ): ClientOperation {
     const host = this.pickRandomHost()
-    const what = { keyspace: 'shop', key: KEY, level: 'QUORUM', ...(fence && { fence }) } as const
-    const until = this.now + TIMEOUT_MS
+    const target = { keyspace: 'shop', key: KEY, level: 'QUORUM', ...(fence && { fence }) } as const
+    const deadline = this.now + TIMEOUT_MS
     const token = fence?.token ?? 0
     const operation: ClientOperation = {
       startedAt: this.now,
       token,
-      ...(put !== undefined && { put }),
+      ...(valueWritten !== undefined && { valueWritten }),
     }
     this.operations.push(operation)
-    const value = typeof put === 'string' ? encodeUtf8(put) : null
-    const begun =
-      put === undefined
-        ? host.plane.get(what, until, this.now)
+    const value = typeof valueWritten === 'string' ? encodeUtf8(valueWritten) : null
+    const started =
+      valueWritten === undefined
+        ? host.plane.get(target, deadline, this.now)
         : host.plane.put(
-            { ...what, value, seen: MIN_HLC_TIME, ...(again && { again }) },
-            until,
+            {
+              ...target,
+              value,
+              seen: MIN_HLC_TIME,
+              ...(retryTimestamp && { again: retryTimestamp }),
+            },
+            deadline,
             this.now,
           )
-    if (!('operation' in begun)) throw new Error(begun.kind)
-    host.waiting.set(begun.operation, operation)
-    this.applyEffects(host, begun.effects)
+    if (!('operation' in started)) throw new Error(started.kind)
+    host.pendingOperations.set(started.operation, operation)
+    this.applyEffects(host, started.effects)
     return operation
   }
 
@@ -135,18 +144,18 @@ export class LossyCluster {
   }
 
   runUntilIdle(): void {
-    for (let left = 0; left < 4 * TIMEOUT_MS || this.inFlight.length > 0; left++) this.step()
+    for (let ticks = 0; ticks < 4 * TIMEOUT_MS || this.inFlight.length > 0; ticks++) this.step()
   }
 
   private start(self: string, disk: Disk): void {
     const { record } = this
     const ring = { record, history: [record], trusted: true, isPresent: () => true }
-    const ahead = this.random.int(this.maxClockSkew)
+    const clockOffset = this.random.int(this.maxClockSkew)
     const plane = new DataPlane<Caller>(
       { self, dc: 'dc1', ...ring },
-      { at: (now) => 1000 + now + ahead },
+      { at: (now) => 1000 + now + clockOffset },
     )
-    this.hosts.set(self, { self, plane, disk, waiting: new Map() })
+    this.hosts.set(self, { self, plane, disk, pendingOperations: new Map() })
   }
 
   private pickRandomHost(): Host {
@@ -154,9 +163,9 @@ export class LossyCluster {
   }
 
   /** Queues an event for a host. The event is dropped if the host restarts first. */
-  private enqueue(by: Host, act: () => readonly PlaneEffect<Caller>[]): void {
+  private enqueue(host: Host, handle: () => readonly PlaneEffect<Caller>[]): void {
     this.inFlight.push(() => {
-      if (this.hosts.get(by.self) === by) this.applyEffects(by, act())
+      if (this.hosts.get(host.self) === host) this.applyEffects(host, handle())
     })
   }
 
@@ -181,19 +190,19 @@ export class LossyCluster {
         case 'reply': {
           const { to, reply } = effect
           const isLost = this.random.int(this.lossOneIn) === 0
-          const asker = to.from.plane
+          const coordinator = to.from.plane
           this.enqueue(to.from, () =>
             isLost
-              ? asker.handleCallFailure(to.call, this.now)
-              : asker.handleReply(to.call, reply, this.now),
+              ? coordinator.handleCallFailure(to.call, this.now)
+              : coordinator.handleReply(to.call, reply, this.now),
           )
           break
         }
         case 'write':
           this.enqueue(host, () => {
             disk.latest = maxHlcTime(disk.latest, decodeVersionTime(effect.entry.value))
-            const taken = disk.rows.merge(effect.entry, effect.origin)
-            return plane.handleWriteResult(effect.ticket, true, this.now, undefined, taken)
+            const writeResult = disk.rows.merge(effect.entry, effect.origin)
+            return plane.handleWriteResult(effect.ticket, true, this.now, undefined, writeResult)
           })
           break
         case 'read':
@@ -203,8 +212,8 @@ export class LossyCluster {
           break
         case 'bid':
           this.enqueue(host, () => {
-            const held = disk.rows.presentFencingToken(effect.key, effect.bid)
-            return plane.handleReadResult(effect.ticket, held, this.now)
+            const stored = disk.rows.presentFencingToken(effect.key, effect.bid)
+            return plane.handleReadResult(effect.ticket, stored, this.now)
           })
           break
         case 'moment':
@@ -217,7 +226,7 @@ export class LossyCluster {
           break
         case 'done':
           this.recordOutcome(
-            assertDefined(host.waiting.get(effect.operation), 'a client that waits'),
+            assertDefined(host.pendingOperations.get(effect.operation), 'a pending operation'),
             effect,
           )
       }
@@ -234,7 +243,7 @@ export class LossyCluster {
     operation.completedAt = this.now
     if (outcome.kind !== 'row') return
     const value = outcome.value && decodeRowVersion(outcome.value)?.value
-    operation.got = value ? assertDefined(readUtf8(value), 'text') : null
+    operation.valueRead = value ? assertDefined(readUtf8(value), 'text') : null
     operation.stamp = outcome.value === null ? 'none' : formatTimestamp(outcome.value)
   }
 }

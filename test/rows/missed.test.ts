@@ -13,7 +13,7 @@ import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 function startWrite() {
   const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 4)
   const down = new Set<string>()
-  const sight = {
+  const cluster = {
     self: hostIdFor('n1'),
     dc: 'dc1',
     record,
@@ -21,18 +21,18 @@ function startWrite() {
     trusted: true,
     isPresent: (hostId: string) => !down.has(hostId),
   }
-  const plane = new DataPlane<string>(sight, { at: (now) => now })
+  const plane = new DataPlane<string>(cluster, { at: (now) => now })
   const key = encodeUtf8('a')
   const put = { keyspace: 'shop', key, value: key, level: 'TWO', seen: MIN_HLC_TIME } as const
-  const tried = plane.timestampWrite(put, plane.getStorageKey(put), 0)
-  const started = plane.put(put, 1000, 0, tried)
+  const preparedWrite = plane.timestampWrite(put, plane.getStorageKey(put), 0)
+  const started = plane.put(put, 1000, 0, preparedWrite)
   const effects = 'effects' in started ? started.effects : []
-  const asked = effects.flatMap((effect) => (effect.kind === 'call' ? [effect] : []))
-  const calls = asked.map(({ call }) => call)
-  const reply = (i: number, answer: ReplicaResponse, now = 1): readonly PlaneEffect<string>[] =>
-    plane.handleReply(calls[i] ?? 0, { answer, moment: MIN_HLC_TIME }, now)
+  const callEffects = effects.flatMap((effect) => (effect.kind === 'call' ? [effect] : []))
+  const calls = callEffects.map(({ call }) => call)
+  const reply = (i: number, response: ReplicaResponse, now = 1): readonly PlaneEffect<string>[] =>
+    plane.handleReply(calls[i] ?? 0, { answer: response, moment: MIN_HLC_TIME }, now)
   expect(calls.length).toBe(3)
-  return { plane, calls, reply, down, last: asked[2]?.to ?? '' }
+  return { plane, calls, reply, down, lastReplica: callEffects[2]?.to ?? '' }
 }
 
 test('a slow replica is reported as missed only once its call fails', () => {
@@ -67,11 +67,11 @@ test('a local write that fails after the client was acknowledged is reported as 
 })
 
 test('an unresponsive replica is reported once, as soon as it is marked down', () => {
-  const { plane, calls, reply, down, last } = startWrite()
+  const { plane, calls, reply, down, lastReplica } = startWrite()
   for (const i of [0, 1]) reply(i, { kind: 'written' })
   plane.handleWriteResult(1, true, 1)
-  down.add(last)
-  expect(plane.tick(2)).toMatchObject([{ kind: 'missed', by: last }])
+  down.add(lastReplica)
+  expect(plane.tick(2)).toMatchObject([{ kind: 'missed', by: lastReplica }])
   expect(plane.tick(3)).toEqual([])
   expect(plane.handleCallFailure(calls[2] ?? 0, 4)).toEqual([])
 })

@@ -47,12 +47,12 @@ type Stage = keyof typeof records
 
 const key = encodeRowKey('shop@2', encodeUtf8('a key'))
 
-function version(n: number): Uint8Array {
+function createVersion(n: number): Uint8Array {
   return Uint8Array.of(1, n)
 }
 
 /** Whether a replica responds to all requests, only to reads, or not at all. */
-type ReplicaBehavior = 'well' | 'reads only' | 'silent'
+type ReplicaBehavior = 'healthy' | 'reads only' | 'silent'
 
 class Replicas {
   readonly rows = new Map<string, Uint8Array>()
@@ -63,13 +63,13 @@ class Replicas {
   withVersions(rows: Partial<Record<Name, number>>): this {
     for (const name of NAMES) {
       const stored = rows[name]
-      if (stored !== undefined) this.rows.set(hostIdFor(name), version(stored))
+      if (stored !== undefined) this.rows.set(hostIdFor(name), createVersion(stored))
     }
     return this
   }
 
-  withBehaviors(manners: Partial<Record<Name, ReplicaBehavior>>): this {
-    for (const name of NAMES) this.behaviors.set(hostIdFor(name), manners[name] ?? 'well')
+  withBehaviors(behaviors: Partial<Record<Name, ReplicaBehavior>>): this {
+    for (const name of NAMES) this.behaviors.set(hostIdFor(name), behaviors[name] ?? 'healthy')
     return this
   }
 
@@ -79,52 +79,55 @@ class Replicas {
    */
   read(stage: Stage, level: ConsistencyLevel): RowOperationOutcome | undefined {
     const { record } = records[stage]
-    const outlook = { self: hostIdFor('n1'), dc: 'dc1', record, isPresent: () => true }
-    const coordinator = new Coordinator({ level, command: { kind: 'read', key } }, outlook, 1000)
+    const ringView = { self: hostIdFor('n1'), dc: 'dc1', record, isPresent: () => true }
+    const coordinator = new Coordinator({ level, command: { kind: 'read', key } }, ringView, 1000)
     let effects = coordinator.begin(0)
     for (const now of [1, 60, 1000]) {
-      const waiting: CoordinatorEffect[] = [...effects]
-      for (let effect = waiting.shift(); effect !== undefined; effect = waiting.shift()) {
+      const pending: CoordinatorEffect[] = [...effects]
+      for (let effect = pending.shift(); effect !== undefined; effect = pending.shift()) {
         if (effect.kind === 'done') return effect.outcome
         if (effect.kind !== 'call') continue
         const { attempt, request } = effect
         const { to } = request
         this.requests.push(`n${Number(to.slice(-3))} ${request.ask.kind}`)
-        const answer = this.respond(to, request.ask)
-        if (answer !== undefined)
-          waiting.push(...coordinator.handleResponse(to, attempt, answer, now))
+        const response = this.respond(to, request.ask)
+        if (response !== undefined)
+          pending.push(...coordinator.handleResponse(to, attempt, response, now))
       }
       effects = coordinator.tick(now === 1 ? 60 : 1000)
     }
     return undefined
   }
 
-  private respond(to: string, ask: ReplicaCommand): ReplicaResponse | undefined {
-    const manner = this.behaviors.get(to) ?? 'well'
+  private respond(to: string, command: ReplicaCommand): ReplicaResponse | undefined {
+    const behavior = this.behaviors.get(to) ?? 'healthy'
     const stored = this.rows.get(to)
-    if (manner === 'silent') return undefined
-    if (ask.kind === 'read') return { kind: 'row', value: stored ?? null }
-    if (manner === 'reads only' || ask.kind !== 'write') return undefined
-    const { value } = ask.entry
+    if (behavior === 'silent') return undefined
+    if (command.kind === 'read') return { kind: 'row', value: stored ?? null }
+    if (behavior === 'reads only' || command.kind !== 'write') return undefined
+    const { value } = command.entry
     if (stored === undefined || compareBytes(value, stored) > 0) this.rows.set(to, value)
     return { kind: 'written' }
   }
 }
 
 describe('a partially written version', () => {
-  const holds = { n1: 5, n2: 4, n3: 5, n4: 4 }
+  const storedVersions = { n1: 5, n2: 4, n3: 5, n4: 4 }
   const readOnlyReplicas = { n2: 'reads only', n4: 'reads only' } as const
 
   test('is repaired onto a majority of both the old and new replicas before it is returned', () => {
-    const replicas = new Replicas().withVersions(holds).withBehaviors({ n2: 'silent' })
-    expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ kind: 'row', value: version(5) })
-    expect(replicas.rows.get(hostIdFor('n4'))).toEqual(version(5))
+    const replicas = new Replicas().withVersions(storedVersions).withBehaviors({ n2: 'silent' })
+    expect(replicas.read('prepared', 'QUORUM')).toMatchObject({
+      kind: 'row',
+      value: createVersion(5),
+    })
+    expect(replicas.rows.get(hostIdFor('n4'))).toEqual(createVersion(5))
     replicas.withBehaviors({ n1: 'silent' })
-    expect(replicas.read('readNew', 'QUORUM')).toMatchObject({ value: version(5) })
+    expect(replicas.read('readNew', 'QUORUM')).toMatchObject({ value: createVersion(5) })
   })
 
   test('is not returned if that repair fails, and the error names the missing replicas', () => {
-    const replicas = new Replicas().withVersions(holds).withBehaviors(readOnlyReplicas)
+    const replicas = new Replicas().withVersions(storedVersions).withBehaviors(readOnlyReplicas)
     expect(replicas.read('prepared', 'QUORUM')).toMatchObject({
       kind: 'failed',
       trouble: 'timeout',
@@ -135,7 +138,7 @@ describe('a partially written version', () => {
   })
 
   test('is returned at ONE, which does not guarantee monotonic reads', () => {
-    const replicas = new Replicas().withVersions(holds).withBehaviors(readOnlyReplicas)
+    const replicas = new Replicas().withVersions(storedVersions).withBehaviors(readOnlyReplicas)
     expect(replicas.read('prepared', 'ONE')).toMatchObject({ kind: 'row', attempts: 1 })
     expect(replicas.requests.length).toBe(1)
   })
@@ -148,13 +151,13 @@ test('reading an absent row does not need the joining replica', () => {
 
 test('while a range moves, a read prefers the remaining replicas and writes nothing if they agree', () => {
   const replicas = new Replicas().withVersions({ n1: 5, n2: 5, n3: 5 })
-  expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ value: version(5) })
+  expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ value: createVersion(5) })
   expect(replicas.requests.sort()).toEqual(['n1 read', 'n2 read'])
 })
 
-const behavior = fc.constantFrom<ReplicaBehavior>('well', 'well', 'reads only', 'silent')
-const perReplica = <T>(some: fc.Arbitrary<T>) =>
-  fc.record({ n1: some, n2: some, n3: some, n4: some })
+const anyBehavior = fc.constantFrom<ReplicaBehavior>('healthy', 'healthy', 'reads only', 'silent')
+const perReplica = <T>(arbitrary: fc.Arbitrary<T>) =>
+  fc.record({ n1: arbitrary, n2: arbitrary, n3: arbitrary, n4: arbitrary })
 const level = fc.constantFrom<ConsistencyLevel>(
   'QUORUM',
   'LOCAL_QUORUM',
@@ -164,18 +167,21 @@ const level = fc.constantFrom<ConsistencyLevel>(
 )
 
 test('a read never returns an older version than the previous read, at any movement stage', () => {
-  const moving = fc.constantFrom<Stage>('prepared', 'readNew')
-  const any = fc.constantFrom<Stage>('before', 'prepared', 'readNew', 'done')
+  const anyMovingStage = fc.constantFrom<Stage>('prepared', 'readNew')
+  const anyStage = fc.constantFrom<Stage>('before', 'prepared', 'readNew', 'done')
   fc.assert(
     fc.property(
-      fc.tuple(perReplica(fc.nat(3)), perReplica(behavior), perReplica(behavior)),
-      fc.tuple(moving, any, level, level),
-      ([stored, once, then], [stage, later, atFirst, atLast]) => {
-        const replicas = new Replicas().withVersions(stored).withBehaviors(once)
-        const read = replicas.read(stage, atFirst)
-        const again = replicas.withBehaviors(then).read(later, atLast)
-        if (read?.kind !== 'row' || again?.kind !== 'row') return
-        const [before, now] = [read.value ?? version(0), again.value ?? version(0)]
+      fc.tuple(perReplica(fc.nat(3)), perReplica(anyBehavior), perReplica(anyBehavior)),
+      fc.tuple(anyMovingStage, anyStage, level, level),
+      (
+        [stored, firstBehaviors, secondBehaviors],
+        [stage, secondStage, firstLevel, secondLevel],
+      ) => {
+        const replicas = new Replicas().withVersions(stored).withBehaviors(firstBehaviors)
+        const read = replicas.read(stage, firstLevel)
+        const secondRead = replicas.withBehaviors(secondBehaviors).read(secondStage, secondLevel)
+        if (read?.kind !== 'row' || secondRead?.kind !== 'row') return
+        const [before, now] = [read.value ?? createVersion(0), secondRead.value ?? createVersion(0)]
         expect(compareBytes(now, before)).toBeGreaterThanOrEqual(0)
       },
     ),
@@ -185,24 +191,24 @@ test('a read never returns an older version than the previous read, at any movem
 
 test('an ack for repairing an older version does not count for a newer one', () => {
   const { record } = first
-  const outlook = { self: hostIdFor('n1'), dc: 'dc1', record, isPresent: () => true }
+  const ringView = { self: hostIdFor('n1'), dc: 'dc1', record, isPresent: () => true }
   const coordinator = new Coordinator(
     { level: 'QUORUM', command: { kind: 'read', key } },
-    outlook,
+    ringView,
     1000,
   )
-  const row = (name: Name, stored: number): readonly CoordinatorEffect[] =>
-    coordinator.handleResponse(hostIdFor(name), 1, { kind: 'row', value: version(stored) }, 1)
+  const respondWithRow = (name: Name, stored: number): readonly CoordinatorEffect[] =>
+    coordinator.handleResponse(hostIdFor(name), 1, { kind: 'row', value: createVersion(stored) }, 1)
   coordinator.begin(0)
   coordinator.tick(60)
-  row('n1', 3)
-  row('n2', 2)
-  row('n3', 4)
+  respondWithRow('n1', 3)
+  respondWithRow('n2', 2)
+  respondWithRow('n3', 4)
   // n2 now has version 3, and only n3 has version 4.
   const effects = coordinator.handleResponse(hostIdFor('n2'), 1, { kind: 'written' }, 2)
   expect(effects).toMatchObject([
     { kind: 'call', request: { to: hostIdFor('n2'), ask: { kind: 'write' } } },
   ])
-  const ended = coordinator.handleResponse(hostIdFor('n2'), 1, { kind: 'written' }, 3)
-  expect(ended).toMatchObject([{ kind: 'done', outcome: { value: version(4) } }])
+  const finalEffects = coordinator.handleResponse(hostIdFor('n2'), 1, { kind: 'written' }, 3)
+  expect(finalEffects).toMatchObject([{ kind: 'done', outcome: { value: createVersion(4) } }])
 })

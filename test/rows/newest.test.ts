@@ -8,21 +8,29 @@ import { encodeRowVersion } from '../../src/features/kv/core/version.js'
 
 const HOST = '00000000-0000-0000-0000-000000000001'
 
-const entry = fc.record({ key: fc.integer({ min: 0, max: 20 }), millis: fc.nat({ max: 5 }) })
-const stores = fc.array(fc.uniqueArray(entry, { selector: ({ key }) => key }), { maxLength: 5 })
+const anyEntry = fc.record({ key: fc.integer({ min: 0, max: 20 }), millis: fc.nat({ max: 5 }) })
+const anyStores = fc.array(fc.uniqueArray(anyEntry, { selector: ({ key }) => key }), {
+  maxLength: 5,
+})
 
 test('a merged scan yields the newest version of each row once, in key order', async () => {
   await fc.assert(
-    fc.asyncProperty(stores, fc.integer({ min: 1, max: 4 }), async (drawn, size) => {
-      const newest = new Map<number, number>()
-      for (const { key, millis } of drawn.flat())
-        newest.set(key, Math.max(millis, newest.get(key) ?? 0))
-      const found: Entry[] = []
-      for await (const each of mergeScans(drawn.map((store) => scan(store.map(createEntry), size))))
-        found.push(each)
-      const expected = [...newest].sort(([a], [b]) => a - b)
-      expect(found).toEqual(expected.map(([key, millis]) => createEntry({ key, millis })))
-    }),
+    fc.asyncProperty(
+      anyStores,
+      fc.integer({ min: 1, max: 4 }),
+      async (storeContents, batchSize) => {
+        const newest = new Map<number, number>()
+        for (const { key, millis } of storeContents.flat())
+          newest.set(key, Math.max(millis, newest.get(key) ?? 0))
+        const found: Entry[] = []
+        for await (const each of mergeScans(
+          storeContents.map((store) => scan(store.map(createEntry), batchSize)),
+        ))
+          found.push(each)
+        const expected = [...newest].sort(([a], [b]) => a - b)
+        expect(found).toEqual(expected.map(([key, millis]) => createEntry({ key, millis })))
+      },
+    ),
   )
 })
 
@@ -50,10 +58,10 @@ function createEntry({ key, millis }: { key: number; millis: number }): Entry {
   }
 }
 
-async function* scan(entries: Entry[], size: number): AsyncGenerator<readonly Entry[]> {
+async function* scan(entries: Entry[], batchSize: number): AsyncGenerator<readonly Entry[]> {
   const sorted = entries.sort((a, b) => compareBytes(a.key, b.key))
-  for (let i = 0; i < sorted.length; i += size) {
+  for (let i = 0; i < sorted.length; i += batchSize) {
     await Promise.resolve()
-    yield sorted.slice(i, i + size)
+    yield sorted.slice(i, i + batchSize)
   }
 }

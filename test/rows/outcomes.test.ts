@@ -32,7 +32,7 @@ import {
 } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
-const apple = { key: encodeUtf8('apple'), value: encodeUtf8('0.80'), seen: MIN_HLC_TIME }
+const APPLE = { key: encodeUtf8('apple'), value: encodeUtf8('0.80'), seen: MIN_HLC_TIME }
 
 /** Creates a node's key-value service on an in-memory store. */
 function createNode(
@@ -52,32 +52,32 @@ function createNode(
     addressOf: (hostId: string) => hostId,
     time: (now: number) => now + 1_000_000_000,
   }
-  const none = (): void => undefined
+  const noop = (): void => undefined
   const kv = new KeyValue({
-    ...{
-      storage,
-      store: new VersionedStore(storage),
-      rpc: { ask },
-      time,
-      sendCommand: none,
-    },
+    storage,
+    store: new VersionedStore(storage),
+    rpc: { ask },
+    time,
+    sendCommand: noop,
     cluster: new ClusterView(node, hostIdFor(name), 'dc1'),
     missedLog: {
       recordMissWhileDown: missedWhileDown,
-      recordMissWhileUp: none,
-      onWriteAccepted: none,
+      recordMissWhileUp: noop,
+      onWriteAccepted: noop,
     },
     startupGraceMs: 0,
   })
   return { kv, storage, down, node }
 }
 
-function getOutcomeCode(wrote: PutResult | undefined): string | undefined {
-  if (wrote?.kind !== 'ended') return wrote?.kind
-  return wrote.outcome.kind === 'failed' ? wrote.outcome.trouble : wrote.outcome.kind
+function getOutcomeCode(writeResult: PutResult | undefined): string | undefined {
+  if (writeResult?.kind !== 'ended') return writeResult?.kind
+  return writeResult.outcome.kind === 'failed'
+    ? writeResult.outcome.trouble
+    : writeResult.outcome.kind
 }
 
-const rejectAllCalls: Rpc['ask'] = () => Promise.reject(new Error('nobody is asked'))
+const rejectAllCalls: Rpc['ask'] = () => Promise.reject(new Error('unexpected request'))
 
 test.each([
   ['whose datacenter has no node any more', 'eu', 'QUORUM'],
@@ -88,16 +88,16 @@ test.each([
     const ring = applyChanges(bootstrapRing('n1', 'n4@dc2/rack1'), [
       { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
     ])
-    const left = finishMoves(
+    const afterLeave = finishMoves(
       applyChanges(ring, [{ kind: 'leave', hostId: hostIdFor('n4'), force: true }]),
     )
-    const shop = applyChanges(left, [
+    const shop = applyChanges(afterLeave, [
       { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) },
     ])
     const { kv, storage } = createNode(shop, rejectAllCalls)
-    const put = { ...apple, keyspace, level }
-    const [many] = await kv.putAll([put], 1000)
-    expect([getOutcomeCode(await kv.put(put, 1000)), getOutcomeCode(many)]).toEqual([
+    const put = { ...APPLE, keyspace, level }
+    const [batchResult] = await kv.putAll([put], 1000)
+    expect([getOutcomeCode(await kv.put(put, 1000)), getOutcomeCode(batchResult)]).toEqual([
       'unavailable',
       'unavailable',
     ])
@@ -113,18 +113,20 @@ test('a write that may have reached a replica fails with an unknown outcome', ()
   const label = keyspace === undefined ? '' : getKeyspaceLabel(keyspace)
   const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
   const createEntry = (i: number) =>
-    encodeRowEntry({ keyspace: label, key: encodeUtf8(`row ${i}`), value: apple.value, stamp })
+    encodeRowEntry({ keyspace: label, key: encodeUtf8(`row ${i}`), value: APPLE.value, stamp })
   // Whether n4 replaces n3 as a replica of row i.
-  const moves = (i: number): boolean => {
-    const place = decodeRowLocation(createEntry(i).key)
-    const ids = (place && getReplicaPlan(joining.record, place)?.writes[1]?.members) ?? []
+  const isRowMoving = (i: number): boolean => {
+    const location = decodeRowLocation(createEntry(i).key)
+    const ids = (location && getReplicaPlan(joining.record, location)?.writes[1]?.members) ?? []
     const names = ids.map(({ id }) => id)
     return names.includes(hostIdFor('n4')) && !names.includes(hostIdFor('n3'))
   }
-  const entry = createEntry(Array.from({ length: 100 }, (_, i) => i).findIndex(moves))
+  const entry = createEntry(Array.from({ length: 100 }, (_, i) => i).findIndex(isRowMoving))
   const down = new Set<string>()
   const ring = {
-    ...{ self: hostIdFor('n1'), dc: 'dc1', isPresent: (hostId: string) => !down.has(hostId) },
+    self: hostIdFor('n1'),
+    dc: 'dc1',
+    isPresent: (hostId: string) => !down.has(hostId),
     record: shop.record,
   }
   const coordinator = new Coordinator(
@@ -143,30 +145,30 @@ test('a write that may have reached a replica fails with an unknown outcome', ()
 })
 
 test('a batched write that reached a replica is not reported as unavailable', async () => {
-  const latest = encodeReplicaReply({
+  const timestampReply = encodeReplicaReply({
     answer: { kind: 'moment', latest: MIN_HLC_TIME },
     moment: MIN_HLC_TIME,
   })
   const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
   const { kv, storage, down } = createNode(shop, (to, method) => {
-    if (method === 'kv/ask') return Promise.resolve(latest)
+    if (method === 'kv/ask') return Promise.resolve(timestampReply)
     // The other replicas go down while the batch is in flight.
     down.add(to)
     return Promise.reject(new Error('broken'))
   })
   // Warm up: the store must scan its rows to learn its latest timestamp.
-  await kv.putAll([{ ...apple, keyspace: 'shop', level: 'ONE' }], 1000)
+  await kv.putAll([{ ...APPLE, keyspace: 'shop', level: 'ONE' }], 1000)
   down.clear()
-  const [wrote] = await kv.putAll([{ ...apple, keyspace: 'shop', level: 'QUORUM' }], 1000)
-  expect(getOutcomeCode(wrote)).toBe('refused')
-  expect(wrote).toHaveProperty('stamp')
+  const [writeResult] = await kv.putAll([{ ...APPLE, keyspace: 'shop', level: 'QUORUM' }], 1000)
+  expect(getOutcomeCode(writeResult)).toBe('refused')
+  expect(writeResult).toHaveProperty('stamp')
   expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(1)
   kv.close()
 })
 
 test('a batch falls back to single writes if the ring changes during its timestamp read', async () => {
   const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-  const latest = encodeReplicaReply({
+  const timestampReply = encodeReplicaReply({
     answer: { kind: 'moment', latest: MIN_HLC_TIME },
     moment: MIN_HLC_TIME,
   })
@@ -176,13 +178,13 @@ test('a batch falls back to single writes if the ring changes during its timesta
     calledMethods.push(method)
     const record = { ...shop.record, features: 4, epoch }
     if (epoch > 0) node.records = [...node.records.slice(0, 1), { ...shop, record }]
-    return Promise.resolve(latest)
+    return Promise.resolve(timestampReply)
   })
   // Warm up: the store must scan its rows to learn its latest timestamp.
-  await kv.putAll([{ ...apple, keyspace: 'shop', level: 'ONE' }], 200)
+  await kv.putAll([{ ...APPLE, keyspace: 'shop', level: 'ONE' }], 200)
   calledMethods.length = 0
   epoch = shop.record.epoch + 1
-  await kv.putAll([{ ...apple, keyspace: 'shop', level: 'QUORUM' }], 200)
+  await kv.putAll([{ ...APPLE, keyspace: 'shop', level: 'QUORUM' }], 200)
   expect(calledMethods).toContain('kv/ask')
   expect(calledMethods).not.toContain('kv/batch')
   kv.close()
@@ -191,19 +193,19 @@ test('a batch falls back to single writes if the ring changes during its timesta
 test.each([undefined, { lock: 'till', token: 7 }])(
   'a coordinator that is a replica stores a write before acknowledging it (fence: %j)',
   async (fence) => {
-    class Slow extends MemoryStorage {
-      override async write(...what: Parameters<MemoryStorage['write']>): Promise<void> {
+    class SlowStorage extends MemoryStorage {
+      override async write(...args: Parameters<MemoryStorage['write']>): Promise<void> {
         await machineClock.sleep(30)
-        await super.write(...what)
+        await super.write(...args)
       }
     }
     const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
     const services = new Map<string, KeyValue>()
     const ask: Rpc['ask'] = (to, method, body) =>
-      services.get(to)?.answer(method, body) ?? Promise.reject(new Error('nobody'))
-    const { kv, storage } = createNode(shop, ask, 'n1', new Slow())
+      services.get(to)?.answer(method, body) ?? Promise.reject(new Error('unknown node'))
+    const { kv, storage } = createNode(shop, ask, 'n1', new SlowStorage())
     for (const name of ['n2', 'n3']) services.set(hostIdFor(name), createNode(shop, ask, name).kv)
-    const put = { ...apple, keyspace: 'shop', level: 'QUORUM', ...(fence && { fence }) } as const
+    const put = { ...APPLE, keyspace: 'shop', level: 'QUORUM', ...(fence && { fence }) } as const
     expect(getOutcomeCode(await kv.put(put, 5000))).toBe('written')
     expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(1)
     for (const each of [kv, ...services.values()]) each.close()
@@ -212,22 +214,22 @@ test.each([undefined, { lock: 'till', token: 7 }])(
 
 test('an error in one missed-write callback does not skip the remaining ones', async () => {
   const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-  let noted = 0
-  const fails = (): void => {
-    noted++
-    throw new Error('no room for notes')
+  let callbackCount = 0
+  const throwingCallback = (): void => {
+    callbackCount++
+    throw new Error('callback failed')
   }
   const other = createNode(shop, rejectAllCalls, 'n2')
   const ask: Rpc['ask'] = (to, method, body) =>
     to === hostIdFor('n2') ? other.kv.answer(method, body) : new Promise(() => undefined)
-  const { kv, down } = createNode(shop, ask, 'n1', new MemoryStorage(), fails)
+  const { kv, down } = createNode(shop, ask, 'n1', new MemoryStorage(), throwingCallback)
   for (const key of ['apple', 'pear', 'plum']) {
-    const put = { ...apple, key: encodeUtf8(key), keyspace: 'shop', level: 'QUORUM' } as const
+    const put = { ...APPLE, key: encodeUtf8(key), keyspace: 'shop', level: 'QUORUM' } as const
     expect(getOutcomeCode(await kv.put(put, 5000))).toBe('written')
   }
   down.add(hostIdFor('n3'))
-  expect(() => kv.tick()).toThrow('no room for notes')
-  expect(noted).toBe(3)
+  expect(() => kv.tick()).toThrow('callback failed')
+  expect(callbackCount).toBe(3)
   for (const each of [kv, other.kv]) each.close()
 })
 
@@ -243,18 +245,19 @@ async function createThreeNodeFixture() {
   const ask: Rpc['ask'] = (to, method, body, options) =>
     services.get(to)?.answer(method, body) ??
     clock.sleep(options.timeout).then(() => Promise.reject(new Error('silent')))
-  const of = (name: string) => createNode(shop, ask, name, new MemoryStorage(), undefined, clock)
-  const { kv, storage } = of('n1')
-  for (const name of ['n2', 'n3']) services.set(hostIdFor(name), of(name).kv)
-  const put = { ...apple, keyspace: 'shop', level: 'QUORUM' } as const
+  const createNamedNode = (name: string) =>
+    createNode(shop, ask, name, new MemoryStorage(), undefined, clock)
+  const { kv, storage } = createNamedNode('n1')
+  for (const name of ['n2', 'n3']) services.set(hostIdFor(name), createNamedNode(name).kv)
+  const put = { ...APPLE, keyspace: 'shop', level: 'QUORUM' } as const
   /** Returns each row's outcome 100 ms after the 2000 ms timeout. */
   const putAll = async (puts: Parameters<KeyValue['putAll']>[0]) => {
     const end = time.now + 2100
-    let wrote: readonly PutResult[] = []
-    void kv.putAll(puts, 2000).then((all) => (wrote = all))
+    let writeResult: readonly PutResult[] = []
+    void kv.putAll(puts, 2000).then((all) => (writeResult = all))
     void clock.sleep(2100)
     await time.until(() => time.now >= end, end + 60_000)
-    return wrote.map(getOutcomeCode)
+    return writeResult.map(getOutcomeCode)
   }
   await putAll([{ ...put, key: encodeUtf8('first'), level: 'ALL' }])
   return { kv, time, storage, services, put, putAll }
@@ -277,22 +280,22 @@ test('an unresponsive replica does not fail a QUORUM batch that spans several re
 test("listing a row's replicas completes by the deadline even if the local disk hangs", async () => {
   const { kv, time, storage, put } = await createThreeNodeFixture()
   storage.get = () => new Promise(() => undefined)
-  let silent: readonly string[] | undefined
+  let unresponsive: readonly string[] | undefined
   void kv.readFromEachReplica(put, 2000).then((all = []) => {
-    silent = all.filter(({ response }) => response === undefined).map(({ hostId }) => hostId)
+    unresponsive = all.filter(({ response }) => response === undefined).map(({ hostId }) => hostId)
   })
-  await time.until(() => silent !== undefined, time.now + 2100)
-  expect(silent).toEqual([hostIdFor('n1')])
+  await time.until(() => unresponsive !== undefined, time.now + 2100)
+  expect(unresponsive).toEqual([hostIdFor('n1')])
 })
 
 test('timestamps returned to clients stay usable after a clock that was a day ahead is corrected', async () => {
   const { kv, node } = createNode(withKeyspace(bootstrapRing('n1'), 1), rejectAllCalls)
-  const put = { ...apple, keyspace: 'shop', level: 'QUORUM' } as const
-  const right = node.time
-  node.time = (now) => right(now) + 86_400_000
-  const early = await kv.put(put, 1000)
-  node.time = right
-  const stamp = early.kind === 'ended' ? early.stamp : undefined
+  const put = { ...APPLE, keyspace: 'shop', level: 'QUORUM' } as const
+  const correctTime = node.time
+  node.time = (now) => correctTime(now) + 86_400_000
+  const futureWrite = await kv.put(put, 1000)
+  node.time = correctTime
+  const stamp = futureWrite.kind === 'ended' ? futureWrite.stamp : undefined
   for (const seen of [kv.getSessionTimestamp(stamp ?? MIN_HLC_TIME), kv.clockTime])
     expect(getOutcomeCode(await kv.put({ ...put, seen }, 1000))).toBe('written')
   // Other rows get correct timestamps again, and the row with the future timestamp can still be
@@ -302,7 +305,7 @@ test('timestamps returned to clients stay usable after a clock that was a day ah
   const [other, same] = [pear, again].map((each) =>
     each.kind === 'ended' ? each.stamp : undefined,
   )
-  expect(other?.millis).toBeLessThan(right(machineClock.now()) + 1000)
+  expect(other?.millis).toBeLessThan(correctTime(machineClock.now()) + 1000)
   expect(compareHlcTimes(same ?? MIN_HLC_TIME, stamp ?? MIN_HLC_TIME)).toBeGreaterThan(0)
   kv.close()
 })

@@ -13,15 +13,15 @@ import {
   withKeyspace,
 } from '../cluster/fixture.js'
 
-const settled = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
-const label = getKeyspaceLabel(assertDefined(settled.record.keyspaces[0], 'a keyspace'))
-const moving = applyChanges(settled, [{ kind: 'join', who: createJoiningNode('n4') }])
+const stableRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+const label = getKeyspaceLabel(assertDefined(stableRing.record.keyspaces[0], 'a keyspace'))
+const movingRing = applyChanges(stableRing, [{ kind: 'join', who: createJoiningNode('n4') }])
 
 function getRejectionReasons(record: RingRecord, features = 2): readonly (string | undefined)[] {
-  const sight = { self: hostIdFor('n2'), record: { ...record, features }, trusted: true }
-  return computeRepairSegments(settled.record, hostIdFor('n1'), 1).map(({ range }) => {
-    const times = { writeBarrier: 5, upTo: 5, purgeWatermark: 0 }
-    const head = {
+  const cluster = { self: hostIdFor('n2'), record: { ...record, features }, trusted: true }
+  return computeRepairSegments(stableRing.record, hostIdFor('n1'), 1).map(({ range }) => {
+    const watermarks = { writeBarrier: 5, upTo: 5, purgeWatermark: 0 }
+    const header = {
       epoch: record.epoch,
       leader: hostIdFor('n1'),
       to: hostIdFor('n2'),
@@ -29,20 +29,20 @@ function getRejectionReasons(record: RingRecord, features = 2): readonly (string
       keyspace: label,
     }
     return findRoundRejection(
-      { ...head, ...times, range, operation: { kind: 'raiseWatermark' } },
-      sight,
+      { ...header, ...watermarks, range, operation: { kind: 'raiseWatermark' } },
+      cluster,
       1,
     )
   })
 }
 
 test('a replica rejects repair of a moving range, and all repair below feature level 2', () => {
-  expect(new Set(getRejectionReasons(settled.record))).toEqual(new Set([undefined]))
-  expect(new Set(getRejectionReasons(moving.record))).toEqual(
+  expect(new Set(getRejectionReasons(stableRing.record))).toEqual(new Set([undefined]))
+  expect(new Set(getRejectionReasons(movingRing.record))).toEqual(
     new Set(['the range is moving', undefined]),
   )
-  expect(getRejectionReasons(finishMoves(moving).record)).not.toContain('the range is moving')
-  expect(new Set(getRejectionReasons(settled.record, 1))).toEqual(
+  expect(getRejectionReasons(finishMoves(movingRing).record)).not.toContain('the range is moving')
+  expect(new Set(getRejectionReasons(stableRing.record, 1))).toEqual(
     new Set(['repair needs feature level 2']),
   )
 })

@@ -3,7 +3,7 @@
  * `RepairLeader`, `RepairReplica` and `VersionedStore`. One replica lacks the row. At any step a
  * client may reach some of the replicas, and from any step on one replica may stop responding.
  *
- * Below its purge watermark (`floor`) a replica takes a missing row for a deleted one. So the round
+ * Below its purge watermark a replica takes a missing row for a deleted one. So the round
  * must neither delete a live row nor raise the watermark of a replica that still lacks it.
  */
 import { describe, expect, test } from '@jest/globals'
@@ -42,7 +42,7 @@ function createRow(key: string, millis: number, value: string | null): Entry {
 
 const ROW = createRow('k', WRITTEN_AT, 'old')
 
-/** With this many rows in one segment, a round compares filters before it compares outlines. */
+/** With this many rows in one segment, a round compares filters before it compares row summaries. */
 const NEIGHBOUR_COUNT = 40
 const NEIGHBOURS = findNeighbours()
 
@@ -89,19 +89,23 @@ type Violation = 'live row deleted' | 'watermark raised over a missing row'
 
 interface ModelReplica {
   readonly storage: MemoryStorage
-  readonly versions: VersionedStore
+  readonly store: VersionedStore
   readonly responder: RepairReplica
 }
 
-async function createReplica(self: string, rows: Entry[], floor: number): Promise<ModelReplica> {
+async function createReplica(
+  self: string,
+  rows: Entry[],
+  purgeWatermark: number,
+): Promise<ModelReplica> {
   const storage = new MemoryStorage()
   await storage.write(rows)
-  const versions = new VersionedStore(storage)
-  await versions.updateWatermarks([span], () => ({ writeBarrier: floor, purgeWatermark: floor }))
+  const store = new VersionedStore(storage)
+  await store.updateWatermarks([span], () => ({ writeBarrier: purgeWatermark, purgeWatermark }))
   const time = { now: () => 0, sleep: () => Promise.resolve() }
   const responder = new RepairReplica({
     storage,
-    store: versions,
+    store,
     cluster: { self, record, trusted: true, time: () => NOW },
     time,
     sessionId: 1,
@@ -109,16 +113,18 @@ async function createReplica(self: string, rows: Entry[], floor: number): Promis
     reportFinding: () => undefined,
     onStaleDisk: () => undefined,
   })
-  return { storage, versions, responder }
+  return { storage, store, responder }
 }
 
-async function runRound(each: Case): Promise<{ steps: number; violation: Violation | undefined }> {
-  const { cause, lacking, hasNeighbours, client, outage } = each
-  const floor = cause === 'lost' ? LAST_REPAIRED_AT : 0
+async function runRound(
+  testCase: Case,
+): Promise<{ steps: number; violation: Violation | undefined }> {
+  const { cause, lacking, hasNeighbours, client, outage } = testCase
+  const purgeWatermark = cause === 'lost' ? LAST_REPAIRED_AT : 0
   const replicas = await Promise.all(
     HOST_IDS.map((self, i) => {
       const rows = [...(hasNeighbours ? NEIGHBOURS : []), ...(i === lacking ? [] : [ROW])]
-      return createReplica(self, rows, floor)
+      return createReplica(self, rows, purgeWatermark)
     }),
   )
   const round = {
@@ -128,14 +134,14 @@ async function runRound(each: Case): Promise<{ steps: number; violation: Violati
     range,
     writeBarrier: NOW,
     upTo: NOW,
-    purgeWatermark: floor,
+    purgeWatermark,
   }
   const leader = new RepairLeader(round, { replicas: HOST_IDS }).run(() => true)
 
   let steps = 0
   for (let requests = leader.next(); requests.done !== true; steps++) {
     if (client?.step === steps)
-      for (const i of client.reaches) await CLIENT_ACTIONS[client.action](at(replicas, i).versions)
+      for (const i of client.reaches) await CLIENT_ACTIONS[client.action](at(replicas, i).store)
     const down = outage !== undefined && steps >= outage.fromStep ? outage.replica : undefined
     const responses = requests.value.map(async (request) => {
       const i = HOST_IDS.indexOf(request.to)
@@ -143,7 +149,7 @@ async function runRound(each: Case): Promise<{ steps: number; violation: Violati
     })
     requests = leader.next(await Promise.all(responses))
   }
-  return { steps, violation: await findViolation(each, replicas) }
+  return { steps, violation: await findViolation(testCase, replicas) }
 }
 
 async function findViolation(
@@ -152,7 +158,7 @@ async function findViolation(
 ): Promise<Violation | undefined> {
   const stored = await Promise.all(replicas.map(readStoredRow))
   if (stored.some((state, i) => i !== lacking && state === 'none')) return 'live row deleted'
-  const { purgeWatermark } = (await at(replicas, lacking).versions.readWatermarks()).lowestIn(span)
+  const { purgeWatermark } = (await at(replicas, lacking).store.readWatermarks()).lowestIn(span)
   const isStillMissing = stored[lacking] === 'none' && stored.includes('original')
   const isHidden = cause === 'missed' && purgeWatermark === NOW && isStillMissing
   return isHidden ? 'watermark raised over a missing row' : undefined
@@ -172,9 +178,10 @@ async function exploreOutages(base: Case): Promise<(Case & { violation: Violatio
   const violations = violation === undefined ? [] : [{ ...base, violation }]
   for (const replica of REPLICAS)
     for (let fromStep = 0; fromStep < steps; fromStep++) {
-      const each = { ...base, outage: { replica, fromStep } }
-      const result = await runRound(each)
-      if (result.violation !== undefined) violations.push({ ...each, violation: result.violation })
+      const testCase = { ...base, outage: { replica, fromStep } }
+      const result = await runRound(testCase)
+      if (result.violation !== undefined)
+        violations.push({ ...testCase, violation: result.violation })
     }
   return violations
 }

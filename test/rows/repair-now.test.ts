@@ -15,17 +15,15 @@ test('an on-demand repair starts on every reachable data node and lists the unre
   const ask = (to: string, method: string, body: Uint8Array): Promise<Uint8Array> =>
     nodes.get(to)?.answer(method, body) ?? Promise.reject(new RpcError('unreachable', to))
   for (const name of ['n1', 'n2']) {
-    const sight = {
-      ...{
-        self: hostIdFor(name),
-        record,
-        isPresent: () => true,
-        addressOf: (hostId: string) => hostId,
-      },
+    const cluster = {
+      self: hostIdFor(name),
+      record,
+      isPresent: () => true,
+      addressOf: (hostId: string) => hostId,
       storesRows: (hostId: string) => hostId !== hostIdFor('n4'),
     }
-    const proving = { triggerRepair: (keyspace?: string) => void triggered.push([name, keyspace]) }
-    nodes.set(hostIdFor(name), new RepairNow({ rpc: { ask }, cluster: sight, repairer: proving }))
+    const repairer = { triggerRepair: (keyspace?: string) => void triggered.push([name, keyspace]) }
+    nodes.set(hostIdFor(name), new RepairNow({ rpc: { ask }, cluster, repairer }))
   }
   const expected = { notified: [hostIdFor('n1'), hostIdFor('n2')], unreachable: [hostIdFor('n3')] }
   expect(await nodes.get(hostIdFor('n1'))?.triggerRepair('shop@2')).toEqual(expected)

@@ -44,34 +44,32 @@ const NOW = 1_000_000
 
 class TestReplica {
   storage = new MemoryStorage()
-  versions = new VersionedStore(this.storage)
+  store = new VersionedStore(this.storage)
   /** Set when the replica detects that its store was restored from an older backup. */
   reportedStaleDisk = false
-  life = 1
+  sessionId = 1
   time = NOW
   /** Number of rows received through repair. */
   rowsReceived = 0
-  pace = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
+  rateLimiter = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
 
   handleRequest(
-    question: RepairRoundRequest,
+    request: RepairRoundRequest,
     record: RingRecord,
   ): Promise<RepairResponse | undefined> {
-    if (question.operation.kind === 'merge') this.rowsReceived += question.operation.entries.length
-    const sight = { self: question.to, record, trusted: true, time: () => this.time }
+    if (request.operation.kind === 'merge') this.rowsReceived += request.operation.entries.length
+    const cluster = { self: request.to, record, trusted: true, time: () => this.time }
     const time = { now: () => 0, sleep: () => Promise.resolve() }
     return new RepairReplica({
-      ...{
-        storage: this.storage,
-        store: this.versions,
-        cluster: sight,
-        time,
-        sessionId: this.life,
-      },
-      rateLimiter: this.pace,
+      storage: this.storage,
+      store: this.store,
+      cluster,
+      time,
+      sessionId: this.sessionId,
+      rateLimiter: this.rateLimiter,
       reportFinding: () => undefined,
       onStaleDisk: () => (this.reportedStaleDisk = true),
-    }).handleRequest(question)
+    }).handleRequest(request)
   }
 
   /** Backs up the disk. The returned function restarts the replica from that backup. */
@@ -81,8 +79,8 @@ class TestReplica {
       entries.push(...batch)
     return async () => {
       this.storage = new MemoryStorage()
-      this.versions = new VersionedStore(this.storage)
-      this.life++
+      this.store = new VersionedStore(this.storage)
+      this.sessionId++
       await this.storage.write(entries)
     }
   }
@@ -97,8 +95,7 @@ class TestReplica {
 
 const { record: shop } = withKeyspace(bootstrapRing(...NAMES), 3)
 const record = { ...shop, features: 2 }
-const [keyspace] = record.keyspaces
-const label = getKeyspaceLabel(assertDefined(keyspace, 'a keyspace'))
+const label = getKeyspaceLabel(assertDefined(record.keyspaces[0], 'a keyspace'))
 
 /** A single segment can cover the whole ring, because all three nodes replicate every key. */
 const RING_END = { hi: 0x7fffffff, lo: 0xffffffff }
@@ -108,7 +105,7 @@ const WHOLE_RING: RepairSegment = {
   replicas: NAMES.map(hostIdFor),
 }
 
-function row(key: number, millis: number, value: string | null): Entry {
+function createRow(key: number, millis: number, value: string | null): Entry {
   const stamp = { millis, counter: 0, hostId: hostIdFor('n1') }
   const bytes = value === null ? null : new TextEncoder().encode(value)
   return encodeRowEntry({
@@ -121,36 +118,36 @@ function row(key: number, millis: number, value: string | null): Entry {
 
 async function runRound(
   replicas: ReadonlyMap<HostId, TestReplica>,
-  piece: RepairSegment,
+  segment: RepairSegment,
   {
     time = NOW,
-    floor = 0,
+    purgeWatermark = 0,
     mayRaise = true,
-    answers = (_: RepairRoundRequest): boolean => true,
-    sent = (_: number): void => undefined,
+    shouldRespond = (_: RepairRoundRequest): boolean => true,
+    onBytesSent = (_: number): void => undefined,
   } = {},
 ): Promise<RepairRoundResult> {
-  const { keyspace: of, range } = piece
-  const round = { epoch: record.epoch, leader: hostIdFor('n1'), keyspace: of, range }
+  const { keyspace, range } = segment
+  const round = { epoch: record.epoch, leader: hostIdFor('n1'), keyspace, range }
   const leader = new RepairLeader(
-    { ...round, writeBarrier: time, upTo: time, purgeWatermark: floor },
-    piece,
+    { ...round, writeBarrier: time, upTo: time, purgeWatermark },
+    segment,
   )
   const steps = leader.run(() => mayRaise)
   let step = steps.next()
   while (step.done !== true) {
-    const responses = step.value.map(async (asked): Promise<RepairResponse | undefined> => {
-      const bytes = assertDefined(encodeRepairRequest(asked), 'bytes')
-      const question = assertDefined(decodeRepairRequest(bytes), 'a question')
-      expect(question).toEqual(asked)
-      const answer = await assertDefined(replicas.get(question.to), 'a replica').handleRequest(
-        question,
+    const responses = step.value.map(async (sentRequest): Promise<RepairResponse | undefined> => {
+      const bytes = assertDefined(encodeRepairRequest(sentRequest), 'bytes')
+      const request = assertDefined(decodeRepairRequest(bytes), 'a request')
+      expect(request).toEqual(sentRequest)
+      const response = await assertDefined(replicas.get(request.to), 'a replica').handleRequest(
+        request,
         record,
       )
-      if (answer === undefined || !answers(question)) return undefined
-      const answered = assertDefined(encodeRepairResponse(answer), 'bytes')
-      if (question.to !== question.leader) sent(bytes.length + answered.length)
-      return decodeRepairResponse(answered)
+      if (response === undefined || !shouldRespond(request)) return undefined
+      const responseBytes = assertDefined(encodeRepairResponse(response), 'bytes')
+      if (request.to !== request.leader) onBytesSent(bytes.length + responseBytes.length)
+      return decodeRepairResponse(responseBytes)
     })
     step = steps.next(await Promise.all(responses))
   }
@@ -168,48 +165,50 @@ test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i',
   const replicas = createReplicas()
   let lacking = 0
   for (let key = 0; key < ROW_COUNT; key++) {
-    const old = row(key, 1 + random.int(1000), 'old')
-    const last = row(key, 2000 + random.int(1000), random.int(3) === 0 ? null : 'new')
-    for (const { versions } of replicas.values()) {
-      await versions.put(old)
+    const old = createRow(key, 1 + random.int(1000), 'old')
+    const last = createRow(key, 2000 + random.int(1000), random.int(3) === 0 ? null : 'new')
+    for (const { store } of replicas.values()) {
+      await store.put(old)
       if (random.int(50) === 0) lacking++
-      else await versions.put(last)
+      else await store.put(last)
     }
   }
-  for (const piece of computeRepairSegments(record, hostIdFor('n1'), 8)) {
-    const result = await runRound(replicas, piece)
-    expect(result).toMatchObject({ isEqual: true, compared: piece.replicas })
+  for (const segment of computeRepairSegments(record, hostIdFor('n1'), 8)) {
+    const result = await runRound(replicas, segment)
+    expect(result).toMatchObject({ isEqual: true, compared: segment.replicas })
   }
   const [first, ...others] = await Promise.all([...replicas.values()].map((each) => each.rows()))
   expect(first).toHaveLength(ROW_COUNT)
   for (const other of others) expect(other).toEqual(first)
   // If all three replicas missed a row's last write, they are equal and nothing is sent.
-  const given = [...replicas.values()].reduce((sum, each) => sum + each.rowsReceived, 0)
-  expect(given).toBeLessThanOrEqual(lacking)
-  expect(given).toBeGreaterThan(lacking - 9)
-  for (const { versions } of replicas.values())
-    expect((await versions.readWatermarks()).lowestIn(ALL_ROWS).purgeWatermark).toBe(0)
+  const rowsReceived = [...replicas.values()].reduce((sum, each) => sum + each.rowsReceived, 0)
+  expect(rowsReceived).toBeLessThanOrEqual(lacking)
+  expect(rowsReceived).toBeGreaterThan(lacking - 9)
+  for (const { store } of replicas.values())
+    expect((await store.readWatermarks()).lowestIn(ALL_ROWS).purgeWatermark).toBe(0)
   const spans = computeRepairSegments(record, hostIdFor('n1'), 1).flatMap((each) =>
     getRangeSpans(label, each.range),
   )
-  for (const { versions } of replicas.values())
+  for (const { store } of replicas.values())
     for (const span of spans)
-      expect((await versions.readWatermarks()).lowestIn(span).purgeWatermark).toBe(NOW)
+      expect((await store.readWatermarks()).lowestIn(span).purgeWatermark).toBe(NOW)
 })
 
 test('with one replica down, the others converge but the purge watermark does not rise', async () => {
   const replicas = createReplicas()
   const [one, two, three] = [...replicas.values()]
-  await one?.versions.put(row(1, 5, 'a'))
-  const away = hostIdFor('n3')
-  for (const piece of computeRepairSegments(record, hostIdFor('n1'), 1)) {
-    const result = await runRound(replicas, piece, { answers: ({ to }) => to !== away })
-    expect(result.compared).not.toContain(away)
-    const [span] = getRangeSpans(label, piece.range)
-    const bounds = (await assertDefined(one, 'n1').versions.readWatermarks()).lowestIn(
+  await one?.store.put(createRow(1, 5, 'a'))
+  const absentReplica = hostIdFor('n3')
+  for (const segment of computeRepairSegments(record, hostIdFor('n1'), 1)) {
+    const result = await runRound(replicas, segment, {
+      shouldRespond: ({ to }) => to !== absentReplica,
+    })
+    expect(result.compared).not.toContain(absentReplica)
+    const [span] = getRangeSpans(label, segment.range)
+    const watermarks = (await assertDefined(one, 'n1').store.readWatermarks()).lowestIn(
       assertDefined(span, 'a span'),
     )
-    expect(bounds).toEqual({ writeBarrier: NOW, purgeWatermark: 0 })
+    expect(watermarks).toEqual({ writeBarrier: NOW, purgeWatermark: 0 })
   }
   expect(await two?.rows()).toEqual(await one?.rows())
   expect(await three?.rows()).toEqual([])
@@ -218,32 +217,36 @@ test('with one replica down, the others converge but the purge watermark does no
 test('a replica that restarts during a round does not raise its purge watermark', async () => {
   const replicas = createReplicas()
   const other = assertDefined(replicas.get(hostIdFor('n2')), 'n2')
-  const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1)
-  const result = await runRound(replicas, assertDefined(piece, 'a piece'), {
-    answers: ({ operation, to }) => {
-      if (operation.kind === 'sketch' && to === hostIdFor('n2')) other.life++
+  const [segment] = computeRepairSegments(record, hostIdFor('n1'), 1)
+  const result = await runRound(replicas, assertDefined(segment, 'a segment'), {
+    shouldRespond: ({ operation, to }) => {
+      if (operation.kind === 'sketch' && to === hostIdFor('n2')) other.sessionId++
       return true
     },
   })
   // The replicas were equal, so the only later request was to raise the purge watermark.
   expect(result.isEqual).toBe(true)
-  const [span] = getRangeSpans(label, assertDefined(piece, 'a piece').range)
+  const [span] = getRangeSpans(label, assertDefined(segment, 'a segment').range)
   expect(
-    (await other.versions.readWatermarks()).lowestIn(assertDefined(span, 'a span')).purgeWatermark,
+    (await other.store.readWatermarks()).lowestIn(assertDefined(span, 'a span')).purgeWatermark,
   ).toBe(0)
 })
 
 test('repairing a few scattered rows transfers few bytes, whichever replica lacks them', async () => {
   const [count, size] = [10_000, 200]
-  const written = Array.from({ length: count }, (_, key) => row(key, 2, 'n'.repeat(size)))
-  const missed = Array.from({ length: count / 100 }, (_, key) => row(key, 1, 'o'.repeat(size)))
+  const written = Array.from({ length: count }, (_, key) => createRow(key, 2, 'n'.repeat(size)))
+  const missed = Array.from({ length: count / 100 }, (_, key) =>
+    createRow(key, 1, 'o'.repeat(size)),
+  )
   const byKey = (a: Entry, b: Entry): number => compareBytes(a.key, b.key)
-  for (const away of sample(NAMES, NAMES.slice(0, 2))) {
+  for (const absentReplica of sample(NAMES, NAMES.slice(0, 2))) {
     const replicas = createReplicas()
     for (const { storage } of replicas.values()) await storage.write([...written].sort(byKey))
-    await replicas.get(hostIdFor(away))?.storage.write(missed)
+    await replicas.get(hostIdFor(absentReplica))?.storage.write(missed)
     let bytes = 0
-    const { rowsSent } = await runRound(replicas, WHOLE_RING, { sent: (more) => (bytes += more) })
+    const { rowsSent } = await runRound(replicas, WHOLE_RING, {
+      onBytesSent: (size) => (bytes += size),
+    })
     expect(rowsSent).toBe(count / 100)
     expect(bytes).toBeLessThan(size * (2 * rowsSent + count / 100))
   }
@@ -251,182 +254,187 @@ test('repairing a few scattered rows transfers few bytes, whichever replica lack
 
 test('repair restores a row lost by one replica, and deletes a row resurrected by a stale disk', async () => {
   const replicas = createReplicas()
-  const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1).filter(({ range }) => {
-    return rangeContains(range, assertDefined(decodeRowToken(row(1, 5, '').key), 'a token'))
+  const [segment] = computeRepairSegments(record, hostIdFor('n1'), 1).filter(({ range }) => {
+    return rangeContains(range, assertDefined(decodeRowToken(createRow(1, 5, '').key), 'a token'))
   })
-  const all = [...replicas.values()]
-  for (const { versions } of all) await versions.put(row(1, 5, 'kept'))
+  const allReplicas = [...replicas.values()]
+  for (const { store } of allReplicas) await store.put(createRow(1, 5, 'kept'))
   const round = (): Promise<RepairRoundResult> =>
-    runRound(replicas, assertDefined(piece, 'a piece'))
+    runRound(replicas, assertDefined(segment, 'a segment'))
   expect(await round()).toMatchObject({ isEqual: true })
-  await all[1]?.storage.write([{ key: row(1, 5, '').key, value: null }])
+  await allReplicas[1]?.storage.write([{ key: createRow(1, 5, '').key, value: null }])
   expect(await round()).toMatchObject({ isEqual: false })
   expect(await round()).toMatchObject({ isEqual: true, rowsSent: 1 })
-  for (const each of all) expect(await each.rows()).toHaveLength(1)
+  for (const each of allReplicas) expect(await each.rows()).toHaveLength(1)
   // Simulate a deletion whose tombstone was purged everywhere, with one stale disk still holding
   // the row.
-  for (const { storage } of all.slice(1))
-    await storage.write([{ key: row(1, 5, '').key, value: null }])
+  for (const { storage } of allReplicas.slice(1))
+    await storage.write([{ key: createRow(1, 5, '').key, value: null }])
   expect(await round()).toMatchObject({ isEqual: false })
   expect(await round()).toMatchObject({ isEqual: true, rowsSent: 0 })
-  for (const each of all) expect(await each.rows()).toEqual([])
+  for (const each of allReplicas) expect(await each.rows()).toEqual([])
 })
 
 test('only a replica restored from an old backup reports a stale disk, and it receives the missing rows', async () => {
   const replicas = createReplicas()
-  const all = [...replicas.values()]
-  const [, other] = all
-  const rounds = async (time: number, floor: number): Promise<readonly boolean[]> => {
-    for (const each of all) each.time = time
-    for (const piece of computeRepairSegments(record, hostIdFor('n1'), 4))
-      await runRound(replicas, piece, { time, floor })
-    return all.map(({ reportedStaleDisk }) => reportedStaleDisk)
+  const allReplicas = [...replicas.values()]
+  const [, other] = allReplicas
+  const repairAllSegments = async (
+    time: number,
+    purgeWatermark: number,
+  ): Promise<readonly boolean[]> => {
+    for (const each of allReplicas) each.time = time
+    for (const segment of computeRepairSegments(record, hostIdFor('n1'), 4))
+      await runRound(replicas, segment, { time, purgeWatermark })
+    return allReplicas.map(({ reportedStaleDisk }) => reportedStaleDisk)
   }
-  const bare = await assertDefined(other, 'n2').backUpDisk()
-  await rounds(NOW, 0)
-  const old = await assertDefined(other, 'n2').backUpDisk()
-  for (const { versions } of all) await versions.put(row(1, NOW + 1, 'new'), 'client')
+  const restoreEmptyBackup = await assertDefined(other, 'n2').backUpDisk()
+  await repairAllSegments(NOW, 0)
+  const restoreOldBackup = await assertDefined(other, 'n2').backUpDisk()
+  for (const { store } of allReplicas) await store.put(createRow(1, NOW + 1, 'new'), 'client')
   // Neither a plain restart nor a disk without any write barrier counts as a stale disk.
   await assertDefined(other, 'n2')
     .backUpDisk()
     .then((restart) => restart())
-  expect(await rounds(NOW + 2, NOW)).toEqual([false, false, false])
-  await bare()
-  expect(await rounds(NOW + 3, NOW + 2)).toEqual([false, false, false])
-  await old()
-  expect(await rounds(NOW + 4, NOW + 3)).toEqual([false, true, false])
-  expect(await other?.rows()).toEqual(await all[0]?.rows())
+  expect(await repairAllSegments(NOW + 2, NOW)).toEqual([false, false, false])
+  await restoreEmptyBackup()
+  expect(await repairAllSegments(NOW + 3, NOW + 2)).toEqual([false, false, false])
+  await restoreOldBackup()
+  expect(await repairAllSegments(NOW + 4, NOW + 3)).toEqual([false, true, false])
+  expect(await other?.rows()).toEqual(await allReplicas[0]?.rows())
   expect(await other?.rows()).toHaveLength(1)
 })
 
 test('a disputed row is neither restored nor deleted while the third replica is down', async () => {
   const replicas = createReplicas()
-  const all = [...replicas.values()]
-  for (const { versions } of all) await versions.put(row(1, 5, 'kept'))
-  const rounds = async (answers = (_: RepairRoundRequest): boolean => true): Promise<void> => {
-    for (const piece of computeRepairSegments(record, hostIdFor('n1'), 1))
-      await runRound(replicas, piece, { answers })
+  const allReplicas = [...replicas.values()]
+  for (const { store } of allReplicas) await store.put(createRow(1, 5, 'kept'))
+  const repairAllSegments = async (
+    shouldRespond = (_: RepairRoundRequest): boolean => true,
+  ): Promise<void> => {
+    for (const segment of computeRepairSegments(record, hostIdFor('n1'), 1))
+      await runRound(replicas, segment, { shouldRespond })
   }
-  await rounds()
-  await all[1]?.storage.write([{ key: row(1, 5, '').key, value: null }])
-  await rounds(({ to }) => to !== hostIdFor('n3'))
-  expect(await all[0]?.rows()).toHaveLength(1)
-  expect(await all[1]?.rows()).toEqual([])
+  await repairAllSegments()
+  await allReplicas[1]?.storage.write([{ key: createRow(1, 5, '').key, value: null }])
+  await repairAllSegments(({ to }) => to !== hostIdFor('n3'))
+  expect(await allReplicas[0]?.rows()).toHaveLength(1)
+  expect(await allReplicas[1]?.rows()).toEqual([])
 })
 
 test('a replica rejects a write barrier that is ahead of its clock', async () => {
   const replicas = createReplicas()
   assertDefined(replicas.get(hostIdFor('n2')), 'n2').time = NOW - 60_001
-  const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1)
-  const { compared } = await runRound(replicas, assertDefined(piece, 'a piece'))
+  const [segment] = computeRepairSegments(record, hostIdFor('n1'), 1)
+  const { compared } = await runRound(replicas, assertDefined(segment, 'a segment'))
   expect(compared).not.toContain(hostIdFor('n2'))
   expect(compared).toHaveLength(2)
 })
 
 test('the purge watermark does not rise while a former owner may still hold rows', async () => {
   const replicas = createReplicas()
-  for (const piece of computeRepairSegments(record, hostIdFor('n1'), 1)) {
-    const result = await runRound(replicas, piece, { mayRaise: false })
-    expect(result).toMatchObject({ isEqual: true, compared: piece.replicas })
+  for (const segment of computeRepairSegments(record, hostIdFor('n1'), 1)) {
+    const result = await runRound(replicas, segment, { mayRaise: false })
+    expect(result).toMatchObject({ isEqual: true, compared: segment.replicas })
   }
   const spans = computeRepairSegments(record, hostIdFor('n1'), 1).flatMap(({ range }) =>
     getRangeSpans(label, range),
   )
-  for (const { versions } of replicas.values())
+  for (const { store } of replicas.values())
     for (const span of spans)
-      expect((await versions.readWatermarks()).lowestIn(span)).toEqual({
+      expect((await store.readWatermarks()).lowestIn(span)).toEqual({
         writeBarrier: NOW,
         purgeWatermark: 0,
       })
 })
 
 test('a replica persists its write barrier before scanning its rows', async () => {
-  const done: string[] = []
-  class Watched extends MemoryStorage {
-    override async write(...what: Parameters<MemoryStorage['write']>): Promise<void> {
-      await super.write(...what)
-      done.push('promised')
+  const calls: string[] = []
+  class RecordingStorage extends MemoryStorage {
+    override async write(...args: Parameters<MemoryStorage['write']>): Promise<void> {
+      await super.write(...args)
+      calls.push('barrier written')
     }
 
     override scan(span: Span): AsyncIterable<readonly Entry[]> {
-      if (compareBytes(span.from, ALL_ROWS.from) >= 0) done.push('looked')
+      if (compareBytes(span.from, ALL_ROWS.from) >= 0) calls.push('rows scanned')
       return super.scan(span)
     }
   }
   const replica = new TestReplica()
-  replica.storage = new Watched()
-  replica.versions = new VersionedStore(replica.storage)
-  const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1)
-  const { keyspace: of, range } = assertDefined(piece, 'a piece')
-  const head = {
+  replica.storage = new RecordingStorage()
+  replica.store = new VersionedStore(replica.storage)
+  const [segment] = computeRepairSegments(record, hostIdFor('n1'), 1)
+  const { keyspace, range } = assertDefined(segment, 'a segment')
+  const header = {
     epoch: record.epoch,
     leader: hostIdFor('n1'),
     to: hostIdFor('n2'),
-    keyspace: of,
+    keyspace,
     range,
     sessionId: 0,
   }
-  const question = { ...head, writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }
-  const answer = await replica.handleRequest(
-    { ...question, operation: { kind: 'sketch', buckets: 4 } },
+  const request = { ...header, writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }
+  const response = await replica.handleRequest(
+    { ...request, operation: { kind: 'sketch', buckets: 4 } },
     record,
   )
-  expect(answer?.kind).toBe('sketches')
-  expect(done.slice(0, 2)).toEqual(['promised', 'looked'])
+  expect(response?.kind).toBe('sketches')
+  expect(calls.slice(0, 2)).toEqual(['barrier written', 'rows scanned'])
 })
 
 test('a row with a timestamp far in the future is sent to a replica that lacks it', async () => {
   const replicas = createReplicas()
   const [first, ...others] = replicas.values()
-  for (const { versions } of replicas.values()) await versions.put(row(1, 1000, 'old'))
+  for (const { store } of replicas.values()) await store.put(createRow(1, 1000, 'old'))
   const YEAR = 365 * 24 * 3_600_000
-  for (const { versions } of others)
-    await versions.merge([row(1, NOW + YEAR, null), row(2, NOW + YEAR, 'ahead')])
+  for (const { store } of others)
+    await store.merge([createRow(1, NOW + YEAR, null), createRow(2, NOW + YEAR, 'ahead')])
   await runRound(replicas, WHOLE_RING)
   expect(await first?.rows()).toEqual(await others[0]?.rows())
 })
 
 test('the rate limiter counts key bytes as well as value bytes', async () => {
   const replicas = createReplicas()
-  const { storage, pace } = assertDefined(replicas.get(hostIdFor('n1')), 'a replica')
-  const take = jest.spyOn(pace, 'acquire')
-  const { key, value } = row(1e20, 1000, '')
+  const { storage, rateLimiter } = assertDefined(replicas.get(hostIdFor('n1')), 'a replica')
+  const acquire = jest.spyOn(rateLimiter, 'acquire')
+  const { key, value } = createRow(1e20, 1000, '')
   await storage.write([{ key, value }])
   await runRound(replicas, WHOLE_RING)
-  expect(take).toHaveBeenNthCalledWith(1, key.length + value.length)
+  expect(acquire).toHaveBeenNthCalledWith(1, key.length + value.length)
 })
 
 test('a replica receives a missing row even if the leader overwrites it during the round', async () => {
   const replicas = createReplicas()
   const leader = assertDefined(replicas.get(hostIdFor('n1')), 'n1')
   const lacking = assertDefined(replicas.get(hostIdFor('n3')), 'n3')
-  const acknowledged = row(0, 5, 'acknowledged')
-  const rest = Array.from({ length: 8000 }, (_, key) => row(key + 1, 5, ''))
+  const acknowledged = createRow(0, 5, 'acknowledged')
+  const rest = Array.from({ length: 8000 }, (_, key) => createRow(key + 1, 5, ''))
   rest.sort((a, b) => compareBytes(a.key, b.key))
   for (const replica of replicas.values())
     await replica.storage.write(replica === lacking ? rest : [...rest, acknowledged])
-  const asked = new Set<string>()
+  const operationKinds = new Set<string>()
   await runRound(replicas, WHOLE_RING, {
-    answers: ({ operation, leader: leaderId, to }) => {
-      asked.add(operation.kind)
+    shouldRespond: ({ operation, leader: leaderId, to }) => {
+      operationKinds.add(operation.kind)
       if (operation.kind === 'sketch' && to === leaderId)
-        void leader.storage.write([row(0, NOW + 1, 'half done')])
+        void leader.storage.write([createRow(0, NOW + 1, 'partial write')])
       return true
     },
   })
-  expect([...asked]).toEqual(expect.arrayContaining(['filter', 'raiseWatermark']))
+  expect([...operationKinds]).toEqual(expect.arrayContaining(['filter', 'raiseWatermark']))
   expect(await lacking.storage.get(acknowledged.key)).toEqual(acknowledged.value)
 })
 
 test('a round keeps a row that a majority has, even if only one of them stored a fencing token', async () => {
   const replicas = createReplicas()
-  const kept = row(1, 5, 'kept')
-  for (const { versions } of replicas.values()) await versions.put(kept)
+  const kept = createRow(1, 5, 'kept')
+  for (const { store } of replicas.values()) await store.put(kept)
   await runRound(replicas, WHOLE_RING)
   const stamp = { millis: NOW, counter: 0, hostId: hostIdFor('n1') }
   await replicas
     .get(hostIdFor('n1'))
-    ?.versions.presentToken(kept.key, { lock: 'till', token: 7, stamp })
+    ?.store.presentToken(kept.key, { lock: 'till', token: 7, stamp })
   await replicas.get(hostIdFor('n3'))?.storage.write([{ key: kept.key, value: null }])
   for (let round = 0; round < 3; round++) await runRound(replicas, WHOLE_RING)
   for (const { storage } of replicas.values()) {
@@ -437,17 +445,17 @@ test('a round keeps a row that a majority has, even if only one of them stored a
 
 test('a round keeps a row that one replica has lost while another has overwritten it', async () => {
   const replicas = createReplicas()
-  const named = (name: string) => assertDefined(replicas.get(hostIdFor(name)), 'a replica')
-  const [kept, halfDone] = [row(1, 5, 'kept'), row(1, NOW + 1, 'half done')]
-  for (const { versions } of replicas.values()) await versions.put(kept)
+  const getReplica = (name: string) => assertDefined(replicas.get(hostIdFor(name)), 'a replica')
+  const [kept, partialWrite] = [createRow(1, 5, 'kept'), createRow(1, NOW + 1, 'partial write')]
+  for (const { store } of replicas.values()) await store.put(kept)
   await runRound(replicas, WHOLE_RING)
-  await named('n1').storage.write([{ key: kept.key, value: null }])
-  await named('n3').versions.put(halfDone)
+  await getReplica('n1').storage.write([{ key: kept.key, value: null }])
+  await getReplica('n3').store.put(partialWrite)
   expect((await runRound(replicas, WHOLE_RING)).isEqual).toBe(false)
-  expect(await named('n2').storage.get(kept.key)).toEqual(kept.value)
+  expect(await getReplica('n2').storage.get(kept.key)).toEqual(kept.value)
   expect((await runRound(replicas, WHOLE_RING, { time: NOW + 1 })).isEqual).toBe(true)
   for (const { storage } of replicas.values())
-    expect(await storage.get(kept.key)).toEqual(halfDone.value)
+    expect(await storage.get(kept.key)).toEqual(partialWrite.value)
 })
 
 test.each([
@@ -457,16 +465,18 @@ test.each([
   'a round keeps rows lost by one replica if the replica that overwrote them %s',
   async (_, size, responds) => {
     const replicas = createReplicas()
-    const named = (name: string) => assertDefined(replicas.get(hostIdFor(name)), 'a replica')
-    const kept = [1, 2].map((key) => row(key, 5, 'kept'))
-    for (const { versions } of replicas.values()) for (const each of kept) await versions.put(each)
+    const getReplica = (name: string) => assertDefined(replicas.get(hostIdFor(name)), 'a replica')
+    const kept = [1, 2].map((key) => createRow(key, 5, 'kept'))
+    for (const { store } of replicas.values()) for (const each of kept) await store.put(each)
     await runRound(replicas, WHOLE_RING)
-    await named('n1').storage.write(kept.map(({ key }) => ({ key, value: null })))
-    for (const key of [1, 2]) await named('n3').versions.put(row(key, NOW + 1, 'x'.repeat(size)))
+    await getReplica('n1').storage.write(kept.map(({ key }) => ({ key, value: null })))
+    for (const key of [1, 2])
+      await getReplica('n3').store.put(createRow(key, NOW + 1, 'x'.repeat(size)))
     await runRound(replicas, WHOLE_RING, {
-      answers: ({ to, operation }) =>
+      shouldRespond: ({ to, operation }) =>
         responds || to !== hostIdFor('n3') || operation.kind !== 'fetch',
     })
-    for (const { key, value } of kept) expect(await named('n2').storage.get(key)).toEqual(value)
+    for (const { key, value } of kept)
+      expect(await getReplica('n2').storage.get(key)).toEqual(value)
   },
 )

@@ -17,16 +17,16 @@ test('a replica that detects a mismatch leads rounds until the replicas are equa
   const self = hostIdFor('n2')
   const schedule = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
   schedule.updateRing(record, 1, 0)
-  const led: (readonly string[])[] = []
-  for (let piece = schedule.takeNext(0); piece !== undefined; piece = schedule.takeNext(0)) {
-    led.push(piece.replicas)
-    schedule.onRoundEnded(piece, CLEAN_RESULT, 0)
+  const ledSegments: (readonly string[])[] = []
+  for (let segment = schedule.takeNext(0); segment !== undefined; segment = schedule.takeNext(0)) {
+    ledSegments.push(segment.replicas)
+    schedule.onRoundEnded(segment, CLEAN_RESULT, 0)
   }
-  expect(led.length).toBeGreaterThan(0)
-  expect(led.every(([first]) => first === self)).toBe(true)
+  expect(ledSegments.length).toBeGreaterThan(0)
+  expect(ledSegments.every(([first]) => first === self)).toBe(true)
   const other = assertDefined(
     schedule.segments.find(({ replicas: [first] }) => first !== self),
-    'a piece of another',
+    'a segment led by another node',
   )
   schedule.markDisputed(other.keyspace, other.range.right)
   expect(schedule.takeNext(0)).toBe(other)
@@ -41,9 +41,9 @@ test("a segment blocked by a former owner's rows is repaired again after their c
   const self = hostIdFor('n1')
   const schedule = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
   schedule.updateRing(record, 1, 0)
-  const first = assertDefined(schedule.takeNext(0), 'a piece')
-  for (let piece = schedule.takeNext(0); piece !== undefined; piece = schedule.takeNext(0))
-    schedule.onRoundEnded(piece, { ...CLEAN_RESULT, awaitsCleanup: piece === first }, 0)
+  const first = assertDefined(schedule.takeNext(0), 'a segment')
+  for (let segment = schedule.takeNext(0); segment !== undefined; segment = schedule.takeNext(0))
+    schedule.onRoundEnded(segment, { ...CLEAN_RESULT, awaitsCleanup: segment === first }, 0)
   expect([schedule.awaitsCleanup, schedule.takeNext(MINUTE_MS)]).toEqual([true, undefined])
   schedule.onCleanupDone()
   expect([schedule.awaitsCleanup, schedule.takeNext(MINUTE_MS)]).toEqual([false, first])
@@ -56,64 +56,64 @@ test('a segment is repaired again if a replica returns during its round', () => 
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing(record, 1, 0)
-  const piece = assertDefined(schedule.takeNext(0), 'a piece')
+  const segment = assertDefined(schedule.takeNext(0), 'a segment')
   schedule.onReplicaReturned(hostIdFor('n3'))
-  schedule.onRoundEnded(piece, { ...CLEAN_RESULT, allParticipated: false }, 0)
-  expect(schedule.takeNext(0)).toBe(piece)
-  schedule.onRoundEnded(piece, CLEAN_RESULT, 0)
-  expect(schedule.takeNext(0)).not.toBe(piece)
+  schedule.onRoundEnded(segment, { ...CLEAN_RESULT, allParticipated: false }, 0)
+  expect(schedule.takeNext(0)).toBe(segment)
+  schedule.onRoundEnded(segment, CLEAN_RESULT, 0)
+  expect(schedule.takeNext(0)).not.toBe(segment)
 })
 
 test('rounds are not postponed after a clock that was a year ahead is corrected', () => {
   const YEAR = 365 * 24 * 60 * MINUTE_MS
-  let floor = 0
+  let purgeWatermark = 0
   const schedule = new RepairSchedule({
     self: hostIdFor('n1'),
     isPresent: () => true,
-    getPurgeWatermark: () => floor,
+    getPurgeWatermark: () => purgeWatermark,
   })
-  const all = (now: number): number => {
+  const runDueRounds = (now: number): number => {
     schedule.updateRing(record, 1, now)
     let count = 0
     for (
-      let piece = schedule.takeNext(now);
-      piece !== undefined;
-      piece = schedule.takeNext(now), count++
+      let segment = schedule.takeNext(now);
+      segment !== undefined;
+      segment = schedule.takeNext(now), count++
     )
-      schedule.onRoundEnded(piece, CLEAN_RESULT, now)
+      schedule.onRoundEnded(segment, CLEAN_RESULT, now)
     return count
   }
-  const count = all(YEAR)
+  const count = runDueRounds(YEAR)
   expect(count).toBeGreaterThan(0)
-  floor = YEAR
+  purgeWatermark = YEAR
   expect([
-    all(0),
-    all(REPAIR_INTERVAL_MS - 1),
-    all(REPAIR_INTERVAL_MS),
-    all(REPAIR_INTERVAL_MS + MINUTE_MS),
+    runDueRounds(0),
+    runDueRounds(REPAIR_INTERVAL_MS - 1),
+    runDueRounds(REPAIR_INTERVAL_MS),
+    runDueRounds(REPAIR_INTERVAL_MS + MINUTE_MS),
   ]).toEqual([0, 0, count, 0])
 })
 
 test("a node with a slow clock does not repeat another node's rounds", () => {
   const now = 10 * REPAIR_INTERVAL_MS
-  let floor = 0
+  let purgeWatermark = 0
   const schedule = new RepairSchedule({
     self: hostIdFor('n2'),
     isPresent: () => true,
-    getPurgeWatermark: () => floor,
+    getPurgeWatermark: () => purgeWatermark,
   })
   schedule.updateRing(record, 1, 0)
-  const led = schedule.segments.filter(({ replicas }) => replicas[0] === hostIdFor('n2'))
-  for (const piece of led) schedule.onRoundEnded(piece, CLEAN_RESULT, now)
+  const ledSegments = schedule.segments.filter(({ replicas }) => replicas[0] === hostIdFor('n2'))
+  for (const segment of ledSegments) schedule.onRoundEnded(segment, CLEAN_RESULT, now)
   expect(schedule.takeNext(now)).toBeDefined()
-  floor = now + MINUTE_MS
+  purgeWatermark = now + MINUTE_MS
   expect(schedule.takeNext(now)).toBeUndefined()
 })
 
 test.each([
   [1, 8],
   [16, 12],
-])('at store size %i, a failing segment is split %i times', (size, times) => {
+])('at store size %i, a failing segment is split %i times', (size, splits) => {
   const schedule = new RepairSchedule({
     self: hostIdFor('n1'),
     isPresent: () => true,
@@ -123,8 +123,8 @@ test.each([
   const before = schedule.segments.length
   schedule.updateRing(record, size, 0)
   for (let round = 0; round < 30; round++)
-    schedule.onRoundFailed(assertDefined(schedule.segments[0], 'a piece'), 0)
-  expect(schedule.segments.length - before).toBe(times)
+    schedule.onRoundFailed(assertDefined(schedule.segments[0], 'a segment'), 0)
+  expect(schedule.segments.length - before).toBe(splits)
 })
 
 test('splitting a range between adjacent tokens does not wrap around the ring', () => {
@@ -138,7 +138,7 @@ test('splitting a range between adjacent tokens does not wrap around the ring', 
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing({ ...record, members }, 1, 0)
-  for (const piece of schedule.segments)
-    for (const now of [0, MINUTE_MS]) schedule.onRoundFailed(piece, now)
+  for (const segment of schedule.segments)
+    for (const now of [0, MINUTE_MS]) schedule.onRoundFailed(segment, now)
   expect(schedule.segments.reduce((sum, { range }) => sum + rangeFraction(range), 0)).toBeCloseTo(1)
 })

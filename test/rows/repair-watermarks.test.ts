@@ -17,10 +17,10 @@ const keyAt = (index: number): Uint8Array => Uint8Array.of(0x61, index)
 const anyChange = fc.record({
   from: fc.nat(KEY_COUNT - 1),
   width: fc.integer({ min: 1, max: KEY_COUNT }),
-  toTheEnd: fc.boolean(),
+  isUnbounded: fc.boolean(),
   writeBarrier: fc.nat(3),
   purgeWatermark: fc.nat(3),
-  forgets: fc.boolean(),
+  shouldClear: fc.boolean(),
 })
 
 test('split ranges inherit their watermarks, equal neighbours merge, and the stored map matches', async () => {
@@ -29,29 +29,31 @@ test('split ranges inherit their watermarks, equal neighbours merge, and the sto
       const storage = new MemoryStorage()
       const model = Array.from({ length: KEY_COUNT }, (): RepairWatermarks => NO_WATERMARKS)
       let map = WatermarkMap.fromEntries([])
-      for (const { from, width, toTheEnd, forgets, ...by } of changes) {
-        const change = forgets ? (): RepairWatermarks => NO_WATERMARKS : raiseWatermarksTo(by)
-        const span = { from: keyAt(from), to: toTheEnd ? null : keyAt(from + width) }
+      for (const { from, width, isUnbounded, shouldClear, ...target } of changes) {
+        const change = shouldClear
+          ? (): RepairWatermarks => NO_WATERMARKS
+          : raiseWatermarksTo(target)
+        const span = { from: keyAt(from), to: isUnbounded ? null : keyAt(from + width) }
         const next = map.withUpdate(span, change)
         await storage.write(next.changesFrom(map))
         map = next
-        for (let i = from; i < (toTheEnd ? KEY_COUNT : Math.min(KEY_COUNT, from + width)); i++)
+        for (let i = from; i < (isUnbounded ? KEY_COUNT : Math.min(KEY_COUNT, from + width)); i++)
           model[i] = change(model[i] ?? NO_WATERMARKS)
       }
       const stored = []
       for await (const batch of storage.scan(WATERMARK_KEYS_SPAN)) stored.push(...batch)
       for (const each of [map, WatermarkMap.fromEntries(stored)]) {
         expect(model.map((_, i) => each.at(keyAt(i)))).toEqual(model)
-        const parts = each.splitSpan({ from: keyAt(0), to: null })
-        parts.forEach(({ from, watermarks }, i) => {
-          const before = parts[i - 1]
+        const ranges = each.splitSpan({ from: keyAt(0), to: null })
+        ranges.forEach(({ from, watermarks }, i) => {
+          const before = ranges[i - 1]
           if (before === undefined) return
           expect(compareBytes(from, before.from)).toBeGreaterThan(0)
           expect(watermarks).not.toEqual(before.watermarks)
         })
       }
-      const least = Math.min(...model.slice(2, 5).map(({ purgeWatermark }) => purgeWatermark))
-      expect(map.lowestIn({ from: keyAt(2), to: keyAt(5) }).purgeWatermark).toBe(least)
+      const lowest = Math.min(...model.slice(2, 5).map(({ purgeWatermark }) => purgeWatermark))
+      expect(map.lowestIn({ from: keyAt(2), to: keyAt(5) }).purgeWatermark).toBe(lowest)
     }),
   )
 })

@@ -21,54 +21,59 @@ const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 
 const START_TIME = 1e12
 const KEY = Uint8Array.of(1)
-const OUTLINE = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
+const ROW_SUMMARY = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
 
 /**
  * Runs n1's repairer for some minutes of virtual time and returns its number of segments. The
- * callback `n3` delays or fails that replica's responses.
+ * callback `onRequestToN3` delays or fails that replica's responses.
  */
 async function countSegmentsAfter(
   minutes: number,
-  n3: (time: VirtualTime, question: RepairRoundRequest) => Promise<void>,
+  onRequestToN3: (time: VirtualTime, request: RepairRoundRequest) => Promise<void>,
   isBehind = (): boolean => false,
-  away?: string,
-  isLacking = away !== undefined,
+  downReplica?: string,
+  isLacking = downReplica !== undefined,
 ): Promise<number> {
   const time = new VirtualTime()
   const record = { ...shop.record, features: 2 }
   // If `isLacking` is set, n3 lacks one row.
   const createSketches = (to: string) =>
     isLacking ? [to === hostIdFor('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }] : []
-  const answer = ({ operation, to }: RepairRoundRequest): RepairResponse => {
+  const respond = ({ operation, to }: RepairRoundRequest): RepairResponse => {
     if (operation.kind === 'sketch')
       return { kind: 'sketches', sessionId: 1, sketches: createSketches(to) }
     if (operation.kind === 'summarize')
-      return { kind: 'summaries', summaries: to === hostIdFor('n3') ? [] : [OUTLINE] }
+      return { kind: 'summaries', summaries: to === hostIdFor('n3') ? [] : [ROW_SUMMARY] }
     if (operation.kind === 'fetch') return { kind: 'rows', entries: [{ key: KEY, value: KEY }] }
     return { kind: 'raised' }
   }
-  const sight: Partial<ClusterView> = {
-    ...{ self: hostIdFor('n1'), trusted: true, record, epoch: record.epoch },
+  const cluster: Partial<ClusterView> = {
+    self: hostIdFor('n1'),
+    trusted: true,
+    record,
+    epoch: record.epoch,
     time: (now) => now + START_TIME,
     isBehind: (hostId) => hostId === hostIdFor('n3') && isBehind(),
-    isPresent: (hostId) => hostId !== away,
+    isPresent: (hostId) => hostId !== downReplica,
     addressOf: (hostId) => hostId,
     getMetadata: () => new Map(),
   }
   const ask = async (to: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
-    const question = assertDefined(decodeRepairRequest(body), 'a question')
-    if (to === hostIdFor('n3')) await n3(time, question)
-    return assertDefined(encodeRepairResponse(answer(question)), 'an answer')
+    const request = assertDefined(decodeRepairRequest(body), 'a request')
+    if (to === hostIdFor('n3')) await onRequestToN3(time, request)
+    return assertDefined(encodeRepairResponse(respond(request)), 'a response')
   }
   const repairer = new Repairer({
-    cluster: sight as ClusterView,
+    cluster: cluster as ClusterView,
     store: { readWatermarks: () => Promise.resolve(WatermarkMap.fromEntries([])) },
     rpc: { ask } as Partial<Rpc> as Rpc,
     responder: {
       tombstones: { getTotal: () => 0 },
-      handleRequest: (question) => Promise.resolve(answer(question)),
+      handleRequest: (request) => Promise.resolve(respond(request)),
     },
-    ...{ getStoredBytes: () => 0, isBusy: () => false, time: time.clock() },
+    getStoredBytes: () => 0,
+    isBusy: () => false,
+    time: time.clock(),
   })
   repairer.start()
   const end = minutes * 60_000
@@ -85,35 +90,39 @@ test('segments are not split if a replica fails immediately, as with a full disk
 
 test('segments are not split if a replica accepts the write barrier but rejects rows', async () => {
   const baseline = await countSegmentsAfter(0.1, () => Promise.resolve())
-  const n3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
+  const onRequestToN3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
     operation.kind === 'merge' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
-  expect(await countSegmentsAfter(0.2, n3, undefined, undefined, true)).toBe(baseline)
+  expect(await countSegmentsAfter(0.2, onRequestToN3, undefined, undefined, true)).toBe(baseline)
 })
 
 test('segments are split if a replica times out reading them', async () => {
   const baseline = await countSegmentsAfter(1, () => Promise.resolve())
   const slow = await countSegmentsAfter(30, async (time) => {
     await time.clock().sleep(120_000)
-    throw new Error('no answer in time')
+    throw new Error('timed out')
   })
   expect(slow).toBeGreaterThan(baseline)
 })
 
 test('a returning replica that missed unhinted writes is repaired within minutes, and rounds then stop', async () => {
-  const promises: number[] = []
-  const n3 = (_: VirtualTime, { writeBarrier }: RepairRoundRequest): Promise<void> => {
-    promises.push(writeBarrier)
+  const writeBarriers: number[] = []
+  const onRequestToN3 = (_: VirtualTime, { writeBarrier }: RepairRoundRequest): Promise<void> => {
+    writeBarriers.push(writeBarrier)
     return Promise.resolve()
   }
   // Rounds started at the replica's return cover only writes older than a minute.
-  await countSegmentsAfter(10, n3, () => promises.every((promise) => promise < START_TIME))
-  expect(Math.max(...promises)).toBeGreaterThan(START_TIME)
-  expect(Math.max(...promises)).toBeLessThan(START_TIME + 180_000)
+  await countSegmentsAfter(10, onRequestToN3, () =>
+    writeBarriers.every((barrier) => barrier < START_TIME),
+  )
+  expect(Math.max(...writeBarriers)).toBeGreaterThan(START_TIME)
+  expect(Math.max(...writeBarriers)).toBeLessThan(START_TIME + 180_000)
 })
 
-test('segments whose outlines exceed the response size are split, even while another replica is down', async () => {
+test('segments whose row summaries exceed the response size are split, even while another replica is down', async () => {
   const baseline = await countSegmentsAfter(0.1, () => Promise.resolve())
-  const n3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
+  const onRequestToN3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
     operation.kind === 'summarize' ? Promise.reject(new Error('too long')) : Promise.resolve()
-  expect(await countSegmentsAfter(0.1, n3, undefined, hostIdFor('n2'))).toBeGreaterThan(baseline)
+  expect(await countSegmentsAfter(0.1, onRequestToN3, undefined, hostIdFor('n2'))).toBeGreaterThan(
+    baseline,
+  )
 })

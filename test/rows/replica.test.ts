@@ -23,7 +23,7 @@ const replace = {
   by: createJoiningNode('n4'),
   loseData: false,
 } as const
-const old = first.record
+const beforeMove = first.record
 const prepared = applyChanges(first, [replace]).record
 const key = encodeRowKey('shop@2', encodeUtf8('a key'))
 const entry = { key, value: Uint8Array.of(1, 2) }
@@ -33,8 +33,8 @@ function createWriteRequest(epoch: number): ReplicaRowRequest {
 }
 
 function createReplica(history: readonly RingRecord[], trusted = true) {
-  const standing = { history, trusted }
-  return { standing, replica: new Replica<string>(hostIdFor('n1'), standing) }
+  const ringView = { history, trusted }
+  return { ringView, replica: new Replica<string>(hostIdFor('n1'), ringView) }
 }
 
 function extractReplies(effects: readonly ReplicaEffect<string>[]): unknown[] {
@@ -42,9 +42,9 @@ function extractReplies(effects: readonly ReplicaEffect<string>[]): unknown[] {
 }
 
 test('a write is acknowledged once it is on disk', () => {
-  const { replica } = createReplica([old])
-  const asked = replica.handleRequest('c', createWriteRequest(old.epoch), 0)
-  expect(asked).toMatchObject([{ kind: 'write', ticket: 1, entry }])
+  const { replica } = createReplica([beforeMove])
+  const effects = replica.handleRequest('c', createWriteRequest(beforeMove.epoch), 0)
+  expect(effects).toMatchObject([{ kind: 'write', ticket: 1, entry }])
   expect(extractReplies(replica.onWriteDone(1, { kind: 'written' }))).toEqual([
     ['c', { kind: 'written' }],
   ])
@@ -52,40 +52,40 @@ test('a write is acknowledged once it is on disk', () => {
 })
 
 test('a write is not acknowledged if its range changed during the disk write', () => {
-  const { standing, replica } = createReplica([old])
-  replica.handleRequest('c', createWriteRequest(old.epoch), 0)
-  standing.history = [old, prepared]
+  const { ringView, replica } = createReplica([beforeMove])
+  replica.handleRequest('c', createWriteRequest(beforeMove.epoch), 0)
+  ringView.history = [beforeMove, prepared]
   const stale = { kind: 'stale', epoch: prepared.epoch }
   expect(extractReplies(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', stale]])
-  expect(extractReplies(replica.handleRequest('d', createWriteRequest(old.epoch), 0))).toEqual([
-    ['d', stale],
-  ])
+  expect(
+    extractReplies(replica.handleRequest('d', createWriteRequest(beforeMove.epoch), 0)),
+  ).toEqual([['d', stale]])
 })
 
 test('a write is not acknowledged if its coordinator was banned during the disk write', () => {
   const cancel = { kind: 'cancel', move: prepared.moves[0]?.id ?? '' } as const
-  const undone = applyChanges(applyChanges(first, [replace]), [cancel]).record
-  expect(undone.banned.map(({ hostId }) => hostId)).toEqual([hostIdFor('n4')])
-  const { standing, replica } = createReplica([old, prepared])
+  const cancelled = applyChanges(applyChanges(first, [replace]), [cancel]).record
+  expect(cancelled.banned.map(({ hostId }) => hostId)).toEqual([hostIdFor('n4')])
+  const { ringView, replica } = createReplica([beforeMove, prepared])
   replica.handleRequest('c', { ...createWriteRequest(prepared.epoch), by: hostIdFor('n4') }, 0)
-  standing.history = [old, prepared, undone]
+  ringView.history = [beforeMove, prepared, cancelled]
   const refused = { kind: 'refused', why: expect.stringContaining('cancelled') }
   expect(extractReplies(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', refused]])
 })
 
 test('a request from a newer epoch waits for that ring record', () => {
-  const { standing, replica } = createReplica([old])
+  const { ringView, replica } = createReplica([beforeMove])
   expect(replica.handleRequest('c', createWriteRequest(prepared.epoch), 0)).toEqual([
     { kind: 'behind', epoch: prepared.epoch, by: hostIdFor('n2') },
   ])
   expect(replica.hasHeldRequests).toBe(true)
-  standing.history = [old, prepared]
+  ringView.history = [beforeMove, prepared]
   expect(replica.tick(1)).toMatchObject([{ kind: 'write', ticket: 1, entry }])
   expect(replica.hasHeldRequests).toBe(false)
 })
 
 test('a request that waits for a ring record is rejected after a timeout', () => {
-  const { replica } = createReplica([old])
+  const { replica } = createReplica([beforeMove])
   replica.handleRequest('c', createWriteRequest(prepared.epoch), 0)
   const due = replica.wakeAt
   expect(extractReplies(replica.tick(due - 1))).toEqual([])
@@ -96,13 +96,13 @@ test('a request that waits for a ring record is rejected after a timeout', () =>
 })
 
 test('a replica with a possibly stale disk stores a write, but acknowledges only once the disk is trusted', () => {
-  const { standing, replica } = createReplica([old], false)
-  expect(replica.handleRequest('c', createWriteRequest(old.epoch), 0)).toMatchObject([
+  const { ringView, replica } = createReplica([beforeMove], false)
+  expect(replica.handleRequest('c', createWriteRequest(beforeMove.epoch), 0)).toMatchObject([
     { kind: 'write', ticket: 1 },
   ])
   expect(replica.onWriteDone(1, { kind: 'written' })).toEqual([])
   expect([replica.hasHeldRequests, replica.tick(1)]).toEqual([true, []])
-  standing.trusted = true
+  ringView.trusted = true
   expect(replica.tick(2)).toMatchObject([{ kind: 'write', ticket: 2, entry }])
   expect(extractReplies(replica.onWriteDone(2, { kind: 'written' }))).toEqual([
     ['c', { kind: 'written' }],
@@ -110,8 +110,11 @@ test('a replica with a possibly stale disk stores a write, but acknowledges only
 })
 
 test('a read returns the stored value or null, and is rejected on a disk error', () => {
-  const { replica } = createReplica([old])
-  const read: ReplicaRowRequest = { ...createWriteRequest(old.epoch), ask: { kind: 'read', key } }
+  const { replica } = createReplica([beforeMove])
+  const read: ReplicaRowRequest = {
+    ...createWriteRequest(beforeMove.epoch),
+    ask: { kind: 'read', key },
+  }
   for (const caller of ['a', 'b', 'c', 'd']) replica.handleRequest(caller, read, 0)
   expect(extractReplies(replica.onReadDone(1, entry.value))).toEqual([
     ['a', { kind: 'row', value: entry.value }],

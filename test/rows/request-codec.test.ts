@@ -19,17 +19,19 @@ import { anyCharacter } from '../any-character.js'
 const bytes = fc.uint8Array({ maxLength: 300 })
 const epoch = fc.nat({ max: 2 ** 31 - 1 })
 
-const moment = fc.record({ millis: fc.nat({ max: 2 ** 47 }), counter: fc.nat(65_535) })
+const anyHlcTime = fc.record({ millis: fc.nat({ max: 2 ** 47 }), counter: fc.nat(65_535) })
 const fence = fc.record({
   lock: fc.string({ unit: anyCharacter, maxLength: 60 }),
   token: fc.maxSafeNat(),
 })
-const bid = fc
-  .tuple(fence, moment, hostId)
-  .map(([shown, at, by]) => ({ ...shown, stamp: { ...at, hostId: by } }))
+const anyFenceToken = fc
+  .tuple(fence, anyHlcTime, hostId)
+  .map(([fence, at, hostId]) => ({ ...fence, stamp: { ...at, hostId } }))
 
-const ask: fc.Arbitrary<ReplicaCommand> = fc.oneof(
-  fc.record({ key: bytes, bid }).map((value): ReplicaCommand => ({ kind: 'bid', ...value })),
+const anyCommand: fc.Arbitrary<ReplicaCommand> = fc.oneof(
+  fc
+    .record({ key: bytes, bid: anyFenceToken })
+    .map((value): ReplicaCommand => ({ kind: 'bid', ...value })),
   fc
     .record({ key: bytes, value: bytes })
     .map((entry): ReplicaCommand => ({ kind: 'write', entry, repairs: true })),
@@ -38,20 +40,25 @@ const ask: fc.Arbitrary<ReplicaCommand> = fc.oneof(
     .record({ key: bytes, value: bytes })
     .map((entry): ReplicaCommand => ({ kind: 'write', entry })),
 )
-const request: fc.Arbitrary<ReplicaRowRequest> = fc.record({ epoch, by: hostId, to: hostId, ask })
+const request: fc.Arbitrary<ReplicaRowRequest> = fc.record({
+  epoch,
+  by: hostId,
+  to: hostId,
+  ask: anyCommand,
+})
 
-const answer: fc.Arbitrary<ReplicaResponse> = fc.oneof(
+const anyResponse: fc.Arbitrary<ReplicaResponse> = fc.oneof(
   fc.constant<ReplicaResponse>({ kind: 'written' }),
   fc.option(bytes).map((value): ReplicaResponse => ({ kind: 'row', value })),
   epoch.map((at): ReplicaResponse => ({ kind: 'stale', epoch: at })),
   epoch.map((upTo): ReplicaResponse => ({ kind: 'late', upTo })),
   fc.constant<ReplicaResponse>({ kind: 'gone' }),
   fc.string({ maxLength: 100 }).map((why): ReplicaResponse => ({ kind: 'refused', why })),
-  fc.tuple(fence, fc.boolean(), fc.boolean()).map(([shown, own, free]): ReplicaResponse => {
-    return { kind: 'guarded', guard: { ...shown, own, free } }
+  fc.tuple(fence, fc.boolean(), fc.boolean()).map(([fence, own, free]): ReplicaResponse => {
+    return { kind: 'guarded', guard: { ...fence, own, free } }
   }),
 )
-const reply: fc.Arbitrary<ReplicaReply> = fc.record({ answer, moment })
+const reply: fc.Arbitrary<ReplicaReply> = fc.record({ answer: anyResponse, moment: anyHlcTime })
 
 test('requests and replies round-trip', () => {
   fc.assert(

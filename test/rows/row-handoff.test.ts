@@ -31,27 +31,27 @@ const rows = ['a', 'b'].map((key) =>
 const currentEpoch = done.record.epoch
 
 /** Returns why the receiving node rejects the rows, or undefined if it accepts them. */
-function getRejectionReason(to: string, handing: HandoverOrigin): string | undefined {
+function getRejectionReason(to: string, origin: HandoverOrigin): string | undefined {
   const node = { records: [first, prepared, done], trusted: true, time: () => 0 }
   const members = { isPresent: () => true, addressOf: () => undefined }
   return new ClusterView({ ...node, ...members }, hostIdFor(to), 'dc1').findHandoverRejection(
     rows,
-    handing,
+    origin,
   )
 }
 
-test('handed-off rows are accepted at the current epoch', () => {
+test('handed-over rows are accepted at the current epoch', () => {
   expect(getRejectionReason('n2', { epoch: currentEpoch, by: hostIdFor('n1') })).toBeUndefined()
 })
 
-test('handed-off rows are rejected at an outdated or a future epoch', () => {
+test('handed-over rows are rejected at an outdated or a future epoch', () => {
   const rejectionAt = (epoch: number): string | undefined =>
     getRejectionReason('n2', { epoch, by: hostIdFor('n1') })
   expect(rejectionAt(first.record.epoch)).toMatch(/^STALE_RING: .* this node is at \d+$/)
   expect(rejectionAt(currentEpoch + 1)).toMatch(new RegExp(`still at epoch ${currentEpoch}$`))
 })
 
-test('handed-off rows are rejected if the sender was replaced or the receiver is not a replica', () => {
+test('handed-over rows are rejected if the sender was replaced or the receiver is not a replica', () => {
   expect(getRejectionReason('n2', { epoch: currentEpoch, by: hostIdFor('n3') })).toMatch(/replaced/)
   expect(getRejectionReason('n9', { epoch: currentEpoch, by: hostIdFor('n1') })).toMatch(
     /not a replica/,

@@ -76,11 +76,11 @@ test('storage keys sort by keyspace, then token, then key', () => {
 })
 
 test("a range's key spans contain a row exactly if the range contains its token", () => {
-  const least = token(-(2n ** 63n))
-  const most = token(2n ** 63n - 1n)
-  const edge = fc.oneof(anyToken, fc.constantFrom(least, most), anyBytes.map(tokenOf))
+  const minToken = token(-(2n ** 63n))
+  const maxToken = token(2n ** 63n - 1n)
+  const anyBoundary = fc.oneof(anyToken, fc.constantFrom(minToken, maxToken), anyBytes.map(tokenOf))
   fc.assert(
-    fc.property(edge, edge, anyBytes, anyKeyspace, (left, right, key, keyspace) => {
+    fc.property(anyBoundary, anyBoundary, anyBytes, anyKeyspace, (left, right, key, keyspace) => {
       const stored = encodeRowKey('shop', key)
       const spans = getRangeSpans('shop', { left, right }).filter(
         ({ from, to }) =>
@@ -88,11 +88,11 @@ test("a range's key spans contain a row exactly if the range contains its token"
       )
       expect(spans.length).toBe(rangeContains({ left, right }, tokenOf(key)) ? 1 : 0)
       const foreign = encodeRowKey(keyspace, key)
-      const met = getRangeSpans('sho', { left, right }).some(
+      const isCovered = getRangeSpans('sho', { left, right }).some(
         ({ from, to }) =>
           compareBytes(from, foreign) <= 0 && (to === null || compareBytes(foreign, to) < 0),
       )
-      expect(met).toBe(false)
+      expect(isCovered).toBe(false)
     }),
   )
 })

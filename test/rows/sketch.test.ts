@@ -12,7 +12,7 @@ import { Sketcher } from '../../src/features/kv/core/repair/sketch.js'
 import { rangeContains, type Range } from '../../src/ring/range.js'
 import { compareTokens, sameToken, offsetToken, type Token } from '../../src/ring/token.js'
 
-const PART_COUNT = 256
+const BUCKET_COUNT = 256
 const LAST_TOKEN: Token = { hi: 0x7fffffff, lo: 0xffffffff }
 const KEYSPACE = 'shop'
 
@@ -22,24 +22,24 @@ function rowAt(token: Token): Entry {
   const stamp = { millis: 1, counter: 0, hostId }
   const entry = encodeRowEntry({ keyspace: KEYSPACE, key: new Uint8Array(3), stamp, value: null })
   const key = entry.key.slice()
-  const place = new DataView(key.buffer, KEYSPACE.length + 1)
-  place.setInt32(0, token.hi ^ 0x80000000)
-  place.setUint32(4, token.lo)
+  const tokenView = new DataView(key.buffer, KEYSPACE.length + 1)
+  tokenView.setInt32(0, token.hi ^ 0x80000000)
+  tokenView.setUint32(4, token.lo)
   expect(decodeRowToken(key)).toEqual(token)
   return { key, value: entry.value }
 }
 
 /** Reference count of rows per subrange. A subrange with equal ends is empty. */
-function countRowsPerPart(range: Range, tokens: readonly Token[]): number[] {
-  const parts = Array.from({ length: PART_COUNT }, (_, part) =>
-    getSubrange(range, PART_COUNT, part),
+function countRowsPerBucket(range: Range, tokens: readonly Token[]): number[] {
+  const buckets = Array.from({ length: BUCKET_COUNT }, (_, bucket) =>
+    getSubrange(range, BUCKET_COUNT, bucket),
   )
-  const counts = parts.map(() => 0)
+  const counts = buckets.map(() => 0)
   for (const token of tokens) {
-    const part = parts.findIndex(
+    const bucket = buckets.findIndex(
       (each) => !sameToken(each.left, each.right) && rangeContains(each, token),
     )
-    counts[part] = assertDefined(counts[part], 'a part of each row') + 1
+    counts[bucket] = assertDefined(counts[bucket], 'a bucket for each row') + 1
   }
   return counts
 }
@@ -57,9 +57,11 @@ test.each([1, 0.4, 2 ** -20, 2 ** -50, 2 ** -56, 2 ** -62])(
         (token) => !sameToken(token, left) || share === 1,
       )
       rows.sort(compareTokens)
-      const sketcher = new Sketcher(range, PART_COUNT, { upTo: 2, purgeWatermark: 0 })
+      const sketcher = new Sketcher(range, BUCKET_COUNT, { upTo: 2, purgeWatermark: 0 })
       for (const token of rows) sketcher.add(rowAt(token))
-      expect(sketcher.finish().map(({ entries }) => entries)).toEqual(countRowsPerPart(range, rows))
+      expect(sketcher.finish().map(({ entries }) => entries)).toEqual(
+        countRowsPerBucket(range, rows),
+      )
     }
   },
 )

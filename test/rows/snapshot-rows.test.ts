@@ -33,9 +33,9 @@ import { VirtualTime } from '../virtual-time.js'
 const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
 const SHOP = getKeyspaceLabel(assertDefined(ring.record.keyspaces[0], 'a keyspace'))
 const ids = ['n1', 'n2', 'n3'].map(hostIdFor)
-const pace = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
+const rateLimiter = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
 
-function row(key: string, millis = 1000): Entry {
+function createRow(key: string, millis = 1000): Entry {
   const stamp = { millis, counter: 0, hostId: hostIdFor('n1') }
   return encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('x'), stamp })
 }
@@ -45,7 +45,7 @@ function row(key: string, millis = 1000): Entry {
  * lazily, so they see concurrent changes.
  */
 class CorruptibleStorage extends MemoryStorage {
-  readonly versions: VersionedStore = new VersionedStore(this)
+  readonly versionedStore: VersionedStore = new VersionedStore(this)
   corruptKey: Uint8Array | undefined
   /** Called after each row. */
   onRow: () => Promise<void> = () => Promise.resolve()
@@ -64,10 +64,13 @@ class CorruptibleStorage extends MemoryStorage {
 
 /**
  * Creates the snapshot service of the first of three live nodes.
- * @param released whether requests use the format of a released build
+ * @param usesLegacyFormat whether requests use the format of a released build
  */
-function createSnapshotService(stores: readonly CorruptibleStorage[], released = false): Snapshots {
-  const of = (self: string, rpc: Rpc): Snapshots => {
+function createSnapshotService(
+  stores: readonly CorruptibleStorage[],
+  usesLegacyFormat = false,
+): Snapshots {
+  const createNode = (self: string, rpc: Rpc): Snapshots => {
     const node = {
       records: [ring],
       trusted: true,
@@ -76,28 +79,32 @@ function createSnapshotService(stores: readonly CorruptibleStorage[], released =
       time: () => 0,
     }
     const storage = assertDefined(stores[ids.indexOf(self)], 'a store')
-    const sight = new ClusterView(node, self, 'dc1')
+    const cluster = new ClusterView(node, self, 'dc1')
     return new Snapshots({
       storage,
-      store: storage.versions,
+      store: storage.versionedStore,
       rpc,
-      rateLimiter: pace,
-      cluster: sight,
+      rateLimiter,
+      cluster,
     })
   }
   const rpc: Rpc = {
     serve: () => undefined,
-    ask: () => Promise.reject(new Error('nothing is asked')),
+    ask: () => Promise.reject(new Error('unexpected request')),
     open: (to, method, body) =>
-      of(to, rpc).stream(method, released ? createLegacyRequest(to) : body, new Uint8Array()),
+      createNode(to, rpc).stream(
+        method,
+        usesLegacyFormat ? createLegacyRequest(to) : body,
+        new Uint8Array(),
+      ),
     close: () => Promise.resolve(),
   }
-  return of(assertDefined(ids[0], 'a node'), rpc)
+  return createNode(assertDefined(ids[0], 'a node'), rpc)
 }
 
 /** Encodes a snapshot request as a released build sends it. */
-const createLegacyRequest = (of: string): Uint8Array =>
-  encodeAddressedRequest({ recipient: of, body: new Uint8Array() })
+const createLegacyRequest = (recipient: string): Uint8Array =>
+  encodeAddressedRequest({ recipient, body: new Uint8Array() })
 
 /** Returns the snapshot's sorted row keys, concatenated, and its trailer lines. */
 async function takeSnapshot(
@@ -106,10 +113,10 @@ async function takeSnapshot(
   snapshots = createSnapshotService(stores),
 ): Promise<[string, string]> {
   const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
-  const answer = serveSnapshot(sources as unknown as KvSources, partial, true)
+  const response = serveSnapshot(sources as unknown as KvSources, partial, true)
   let text = ''
-  for await (const piece of answer.body as AsyncIterable<Uint8Array>)
-    text += Buffer.from(piece).toString()
+  for await (const chunk of response.body as AsyncIterable<Uint8Array>)
+    text += Buffer.from(chunk).toString()
   const lines = text.trim().split('\n').slice(1)
   const end = lines.findIndex((line) => line.startsWith('{'))
   const keys = lines.slice(0, end).map((line) => (JSON.parse(line) as string[])[1])
@@ -124,27 +131,27 @@ async function createThreeStores(
     new CorruptibleStorage(),
     new CorruptibleStorage(),
   ]
-  for (const store of stores) await store.write(names.split('').map((name) => row(name)))
+  for (const store of stores) await store.write(names.split('').map((name) => createRow(name)))
   return stores
 }
 
 test('a row that is corrupt on one node is saved from the other replicas', async () => {
   const stores = await createThreeStores('abcd')
-  stores[2].corruptKey = row('b').key
+  stores[2].corruptKey = createRow('b').key
   expect(await takeSnapshot(stores)).toEqual(['abcd', '{"rows":4}'])
   stores[2].corruptKey = undefined
-  stores[0].corruptKey = row('c').key
+  stores[0].corruptKey = createRow('c').key
   expect(await takeSnapshot(stores, true)).toEqual(['abcd', '{"rows":4}'])
   expect(await takeSnapshot(stores)).toEqual(['abcd', '{"rows":4}'])
 })
 
 test('if a row is corrupt on a majority, the snapshot fails unless it is partial', async () => {
   const stores = await createThreeStores('abcd')
-  stores[0].corruptKey = stores[2].corruptKey = row('b').key
+  stores[0].corruptKey = stores[2].corruptKey = createRow('b').key
   const [, end] = await takeSnapshot(stores)
   expect(end).toMatch(/"error":".*shop.* corrupt on n1, .* --partial /)
   expect(await takeSnapshot(stores, true)).toEqual(['abcd', '{"rows":4}\n{"short":["shop"]}'])
-  stores[1].corruptKey = row('b').key
+  stores[1].corruptKey = createRow('b').key
   expect((await takeSnapshot(stores))[1]).toContain('error')
   expect(await takeSnapshot(stores, true)).toEqual(['acd', '{"rows":3}\n{"short":["shop"]}'])
 })
@@ -152,32 +159,32 @@ test('if a row is corrupt on a majority, the snapshot fails unless it is partial
 test('a purged row on a stale disk is not saved', async () => {
   const stores = await createThreeStores('ab')
   for (const store of stores.slice(0, 2)) {
-    await store.versions.updateWatermarks(
+    await store.versionedStore.updateWatermarks(
       [getKeyspaceSpan(SHOP)],
       raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
     )
-    await store.write([{ key: row('a').key, value: null }])
+    await store.write([{ key: createRow('a').key, value: null }])
   }
   // The third store is a stale disk. Row c is above the purge watermark, so the other two may
   // simply have missed it.
-  await stores[2].write([row('c', 6000)])
+  await stores[2].write([createRow('c', 6000)])
   expect(await takeSnapshot(stores)).toEqual(['bc', '{"rows":2}'])
   // A majority now has row a, so the second store must have lost it.
-  await stores[0].write([row('a')])
+  await stores[0].write([createRow('a')])
   expect(await takeSnapshot(stores)).toEqual(['abc', '{"rows":3}'])
 })
 
 test('rows that two nodes drop during the scan are not treated as deleted', async () => {
   const stores = await createThreeStores('abcdefgh')
   for (const store of stores.slice(0, 2)) {
-    const { versions } = store
-    await versions.updateWatermarks(
+    const { versionedStore } = store
+    await versionedStore.updateWatermarks(
       [getKeyspaceSpan(SHOP)],
       raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
     )
     store.onRow = async () => {
       store.onRow = () => Promise.resolve()
-      await versions.updateWatermarks([getKeyspaceSpan(SHOP)], () => NO_WATERMARKS)
+      await versionedStore.updateWatermarks([getKeyspaceSpan(SHOP)], () => NO_WATERMARKS)
       await store.drop(getKeyspaceSpan(SHOP))
     }
   }
@@ -186,16 +193,16 @@ test('rows that two nodes drop during the scan are not treated as deleted', asyn
 
 test('snapshots work in both directions with agents of a released build', async () => {
   const stores = await createThreeStores('ab')
-  const asked = createLegacyRequest(assertDefined(ids[0], 'a node'))
+  const request = createLegacyRequest(assertDefined(ids[0], 'a node'))
   const found: string[] = []
   for await (const { bytes } of createSnapshotService(stores).stream(
     'snapshot/rows',
-    asked,
+    request,
     new Uint8Array(),
   ))
     found.push(...(decodeRowBatch(bytes) ?? []).map(({ key }) => key.join()))
-  expect(found.sort()).toEqual([row('a').key.join(), row('b').key.join()].sort())
-  await stores[2].write([row('c')])
+  expect(found.sort()).toEqual([createRow('a').key.join(), createRow('b').key.join()].sort())
+  await stores[2].write([createRow('c')])
   expect(await takeSnapshot(stores, false, createSnapshotService(stores, true))).toEqual([
     'abc',
     '{"rows":3}',
@@ -206,13 +213,13 @@ test('cleanup of moved rows waits for a running snapshot', async () => {
   const [storage] = await createThreeStores('abcdefgh')
   const node = { records: [ring], trusted: true, isPresent: () => true, time: () => 0 }
   const self = hostIdFor('n1')
-  const sight = new ClusterView({ ...node, addressOf: () => 'there' }, self, 'dc1')
+  const cluster = new ClusterView({ ...node, addressOf: () => 'there' }, self, 'dc1')
   const rpc = { ask: () => Promise.resolve(new Uint8Array()) } as Partial<Rpc> as Rpc
-  const parts = { storage, store: storage.versions, rpc, rateLimiter: pace, cluster: sight }
-  const snapshots = new Snapshots(parts)
+  const deps = { storage, store: storage.versionedStore, rpc, rateLimiter, cluster }
+  const snapshots = new Snapshots(deps)
   const time = new VirtualTime()
   const cleaner = new RangeCleaner({
-    ...parts,
+    ...deps,
     time: time.clock(),
     isSnapshotActive: () => snapshots.isBeingRead,
   })
@@ -244,40 +251,40 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
   const snapshots = createSnapshotService(stores)
   const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
   const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
-  let [text, lastOutputAt, longest] = ['', 0, 0]
-  for await (const piece of body as AsyncIterable<Uint8Array>) {
-    text += Buffer.from(piece).toString()
-    longest = Math.max(longest, now - lastOutputAt)
+  let [text, lastOutputAt, longestGapMs] = ['', 0, 0]
+  for await (const chunk of body as AsyncIterable<Uint8Array>) {
+    text += Buffer.from(chunk).toString()
+    longestGapMs = Math.max(longestGapMs, now - lastOutputAt)
     lastOutputAt = now
   }
   clock.mockRestore()
-  expect(longest).toBeLessThan(30_000)
+  expect(longestGapMs).toBeLessThan(30_000)
   const lines = text.trimEnd().split('\n')
   expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([{}, { rows: 0 }])
 })
 
 test('the snapshot stream sends keepalives while it waits for the next row', async () => {
-  const late = deferred<undefined>()
+  const nextRow = deferred<undefined>()
   const snapshots = {
     checkCoverage: () => ({ readable: [], unreadable: [], incompleteKeyspaces: [] }),
     async *mergeRows() {
-      await late.promise
-      yield row('a')
+      await nextRow.promise
+      yield createRow('a')
     },
   }
   const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
   const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
   let text = ''
   const read = async (): Promise<void> => {
-    for await (const piece of body as AsyncIterable<Uint8Array>)
-      text += Buffer.from(piece).toString()
+    for await (const chunk of body as AsyncIterable<Uint8Array>)
+      text += Buffer.from(chunk).toString()
   }
   jest.useFakeTimers()
   try {
     const reading = read()
     await jest.advanceTimersByTimeAsync(30_000)
     expect(text).toMatch(/^\{.*\}\n +$/)
-    late.resolve(undefined)
+    nextRow.resolve(undefined)
     await reading
   } finally {
     jest.useRealTimers()

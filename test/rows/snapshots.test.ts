@@ -10,9 +10,9 @@ import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 const UNUSED_RPC: Rpc = {
   serve: () => undefined,
-  ask: () => Promise.reject(new Error('nothing is asked')),
+  ask: () => Promise.reject(new Error('unexpected request')),
   open: () => {
-    throw new Error('nothing is read')
+    throw new Error('unexpected stream')
   },
   close: () => Promise.resolve(),
 }

@@ -24,47 +24,50 @@ const NOW = 1_000_000
 const NAMES = ['n1', 'n2', 'n3']
 const { record: shop } = withKeyspace(bootstrapRing(...NAMES), 3)
 const record = { ...shop, features: 2 }
-const pieces = computeRepairSegments(record, hostIdFor('n1'), 1)
-const piece = assertDefined(pieces[0], 'a piece')
+const segments = computeRepairSegments(record, hostIdFor('n1'), 1)
+const firstSegment = assertDefined(segments[0], 'a segment')
 
 /**
  * Creates three external stores that report each comparison immediately, and records the orders
  * that they receive.
  */
 function createStores(
-  reached = (_by: HostId, order: { replicas: readonly HostId[] }) => order.replicas,
+  getReachedReplicas = (_by: HostId, order: { replicas: readonly HostId[] }) => order.replicas,
 ) {
   const orders: (readonly [HostId, StoreRepairOrder])[] = []
   const cleaned: number[] = []
   const stores = new Map(
     NAMES.map(hostIdFor).map((self) => {
-      const sight = { self, dc: 'dc1', record, trusted: true }
-      const quiet = { onSessionChange: () => undefined, onCompared: () => undefined }
+      const cluster = { self, dc: 'dc1', record, trusted: true }
+      const callbacks = { onSessionChange: () => undefined, onCompared: () => undefined }
       const time = { wallTime: () => NOW, after: () => () => undefined }
       const store = new StoreReplica({
-        ...{ cluster: sight, ...quiet, ...time },
+        cluster,
+        ...callbacks,
+        ...time,
         onCleaned: (epoch) => cleaned.push(epoch),
       })
       return [self, store]
     }),
   )
-  const leave = new Map(
+  const unsubscribe = new Map(
     [...stores].map(([self, store]) => {
       const listener = (order: StoreRepairOrder): void => {
         orders.push([self, order])
-        if (order.kind === 'promise') store.reportCompared(order.round, reached(self, order))
+        if (order.kind === 'promise')
+          store.reportCompared(order.round, getReachedReplicas(self, order))
       }
       return [self, store.subscribe(listener)]
     }),
   )
-  return { stores, told: orders, leave }
+  return { stores, orders, unsubscribe }
 }
 
 function sendRequest(
   store: StoreReplica,
-  question: RepairRoundRequest,
+  request: RepairRoundRequest,
 ): Promise<RepairResponse | undefined> {
-  return new Promise((resolve) => store.handleRequest(question, resolve))
+  return new Promise((resolve) => store.handleRequest(request, resolve))
 }
 
 /**
@@ -73,16 +76,19 @@ function sendRequest(
  */
 async function runRound(
   stores: ReadonlyMap<HostId, StoreReplica>,
-  of: RepairSegment = piece,
+  target: RepairSegment = firstSegment,
 ): Promise<number> {
-  const { keyspace, range } = of
-  const what = { epoch: record.epoch, leader: hostIdFor('n1'), keyspace, range }
-  const leader = new RepairLeader({ ...what, writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 }, of)
+  const { keyspace, range } = target
+  const round = { epoch: record.epoch, leader: hostIdFor('n1'), keyspace, range }
+  const leader = new RepairLeader(
+    { ...round, writeBarrier: NOW, upTo: NOW, purgeWatermark: 0 },
+    target,
+  )
   const steps = leader.run(() => true)
   let step = steps.next()
   while (step.done !== true) {
-    const responses = step.value.map((question) =>
-      sendRequest(assertDefined(stores.get(question.to), 'it'), question),
+    const responses = step.value.map((request) =>
+      sendRequest(assertDefined(stores.get(request.to), 'a store'), request),
     )
     step = steps.next(await Promise.all(responses))
   }
@@ -90,37 +96,41 @@ async function runRound(
 }
 
 test('stores raise the purge watermark only after all have set the write barrier and compared', async () => {
-  const { stores, told: orders } = createStores()
-  for (const of of pieces) expect(await runRound(stores, of)).toBe(3)
-  const [own] = orders.filter(([self]) => self === hostIdFor('n1'))
-  expect(own?.[1]).toMatchObject({ kind: 'promise', upTo: NOW, range: piece.range })
+  const { stores, orders } = createStores()
+  for (const target of segments) expect(await runRound(stores, target)).toBe(3)
+  const [firstOrder] = orders.filter(([self]) => self === hostIdFor('n1'))
+  expect(firstOrder?.[1]).toMatchObject({ kind: 'promise', upTo: NOW, range: firstSegment.range })
   expect(orders.slice(0, 6).map(([, { kind }]) => kind)).toEqual([
     ...['promise', 'promise', 'promise'],
     ...['raise', 'raise', 'raise'],
   ])
   const store = assertDefined(stores.get(hostIdFor('n2')), 'n2')
-  expect(store.isCaughtUp(pieces)).toBe(true)
+  expect(store.isCaughtUp(segments)).toBe(true)
 })
 
 test('the purge watermark does not rise if a store is down or could not reach another', async () => {
-  const without = createStores((by, { replicas }) =>
+  const partitioned = createStores((by, { replicas }) =>
     by === hostIdFor('n1') ? [hostIdFor('n2')] : replicas,
   )
-  expect(await runRound(without.stores)).toBe(2)
-  expect(without.told.some(([, { kind }]) => kind === 'raise')).toBe(false)
+  expect(await runRound(partitioned.stores)).toBe(2)
+  expect(partitioned.orders.some(([, { kind }]) => kind === 'raise')).toBe(false)
   // After comparing with one of the other two, n1 has every write that a majority acknowledged.
-  expect(assertDefined(without.stores.get(hostIdFor('n1')), 'n1').isCaughtUp([piece])).toBe(true)
-  const alone = createStores((by, { replicas }) => (by === hostIdFor('n1') ? [] : replicas))
-  await runRound(alone.stores)
-  expect(assertDefined(alone.stores.get(hostIdFor('n1')), 'n1').isCaughtUp([piece])).toBe(false)
-  const away = createStores()
-  away.leave.get(hostIdFor('n3'))?.()
-  expect(await runRound(away.stores)).toBe(2)
-  expect(away.told.some(([, { kind }]) => kind === 'raise')).toBe(false)
+  expect(
+    assertDefined(partitioned.stores.get(hostIdFor('n1')), 'n1').isCaughtUp([firstSegment]),
+  ).toBe(true)
+  const isolated = createStores((by, { replicas }) => (by === hostIdFor('n1') ? [] : replicas))
+  await runRound(isolated.stores)
+  expect(assertDefined(isolated.stores.get(hostIdFor('n1')), 'n1').isCaughtUp([firstSegment])).toBe(
+    false,
+  )
+  const oneDown = createStores()
+  oneDown.unsubscribe.get(hostIdFor('n3'))?.()
+  expect(await runRound(oneDown.stores)).toBe(2)
+  expect(oneDown.orders.some(([, { kind }]) => kind === 'raise')).toBe(false)
 })
 
 test('a store that reconnects loses its write barrier, and the round continues without it', async () => {
-  const { stores, told: orders } = createStores((by) => {
+  const { stores, orders } = createStores((by) => {
     if (by === hostIdFor('n2')) assertDefined(stores.get(by), 'n2').subscribe(() => undefined)
     return NAMES.map(hostIdFor)
   })

@@ -29,18 +29,26 @@ test('a range is streamed only from the replica that gives it up', () => {
 })
 
 test('if the source is down, a majority of the other replicas is streamed, or waited for', () => {
-  const dead = (...down: string[]) => {
+  const createIsDown = (...down: string[]) => {
     return (hostId: string): boolean => down.includes(hostId)
   }
-  expect(selectNextSource(task, new Set(), dead('c'))).toEqual({ kind: 'stream', hostId: 'a' })
-  expect(selectNextSource(task, new Set(['a']), dead('c'))).toEqual({ kind: 'stream', hostId: 'b' })
-  expect(selectNextSource(task, new Set(['a', 'b']), dead('c'))).toEqual({ kind: 'complete' })
-  const waiting = selectNextSource(task, new Set(['a']), dead('c', 'b'))
+  expect(selectNextSource(task, new Set(), createIsDown('c'))).toEqual({
+    kind: 'stream',
+    hostId: 'a',
+  })
+  expect(selectNextSource(task, new Set(['a']), createIsDown('c'))).toEqual({
+    kind: 'stream',
+    hostId: 'b',
+  })
+  expect(selectNextSource(task, new Set(['a', 'b']), createIsDown('c'))).toEqual({
+    kind: 'complete',
+  })
+  const waiting = selectNextSource(task, new Set(['a']), createIsDown('c', 'b'))
   expect(waiting).toEqual({ kind: 'wait', for: ['c', 'b'] })
 })
 
 test("each datacenter's quorum must be covered separately", () => {
-  const far = {
+  const twoDcTask = {
     source: 'c',
     others: ['a', 'b', 'x', 'y', 'z'],
     quorums: [
@@ -48,23 +56,23 @@ test("each datacenter's quorum must be covered separately", () => {
       { of: ['x', 'y', 'z'], needed: 2 },
     ],
   }
-  const next = selectNextSource(far, new Set(['a', 'x', 'y']), (hostId) => hostId === 'c')
+  const next = selectNextSource(twoDcTask, new Set(['a', 'x', 'y']), (hostId) => hostId === 'c')
   expect(next).toEqual({ kind: 'stream', hostId: 'b' })
 })
 
 test('a completed stream includes every quorum write that the source acknowledged, whichever nodes are down', () => {
   const all = ['c', 'a', 'b', 'd', 'e']
-  const five = { source: 'c', others: all.slice(1), quorums: [{ of: all, needed: 3 }] }
+  const fiveReplicaTask = { source: 'c', others: all.slice(1), quorums: [{ of: all, needed: 3 }] }
   fc.assert(
     fc.property(fc.subarray(all), fc.subarray(all, { minLength: 3 }), (down, acknowledged) => {
-      const done = new Set<string>()
+      const completed = new Set<string>()
       for (;;) {
-        const next = selectNextSource(five, done, (hostId) => down.includes(hostId))
-        if (next.kind === 'stream') done.add(next.hostId)
+        const next = selectNextSource(fiveReplicaTask, completed, (hostId) => down.includes(hostId))
+        if (next.kind === 'stream') completed.add(next.hostId)
         if (next.kind === 'wait') expect(down.length).toBeGreaterThan(2)
         // Only writes that c acknowledged matter. Any other write still has its quorum without c.
         if (next.kind === 'complete' && acknowledged.includes('c'))
-          expect(acknowledged.some((hostId) => done.has(hostId))).toBe(true)
+          expect(acknowledged.some((hostId) => completed.has(hostId))).toBe(true)
         if (next.kind !== 'stream') break
       }
     }),
@@ -73,45 +81,45 @@ test('a completed stream includes every quorum write that the source acknowledge
 
 test('retries back off exponentially, and the delay resets after a success', () => {
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
-  const sources = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
-  const waits = Array.from({ length: 7 }, () => sources.recordFailure())
+  const selector = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
+  const waits = Array.from({ length: 7 }, () => selector.recordFailure())
   expect(waits).toEqual([200, 400, 800, 1600, 3200, 5000, 5000])
-  sources.markCompleted('a')
-  expect(sources.recordFailure()).toBe(200)
+  selector.markCompleted('a')
+  expect(selector.recordFailure()).toBe(200)
   const isDown = (hostId: string): boolean => hostId === 'c'
-  const sight = {
+  const cluster = {
     isDown,
     canServeRows: (hostId: string) => !isDown(hostId),
     hasKeyspace: () => true,
   }
-  expect(sources.next(sight)).toEqual({ kind: 'stream', hostId: 'b' })
-  sources.markCompleted('b')
-  expect(sources.next(sight)).toEqual({ kind: 'complete' })
+  expect(selector.next(cluster)).toEqual({ kind: 'stream', hostId: 'b' })
+  selector.markCompleted('b')
+  expect(selector.next(cluster)).toEqual({ kind: 'complete' })
 })
 
 test('a live replica that cannot serve rows is used only if the others are not enough', () => {
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
-  const sources = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
-  const without = (...mute: string[]) => {
-    const givesRows = (hostId: string): boolean => !mute.includes(hostId)
-    return sources.next({ isDown: () => false, canServeRows: givesRows, hasKeyspace: () => true })
+  const selector = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
+  const selectWithout = (...nonServing: string[]) => {
+    const canServeRows = (hostId: string): boolean => !nonServing.includes(hostId)
+    return selector.next({ isDown: () => false, canServeRows, hasKeyspace: () => true })
   }
-  expect(without('c')).toEqual({ kind: 'stream', hostId: 'a' })
-  sources.markCompleted('a')
-  expect(without('c')).toEqual({ kind: 'stream', hostId: 'b' })
-  expect(without('c', 'b')).toEqual({ kind: 'stream', hostId: 'c' })
+  expect(selectWithout('c')).toEqual({ kind: 'stream', hostId: 'a' })
+  selector.markCompleted('a')
+  expect(selectWithout('c')).toEqual({ kind: 'stream', hostId: 'b' })
+  expect(selectWithout('c', 'b')).toEqual({ kind: 'stream', hostId: 'c' })
 })
 
 test('streaming of a dropped keyspace completes without waiting for sources', () => {
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
-  const sources = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
-  const sight = {
+  const selector = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
+  const cluster = {
     isDown: () => true,
     canServeRows: () => false,
     hasKeyspace: (keyspace: string) => keyspace !== 'shop',
   }
-  expect(sources.next({ ...sight, hasKeyspace: () => true }).kind).toBe('wait')
-  expect(sources.next(sight)).toEqual({ kind: 'complete' })
+  expect(selector.next({ ...cluster, hasKeyspace: () => true }).kind).toBe('wait')
+  expect(selector.next(cluster)).toEqual({ kind: 'complete' })
 })
 
 test('a source serves a stream only if its ID, epoch and movement match and its disk is trusted', () => {

@@ -26,36 +26,37 @@ import { VirtualTime } from '../virtual-time.js'
 export const NOON = 1_800_000_000_000
 const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const record = { ...ring.record, features: 4 }
-export const apple = { keyspace: 'shop', key: encodeUtf8('apple'), level: 'QUORUM' } as const
+export const APPLE = { keyspace: 'shop', key: encodeUtf8('apple'), level: 'QUORUM' } as const
 
-export function row(millis: number, text: string | null): Entry {
+export function createRow(millis: number, text: string | null): Entry {
   return encodeRowEntry({
     keyspace: getKeyspaceLabel(assertDefined(record.keyspaces[0], 'a keyspace')),
-    key: apple.key,
+    key: APPLE.key,
     stamp: { millis, counter: 0, hostId: hostIdFor('n1') },
     value: text === null ? null : encodeUtf8(text),
   })
 }
 
 /**
- * A store in which the test row is unreadable while `isDamaged` is set. Rewriting the row clears
+ * A store in which the test row is unreadable while `isCorrupt` is set. Rewriting the row clears
  * the flag.
  */
 class CorruptibleDisk extends MemoryStorage {
-  isDamaged = false
+  isCorrupt = false
 
   override get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    if (!this.isDamaged || !isTestRow({ key })) return super.get(key)
+    if (!this.isCorrupt || !isTestRow({ key })) return super.get(key)
     return Promise.reject(new DamagedRow(key, 'The checksum is wrong.'))
   }
 
   override write(changes: readonly Change[]): Promise<void> {
-    if (changes.some(isTestRow)) this.isDamaged = false
+    if (changes.some(isTestRow)) this.isCorrupt = false
     return super.write(changes)
   }
 }
 
-const isTestRow = ({ key }: Pick<Entry, 'key'>): boolean => key.join() === row(0, null).key.join()
+const isTestRow = ({ key }: Pick<Entry, 'key'>): boolean =>
+  key.join() === createRow(0, null).key.join()
 
 interface ThreeReplicaOptions {
   readonly layout?: typeof ring
@@ -70,63 +71,66 @@ export function createThreeReplicas({
   features = record.features,
   delay,
 }: ThreeReplicaOptions = {}) {
-  const virtual = new VirtualTime()
-  const time = { ...virtual.clock(), after: virtual.after.bind(virtual) }
+  const virtualTime = new VirtualTime()
+  const time = { ...virtualTime.clock(), after: virtualTime.after.bind(virtualTime) }
   const down = new Set<string>()
   const ids = record.members.map(({ hostId }) => hostId)
-  const last = hostIdFor('n3')
+  const lastReadReplica = hostIdFor('n3')
   const ask: Rpc['ask'] = async (to, method, body) => {
     const millis = delay?.(to, assertDefined(decodeReplicaRequest(body), 'a request').ask)
-    await time.sleep(millis ?? (to === last ? 1 : 2))
-    return assertDefined(all[ids.indexOf(to)], 'a replica').kv.answer(method, body)
+    await time.sleep(millis ?? (to === lastReadReplica ? 1 : 2))
+    return assertDefined(replicas[ids.indexOf(to)], 'a replica').kv.answer(method, body)
   }
   const node = {
     records: [{ ...layout, record: { ...layout.record, features } }],
     isPresent: (hostId: string) => !down.has(hostId),
-    isCurrent: (hostId: string) => hostId !== last,
+    isCurrent: (hostId: string) => hostId !== lastReadReplica,
     addressOf: (hostId: string) => hostId,
     time: (now: number) => NOON + now,
   }
-  const none = (): void => undefined
-  const misses = { recordMissWhileDown: none, recordMissWhileUp: none, onWriteAccepted: none }
-  const all = ids.map((id) => {
+  const noop = (): void => undefined
+  const missedLog = { recordMissWhileDown: noop, recordMissWhileUp: noop, onWriteAccepted: noop }
+  const replicas = ids.map((id) => {
     const storage = new CorruptibleDisk()
-    const versions = new VersionedStore(storage)
-    const own = { ...node, trusted: true }
-    const sight = new ClusterView(
-      own,
+    const store = new VersionedStore(storage)
+    const nodeState = { ...node, trusted: true }
+    const cluster = new ClusterView(
+      nodeState,
       id,
       assertDefined(findRingMember(layout.record, id), 'a member').dc,
     )
-    const parts = {
+    const deps = {
       storage,
-      store: versions,
-      cluster: sight,
+      store,
+      cluster,
       time,
-      missedLog: misses,
-      sendCommand: none,
+      missedLog,
+      sendCommand: noop,
       startupGraceMs: 0,
     }
-    return { id, node: own, storage, versions, kv: new KeyValue({ ...parts, rpc: { ask } }) }
+    return { id, node: nodeState, storage, store, kv: new KeyValue({ ...deps, rpc: { ask } }) }
   })
-  const named = (name: string) => assertDefined(all[ids.indexOf(hostIdFor(name))], 'a replica')
+  const getReplica = (name: string) =>
+    assertDefined(replicas[ids.indexOf(hostIdFor(name))], 'a replica')
   /**
    * Runs a request to completion and returns the value read, the outcome kind or the error code.
    */
-  const told = async (
+  const runToCompletion = async (
     request: Promise<GetResult | PutResult>,
   ): Promise<string | null | undefined> => {
-    await virtual.until(() => false, virtual.now + 100)
-    const ended = await request
-    if (ended.kind !== 'ended') return ended.kind
-    const { outcome } = ended
+    await virtualTime.until(() => false, virtualTime.now + 100)
+    const result = await request
+    if (result.kind !== 'ended') return result.kind
+    const { outcome } = result
     if (outcome.kind !== 'row') return outcome.kind === 'failed' ? outcome.trouble : outcome.kind
     const value = outcome.value && decodeRowVersion(outcome.value)?.value
     return value ? readUtf8(value) : null
   }
-  const a = named('n1')
-  const put = (text: string, more = {}) =>
-    told(a.kv.put({ ...apple, value: encodeUtf8(text), seen: MIN_HLC_TIME, ...more }, 90))
-  const get = (more = {}) => told(a.kv.get({ ...apple, ...more }, 90))
-  return { a, b: named('n2'), c: named('n3'), down, put, get, told }
+  const a = getReplica('n1')
+  const put = (text: string, overrides = {}) =>
+    runToCompletion(
+      a.kv.put({ ...APPLE, value: encodeUtf8(text), seen: MIN_HLC_TIME, ...overrides }, 90),
+    )
+  const get = (overrides = {}) => runToCompletion(a.kv.get({ ...APPLE, ...overrides }, 90))
+  return { a, b: getReplica('n2'), c: getReplica('n3'), down, put, get, runToCompletion }
 }

@@ -39,18 +39,18 @@ test('concurrent merges of batches and sorted runs keep the newest version of ea
   await fc.assert(
     fc.asyncProperty(anyWork, async (work) => {
       const storage = new MemoryStorage()
-      const versions = new VersionedStore(storage)
+      const store = new VersionedStore(storage)
       // Reference model: the greatest value written for each key.
       const expected = new Map<string, Uint8Array>()
-      const done = work.map(([isRun, entries]) => {
+      const pending = work.map(([isRun, entries]) => {
         for (const { key, value } of entries) {
           const stored = expected.get(key.join())
           if (stored === undefined || compareBytes(stored, value) < 0)
             expected.set(key.join(), value)
         }
-        return isRun ? versions.mergeSorted(toSortedRun(entries)) : versions.merge(entries)
+        return isRun ? store.mergeSorted(toSortedRun(entries)) : store.merge(entries)
       })
-      await Promise.all(done)
+      await Promise.all(pending)
       const values = [...expected].map(([key, value]): [string, string] => [key, value.join()])
       expect(await readContents(storage)).toEqual(new Map(values))
     }),
@@ -67,63 +67,65 @@ function toSortedRun(entries: readonly Entry[]): Entry[] {
 
 test('concurrent merges share one disk write, and versions already stored are not rewritten', async () => {
   let writes = 0
-  class Counted extends MemoryStorage {
+  class CountingStorage extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
       writes++
       return super.write(changes)
     }
   }
-  const versions = new VersionedStore(new Counted())
+  const store = new VersionedStore(new CountingStorage())
   const entry = (n: number): Entry => ({ key: Uint8Array.of(n), value: Uint8Array.of(n) })
-  await Promise.all(Array.from({ length: 50 }, (_, n) => versions.merge([entry(n)])))
+  await Promise.all(Array.from({ length: 50 }, (_, n) => store.merge([entry(n)])))
   expect(writes).toBe(2)
-  await Promise.all(Array.from({ length: 50 }, (_, n) => versions.merge([entry(n)])))
+  await Promise.all(Array.from({ length: 50 }, (_, n) => store.merge([entry(n)])))
   expect(writes).toBe(2)
 })
 
 test('concurrent fencing tokens share one disk write and see the row writes in the same group', async () => {
   let writes = 0
-  class Counted extends MemoryStorage {
+  class CountingStorage extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
       writes++
       return super.write(changes)
     }
   }
-  const versions = new VersionedStore(new Counted())
+  const store = new VersionedStore(new CountingStorage())
   const stamp = { millis: 5, counter: 0, hostId: hostIdFor('n1') }
-  const shown = Array.from({ length: 50 }, async (_, n) => {
+  const resultsByRow = Array.from({ length: 50 }, async (_, n) => {
     const guard = { lock: 'a', token: 6, own: true, free: false }
     const row = { keyspace: 'shop', key: Uint8Array.of(n), value: Uint8Array.of(n), stamp, guard }
     const { key, value } = encodeRowEntry(row)
     // Alternate the order of the write and the tokens, since both orders must work.
-    const bids = [7, 8].map(
-      (token) => () => versions.presentToken(key, { lock: 'a', token, stamp }),
+    const presentTokens = [7, 8].map(
+      (token) => () => store.presentToken(key, { lock: 'a', token, stamp }),
     )
-    const put = (): Promise<WriteResult> => versions.put({ key, value }, 'client')
+    const put = (): Promise<WriteResult> => store.put({ key, value }, 'client')
     const all: readonly (() => Promise<WriteResult | Uint8Array>)[] =
-      n % 2 === 0 ? [put, ...bids] : [...bids, put]
+      n % 2 === 0 ? [put, ...presentTokens] : [...presentTokens, put]
     return Promise.all(all.map((each) => each()))
   })
-  for (const answers of await Promise.all(shown)) {
-    const taken = answers.find((each) => 'kind' in each)
-    const seen = answers.flatMap((each) =>
+  for (const results of await Promise.all(resultsByRow)) {
+    const writeResult = results.find((each) => 'kind' in each)
+    const returnedVersions = results.flatMap((each) =>
       each instanceof Uint8Array ? [decodeRowVersion(each)] : [],
     )
-    const isAccepted = taken?.kind === 'written' && taken.instead === undefined
-    expect(seen.map((version) => version?.bid?.token)).toEqual([7, 8])
-    expect(seen.every((version) => (version?.guard !== undefined) === isAccepted)).toBe(true)
+    const isAccepted = writeResult?.kind === 'written' && writeResult.instead === undefined
+    expect(returnedVersions.map((version) => version?.bid?.token)).toEqual([7, 8])
+    expect(returnedVersions.every((version) => (version?.guard !== undefined) === isAccepted)).toBe(
+      true,
+    )
   }
   expect(writes).toBe(2)
 })
 
 test('group commits are bounded in bytes, and concurrent lookups in number', async () => {
   const written: number[] = []
-  const lookups = { now: 0, most: 0 }
-  class Watched extends MemoryStorage {
+  const lookups = { active: 0, peak: 0 }
+  class RecordingStorage extends MemoryStorage {
     override async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-      lookups.most = Math.max(lookups.most, ++lookups.now)
+      lookups.peak = Math.max(lookups.peak, ++lookups.active)
       await Promise.resolve()
-      lookups.now--
+      lookups.active--
       return super.get(key)
     }
     override write(changes: readonly Change[]): Promise<void> {
@@ -131,46 +133,46 @@ test('group commits are bounded in bytes, and concurrent lookups in number', asy
       return super.write(changes)
     }
   }
-  const storage = new Watched()
-  const versions = new VersionedStore(storage)
+  const storage = new RecordingStorage()
+  const store = new VersionedStore(storage)
   const value = new Uint8Array(MAX_GROUP_COMMIT_BYTES / 64)
   const entries = Array.from({ length: 300 }, (_, n) => ({ key: Uint8Array.of(n >> 8, n), value }))
-  await Promise.all(entries.map((entry) => versions.put(entry)))
+  await Promise.all(entries.map((entry) => store.put(entry)))
   expect(written.reduce((sum, bytes) => sum + bytes, 0)).toBe(300 * value.length)
   expect(Math.max(...written)).toBeLessThanOrEqual(MAX_GROUP_COMMIT_BYTES)
   expect(written.length).toBeLessThan(10)
-  await versions.merge(entries)
-  expect(lookups.most).toBeLessThanOrEqual(16)
+  await store.merge(entries)
+  expect(lookups.peak).toBeLessThanOrEqual(16)
 })
 
 test('lookups are batched, and fall back to single gets if a batch fails', async () => {
   const batchSizes: number[] = []
-  let [isDamaged, gets] = [false, 0]
-  class Watched extends MemoryStorage {
+  let [isCorrupt, gets] = [false, 0]
+  class RecordingStorage extends MemoryStorage {
     override get(key: Uint8Array): Promise<Uint8Array | undefined> {
       gets++
       return super.get(key)
     }
 
     override getEach(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-      if (isDamaged) return Promise.reject(new Error('a damaged block'))
+      if (isCorrupt) return Promise.reject(new Error('a damaged block'))
       batchSizes.push(keys.length)
       return super.getEach(keys)
     }
   }
-  const storage = new Watched()
-  const versions = new VersionedStore(storage)
+  const storage = new RecordingStorage()
+  const store = new VersionedStore(storage)
   const rows = (count: number, value: Uint8Array): Entry[] =>
     Array.from({ length: count }, (_, n) => ({ key: Uint8Array.of(n), value }))
-  await versions.merge(rows(200, Uint8Array.of(1)))
+  await store.merge(rows(200, Uint8Array.of(1)))
   expect(batchSizes.splice(0)).toEqual([16, 32, 64, 88])
   // Large rows keep lookup batches small, to bound memory.
-  await versions.merge(rows(48, new Uint8Array(64 * 1024).fill(2)))
+  await store.merge(rows(48, new Uint8Array(64 * 1024).fill(2)))
   expect(batchSizes.splice(0)).toEqual([16, 32])
-  await versions.merge(rows(48, Uint8Array.of(1)))
+  await store.merge(rows(48, Uint8Array.of(1)))
   expect(batchSizes.splice(0)).toEqual([16, 16, 16])
-  ;[isDamaged, gets] = [true, 0]
-  await versions.merge(rows(50, Uint8Array.of(3)))
+  ;[isCorrupt, gets] = [true, 0]
+  await store.merge(rows(50, Uint8Array.of(3)))
   expect([batchSizes.length, gets]).toEqual([0, 50])
   expect([...(await readContents(storage)).values()].filter((value) => value === '3')).toHaveLength(
     50,
@@ -179,93 +181,92 @@ test('lookups are batched, and fall back to single gets if a batch fails', async
 
 test('streaming waits for one batch of client writes to other ranges, not the whole queue', async () => {
   const written: Change[][] = []
-  class Noted extends MemoryStorage {
+  class RecordingStorage extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
       written.push([...changes])
       return super.write(changes)
     }
   }
-  const versions = new VersionedStore(new Noted())
+  const store = new VersionedStore(new RecordingStorage())
   const value = new Uint8Array(MAX_GROUP_COMMIT_BYTES / 8)
   const rows = Array.from({ length: 80 }, (_, n) => ({ key: Uint8Array.of(1, n), value }))
-  const done = rows.map((entry) => versions.put(entry, 'client'))
+  const pending = rows.map((entry) => store.put(entry, 'client'))
   const span = { from: Uint8Array.of(2), to: Uint8Array.of(3) }
-  await versions.updateWatermarks([span], (stored) => ({ ...stored, writeBarrier: 1 }))
-  await versions.mergeSorted([{ key: Uint8Array.of(2, 1), value }])
+  await store.updateWatermarks([span], (stored) => ({ ...stored, writeBarrier: 1 }))
+  await store.mergeSorted([{ key: Uint8Array.of(2, 1), value }])
   // The batch in flight, the watermarks, one more client batch, and the streamed rows.
   expect(written.length).toBeLessThanOrEqual(4)
-  await Promise.all(done)
+  await Promise.all(pending)
   expect(written.flat().filter(({ key }) => key[0] === 1)).toHaveLength(80)
 })
 
 test('a failed disk write rejects all its callers, and later writes succeed', async () => {
-  let fails = true
-  class Full extends MemoryStorage {
+  let isFull = true
+  class FullStorage extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
-      return fails ? Promise.reject(new Error('full')) : super.write(changes)
+      return isFull ? Promise.reject(new Error('full')) : super.write(changes)
     }
   }
-  const versions = new VersionedStore(new Full())
+  const store = new VersionedStore(new FullStorage())
   const entry = { key: Uint8Array.of(1), value: Uint8Array.of(1) }
-  const [first, second] = await Promise.allSettled([
-    versions.merge([entry]),
-    versions.merge([entry]),
-  ])
+  const [first, second] = await Promise.allSettled([store.merge([entry]), store.merge([entry])])
   expect([first.status, second.status]).toEqual(['rejected', 'rejected'])
-  fails = false
-  await versions.merge([entry])
+  isFull = false
+  await store.merge([entry])
 })
 
 test('a lost row that was overwritten is repaired if it becomes corrupt again', async () => {
   const key = Uint8Array.of(2)
-  let isDamaged = true
-  class Rotting extends MemoryStorage {
-    override get(wanted: Uint8Array): Promise<Uint8Array | undefined> {
-      return isDamaged ? Promise.reject(new DamagedRow(wanted, 'damaged')) : super.get(wanted)
+  let isCorrupt = true
+  class CorruptibleStorage extends MemoryStorage {
+    override get(requestedKey: Uint8Array): Promise<Uint8Array | undefined> {
+      return isCorrupt
+        ? Promise.reject(new DamagedRow(requestedKey, 'damaged'))
+        : super.get(requestedKey)
     }
 
     override async write(changes: readonly Change[]): Promise<void> {
       await super.write(changes)
-      isDamaged = false
+      isCorrupt = false
     }
   }
-  const storage = new Rotting()
-  const versions = new VersionedStore(storage)
-  versions.restoreRow = () => Promise.resolve('lost')
-  await versions.put({ key, value: Uint8Array.of(5) })
-  isDamaged = true
-  versions.restoreRow = async (damaged) => {
-    await versions.replace(damaged, Uint8Array.of(5))
+  const storage = new CorruptibleStorage()
+  const store = new VersionedStore(storage)
+  store.restoreRow = () => Promise.resolve('lost')
+  await store.put({ key, value: Uint8Array.of(5) })
+  isCorrupt = true
+  store.restoreRow = async (corruptKey) => {
+    await store.replace(corruptKey, Uint8Array.of(5))
     return 'restored'
   }
-  await versions.put({ key, value: Uint8Array.of(3) })
+  await store.put({ key, value: Uint8Array.of(3) })
   expect(await readContents(storage)).toEqual(new Map([['2', '5']]))
 })
 
 test('corrupt watermarks are discarded only once, so newer ones survive', async () => {
-  class Damaged extends MemoryStorage {
+  class CorruptWatermarkStorage extends MemoryStorage {
     /** Resumes the second `drop` call, which blocks. */
-    goOn = (): void => undefined
-    private isDamaged = true
+    resumeDrop = (): void => undefined
+    private isCorrupt = true
     private drops = 0
     override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-      if (this.isDamaged && compareBytes(span.from, WATERMARK_KEYS_SPAN.from) === 0)
-        throw new DamagedRow(span.from, 'The checksum does not fit.')
+      if (this.isCorrupt && compareBytes(span.from, WATERMARK_KEYS_SPAN.from) === 0)
+        throw new DamagedRow(span.from, 'The checksum is wrong.')
       yield* super.scan(span)
     }
     override async drop(span: Span): Promise<void> {
-      if (++this.drops > 1) await new Promise<void>((resolve) => (this.goOn = resolve))
-      this.isDamaged = false
+      if (++this.drops > 1) await new Promise<void>((resolve) => (this.resumeDrop = resolve))
+      this.isCorrupt = false
       await super.drop(span)
     }
   }
-  const storage = new Damaged()
-  const versions = new VersionedStore(storage)
-  const bound = versions.updateWatermarks([ALL], () => ({ writeBarrier: 7, purgeWatermark: 7 }))
-  const read = versions.readWatermarks()
-  await bound
-  storage.goOn()
+  const storage = new CorruptWatermarkStorage()
+  const store = new VersionedStore(storage)
+  const updating = store.updateWatermarks([ALL], () => ({ writeBarrier: 7, purgeWatermark: 7 }))
+  const read = store.readWatermarks()
+  await updating
+  storage.resumeDrop()
   await read
-  const again = await new VersionedStore(storage).readWatermarks()
-  expect(again.at(Uint8Array.of(1))).toEqual({ writeBarrier: 7, purgeWatermark: 7 })
+  const reloaded = await new VersionedStore(storage).readWatermarks()
+  expect(reloaded.at(Uint8Array.of(1))).toEqual({ writeBarrier: 7, purgeWatermark: 7 })
 })

@@ -19,28 +19,28 @@ import type { Entry } from '../../src/base/storage.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 const NOON = 1_800_000_000_000
-const [own, other] = [hostIdFor('n1'), hostIdFor('n2')]
-const moment: HlcTime = { millis: NOON, counter: 3 }
-const { key } = row({ ...moment, hostId: own })
+const [self, other] = [hostIdFor('n1'), hostIdFor('n2')]
+const latestTime: HlcTime = { millis: NOON, counter: 3 }
+const { key } = createRow({ ...latestTime, hostId: self })
 const target = { level: 'QUORUM', key, fence: null } as const
 
-function row(stamp: RowTimestamp): Entry {
+function createRow(stamp: RowTimestamp): Entry {
   const bytes = Buffer.from('apple')
   return encodeRowEntry({ keyspace: 'shop', key: bytes, value: bytes, stamp })
 }
 
 /**
  * Creates a timestamp source that returns the successor of each lower bound, and records those
- * bounds in `given`.
+ * bounds in `lowerBounds`.
  */
-function createTimestampSource(given: HlcTime[] = []): TimestampSource {
+function createTimestampSource(lowerBounds: HlcTime[] = []): TimestampSource {
   return {
-    timestampWrite: (after, isOfRow) => {
-      given.push(after)
-      if (!isOfRow && after.millis > NOON + MAX_CLOCK_AHEAD_MS) return undefined
-      return row({ millis: after.millis, counter: after.counter + 1, hostId: own })
+    timestampWrite: (after, isRowTimestamp) => {
+      lowerBounds.push(after)
+      if (!isRowTimestamp && after.millis > NOON + MAX_CLOCK_AHEAD_MS) return undefined
+      return createRow({ millis: after.millis, counter: after.counter + 1, hostId: self })
     },
-    next: () => ({ millis: NOON, counter: 0, hostId: own }),
+    next: () => ({ millis: NOON, counter: 0, hostId: self }),
   }
 }
 
@@ -69,10 +69,10 @@ test("a write reads the replicas' latest timestamp, then writes with a later one
   expect(runSteps(writeRowSteps(target, createTimestampSource(), true))).toMatchObject({
     command: { kind: 'moment' },
   })
-  const entry = row({ ...moment, counter: 4, hostId: own })
+  const entry = createRow({ ...latestTime, counter: 4, hostId: self })
   const write = { command: { kind: 'write', entry } }
   expect(
-    runSteps(writeRowSteps(target, createTimestampSource(), true), timestampOutcome(moment)),
+    runSteps(writeRowSteps(target, createTimestampSource(), true), timestampOutcome(latestTime)),
   ).toMatchObject(write)
 })
 
@@ -83,10 +83,13 @@ test.each([
     true,
     [timestampOutcome({ millis: 2 * NOON, counter: 0 })],
   ],
-])("a write reads the row's own timestamp if %s", (_, knowsMoments, before) => {
-  const readStep = runSteps(writeRowSteps(target, createTimestampSource(), knowsMoments), ...before)
+])("a write reads the row's own timestamp if %s", (_, supportsLatestTimestamp, earlierOutcomes) => {
+  const readStep = runSteps(
+    writeRowSteps(target, createTimestampSource(), supportsLatestTimestamp),
+    ...earlierOutcomes,
+  )
   expect(readStep).toMatchObject({ command: { kind: 'read' }, isPreWrite: true })
-  const stored = row({ millis: 2 * NOON, counter: 0, hostId: other })
+  const stored = createRow({ millis: 2 * NOON, counter: 0, hostId: other })
   const found: RowOperationOutcome = {
     kind: 'row',
     value: stored.value,
@@ -94,10 +97,10 @@ test.each([
     attempts: 1,
     epoch: 1,
   }
-  const entry = row({ millis: 2 * NOON, counter: 1, hostId: own })
+  const entry = createRow({ millis: 2 * NOON, counter: 1, hostId: self })
   const write = runSteps(
-    writeRowSteps(target, createTimestampSource(), knowsMoments),
-    ...before,
+    writeRowSteps(target, createTimestampSource(), supportsLatestTimestamp),
+    ...earlierOutcomes,
     found,
   )
   expect(write).toMatchObject({ command: { kind: 'write', entry } })
@@ -105,82 +108,89 @@ test.each([
 
 test('a write rejected by the write barrier gets a new timestamp only if no replica has it', () => {
   const late = { ...failed, late: NOON + 5 }
-  const given: HlcTime[] = []
+  const lowerBounds: HlcTime[] = []
   const again = runSteps(
-    writeRowSteps(target, createTimestampSource(given), true),
-    timestampOutcome(moment),
+    writeRowSteps(target, createTimestampSource(lowerBounds), true),
+    timestampOutcome(latestTime),
     late,
   )
   expect(again).toMatchObject({ command: { kind: 'write' } })
   // The write barrier covers the whole millisecond, so the counter is at its maximum.
-  expect(given).toEqual([moment, { millis: NOON + 5, counter: 65_535 }])
-  const doubtful = { ...late, doubt: true } as const
+  expect(lowerBounds).toEqual([latestTime, { millis: NOON + 5, counter: 65_535 }])
+  const uncertain = { ...late, doubt: true } as const
   // If a replica may have the write, the coordinator reads the row and resends it with the same
   // timestamp.
-  const none = { kind: 'row', value: null, repaired: [], epoch: 1, attempts: 1 } as const
-  given.length = 0
+  const absentRow = { kind: 'row', value: null, repaired: [], epoch: 1, attempts: 1 } as const
+  lowerBounds.length = 0
   expect(
     runSteps(
-      writeRowSteps(target, createTimestampSource(given), true),
-      timestampOutcome(moment),
-      doubtful,
-      none,
+      writeRowSteps(target, createTimestampSource(lowerBounds), true),
+      timestampOutcome(latestTime),
+      uncertain,
+      absentRow,
       late,
     ),
   ).toBe(late)
-  expect(given).toEqual([moment])
+  expect(lowerBounds).toEqual([latestTime])
 })
 
 test('a late retry does not resurrect a row that may have been deleted since', () => {
   const late = { ...failed, late: NOON + 5 }
-  const tried = row({ ...moment, hostId: own })
-  const once = { attempts: 1, epoch: 1 }
-  const again = (
+  const firstAttempt = createRow({ ...latestTime, hostId: self })
+  const metadata = { attempts: 1, epoch: 1 }
+  const retry = (
     value: Uint8Array | null,
-    ...then: RowOperationOutcome[]
+    ...laterOutcomes: RowOperationOutcome[]
   ): ReplicaOperation | RowOperationOutcome => {
-    const found = { kind: 'row', value, repaired: [], ...once } as const
+    const found = { kind: 'row', value, repaired: [], ...metadata } as const
     return runSteps(
-      writeRowSteps(target, createTimestampSource(), true, tried, true),
+      writeRowSteps(target, createTimestampSource(), true, firstAttempt, true),
       late,
       found,
-      ...then,
+      ...laterOutcomes,
     )
   }
-  expect(again(null)).toMatchObject({ kind: 'failed', trouble: 'forgotten' })
+  expect(retry(null)).toMatchObject({ kind: 'failed', trouble: 'forgotten' })
   // The read reached only a majority, so the row is also written to the others or recorded as
   // missed.
-  expect(again(tried.value)).toMatchObject({
-    command: { kind: 'write', entry: tried, repairs: true },
+  expect(retry(firstAttempt.value)).toMatchObject({
+    command: { kind: 'write', entry: firstAttempt, repairs: true },
   })
-  const written = { kind: 'written', version: tried.value, missed: [other], ...once } as const
-  expect(again(tried.value, written)).toEqual(written)
-  expect(again(tried.value, failed)).toEqual({ ...written, missed: [] })
-  const older = row({ millis: NOON - 1, counter: 0, hostId: other })
-  expect(again(older.value)).toMatchObject({ command: { kind: 'write' } })
+  const written = {
+    kind: 'written',
+    version: firstAttempt.value,
+    missed: [other],
+    ...metadata,
+  } as const
+  expect(retry(firstAttempt.value, written)).toEqual(written)
+  expect(retry(firstAttempt.value, failed)).toEqual({ ...written, missed: [] })
+  const older = createRow({ millis: NOON - 1, counter: 0, hostId: other })
+  expect(retry(older.value)).toMatchObject({ command: { kind: 'write' } })
 })
 
 test("a write that may be stored under one holder's guard is not retried under a later holder's", () => {
   const guard = { lock: 'a', token: 7, own: true, free: true }
   const bytes = Buffer.from('apple')
-  const stamp = { ...moment, hostId: other }
+  const stamp = { ...latestTime, hostId: other }
   const { value } = encodeRowEntry({ keyspace: 'shop', key: bytes, value: null, stamp, guard })
   const stored: RowOperationOutcome = { kind: 'row', value, repaired: [], attempts: 1, epoch: 1 }
-  const before = [timestampOutcome(moment), { ...failed, guard }, stored]
-  expect(runSteps(writeRowSteps(target, createTimestampSource(), true), ...before)).toMatchObject({
+  const earlierOutcomes = [timestampOutcome(latestTime), { ...failed, guard }, stored]
+  expect(
+    runSteps(writeRowSteps(target, createTimestampSource(), true), ...earlierOutcomes),
+  ).toMatchObject({
     command: { kind: 'write' },
   })
   const refused = { ...failed, trouble: 'guarded', guard: { ...guard, token: 8 } } as const
   const readStep = runSteps(
     writeRowSteps(target, createTimestampSource(), true),
-    ...before,
+    ...earlierOutcomes,
     refused,
   )
   expect(readStep).toMatchObject({ command: { kind: 'read' } })
   // A retry could resurrect a row that the later holder has deleted.
-  const doubtful = { ...refused, doubt: true } as const
+  const uncertain = { ...refused, doubt: true } as const
   expect(
-    runSteps(writeRowSteps(target, createTimestampSource(), true), ...before, doubtful),
+    runSteps(writeRowSteps(target, createTimestampSource(), true), ...earlierOutcomes, uncertain),
   ).toMatchObject({
     trouble: 'refused',
     doubt: true,

@@ -51,11 +51,11 @@ async function startAgent(name: string, kv = true): Promise<Agent> {
   return agent
 }
 
-function epochs(): (number | null)[] {
+function getEpochs(): (number | null)[] {
   return agents.map((agent) => agent.node.status(agent.now()).epoch)
 }
 
-function allNormal(count: number): boolean {
+function areAllNodesNormal(count: number): boolean {
   return agents.every((agent) => {
     const { nodes, epoch, settled } = agent.node.status(agent.now())
     const normal = nodes.filter(({ state, tokens }) => state === 'normal' && tokens > 0)
@@ -68,7 +68,7 @@ async function requestJson(agent: Agent, path: string, body?: unknown): Promise<
   return (await fetch(`http://${agent.api}${path}`, init)).json()
 }
 
-interface RingAnswer {
+interface RingResponse {
   readonly nodes: readonly {
     readonly hostId: string
     readonly name: string
@@ -78,16 +78,16 @@ interface RingAnswer {
   }[]
 }
 
-function isRing(answer: unknown): answer is RingAnswer {
-  return typeof answer === 'object' && answer !== null && 'nodes' in answer
+function isRing(response: unknown): response is RingResponse {
+  return typeof response === 'object' && response !== null && 'nodes' in response
 }
 
 /** Returns a function from key to replica names, computed independently from /v1/ring. */
 async function fetchPlacement(agent: Agent) {
-  const answer = await requestJson(agent, '/v1/ring')
-  if (!isRing(answer)) throw new Error('no ring')
-  const names = new Map(answer.nodes.map(({ hostId, name }) => [hostId, name]))
-  const claims = answer.nodes.map(({ hostId, dc, rack, tokens }) => {
+  const response = await requestJson(agent, '/v1/ring')
+  if (!isRing(response)) throw new Error('no ring')
+  const names = new Map(response.nodes.map(({ hostId, name }) => [hostId, name]))
+  const claims = response.nodes.map(({ hostId, dc, rack, tokens }) => {
     return {
       id: hostId,
       dc,
@@ -123,25 +123,25 @@ async function readStoredKeys(name: string): Promise<string[]> {
 test('a joining agent receives all rows of its ranges, and the old replicas drop them', async () => {
   const names = ['n1', 'n2', 'n3']
   for (const name of names) await startAgent(name)
-  await until(() => allNormal(3), 'founded')
+  await until(() => areAllNodesNormal(3), 'bootstrap')
   const keyspace = { kind: 'create', keyspace: 'shop', replication: { dc1: 2 } }
   await requestJson(mustExist(agents[0]), '/v1/changes', keyspace)
-  await until(() => epochs().every((epoch) => epoch === 2), 'a keyspace')
-  const before = await fetchPlacement(mustExist(agents[0]))
+  await until(() => getEpochs().every((epoch) => epoch === 2), 'a keyspace')
+  const getOldReplicas = await fetchPlacement(mustExist(agents[0]))
   await stopAll()
 
-  const all = createRows(4000, 100, 1, 'shop@2')
+  const rows = createRows(4000, 100, 1, 'shop@2')
   for (const name of names) {
     const storage = await LevelStorage.open(join(base, name, 'rows'))
-    await storage.write(all.filter(({ key }) => before(key).includes(name)))
+    await storage.write(rows.filter(({ key }) => getOldReplicas(key).includes(name)))
     await storage.close()
   }
   for (const name of names) await startAgent(name)
-  await until(() => allNormal(3), 'together again')
+  await until(() => areAllNodesNormal(3), 'all nodes to be normal again')
   const moves: unknown[] = []
   mustExist(agents[0]).on('ring.changed', ({ details }) => moves.push(...(details.moves ?? [])))
   await startAgent('n4')
-  await until(() => allNormal(4), 'joined')
+  await until(() => areAllNodesNormal(4), 'the join')
   // The move goes through three stages under one ID, which also appears in the streaming log.
   expect([moves.length, new Set(moves).size]).toEqual([3, 1])
   expect(logLines).toContain(
@@ -150,22 +150,23 @@ test('a joining agent receives all rows of its ranges, and the old replicas drop
   // Each agent gossips its load, and every status shows it.
   const reportedLoads = (): (number | null)[] =>
     agents.flatMap((agent) => agent.node.status(agent.now()).nodes.map(({ load }) => load))
-  await until(() => reportedLoads().every((load) => load !== null && load > 100), 'loads')
-  const after = await fetchPlacement(mustExist(agents[3]))
-  const wanted = (name: string): string[] =>
-    all.flatMap(({ key }) => (after(key).includes(name) ? [toHex(key)] : [])).sort()
+  await until(() => reportedLoads().every((load) => load !== null && load > 100), 'load reports')
+  const getNewReplicas = await fetchPlacement(mustExist(agents[3]))
+  const getExpectedKeys = (name: string): string[] =>
+    rows.flatMap(({ key }) => (getNewReplicas(key).includes(name) ? [toHex(key)] : [])).sort()
   // The old replicas drop the moved rows once all nodes have confirmed and the grace period is
   // over.
-  const moved = wanted('n4').length
-  await until(async () => (await countDroppedRows()) >= moved, 'dropped')
+  const moved = getExpectedKeys('n4').length
+  await until(async () => (await countDroppedRows()) >= moved, 'rows to be dropped')
   await stopAll()
-  for (const name of [...names, 'n4']) expect(await readStoredKeys(name)).toEqual(wanted(name))
-  expect(wanted('n4').length).toBeGreaterThan(1000)
+  for (const name of [...names, 'n4'])
+    expect(await readStoredKeys(name)).toEqual(getExpectedKeys(name))
+  expect(getExpectedKeys('n4').length).toBeGreaterThan(1000)
 })
 
 test('a node without storage cannot replace a node that stores rows', async () => {
   for (const name of ['n1', 'n2', 'n3']) await startAgent(name)
-  await until(() => allNormal(3), 'founded')
+  await until(() => areAllNodesNormal(3), 'bootstrap')
   await startAgent('n4', false)
   const refused = {
     error: { code: 'change.refused', next: expect.stringContaining('same storage mode') },
@@ -174,15 +175,15 @@ test('a node without storage cannot replace a node that stores rows', async () =
     const change = { kind: 'replace', node: 'n3', by: 'n4', dry: true }
     const response = await requestJson(mustExist(agents[0]), '/v1/changes', change)
     return JSON.stringify(response).includes('storage modes')
-  }, 'refused')
+  }, 'the rejection')
   const change = { kind: 'replace', node: 'n3', by: 'n4' }
   expect(await requestJson(mustExist(agents[0]), '/v1/changes', change)).toMatchObject(refused)
 })
 
 test('startup fails if both kv and an external data plane are enabled', async () => {
   const settings = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1') }
-  const both = runAgent(configurationOf({ ...settings, kv: true, ownData: true }))
-  await expect(both).rejects.toMatchObject({ code: 'data.twice' })
+  const starting = runAgent(configurationOf({ ...settings, kv: true, ownData: true }))
+  await expect(starting).rejects.toMatchObject({ code: 'data.twice' })
 })
 
 test('startup without kv fails if the data directory contains rows', async () => {
@@ -251,6 +252,6 @@ test('an empty or missing rows directory gives rows.missing', async () => {
   await expect(runAgent(configurationOf(settings))).rejects.toMatchObject(expectedError)
   await rm(join(rowsDir, 'lost+found'), { recursive: true })
   await rename(join(base, 'elsewhere'), rowsDir)
-  const again = await runAgent(configurationOf(settings))
-  await again.stop('now')
+  const restarted = await runAgent(configurationOf(settings))
+  await restarted.stop('now')
 })

@@ -58,36 +58,37 @@ type Name = (typeof NAMES)[number]
 
 /** An in-memory store in which chosen rows fail their checksum until they are overwritten. */
 class CorruptibleStorage extends MemoryStorage {
-  private readonly damaged = new Set<string>()
+  private readonly corruptKeys = new Set<string>()
 
   corrupt(key: Uint8Array): void {
-    this.damaged.add(key.join())
+    this.corruptKeys.add(key.join())
   }
 
   override get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    if (this.damaged.has(key.join())) return Promise.reject(new DamagedRow(key, 'rotten'))
+    if (this.corruptKeys.has(key.join()))
+      return Promise.reject(new DamagedRow(key, 'checksum mismatch'))
     return super.get(key)
   }
 
   override write(changes: readonly Change[]): Promise<void> {
-    for (const { key } of changes) this.damaged.delete(key.join())
+    for (const { key } of changes) this.corruptKeys.delete(key.join())
     return super.write(changes)
   }
 
   override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
     for await (const batch of super.scan(span)) {
-      const bad = batch.findIndex(({ key }) => this.damaged.has(key.join()))
-      if (bad !== 0) yield batch.slice(0, bad < 0 ? undefined : bad)
-      const key = batch[bad]?.key
-      if (key !== undefined) throw new DamagedRow(key, 'rotten')
+      const corruptIndex = batch.findIndex(({ key }) => this.corruptKeys.has(key.join()))
+      if (corruptIndex !== 0) yield batch.slice(0, corruptIndex < 0 ? undefined : corruptIndex)
+      const key = batch[corruptIndex]?.key
+      if (key !== undefined) throw new DamagedRow(key, 'checksum mismatch')
     }
   }
 }
 
 interface Replica {
   readonly storage: CorruptibleStorage
-  readonly versions: VersionedStore
-  readonly sight: ClusterView
+  readonly store: VersionedStore
+  readonly cluster: ClusterView
   readonly keyValue: KeyValue
   readonly warnings: string[]
 }
@@ -105,38 +106,41 @@ function createReplica(name: Name, record: EncodedRecord): Replica {
     addressOf: (hostId: string) => NAMES.find((each) => hostIdFor(each) === hostId),
   }
   const storage = new CorruptibleStorage()
-  const said: string[] = []
-  const versions = new VersionedStore(storage)
-  const sight = new ClusterView(node, hostIdFor(name), 'dc1')
+  const warnings: string[] = []
+  const store = new VersionedStore(storage)
+  const cluster = new ClusterView(node, hostIdFor(name), 'dc1')
   const keyValue = new KeyValue({
     time: machineClock,
     storage,
-    store: versions,
-    cluster: sight,
+    store,
+    cluster,
     sendCommand: () => undefined,
     missedLog: {
       recordMissWhileDown: () => undefined,
       recordMissWhileUp: () => undefined,
       onWriteAccepted: () => undefined,
     },
-    warn: (text) => said.push(text),
+    warn: (text) => warnings.push(text),
     rpc: {
       ask: (to, method, body) =>
         down.has(to)
-          ? Promise.reject(new RpcError('unreachable', `${to} is not there`))
+          ? Promise.reject(new RpcError('unreachable', `${to} is unreachable`))
           : getReplica(to).keyValue.answer(method, body),
     },
   })
-  return { storage, versions, sight, keyValue, warnings: said }
+  return { storage, store, cluster, keyValue, warnings }
 }
 
 function getReplica(name: string): Replica {
   return mustExist(replicas.get(name))
 }
 
-function createCluster(copies: number): void {
+function createCluster(replicationFactor: number): void {
   for (const name of NAMES)
-    replicas.set(name, createReplica(name, withKeyspace(bootstrapRing(...NAMES), copies)))
+    replicas.set(
+      name,
+      createReplica(name, withKeyspace(bootstrapRing(...NAMES), replicationFactor)),
+    )
 }
 
 beforeEach(() => {
@@ -166,31 +170,37 @@ const get = (name: Name, level = 'QUORUM'): Promise<HttpResponse> =>
  * Encodes a fenced write request. With `follows`, it applies only if the lock already fences the
  * row.
  */
-function encodeFencedWrite(to: Name, follows: boolean): Uint8Array {
+function encodeFencedWrite(to: Name, requiresFence: boolean): Uint8Array {
   const stamp = { millis: Date.now() + 1000, counter: 0, hostId: hostIdFor('n2') }
   const guard = { lock: 'nightly', token: 1, own: true, free: false }
   const value = encodeRowVersion({ stamp, value: encodeUtf8('green'), guard })
-  const ask = { kind: 'write', entry: { key, value }, ...(follows && { follows }) } as const
+  const ask = {
+    kind: 'write',
+    entry: { key, value },
+    ...(requiresFence && { follows: requiresFence }),
+  } as const
   const { epoch } = withKeyspace(bootstrapRing(...NAMES)).record
   return encodeReplicaRequest({ epoch, by: hostIdFor('n2'), to: hostIdFor(to), ask })
 }
 
 test('a snapshot does not discard a corrupt watermark boundary as an unneeded row', async () => {
-  const { storage, versions, sight, keyValue, warnings } = getReplica('n1')
-  await versions.updateWatermarks(
+  const { storage, store, cluster, keyValue, warnings } = getReplica('n1')
+  await store.updateWatermarks(
     [getKeyspaceSpan('cart@1')],
     raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
   )
   for await (const steps of storage.scan(WATERMARK_KEYS_SPAN))
     storage.corrupt(mustExist(steps.at(-1)).key)
-  const mended = new SelfRepairingStorage(storage, (of) => keyValue.corruptRows.restore(of))
+  const selfRepairing = new SelfRepairingStorage(storage, (corruptKey) =>
+    keyValue.corruptRows.restore(corruptKey),
+  )
   const deps = {
-    store: versions,
-    cluster: sight,
+    store,
+    cluster,
     rpc: {} as Rpc,
     rateLimiter: new AdaptiveRateLimiter(0, machineClock),
   }
-  await new Snapshots({ ...deps, storage: mended }).mergeRows([sight.self]).next()
+  await new Snapshots({ ...deps, storage: selfRepairing }).mergeRows([cluster.self]).next()
   // Without the boundary, the purge watermark would extend over the next keyspace after a restart,
   // and its older rows would count as deleted.
   expect((await new VersionedStore(storage).readWatermarks()).at(key)).toEqual(NO_WATERMARKS)
@@ -234,9 +244,9 @@ describe('a corrupt row', () => {
       stamp,
     })
     getReplica('n3').storage.corrupt(key)
-    const versions = new VersionedStore(getReplica('n3').storage)
-    versions.restoreRow = (damaged) => getReplica('n3').keyValue.corruptRows.restore(damaged)
-    await versions.mergeSorted([older])
+    const store = new VersionedStore(getReplica('n3').storage)
+    store.restoreRow = (corruptKey) => getReplica('n3').keyValue.corruptRows.restore(corruptKey)
+    await store.mergeSorted([older])
     expect((await get('n3', 'ALL')).body).toMatchObject({ value: 'red' })
     const stored = await getReplica('n3').storage.get(key)
     expect(compareBytes(mustExist(stored), older.value)).toBeGreaterThan(0)
@@ -258,8 +268,8 @@ describe('a corrupt row', () => {
     down.add('n2')
     expect(await get('n1')).toMatchObject({ status: 503 })
     const later = createQuery('QUORUM', `${Date.now() + 1000}.0`)
-    const wrote = await putRow(getReplica('n1').keyValue, later, 'apple', encodeUtf8('green'))
-    expect(wrote).toMatchObject({ status: 200 })
+    const writeResult = await putRow(getReplica('n1').keyValue, later, 'apple', encodeUtf8('green'))
+    expect(writeResult).toMatchObject({ status: 200 })
     expect((await get('n3')).body).toMatchObject({ value: 'green' })
     expect(getReplica('n1').keyValue.corruptRows.counts).toEqual({
       corrupt: 1,
@@ -302,21 +312,24 @@ describe('a corrupt row', () => {
   })
 
   test.each([
-    { how: 'waits for others', rotten: ['n1'], lacks: ['n3'], away: ['n2'] },
-    { how: 'is lost', rotten: ['n1', 'n3'], lacks: [], away: [] },
+    { state: 'waits for others', corrupt: ['n1'], lacking: ['n3'], down: ['n2'] },
+    { state: 'is lost', corrupt: ['n1', 'n3'], lacking: [], down: [] },
   ] as const)(
     'that $how is replaced by a fenced write, but not by the fencing token alone',
-    async (rows) => {
-      for (const name of rows.lacks) down.add(name)
+    async (testCase) => {
+      for (const name of testCase.lacking) down.add(name)
       await put('n1', 'red')
       down.clear()
-      for (const name of rows.rotten) getReplica(name).storage.corrupt(key)
-      for (const name of rows.away) down.add(name)
+      for (const name of testCase.corrupt) getReplica(name).storage.corrupt(key)
+      for (const name of testCase.down) down.add(name)
       expect(await get('n1')).toMatchObject({ status: 503 })
-      const send = (follows: boolean) =>
+      const send = (requiresFence: boolean) =>
         Promise.all(
-          rows.rotten.map((to) =>
-            getReplica(to).keyValue.answer(REPLICA_REQUEST_METHOD, encodeFencedWrite(to, follows)),
+          testCase.corrupt.map((to) =>
+            getReplica(to).keyValue.answer(
+              REPLICA_REQUEST_METHOD,
+              encodeFencedWrite(to, requiresFence),
+            ),
           ),
         )
       // The first attempt only presents the token. If the token alone replaced the corrupt row, the
@@ -333,46 +346,46 @@ describe('a corrupt row', () => {
     await put('n1', 'red', 'ALL')
     const { storage } = getReplica('n1')
     storage.corrupt(key)
-    const versions = new VersionedStore(storage)
+    const store = new VersionedStore(storage)
     const other = { key: encodeRowKey('shop@2', encodeUtf8('pear')), value: Uint8Array.of(1) }
-    const [bad, good] = await Promise.allSettled([
-      versions.merge([{ key, value: Uint8Array.of(1) }]),
-      versions.merge([other]),
+    const [corrupt, intact] = await Promise.allSettled([
+      store.merge([{ key, value: Uint8Array.of(1) }]),
+      store.merge([other]),
     ])
-    expect([bad.status, good.status]).toEqual(['rejected', 'fulfilled'])
+    expect([corrupt.status, intact.status]).toEqual(['rejected', 'fulfilled'])
   })
 
   test('is restored during scans and digests', async () => {
     await put('n1', 'red', 'ALL')
     const { storage, keyValue } = getReplica('n1')
-    const wanted = await storage.digest(ALL_ROWS)
+    const expectedDigest = await storage.digest(ALL_ROWS)
     storage.corrupt(key)
-    const mended = new SelfRepairingStorage(storage, (damaged) =>
-      keyValue.corruptRows.restore(damaged),
+    const selfRepairing = new SelfRepairingStorage(storage, (corruptKey) =>
+      keyValue.corruptRows.restore(corruptKey),
     )
     const read: Entry[] = []
-    for await (const batch of mended.scan(ALL_ROWS)) read.push(...batch)
+    for await (const batch of selfRepairing.scan(ALL_ROWS)) read.push(...batch)
     expect(read.length).toBe(1)
     storage.corrupt(key)
-    expect(await mended.digest(ALL_ROWS)).toEqual(wanted)
+    expect(await selfRepairing.digest(ALL_ROWS)).toEqual(expectedDigest)
   })
 
   test('fails the scan if it is corrupt again right after being restored', async () => {
     await put('n1', 'red', 'ALL')
     const { storage } = getReplica('n1')
     storage.corrupt(key)
-    let times = 0
-    const mended = new SelfRepairingStorage(storage, () =>
-      ++times > 9 ? Promise.reject(new Error('for ever')) : Promise.resolve('restored'),
+    let attempts = 0
+    const selfRepairing = new SelfRepairingStorage(storage, () =>
+      ++attempts > 9 ? Promise.reject(new Error('endless retries')) : Promise.resolve('restored'),
     )
-    const first = mended.scan(ALL_ROWS)[Symbol.asyncIterator]().next()
-    await expect(first).rejects.toThrow('rotten')
+    const first = selfRepairing.scan(ALL_ROWS)[Symbol.asyncIterator]().next()
+    await expect(first).rejects.toThrow('checksum mismatch')
   })
 })
 
 describe('streaming that is blocked by a corrupt row', () => {
   const MAX_WAIT_SECONDS = 20
-  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+  const yieldToEventLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
   beforeEach(() => {
     jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
@@ -384,12 +397,12 @@ describe('streaming that is blocked by a corrupt row', () => {
   })
 
   const createClusterView = (self: string) => ({
-    ...{ self: hostIdFor(self), epoch: 2, trusted: true },
-    ...{
-      isMoveInProgress: () => true,
-      hasKeyspace: () => true,
-      findHandoverRejection: () => undefined,
-    },
+    self: hostIdFor(self),
+    epoch: 2,
+    trusted: true,
+    isMoveInProgress: () => true,
+    hasKeyspace: () => true,
+    findHandoverRejection: () => undefined,
     isDown: (hostId: string) => NAMES.some((name) => hostIdFor(name) === hostId && down.has(name)),
     canServeRows: (hostId: string) =>
       NAMES.some((name) => hostIdFor(name) === hostId && !down.has(name)),
@@ -400,33 +413,31 @@ describe('streaming that is blocked by a corrupt row', () => {
   /** Creates the source side of streaming for a node. */
   function createStreamingHandlers(name: string): StreamingSource {
     const { storage, keyValue } = getReplica(name)
-    const mended = new SelfRepairingStorage(storage, (damaged) =>
-      keyValue.corruptRows.restore(damaged),
+    const selfRepairing = new SelfRepairingStorage(storage, (corruptKey) =>
+      keyValue.corruptRows.restore(corruptKey),
     )
     const common = {
       store: new VersionedStore(storage),
       cluster: createClusterView(name),
       rateLimiter: new AdaptiveRateLimiter(0, machineClock),
     }
-    return new StreamingSource({ storage: mended, ...common })
+    return new StreamingSource({ storage: selfRepairing, ...common })
   }
 
   const rejection = (error: unknown): never => {
     throw decodeRpcRejection(...encodeRpcRejection(error))
   }
 
-  async function createJoiningStreamer(copied: string[]): Promise<RangeStreamer> {
+  async function createJoiningStreamer(completedMoves: string[]): Promise<RangeStreamer> {
     const storage = new MemoryStorage()
     return new RangeStreamer({
-      ...{
-        storage,
-        store: new VersionedStore(storage),
-        cluster: createClusterView('n4'),
-        time: machineClock,
-      },
+      storage,
+      store: new VersionedStore(storage),
+      cluster: createClusterView('n4'),
+      time: machineClock,
       journal: await StreamingJournal.open(new MemoryWal()),
       settings: { rate: 0, linkRate: 0, parallel: 1 },
-      onMoveStreamed: (move) => copied.push(move),
+      onMoveStreamed: (move) => completedMoves.push(move),
       rpc: {
         serve: () => undefined,
         ask: (to, method, body) =>
@@ -447,49 +458,49 @@ describe('streaming that is blocked by a corrupt row', () => {
    * Publishes the streaming progress in a simulated cluster and returns the advice of the
    * copy.waits finding.
    */
-  function getDoctorAdvice(mover: RangeStreamer): string | undefined {
+  function getDoctorAdvice(streamer: RangeStreamer): string | undefined {
     const { world, hosts } = bootstrapCluster(1, { seed: 1 })
     const first = nth(hosts, 0)
-    const value = encodeStreamProgress(mover.progress())
+    const value = encodeStreamProgress(streamer.progress())
     world.tell(first, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
     const found = diagnose(getGossipView(world, first), getRingView(first), Date.now())
     return found.find(({ code }) => code === 'copy.waits')?.next
   }
 
-  const startAgain = (): Promise<void> => {
+  const restartReplicas = (): Promise<void> => {
     down.clear()
-    return turn()
+    return yieldToEventLoop()
   }
   const STEPS: readonly (readonly [string, () => Promise<unknown>])[] = [
-    ['Start the other replicas of that row', startAgain],
+    ['Start the other replicas of that row', restartReplicas],
     ['or write the row again', () => put('n3', 'green')],
   ]
 
   test.each(STEPS)('resumes after following the advice "%s"', async (said, act) => {
-    const copied: string[] = []
-    const advanceUntil = async (holds: () => boolean): Promise<void> => {
-      for (let i = 0; i < MAX_WAIT_SECONDS && !holds(); i++) {
-        for (let turns = 0; turns < 100; turns++) await turn()
+    const completedMoves: string[] = []
+    const advanceUntil = async (condition: () => boolean): Promise<void> => {
+      for (let i = 0; i < MAX_WAIT_SECONDS && !condition(); i++) {
+        for (let turns = 0; turns < 100; turns++) await yieldToEventLoop()
         jest.advanceTimersByTime(1000)
       }
     }
     await put('n1', 'red', 'ALL')
     getReplica('n1').storage.corrupt(key)
     down.add('n2')
-    const all = NAMES.map(hostIdFor)
-    const mover = await createJoiningStreamer(copied)
-    const [source = '', ...others] = all
+    const hostIds = NAMES.map(hostIdFor)
+    const streamer = await createJoiningStreamer(completedMoves)
+    const [source = '', ...others] = hostIds
     const range = { left: MIN_TOKEN, right: MIN_TOKEN }
-    const quorums = [{ of: all, needed: 2 }]
+    const quorums = [{ of: hostIds, needed: 2 }]
     const task = { keyspace: 'shop@2', range, source, others, quorums, share: 1 }
-    mover.startMove({ move: TEST_MOVE_ID, epoch: 2, tasks: [task] })
-    await advanceUntil(() => getDoctorAdvice(mover) !== undefined)
-    expect(getDoctorAdvice(mover)).toContain(said)
+    streamer.startMove({ move: TEST_MOVE_ID, epoch: 2, tasks: [task] })
+    await advanceUntil(() => getDoctorAdvice(streamer) !== undefined)
+    expect(getDoctorAdvice(streamer)).toContain(said)
     await advanceUntil(() => false)
-    expect(copied).toEqual([])
+    expect(completedMoves).toEqual([])
     await act()
-    await advanceUntil(() => copied.length > 0)
-    expect(copied).toEqual([TEST_MOVE_ID])
+    await advanceUntil(() => completedMoves.length > 0)
+    expect(completedMoves).toEqual([TEST_MOVE_ID])
   })
 })
 
@@ -500,8 +511,8 @@ test('a single bit flip in a value, key or checksum never yields a wrong value',
   const flipped = (bytes: Uint8Array, bit: number): Uint8Array =>
     bytes.map((byte, i) => (i === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte))
   for (let bit = 0; bit < stored.length * 8; bit++) {
-    for (const mayLack of [true, false]) {
-      const read = stripValueChecksum(row, flipped(Uint8Array.from(stored), bit), mayLack)
+    for (const allowLegacy of [true, false]) {
+      const read = stripValueChecksum(row, flipped(Uint8Array.from(stored), bit), allowLegacy)
       expect(read === undefined || compareBytes(read, value) === 0).toBe(true)
     }
   }

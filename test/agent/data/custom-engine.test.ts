@@ -93,30 +93,30 @@ test.each<[string, object, string]>([
   ['scan', { scan: () => Promise.resolve([]) }, '`async *scan`'],
   ['scan', { scan: () => yieldOnce(entry) }, '`scan` yielded an object'],
   ['scan', { scan: () => yieldOnce([{ ...entry, key: 'a' }]) }, '`scan` returned a string'],
-])('a result of the wrong type from `%s` is rejected', async (call, overrides, why) => {
+])('a result of the wrong type from `%s` is rejected', async (call, overrides, expectedMessage) => {
   const storage = wrapEngine(Object.assign(new MemoryStorage(), overrides))
   const result =
     call === 'get' ? storage.get(entry.key) : storage.scan(ALL_KEYS)[Symbol.asyncIterator]().next()
-  const message = expect.stringContaining(why)
+  const message = expect.stringContaining(expectedMessage)
   await expect(result).rejects.toMatchObject({ trouble: 'failed', message })
 })
 
 test('a truncated scan or drop is continued and reported', async () => {
-  const page = 100
-  const first = async (engine: Engine, span: Span): Promise<Entry[]> => {
+  const PAGE_SIZE = 100
+  const readFirstPage = async (engine: Engine, span: Span): Promise<Entry[]> => {
     const all: Entry[] = []
     for await (const batch of engine.scan(span)) all.push(...batch)
-    return all.slice(0, page)
+    return all.slice(0, PAGE_SIZE)
   }
   class TruncatingStorage extends MemoryStorage {
     private readonly rows = new MemoryStorage()
     override write = this.rows.write.bind(this.rows)
     override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-      const found = await first(this.rows, span)
+      const found = await readFirstPage(this.rows, span)
       if (found.length > 0) yield found
     }
     override async drop(span: Span): Promise<void> {
-      const found = await first(this.rows, span)
+      const found = await readFirstPage(this.rows, span)
       await this.rows.write(found.map(({ key }) => ({ key, value: null })))
     }
   }
@@ -151,14 +151,14 @@ test('engine errors are reported with the module name, and so is recovery', asyn
       }
     })(),
   )
-  failure = new Error('out of luck')
+  failure = new Error('engine failure')
   await expect(storage.write([entry])).rejects.toMatchObject({ trouble: 'failed' })
   failure = Object.assign(new Error('quota'), { trouble: 'full' })
   await expect(storage.write([entry])).rejects.toMatchObject({ trouble: 'full' })
   failure = undefined
   await storage.write([entry])
   expect(reportedErrors).toEqual([
-    expect.stringMatching(/\.\/own\.mjs.*\(out of luck\)/),
+    expect.stringMatching(/\.\/own\.mjs.*\(engine failure\)/),
     expect.stringMatching(/\.\/own\.mjs.*\(quota\)/),
     undefined,
   ])
@@ -168,12 +168,12 @@ test('engine errors are reported with the module name, and so is recovery', asyn
 })
 
 test('a hung engine gets no further calls, and queued writes are not applied late', async () => {
-  const done: string[] = []
+  const calls: string[] = []
   let respond = (): void => undefined
   const storage = wrapEngine(
     new (class extends MemoryStorage {
       override async write(changes: readonly Change[]): Promise<void> {
-        done.push('asked')
+        calls.push('asked')
         await new Promise<void>((resolve) => (respond = resolve))
         await super.write(changes)
       }
@@ -184,42 +184,48 @@ test('a hung engine gets no further calls, and queued writes are not applied lat
   await expect(first).rejects.toThrow(timeoutMessage)
   await expect(second).rejects.toThrow(timeoutMessage)
   await expect(storage.get(entry.key)).rejects.toThrow(timeoutMessage)
-  expect(done).toEqual(['asked'])
+  expect(calls).toEqual(['asked'])
   respond()
   await new Promise((resolve) => setImmediate(resolve))
   expect(await storage.get(entry.key)).toEqual(entry.value)
 })
 
 describe('a data directory', () => {
-  const options = () => ({
-    ...{ directory: join(directory, 'rows'), reserve: 0, heard: () => undefined },
+  const createOptions = () => ({
+    directory: join(directory, 'rows'),
+    reserve: 0,
+    heard: () => undefined,
     rebuildSteps: [],
   })
-  const named = (engine: Engine) => ({ name: './own.mjs', open: () => engine })
+  const createEngineModule = (engine: Engine) => ({ name: './own.mjs', open: () => engine })
 
   beforeEach(() => mkdir(join(directory, 'rows')))
 
   test('accepts the engine that it was created with and rejects any other', async () => {
     const engine = new DurableMemoryStorage()
     for (let start = 0; start < 2; start++)
-      await (await openStorage(options(), named(engine))).close()
-    await expect(openStorage(options(), named(new DurableMemoryStorage()))).rejects.toMatchObject({
+      await (await openStorage(createOptions(), createEngineModule(engine))).close()
+    await expect(
+      openStorage(createOptions(), createEngineModule(new DurableMemoryStorage())),
+    ).rejects.toMatchObject({
       code: 'rows.missing',
     })
-    await expect(openStorage(options())).rejects.toMatchObject({
+    await expect(openStorage(createOptions())).rejects.toMatchObject({
       code: 'rows.other-engine',
       message: expect.stringContaining('./own.mjs'),
     })
-    const other = { ...options(), directory: join(directory, 'other') }
-    await expect(openStorage(other, named(engine))).rejects.toThrow(/does not belong/)
+    const other = { ...createOptions(), directory: join(directory, 'other') }
+    await expect(openStorage(other, createEngineModule(engine))).rejects.toThrow(/does not belong/)
     const used = new DurableMemoryStorage()
     await used.write([entry])
-    await expect(openStorage(other, named(used))).rejects.toThrow(/does not belong/)
+    await expect(openStorage(other, createEngineModule(used))).rejects.toThrow(/does not belong/)
   })
 
   test('created with LevelDB rejects a custom engine', async () => {
-    await (await openStorage(options())).close()
-    await expect(openStorage(options(), named(new DurableMemoryStorage()))).rejects.toMatchObject({
+    await (await openStorage(createOptions())).close()
+    await expect(
+      openStorage(createOptions(), createEngineModule(new DurableMemoryStorage())),
+    ).rejects.toMatchObject({
       code: 'rows.other-engine',
       message: expect.stringContaining('LevelDB'),
     })
@@ -236,13 +242,15 @@ describe('a data directory', () => {
       override get = engine.get.bind(engine)
       override scan = engine.scan.bind(engine)
     })()
-    await expect(openStorage(options(), named(crashing))).rejects.toThrow(/killed/)
+    await expect(openStorage(createOptions(), createEngineModule(crashing))).rejects.toThrow(
+      /killed/,
+    )
     crashes = false
-    await (await openStorage(options(), named(engine))).close()
+    await (await openStorage(createOptions(), createEngineModule(engine))).close()
   })
 
   test('syncs its marker file before the ID is written to the engine', async () => {
-    const rowsDir = options().directory
+    const rowsDir = createOptions().directory
     const handle = await open(rowsDir)
     const { ino } = await handle.stat()
     const syncedListings: string[][] = []
@@ -250,14 +258,16 @@ describe('a data directory', () => {
     sync.mockImplementation(async function (this: typeof handle) {
       if ((await this.stat()).ino === ino) syncedListings.push(await readdir(rowsDir))
     })
-    class Watched extends DurableMemoryStorage {
+    class MarkerCheckingStorage extends DurableMemoryStorage {
       override write(changes: readonly Change[]): Promise<void> {
         expect(syncedListings.at(-1)).toContain('engine.begun.json')
         return super.write(changes)
       }
     }
     try {
-      await (await openStorage(options(), named(new Watched()))).close()
+      await (
+        await openStorage(createOptions(), createEngineModule(new MarkerCheckingStorage()))
+      ).close()
     } finally {
       sync.mockRestore()
       await handle.close()
@@ -266,14 +276,16 @@ describe('a data directory', () => {
 
   test('rejects an object that lacks the engine methods', async () => {
     const open = (() => ({ get: 1 })) as unknown as OpenEngine
-    const opened = openStorage(options(), { name: './own.mjs', open })
+    const opened = openStorage(createOptions(), { name: './own.mjs', open })
     await expect(opened).rejects.toThrow(/get, write, scan, drop, close/)
   })
 
   test('can still use LevelDB if the custom engine never opened', async () => {
     const open = (): Promise<Engine> => Promise.reject(new Error('no such table'))
-    await expect(openStorage(options(), { name: './own.mjs', open })).rejects.toThrow(/no such/)
-    await (await openStorage(options())).close()
+    await expect(openStorage(createOptions(), { name: './own.mjs', open })).rejects.toThrow(
+      /no such/,
+    )
+    await (await openStorage(createOptions())).close()
   })
 })
 
@@ -285,9 +297,9 @@ test('an agent whose engine fails at startup can be restarted in the same proces
   }
   await (await start()).stop('now')
   const scan = jest.spyOn(engine, 'scan').mockImplementation(() => {
-    throw new Error('out of luck')
+    throw new Error('engine failure')
   })
-  await expect(start()).rejects.toThrow(/out of luck/)
+  await expect(start()).rejects.toThrow(/engine failure/)
   scan.mockRestore()
   await (await start()).stop('now')
 })
@@ -309,9 +321,9 @@ test('an invalid engine module, or an engine without kv, gives a clear error', a
   const file = join(directory, 'none.mjs')
   await writeFile(file, 'export default 1\n')
   await expect(loadEngine(file)).rejects.toThrow(/default export/)
-  const lacking = join(directory, 'lacking.mjs')
-  await writeFile(lacking, "import 'no-such-package'\n")
-  await expect(loadEngine(lacking)).rejects.toMatchObject({
+  const brokenModule = join(directory, 'lacking.mjs')
+  await writeFile(brokenModule, "import 'no-such-package'\n")
+  await expect(loadEngine(brokenModule)).rejects.toMatchObject({
     message: expect.stringContaining('no-such-package'),
     next: expect.stringContaining('install the packages'),
   })
@@ -332,17 +344,17 @@ test('a first start that fails late leaks no timers, and the engine stays usable
     .unref()
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
-  const many = Array.from({ length: MAX_SERVICES + 1 }, (_, i) => `web${i}:${port}`)
+  const tooManyServices = Array.from({ length: MAX_SERVICES + 1 }, (_, i) => `web${i}:${port}`)
   const [set, clear] = [
     jest.spyOn(globalThis, 'setInterval'),
     jest.spyOn(globalThis, 'clearInterval'),
   ]
-  await expect(start(many)).rejects.toMatchObject({ code: 'services.full' })
-  const left = set.mock.results.filter(
+  await expect(start(tooManyServices)).rejects.toMatchObject({ code: 'services.full' })
+  const leakedTimers = set.mock.results.filter(
     ({ value }) => !clear.mock.calls.flat().some((each) => each === value),
   )
   jest.restoreAllMocks()
-  expect(left).toHaveLength(0)
+  expect(leakedTimers).toHaveLength(0)
   await (await start([])).stop('now')
   server.close()
 })

@@ -23,13 +23,13 @@ const agents = new Map<Name, Agent>()
 beforeAll(async () => {
   base = await mkdtemp(join(tmpdir(), 'murmur-hints-'))
   for (const name of NAMES) await startAgent(name)
-  await until(() => epochs().every((epoch) => epoch === 1), 'founded')
+  await until(() => getEpochs().every((epoch) => epoch === 1), 'bootstrap')
   await sendRequest('n1', '/v1/changes', 'POST', {
     kind: 'create',
     keyspace: 'shop',
     replication: { dc1: 3 },
   })
-  await until(() => epochs().every((epoch) => epoch === 2), 'a keyspace')
+  await until(() => getEpochs().every((epoch) => epoch === 2), 'a keyspace')
 })
 
 afterAll(async () => {
@@ -52,7 +52,7 @@ async function stopAgent(name: Name): Promise<void> {
   agents.delete(name)
 }
 
-function epochs(): (number | null)[] {
+function getEpochs(): (number | null)[] {
   return [...agents.values()].map((agent) => agent.node.status(agent.now()).epoch)
 }
 
@@ -88,10 +88,10 @@ test('a returning replica receives all missed rows, and replica.behind clears', 
     await sendRequest('n1', `/v1/kv/shop/row${row}`, 'PUT', row)
   expect(await countStoredRows('n3')).toBe(0)
   await startAgent('n3')
-  await until(async () => (await countDeliveredHints('n1')) >= ROW_COUNT, 'rows given')
+  await until(async () => (await countDeliveredHints('n1')) >= ROW_COUNT, 'hint delivery')
   await until(
     async () => !(await sendRequest('n2', '/v1/doctor')).includes('replica.behind'),
-    'no finding',
+    'the finding to clear',
   )
   await stopAgent('n3')
   expect(await countStoredRows('n3')).toBe(ROW_COUNT)
@@ -104,7 +104,7 @@ test('hints outlive a restart of the coordinator', async () => {
   await stopAgent('n1')
   await startAgent('n1')
   await startAgent('n3')
-  await until(async () => (await countDeliveredHints('n1')) >= ROW_COUNT, 'rows given')
+  await until(async () => (await countDeliveredHints('n1')) >= ROW_COUNT, 'hint delivery')
   await stopAgent('n3')
   expect(await countStoredRows('n3')).toBe(2 * ROW_COUNT)
 })

@@ -1,7 +1,7 @@
 /** Tests the key-value API with three services over a fake RPC layer and in-memory stores. */
 import { beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { json } from 'node:stream/consumers'
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import * as v from 'valibot'
 import { HttpResponse } from '../../../src/agent/api/http-response.js'
 import {
@@ -47,19 +47,16 @@ interface WriteResponse {
   readonly seen: string
 }
 
-/**
- * Nodes that are down and known to be down. The next set holds nodes that are unreachable but still
- * considered up.
- */
-const dead = new Set<string>()
+/** Nodes that are down and known to be down. */
+const down = new Set<string>()
+/** Nodes that are unreachable but still considered up. */
 const unreachable = new Set<string>()
 /** Nodes that accept requests and never respond, with the number of bytes sent to each. */
-const stuck = new Map<string, number>()
-/**
- * Replicas reported to have missed a write. The next set holds those reported to have stored one.
- */
-const behind = new Set<string>()
-const acknowledged = new Set<string>()
+const hung = new Map<string, number>()
+/** Replicas reported to have missed a write. */
+const reportedMisses = new Set<string>()
+/** Replicas reported to have stored a write. */
+const reportedAcks = new Set<string>()
 /** The method of every RPC between the nodes. */
 const rpcMethods: string[] = []
 const services = new Map<string, KeyValue>()
@@ -71,17 +68,17 @@ function createFakeRpc(): Rpc {
     ask: async (to, method, body) => {
       rpcMethods.push(method)
       const service = services.get(to)
-      if (service === undefined || dead.has(to) || unreachable.has(to))
-        throw new RpcError('unreachable', `${to} is not there`)
-      const taken = stuck.get(to)
-      if (taken !== undefined) {
-        stuck.set(to, taken + body.length)
+      if (service === undefined || down.has(to) || unreachable.has(to))
+        throw new RpcError('unreachable', `${to} is unreachable`)
+      const bytesReceived = hung.get(to)
+      if (bytesReceived !== undefined) {
+        hung.set(to, bytesReceived + body.length)
         return new Promise(() => undefined)
       }
       return service.answer(method, body)
     },
     open: () => {
-      throw new Error('nothing is streamed')
+      throw new Error('unexpected stream')
     },
     close: () => Promise.resolve(),
   }
@@ -94,40 +91,40 @@ function createService(name: string, records = [initialRecord], startupGraceMs =
     trusted: true,
     time: () => Date.now(),
     isPresent: (hostId: string) =>
-      !NAMES.some((each) => hostIdFor(each) === hostId && dead.has(each)),
+      !NAMES.some((each) => hostIdFor(each) === hostId && down.has(each)),
     addressOf: (hostId: string) => NAMES.find((each) => hostIdFor(each) === hostId),
   }
   const storage = new MemoryStorage()
   stores.set(name, storage)
-  const sight = new ClusterView(node, hostIdFor(name), 'dc1')
-  const deps = { storage, store: new VersionedStore(storage), rpc: createFakeRpc(), cluster: sight }
-  const misses = {
+  const cluster = new ClusterView(node, hostIdFor(name), 'dc1')
+  const deps = { storage, store: new VersionedStore(storage), rpc: createFakeRpc(), cluster }
+  const missedLog = {
     recordMissWhileDown: (hostId: string, keyspace: string) =>
-      void behind.add(`${hostId} ${keyspace}`),
+      void reportedMisses.add(`${hostId} ${keyspace}`),
     recordMissWhileUp: (hostId: string, keyspace: string) =>
-      void behind.add(`${hostId} ${keyspace}`),
-    onWriteAccepted: (hostId: string) => void acknowledged.add(hostId),
+      void reportedMisses.add(`${hostId} ${keyspace}`),
+    onWriteAccepted: (hostId: string) => void reportedAcks.add(hostId),
   }
   return new KeyValue({
     ...deps,
     time: machineClock,
-    missedLog: misses,
+    missedLog,
     sendCommand: () => undefined,
     startupGraceMs,
   })
 }
 
 beforeEach(() => {
-  dead.clear()
+  down.clear()
   unreachable.clear()
-  stuck.clear()
-  behind.clear()
-  acknowledged.clear()
+  hung.clear()
+  reportedMisses.clear()
+  reportedAcks.clear()
   rpcMethods.length = 0
   for (const name of NAMES) services.set(name, createService(name))
 })
 
-function kv(name: string): KeyValue {
+function getService(name: string): KeyValue {
   return mustExist(services.get(name))
 }
 
@@ -138,13 +135,13 @@ function createQuery(query: Record<string, string> = {}, keyspace = 'shop'): Row
 }
 
 /** Returns the response body, parsed as JSON if it is streamed. */
-async function readBody(answer: Promise<HttpResponse>): Promise<unknown> {
-  const { body } = await answer
-  const isWhole = body === null || typeof body !== 'object' || !(Symbol.asyncIterator in body)
-  return isWhole ? body : json(body as AsyncIterable<Uint8Array>)
+async function readBody(response: Promise<HttpResponse>): Promise<unknown> {
+  const { body } = await response
+  const isBuffered = body === null || typeof body !== 'object' || !(Symbol.asyncIterator in body)
+  return isBuffered ? body : json(body as AsyncIterable<Uint8Array>)
 }
 
-const apple = new TextEncoder().encode('0.80')
+const APPLE_VALUE = new TextEncoder().encode('0.80')
 const semaphores = {
   work: new ByteSemaphore(1024 * 1024 * 16, timer),
   untaken: new ByteSemaphore(1024 * 1024 * 16, timer),
@@ -152,24 +149,24 @@ const semaphores = {
 
 describe('reading and writing rows', () => {
   test('a write on one node is readable on another, and a later delete hides it', async () => {
-    const wrote = await putRow(kv('n1'), createQuery(), 'apple', apple)
-    expect(wrote).toMatchObject({ status: 200, body: { key: 'apple', level: 'QUORUM' } })
-    const read = await getRow(kv('n2'), createQuery({ level: 'all' }), 'apple')
+    const writeResult = await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)
+    expect(writeResult).toMatchObject({ status: 200, body: { key: 'apple', level: 'QUORUM' } })
+    const read = await getRow(getService('n2'), createQuery({ level: 'all' }), 'apple')
     expect(read.body).toMatchObject({ found: true, value: '0.80', encoding: 'utf8' })
-    expect((await putRow(kv('n3'), createQuery(), 'apple', null)).status).toBe(200)
-    const gone = await getRow(kv('n1'), createQuery(), 'apple')
+    expect((await putRow(getService('n3'), createQuery(), 'apple', null)).status).toBe(200)
+    const gone = await getRow(getService('n1'), createQuery(), 'apple')
     expect(gone.body).toMatchObject({ found: false, value: null })
   })
 
   test('getReplicas shows the version on each replica without repairing it', async () => {
-    await putRow(kv('n1'), createQuery(), 'apple', apple)
+    await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)
     unreachable.add('n3')
-    const { stamp } = (await putRow(kv('n1'), createQuery(), 'apple', encodeUtf8('0.90')))
+    const { stamp } = (await putRow(getService('n1'), createQuery(), 'apple', encodeUtf8('0.90')))
       .body as WriteResponse
     unreachable.clear()
-    dead.add('n2')
+    down.add('n2')
     const fetchReplicas = async (): Promise<readonly unknown[]> => {
-      const { body } = await getReplicas(kv('n1'), createQuery(), 'apple')
+      const { body } = await getReplicas(getService('n1'), createQuery(), 'apple')
       return [...v.parse(rowSchemas.replicas, body).replicas].sort((a, b) =>
         a.name < b.name ? -1 : 1,
       )
@@ -185,23 +182,39 @@ describe('reading and writing rows', () => {
 
   test('a write is timestamped after the client\'s "seen" value, unless that is implausibly far ahead', async () => {
     const ahead = `${Date.now() + 60_000}.7`
-    const wrote = await putRow(kv('n1'), createQuery({ seen: ahead }), 'apple', apple)
-    expect(wrote.body).toMatchObject({ seen: `${ahead.split('.')[0] ?? ''}.8` })
-    const broken = await putRow(kv('n1'), createQuery({ seen: '9999999999999.0' }), 'apple', apple)
+    const writeResult = await putRow(
+      getService('n1'),
+      createQuery({ seen: ahead }),
+      'apple',
+      APPLE_VALUE,
+    )
+    expect(writeResult.body).toMatchObject({ seen: `${ahead.split('.')[0] ?? ''}.8` })
+    const broken = await putRow(
+      getService('n1'),
+      createQuery({ seen: '9999999999999.0' }),
+      'apple',
+      APPLE_VALUE,
+    )
     expect(broken).toMatchObject({ status: 409, body: { error: { code: 'kv.clock' } } })
   })
 
   test('a write retried with its original timestamp does not undo later writes', async () => {
     const { seen } = (await readBody(
-      serveBatch(kv('n1'), createQuery(), '{"get":["pear"]}', semaphores),
+      serveBatch(getService('n1'), createQuery(), '{"get":["pear"]}', semaphores),
     )) as WriteResponse
     // Assume that the client gets no response, or only an error with the timestamp.
-    const { stamp: first } = (await putRow(kv('n1'), createQuery(), 'apple', apple))
+    const { stamp: first } = (await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE))
       .body as WriteResponse
-    expect((await putRow(kv('n2'), createQuery(), 'apple', encodeUtf8('0.95'))).status).toBe(200)
+    expect(
+      (await putRow(getService('n2'), createQuery(), 'apple', encodeUtf8('0.95'))).status,
+    ).toBe(200)
     for (const stamp of [first, seen]) {
-      expect((await putRow(kv('n3'), createQuery({ stamp }), 'apple', apple)).status).toBe(200)
-      expect((await getRow(kv('n1'), createQuery(), 'apple')).body).toMatchObject({ value: '0.95' })
+      expect(
+        (await putRow(getService('n3'), createQuery({ stamp }), 'apple', APPLE_VALUE)).status,
+      ).toBe(200)
+      expect((await getRow(getService('n1'), createQuery(), 'apple')).body).toMatchObject({
+        value: '0.95',
+      })
     }
   })
 
@@ -210,7 +223,7 @@ describe('reading and writing rows', () => {
     ['on a majority', ['n2', 'n3']],
   ])(
     'a row timestamped a year ahead %s is readable, and later writes and deletes win',
-    async (_, on) => {
+    async (_, holders) => {
       const stamp = {
         millis: Date.now() + 365 * 86_400_000,
         counter: 65_535,
@@ -223,19 +236,31 @@ describe('reading and writing rows', () => {
         value: encodeUtf8('old'),
         stamp,
       })
-      for (const name of on) await mustExist(stores.get(name)).write([row])
-      const old = (await getRow(kv('n1'), createQuery(), 'apple')).body as WriteResponse & {
+      for (const name of holders) await mustExist(stores.get(name)).write([row])
+      const old = (await getRow(getService('n1'), createQuery(), 'apple')).body as WriteResponse & {
         value: string
       }
       expect(old.value).toBe('old')
-      const wrote = await putRow(kv('n1'), createQuery({ seen: old.seen }), 'apple', apple)
-      expect(wrote.status).toBe(200)
-      const read = await getRow(kv('n2'), createQuery(), 'apple')
-      expect(read.body).toMatchObject({ value: '0.80', stamp: (wrote.body as WriteResponse).stamp })
-      const { seen } = wrote.body as WriteResponse
-      expect((await putRow(kv('n3'), createQuery({ seen }), 'apple', null)).status).toBe(200)
-      expect((await getRow(kv('n2'), createQuery(), 'apple')).body).toMatchObject({ found: false })
-      const again = await putRow(kv('n1'), createQuery({ seen }), 'pear', apple)
+      const writeResult = await putRow(
+        getService('n1'),
+        createQuery({ seen: old.seen }),
+        'apple',
+        APPLE_VALUE,
+      )
+      expect(writeResult.status).toBe(200)
+      const read = await getRow(getService('n2'), createQuery(), 'apple')
+      expect(read.body).toMatchObject({
+        value: '0.80',
+        stamp: (writeResult.body as WriteResponse).stamp,
+      })
+      const { seen } = writeResult.body as WriteResponse
+      expect((await putRow(getService('n3'), createQuery({ seen }), 'apple', null)).status).toBe(
+        200,
+      )
+      expect((await getRow(getService('n2'), createQuery(), 'apple')).body).toMatchObject({
+        found: false,
+      })
+      const again = await putRow(getService('n1'), createQuery({ seen }), 'pear', APPLE_VALUE)
       expect(Number.parseInt((again.body as WriteResponse).stamp)).toBeLessThan(Date.now() + 60_000)
     },
   )
@@ -249,40 +274,44 @@ describe('reading and writing rows', () => {
     )
     for (const name of NAMES) services.set(name, createService(name, [level3]))
     const seen = `${Date.now() + 600_000}.0`
-    expect((await putRow(kv('n1'), createQuery({ seen }), 'apple', encodeUtf8('old'))).status).toBe(
-      200,
-    )
+    expect(
+      (await putRow(getService('n1'), createQuery({ seen }), 'apple', encodeUtf8('old'))).status,
+    ).toBe(200)
     // The restarted n3 has forgotten the timestamps that it saw.
     services.set('n3', createService('n3', [level3]))
-    expect((await putRow(kv('n3'), createQuery(), 'apple', apple)).status).toBe(200)
-    const read = await getRow(kv('n2'), createQuery(), 'apple')
+    expect((await putRow(getService('n3'), createQuery(), 'apple', APPLE_VALUE)).status).toBe(200)
+    const read = await getRow(getService('n2'), createQuery(), 'apple')
     expect(read.body).toMatchObject({ value: '0.80' })
   })
 
   test('a value that is not UTF-8 is returned in base64', async () => {
-    await putRow(kv('n1'), createQuery(), 'bytes', Uint8Array.of(255, 0))
-    const read = await getRow(kv('n1'), createQuery(), 'bytes')
+    await putRow(getService('n1'), createQuery(), 'bytes', Uint8Array.of(255, 0))
+    const read = await getRow(getService('n1'), createQuery(), 'bytes')
     expect(read.body).toMatchObject({ value: '/wA=', encoding: 'base64' })
   })
 
   test('a batch returns a separate result for each row', async () => {
     const put = JSON.stringify({ put: [['a', '1'], ['b', '2'], ['x'.repeat(40_000), '3']] }) // prettier-ignore
-    const wrote = await readBody(serveBatch(kv('n1'), createQuery(), put, semaphores))
-    expect(wrote).toMatchObject({
+    const writeResult = await readBody(serveBatch(getService('n1'), createQuery(), put, semaphores))
+    expect(writeResult).toMatchObject({
       results: [{ key: 'a' }, { key: 'b' }, { error: { code: 'kv.too-long' } }],
     })
     const get = JSON.stringify({ get: ['b', 'nothing'] })
-    const read = await readBody(serveBatch(kv('n2'), createQuery(), get, semaphores))
+    const read = await readBody(serveBatch(getService('n2'), createQuery(), get, semaphores))
     expect(read).toMatchObject({ results: [{ value: '2' }, { found: false }] })
     const gone = JSON.stringify({ delete: ['b', 'x'.repeat(40_000)] })
-    expect(await readBody(serveBatch(kv('n1'), createQuery(), gone, semaphores))).toMatchObject({
+    expect(
+      await readBody(serveBatch(getService('n1'), createQuery(), gone, semaphores)),
+    ).toMatchObject({
       results: [{ key: 'b', missed: [] }, { error: { code: 'kv.too-long' } }],
     })
-    expect((await getRow(kv('n3'), createQuery(), 'b')).body).toMatchObject({ found: false })
+    expect((await getRow(getService('n3'), createQuery(), 'b')).body).toMatchObject({
+      found: false,
+    })
     // JSON turns an unset value into null, so null must not delete a row.
     for (const text of ['{}', '{"put":[["a",null]]}'])
-      expect((await serveBatch(kv('n1'), createQuery(), text, semaphores)).status).toBe(400)
-    expect((await getRow(kv('n3'), createQuery(), 'a')).body).toMatchObject({ value: '1' })
+      expect((await serveBatch(getService('n1'), createQuery(), text, semaphores)).status).toBe(400)
+    expect((await getRow(getService('n3'), createQuery(), 'a')).body).toMatchObject({ value: '1' })
   })
 })
 
@@ -296,7 +325,9 @@ describe('batch writes', () => {
   const pairs = Array.from({ length: 100 }, (_, i) => [`key ${i}`, `${i}`] as const)
   const written = pairs.map(([key]) => ({ key, missed: [] as string[] }))
   const write = (): Promise<unknown> =>
-    readBody(serveBatch(kv('n1'), createQuery(), JSON.stringify({ put: pairs }), semaphores))
+    readBody(
+      serveBatch(getService('n1'), createQuery(), JSON.stringify({ put: pairs }), semaphores),
+    )
   const countRows = async (name: string): Promise<number> => {
     let count = 0
     for await (const batch of mustExist(stores.get(name)).scan(ALL_ROWS)) count += batch.length
@@ -306,32 +337,34 @@ describe('batch writes', () => {
    * Overwrites one row while the batch still waits for `reply`, then checks that node `last` reads
    * the new value.
    */
-  const changeMeanwhile = async (
-    writing: Promise<unknown>,
+  const overwriteDuringBatch = async (
+    batch: Promise<unknown>,
     reply: Deferred<undefined>,
     last: string,
   ): Promise<void> => {
-    const read = await getRow(kv('n2'), createQuery(), 'key 7')
+    const read = await getRow(getService('n2'), createQuery(), 'key 7')
     expect(read.body).toMatchObject({ value: '7' })
     const { seen } = read.body as WriteResponse
-    expect((await putRow(kv('n2'), createQuery({ seen }), 'key 7', apple)).status).toBe(200)
+    expect(
+      (await putRow(getService('n2'), createQuery({ seen }), 'key 7', APPLE_VALUE)).status,
+    ).toBe(200)
     reply.resolve(undefined)
-    expect(await writing).toMatchObject({ results: written.map(({ key }) => ({ key })) })
-    const then = await getRow(kv(last), createQuery(), 'key 7')
-    expect(then.body).toMatchObject({ value: '0.80' })
+    expect(await batch).toMatchObject({ results: written.map(({ key }) => ({ key })) })
+    const reread = await getRow(getService(last), createQuery(), 'key 7')
+    expect(reread.body).toMatchObject({ value: '0.80' })
   }
   /** Checks that a batch does not undo a write made while the batch waits for a slow n3. */
   const expectNotUndone = async (): Promise<void> => {
     const reply = deferred<undefined>()
     const slow = mustExist(services.get('n3'))
-    const answer = slow.answer.bind(slow)
+    const originalAnswer = slow.answer.bind(slow)
     jest.spyOn(slow, 'answer').mockImplementationOnce(async (method, body) => {
       await reply.promise
-      return answer(method, body)
+      return originalAnswer(method, body)
     })
-    const writing = write()
-    while ((await countRows('n1')) < pairs.length) await turn()
-    await changeMeanwhile(writing, reply, 'n1')
+    const batch = write()
+    while ((await countRows('n1')) < pairs.length) await yieldToEventLoop()
+    await overwriteDuringBatch(batch, reply, 'n1')
   }
   beforeEach(() => {
     for (const name of NAMES) services.set(name, createService(name, [level3Record]))
@@ -341,15 +374,15 @@ describe('batch writes', () => {
     expect(await write()).toMatchObject({ results: written })
     expect(rpcMethods).toEqual(['kv/batch', 'kv/batch'])
     for (const name of NAMES) expect(await countRows(name)).toBe(pairs.length)
-    const read = await getRow(kv('n3'), createQuery(), 'key 7')
+    const read = await getRow(getService('n3'), createQuery(), 'key 7')
     expect(read.body).toMatchObject({ value: '7' })
   })
 
   test('fall back to single writes below feature level 3 or while a replica is down', async () => {
-    dead.add('n3')
+    down.add('n3')
     const missed = written.map(({ key }) => ({ key, missed: ['n3'] }))
     expect(await write()).toMatchObject({ results: missed })
-    dead.clear()
+    down.clear()
     for (const name of NAMES) services.set(name, createService(name, [initialRecord]))
     expect(await write()).toMatchObject({ results: written })
     expect(new Set(rpcMethods)).toEqual(new Set(['kv/ask']))
@@ -359,7 +392,7 @@ describe('batch writes', () => {
     unreachable.add('n3')
     expect(await write()).toMatchObject({ results: written.map(({ key }) => ({ key })) })
     expect(await countRows('n2')).toBe(pairs.length)
-    expect([...behind]).toEqual([expect.stringContaining(hostIdFor('n3'))])
+    expect([...reportedMisses]).toEqual([expect.stringContaining(hostIdFor('n3'))])
   })
 
   test('do not undo a later write when a replica fails', async () => {
@@ -369,9 +402,10 @@ describe('batch writes', () => {
       await reply.promise
       throw new RpcError('broken', 'n3 is gone')
     })
-    const writing = write()
-    while ((await countRows('n1')) + (await countRows('n2')) < 2 * pairs.length) await turn()
-    await changeMeanwhile(writing, reply, 'n3')
+    const batch = write()
+    while ((await countRows('n1')) + (await countRows('n2')) < 2 * pairs.length)
+      await yieldToEventLoop()
+    await overwriteDuringBatch(batch, reply, 'n3')
   })
 
   test('do not undo a later write when the ring changes during the write', async () => {
@@ -397,18 +431,18 @@ describe('batch writes', () => {
       const originalWrite = store.write.bind(store)
       jest.spyOn(store, 'write').mockImplementationOnce(async (changes) => {
         await originalWrite(changes)
-        throw new StorageError('failed', 'The disk did not sync.', 'Look at it.')
+        throw new StorageError('failed', 'The disk did not sync.', 'Check the disk.')
       })
     }
     await expectNotUndone()
   })
 
   test('reject a fenced row and write the others', async () => {
-    await putRow(kv('n2'), createQuery({ fence: 'till:7' }), 'key 7', apple)
+    await putRow(getService('n2'), createQuery({ fence: 'till:7' }), 'key 7', APPLE_VALUE)
     const results: object[] = [...written]
     results[7] = { error: { code: 'kv.guarded' } }
     expect(await write()).toMatchObject({ results })
-    const read = await getRow(kv('n3'), createQuery(), 'key 7')
+    const read = await getRow(getService('n3'), createQuery(), 'key 7')
     expect(read.body).toMatchObject({ value: '0.80' })
   })
 
@@ -434,58 +468,71 @@ describe('batch writes', () => {
 
 describe('fenced rows', () => {
   const fencedQuery = (fence: string): RowQuery => createQuery({ fence, level: 'ONE' })
-  const founding = NAMES.map((name) => createJoiningNode(name, 8, 2))
-  const level2Record = withKeyspace(createFirstRecord(founding, 0))
+  const initialNodes = NAMES.map((name) => createJoiningNode(name, 8, 2))
+  const level2Record = withKeyspace(createFirstRecord(initialNodes, 0))
   beforeEach(() => {
     for (const name of NAMES) services.set(name, createService(name, [level2Record]))
   })
 
   test('accept the lock holder, and reject other clients with the name of the lock', async () => {
-    await putRow(kv('n1'), createQuery(), 'apple', apple)
-    const read = await getRow(kv('n2'), fencedQuery('doc:17:7'), 'apple')
+    await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)
+    const read = await getRow(getService('n2'), fencedQuery('doc:17:7'), 'apple')
     expect(read.body).toMatchObject({ value: '0.80', level: 'QUORUM', fence: 'doc:17:7' })
-    const wrote = await putRow(kv('n3'), fencedQuery('doc:17:7'), 'apple', encodeUtf8('0.90'))
-    expect(wrote).toMatchObject({ status: 200, body: { missed: [] } })
-    expect((await getRow(kv('n1'), createQuery(), 'apple')).body).toMatchObject({ value: '0.90' })
+    const writeResult = await putRow(
+      getService('n3'),
+      fencedQuery('doc:17:7'),
+      'apple',
+      encodeUtf8('0.90'),
+    )
+    expect(writeResult).toMatchObject({ status: 200, body: { missed: [] } })
+    expect((await getRow(getService('n1'), createQuery(), 'apple')).body).toMatchObject({
+      value: '0.90',
+    })
     const refused = { status: 409, body: { error: { code: 'kv.guarded' } } }
     for (const other of [createQuery(), fencedQuery('doc:17:6'), fencedQuery('till:9')]) {
-      const answer = await putRow(kv('n1'), other, 'apple', apple)
-      expect(answer).toMatchObject(refused)
-      expect(JSON.stringify(answer.body)).toContain('doc:17')
+      const response = await putRow(getService('n1'), other, 'apple', APPLE_VALUE)
+      expect(response).toMatchObject(refused)
+      expect(JSON.stringify(response.body)).toContain('doc:17')
     }
-    expect(await getRow(kv('n2'), fencedQuery('doc:17:6'), 'apple')).toMatchObject(refused)
-    expect(behind.size).toBe(0)
+    expect(await getRow(getService('n2'), fencedQuery('doc:17:6'), 'apple')).toMatchObject(refused)
+    expect(reportedMisses.size).toBe(0)
   })
 
   test('have their lock name shell-quoted in the error advice', async () => {
-    await putRow(kv('n1'), fencedQuery('my till:1'), 'apple', apple)
-    expect((await putRow(kv('n1'), createQuery(), 'apple', apple)).body).toMatchObject({
+    await putRow(getService('n1'), fencedQuery('my till:1'), 'apple', APPLE_VALUE)
+    expect(
+      (await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)).body,
+    ).toMatchObject({
       error: { next: expect.stringContaining("--fencing-token 'my till:TOKEN'") },
     })
   })
 
   test('are unfenced once the holder deletes them', async () => {
-    await putRow(kv('n1'), fencedQuery('till:1'), 'apple', apple)
-    expect(await putRow(kv('n2'), fencedQuery('till:1'), 'apple', null)).toMatchObject({
+    await putRow(getService('n1'), fencedQuery('till:1'), 'apple', APPLE_VALUE)
+    expect(await putRow(getService('n2'), fencedQuery('till:1'), 'apple', null)).toMatchObject({
       status: 200,
     })
-    expect(await putRow(kv('n3'), createQuery(), 'apple', apple)).toMatchObject({ status: 200 })
-    const read = await getRow(kv('n1'), createQuery(), 'apple')
+    expect(await putRow(getService('n3'), createQuery(), 'apple', APPLE_VALUE)).toMatchObject({
+      status: 200,
+    })
+    const read = await getRow(getService('n1'), createQuery(), 'apple')
     expect(read.body).toMatchObject({ value: '0.80' })
     expect(read.body).not.toHaveProperty('fence')
   })
 
   test('are reported as not found if never written', async () => {
-    const read = await getRow(kv('n1'), fencedQuery('till:1'), 'none')
+    const read = await getRow(getService('n1'), fencedQuery('till:1'), 'none')
     expect(read.body).toMatchObject({ found: false, value: null })
   })
 
   test('require feature level 2 and a well-formed fencing token', async () => {
     const old = withKeyspace(bootstrapRing('n1'), 1)
     services.set('n1', createService('n1', [old]))
-    const answer = await putRow(kv('n1'), fencedQuery('till:1'), 'apple', apple)
-    expect(answer).toMatchObject({ status: 409, body: { error: { code: 'kv.level' } } })
-    expect(await getRow(kv('n1'), createQuery(), 'apple')).toMatchObject({ body: { found: false } })
+    const response = await putRow(getService('n1'), fencedQuery('till:1'), 'apple', APPLE_VALUE)
+    expect(response).toMatchObject({ status: 409, body: { error: { code: 'kv.level' } } })
+    expect(await getRow(getService('n1'), createQuery(), 'apple')).toMatchObject({
+      body: { found: false },
+    })
     for (const fence of [
       'till',
       'till:',
@@ -500,39 +547,45 @@ describe('fenced rows', () => {
 })
 
 test('a batch gives kv.busy when the memory budget is exhausted', async () => {
-  const none = {
+  const exhausted = {
     work: new ByteSemaphore(0, timer),
     untaken: new ByteSemaphore(1024 * 1024 * 16, timer),
   }
   const get = JSON.stringify({ get: ['a', 'b'] })
-  const read = await readBody(serveBatch(kv('n1'), createQuery(), get, none))
+  const read = await readBody(serveBatch(getService('n1'), createQuery(), get, exhausted))
   expect(read).toMatchObject({
     results: [{ error: { code: 'kv.busy' } }, { error: { code: 'kv.busy' } }],
   })
   const put = JSON.stringify({ put: [['a', '1']] })
-  expect((await serveBatch(kv('n1'), createQuery(), put, none)).status).toBe(503)
+  expect((await serveBatch(getService('n1'), createQuery(), put, exhausted)).status).toBe(503)
 })
 
 test('a slow batch sends data often enough to avoid client timeouts', async () => {
   jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
   try {
     jest
-      .spyOn(kv('n1'), 'get')
+      .spyOn(getService('n1'), 'get')
       .mockImplementation(
         () => new Promise((resolve) => setTimeout(() => resolve({ kind: 'busy' }), 30_000)),
       )
-    const { body } = await serveBatch(kv('n1'), createQuery(), '{"get":["a","b"]}', semaphores)
-    const received = { text: '', at: Date.now(), longest: 0, isOver: false }
+    const { body } = await serveBatch(
+      getService('n1'),
+      createQuery(),
+      '{"get":["a","b"]}',
+      semaphores,
+    )
+    const received = { text: '', lastChunkAt: Date.now(), longestGapMs: 0, isDone: false }
     void (async () => {
-      for await (const piece of body as AsyncIterable<Uint8Array>) {
-        received.text += Buffer.from(piece).toString()
-        received.longest = Math.max(received.longest, Date.now() - received.at)
-        received.at = Date.now()
+      for await (const chunk of body as AsyncIterable<Uint8Array>) {
+        received.text += Buffer.from(chunk).toString()
+        received.longestGapMs = Math.max(received.longestGapMs, Date.now() - received.lastChunkAt)
+        received.lastChunkAt = Date.now()
       }
-      received.isOver = true
+      received.isDone = true
     })()
-    while (!received.isOver) await jest.advanceTimersByTimeAsync(1000).then(() => turn())
-    expect(received.longest).toBeLessThan(10_000)
+    while (!received.isDone)
+      await jest.advanceTimersByTimeAsync(1000).then(() => yieldToEventLoop())
+    expect(received.longestGapMs).toBeLessThan(10_000)
     expect(JSON.parse(received.text)).toMatchObject({ results: [{}, {}] })
   } finally {
     jest.useRealTimers()
@@ -540,10 +593,15 @@ test('a slow batch sends data often enough to avoid client timeouts', async () =
 })
 
 test("a batch read of large rows follows the client's pace, with bounded read-ahead", async () => {
-  await putRow(kv('n1'), createQuery(), 'large', new Uint8Array(MAX_ROW_VALUE_BYTES).fill(120))
-  const read = jest.spyOn(kv('n1'), 'get')
+  await putRow(
+    getService('n1'),
+    createQuery(),
+    'large',
+    new Uint8Array(MAX_ROW_VALUE_BYTES).fill(120),
+  )
+  const read = jest.spyOn(getService('n1'), 'get')
   const get = JSON.stringify({ get: Array.from({ length: 500 }, () => 'large') })
-  const { body } = await serveBatch(kv('n1'), createQuery(), get, semaphores)
+  const { body } = await serveBatch(getService('n1'), createQuery(), get, semaphores)
   const reader = (body as AsyncGenerator)[Symbol.asyncIterator]()
   expect(await reader.next()).toMatchObject({ done: false })
   expect(read.mock.calls.length).toBeLessThanOrEqual(2 * READ_AHEAD_ROWS)
@@ -554,22 +612,24 @@ test("a batch read of large rows follows the client's pace, with bounded read-ah
 test('a keyspace that is dropped and recreated is empty', async () => {
   const records = [initialRecord]
   for (const name of NAMES) services.set(name, createService(name, records))
-  await putRow(kv('n1'), createQuery(), 'apple', apple)
+  await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)
   const dropped = applyChanges(initialRecord, [{ kind: 'drop', name: 'shop' }])
   records.push(dropped)
-  expect(await getRow(kv('n1'), createQuery(), 'apple')).toMatchObject({ status: 404 })
+  expect(await getRow(getService('n1'), createQuery(), 'apple')).toMatchObject({ status: 404 })
   records.push(withKeyspace(dropped))
-  const read = await getRow(kv('n1'), createQuery({ level: 'ALL' }), 'apple')
+  const read = await getRow(getService('n1'), createQuery({ level: 'ALL' }), 'apple')
   expect(read.body).toMatchObject({ found: false, value: null })
 })
 
 describe('failed requests', () => {
   test('with one replica down, QUORUM succeeds and ALL fails immediately', async () => {
-    dead.add('n3')
-    expect((await putRow(kv('n1'), createQuery(), 'apple', apple)).body).toMatchObject({
+    down.add('n3')
+    expect(
+      (await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)).body,
+    ).toMatchObject({
       missed: ['n3'],
     })
-    const all = await putRow(kv('n1'), createQuery({ level: 'ALL' }), 'apple', apple)
+    const all = await putRow(getService('n1'), createQuery({ level: 'ALL' }), 'apple', APPLE_VALUE)
     expect(all).toMatchObject({ status: 503, body: { error: { code: 'kv.unavailable' } } })
     expect(JSON.stringify(all.body)).toContain('3 replicas are required, but these are down: n3')
   })
@@ -578,7 +638,7 @@ describe('failed requests', () => {
     const ring = applyChanges(bootstrapRing('n1', 'n3@dc2/rack1'), [
       { kind: 'create', name: 'both', replication: networkTopologyStrategy({ dc1: 1, dc2: 1 }) },
     ])
-    dead.add('n3')
+    down.add('n3')
     const each = { ...createQuery({ level: 'EACH_QUORUM' }), keyspace: 'both' }
     const { body } = await getRow(createService('n1', [ring]), each, 'a')
     const message =
@@ -615,23 +675,23 @@ describe('failed requests', () => {
   )
 
   test('reading an oversized key gives kv.too-long, not a replica error', async () => {
-    const read = await getRow(kv('n1'), createQuery(), 'k'.repeat(70_000))
+    const read = await getRow(getService('n1'), createQuery(), 'k'.repeat(70_000))
     expect(read).toMatchObject({ status: 413, body: { error: { code: 'kv.too-long' } } })
   })
 
   test('a node that has just started waits for replicas that it has not seen yet', async () => {
     const service = createService('n1', [initialRecord], 60_000)
-    dead.add('n2').add('n3')
+    down.add('n2').add('n3')
     const row = createQuery({ timeout: '20000' })
     const repeated = createQuery({ timeout: '20000', stamp: `${Date.now()}.0` })
     const requests = [
-      putRow(service, row, 'apple', apple),
-      putRow(service, repeated, 'plum', apple),
+      putRow(service, row, 'apple', APPLE_VALUE),
+      putRow(service, repeated, 'plum', APPLE_VALUE),
       getRow(service, row, 'pear'),
     ]
-    setTimeout(() => dead.clear(), 20)
+    setTimeout(() => down.clear(), 20)
     expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([200, 200, 200])
-    dead.add('n2').add('n3')
+    down.add('n2').add('n3')
     // The service polls every 50 ms, but only if the deadline leaves time for another poll.
     let now = machineClock.now()
     jest.spyOn(machineClock, 'now').mockImplementation(() => now)
@@ -643,23 +703,23 @@ describe('failed requests', () => {
 
   test('a node that was paused past the deadline does not send the write', async () => {
     const service = createService('n1', [initialRecord], 60_000)
-    dead.add('n2').add('n3')
+    down.add('n2').add('n3')
     jest.spyOn(machineClock, 'sleep').mockImplementationOnce(() => {
-      dead.clear()
+      down.clear()
       jest.spyOn(machineClock, 'now').mockReturnValue(machineClock.now() + 40_000)
       return Promise.resolve()
     })
-    const wrote = await putRow(service, createQuery(), 'apple', apple)
+    const writeResult = await putRow(service, createQuery(), 'apple', APPLE_VALUE)
     jest.restoreAllMocks()
-    expect(wrote).toMatchObject({ status: 504, body: { error: { code: 'kv.timeout' } } })
+    expect(writeResult).toMatchObject({ status: 504, body: { error: { code: 'kv.timeout' } } })
     expect(rpcMethods).toEqual([])
   })
 
   test('a write names the unreachable replicas that are not yet marked down', async () => {
     unreachable.add('n2').add('n3')
-    const wrote = await putRow(kv('n1'), createQuery(), 'apple', apple)
-    expect(wrote).toMatchObject({ status: 503, body: { error: { code: 'kv.refused' } } })
-    expect(JSON.stringify(wrote.body)).toContain('n2: unreachable')
+    const writeResult = await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)
+    expect(writeResult).toMatchObject({ status: 503, body: { error: { code: 'kv.refused' } } })
+    expect(JSON.stringify(writeResult.body)).toContain('n2: unreachable')
   })
 
   test.each([
@@ -670,8 +730,8 @@ describe('failed requests', () => {
     async (trouble, expected) => {
       for (const name of ['n2', 'n3'])
         mustExist(stores.get(name)).get = () =>
-          Promise.reject(new StorageError(trouble, 'It refuses.', 'Look.'))
-      const read = await getRow(kv('n1'), createQuery(), 'apple')
+          Promise.reject(new StorageError(trouble, 'The read failed.', 'Check the disk.'))
+      const read = await getRow(getService('n1'), createQuery(), 'apple')
       expect(read.status).toBe(503)
       expect(JSON.stringify(read.body)).toContain(expected)
     },
@@ -686,21 +746,26 @@ describe('failed requests', () => {
     } as const
     const later = applyChanges(initialRecord, [change])
     for (const name of ['n2', 'n3']) services.set(name, createService(name, [initialRecord, later]))
-    const wrote = await putRow(kv('n1'), createQuery({ timeout: '200' }), 'apple', apple)
-    expect(wrote).toMatchObject({ status: 504, body: { error: { code: 'kv.timeout' } } })
+    const writeResult = await putRow(
+      getService('n1'),
+      createQuery({ timeout: '200' }),
+      'apple',
+      APPLE_VALUE,
+    )
+    expect(writeResult).toMatchObject({ status: 504, body: { error: { code: 'kv.timeout' } } })
   })
 
   test('an agent without a ring gives ring.none, not kv.no-keyspace', async () => {
     const alone = createService('n1', [])
     const none = { status: 409, body: { error: { code: 'ring.none' } } }
     expect(await getRow(alone, createQuery(), 'apple')).toMatchObject(none)
-    expect(await putRow(alone, createQuery(), 'apple', apple)).toMatchObject(none)
+    expect(await putRow(alone, createQuery(), 'apple', APPLE_VALUE)).toMatchObject(none)
     expect(await getReplicas(alone, createQuery(), 'apple')).toMatchObject(none)
     alone.close()
   })
 
   test('an unknown keyspace, an invalid query and disabled storage give errors', async () => {
-    const none = await getRow(kv('n1'), createQuery({}, 'none'), 'apple')
+    const none = await getRow(getService('n1'), createQuery({}, 'none'), 'apple')
     expect(none).toMatchObject({ status: 404, body: { error: { code: 'kv.no-keyspace' } } })
     for (const query of [{ level: 'SOME' }, { timeout: '0' }, { seen: 'x' }])
       expect(parseRowQuery('shop', query)).toMatchObject({ status: 400 })
@@ -710,17 +775,19 @@ describe('failed requests', () => {
 
 test('only replicas that are down, unreachable or rejecting are recorded as missing a write', async () => {
   const [label] = initialRecord.record.keyspaces.map(({ name, born }) => `${name}@${born}`)
-  expect((await putRow(kv('n1'), createQuery({ level: 'ALL' }), 'apple', apple)).status).toBe(200)
-  expect([behind.size, [...acknowledged].sort()]).toEqual([0, NAMES.map(hostIdFor)])
-  for (const gone of [dead, unreachable]) {
-    behind.clear()
+  expect(
+    (await putRow(getService('n1'), createQuery({ level: 'ALL' }), 'apple', APPLE_VALUE)).status,
+  ).toBe(200)
+  expect([reportedMisses.size, [...reportedAcks].sort()]).toEqual([0, NAMES.map(hostIdFor)])
+  for (const gone of [down, unreachable]) {
+    reportedMisses.clear()
     gone.add('n3')
-    expect((await putRow(kv('n1'), createQuery(), 'apple', apple)).status).toBe(200)
-    await getRow(kv('n1'), createQuery(), 'apple')
-    expect([...behind]).toEqual([`${hostIdFor('n3')} ${mustExist(label)}`])
+    expect((await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)).status).toBe(200)
+    await getRow(getService('n1'), createQuery(), 'apple')
+    expect([...reportedMisses]).toEqual([`${hostIdFor('n3')} ${mustExist(label)}`])
     gone.clear()
   }
-  behind.clear()
+  reportedMisses.clear()
   // n3 is at a later epoch and rejects the write. The other two form a quorum.
   const change = {
     kind: 'replace',
@@ -729,14 +796,14 @@ test('only replicas that are down, unreachable or rejecting are recorded as miss
     loseData: false,
   } as const
   services.set('n3', createService('n3', [initialRecord, applyChanges(initialRecord, [change])]))
-  expect((await putRow(kv('n1'), createQuery(), 'apple', apple)).status).toBe(200)
-  await getRow(kv('n1'), createQuery(), 'apple')
-  expect([...behind]).toEqual([`${hostIdFor('n3')} ${mustExist(label)}`])
-  behind.clear()
-  for (const each of ['n2', 'n3']) dead.add(each)
+  expect((await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)).status).toBe(200)
+  await getRow(getService('n1'), createQuery(), 'apple')
+  expect([...reportedMisses]).toEqual([`${hostIdFor('n3')} ${mustExist(label)}`])
+  reportedMisses.clear()
+  for (const each of ['n2', 'n3']) down.add(each)
   // The write was never sent, so no replica missed it.
-  expect((await putRow(kv('n1'), createQuery(), 'apple', apple)).status).toBe(503)
-  expect([...behind]).toEqual([])
+  expect((await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE)).status).toBe(503)
+  expect([...reportedMisses]).toEqual([])
 })
 
 test('writes wait for the slow local store, which is not recorded as missing them', async () => {
@@ -747,10 +814,10 @@ test('writes wait for the slow local store, which is not recorded as missing the
     await disk.promise
     return write(changes)
   })
-  let answered = 0
-  const wrote = Array.from({ length: 50 }, async (_, i) => {
-    const { status } = await putRow(kv('n1'), createQuery(), `row ${i}`, apple)
-    answered++
+  let completedCount = 0
+  const writeResult = Array.from({ length: 50 }, async (_, i) => {
+    const { status } = await putRow(getService('n1'), createQuery(), `row ${i}`, APPLE_VALUE)
+    completedCount++
     return status
   })
   const counts = async (): Promise<number[]> =>
@@ -759,35 +826,40 @@ test('writes wait for the slow local store, which is not recorded as missing the
         async (name) => (await mustExist(stores.get(name)).digest(ALL_ROWS)).entries,
       ),
     )
-  while ((await counts()).some((rows) => rows < 50)) await turn()
-  for (let turns = 0; turns < 50; turns++) await turn()
-  expect(answered).toBe(0)
+  while ((await counts()).some((rows) => rows < 50)) await yieldToEventLoop()
+  for (let turns = 0; turns < 50; turns++) await yieldToEventLoop()
+  expect(completedCount).toBe(0)
   disk.resolve(undefined)
-  expect(new Set(await Promise.all(wrote))).toEqual(new Set([200]))
-  expect(behind.size).toBe(0)
+  expect(new Set(await Promise.all(writeResult))).toEqual(new Set([200]))
+  expect(reportedMisses.size).toBe(0)
 })
 
 test('the backlog for a hung replica is limited to a few MiB, and the rest is recorded as missed', async () => {
-  stuck.set('n3', 0)
+  hung.set('n3', 0)
   const large = new Uint8Array(MAX_ROW_VALUE_BYTES)
-  const wrote = Array.from({ length: 30 }, (_, i) =>
-    putRow(kv('n1'), createQuery(), `row ${i}`, large),
+  const writeResult = Array.from({ length: 30 }, (_, i) =>
+    putRow(getService('n1'), createQuery(), `row ${i}`, large),
   )
-  for (const { status } of await Promise.all(wrote)) expect(status).toBe(200)
-  expect(stuck.get('n3')).toBeGreaterThan(0)
-  expect(stuck.get('n3')).toBeLessThan(5 * 1024 * 1024)
-  expect([...behind]).toEqual([expect.stringContaining(hostIdFor('n3'))])
+  for (const { status } of await Promise.all(writeResult)) expect(status).toBe(200)
+  expect(hung.get('n3')).toBeGreaterThan(0)
+  expect(hung.get('n3')).toBeLessThan(5 * 1024 * 1024)
+  expect([...reportedMisses]).toEqual([expect.stringContaining(hostIdFor('n3'))])
 })
 
 test('the last value of a duplicate key wins, also in a batch with a fixed timestamp', async () => {
-  const rooms = { work: new ByteSemaphore(1024, timer), untaken: new ByteSemaphore(1024, timer) }
+  const smallSemaphores = {
+    work: new ByteSemaphore(1024, timer),
+    untaken: new ByteSemaphore(1024, timer),
+  }
   const batch = JSON.stringify({ put: ['9', '1'].map((value) => ['apple', value]) })
   const { body } = await serveBatch(
-    kv('n1'),
+    getService('n1'),
     createQuery({ stamp: `${Date.now()}.0` }),
     batch,
-    rooms,
+    smallSemaphores,
   )
   expect(body).toMatchObject({ results: [{ key: 'apple' }, { key: 'apple' }] })
-  expect((await getRow(kv('n1'), createQuery(), 'apple')).body).toMatchObject({ value: '1' })
+  expect((await getRow(getService('n1'), createQuery(), 'apple')).body).toMatchObject({
+    value: '1',
+  })
 })

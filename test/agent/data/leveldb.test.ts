@@ -50,27 +50,27 @@ function contractFactory<Subject extends { close(): Promise<void> }>(
 }
 
 describe('LevelStorage', () => {
-  const make = contractFactory<Storage>((path) => LevelStorage.open(path))
-  for (const { name, run } of storageContract(make, SEED)) test(name, run)
+  const createFixture = contractFactory<Storage>((path) => LevelStorage.open(path))
+  for (const { name, run } of storageContract(createFixture, SEED)) test(name, run)
 
   test('a scan does not see concurrent writes', async () => {
-    const trial = await make()
-    const { subject } = trial
+    const fixture = await createFixture()
+    const { subject } = fixture
     const large = ['a', 'b', 'c'].map((name) => createChange(name, MAX_SCAN_BATCH_BYTES))
     await subject.write(large)
-    const seen: string[] = []
+    const keys: string[] = []
     for await (const batch of subject.scan({ from: new Uint8Array(), to: null })) {
       await subject.write([{ key: Buffer.from('b'), value: null }, createChange('d')])
-      seen.push(...batch.map(({ key }) => Buffer.from(key).toString()))
+      keys.push(...batch.map(({ key }) => Buffer.from(key).toString()))
     }
-    expect(seen).toEqual(['a', 'b', 'c'])
-    await trial.end()
+    expect(keys).toEqual(['a', 'b', 'c'])
+    await fixture.end()
   })
 })
 
 describe('LevelWal', () => {
-  const make = contractFactory<Wal>((path) => LevelWal.open(path))
-  for (const { name, run } of walContract(make, SEED)) test(name, run)
+  const createFixture = contractFactory<Wal>((path) => LevelWal.open(path))
+  for (const { name, run } of walContract(createFixture, SEED)) test(name, run)
 
   test('a reader sees no gaps while the whole log is trimmed', async () => {
     const wal = await LevelWal.open(directory)
@@ -108,7 +108,8 @@ async function expectStorageError(promise: Promise<unknown>): Promise<StorageErr
     () => undefined,
     (thrown: unknown) => thrown,
   )
-  if (!(error instanceof StorageError)) throw new Error(`no trouble: ${String(error)}`)
+  if (!(error instanceof StorageError))
+    throw new Error(`expected a StorageError, got: ${String(error)}`)
   expect(error.next).not.toBe('')
   return error
 }
@@ -163,14 +164,14 @@ test('a log with a missing record reports its position', async () => {
   const error = await expectStorageError(readPositions(lost))
   expect([error.trouble, error.message]).toEqual(['damaged', expect.stringContaining('record 4')])
   await lost.close()
-  const again = await LevelStorage.open(directory)
-  await again.write([
+  const reopened = await LevelStorage.open(directory)
+  await reopened.write([
     { key: key(4), value: fourth ?? null },
     { key: key(9), value: null },
   ])
-  await again.close()
-  const short = await expectStorageError(LevelWal.open(directory))
-  expect(short.message).toMatch(/\b10\b.* 9\b/)
+  await reopened.close()
+  const truncatedError = await expectStorageError(LevelWal.open(directory))
+  expect(truncatedError.message).toMatch(/\b10\b.* 9\b/)
 })
 
 async function readPositions(wal: Wal): Promise<number[]> {
@@ -243,7 +244,7 @@ test('a disk that fills up during a batch is reported, and acknowledged batches 
   const lines = captureLines(child)
   let stderr = ''
   child.stderr?.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
-  await awaitWithTimeout(once(child, 'exit'), 'the third time that there is no room')
+  await awaitWithTimeout(once(child, 'exit'), 'the third full-disk error')
   expect(stderr).toBe('')
   const first = lastAcknowledgedBatch(lines().slice(0, lines().indexOf('full')))
   const acknowledged = lastAcknowledgedBatch(lines())

@@ -75,13 +75,13 @@ test('a node whose LevelDB log lost rows starts, reports rows.lost, and recovers
   expect(say).toHaveBeenCalledWith('warn', expect.stringContaining('zeros'), expect.anything())
   // LevelDB has deleted the corrupt log by now, so the loss must be remembered elsewhere.
   await first.stop('now')
-  const again = await start('b', { bind: b.address })
+  const restarted = await start('b', { bind: b.address })
   const findings = () =>
-    collectSelfReportedFindings(again.node.view(again.now())).map(({ code }) => code)
+    collectSelfReportedFindings(restarted.node.view(restarted.now())).map(({ code }) => code)
   await until(() => findings().includes('rows.lost'))
   await start('a', { bind: a.address })
-  await until(() => isCurrent(again))
-  await again.stop('now')
+  await until(() => isCurrent(restarted))
+  await restarted.stop('now')
   const repaired = await LevelStorage.open(rows)
   const stored = await readEntries(repaired, ALL_ROWS)
   await repaired.close()

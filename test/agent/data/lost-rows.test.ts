@@ -20,17 +20,17 @@ beforeEach(() => {
 
 afterEach(() => rmSync(base, { recursive: true }))
 
-const lastBlock = (length: number): number => length - (length % LOG_BLOCK_BYTES)
+const getLastBlockOffset = (length: number): number => length - (length % LOG_BLOCK_BYTES)
 
 test.each([
   ['the first block', 1000, () => 0, 1],
-  ['the last block', 1000, lastBlock, 1],
+  ['the last block', 1000, getLastBlockOffset, 1],
   // Not a loss: a power failure may leave any page of the last write unwritten, and that write was
   // never acknowledged.
   [
     'the last write',
     3 * LOG_BLOCK_BYTES,
-    (length: number) => lastBlock(length) - LOG_BLOCK_BYTES,
+    (length: number) => getLastBlockOffset(length) - LOG_BLOCK_BYTES,
     0,
   ],
 ])(
@@ -42,18 +42,18 @@ test.each([
     await storage.close()
     zeroLogSector(base, at)
     const onLoss = jest.fn(() => Promise.resolve())
-    const again = await LevelStorage.open(base, { onLoss })
-    expect((await readEntries(again, ALL_KEYS)).length).toBeLessThan(50)
-    await again.close()
+    const reopened = await LevelStorage.open(base, { onLoss })
+    expect((await readEntries(reopened, ALL_KEYS)).length).toBeLessThan(50)
+    await reopened.close()
     expect(onLoss).toHaveBeenCalledTimes(times)
   },
 )
 
 test('an engine emptied at run time rejects reads and writes until it is restored', async () => {
   const engine = new MemoryStorage()
-  const [onError, onBack] = [jest.fn(), jest.fn()]
+  const [onError, onRestored] = [jest.fn(), jest.fn()]
   const storage = await openStorage(
-    { directory: base, reserve: 0, heard: onError, onEngineRestored: onBack, rebuildSteps: [] },
+    { directory: base, reserve: 0, heard: onError, onEngineRestored: onRestored, rebuildSteps: [] },
     { name: './own.mjs', open: () => engine },
   )
   const row = { key: Uint8Array.of(0x30), value: Uint8Array.of(1) }
@@ -62,22 +62,22 @@ test('an engine emptied at run time rejects reads and writes until it is restore
   const later = { key: Uint8Array.of(0x32), value: Uint8Array.of(2) }
   await storage.write([later])
   await engine.drop(ALL_KEYS)
-  const empty = { trouble: 'damaged', message: expect.stringContaining('now is empty') }
-  await expect(readEntries(storage, ALL_ROWS)).rejects.toMatchObject(empty)
-  await expect(storage.get(Uint8Array.of(0x31))).rejects.toMatchObject(empty)
-  await expect(storage.write([row])).rejects.toMatchObject(empty)
+  const emptyError = { trouble: 'damaged', message: expect.stringContaining('now is empty') }
+  await expect(readEntries(storage, ALL_ROWS)).rejects.toMatchObject(emptyError)
+  await expect(storage.get(Uint8Array.of(0x31))).rejects.toMatchObject(emptyError)
+  await expect(storage.write([row])).rejects.toMatchObject(emptyError)
   await storage.probe()
-  expect(onError).toHaveBeenLastCalledWith(expect.objectContaining(empty))
+  expect(onError).toHaveBeenLastCalledWith(expect.objectContaining(emptyError))
   expect(await readEntries(engine, ALL_KEYS)).toEqual([])
 
-  expect(onBack).not.toHaveBeenCalled()
+  expect(onRestored).not.toHaveBeenCalled()
   await engine.write(backup)
   await storage.probe()
   expect(onError).toHaveBeenLastCalledWith(undefined)
   expect(await storage.get(row.key)).toEqual(row.value)
   // The backup lacks this row, so the cache must not return it.
   expect(storage.recent(later.key)).toBeUndefined()
-  expect(onBack).toHaveBeenCalledTimes(1)
+  expect(onRestored).toHaveBeenCalledTimes(1)
 
   // The probe detects the loss without any scan or write.
   await engine.drop(ALL_KEYS)

@@ -7,29 +7,29 @@ import { openMissedLog } from '../../../src/features/kv/agent/missed-file.js'
 import type { MissedLog } from '../../../src/features/kv/core/requests/missed-log.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
 
-const folder = mkdtempSync(join(tmpdir(), 'murmur-missed-'))
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
+const directory = mkdtempSync(join(tmpdir(), 'murmur-missed-'))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-async function openLog(): Promise<{ log: MissedLog; told: NodeCommand[] }> {
-  const log = await openMissedLog(folder)
+async function openLog(): Promise<{ log: MissedLog; commands: NodeCommand[] }> {
+  const log = await openMissedLog(directory)
   const commands: NodeCommand[] = []
   log.connect((command) => commands.push(command))
-  return { log, told: commands }
+  return { log, commands }
 }
 
 const hostId = '00000000-0000-0000-0000-000000000003'
 
 test('a missed write is published once, and again after a restart', async () => {
-  const { log, told: commands } = await openLog()
+  const { log, commands } = await openLog()
   expect(commands).toEqual([])
   for (let i = 0; i < 9; i++) log.recordMissWhileDown(hostId, 'shop@2')
   expect(commands).toHaveLength(1)
   await log.close()
-  const again = await openLog()
-  expect(again.told).toEqual(commands)
-  again.log.onWriteAccepted(hostId)
-  expect(again.told).toHaveLength(2)
-  await again.log.close()
+  const restarted = await openLog()
+  expect(restarted.commands).toEqual(commands)
+  restarted.log.onWriteAccepted(hostId)
+  expect(restarted.commands).toHaveLength(2)
+  await restarted.log.close()
 })
 
 test('the listed replicas may lack hints after a crash, but not after a clean stop', async () => {
@@ -45,6 +45,6 @@ test('the listed replicas may lack hints after a crash, but not after a clean st
 })
 
 test('an unreadable file is treated as empty', async () => {
-  writeFileSync(join(folder, 'missed.json'), '{ "missed": [{')
-  expect((await openLog()).told).toEqual([])
+  writeFileSync(join(directory, 'missed.json'), '{ "missed": [{')
+  expect((await openLog()).commands).toEqual([])
 })

@@ -17,7 +17,7 @@ import { StorageError, type Change, type Entry } from '../../../src/base/storage
 import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import { rangeContains } from '../../../src/ring/range.js'
 import { token } from '../../ring/arbitrary.js'
-import type { copyAndDie } from './stream-until-killed.js'
+import type { streamUntilKilled } from './stream-until-killed.js'
 import type { RangeStreamerSettings } from '../../../src/features/kv/core/streaming/range-streamer.js'
 import {
   toHex,
@@ -32,13 +32,13 @@ import { bundleTestProgram } from '../../bundled.js'
 import { sample } from '../../soak.js'
 import { awaitWithTimeout, until } from '../../until.js'
 
-let stage = new StreamingTestCluster()
+let cluster = new StreamingTestCluster()
 
 beforeEach(() => {
-  stage = new StreamingTestCluster()
+  cluster = new StreamingTestCluster()
 })
 
-afterEach(() => stage.close())
+afterEach(() => cluster.close())
 
 /** Wraps around the ring and covers most of it. */
 const WRAPPING_RANGE = { left: token(2n ** 62n), right: token(2n ** 61n) }
@@ -52,7 +52,7 @@ const task: RangeStreamTask = {
   share: 0.8,
 }
 
-const streamEffect = (tasks: readonly RangeStreamTask[] = [task]) => {
+const createStreamEffect = (tasks: readonly RangeStreamTask[] = [task]) => {
   return { kind: 'ring.copy', move: TEST_MOVE_ID, epoch: 5, tasks } as const
 }
 
@@ -65,41 +65,41 @@ const totalBytes = (entries: readonly Entry[]): number =>
   entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
 
 test('exactly the rows of the range are streamed from the outgoing replica', async () => {
-  const [target, source] = [await stage.add('y'), await stage.add('c')]
-  await stage.add('a')
-  const all = createRows(3000)
-  await source.writeRows([...all, createRow('key 1', 1, 'of another keyspace', 'shoe')])
-  const mover = target.createStreamer()
-  mover.startMove(streamEffect())
-  await until(() => target.completedMoves.length === 1, 'copied')
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  await cluster.add('a')
+  const rows = createRows(3000)
+  await source.writeRows([...rows, createRow('key 1', 1, 'of another keyspace', 'shoe')])
+  const streamer = target.createStreamer()
+  streamer.startMove(createStreamEffect())
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
   expect(target.completedMoves).toEqual([TEST_MOVE_ID])
-  const wanted = rowsInRange(all)
-  expect(wanted.size).toBeGreaterThan(1000)
-  expect(await target.readAllRows()).toEqual(wanted)
-  expect(mover.progress()).toEqual([])
+  const expected = rowsInRange(rows)
+  expect(expected.size).toBeGreaterThan(1000)
+  expect(await target.readAllRows()).toEqual(expected)
+  expect(streamer.progress()).toEqual([])
 })
 
 test.each([
   ['the purge watermark of its source', false, 5],
   ['no purge watermark if its disk has lost rows', true, 0],
-])('a new replica takes %s', async (_, hasLost, floor) => {
-  const [target, source] = [await stage.add('y'), await stage.add('c')]
+])('a new replica takes %s', async (_, hasLostRows, purgeWatermark) => {
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
   const kept = createRow('one', 2, 'x')
   await source.writeRows([kept])
-  await source.versions.updateWatermarks([ALL_ROWS], () => ({ writeBarrier: 5, purgeWatermark: 5 }))
-  target.hasLostRows = hasLost
+  await source.store.updateWatermarks([ALL_ROWS], () => ({ writeBarrier: 5, purgeWatermark: 5 }))
+  target.hasLostRows = hasLostRows
   target
     .createStreamer()
-    .startMove(streamEffect([{ ...task, range: { left: token(0), right: token(0) } }]))
-  await until(() => target.completedMoves.length === 1, 'copied')
-  expect((await target.versions.readWatermarks()).at(kept.key)).toEqual({
+    .startMove(createStreamEffect([{ ...task, range: { left: token(0), right: token(0) } }]))
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
+  expect((await target.store.readWatermarks()).at(kept.key)).toEqual({
     writeBarrier: 5,
-    purgeWatermark: floor,
+    purgeWatermark,
   })
 })
 
 test('streaming keeps the newer version of each row', async () => {
-  const [target, source] = [await stage.add('y'), await stage.add('c')]
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
   const everything = { ...task, range: { left: token(0), right: token(0) } }
   const old = Array.from({ length: 50 }, (_, i) => createRow(`key ${i}`, 10, `old ${i}`))
   const fresh = Array.from({ length: 50 }, (_, i) =>
@@ -107,8 +107,8 @@ test('streaming keeps the newer version of each row', async () => {
   )
   await source.writeRows([...old.slice(0, 30), ...fresh.slice(30)])
   await target.writeRows([...fresh.slice(0, 30), ...old.slice(30, 40)])
-  target.createStreamer().startMove(streamEffect([everything]))
-  await until(() => target.completedMoves.length === 1, 'copied')
+  target.createStreamer().startMove(createStreamEffect([everything]))
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
   expect(await target.readAllRows()).toEqual(
     new Map(fresh.map(({ key, value }) => [toHex(key), toHex(value)])),
   )
@@ -116,9 +116,9 @@ test('streaming keeps the newer version of each row', async () => {
 
 describe('when the outgoing replica is dead', () => {
   test('the newest version of each row is merged from a majority of the others', async () => {
-    const target = await stage.add('y')
-    const [a, b] = [await stage.add('a'), await stage.add('b')]
-    stage.down.add('c')
+    const target = await cluster.add('y')
+    const [a, b] = [await cluster.add('a'), await cluster.add('b')]
+    cluster.down.add('c')
     await a.writeRows([
       createRow('one', 2, 'new'),
       createRow('two', 1, 'old'),
@@ -130,115 +130,126 @@ describe('when the outgoing replica is dead', () => {
       createRow('only b', 1, 'x'),
     ])
     const everything = { ...task, range: { left: token(0), right: token(0) } }
-    target.createStreamer().startMove(streamEffect([everything]))
-    await until(() => target.completedMoves.length === 1, 'copied')
-    const wanted = [
+    target.createStreamer().startMove(createStreamEffect([everything]))
+    await until(() => target.completedMoves.length === 1, 'streaming to complete')
+    const expected = [
       createRow('one', 2, 'new'),
       createRow('two', 2, null),
       createRow('only a', 1, 'x'),
       createRow('only b', 1, 'x'),
     ]
     const found = await target.readAllRows()
-    expect(found).toEqual(new Map(wanted.map(({ key, value }) => [toHex(key), toHex(value)])))
+    expect(found).toEqual(new Map(expected.map(({ key, value }) => [toHex(key), toHex(value)])))
   })
 
   test('streaming waits for a majority, names the missing nodes, and resumes when one returns', async () => {
-    const [target, source] = [await stage.add('y'), await stage.add('c')]
-    const a = await stage.add('a')
-    for (const name of ['c', 'b']) stage.down.add(name)
-    const all = createRows(100)
-    await source.writeRows(all)
-    await a.writeRows(all.slice(0, 50))
-    const mover = target.createStreamer()
-    mover.startMove(streamEffect())
-    await until(() => mover.progress()[0]?.waitsFor[0] === 'c, b to come back', 'it waits')
+    const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+    const a = await cluster.add('a')
+    for (const name of ['c', 'b']) cluster.down.add(name)
+    const rows = createRows(100)
+    await source.writeRows(rows)
+    await a.writeRows(rows.slice(0, 50))
+    const streamer = target.createStreamer()
+    streamer.startMove(createStreamEffect())
+    await until(
+      () => streamer.progress()[0]?.waitsFor[0] === 'c, b to come back',
+      'streaming to block',
+    )
     expect(target.completedMoves).toEqual([])
-    stage.down.delete('c')
-    await until(() => target.completedMoves.length === 1, 'copied')
-    expect(await target.readAllRows()).toEqual(rowsInRange(all))
+    cluster.down.delete('c')
+    await until(() => target.completedMoves.length === 1, 'streaming to complete')
+    expect(await target.readAllRows()).toEqual(rowsInRange(rows))
   })
 })
 
 test('a stream that ends after its move was cancelled and cleaned up leaves no trace', async () => {
-  const [target, source] = [await stage.add('y'), await stage.add('c')]
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
   const everything = { ...task, range: { left: token(0), right: token(0) } }
-  const all = createRows(10)
-  await source.writeRows(all)
-  await source.versions.updateWatermarks([ALL_ROWS], () => ({
+  const rows = createRows(10)
+  await source.writeRows(rows)
+  await source.store.updateWatermarks([ALL_ROWS], () => ({
     writeBarrier: 10,
     purgeWatermark: 10,
   }))
   // Delays the last journal write of the stream.
   const { journal } = target
-  const note = journal.recordProgress.bind(journal)
-  let [isNoting, goOn] = [false, (): void => undefined]
+  const recordProgress = journal.recordProgress.bind(journal)
+  let [isRecording, resume] = [false, (): void => undefined]
   journal.recordProgress = async (...args) => {
-    isNoting = true
-    await new Promise<void>((resolve) => (goOn = resolve))
-    return note(...args)
+    isRecording = true
+    await new Promise<void>((resolve) => (resume = resolve))
+    return recordProgress(...args)
   }
-  const mover = target.createStreamer()
-  mover.startMove(streamEffect([everything]))
-  await until(() => isNoting, 'the rows are here')
-  stage.moves.delete(TEST_MOVE_ID)
-  stage.epoch = 6
-  const spare = { keyspace: 'shop', range: everything.range, owners: ['c'] }
-  target.cleaner.enqueue({ kind: 'ring.drop', epoch: 6, spares: [spare], keyspaces: ['shop'] })
-  await until(() => target.cleaner.cleanedEpoch === 6, 'cleaned')
-  goOn()
-  await until(() => mover.progress().length === 0, 'the copy has ended')
+  const streamer = target.createStreamer()
+  streamer.startMove(createStreamEffect([everything]))
+  await until(() => isRecording, 'the last journal write')
+  cluster.moves.delete(TEST_MOVE_ID)
+  cluster.epoch = 6
+  const obsoleteRange = { keyspace: 'shop', range: everything.range, owners: ['c'] }
+  target.cleaner.enqueue({
+    kind: 'ring.drop',
+    epoch: 6,
+    spares: [obsoleteRange],
+    keyspaces: ['shop'],
+  })
+  await until(() => target.cleaner.cleanedEpoch === 6, 'cleanup')
+  resume()
+  await until(() => streamer.progress().length === 0, 'streaming to end')
   expect(await target.readAllRows()).toEqual(new Map())
   // If the purge watermark remained without the rows, the next stream of this range would treat
   // them all as deleted.
-  await target.versions.merge(all)
-  expect((await target.readAllRows()).size).toBe(all.length)
+  await target.store.merge(rows)
+  expect((await target.readAllRows()).size).toBe(rows.length)
 })
 
 test('streaming retries a source that is at an older epoch or does not trust its disk', async () => {
-  const [target, source] = [await stage.add('y'), await stage.add('c')]
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
   await source.writeRows(createRows(10))
-  stage.epoch = 4
-  const mover = target.createStreamer()
-  mover.startMove(streamEffect())
-  await until(() => mover.progress()[0]?.waitsFor[0]?.includes('at epoch 4') === true, 'refusal')
-  stage.epoch = 5
-  stage.trusted = false
+  cluster.epoch = 4
+  const streamer = target.createStreamer()
+  streamer.startMove(createStreamEffect())
   await until(
-    () => mover.progress()[0]?.waitsFor[0]?.includes('disk of this node') === true,
-    'refusal',
+    () => streamer.progress()[0]?.waitsFor[0]?.includes('at epoch 4') === true,
+    'the rejection',
   )
-  stage.trusted = true
-  await until(() => target.completedMoves.length === 1, 'copied')
+  cluster.epoch = 5
+  cluster.trusted = false
+  await until(
+    () => streamer.progress()[0]?.waitsFor[0]?.includes('disk of this node') === true,
+    'the rejection',
+  )
+  cluster.trusted = true
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
 })
 
 test('streaming stops when the move no longer exists', async () => {
-  const target = await stage.add('y')
-  stage.down.add('c')
-  const mover = target.createStreamer()
-  mover.startMove(streamEffect())
-  await until(() => mover.progress()[0]?.waitsFor.length === 1, 'it waits')
-  stage.moves.delete(TEST_MOVE_ID)
-  await until(() => mover.progress().length === 0, 'given up')
+  const target = await cluster.add('y')
+  cluster.down.add('c')
+  const streamer = target.createStreamer()
+  streamer.startMove(createStreamEffect())
+  await until(() => streamer.progress()[0]?.waitsFor.length === 1, 'streaming to block')
+  cluster.moves.delete(TEST_MOVE_ID)
+  await until(() => streamer.progress().length === 0, 'streaming to stop')
   expect(target.completedMoves).toEqual([])
 })
 
 test('streaming resumes from its position after a broken connection', async () => {
-  const [target, source] = [await stage.add('y'), await stage.add('c')]
-  const all = createRows(8000, 300)
-  await source.writeRows(all)
-  const mover = target.createStreamer({ rate: 10_000_000 })
-  mover.startMove(streamEffect())
-  let cuts = 0
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const rows = createRows(8000, 300)
+  await source.writeRows(rows)
+  const streamer = target.createStreamer({ rate: 10_000_000 })
+  streamer.startMove(createStreamEffect())
+  let disconnects = 0
   for (const bytes of [3e5, 8e5, 1.4e6]) {
-    await until(() => (mover.progress()[0]?.bytes ?? 1e9) > bytes, `${bytes} bytes`)
+    await until(() => (streamer.progress()[0]?.bytes ?? 1e9) > bytes, `${bytes} bytes`)
     source.breakConnections()
-    cuts++
+    disconnects++
   }
-  await until(() => target.completedMoves.length === 1, 'copied')
-  expect(cuts).toBe(3)
-  const wanted = rowsInRange(all)
-  expect(await target.readAllRows()).toEqual(wanted)
-  const minimum = totalBytes(all.filter(({ key }) => wanted.has(toHex(key))))
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
+  expect(disconnects).toBe(3)
+  const expected = rowsInRange(rows)
+  expect(await target.readAllRows()).toEqual(expected)
+  const minimum = totalBytes(rows.filter(({ key }) => expected.has(toHex(key))))
   expect(target.rpc.traffic.bytesIn).toBeLessThan(minimum * 1.5)
 })
 
@@ -253,33 +264,38 @@ const killPlan = sample(
 
 test('streaming resumes from a checkpoint after kill -9 and loses no row', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'murmur-killed-'))
-  const source = await stage.add('c')
-  const all = createRows(killPlan.count, 1000)
-  await source.writeRows(all)
+  const source = await cluster.add('c')
+  const rows = createRows(killPlan.count, 1000)
+  await source.writeRows(rows)
   const program = await bundleTestProgram('test/agent/data/stream-until-killed.ts')
-  const begin = (rate: number): ChildProcess => {
-    const args: Parameters<typeof copyAndDie> = [directory, source.address, TEST_MOVE_ID, rate]
-    const call = `await copyAndDie(...${JSON.stringify(args)})`
-    const code = `import { copyAndDie } from '${program}'\n${call}`
+  const spawnStreamer = (rate: number): ChildProcess => {
+    const args: Parameters<typeof streamUntilKilled> = [
+      directory,
+      source.address,
+      TEST_MOVE_ID,
+      rate,
+    ]
+    const call = `await streamUntilKilled(...${JSON.stringify(args)})`
+    const code = `import { streamUntilKilled } from '${program}'\n${call}`
     const options = ['--input-type=module', '--eval', code]
     return spawn(process.execPath, options, { stdio: ['ignore', 'pipe', 'inherit'] })
   }
   for (const batches of killPlan.kills) {
-    const child = begin(killPlan.rate)
+    const child = spawnStreamer(killPlan.rate)
     const exited = once(child, 'exit')
     let output = 0
-    child.stdout?.on('data', (piece: Buffer) => {
-      output += piece.length
+    child.stdout?.on('data', (chunk: Buffer) => {
+      output += chunk.length
       if (output >= batches) child.kill('SIGKILL')
     })
     const [, signal] = await awaitWithTimeout<unknown[]>(exited, `${batches} batches`)
     expect(signal).toBe('SIGKILL')
   }
-  const last = begin(0)
+  const last = spawnStreamer(0)
   let output = ''
-  last.stdout?.on('data', (piece: Buffer) => (output += piece.toString()))
-  await awaitWithTimeout(once(last, 'exit'), 'a whole copy')
-  expect(Number(output.split('\n').at(-2))).toBeLessThan(totalBytes(all) - 7e6)
+  last.stdout?.on('data', (chunk: Buffer) => (output += chunk.toString()))
+  await awaitWithTimeout(once(last, 'exit'), 'streaming to complete')
+  expect(Number(output.split('\n').at(-2))).toBeLessThan(totalBytes(rows) - 7e6)
   const storage = await LevelStorage.open(join(directory, 'rows'))
   const everything = { from: new Uint8Array(), to: null }
   expect(await storage.digest(everything)).toEqual(await source.storage.digest(everything))
@@ -292,20 +308,23 @@ test('streaming reports a full disk, waits, and loses no row', async () => {
   class FullDiskStorage extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
       if (!full) return super.write(changes)
-      return Promise.reject(new StorageError('full', 'There is no room left.', 'Free some.'))
+      return Promise.reject(new StorageError('full', 'The disk is full.', 'Free disk space.'))
     }
   }
-  const [target, source] = [await stage.add('y', new FullDiskStorage()), await stage.add('c')]
-  const all = createRows(500)
-  await source.writeRows(all)
-  const mover = target.createStreamer()
-  mover.startMove(streamEffect())
-  const expectedReason = 'There is no room left. Free some.'
-  await until(() => mover.progress()[0]?.waitsFor[0] === expectedReason, 'it tells')
+  const [target, source] = [await cluster.add('y', new FullDiskStorage()), await cluster.add('c')]
+  const rows = createRows(500)
+  await source.writeRows(rows)
+  const streamer = target.createStreamer()
+  streamer.startMove(createStreamEffect())
+  const expectedReason = 'The disk is full. Free disk space.'
+  await until(
+    () => streamer.progress()[0]?.waitsFor[0] === expectedReason,
+    'the full disk to be reported',
+  )
   expect(target.completedMoves).toEqual([])
   full = false
-  await until(() => target.completedMoves.length === 1, 'copied')
-  expect(await target.readAllRows()).toEqual(rowsInRange(all))
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
+  expect(await target.readAllRows()).toEqual(rowsInRange(rows))
 })
 
 test('rows that the disk silently dropped are detected by digest and fetched again', async () => {
@@ -315,65 +334,80 @@ test('rows that the disk silently dropped are detected by digest and fetched aga
       return super.write(writesToDrop-- > 0 ? changes.slice(1) : changes)
     }
   }
-  const [target, source] = [await stage.add('y', new WriteDroppingStorage()), await stage.add('c')]
-  const all = createRows(500)
-  await source.writeRows(all)
-  target.createStreamer().startMove(streamEffect())
-  await until(() => target.completedMoves.length === 1, 'copied')
-  expect(await target.readAllRows()).toEqual(rowsInRange(all))
+  const [target, source] = [
+    await cluster.add('y', new WriteDroppingStorage()),
+    await cluster.add('c'),
+  ]
+  const rows = createRows(500)
+  await source.writeRows(rows)
+  target.createStreamer().startMove(createStreamEffect())
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
+  expect(await target.readAllRows()).toEqual(rowsInRange(rows))
 })
 
 test('a move of many ranges reports completion exactly once', async () => {
-  const [target, source] = [await stage.add('y'), await stage.add('c')]
-  const all = createRows(2000)
-  await source.writeRows(all)
-  const borders = Array.from({ length: 17 }, (_, i) => token(-(2n ** 63n) + BigInt(i) * 2n ** 59n))
-  const tasks = borders.slice(1).map((right, i) => {
-    return { ...task, range: { left: mustExist(borders[i]), right }, share: 1 / 32 }
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
+  const rows = createRows(2000)
+  await source.writeRows(rows)
+  const boundaries = Array.from({ length: 17 }, (_, i) =>
+    token(-(2n ** 63n) + BigInt(i) * 2n ** 59n),
+  )
+  const tasks = boundaries.slice(1).map((right, i) => {
+    return { ...task, range: { left: mustExist(boundaries[i]), right }, share: 1 / 32 }
   })
-  const mover = target.createStreamer({ parallel: 3 })
-  mover.startMove(streamEffect(tasks))
-  mover.startMove(streamEffect(tasks))
-  expect(mover.progress()[0]).toMatchObject({ move: TEST_MOVE_ID, ranges: 16, bytesLeft: null })
-  await until(() => target.completedMoves.length > 0, 'copied')
+  const streamer = target.createStreamer({ parallel: 3 })
+  streamer.startMove(createStreamEffect(tasks))
+  streamer.startMove(createStreamEffect(tasks))
+  expect(streamer.progress()[0]).toMatchObject({ move: TEST_MOVE_ID, ranges: 16, bytesLeft: null })
+  await until(() => target.completedMoves.length > 0, 'streaming to complete')
   expect(target.completedMoves).toEqual([TEST_MOVE_ID])
-  const range = { left: mustExist(borders[0]), right: mustExist(borders[16]) }
-  expect(await target.readAllRows()).toEqual(rowsInRange(all, range))
+  const range = { left: mustExist(boundaries[0]), right: mustExist(boundaries[16]) }
+  expect(await target.readAllRows()).toEqual(rowsInRange(rows, range))
 })
 
 test('ranges whose source is down do not block other ranges', async () => {
-  const [target, source] = [await stage.add('y'), await stage.add('c')]
+  const [target, source] = [await cluster.add('y'), await cluster.add('c')]
   await source.writeRows(createRows(100))
-  stage.moves.add('m2')
-  stage.down.add('gone')
-  const mover = target.createStreamer({ parallel: 2 })
-  const lost = { ...task, source: 'gone', others: [], quorums: [{ of: ['gone'], needed: 1 }] }
-  mover.startMove(streamEffect([lost, lost, lost, task]))
-  mover.startMove({ ...streamEffect(), move: 'm2' })
-  await until(() => target.completedMoves.length > 0, 'copied')
+  cluster.moves.add('m2')
+  cluster.down.add('gone')
+  const streamer = target.createStreamer({ parallel: 2 })
+  const blockedTask = {
+    ...task,
+    source: 'gone',
+    others: [],
+    quorums: [{ of: ['gone'], needed: 1 }],
+  }
+  streamer.startMove(createStreamEffect([blockedTask, blockedTask, blockedTask, task]))
+  streamer.startMove({ ...createStreamEffect(), move: 'm2' })
+  await until(() => target.completedMoves.length > 0, 'streaming to complete')
   expect(target.completedMoves).toEqual(['m2'])
-  await until(() => mover.progress()[0]?.rangesDone === 1, 'the range that can be copied')
-  expect(mover.progress()[0]).toMatchObject({ ranges: 4, waitsFor: ['gone to come back'] })
-  mover.close()
+  await until(() => streamer.progress()[0]?.rangesDone === 1, 'the unblocked range')
+  expect(streamer.progress()[0]).toMatchObject({ ranges: 4, waitsFor: ['gone to come back'] })
+  streamer.close()
 })
 
 test('a range completed before a restart stays complete although its source has died', async () => {
   const wal = new MemoryWal()
   const storage = new MemoryStorage()
-  const [target, source] = [await stage.add('y', storage, wal), await stage.add('c')]
+  const [target, source] = [await cluster.add('y', storage, wal), await cluster.add('c')]
   await source.writeRows(createRows(100))
   const first = target.createStreamer()
-  const rest = { ...task, source: 'gone', others: [], quorums: [{ of: ['gone'], needed: 1 }] }
-  stage.down.add('gone')
-  first.startMove(streamEffect([task, rest]))
+  const blockedTask = {
+    ...task,
+    source: 'gone',
+    others: [],
+    quorums: [{ of: ['gone'], needed: 1 }],
+  }
+  cluster.down.add('gone')
+  first.startMove(createStreamEffect([task, blockedTask]))
   await until(() => first.progress()[0]?.rangesDone === 1, 'one range')
   first.close()
-  for (const name of ['a', 'b', 'c']) stage.down.add(name)
-  const again = (await stage.add('y again', storage, wal)).createStreamer()
-  again.startMove(streamEffect([task, rest]))
-  await until(() => again.progress()[0]?.waitsFor.length === 1, 'it waits')
-  expect(again.progress()[0]).toMatchObject({ rangesDone: 1, waitsFor: ['gone to come back'] })
-  again.close()
+  for (const name of ['a', 'b', 'c']) cluster.down.add(name)
+  const restarted = (await cluster.add('y again', storage, wal)).createStreamer()
+  restarted.startMove(createStreamEffect([task, blockedTask]))
+  await until(() => restarted.progress()[0]?.waitsFor.length === 1, 'streaming to block')
+  expect(restarted.progress()[0]).toMatchObject({ rangesDone: 1, waitsFor: ['gone to come back'] })
+  restarted.close()
 })
 
 /** A clock that advances only through its own methods. */
@@ -420,39 +454,39 @@ describe('the rate limiter', () => {
     const time = new VirtualClock()
     let busy = true
     const limiter = new AdaptiveRateLimiter(1_000_000, time, () => busy)
-    const millisFor = async (takes: number): Promise<number> => {
-      const begun = time.now()
-      for (let i = 0; i < takes; i++) await limiter.acquire(10_000)
-      return time.now() - begun
+    const measureAcquires = async (count: number): Promise<number> => {
+      const startedAt = time.now()
+      for (let i = 0; i < count; i++) await limiter.acquire(10_000)
+      return time.now() - startedAt
     }
-    expect(await millisFor(100)).toBeCloseTo(990, 0)
+    expect(await measureAcquires(100)).toBeCloseTo(990, 0)
     time.wakeDelayMs = 20
-    await millisFor(10)
-    // The rate bottoms out at 1/16, so each 10 ms take lasts 160 ms.
-    expect(await millisFor(10)).toBeCloseTo(1600, -2)
+    await measureAcquires(10)
+    // The rate bottoms out at 1/16, so each 10 ms of budget takes 160 ms.
+    expect(await measureAcquires(10)).toBeCloseTo(1600, -2)
     time.wakeDelayMs = 0
-    await millisFor(40)
-    expect(await millisFor(100)).toBeCloseTo(1000, -1)
+    await measureAcquires(40)
+    expect(await measureAcquires(100)).toBeCloseTo(1000, -1)
     time.wakeDelayMs = 20
     busy = false
-    expect(await millisFor(10)).toBeLessThan(400)
+    expect(await measureAcquires(10)).toBeLessThan(400)
   })
 
   test('leaves most of the time to clients while rows are compared', async () => {
     const time = new VirtualClock()
     let busy = true
     const limiter = new AdaptiveRateLimiter(0, time, () => busy)
-    const forty = Array.from({ length: 40 }, (_, i) => i)
-    const work = (): Promise<void> => limiter.forEachInSlices(forty, () => time.advance(0.5))
+    const items = Array.from({ length: 40 }, (_, i) => i)
+    const work = (): Promise<void> => limiter.forEachInSlices(items, () => time.advance(0.5))
     await work()
     expect(time.now()).toBe(200)
     // Two concurrent jobs share the same time budget.
     await Promise.all([work(), work()])
     expect(time.now()).toBeGreaterThan(200 + 9 * 40)
     busy = false
-    const begun = time.now()
+    const startedAt = time.now()
     await work()
-    expect(time.now() - begun).toBe(20)
+    expect(time.now() - startedAt).toBe(20)
   })
 })
 
@@ -467,40 +501,37 @@ describe('streaming limits', () => {
     sources: readonly string[],
   ) {
     const time = new VirtualClock()
-    const target = await stage.add('y')
-    const all = createRows(2000, 500)
-    for (const name of sources) await (await stage.add(name)).writeRows(all)
+    const target = await cluster.add('y')
+    const rows = createRows(2000, 500)
+    for (const name of sources) await (await cluster.add(name)).writeRows(rows)
     const tasks = sources.map((source) => ({ ...task, source, others: [] }))
-    target.createStreamer(settings, time).startMove(streamEffect(tasks))
-    await until(() => target.completedMoves.length === 1, 'copied')
+    target.createStreamer(settings, time).startMove(createStreamEffect(tasks))
+    await until(() => target.completedMoves.length === 1, 'streaming to complete')
     const bytes = totalBytes(
-      all.filter(({ key }) => rangeContains(WRAPPING_RANGE, mustExist(decodeRowToken(key)))),
+      rows.filter(({ key }) => rangeContains(WRAPPING_RANGE, mustExist(decodeRowToken(key)))),
     )
-    return { millis: time.now(), least: (bytes / rate) * 1000 }
+    return { millis: time.now(), minimum: (bytes / rate) * 1000 }
   }
 
   test('rate limits the total over all sources', async () => {
-    const { millis, least: minimum } = await measureStreaming({ rate, parallel: 2 }, ['c', 'd'])
+    const { millis, minimum } = await measureStreaming({ rate, parallel: 2 }, ['c', 'd'])
     // The last batch is sent before the limiter charges for it.
     expect(millis).toBeGreaterThan(1.5 * minimum)
     expect(millis).toBeLessThan(2.2 * minimum)
   })
 
   test('linkRate limits each source separately', async () => {
-    const { millis, least: minimum } = await measureStreaming({ linkRate: rate, parallel: 2 }, [
-      'c',
-      'd',
-    ])
+    const { millis, minimum } = await measureStreaming({ linkRate: rate, parallel: 2 }, ['c', 'd'])
     expect(millis).toBeGreaterThan(0.6 * minimum)
     expect(millis).toBeLessThan(1.3 * minimum)
   })
 
   test('parallel limits the number of concurrent ranges', async () => {
-    const [target, source] = [await stage.add('y'), await stage.add('c')]
+    const [target, source] = [await cluster.add('y'), await cluster.add('c')]
     await source.writeRows(createRows(2000, 500))
-    const borders = Array.from({ length: 9 }, (_, i) => token(BigInt(i) * 2n ** 59n))
-    const tasks = borders.slice(1).map((right, i) => {
-      return { ...task, range: { left: mustExist(borders[i]), right } }
+    const boundaries = Array.from({ length: 9 }, (_, i) => token(BigInt(i) * 2n ** 59n))
+    const tasks = boundaries.slice(1).map((right, i) => {
+      return { ...task, range: { left: mustExist(boundaries[i]), right } }
     })
     let [peak, streams] = [0, 0]
     source.onStream = async (change) => {
@@ -509,8 +540,8 @@ describe('streaming limits', () => {
       await until(() => peak >= 3, 'three ranges at a time')
       await sleep(5)
     }
-    target.createStreamer({ parallel: 3 }).startMove(streamEffect(tasks))
-    await until(() => target.completedMoves.length === 1, 'copied')
+    target.createStreamer({ parallel: 3 }).startMove(createStreamEffect(tasks))
+    await until(() => target.completedMoves.length === 1, 'streaming to complete')
     expect(peak).toBe(3)
   })
 })

@@ -52,10 +52,10 @@ test.each(['data-da68b56.tgz'])(
       expect(await storage.addChecksums()).toBe(before.entries)
       expect(await storage.digest(ALL_ROWS)).toEqual(before)
       await storage.close()
-      const again = await LevelStorage.open(rowsDir)
-      expect(await again.digest(ALL_ROWS)).toEqual(before)
-      expect(await again.addChecksums()).toBe(0)
-      await again.close()
+      const reopened = await LevelStorage.open(rowsDir)
+      expect(await reopened.digest(ALL_ROWS)).toEqual(before)
+      expect(await reopened.addChecksums()).toBe(0)
+      await reopened.close()
       // A released build validates every log file before it opens a store, so this invalid one
       // locks it out.
       expect(isIntactLog(readFileSync(join(rowsDir, DOWNGRADE_BLOCKER_FILE)))).toBe(false)
@@ -81,50 +81,50 @@ test('the file that locks out older builds is synced before the first row is wri
 })
 
 test('adding checksums can be interrupted and resumed, with concurrent writes', async () => {
-  const all = createRows(3000, 100)
-  const older = await LevelFile.open(directory)
-  await older.write(0, (level) =>
-    level.batch(all.map(({ key, value }) => ({ type: 'put', key, value }) as const)),
+  const rows = createRows(3000, 100)
+  const legacyFile = await LevelFile.open(directory)
+  await legacyFile.write(0, (level) =>
+    level.batch(rows.map(({ key, value }) => ({ type: 'put', key, value }) as const)),
   )
-  await older.close()
+  await legacyFile.close()
   const first = await LevelStorage.open(directory)
-  const wanted = await first.digest(ALL_ROWS)
-  const some = await first.addChecksums(AbortSignal.abort())
-  expect(some).toBeGreaterThan(0)
-  expect(some).toBeLessThan(all.length)
-  expect(await first.digest(ALL_ROWS)).toEqual(wanted)
+  const expectedDigest = await first.digest(ALL_ROWS)
+  const upgradedCount = await first.addChecksums(AbortSignal.abort())
+  expect(upgradedCount).toBeGreaterThan(0)
+  expect(upgradedCount).toBeLessThan(rows.length)
+  expect(await first.digest(ALL_ROWS)).toEqual(expectedDigest)
   await first.close()
   const second = await LevelStorage.open(directory)
-  const changed = { key: mustExist(all[2999]).key, value: Buffer.from('written meanwhile') }
-  const summing = second.addChecksums()
+  const changed = { key: mustExist(rows[2999]).key, value: Buffer.from('written meanwhile') }
+  const upgrading = second.addChecksums()
   await second.write([changed])
-  expect(await summing).toBeGreaterThanOrEqual(all.length - some - 1)
+  expect(await upgrading).toBeGreaterThanOrEqual(rows.length - upgradedCount - 1)
   expect(await second.get(changed.key)).toEqual(changed.value)
-  expect((await second.digest(ALL_ROWS)).entries).toBe(all.length)
+  expect((await second.digest(ALL_ROWS)).entries).toBe(rows.length)
   await second.close()
 })
 
 test('a scan that started before checksums were added reports no false corruption', async () => {
-  const all = createRows(3000, 1000)
-  const older = await LevelFile.open(directory)
-  await older.write(0, (level) =>
-    level.batch(all.map(({ key, value }) => ({ type: 'put', key, value }) as const)),
+  const rows = createRows(3000, 1000)
+  const legacyFile = await LevelFile.open(directory)
+  await legacyFile.write(0, (level) =>
+    level.batch(rows.map(({ key, value }) => ({ type: 'put', key, value }) as const)),
   )
-  await older.close()
+  await legacyFile.close()
   const storage = await LevelStorage.open(directory)
   let found = 0
   for await (const batch of storage.scan(ALL_ROWS)) {
-    if (found === 0) expect(await storage.addChecksums()).toBe(all.length)
+    if (found === 0) expect(await storage.addChecksums()).toBe(rows.length)
     found += batch.length
   }
-  expect(found).toBe(all.length)
+  expect(found).toBe(rows.length)
   await storage.close()
 })
 
 test('bit flips in a table file never yield a wrong value', async () => {
-  const all = createRows(400, 2000)
+  const rows = createRows(400, 2000)
   const storage = await LevelStorage.open(directory)
-  await storage.write(all)
+  await storage.write(rows)
   await storage.close()
   // Reopening turns the log into a single table file.
   await (await LevelStorage.open(directory)).close()
@@ -135,13 +135,13 @@ test('bit flips in a table file never yield a wrong value', async () => {
       bytes.writeUInt8(bytes.readUInt8(at) ^ 4, at)
     writeFileSync(join(directory, name), bytes)
   }
-  const again = await LevelStorage.open(directory)
-  let damaged = 0
-  for (const { key, value } of all) {
-    const found = await again.get(key).catch((error: unknown) => error)
-    if (found instanceof DamagedRow) damaged++
+  const reopened = await LevelStorage.open(directory)
+  let corruptCount = 0
+  for (const { key, value } of rows) {
+    const found = await reopened.get(key).catch((error: unknown) => error)
+    if (found instanceof DamagedRow) corruptCount++
     else if (found !== undefined) expect(found).toEqual(Buffer.from(value))
   }
-  expect(damaged).toBeGreaterThan(0)
-  await again.close()
+  expect(corruptCount).toBeGreaterThan(0)
+  await reopened.close()
 })

@@ -48,9 +48,9 @@ async function stopAgent(name: string): Promise<void> {
 
 async function requestJson(path: string, init?: RequestInit): Promise<unknown> {
   const { api } = mustExist([...agents.values()][0])
-  const answer = await fetch(`http://${api}${path}`, init)
-  expect(answer.ok).toBe(true)
-  return answer.json()
+  const response = await fetch(`http://${api}${path}`, init)
+  expect(response.ok).toBe(true)
+  return response.json()
 }
 
 /** Returns the number of segments that the running agents have compared since they started. */
@@ -80,12 +80,12 @@ async function dumpRows(name: string): Promise<string> {
 test('repair copies rows to all replicas and purges tombstones once all replicas had them', async () => {
   const names = ['n1', 'n2', 'n3']
   for (const name of names) await startAgent(name)
-  const epochs = (): (number | null)[] =>
+  const getEpochs = (): (number | null)[] =>
     [...agents.values()].map((agent) => agent.node.status(agent.now()).epoch)
-  await until(() => epochs().every((epoch) => epoch === 1), 'founded')
+  await until(() => getEpochs().every((epoch) => epoch === 1), 'bootstrap')
   const keyspace = { kind: 'create', keyspace: 'shop', replication: { dc1: 3 } }
   await requestJson('/v1/changes', { method: 'POST', body: JSON.stringify(keyspace) })
-  await until(() => epochs().every((epoch) => epoch === 2), 'a keyspace')
+  await until(() => getEpochs().every((epoch) => epoch === 2), 'a keyspace')
   for (const name of names) await stopAgent(name)
   await writeToDisk('n1', createRows(ROW_COUNT, 100, 1, 'shop@2'))
   const expectedRows = await dumpRows('n1')
@@ -99,9 +99,9 @@ test('repair copies rows to all replicas and purges tombstones once all replicas
   // purges the tombstones.
   const areEqual = async (): Promise<boolean> => {
     for (const name of names) await startAgent(name)
-    await until(async () => (await countRepairRounds()) >= SEGMENT_COUNT, 'compared')
+    await until(async () => (await countRepairRounds()) >= SEGMENT_COUNT, 'repair to complete')
     for (const name of names) await stopAgent(name)
     return (await dumpRows('n2')) === expectedRows && (await dumpRows('n3')) === expectedRows
   }
-  await until(areEqual, 'equal')
+  await until(areEqual, 'equal replicas')
 })

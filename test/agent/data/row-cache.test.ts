@@ -22,11 +22,11 @@ test('a bulk write updates cached rows but adds no new ones', async () => {
     return value ? Buffer.from(value).toString() : undefined
   }
   try {
-    await storage.write(createChanges(2, 'by a client'))
-    await storage.write(createChanges(2000, 'by a copy'))
-    expect([0, 1, 2, 1999].map(cached)).toEqual(['by a copy', 'by a copy', undefined, undefined])
-    expect(Buffer.from((await storage.get(Buffer.from('k2'))) ?? '').toString()).toBe('by a copy')
-    expect(cached(2)).toBe('by a copy')
+    await storage.write(createChanges(2, 'client write'))
+    await storage.write(createChanges(2000, 'bulk write'))
+    expect([0, 1, 2, 1999].map(cached)).toEqual(['bulk write', 'bulk write', undefined, undefined])
+    expect(Buffer.from((await storage.get(Buffer.from('k2'))) ?? '').toString()).toBe('bulk write')
+    expect(cached(2)).toBe('bulk write')
   } finally {
     await storage.close()
     rmSync(folder, { recursive: true })

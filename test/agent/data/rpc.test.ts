@@ -6,7 +6,7 @@ import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { once } from 'node:events'
 import { Duplex } from 'node:stream'
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import fc from 'fast-check'
 import {
   RpcFrameDecoder,
@@ -43,13 +43,13 @@ interface Endpoint {
 }
 
 async function startEndpoint(
-  introduction: RpcHandshake = DEFAULT_HANDSHAKE,
-  most?: number,
+  handshake: RpcHandshake = DEFAULT_HANDSHAKE,
+  maxConnections?: number,
 ): Promise<Endpoint> {
   const sockets = new Set<Socket>()
   const rpc = new TcpRpc({
-    ...(most === undefined ? {} : { most }),
-    introduce: () => introduction,
+    ...(maxConnections === undefined ? {} : { most: maxConnections }),
+    introduce: () => handshake,
     dial: (to) => {
       const [host = '', port] = to.split(':')
       return connect({ host, port: Number(port), noDelay: true })
@@ -86,23 +86,26 @@ async function createPair(): Promise<RpcPair> {
 }
 
 describe('framed TCP', () => {
-  const make = async () => ({ subject: await createPair(), end: () => Promise.resolve() })
-  for (const { name, run } of rpcContract(make)) test(name, run)
+  const createFixture = async () => ({ subject: await createPair(), end: () => Promise.resolve() })
+  for (const { name, run } of rpcContract(createFixture)) test(name, run)
 })
 
 test.each([
   [{ ...DEFAULT_HANDSHAKE, cluster: 'red' }, /blue.*red/],
   [{ ...DEFAULT_HANDSHAKE, clusterId: 'b'.repeat(64) }, /a{12} .*blue.* bbbb/],
-])('a peer from another cluster is rejected with both names: %j', async (introduction, why) => {
-  const ours = await startEndpoint({ ...DEFAULT_HANDSHAKE, clusterId: 'a'.repeat(64) })
-  const theirs = await startEndpoint(introduction)
-  const attempt = theirs.rpc.ask(ours.address, 'any', new Uint8Array(), { timeout: 5000 })
-  await expect(attempt).rejects.toThrow(why)
-  const trouble = await attempt.catch(
-    (error: unknown) => error instanceof RpcError && error.trouble,
-  )
-  expect(trouble).toBe('foreign')
-})
+])(
+  'a peer from another cluster is rejected with both names: %j',
+  async (handshake, expectedMessage) => {
+    const ours = await startEndpoint({ ...DEFAULT_HANDSHAKE, clusterId: 'a'.repeat(64) })
+    const theirs = await startEndpoint(handshake)
+    const attempt = theirs.rpc.ask(ours.address, 'any', new Uint8Array(), { timeout: 5000 })
+    await expect(attempt).rejects.toThrow(expectedMessage)
+    const trouble = await attempt.catch(
+      (error: unknown) => error instanceof RpcError && error.trouble,
+    )
+    expect(trouble).toBe('foreign')
+  },
+)
 
 test.each([
   ['a wrong magic number', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
@@ -129,7 +132,7 @@ test.each([
 const echoService: Service = {
   answer: (_method, body) => Promise.resolve(body),
   stream: () => {
-    throw new Error('nothing is streamed')
+    throw new Error('unexpected stream')
   },
 }
 
@@ -151,7 +154,7 @@ test('slow requests in one lane do not block another lane', async () => {
       return slow.promise
     },
     stream: () => {
-      throw new Error('nothing is streamed')
+      throw new Error('unexpected stream')
     },
   })
   const longTimeout = { timeout: 20_000 }
@@ -166,27 +169,29 @@ test('slow requests in one lane do not block another lane', async () => {
 })
 
 /**
- * Creates a server connection over a fake socket. `hear` feeds it bytes, and `take` completes that
+ * Creates a server connection over a fake socket. `receive` feeds it bytes, and `completeWrites` completes that
  * many of its writes.
  */
 function createSlowReader(service: Service) {
   const pendingWrites: (() => void)[] = []
   const socket = new Duplex({
     read: () => undefined,
-    write: (_bytes, _encoding, taken) => pendingWrites.push(taken),
+    write: (_bytes, _encoding, onWritten) => pendingWrites.push(onWritten),
   })
   const host = {
-    ...{ introduce: () => DEFAULT_HANDSHAKE, service: () => service },
-    ...{ traffic: { bytesIn: 0, bytesOut: 0, junk: 0 } },
-    ...{ onHandshake: () => undefined, ended: () => undefined },
+    introduce: () => DEFAULT_HANDSHAKE,
+    service: () => service,
+    traffic: { bytesIn: 0, bytesOut: 0, junk: 0 },
+    onHandshake: () => undefined,
+    ended: () => undefined,
   }
   const timers = { setTimeout: () => socket, setKeepAlive: () => socket }
-  const timed = Object.assign(socket, timers) as unknown as Socket
-  const server = new ServerConnection(timed, host)
+  const socketWithTimers = Object.assign(socket, timers) as unknown as Socket
+  const server = new ServerConnection(socketWithTimers, host)
   return {
-    hear: (bytes: Uint8Array) => server.receive(Buffer.from(bytes)),
-    take: async (pieces: number): Promise<void> => {
-      for (let left = pieces; left > 0; left--) {
+    receive: (bytes: Uint8Array) => server.receive(Buffer.from(bytes)),
+    completeWrites: async (count: number): Promise<void> => {
+      for (let left = count; left > 0; left--) {
         await until(() => pendingWrites.length > 0)
         pendingWrites.shift()?.()
       }
@@ -202,22 +207,22 @@ test('requests start in order even if the client reads responses slowly', async 
   }
   const reader = createSlowReader({ ...echoService, answer })
   const ask = (number: number): void =>
-    reader.hear(Buffer.concat(encodeRpcFrame('ask', number, undefined, Uint8Array.of(number))))
-  reader.hear(
+    reader.receive(Buffer.concat(encodeRpcFrame('ask', number, undefined, Uint8Array.of(number))))
+  reader.receive(
     Buffer.concat([
       MAGIC,
       ...encodeRpcFrame('hello', 0, undefined, encodeRpcHandshake(DEFAULT_HANDSHAKE)),
     ]),
   )
-  await reader.take(1)
+  await reader.completeWrites(1)
   for (const number of [1, 2]) ask(number)
-  await turn()
+  await yieldToEventLoop()
   ask(3)
   // Each response is two writes: header and body.
-  await reader.take(2)
-  await turn()
+  await reader.completeWrites(2)
+  await yieldToEventLoop()
   ask(4)
-  await reader.take(6)
+  await reader.completeWrites(6)
   expect(started).toEqual([1, 2, 3, 4])
 })
 
@@ -225,9 +230,9 @@ test('the timeout of one request does not fail another on the same connection', 
   const { asker, answerer, there } = await createPair()
   const slow = deferred<Uint8Array>()
   answerer.serve({ ...echoService, answer: () => slow.promise })
-  const nothing = new Uint8Array()
-  const longTimeout = asker.ask(there, 'row', nothing, { timeout: 20_000, lane: 'rows' })
-  const shortTimeout = asker.ask(there, 'batch', nothing, { timeout: 50, lane: 'rows' })
+  const emptyBody = new Uint8Array()
+  const longTimeout = asker.ask(there, 'row', emptyBody, { timeout: 20_000, lane: 'rows' })
+  const shortTimeout = asker.ask(there, 'batch', emptyBody, { timeout: 50, lane: 'rows' })
   await expect(shortTimeout).rejects.toMatchObject({ trouble: 'timeout' })
   slow.resolve(Uint8Array.of(7))
   expect(await longTimeout).toEqual(Buffer.of(7))
@@ -238,7 +243,7 @@ test('TCP keepalive is enabled after the handshake', async () => {
   server.rpc.serve(echoService)
   const peer = connectRaw(server)
   await until(() => server.sockets.size === 1)
-  const [probed] = [...server.sockets].map((socket) => jest.spyOn(socket, 'setKeepAlive'))
+  const [setKeepAlive] = [...server.sockets].map((socket) => jest.spyOn(socket, 'setKeepAlive'))
   peer.write(
     Buffer.concat([
       MAGIC,
@@ -246,7 +251,7 @@ test('TCP keepalive is enabled after the handshake', async () => {
     ]),
   )
   await until(() => server.rpc.traffic.bytesOut > 0)
-  expect(probed).toHaveBeenCalledWith(true, 30_000)
+  expect(setKeepAlive).toHaveBeenCalledWith(true, 30_000)
 })
 
 test('a connection keeps working when its request IDs wrap around', async () => {
@@ -268,9 +273,9 @@ test('connections that never complete the handshake do not lock out a peer', asy
   const server = await startEndpoint(DEFAULT_HANDSHAKE, 4)
   server.rpc.serve(echoService)
   const idleSockets = Array.from({ length: 40 }, () => connectRaw(server))
-  for (const anonymous of idleSockets) anonymous.write(MAGIC)
-  const ended = idleSockets.slice(0, 36).map((anonymous) => once(anonymous, 'close'))
-  await Promise.all(ended)
+  for (const socket of idleSockets) socket.write(MAGIC)
+  const closed = idleSockets.slice(0, 36).map((socket) => once(socket, 'close'))
+  await Promise.all(closed)
   const peer = await startEndpoint()
   const answer = await peer.rpc.ask(server.address, 'any', Buffer.from('x'), { timeout: 5000 })
   expect(Buffer.from(answer).toString()).toBe('x')
@@ -284,17 +289,17 @@ test('a peer beyond the connection limit is rejected immediately', async () => {
     return rpc.ask(server.address, 'any', new Uint8Array(), { timeout: 5000 })
   }
   for (let peers = 0; peers < 2; peers++) await ask()
-  const why = expect.stringContaining('limit of 2 ')
-  await expect(ask()).rejects.toMatchObject({ trouble: 'refused', message: why })
+  const expectedMessage = expect.stringContaining('limit of 2 ')
+  await expect(ask()).rejects.toMatchObject({ trouble: 'refused', message: expectedMessage })
 })
 
 test('an oversized handshake frame closes the connection', async () => {
   const server = await startEndpoint()
-  const anonymous = connectRaw(server)
+  const socket = connectRaw(server)
   const header = Buffer.alloc(RPC_HEADER_BYTES)
   header.writeUInt32BE(MAX_HANDSHAKE_BYTES + 1, 4)
-  anonymous.write(Buffer.concat([MAGIC, header]))
-  await once(anonymous, 'close')
+  socket.write(Buffer.concat([MAGIC, header]))
+  await once(socket, 'close')
   expect(server.rpc.traffic.junk).toBe(1)
 })
 
@@ -306,33 +311,38 @@ const anyFrame = fc.record({
 })
 
 test('frames decode correctly under any chunking, and a flipped bit is always detected', () => {
-  const cuts = fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1 })
+  const anyChunkSizes = fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1 })
   fc.assert(
-    fc.property(fc.array(anyFrame, { maxLength: 6 }), cuts, fc.nat(), (frames, sizes, flip) => {
-      const bytes = Buffer.concat(
-        frames.flatMap(({ kind, call, head, body }) => encodeRpcFrame(kind, call, head, body)),
-      )
-      expect(decodeInChunks(bytes, sizes)).toEqual({
-        frames: frames.map(toComparable),
-        junk: undefined,
-      })
-      if (bytes.length === 0) return
-      const offset = flip % bytes.length
-      bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << (flip % 8)), offset)
-      const corrupted = decodeInChunks(bytes, sizes)
-      expect(corrupted.frames).toEqual(frames.map(toComparable).slice(0, corrupted.frames.length))
-      expect(corrupted.frames.length).toBeLessThan(frames.length)
-    }),
+    fc.property(
+      fc.array(anyFrame, { maxLength: 6 }),
+      anyChunkSizes,
+      fc.nat(),
+      (frames, sizes, flip) => {
+        const bytes = Buffer.concat(
+          frames.flatMap(({ kind, call, head, body }) => encodeRpcFrame(kind, call, head, body)),
+        )
+        expect(decodeInChunks(bytes, sizes)).toEqual({
+          frames: frames.map(toComparable),
+          junk: undefined,
+        })
+        if (bytes.length === 0) return
+        const offset = flip % bytes.length
+        bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << (flip % 8)), offset)
+        const corrupted = decodeInChunks(bytes, sizes)
+        expect(corrupted.frames).toEqual(frames.map(toComparable).slice(0, corrupted.frames.length))
+        expect(corrupted.frames.length).toBeLessThan(frames.length)
+      },
+    ),
   )
 })
 
 function decodeInChunks(bytes: Buffer, sizes: readonly number[]) {
-  const cutter = new RpcFrameDecoder()
+  const decoder = new RpcFrameDecoder()
   const frames: ReturnType<typeof toComparable>[] = []
   let junk: string | undefined
   for (let from = 0, i = 0; from < bytes.length && junk === undefined; i++) {
     const size = sizes[i % sizes.length] ?? 1
-    junk = cutter.push(bytes.subarray(from, from + size), (frame) =>
+    junk = decoder.push(bytes.subarray(from, from + size), (frame) =>
       frames.push(toComparable(frame)),
     )
     from += size

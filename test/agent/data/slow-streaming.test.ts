@@ -33,7 +33,7 @@ async function* withFlowControl(
 ): AsyncGenerator<StreamChunk, void, undefined> {
   const queue: StreamChunk[] = []
   let credit = STREAM_WINDOW_BYTES
-  const state = { isLeft: false, isEnded: false }
+  const state = { isCancelled: false, isEnded: false }
   let wakeReceiver = (): void => undefined
   let wakeSource = (): void => undefined
   const send = async (): Promise<void> => {
@@ -41,9 +41,9 @@ async function* withFlowControl(
       credit -= chunk.bytes.length
       queue.push(chunk)
       wakeReceiver()
-      while (credit <= 0 && !state.isLeft)
+      while (credit <= 0 && !state.isCancelled)
         await new Promise<void>((resolve) => (wakeSource = resolve))
-      if (state.isLeft) return
+      if (state.isCancelled) return
     }
     state.isEnded = true
     wakeReceiver()
@@ -58,18 +58,18 @@ async function* withFlowControl(
         yield chunk
       } else if (state.isEnded) return
       else {
-        const isLate = await new Promise<boolean>((resolve) => {
+        const isTimedOut = await new Promise<boolean>((resolve) => {
           const cancelTimer = time.after(timeout, () => resolve(true))
           wakeReceiver = () => {
             cancelTimer()
             resolve(false)
           }
         })
-        if (isLate) throw new RpcError('timeout', `no piece within ${timeout} ms`)
+        if (isTimedOut) throw new RpcError('timeout', `no chunk within ${timeout} ms`)
       }
     }
   } finally {
-    state.isLeft = true
+    state.isCancelled = true
     wakeSource()
   }
 }
@@ -99,63 +99,66 @@ function createClusterView(self: string): StreamingView {
  * Streams 8 MB (by default in four ranges) from a source whose 1 MiB/s limit drops to 1/16 because
  * its event loop lags.
  */
-async function runThrottledStream(isOldSource: boolean, ends = [-2n, -1n, 0n, 1n, -2n]) {
+async function runThrottledStream(
+  isOldSource: boolean,
+  boundaryQuarters = [-2n, -1n, 0n, 1n, -2n],
+) {
   const time = new VirtualTime()
-  const [theirs, ours] = [new MemoryStorage(), new MemoryStorage()]
-  await theirs.write(createRows(2000, 4000))
-  const answers = new StreamingSource({
-    storage: theirs,
-    store: new VersionedStore(theirs),
+  const [sourceStorage, targetStorage] = [new MemoryStorage(), new MemoryStorage()]
+  await sourceStorage.write(createRows(2000, 4000))
+  const source = new StreamingSource({
+    storage: sourceStorage,
+    store: new VersionedStore(sourceStorage),
     cluster: createClusterView('c'),
     rateLimiter: new AdaptiveRateLimiter(MIB, time.clock(10), () => true),
   })
   const rpc: Rpc = {
     serve: () => undefined,
-    ask: (_, method, body) => answers.answer(method, body),
+    ask: (_, method, body) => source.answer(method, body),
     open: (_, method, body, { timeout }) => {
       const open = (from: Uint8Array): AsyncIterable<StreamChunk> => {
-        const chunks = answers.stream(method, body, from)
+        const chunks = source.stream(method, body, from)
         return withFlowControl(time, isOldSource ? withoutKeepalives(chunks) : chunks, timeout)
       }
       return openResumableStream(open, timeout, time.clock())
     },
     close: () => Promise.resolve(),
   }
-  const done: string[] = []
-  const mover = new RangeStreamer({
-    storage: ours,
-    store: new VersionedStore(ours),
+  const completedMoves: string[] = []
+  const streamer = new RangeStreamer({
+    storage: targetStorage,
+    store: new VersionedStore(targetStorage),
     rpc,
     journal: await StreamingJournal.open(new MemoryWal()),
     cluster: createClusterView('d'),
     settings: { rate: MIB, linkRate: 0, parallel: 4 },
     time: time.clock(),
-    onMoveStreamed: (move) => done.push(move),
+    onMoveStreamed: (move) => completedMoves.push(move),
   })
-  const borders = ends.map((quarters) => token(quarters * 2n ** 62n))
-  const tasks = borders.slice(1).map((right, i) => ({
+  const boundaries = boundaryQuarters.map((quarters) => token(quarters * 2n ** 62n))
+  const tasks = boundaries.slice(1).map((right, i) => ({
     keyspace: 'shop',
-    range: { left: mustExist(borders[i]), right },
+    range: { left: mustExist(boundaries[i]), right },
     source: 'c',
     others: [],
     quorums: [{ of: ['c'], needed: 1 }],
     share: 0.25,
   }))
-  mover.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
+  streamer.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
   let received = 0
   /** The bytes received when the progress first reported 75 %. */
   let bytesAtThreeQuarters = 0
   const isDone = await time.until(() => {
-    received = mover.progress()[0]?.bytes ?? received
-    if ((mover.progress()[0]?.fraction ?? 0) >= 0.75) bytesAtThreeQuarters ||= received
-    return done.length > 0
+    received = streamer.progress()[0]?.bytes ?? received
+    if ((streamer.progress()[0]?.fraction ?? 0) >= 0.75) bytesAtThreeQuarters ||= received
+    return completedMoves.length > 0
   }, HOUR)
-  mover.close()
+  streamer.close()
   return {
     isDone,
     minutes: time.now / 60_000,
     received: received / MIB,
-    part: bytesAtThreeQuarters / received,
+    fractionAtThreeQuarters: bytesAtThreeQuarters / received,
   }
 }
 
@@ -174,8 +177,8 @@ test('streaming from a released build without keepalives resumes after timeouts'
 })
 
 test('progress is accurate for a range that wraps around the ring', async () => {
-  const { part } = await runThrottledStream(false, [0n, -1n])
-  expect(part).toBeCloseTo(0.75, 1)
+  const { fractionAtThreeQuarters } = await runThrottledStream(false, [0n, -1n])
+  expect(fractionAtThreeQuarters).toBeCloseTo(0.75, 1)
 })
 
 /**
@@ -183,67 +186,78 @@ test('progress is accurate for a range that wraps around the ring', async () => 
  */
 async function createTwoSources(others: readonly string[]) {
   const time = new VirtualTime()
-  const deleted = createRow('deleted', 5, 'on a disk of an earlier day')
+  const deleted = createRow('deleted', 5, 'on a stale disk')
   const createSource = (name: string) => {
     const storage = new MemoryStorage()
-    const versions = new VersionedStore(storage)
-    const pace = new AdaptiveRateLimiter(0, time.clock())
+    const store = new VersionedStore(storage)
+    const rateLimiter = new AdaptiveRateLimiter(0, time.clock())
     return {
-      versions,
-      answers: new StreamingSource({
+      store,
+      source: new StreamingSource({
         storage,
-        store: versions,
+        store,
         cluster: createClusterView(name),
-        rateLimiter: pace,
+        rateLimiter,
       }),
     }
   }
-  const [whole, old] = [createSource('whole'), createSource('old')]
-  await whole.versions.updateWatermarks(
+  const [repaired, stale] = [createSource('repaired'), createSource('stale')]
+  await repaired.store.updateWatermarks(
     [ALL_ROWS],
     raiseWatermarksTo({ writeBarrier: 10, purgeWatermark: 10 }),
   )
-  await old.versions.put(deleted)
+  await stale.store.put(deleted)
   const rpc: Rpc = {
     serve: () => undefined,
-    ask: (to, method, body) => (to === 'old' ? old : whole).answers.answer(method, body),
+    ask: (to, method, body) => (to === 'stale' ? stale : repaired).source.answer(method, body),
     open: (to, method, body) =>
-      (to === 'old' ? old : whole).answers.stream(method, body, new Uint8Array()),
+      (to === 'stale' ? stale : repaired).source.stream(method, body, new Uint8Array()),
     close: () => Promise.resolve(),
   }
   const [storage, wal] = [new MemoryStorage(), new MemoryWal()]
   const range = { left: token(0n), right: token(0n) }
   const quorums = [{ of: others, needed: 2 }]
   const tasks = [{ keyspace: 'shop', range, source: null, others, quorums, share: 1 }]
-  const isCopied = async (journal: StreamingJournal): Promise<boolean> => {
+  const tryStreaming = async (journal: StreamingJournal): Promise<boolean> => {
     let isDone = false
-    const mover = new RangeStreamer({
-      ...{ storage, store: new VersionedStore(storage), rpc, journal, time: time.clock() },
+    const streamer = new RangeStreamer({
+      storage,
+      store: new VersionedStore(storage),
+      rpc,
+      journal,
+      time: time.clock(),
       cluster: { ...createClusterView('d'), addressOf: (hostId) => hostId },
       settings: { rate: 0, linkRate: 0, parallel: 1 },
       onMoveStreamed: () => (isDone = true),
     })
-    mover.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
+    streamer.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
     return time.until(() => isDone, time.now + 1000)
   }
-  return { deleted, whole, storage, wal, isCopied }
+  return { deleted, repaired, storage, wal, tryStreaming }
 }
 
 test('a node killed between two sources does not resurrect a deleted row from the second', async () => {
-  const { deleted, storage, wal, isCopied } = await createTwoSources(['whole', 'old'])
-  const last = await StreamingJournal.open(wal)
-  const note = last.recordProgress.bind(last)
-  last.recordProgress = (leg, reached) =>
-    note(leg, reached).then(() => new Promise(() => undefined))
-  expect(await isCopied(last)).toBe(false)
-  expect(await isCopied(await StreamingJournal.open(wal))).toBe(true)
+  const { deleted, storage, wal, tryStreaming } = await createTwoSources(['repaired', 'stale'])
+  const journal = await StreamingJournal.open(wal)
+  const recordProgress = journal.recordProgress.bind(journal)
+  journal.recordProgress = (transfer, progress) =>
+    recordProgress(transfer, progress).then(() => new Promise(() => undefined))
+  expect(await tryStreaming(journal)).toBe(false)
+  expect(await tryStreaming(await StreamingJournal.open(wal))).toBe(true)
   expect(await storage.get(deleted.key)).toBeUndefined()
 })
 
 test('a fencing token on the second source does not resurrect a deleted row', async () => {
-  const { deleted, whole, storage, wal, isCopied } = await createTwoSources(['old', 'whole'])
-  const stamp = assertDefined(decodeVersionTimestamp(deleted.value), 'a stamp')
-  const alone = await whole.versions.presentToken(deleted.key, { lock: 'till', token: 7, stamp })
-  expect(await isCopied(await StreamingJournal.open(wal))).toBe(true)
-  expect(await storage.get(deleted.key)).toEqual(alone)
+  const { deleted, repaired, storage, wal, tryStreaming } = await createTwoSources([
+    'stale',
+    'repaired',
+  ])
+  const stamp = assertDefined(decodeVersionTimestamp(deleted.value), 'a timestamp')
+  const tokenOnly = await repaired.store.presentToken(deleted.key, {
+    lock: 'till',
+    token: 7,
+    stamp,
+  })
+  expect(await tryStreaming(await StreamingJournal.open(wal))).toBe(true)
+  expect(await storage.get(deleted.key)).toEqual(tokenOnly)
 })

@@ -1,6 +1,6 @@
 /** Tests streaming one key span: write failures, purged rows, throttling and cancellation. */
 import { expect, test } from '@jest/globals'
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { STREAM_ROWS_METHOD } from '../../../src/features/kv/core/streaming/streaming-source.js'
 import {
   encodeSpanDigest,
@@ -23,19 +23,19 @@ const IDLE_TICKS = 20
 
 class FullDiskStorage extends MemoryStorage {
   override write(): Promise<void> {
-    return Promise.reject(new StorageError('full', 'There is no room left.', 'Free some.'))
+    return Promise.reject(new StorageError('full', 'The disk is full.', 'Free disk space.'))
   }
 }
 
 /** A source that sends one batch and then stays idle for some event-loop ticks. */
-const source: Rpc = {
+const idleSource: Rpc = {
   serve: () => undefined,
-  ask: () => Promise.reject(new Error('nothing is asked')),
+  ask: () => Promise.reject(new Error('unexpected request')),
   close: () => Promise.resolve(),
   async *open(): AsyncIterable<StreamChunk> {
     const entry = createRow('key', 1, 'value')
     yield { position: entry.key, bytes: encodeRowBatch([entry]) }
-    for (let left = IDLE_TICKS; left > 0; left--) await turn()
+    for (let left = IDLE_TICKS; left > 0; left--) await yieldToEventLoop()
   },
 }
 
@@ -45,28 +45,35 @@ test('a write that fails while the source is idle fails the stream without an un
   process.on('unhandledRejection', onUnhandled)
   const storage = new FullDiskStorage()
   const deps = {
-    ...{ storage, store: new VersionedStore(storage), rpc: source, rateLimiters: [] },
-    ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
+    storage,
+    store: new VersionedStore(storage),
+    rpc: idleSource,
+    rateLimiters: [],
+    journal: await StreamingJournal.open(new MemoryWal()),
+    onRows: () => undefined,
     isMoveActive: () => true,
   }
   const span = { from: new Uint8Array(), to: null }
   const request = { source: 'c', move: 'm1', epoch: 5, ...span }
-  const copied = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
-  await expect(copied).rejects.toMatchObject({ trouble: 'full' })
+  const streaming = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
+  await expect(streaming).rejects.toMatchObject({ trouble: 'full' })
   expect(unhandled).toEqual([])
   process.off('unhandledRejection', onUnhandled)
 })
 
 test("old local rows below the source's purge watermark are deleted", async () => {
-  const [kept, written] = [createRow('kept', 5, 'as there'), createRow('written', 20, 'meanwhile')]
+  const [kept, written] = [
+    createRow('kept', 5, 'same as on the source'),
+    createRow('written', 20, 'meanwhile'),
+  ]
   const deleted = Array.from({ length: 9 }, (_, i) => createRow(`deleted ${i}`, 5, 'long ago'))
   const digester = new Digester()
   digester.add(kept)
   const digest = encodeSpanDigest(digester.digest())
   const singleRowSource: Rpc = {
-    ...source,
+    ...idleSource,
     async *open(_, method): AsyncIterable<StreamChunk> {
-      await turn()
+      await yieldToEventLoop()
       yield {
         position: kept.key,
         bytes: method === STREAM_ROWS_METHOD ? encodeRowBatch([kept]) : digest,
@@ -74,38 +81,43 @@ test("old local rows below the source's purge watermark are deleted", async () =
     },
   }
   const storage = new MemoryStorage()
-  const versions = new VersionedStore(storage)
-  await versions.merge([...deleted, written])
+  const store = new VersionedStore(storage)
+  await store.merge([...deleted, written])
   const fenced = createRow('guarded', 5, 'long ago')
   const stamp = { millis: 6, counter: 0, hostId: hostIdFor('n1') }
-  const bid = { lock: 'a', token: 2, stamp }
-  await versions.merge([fenced])
-  await versions.presentToken(fenced.key, bid)
+  const fenceToken = { lock: 'a', token: 2, stamp }
+  await store.merge([fenced])
+  await store.presentToken(fenced.key, fenceToken)
   const span = { from: ALL_ROWS.from, to: null }
-  const bounds = [{ ...span, watermarks: { writeBarrier: 10, purgeWatermark: 10 } }]
+  const watermarks = [{ ...span, watermarks: { writeBarrier: 10, purgeWatermark: 10 } }]
   const deps = {
-    ...{ storage, store: versions, rpc: singleRowSource, rateLimiters: [], watermarks: bounds },
-    ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
+    storage,
+    store,
+    rpc: singleRowSource,
+    rateLimiters: [],
+    watermarks,
+    journal: await StreamingJournal.open(new MemoryWal()),
+    onRows: () => undefined,
     isMoveActive: () => true,
   }
   const request = { source: 'c', move: 'm1', epoch: 5, ...span }
   await streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
-  expect(await versions.containsAll([kept])).toBe(true)
+  expect(await store.containsAll([kept])).toBe(true)
   expect((await storage.digest(ALL_ROWS)).entries).toBe(3)
   expect(await storage.get(written.key)).toEqual(written.value)
   // The row's fence stays, so lower fencing tokens are still rejected.
-  expect(await storage.get(fenced.key)).toEqual(withPresentedToken(null, bid))
+  expect(await storage.get(fenced.key)).toEqual(withPresentedToken(null, fenceToken))
 })
 
 test('rows that are fetched again are throttled too', async () => {
   const large = createRow('large', 5, 'x'.repeat(10_000))
   const bytes = encodeRowBatch([large])
-  const changing: Rpc = {
-    ...source,
+  const changingSource: Rpc = {
+    ...idleSource,
     async *open(_, method): AsyncIterable<StreamChunk> {
-      await turn()
-      const other = encodeSpanDigest(new Digester().digest())
-      yield { position: large.key, bytes: method === STREAM_ROWS_METHOD ? bytes : other }
+      await yieldToEventLoop()
+      const otherDigest = encodeSpanDigest(new Digester().digest())
+      yield { position: large.key, bytes: method === STREAM_ROWS_METHOD ? bytes : otherDigest }
     },
   }
   let now = 0
@@ -115,10 +127,13 @@ test('rows that are fetched again are throttled too', async () => {
   }
   const storage = new MemoryStorage()
   const deps = {
-    ...{ storage, store: new VersionedStore(storage), rpc: changing },
+    storage,
+    store: new VersionedStore(storage),
+    rpc: changingSource,
     // One byte a millisecond.
     rateLimiters: [new AdaptiveRateLimiter(1000, { now: () => now, sleep })],
-    ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
+    journal: await StreamingJournal.open(new MemoryWal()),
+    onRows: () => undefined,
     isMoveActive: () => true,
   }
   const request = { source: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
@@ -129,27 +144,30 @@ test('rows that are fetched again are throttled too', async () => {
 })
 
 test('throttled rows are not stored if the move is cancelled while they wait', async () => {
-  let isWanted = true
+  let isMoveActive = true
   const sleep = (): Promise<void> => {
-    isWanted = false
+    isMoveActive = false
     return Promise.resolve()
   }
   const large = createRow('large', 5, 'x'.repeat(10_000))
-  const slow: Rpc = {
-    ...source,
+  const slowSource: Rpc = {
+    ...idleSource,
     async *open(): AsyncIterable<StreamChunk> {
       yield await Promise.resolve({ position: large.key, bytes: encodeRowBatch([large]) })
     },
   }
   const storage = new MemoryStorage()
   const deps = {
-    ...{ storage, store: new VersionedStore(storage), rpc: slow },
+    storage,
+    store: new VersionedStore(storage),
+    rpc: slowSource,
     rateLimiters: [new AdaptiveRateLimiter(1000, { now: () => 0, sleep })],
-    ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
-    isMoveActive: () => isWanted,
+    journal: await StreamingJournal.open(new MemoryWal()),
+    onRows: () => undefined,
+    isMoveActive: () => isMoveActive,
   }
   const request = { source: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
-  const copied = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
-  await expect(copied).rejects.toThrow('movement has ended')
+  const streaming = streamSpan('c', request, { move: 'm1', spanId: 'all', source: 'c' }, deps)
+  await expect(streaming).rejects.toThrow('movement has ended')
   expect((await storage.digest(ALL_ROWS)).entries).toBe(0)
 })

@@ -15,7 +15,7 @@ import { VersionedStore } from '../../../src/features/kv/core/store/versioned-st
 import { getKeyspaceSpan } from '../../../src/features/kv/core/row.js'
 
 /** @param rate the throttle in bytes per second */
-export async function copyAndDie(
+export async function streamUntilKilled(
   directory: string,
   source: string,
   move: string,
@@ -29,12 +29,10 @@ export async function copyAndDie(
   })
   let bytes = 0
   const deps = {
-    ...{
-      storage,
-      store: new VersionedStore(storage),
-      rpc,
-      rateLimiters: [new AdaptiveRateLimiter(rate, machineClock)],
-    },
+    storage,
+    store: new VersionedStore(storage),
+    rpc,
+    rateLimiters: [new AdaptiveRateLimiter(rate, machineClock)],
     journal: await StreamingJournal.open(wal),
     isMoveActive: () => true,
     onRows: (size: number): void => {
@@ -42,8 +40,13 @@ export async function copyAndDie(
       process.stdout.write('.')
     },
   }
-  const leg = { move, spanId: 'all', source: 'c' }
-  await streamSpan(source, { source: 'c', move, epoch: 5, ...getKeyspaceSpan('shop') }, leg, deps)
+  const transfer = { move, spanId: 'all', source: 'c' }
+  await streamSpan(
+    source,
+    { source: 'c', move, epoch: 5, ...getKeyspaceSpan('shop') },
+    transfer,
+    deps,
+  )
   await rpc.close()
   await storage.close()
   await wal.close()

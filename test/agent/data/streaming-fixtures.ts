@@ -52,14 +52,14 @@ export class StreamingTestCluster {
 
 export class DataNode implements StreamingView {
   readonly completedMoves: string[] = []
-  /** The epoch of each handoff that this node received. */
-  readonly handoffEpochs: number[] = []
-  /** Handoffs from an earlier epoch are rejected. */
-  minHandoffEpoch = 0
-  /** Simulates an agent that supports only the older handoff RPC. */
+  /** The epoch of each handover that this node received. */
+  readonly handoverEpochs: number[] = []
+  /** Handovers from an earlier epoch are rejected. */
+  minHandoverEpoch = 0
+  /** Simulates an agent that supports only the older handover RPC. */
   isOldVersion = false
   readonly sockets = new Set<Socket>()
-  readonly versions: VersionedStore
+  readonly store: VersionedStore
   readonly rpc: TcpRpc
   readonly cleaner: RangeCleaner
   readonly storage: Storage
@@ -73,16 +73,16 @@ export class DataNode implements StreamingView {
   private port = 0
 
   private constructor(
-    stage: StreamingTestCluster,
+    cluster: StreamingTestCluster,
     name: string,
     storage: Storage,
     journal: StreamingJournal,
   ) {
-    this.cluster = stage
+    this.cluster = cluster
     this.name = name
     this.storage = storage
     this.journal = journal
-    this.versions = new VersionedStore(storage)
+    this.store = new VersionedStore(storage)
     this.rpc = new TcpRpc({
       introduce: () => ({ cluster: 'blue', clusterId: '', address: this.address }),
       dial: (to) => {
@@ -95,27 +95,27 @@ export class DataNode implements StreamingView {
       this.rpc.accept(socket)
     })
     const limiter = new AdaptiveRateLimiter(0, machineClock)
-    const common = { storage, store: this.versions, cluster: this, rateLimiter: limiter }
+    const common = { storage, store: this.store, cluster: this, rateLimiter: limiter }
     const services = new ServiceRouter()
-    const answers = new StreamingSource(common)
+    const source = new StreamingSource(common)
     services.add('copy', {
       answer: (method, body) =>
         this.isOldVersion && method === HANDOVER_METHOD
-          ? Promise.reject(new Error(`there is no question ${method}`))
-          : answers.answer(method, body),
-      stream: (method, body, from) => this.trackStream(answers.stream(method, body, from)),
+          ? Promise.reject(new Error(`unknown method ${method}`))
+          : source.answer(method, body),
+      stream: (method, body, from) => this.trackStream(source.stream(method, body, from)),
     })
     this.rpc.serve(services)
     this.cleaner = new RangeCleaner({ ...common, rpc: this.rpc, time: machineClock })
   }
 
   static async open(
-    stage: StreamingTestCluster,
+    cluster: StreamingTestCluster,
     name: string,
     storage: Storage,
     wal: Wal,
   ): Promise<DataNode> {
-    const node = new DataNode(stage, name, storage, await StreamingJournal.open(wal))
+    const node = new DataNode(cluster, name, storage, await StreamingJournal.open(wal))
     node.server.listen(0, '127.0.0.1')
     await once(node.server, 'listening')
     const address = node.server.address()
@@ -130,7 +130,7 @@ export class DataNode implements StreamingView {
     return new RangeStreamer({
       time,
       storage: this.storage,
-      store: this.versions,
+      store: this.store,
       rpc: this.rpc,
       journal: this.journal,
       cluster: this,
@@ -172,11 +172,11 @@ export class DataNode implements StreamingView {
     return !this.isDown(hostId)
   }
 
-  findHandoverRejection(_: readonly Entry[], handing?: HandoverOrigin): string | undefined {
-    if (handing === undefined) return undefined
-    this.handoffEpochs.push(handing.epoch)
-    return handing.epoch < this.minHandoffEpoch
-      ? `STALE_RING: this node is at ${this.minHandoffEpoch}`
+  findHandoverRejection(_: readonly Entry[], origin?: HandoverOrigin): string | undefined {
+    if (origin === undefined) return undefined
+    this.handoverEpochs.push(origin.epoch)
+    return origin.epoch < this.minHandoverEpoch
+      ? `STALE_RING: this node is at ${this.minHandoverEpoch}`
       : undefined
   }
 
@@ -189,11 +189,11 @@ export class DataNode implements StreamingView {
   }
 
   private async *trackStream(
-    pieces: AsyncIterable<StreamChunk>,
+    chunks: AsyncIterable<StreamChunk>,
   ): AsyncGenerator<StreamChunk, void, undefined> {
     await this.onStream(1)
     try {
-      yield* pieces
+      yield* chunks
     } finally {
       await this.onStream(-1)
     }
@@ -244,9 +244,9 @@ export class MemoryWal implements Wal {
   }
 
   trim(before: Position): Promise<void> {
-    const gone = Math.max(0, Math.min(before, this.next) - this.first)
-    this.records.splice(0, gone)
-    this.first += gone
+    const count = Math.max(0, Math.min(before, this.next) - this.first)
+    this.records.splice(0, count)
+    this.first += count
     return Promise.resolve()
   }
 

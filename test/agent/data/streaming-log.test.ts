@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { openStreamingLog } from '../../../src/features/kv/agent/streaming-log.js'
 import { LevelWal } from '../../../src/features/kv/agent/level-wal.js'
 
-const leg = { move: 'm1', spanId: 'shop (0, 1] 0', source: 'c' }
+const transfer = { move: 'm1', spanId: 'shop (0, 1] 0', source: 'c' }
 
 let directory = ''
 let warnings: string[] = []
@@ -20,7 +20,7 @@ beforeEach(async () => {
   warnings = []
   directory = join(await mkdtemp(join(tmpdir(), 'murmur-copies-')), 'copies')
   const { wal, journal } = await openLog()
-  await journal.recordProgress(leg, { kind: 'complete' })
+  await journal.recordProgress(transfer, { kind: 'complete' })
   await wal.close()
 })
 
@@ -28,7 +28,7 @@ afterEach(() => rm(join(directory, '..'), { recursive: true, force: true }))
 
 test('streaming progress survives a restart', async () => {
   const { wal, journal } = await openLog()
-  expect(journal.getProgress(leg)?.kind).toBe('complete')
+  expect(journal.getProgress(transfer)?.kind).toBe('complete')
   expect(warnings).toEqual([])
   await wal.close()
 })
@@ -37,9 +37,9 @@ test('a corrupt streaming log is discarded with a warning', async () => {
   await rm(join(directory, 'CURRENT'))
   const { wal, journal } = await openLog()
   expect(warnings).toEqual([expect.stringMatching(/copies is corrupt: CURRENT .* restarts\.$/)])
-  expect(journal.getProgress(leg)).toBeUndefined()
-  await journal.recordProgress(leg, { kind: 'complete' })
-  expect(journal.getProgress(leg)?.kind).toBe('complete')
+  expect(journal.getProgress(transfer)).toBeUndefined()
+  await journal.recordProgress(transfer, { kind: 'complete' })
+  expect(journal.getProgress(transfer)?.kind).toBe('complete')
   await wal.close()
 })
 

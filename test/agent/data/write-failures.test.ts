@@ -45,14 +45,17 @@ function createHealthRecorder() {
       ),
   }
   const health = new StorageHealth((level, text) => log.push(`${level} ${text}`))
-  return { told: activeFindings, log, findings, health }
+  return { activeFindings, log, findings, health }
 }
 
 test('low disk space is reported once, before any write, and clears when space is freed', async () => {
-  const { told: activeFindings, log, findings, health } = createHealthRecorder()
+  const { activeFindings, log, findings, health } = createHealthRecorder()
   let free = 1000
-  const room = { reserve: 1e6, free: () => Promise.resolve(free) }
-  const storage = await LevelStorage.open(directory, { ...room, heard: health.onWriteResult })
+  const diskOptions = { reserve: 1e6, free: () => Promise.resolve(free) }
+  const storage = await LevelStorage.open(directory, {
+    ...diskOptions,
+    heard: health.onWriteResult,
+  })
   health.start(findings, () => storage.probe())
   await storage.probe()
   free = 999
@@ -74,7 +77,7 @@ test('low disk space is reported once, before any write, and clears when space i
 test.each(['LevelDB', 'an engine'])(
   '%s below its disk reserve still deletes a dropped keyspace but rejects new rows',
   async (kind) => {
-    const { told: activeFindings, findings, health } = createHealthRecorder()
+    const { activeFindings, findings, health } = createHealthRecorder()
     const MIB = 1024 * 1024
     let freeBytes = 1000 * MIB
     const free = (): Promise<number> => Promise.resolve(freeBytes)
@@ -91,9 +94,9 @@ test.each(['LevelDB', 'an engine'])(
             onWriteResult: health.onWriteResult,
           })
     const cluster = new StreamingTestCluster()
-    const { versions, cleaner } = await cluster.add('a', storage)
-    await versions.merge(createRows(10))
-    await versions.updateWatermarks(
+    const { store, cleaner } = await cluster.add('a', storage)
+    await store.merge(createRows(10))
+    await store.updateWatermarks(
       [ALL_ROWS],
       raiseWatermarksTo({ writeBarrier: 1, purgeWatermark: 1 }),
     )
@@ -102,9 +105,9 @@ test.each(['LevelDB', 'an engine'])(
     health.stop()
     await storage.probe()
     cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
-    await until(() => cleaner.counts.dropped === 10, 'dropped')
+    await until(() => cleaner.counts.dropped === 10, 'rows to be dropped')
     expect(activeFindings.map(({ code }) => code)).toEqual(['rows.refused'])
-    await expect(versions.put(createRow('late', 9, 'x'))).rejects.toMatchObject({ trouble: 'full' })
+    await expect(store.put(createRow('late', 9, 'x'))).rejects.toMatchObject({ trouble: 'full' })
     freeBytes--
     await expect(storage.write([NO_OP_CHANGE])).rejects.toMatchObject({ trouble: 'full' })
     await cluster.close()
@@ -119,7 +122,7 @@ test('cleanup returns the space of deleted rows to the disk', async () => {
   // Random bytes, so that LevelDB cannot compress them.
   await storage.write(createRows(10).map(({ key }) => ({ key, value: randomBytes(500_000) })))
   cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
-  await until(() => cleaner.cleanedEpoch === cluster.epoch, 'cleaned')
+  await until(() => cleaner.cleanedEpoch === cluster.epoch, 'cleanup')
   expect(await storage.size()).toBeLessThan(500_000)
   await cluster.close()
   await storage.close()
@@ -161,7 +164,7 @@ test('cleanup compacts early if its deletions fill the disk', async () => {
 })
 
 test('a hung disk is reported until a write completes', async () => {
-  const { told: activeFindings, findings, health } = createHealthRecorder()
+  const { activeFindings, findings, health } = createHealthRecorder()
   const file = await LevelFile.open(directory, {
     reserve: 0,
     patience: 5,
@@ -171,7 +174,7 @@ test('a hung disk is reported until a write completes', async () => {
   await file.probe()
   const sync = deferred<undefined>()
   const write = file.write(0, () => sync.promise)
-  await until(() => activeFindings.length > 0, 'told')
+  await until(() => activeFindings.length > 0, 'a finding')
   expect(activeFindings).toMatchObject([
     { code: 'rows.refused', what: expect.stringContaining('0.005 s') },
   ])
@@ -183,7 +186,7 @@ test('a hung disk is reported until a write completes', async () => {
 })
 
 test('running out of file descriptors is reported with advice to raise the limit', () => {
-  const { told: activeFindings, findings, health } = createHealthRecorder()
+  const { activeFindings, findings, health } = createHealthRecorder()
   health.start(findings, () => Promise.resolve())
   health.stop()
   health.onWriteResult(
@@ -200,15 +203,19 @@ test('a full disk is reported by the CLI, the doctor, the log and the metrics', 
     configurationOf({ ...settings, expect: 1, kv: true, dataReserve: 1_048_576, rankDelay: 50 }),
     {
       log: {
-        ...{ writes: () => true, event: () => undefined, dropped: 0, onGap: () => undefined },
-        ...{ say: (_, text) => void log.push(text), close: () => Promise.resolve() },
+        writes: () => true,
+        event: () => undefined,
+        dropped: 0,
+        onGap: () => undefined,
+        say: (_, text) => void log.push(text),
+        close: () => Promise.resolve(),
       },
     },
   )
   const murmur = async (...args: readonly string[]): Promise<string> => {
-    const world = new FakeContext()
-    await runCli([...args, '--api', agent.api], world)
-    return world.out.text + world.err.text
+    const context = new FakeContext()
+    await runCli([...args, '--api', agent.api], context)
+    return context.out.text + context.err.text
   }
   try {
     await agent.ready
@@ -217,9 +224,9 @@ test('a full disk is reported by the CLI, the doctor, the log and the metrics', 
       return (await murmur('keyspace', 'list')).includes('shop')
     }, 'a keyspace')
     expect(await murmur('kv', 'put', 'shop', 'a', 'b')).toMatch(/n1: disk is full/)
-    const { cause: found, remedy } = DISK_FAULTS['no-space']
-    await until(async () => (await murmur('doctor')).includes(found), found)
-    expect(log.filter((line) => line.includes(found))).toContainEqual(
+    const { cause, remedy } = DISK_FAULTS['no-space']
+    await until(async () => (await murmur('doctor')).includes(cause), cause)
+    expect(log.filter((line) => line.includes(cause))).toContainEqual(
       expect.stringContaining(remedy),
     )
     const metrics = await (await fetch(`http://${agent.api}/metrics`)).text()

@@ -6,13 +6,13 @@ import type { Entry, Span, Storage } from '../../../src/base/storage.js'
 
 /**
  * Overwrites one 512-byte sector of the store's log with zeros.
- * @param at returns the offset, given the length of the log
+ * @param getOffset returns the offset, given the length of the log
  */
-export function zeroLogSector(directory: string, at: (length: number) => number): void {
+export function zeroLogSector(directory: string, getOffset: (length: number) => number): void {
   const name = readdirSync(directory).find((each) => /^\d+\.log$/.test(each))
   const path = join(directory, assertDefined(name, 'a log'))
   const log = readFileSync(path)
-  const from = at(log.length)
+  const from = getOffset(log.length)
   writeFileSync(path, log.fill(0, from, from + 512))
 }
 
