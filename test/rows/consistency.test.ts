@@ -38,19 +38,19 @@ function isLevelMet(
 }
 
 describe('required acknowledgements with replicas a, b, c in dc1 and x, y in dc2', () => {
-  test.each<[ConsistencyLevel, string, boolean]>([
-    ['ONE', 'y', true],
-    ['TWO', 'y', false],
-    ['TWO', 'ay', true],
-    ['QUORUM', 'ab', false],
-    ['QUORUM', 'abx', true],
-    ['LOCAL_QUORUM', 'axy', false],
-    ['LOCAL_QUORUM', 'ac', true],
-    ['EACH_QUORUM', 'abcx', false],
-    ['EACH_QUORUM', 'abxy', true],
-    ['ALL', 'abcx', false],
-    ['ALL', 'abcxy', true],
-  ])('%s with acks from %s is met: %s', (level, acknowledged, isMet) => {
+  test.each<{ level: ConsistencyLevel; acknowledged: string; isMet: boolean }>([
+    { level: 'ONE', acknowledged: 'y', isMet: true },
+    { level: 'TWO', acknowledged: 'y', isMet: false },
+    { level: 'TWO', acknowledged: 'ay', isMet: true },
+    { level: 'QUORUM', acknowledged: 'ab', isMet: false },
+    { level: 'QUORUM', acknowledged: 'abx', isMet: true },
+    { level: 'LOCAL_QUORUM', acknowledged: 'axy', isMet: false },
+    { level: 'LOCAL_QUORUM', acknowledged: 'ac', isMet: true },
+    { level: 'EACH_QUORUM', acknowledged: 'abcx', isMet: false },
+    { level: 'EACH_QUORUM', acknowledged: 'abxy', isMet: true },
+    { level: 'ALL', acknowledged: 'abcx', isMet: false },
+    { level: 'ALL', acknowledged: 'abcxy', isMet: true },
+  ])('$level with acks from $acknowledged is met: $isMet', ({ level, acknowledged, isMet }) => {
     expect(isLevelMet(level, acknowledged.split(''))).toBe(isMet)
   })
 

@@ -35,7 +35,7 @@ async function runStorageContract(create: () => Storage): Promise<void> {
 
 /** Stores that are correct except for one planted fault. */
 const faultyStores: Record<string, () => Storage> = {
-  'scans by counting, and skips a row for each that is deleted meanwhile': () =>
+  'scans by offset, so that each concurrent deletion skips a row': () =>
     new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         for (let skipped = 0; ; skipped++) {
@@ -226,13 +226,18 @@ describe('the engine contract', () => {
     await expect(batchSizeCase?.run()).rejects.toThrow('no more rows than were written')
   })
 
-  test.each<[string, (change: Change) => readonly Change[]]>([
-    ['no deletions', (change) => (change.value === null ? [] : [change])],
-    [
-      'text',
-      ({ key, value }) => [{ key, value: value && Buffer.from(Buffer.from(value).toString()) }],
-    ],
-  ])('fails an engine that persists %s', async (_, toPersisted) => {
+  test.each<{ name: string; toPersisted: (change: Change) => readonly Change[] }>([
+    {
+      name: 'writes but not deletions',
+      toPersisted: (change) => (change.value === null ? [] : [change]),
+    },
+    {
+      name: 'binary values as text',
+      toPersisted: ({ key, value }) => [
+        { key, value: value && Buffer.from(Buffer.from(value).toString()) },
+      ],
+    },
+  ])('fails an engine that persists $name', async ({ toPersisted }) => {
     const disk = new MemoryStorage()
     const subject = new (class extends MemoryStorage {
       override async write(changes: readonly Change[]): Promise<void> {

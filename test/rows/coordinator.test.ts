@@ -302,9 +302,9 @@ describe('a read', () => {
   })
 
   test.each([
-    ['ONE', 1],
-    ['QUORUM', 2],
-  ] as const)('at %s uses stale replicas only as a last resort', (level, count) => {
+    { level: 'ONE', count: 1 },
+    { level: 'QUORUM', count: 2 },
+  ] as const)('at $level uses stale replicas only as a last resort', ({ level, count }) => {
     for (const name of ['n1', 'n2', 'n3']) {
       const scenario = new Scenario(READ, level)
       scenario.staleReplicas.add(name)

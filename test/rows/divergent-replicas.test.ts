@@ -21,11 +21,11 @@ import { NOON, createThreeReplicas, createRow } from './three-replicas.js'
 const fence = { lock: 'till', token: 7 }
 
 test.each([
-  ['both other replicas have purged its tombstone', false],
-  ['another replica still has its tombstone', true],
+  { name: 'both other replicas have purged its tombstone', hasTombstone: false },
+  { name: 'another replica still has its tombstone', hasTombstone: true },
 ])(
-  'a fenced read does not return a deleted row from a stale disk if %s',
-  async (_, hasTombstone) => {
+  'a fenced read does not return a deleted row from a stale disk if $name',
+  async ({ hasTombstone }) => {
     const { a, b, c, get } = createThreeReplicas()
     await c.store.put(createRow(NOON - 9000, 'deleted'))
     if (hasTombstone) await b.store.put(createRow(NOON - 8000, null))
@@ -45,11 +45,11 @@ test('a fenced read returns a partial write stored only on the replica that is r
 })
 
 test.each([
-  ['all are up', false],
-  ['another one is down', true],
+  { name: 'all are up', isDown: false },
+  { name: 'another one is down', isDown: true },
 ])(
-  'writes succeed when two replicas have write barriers far in the future and %s',
-  async (_, isDown) => {
+  'writes succeed when two replicas have write barriers far in the future and $name',
+  async ({ isDown }) => {
     const { a, b, down, put, get } = createThreeReplicas()
     const raiseBarrier = raiseWatermarksTo({ writeBarrier: NOON + 24 * MAX_CLOCK_AHEAD_MS })
     for (const { store } of [a, b]) await store.updateWatermarks([ALL_ROWS], raiseBarrier)
@@ -63,11 +63,19 @@ test.each([
 )
 
 test.each([
-  ['succeeds if all stores know their latest timestamp', true, ['written', '0.95']],
-  ['is rejected if a store does not know its latest timestamp', false, ['refused', '0.80']],
+  {
+    name: 'succeeds if all stores know their latest timestamp',
+    knowsLatestTimestamp: true,
+    expected: ['written', '0.95'],
+  },
+  {
+    name: 'is rejected if a store does not know its latest timestamp',
+    knowsLatestTimestamp: false,
+    expected: ['refused', '0.80'],
+  },
 ])(
-  'a write over a corrupt row that may have a later timestamp %s',
-  async (_, knowsLatestTimestamp, expected) => {
+  'a write over a corrupt row that may have a later timestamp $name',
+  async ({ knowsLatestTimestamp, expected }) => {
     const { a, b, c, down, put, get } = createThreeReplicas()
     if (!knowsLatestTimestamp) c.store.getLatestTimestamp = () => MAX_HLC_TIME
     for (const { store } of [a, b])
@@ -158,11 +166,11 @@ test('a read with a new token succeeds although the previous token has a timesta
 })
 
 test.each([
-  ['is done', 2, ['written', '0.95']],
-  ['does not arrive', 1000, ['timeout', 'refused']],
+  { name: 'completes', writeDelayMs: 2, expected: ['written', '0.95'] },
+  { name: 'does not arrive', writeDelayMs: 1000, expected: ['timeout', 'refused'] },
 ])(
-  'a fencing token alone does not replace a lost row when its write %s',
-  async (_, writeDelayMs, expected) => {
+  'a fencing token alone does not replace a lost row when its write $name',
+  async ({ writeDelayMs, expected }) => {
     const { a, b, c, put, get } = createThreeReplicas({
       features: 3,
       delay: (_to, command) =>
@@ -194,11 +202,11 @@ test('a read keeps a row that a majority has, even if only one of them stored a 
 })
 
 test.each([
-  ['slow', false, 'guarded'],
-  ['down', true, 'refused'],
+  { name: 'slow', isDown: false, expected: 'guarded' },
+  { name: 'down', isDown: true, expected: 'refused' },
 ])(
-  "a datacenter's only replica does not lose its token to corruption while the other up-to-date replica is %s",
-  async (_, isDown, expected) => {
+  "a datacenter's only replica does not lose its token to corruption while the other up-to-date replica is $name",
+  async ({ isDown, expected }) => {
     const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
     const layout = applyChanges(bootstrapRing('n1', 'n2', 'n3@dc2/r'), [
       { kind: 'create', name: 'shop', replication },

@@ -113,44 +113,74 @@ describe('merging row versions', () => {
 })
 
 describe('a guarded row', () => {
-  const cases: [string, Uint8Array, Parameters<typeof findRejectingFence>[1], boolean][] = [
-    ['accepts the same token again', guarded, holderGuard(3), true],
-    ['accepts a higher token', guarded, holderGuard(4), true],
-    ['rejects a lower token', guarded, holderGuard(2), false],
-    ['rejects a higher token of another lock', guarded, holderGuard(9, 'b'), false],
-    ['rejects a write without a token', guarded, undefined, false],
-    [
-      'rejects a token below one presented by a read',
-      withPresentedToken(guarded, fencingToken(5)),
-      holderGuard(4),
-      false,
-    ],
-    [
-      'rejects a write without a token after a fenced read',
-      withPresentedToken(plain, fencingToken(1)),
-      undefined,
-      false,
-    ],
-    [
-      'accepts a fenced read with a higher token and an earlier timestamp',
-      withPresentedToken(plain, fencingToken(1)),
-      fencingToken(2, 1),
-      true,
-    ],
-    [
-      'rejects a fenced read with the same token and an earlier timestamp',
-      withPresentedToken(plain, fencingToken(1, 9)),
-      fencingToken(1, 8),
-      false,
-    ],
-    [
-      'accepts any write with the token of the fenced read',
-      withPresentedToken(plain, fencingToken(1, 9)),
-      holderGuard(1),
-      true,
-    ],
+  const cases: {
+    name: string
+    stored: Uint8Array
+    presented: Parameters<typeof findRejectingFence>[1]
+    isAccepted: boolean
+  }[] = [
+    {
+      name: 'accepts the same token again',
+      stored: guarded,
+      presented: holderGuard(3),
+      isAccepted: true,
+    },
+    {
+      name: 'accepts a higher token',
+      stored: guarded,
+      presented: holderGuard(4),
+      isAccepted: true,
+    },
+    {
+      name: 'rejects a lower token',
+      stored: guarded,
+      presented: holderGuard(2),
+      isAccepted: false,
+    },
+    {
+      name: 'rejects a higher token of another lock',
+      stored: guarded,
+      presented: holderGuard(9, 'b'),
+      isAccepted: false,
+    },
+    {
+      name: 'rejects a write without a token',
+      stored: guarded,
+      presented: undefined,
+      isAccepted: false,
+    },
+    {
+      name: 'rejects a token below one presented by a read',
+      stored: withPresentedToken(guarded, fencingToken(5)),
+      presented: holderGuard(4),
+      isAccepted: false,
+    },
+    {
+      name: 'rejects a write without a token after a fenced read',
+      stored: withPresentedToken(plain, fencingToken(1)),
+      presented: undefined,
+      isAccepted: false,
+    },
+    {
+      name: 'accepts a fenced read with a higher token and an earlier timestamp',
+      stored: withPresentedToken(plain, fencingToken(1)),
+      presented: fencingToken(2, 1),
+      isAccepted: true,
+    },
+    {
+      name: 'rejects a fenced read with the same token and an earlier timestamp',
+      stored: withPresentedToken(plain, fencingToken(1, 9)),
+      presented: fencingToken(1, 8),
+      isAccepted: false,
+    },
+    {
+      name: 'accepts any write with the token of the fenced read',
+      stored: withPresentedToken(plain, fencingToken(1, 9)),
+      presented: holderGuard(1),
+      isAccepted: true,
+    },
   ]
-  test.each(cases)('%s', (_, stored, presented, isAccepted) => {
+  test.each(cases)('$name', ({ stored, presented, isAccepted }) => {
     expect(findRejectingFence(stored, presented) === undefined).toBe(isAccepted)
   })
 

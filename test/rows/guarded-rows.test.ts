@@ -44,27 +44,38 @@ function findFencingViolation(history: readonly ClientOperation[]): string | und
   )
   const completed = history.filter(({ completedAt }) => completedAt !== undefined)
   for (const read of completed.filter(({ valueWritten }) => valueWritten === undefined)) {
-    const got = read.valueRead ?? null
-    const writer = got === null ? undefined : writes.get(got)
-    for (const before of completed.filter(
+    const value = read.valueRead ?? null
+    const writer = value === null ? undefined : writes.get(value)
+    for (const earlier of completed.filter(
       ({ completedAt = Infinity }) => completedAt < read.startedAt,
     )) {
       const seen =
-        before.valueWritten === undefined ? (before.valueRead ?? null) : before.valueWritten
+        earlier.valueWritten === undefined ? (earlier.valueRead ?? null) : earlier.valueWritten
       // A null result cannot be attributed to a particular write, so it is not checked.
-      if (got !== null && got !== seen && (writer?.token ?? 0) < before.token)
-        return `${got} of token ${writer?.token} is read at ${read.startedAt} after ${seen} under ${before.token}`
-      const isOlder = (writer?.completedAt ?? (writer ? Infinity : -1)) < before.startedAt
+      if (value !== null && value !== seen && (writer?.token ?? 0) < earlier.token)
+        return `${value} of token ${writer?.token} is read at ${read.startedAt} after ${seen} under ${earlier.token}`
+      const isOlder = (writer?.completedAt ?? (writer ? Infinity : -1)) < earlier.startedAt
       if (
-        got !== null &&
-        before.valueWritten !== undefined &&
+        value !== null &&
+        earlier.valueWritten !== undefined &&
         isOlder &&
-        got !== before.valueWritten
+        value !== earlier.valueWritten
       )
-        return `${got} is read at ${read.startedAt} where ${before.valueWritten} came later`
+        return `${value} was read at ${read.startedAt}, but ${earlier.valueWritten} had overwritten it`
     }
   }
   return undefined
+}
+
+/** Runs one operation to completion. Omit `value` to read. */
+function runOperation(
+  cluster: LossyCluster,
+  fence: Fence | undefined,
+  value?: string | null,
+): ClientOperation {
+  const operation = cluster.submit(fence, value)
+  cluster.runUntilIdle()
+  return operation
 }
 
 function runRandomWorkload(seed: number): LossyCluster {
@@ -102,43 +113,36 @@ test("a former holder's write never becomes visible after its successor's operat
 
 test('a guarded row accepts only the current token until a holder deletes it', () => {
   const cluster = createCluster(1, 2 ** 30)
-  const getOutcome = (lock: string, token: number, put?: string | null): unknown => {
-    const { outcome } = runOperation(token === 0 ? undefined : { lock, token }, put)
+  const run = (fence: Fence | undefined, value?: string | null) =>
+    runOperation(cluster, fence, value)
+  /** Returns the guard that rejected the operation, or else the kind of its outcome. */
+  const getOutcome = (fence: Fence | undefined, value?: string | null): unknown => {
+    const { outcome } = run(fence, value)
     return outcome?.kind === 'failed' ? outcome.guard : outcome?.kind
   }
-  const runOperation = (fence: Fence | undefined, put?: string | null): ClientOperation => {
-    const operation = cluster.submit(fence, put)
-    cluster.runUntilIdle()
-    return operation
-  }
-  expect(getOutcome('', 0, 'plain')).toBe('written')
-  expect(runOperation({ lock: 'a', token: 5 }).valueRead).toBe('plain')
-  expect(getOutcome('', 0, 'late')).toMatchObject({ lock: 'a', token: 5, free: false })
-  expect(getOutcome('a', 4, 'late')).toMatchObject({ lock: 'a', token: 5 })
-  expect(getOutcome('b', 9, 'late')).toMatchObject({ lock: 'a', token: 5 })
-  expect(getOutcome('b', 9)).toMatchObject({ lock: 'a', token: 5 })
-  expect(getOutcome('a', 6, 'mine')).toBe('written')
-  expect(getOutcome('a', 5)).toMatchObject({ lock: 'a', token: 6 })
-  expect(runOperation(undefined).valueRead).toBe('mine')
+  expect(getOutcome(undefined, 'plain')).toBe('written')
+  expect(run({ lock: 'a', token: 5 }).valueRead).toBe('plain')
+  expect(getOutcome(undefined, 'late')).toMatchObject({ lock: 'a', token: 5, free: false })
+  expect(getOutcome({ lock: 'a', token: 4 }, 'late')).toMatchObject({ lock: 'a', token: 5 })
+  expect(getOutcome({ lock: 'b', token: 9 }, 'late')).toMatchObject({ lock: 'a', token: 5 })
+  expect(getOutcome({ lock: 'b', token: 9 })).toMatchObject({ lock: 'a', token: 5 })
+  expect(getOutcome({ lock: 'a', token: 6 }, 'mine')).toBe('written')
+  expect(getOutcome({ lock: 'a', token: 5 })).toMatchObject({ lock: 'a', token: 6 })
+  expect(run(undefined).valueRead).toBe('mine')
 
-  expect(getOutcome('a', 6, null)).toBe('written')
-  expect(getOutcome('', 0, 'anybody')).toBe('written')
-  expect(getOutcome('', 0, 'anybody again')).toBe('written')
-  expect(getOutcome('a', 5, 'late')).toMatchObject({ lock: 'a', token: 6 })
-  expect(runOperation(undefined).valueRead).toBe('anybody again')
-  expect(runOperation({ lock: 'a', token: 7 }).valueRead).toBe('anybody again')
-  expect(getOutcome('', 0, 'late')).toMatchObject({ lock: 'a', token: 7, free: false })
+  expect(getOutcome({ lock: 'a', token: 6 }, null)).toBe('written')
+  expect(getOutcome(undefined, 'anybody')).toBe('written')
+  expect(getOutcome(undefined, 'anybody again')).toBe('written')
+  expect(getOutcome({ lock: 'a', token: 5 }, 'late')).toMatchObject({ lock: 'a', token: 6 })
+  expect(run(undefined).valueRead).toBe('anybody again')
+  expect(run({ lock: 'a', token: 7 }).valueRead).toBe('anybody again')
+  expect(getOutcome(undefined, 'late')).toMatchObject({ lock: 'a', token: 7, free: false })
 })
 
 test("an unfenced write inherits the row's guard, so a write with an older token cannot supersede it", () => {
   const cluster = createCluster(1, 2 ** 30)
-  const runOperation = (fence: Fence | undefined, put: string | null): ClientOperation => {
-    const operation = cluster.submit(fence, put)
-    cluster.runUntilIdle()
-    return operation
-  }
-  runOperation({ lock: 'a', token: 6 }, null)
-  const { outcome } = runOperation(undefined, 'anybody')
+  runOperation(cluster, { lock: 'a', token: 6 }, null)
+  const { outcome } = runOperation(cluster, undefined, 'anybody')
   const storedVersion = outcome?.kind === 'written' ? outcome.version : new Uint8Array()
   const guard = { lock: 'a', token: 6, own: true, free: true }
   expect(decodeRowVersion(storedVersion)).toMatchObject({ value: encodeUtf8('anybody'), guard })

@@ -229,11 +229,11 @@ test('a miss recorded by a clock a year ahead can be cleared after the clock is 
 })
 
 test.each([
-  ['more', 5],
-  ['fewer', 1],
+  { name: 'more', count: 5 },
+  { name: 'fewer', count: 1 },
 ])(
-  'totals that count %s hints than are stored mark the replica as needing repair',
-  async (_, count) => {
+  'totals that count $name hints than are stored mark the replica as needing repair',
+  async ({ count }) => {
     const storage = new MemoryStorage()
     const first = await Hints.open(storage, immediateOptions)
     for (const name of ['a', 'b', 'c']) first.add(n1, createKey(name))

@@ -1,6 +1,6 @@
 /**
  * Checks that host code written against the DataPlane API of version 0.1.0 still works with a
- * current ring.
+ * current ring. It uses the deprecated names of that version on purpose.
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
@@ -43,9 +43,8 @@ class LegacyHost {
         case 'call': {
           const { call, to, request } = effect
           const other = assertDefined(this.hosts.get(to), 'a node')
-          const respond = (reply: Reply): void =>
-            this.applyEffects(plane.handleReply(call, reply, 1))
-          other.applyEffects(other.plane.handleRequest(respond, request, 1))
+          const respond = (reply: Reply): void => this.applyEffects(plane.replied(call, reply, 1))
+          other.applyEffects(other.plane.called(respond, request, 1))
           break
         }
         case 'reply':
@@ -53,19 +52,15 @@ class LegacyHost {
           break
         case 'write': {
           const writeResult = rows.merge(effect.entry, effect.repairs === true ? 'copy' : 'client')
-          this.applyEffects(plane.handleWriteResult(effect.ticket, true, 1, undefined, writeResult))
+          this.applyEffects(plane.stored(effect.ticket, true, 1, undefined, writeResult))
           break
         }
         case 'read':
-          this.applyEffects(plane.handleReadResult(effect.ticket, rows.get(effect.key), 1))
+          this.applyEffects(plane.found(effect.ticket, rows.get(effect.key), 1))
           break
         case 'bid':
           this.applyEffects(
-            plane.handleReadResult(
-              effect.ticket,
-              rows.presentFencingToken(effect.key, effect.bid),
-              1,
-            ),
+            plane.found(effect.ticket, rows.presentFencingToken(effect.key, effect.bid), 1),
           )
           break
         case 'done':
@@ -128,7 +123,7 @@ test('a host can timestamp a write first and submit it later', () => {
   const plane = assertDefined(one, 'a host').plane
   const row = { keyspace: 'shop', key: encodeUtf8('a'), value: encodeUtf8('kept') }
   const operation = { ...row, level: 'QUORUM', seen } as const
-  const prepared = assertDefined(plane.prepareWrite(operation, 1), 'a timestamp')
+  const prepared = assertDefined(plane.stamped(operation, 1), 'a timestamp')
   expect(decodeVersionTimestamp(prepared.entry.value)).toEqual(prepared.stamp)
   const started = plane.put(operation, 9, 1, prepared)
   if (started.kind === 'begun') one?.applyEffects(started.effects)

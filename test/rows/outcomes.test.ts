@@ -34,14 +34,23 @@ import { VirtualTime } from '../virtual-time.js'
 
 const APPLE = { key: encodeUtf8('apple'), value: encodeUtf8('0.80'), seen: MIN_HLC_TIME }
 
+interface NodeOptions {
+  readonly name?: string
+  readonly storage?: MemoryStorage
+  readonly onMissWhileDown?: () => void
+  readonly time?: ServiceClock
+}
+
 /** Creates a node's key-value service on an in-memory store. */
 function createNode(
   ring: EncodedRecord,
   ask: Rpc['ask'],
-  name = 'n1',
-  storage = new MemoryStorage(),
-  missedWhileDown: () => void = () => undefined,
-  time: ServiceClock = machineClock,
+  {
+    name = 'n1',
+    storage = new MemoryStorage(),
+    onMissWhileDown = () => undefined,
+    time = machineClock,
+  }: NodeOptions = {},
 ) {
   const down = new Set<string>()
   const record = { ...ring.record, features: 4 }
@@ -61,7 +70,7 @@ function createNode(
     sendCommand: noop,
     cluster: new ClusterView(node, hostIdFor(name), 'dc1'),
     missedLog: {
-      recordMissWhileDown: missedWhileDown,
+      recordMissWhileDown: onMissWhileDown,
       recordMissWhileUp: noop,
       onWriteAccepted: noop,
     },
@@ -80,11 +89,11 @@ function getOutcomeCode(writeResult: PutResult | undefined): string | undefined 
 const rejectAllCalls: Rpc['ask'] = () => Promise.reject(new Error('unexpected request'))
 
 test.each([
-  ['whose datacenter has no node any more', 'eu', 'QUORUM'],
-  ['that has fewer copies than the level needs', 'shop', 'TWO'],
+  { name: 'whose datacenter has no nodes left', keyspace: 'eu', level: 'QUORUM' },
+  { name: 'with fewer replicas than the level needs', keyspace: 'shop', level: 'TWO' },
 ] as const)(
-  'a keyspace %s rejects single and batched writes without storing them',
-  async (_, keyspace, level) => {
+  'a keyspace $name rejects single and batched writes without storing them',
+  async ({ keyspace, level }) => {
     const ring = applyChanges(bootstrapRing('n1', 'n4@dc2/rack1'), [
       { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
     ])
@@ -203,8 +212,9 @@ test.each([undefined, { lock: 'till', token: 7 }])(
     const services = new Map<string, KeyValue>()
     const ask: Rpc['ask'] = (to, method, body) =>
       services.get(to)?.answer(method, body) ?? Promise.reject(new Error('unknown node'))
-    const { kv, storage } = createNode(shop, ask, 'n1', new SlowStorage())
-    for (const name of ['n2', 'n3']) services.set(hostIdFor(name), createNode(shop, ask, name).kv)
+    const { kv, storage } = createNode(shop, ask, { storage: new SlowStorage() })
+    for (const name of ['n2', 'n3'])
+      services.set(hostIdFor(name), createNode(shop, ask, { name }).kv)
     const put = { ...APPLE, keyspace: 'shop', level: 'QUORUM', ...(fence && { fence }) } as const
     expect(getOutcomeCode(await kv.put(put, 5000))).toBe('written')
     expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(1)
@@ -219,10 +229,10 @@ test('an error in one missed-write callback does not skip the remaining ones', a
     callbackCount++
     throw new Error('callback failed')
   }
-  const other = createNode(shop, rejectAllCalls, 'n2')
+  const other = createNode(shop, rejectAllCalls, { name: 'n2' })
   const ask: Rpc['ask'] = (to, method, body) =>
     to === hostIdFor('n2') ? other.kv.answer(method, body) : new Promise(() => undefined)
-  const { kv, down } = createNode(shop, ask, 'n1', new MemoryStorage(), throwingCallback)
+  const { kv, down } = createNode(shop, ask, { onMissWhileDown: throwingCallback })
   for (const key of ['apple', 'pear', 'plum']) {
     const put = { ...APPLE, key: encodeUtf8(key), keyspace: 'shop', level: 'QUORUM' } as const
     expect(getOutcomeCode(await kv.put(put, 5000))).toBe('written')
@@ -245,8 +255,7 @@ async function createThreeNodeFixture() {
   const ask: Rpc['ask'] = (to, method, body, options) =>
     services.get(to)?.answer(method, body) ??
     clock.sleep(options.timeout).then(() => Promise.reject(new Error('silent')))
-  const createNamedNode = (name: string) =>
-    createNode(shop, ask, name, new MemoryStorage(), undefined, clock)
+  const createNamedNode = (name: string) => createNode(shop, ask, { name, time: clock })
   const { kv, storage } = createNamedNode('n1')
   for (const name of ['n2', 'n3']) services.set(hostIdFor(name), createNamedNode(name).kv)
   const put = { ...APPLE, keyspace: 'shop', level: 'QUORUM' } as const

@@ -42,7 +42,9 @@ function createRow(key: string, millis: number, value: string | null): Entry {
 
 const ROW = createRow('k', WRITTEN_AT, 'old')
 
-/** With this many rows in one segment, a round compares filters before it compares row summaries. */
+/**
+ * With this many rows in one segment, a round compares filters before it compares row summaries.
+ */
 const NEIGHBOUR_COUNT = 40
 const NEIGHBOURS = findNeighbours()
 

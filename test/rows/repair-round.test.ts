@@ -459,11 +459,11 @@ test('a round keeps a row that one replica has lost while another has overwritte
 })
 
 test.each([
-  ['does not respond', 1, false],
-  ['needs two responses to send them', 300_000, true],
+  { name: 'does not respond', size: 1, responds: false },
+  { name: 'needs two responses to send them', size: 300_000, responds: true },
 ])(
-  'a round keeps rows lost by one replica if the replica that overwrote them %s',
-  async (_, size, responds) => {
+  'a round keeps rows lost by one replica if the replica that overwrote them $name',
+  async ({ size, responds }) => {
     const replicas = createReplicas()
     const getReplica = (name: string) => assertDefined(replicas.get(hostIdFor(name)), 'a replica')
     const kept = [1, 2].map((key) => createRow(key, 5, 'kept'))

@@ -111,9 +111,9 @@ test("a node with a slow clock does not repeat another node's rounds", () => {
 })
 
 test.each([
-  [1, 8],
-  [16, 12],
-])('at store size %i, a failing segment is split %i times', (size, splits) => {
+  { size: 1, splits: 8 },
+  { size: 16, splits: 12 },
+])('at store size $size, a failing segment is split $splits times', ({ size, splits }) => {
   const schedule = new RepairSchedule({
     self: hostIdFor('n1'),
     isPresent: () => true,

@@ -23,22 +23,31 @@ const START_TIME = 1e12
 const KEY = Uint8Array.of(1)
 const ROW_SUMMARY = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
 
-/**
- * Runs n1's repairer for some minutes of virtual time and returns its number of segments. The
- * callback `onRequestToN3` delays or fails that replica's responses.
- */
+interface RepairerOptions {
+  /** Delays or fails the responses of n3. */
+  readonly onRequestToN3?: (time: VirtualTime, request: RepairRoundRequest) => Promise<void>
+  /** Whether n3 has missed writes for which no hints exist. */
+  readonly isN3Behind?: () => boolean
+  readonly isRowMissingOnN3?: boolean
+  readonly downReplica?: string
+}
+
+/** Runs n1's repairer for some minutes of virtual time and returns its number of segments. */
 async function countSegmentsAfter(
   minutes: number,
-  onRequestToN3: (time: VirtualTime, request: RepairRoundRequest) => Promise<void>,
-  isBehind = (): boolean => false,
-  downReplica?: string,
-  isLacking = downReplica !== undefined,
+  {
+    onRequestToN3,
+    isN3Behind = () => false,
+    isRowMissingOnN3 = false,
+    downReplica,
+  }: RepairerOptions = {},
 ): Promise<number> {
   const time = new VirtualTime()
   const record = { ...shop.record, features: 2 }
-  // If `isLacking` is set, n3 lacks one row.
   const createSketches = (to: string) =>
-    isLacking ? [to === hostIdFor('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }] : []
+    isRowMissingOnN3
+      ? [to === hostIdFor('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }]
+      : []
   const respond = ({ operation, to }: RepairRoundRequest): RepairResponse => {
     if (operation.kind === 'sketch')
       return { kind: 'sketches', sessionId: 1, sketches: createSketches(to) }
@@ -53,14 +62,14 @@ async function countSegmentsAfter(
     record,
     epoch: record.epoch,
     time: (now) => now + START_TIME,
-    isBehind: (hostId) => hostId === hostIdFor('n3') && isBehind(),
+    isBehind: (hostId) => hostId === hostIdFor('n3') && isN3Behind(),
     isPresent: (hostId) => hostId !== downReplica,
     addressOf: (hostId) => hostId,
     getMetadata: () => new Map(),
   }
   const ask = async (to: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
     const request = assertDefined(decodeRepairRequest(body), 'a request')
-    if (to === hostIdFor('n3')) await onRequestToN3(time, request)
+    if (to === hostIdFor('n3')) await onRequestToN3?.(time, request)
     return assertDefined(encodeRepairResponse(respond(request)), 'a response')
   }
   const repairer = new Repairer({
@@ -83,23 +92,27 @@ async function countSegmentsAfter(
 }
 
 test('segments are not split if a replica fails immediately, as with a full disk', async () => {
-  const baseline = await countSegmentsAfter(1, () => Promise.resolve())
-  const refused = await countSegmentsAfter(1, () => Promise.reject(new Error('the disk is full')))
+  const baseline = await countSegmentsAfter(1)
+  const refused = await countSegmentsAfter(1, {
+    onRequestToN3: () => Promise.reject(new Error('the disk is full')),
+  })
   expect(refused).toBe(baseline)
 })
 
 test('segments are not split if a replica accepts the write barrier but rejects rows', async () => {
-  const baseline = await countSegmentsAfter(0.1, () => Promise.resolve())
+  const baseline = await countSegmentsAfter(0.1)
   const onRequestToN3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
     operation.kind === 'merge' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
-  expect(await countSegmentsAfter(0.2, onRequestToN3, undefined, undefined, true)).toBe(baseline)
+  expect(await countSegmentsAfter(0.2, { onRequestToN3, isRowMissingOnN3: true })).toBe(baseline)
 })
 
 test('segments are split if a replica times out reading them', async () => {
-  const baseline = await countSegmentsAfter(1, () => Promise.resolve())
-  const slow = await countSegmentsAfter(30, async (time) => {
-    await time.clock().sleep(120_000)
-    throw new Error('timed out')
+  const baseline = await countSegmentsAfter(1)
+  const slow = await countSegmentsAfter(30, {
+    onRequestToN3: async (time) => {
+      await time.clock().sleep(120_000)
+      throw new Error('timed out')
+    },
   })
   expect(slow).toBeGreaterThan(baseline)
 })
@@ -111,18 +124,23 @@ test('a returning replica that missed unhinted writes is repaired within minutes
     return Promise.resolve()
   }
   // Rounds started at the replica's return cover only writes older than a minute.
-  await countSegmentsAfter(10, onRequestToN3, () =>
-    writeBarriers.every((barrier) => barrier < START_TIME),
-  )
+  await countSegmentsAfter(10, {
+    onRequestToN3,
+    isN3Behind: () => writeBarriers.every((barrier) => barrier < START_TIME),
+  })
   expect(Math.max(...writeBarriers)).toBeGreaterThan(START_TIME)
   expect(Math.max(...writeBarriers)).toBeLessThan(START_TIME + 180_000)
 })
 
 test('segments whose row summaries exceed the response size are split, even while another replica is down', async () => {
-  const baseline = await countSegmentsAfter(0.1, () => Promise.resolve())
+  const baseline = await countSegmentsAfter(0.1)
   const onRequestToN3 = (_: VirtualTime, { operation }: RepairRoundRequest): Promise<void> =>
     operation.kind === 'summarize' ? Promise.reject(new Error('too long')) : Promise.resolve()
-  expect(await countSegmentsAfter(0.1, onRequestToN3, undefined, hostIdFor('n2'))).toBeGreaterThan(
-    baseline,
-  )
+  expect(
+    await countSegmentsAfter(0.1, {
+      onRequestToN3,
+      isRowMissingOnN3: true,
+      downReplica: hostIdFor('n2'),
+    }),
+  ).toBeGreaterThan(baseline)
 })

@@ -17,47 +17,71 @@ const UNUSED_RPC: Rpc = {
   close: () => Promise.resolve(),
 }
 
-test('a full snapshot skips possibly stale and non-voting nodes; a partial one reads from a possibly stale node', () => {
-  const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-  const ids = ['n1', 'n2', 'n3'].map(hostIdFor)
-  const [self = '', ...others] = ids
+const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+const [n1, n2, n3] = [hostIdFor('n1'), hostIdFor('n2'), hostIdFor('n3')]
+
+interface CoverageOptions {
+  /** Whether the disk of n1 may be stale. */
+  readonly isLocalDiskStale?: boolean
+  /** A node that has reported that it must not vote, because its disk may be stale. */
+  readonly nonVoting?: string
+  readonly down?: string
+  readonly isPartial?: boolean
+}
+
+/** Returns the nodes that a snapshot taken on n1 would read and skip. */
+function checkCoverage({
+  isLocalDiskStale = false,
+  nonVoting,
+  down,
+  isPartial = false,
+}: CoverageOptions) {
   const node = {
     records: [ring],
-    trusted: false,
-    isPresent: (hostId: string) => !node.down.includes(hostId),
+    trusted: !isLocalDiskStale,
+    isPresent: (hostId: string) => hostId !== down,
+    isMute: (hostId: string) => hostId === nonVoting,
     addressOf: () => undefined,
     time: () => 0,
-    down: [] as readonly string[],
-    isMute: (hostId: string) => hostId === node.mute,
-    mute: '',
   }
   const storage = new MemoryStorage()
   const snapshots = new Snapshots({
     storage,
     store: new VersionedStore(storage),
     rpc: UNUSED_RPC,
-    cluster: new ClusterView(node, self, 'dc1'),
+    cluster: new ClusterView(node, n1, 'dc1'),
     rateLimiter: new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() }),
   })
-  const { record } = ring
-  expect(snapshots.checkCoverage(record, false)).toEqual({
-    readable: others,
-    unreadable: [self],
+  return snapshots.checkCoverage(ring.record, isPartial)
+}
+
+test('a full snapshot skips a node whose disk may be stale', () => {
+  expect(checkCoverage({ isLocalDiskStale: true })).toEqual({
+    readable: [n2, n3],
+    unreadable: [n1],
     incompleteKeyspaces: [],
   })
-  node.trusted = true
-  node.mute = others[0] ?? ''
-  const rest = [self, ...others.slice(1)]
-  expect(snapshots.checkCoverage(record, false)).toEqual({
-    readable: rest,
-    unreadable: [node.mute],
+})
+
+test('a snapshot skips a non-voting node', () => {
+  expect(checkCoverage({ nonVoting: n2 })).toEqual({
+    readable: [n1, n3],
+    unreadable: [n2],
     incompleteKeyspaces: [],
   })
-  Object.assign(node, { trusted: false, mute: '' })
-  node.down = others.slice(1)
-  const names = record.keyspaces.map(({ name }) => name)
-  expect(snapshots.checkCoverage(record, false).incompleteKeyspaces).toEqual(names)
-  expect(snapshots.checkCoverage(record, true).readable).toEqual(ids.slice(0, 2))
-  node.trusted = true
-  expect(snapshots.checkCoverage(record, false).incompleteKeyspaces).toEqual([])
+})
+
+test('a keyspace is incomplete if only one of its three replicas is readable', () => {
+  expect(checkCoverage({ isLocalDiskStale: true, down: n3 }).incompleteKeyspaces).toEqual(['shop'])
+})
+
+test('a partial snapshot reads from a node whose disk may be stale', () => {
+  expect(checkCoverage({ isLocalDiskStale: true, down: n3, isPartial: true }).readable).toEqual([
+    n1,
+    n2,
+  ])
+})
+
+test('two up-to-date replicas of three give full coverage', () => {
+  expect(checkCoverage({ down: n3 }).incompleteKeyspaces).toEqual([])
 })

@@ -1,6 +1,6 @@
 /**
- * Tests which writes a replica accepts given its write barrier (`writeBarrier`) and tombstone purge
- * watermark (`purgeWatermark`), and which rows are exempt from both.
+ * Tests which writes a replica accepts given its write barrier and tombstone purge watermark, and
+ * which rows are exempt from both.
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'

@@ -312,10 +312,10 @@ describe('a corrupt row', () => {
   })
 
   test.each([
-    { state: 'waits for others', corrupt: ['n1'], lacking: ['n3'], down: ['n2'] },
+    { state: 'cannot be restored yet', corrupt: ['n1'], lacking: ['n3'], down: ['n2'] },
     { state: 'is lost', corrupt: ['n1', 'n3'], lacking: [], down: [] },
   ] as const)(
-    'that $how is replaced by a fenced write, but not by the fencing token alone',
+    'that $state is replaced by a fenced write, but not by the fencing token alone',
     async (testCase) => {
       for (const name of testCase.lacking) down.add(name)
       await put('n1', 'red')
@@ -471,12 +471,10 @@ describe('streaming that is blocked by a corrupt row', () => {
     down.clear()
     return yieldToEventLoop()
   }
-  const STEPS: readonly (readonly [string, () => Promise<unknown>])[] = [
-    ['Start the other replicas of that row', restartReplicas],
-    ['or write the row again', () => put('n3', 'green')],
-  ]
-
-  test.each(STEPS)('resumes after following the advice "%s"', async (said, act) => {
+  test.each([
+    { advice: 'Start the other replicas of that row', followAdvice: restartReplicas },
+    { advice: 'or write the row again', followAdvice: () => put('n3', 'green') },
+  ])('resumes after following the advice "$advice"', async ({ advice, followAdvice }) => {
     const completedMoves: string[] = []
     const advanceUntil = async (condition: () => boolean): Promise<void> => {
       for (let i = 0; i < MAX_WAIT_SECONDS && !condition(); i++) {
@@ -495,10 +493,10 @@ describe('streaming that is blocked by a corrupt row', () => {
     const task = { keyspace: 'shop@2', range, source, others, quorums, share: 1 }
     streamer.startMove({ move: TEST_MOVE_ID, epoch: 2, tasks: [task] })
     await advanceUntil(() => getDoctorAdvice(streamer) !== undefined)
-    expect(getDoctorAdvice(streamer)).toContain(said)
+    expect(getDoctorAdvice(streamer)).toContain(advice)
     await advanceUntil(() => false)
     expect(completedMoves).toEqual([])
-    await act()
+    await followAdvice()
     await advanceUntil(() => completedMoves.length > 0)
     expect(completedMoves).toEqual([TEST_MOVE_ID])
   })

@@ -88,18 +88,39 @@ async function* yieldOnce(batch: unknown): AsyncGenerator {
   yield await Promise.resolve(batch)
 }
 
-test.each<[string, object, string]>([
-  ['get', { get: () => Promise.resolve('text') }, '`get` returned a string'],
-  ['scan', { scan: () => Promise.resolve([]) }, '`async *scan`'],
-  ['scan', { scan: () => yieldOnce(entry) }, '`scan` yielded an object'],
-  ['scan', { scan: () => yieldOnce([{ ...entry, key: 'a' }]) }, '`scan` returned a string'],
-])('a result of the wrong type from `%s` is rejected', async (call, overrides, expectedMessage) => {
-  const storage = wrapEngine(Object.assign(new MemoryStorage(), overrides))
-  const result =
-    call === 'get' ? storage.get(entry.key) : storage.scan(ALL_KEYS)[Symbol.asyncIterator]().next()
-  const message = expect.stringContaining(expectedMessage)
-  await expect(result).rejects.toMatchObject({ trouble: 'failed', message })
-})
+test.each<{ call: string; overrides: object; expectedMessage: string }>([
+  {
+    call: 'get',
+    overrides: { get: () => Promise.resolve('text') },
+    expectedMessage: '`get` returned a string',
+  },
+  {
+    call: 'scan',
+    overrides: { scan: () => Promise.resolve([]) },
+    expectedMessage: '`async *scan`',
+  },
+  {
+    call: 'scan',
+    overrides: { scan: () => yieldOnce(entry) },
+    expectedMessage: '`scan` yielded an object',
+  },
+  {
+    call: 'scan',
+    overrides: { scan: () => yieldOnce([{ ...entry, key: 'a' }]) },
+    expectedMessage: '`scan` returned a string',
+  },
+])(
+  'a result of the wrong type from `$call` is rejected with $expectedMessage',
+  async ({ call, overrides, expectedMessage }) => {
+    const storage = wrapEngine(Object.assign(new MemoryStorage(), overrides))
+    const result =
+      call === 'get'
+        ? storage.get(entry.key)
+        : storage.scan(ALL_KEYS)[Symbol.asyncIterator]().next()
+    const message = expect.stringContaining(expectedMessage)
+    await expect(result).rejects.toMatchObject({ trouble: 'failed', message })
+  },
+)
 
 test('a truncated scan or drop is continued and reported', async () => {
   const PAGE_SIZE = 100

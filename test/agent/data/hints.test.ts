@@ -2,7 +2,7 @@
  * Tests hinted handoff with real agents: a replica receives the writes that it missed soon after it
  * returns.
  */
-import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ let base = ''
 /** The running agents. */
 const agents = new Map<Name, Agent>()
 
-beforeAll(async () => {
+beforeEach(async () => {
   base = await mkdtemp(join(tmpdir(), 'murmur-hints-'))
   for (const name of NAMES) await startAgent(name)
   await until(() => getEpochs().every((epoch) => epoch === 1), 'bootstrap')
@@ -32,7 +32,7 @@ beforeAll(async () => {
   await until(() => getEpochs().every((epoch) => epoch === 2), 'a keyspace')
 })
 
-afterAll(async () => {
+afterEach(async () => {
   for (const name of [...agents.keys()]) await stopAgent(name)
   await rm(base, { recursive: true, force: true })
 })
@@ -100,11 +100,11 @@ test('a returning replica receives all missed rows, and replica.behind clears', 
 test('hints outlive a restart of the coordinator', async () => {
   await stopAgent('n3')
   for (let row = 0; row < ROW_COUNT; row++)
-    await sendRequest('n1', `/v1/kv/shop/later${row}`, 'PUT', row)
+    await sendRequest('n1', `/v1/kv/shop/row${row}`, 'PUT', row)
   await stopAgent('n1')
   await startAgent('n1')
   await startAgent('n3')
   await until(async () => (await countDeliveredHints('n1')) >= ROW_COUNT, 'hint delivery')
   await stopAgent('n3')
-  expect(await countStoredRows('n3')).toBe(2 * ROW_COUNT)
+  expect(await countStoredRows('n3')).toBe(ROW_COUNT)
 })

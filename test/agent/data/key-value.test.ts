@@ -219,11 +219,11 @@ describe('reading and writing rows', () => {
   })
 
   test.each([
-    ['everywhere', NAMES],
-    ['on a majority', ['n2', 'n3']],
+    { name: 'everywhere', holders: NAMES },
+    { name: 'on a majority', holders: ['n2', 'n3'] },
   ])(
-    'a row timestamped a year ahead %s is readable, and later writes and deletes win',
-    async (_, holders) => {
+    'a row timestamped a year ahead $name is readable, and later writes and deletes win',
+    async ({ holders }) => {
       const stamp = {
         millis: Date.now() + 365 * 86_400_000,
         counter: 65_535,
@@ -647,12 +647,12 @@ describe('failed requests', () => {
   })
 
   test.each([
-    ['one', 'TWO', '2 replicas are required, but the row has only 1'],
-    ['eu', 'QUORUM', 'the row has no replicas'],
-    ['eu', 'LOCAL_QUORUM', 'the row has no replicas in this datacenter'],
+    { keyspace: 'one', level: 'TWO', why: '2 replicas are required, but the row has only 1' },
+    { keyspace: 'eu', level: 'QUORUM', why: 'the row has no replicas' },
+    { keyspace: 'eu', level: 'LOCAL_QUORUM', why: 'the row has no replicas in this datacenter' },
   ])(
-    'keyspace %s with too few replicas for %s advises keyspace alter',
-    async (keyspace, level, why) => {
+    'keyspace $keyspace with too few replicas for $level advises keyspace alter',
+    async ({ keyspace, level, why }) => {
       const ring = applyChanges(bootstrapRing('n1', 'n4@dc2/rack1'), [
         { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
       ])
@@ -723,11 +723,11 @@ describe('failed requests', () => {
   })
 
   test.each([
-    ['full', 'n2: disk is full'],
-    ['failed', 'n2: storage error'],
+    { trouble: 'full', expected: 'n2: disk is full' },
+    { trouble: 'failed', expected: 'n2: storage error' },
   ] as const)(
-    'a read reports the cause if the storage of a replica is %s',
-    async (trouble, expected) => {
+    'a read reports the cause if the storage of a replica is $trouble',
+    async ({ trouble, expected }) => {
       for (const name of ['n2', 'n3'])
         mustExist(stores.get(name)).get = () =>
           Promise.reject(new StorageError(trouble, 'The read failed.', 'Check the disk.'))

@@ -123,27 +123,30 @@ test('opening a store twice reports that it is locked', async () => {
 })
 
 test.each([
-  ['a byte of the log that was changed', '.log', 'change'],
-  ['a CURRENT that is gone', 'CURRENT', 'remove'],
-  ['a manifest that is gone', 'MANIFEST', 'remove'],
-] as const)('%s is reported as corruption, and nothing is overwritten', async (_, name, how) => {
-  const storage = await LevelStorage.open(directory)
-  for (let i = 0; i < 20; i++) await storage.write([createChange(`key ${i}`)])
-  await storage.close()
-  const file = await findFile(name)
-  if (how === 'remove') await rm(file)
-  else {
-    const bytes = await readFile(file)
-    bytes.writeUInt8(bytes.readUInt8(5000) ^ 1, 5000)
-    await writeFile(file, bytes)
-  }
-  const error = await expectStorageError(LevelStorage.open(directory))
-  expect([error.trouble, error.next]).toEqual([
-    'damaged',
-    expect.stringContaining('replace this node'),
-  ])
-  if (how === 'change') expect(await findFile(name)).toBe(file)
-})
+  { name: 'a flipped bit in the log', fileName: '.log', damage: 'change' },
+  { name: 'a missing CURRENT file', fileName: 'CURRENT', damage: 'remove' },
+  { name: 'a missing manifest', fileName: 'MANIFEST', damage: 'remove' },
+] as const)(
+  '$name is reported as corruption, and nothing is overwritten',
+  async ({ fileName, damage }) => {
+    const storage = await LevelStorage.open(directory)
+    for (let i = 0; i < 20; i++) await storage.write([createChange(`key ${i}`)])
+    await storage.close()
+    const file = await findFile(fileName)
+    if (damage === 'remove') await rm(file)
+    else {
+      const bytes = await readFile(file)
+      bytes.writeUInt8(bytes.readUInt8(5000) ^ 1, 5000)
+      await writeFile(file, bytes)
+    }
+    const error = await expectStorageError(LevelStorage.open(directory))
+    expect([error.trouble, error.next]).toEqual([
+      'damaged',
+      expect.stringContaining('replace this node'),
+    ])
+    if (damage === 'change') expect(await findFile(fileName)).toBe(file)
+  },
+)
 
 async function findFile(name: string): Promise<string> {
   const found = (await readdir(directory)).find((each) => each.includes(name))

@@ -1,5 +1,5 @@
 /** Tests the persistent list of replicas that have missed writes. */
-import { afterAll, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,8 +7,13 @@ import { openMissedLog } from '../../../src/features/kv/agent/missed-file.js'
 import type { MissedLog } from '../../../src/features/kv/core/requests/missed-log.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
 
-const directory = mkdtempSync(join(tmpdir(), 'murmur-missed-'))
-afterAll(() => rmSync(directory, { recursive: true, force: true }))
+let directory = ''
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'murmur-missed-'))
+})
+
+afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 async function openLog(): Promise<{ log: MissedLog; commands: NodeCommand[] }> {
   const log = await openMissedLog(directory)

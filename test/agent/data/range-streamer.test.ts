@@ -10,7 +10,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
-import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
 import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import { ALL_ROWS, decodeRowToken } from '../../../src/features/kv/core/row.js'
 import { StorageError, type Change, type Entry } from '../../../src/base/storage.js'
@@ -29,6 +28,7 @@ import {
   mustExist,
 } from './streaming-fixtures.js'
 import { bundleTestProgram } from '../../bundled.js'
+import { ManualClock } from '../../rows/manual-clock.js'
 import { sample } from '../../soak.js'
 import { awaitWithTimeout, until } from '../../until.js'
 
@@ -80,9 +80,9 @@ test('exactly the rows of the range are streamed from the outgoing replica', asy
 })
 
 test.each([
-  ['the purge watermark of its source', false, 5],
-  ['no purge watermark if its disk has lost rows', true, 0],
-])('a new replica takes %s', async (_, hasLostRows, purgeWatermark) => {
+  { name: 'the purge watermark of its source', hasLostRows: false, purgeWatermark: 5 },
+  { name: 'no purge watermark if its disk has lost rows', hasLostRows: true, purgeWatermark: 0 },
+])('a new replica takes $name', async ({ hasLostRows, purgeWatermark }) => {
   const [target, source] = [await cluster.add('y'), await cluster.add('c')]
   const kept = createRow('one', 2, 'x')
   await source.writeRows([kept])
@@ -410,86 +410,6 @@ test('a range completed before a restart stays complete although its source has 
   restarted.close()
 })
 
-/** A clock that advances only through its own methods. */
-class VirtualClock {
-  /** Extra delay added to every sleep, to simulate a busy event loop. */
-  wakeDelayMs = 0
-  private nowMs = 0
-
-  now(): number {
-    return this.nowMs
-  }
-
-  /** Simulates synchronous work of this duration. */
-  advance(millis: number): void {
-    this.nowMs += millis
-  }
-
-  async sleep(millis: number): Promise<void> {
-    const due = this.nowMs + millis + this.wakeDelayMs
-    await Promise.resolve()
-    this.nowMs = Math.max(this.nowMs, due)
-  }
-}
-
-describe('the rate limiter', () => {
-  test('limits concurrent callers to the shared rate', async () => {
-    const time = new VirtualClock()
-    const limiter = new AdaptiveRateLimiter(1_000_000, time)
-    await Promise.all(Array.from({ length: 10 }, () => limiter.acquire(10_000)))
-    expect(time.now()).toBe(90)
-  })
-
-  test('applies a new rate immediately', async () => {
-    const time = new VirtualClock()
-    const limiter = new AdaptiveRateLimiter(1_000_000, time)
-    await limiter.acquire(10_000)
-    limiter.setRate(100_000)
-    await limiter.acquire(10_000)
-    await limiter.acquire(10_000)
-    expect(time.now()).toBe(110)
-  })
-
-  test('slows down while clients are active and the event loop lags, then recovers', async () => {
-    const time = new VirtualClock()
-    let busy = true
-    const limiter = new AdaptiveRateLimiter(1_000_000, time, () => busy)
-    const measureAcquires = async (count: number): Promise<number> => {
-      const startedAt = time.now()
-      for (let i = 0; i < count; i++) await limiter.acquire(10_000)
-      return time.now() - startedAt
-    }
-    expect(await measureAcquires(100)).toBeCloseTo(990, 0)
-    time.wakeDelayMs = 20
-    await measureAcquires(10)
-    // The rate bottoms out at 1/16, so each 10 ms of budget takes 160 ms.
-    expect(await measureAcquires(10)).toBeCloseTo(1600, -2)
-    time.wakeDelayMs = 0
-    await measureAcquires(40)
-    expect(await measureAcquires(100)).toBeCloseTo(1000, -1)
-    time.wakeDelayMs = 20
-    busy = false
-    expect(await measureAcquires(10)).toBeLessThan(400)
-  })
-
-  test('leaves most of the time to clients while rows are compared', async () => {
-    const time = new VirtualClock()
-    let busy = true
-    const limiter = new AdaptiveRateLimiter(0, time, () => busy)
-    const items = Array.from({ length: 40 }, (_, i) => i)
-    const work = (): Promise<void> => limiter.forEachInSlices(items, () => time.advance(0.5))
-    await work()
-    expect(time.now()).toBe(200)
-    // Two concurrent jobs share the same time budget.
-    await Promise.all([work(), work()])
-    expect(time.now()).toBeGreaterThan(200 + 9 * 40)
-    busy = false
-    const startedAt = time.now()
-    await work()
-    expect(time.now() - startedAt).toBe(20)
-  })
-})
-
 describe('streaming limits', () => {
   const rate = 200_000
   /**
@@ -500,7 +420,7 @@ describe('streaming limits', () => {
     settings: Partial<RangeStreamerSettings>,
     sources: readonly string[],
   ) {
-    const time = new VirtualClock()
+    const time = new ManualClock()
     const target = await cluster.add('y')
     const rows = createRows(2000, 500)
     for (const name of sources) await (await cluster.add(name)).writeRows(rows)

@@ -91,36 +91,44 @@ describe('framed TCP', () => {
 })
 
 test.each([
-  [{ ...DEFAULT_HANDSHAKE, cluster: 'red' }, /blue.*red/],
-  [{ ...DEFAULT_HANDSHAKE, clusterId: 'b'.repeat(64) }, /a{12} .*blue.* bbbb/],
-])(
-  'a peer from another cluster is rejected with both names: %j',
-  async (handshake, expectedMessage) => {
-    const ours = await startEndpoint({ ...DEFAULT_HANDSHAKE, clusterId: 'a'.repeat(64) })
-    const theirs = await startEndpoint(handshake)
-    const attempt = theirs.rpc.ask(ours.address, 'any', new Uint8Array(), { timeout: 5000 })
-    await expect(attempt).rejects.toThrow(expectedMessage)
-    const trouble = await attempt.catch(
-      (error: unknown) => error instanceof RpcError && error.trouble,
-    )
-    expect(trouble).toBe('foreign')
+  {
+    name: 'another cluster name',
+    handshake: { ...DEFAULT_HANDSHAKE, cluster: 'red' },
+    expectedMessage: /blue.*red/,
   },
-)
+  {
+    name: 'another cluster ID',
+    handshake: { ...DEFAULT_HANDSHAKE, clusterId: 'b'.repeat(64) },
+    expectedMessage: /a{12} .*blue.* bbbb/,
+  },
+])('a peer with $name is rejected with both names', async ({ handshake, expectedMessage }) => {
+  const ours = await startEndpoint({ ...DEFAULT_HANDSHAKE, clusterId: 'a'.repeat(64) })
+  const theirs = await startEndpoint(handshake)
+  const attempt = theirs.rpc.ask(ours.address, 'any', new Uint8Array(), { timeout: 5000 })
+  await expect(attempt).rejects.toThrow(expectedMessage)
+  const trouble = await attempt.catch(
+    (error: unknown) => error instanceof RpcError && error.trouble,
+  )
+  expect(trouble).toBe('foreign')
+})
 
 test.each([
-  ['a wrong magic number', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
-  ['an invalid frame', Buffer.concat([MAGIC, Buffer.alloc(64, 0xff)])],
-  ['a frame before the handshake', Buffer.concat([MAGIC, ...encodeRpcFrame('ask', 1)])],
-  ['an invalid handshake', Buffer.concat([MAGIC, ...encodeRpcFrame('hello', 0)])],
-  [
-    'a corrupt frame',
-    Buffer.concat([MAGIC, ...encodeRpcFrame('hello', 0)]).fill(
+  { name: 'a wrong magic number', bytes: Buffer.from('GET / HTTP/1.1\r\n\r\n') },
+  { name: 'an invalid frame', bytes: Buffer.concat([MAGIC, Buffer.alloc(64, 0xff)]) },
+  {
+    name: 'a frame before the handshake',
+    bytes: Buffer.concat([MAGIC, ...encodeRpcFrame('ask', 1)]),
+  },
+  { name: 'an invalid handshake', bytes: Buffer.concat([MAGIC, ...encodeRpcFrame('hello', 0)]) },
+  {
+    name: 'a corrupt frame',
+    bytes: Buffer.concat([MAGIC, ...encodeRpcFrame('hello', 0)]).fill(
       9,
       MAGIC.length + 8,
       MAGIC.length + 9,
     ),
-  ],
-])('%s closes the connection and is counted as malformed', async (_, bytes) => {
+  },
+])('$name closes the connection and is counted as malformed', async ({ bytes }) => {
   const { rpc, address } = await startEndpoint()
   const socket = connect({ host: '127.0.0.1', port: Number(address.split(':')[1]) })
   socket.on('error', () => undefined)
@@ -169,8 +177,8 @@ test('slow requests in one lane do not block another lane', async () => {
 })
 
 /**
- * Creates a server connection over a fake socket. `receive` feeds it bytes, and `completeWrites` completes that
- * many of its writes.
+ * Creates a server connection over a fake socket. `receive` feeds it bytes, and `completeWrites`
+ * completes that many of its writes.
  */
 function createSlowReader(service: Service) {
   const pendingWrites: (() => void)[] = []

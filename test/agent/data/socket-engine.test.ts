@@ -98,18 +98,18 @@ test('pending calls fail when the engine dies, and the next call reconnects', as
 })
 
 test.each([
-  [
-    'too many bytes',
-    Buffer.from('ffffffff', 'hex'),
-    `exceeds ${2 * MAX_ENGINE_MESSAGE_BYTES} bytes`,
-  ],
-  ['no fields', Buffer.from('0000000400000009', 'hex'), 'malformed'],
-  [
-    'an entry without a value',
-    encodeEngineMessage([Buffer.from('ok'), Buffer.from('a')]),
-    'without a key or value',
-  ],
-])('a response with %s is rejected with the reason', async (_, malformed, expected) => {
+  {
+    name: 'too many bytes',
+    malformed: Buffer.from('ffffffff', 'hex'),
+    expected: `exceeds ${2 * MAX_ENGINE_MESSAGE_BYTES} bytes`,
+  },
+  { name: 'no fields', malformed: Buffer.from('0000000400000009', 'hex'), expected: 'malformed' },
+  {
+    name: 'an entry without a value',
+    malformed: encodeEngineMessage([Buffer.from('ok'), Buffer.from('a')]),
+    expected: 'without a key or value',
+  },
+])('a response with $name is rejected with the reason', async ({ malformed, expected }) => {
   const engine = await SocketEngine.open(socketPath())
   respond = (socket) => socket.write(malformed)
   const scan = engine.scan({ from: Buffer.from('a'), to: null })[Symbol.asyncIterator]()
