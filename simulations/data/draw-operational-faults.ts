@@ -12,10 +12,10 @@ import type { RingScenario, RingStep } from './ring-scenario.js'
 
 /** The properties of the scenario for which a fault is drawn. */
 interface FaultContext {
-  readonly founders: readonly string[]
+  readonly initialNodes: readonly string[]
   /** The nodes that may join later. */
   readonly others: readonly string[]
-  readonly trouble: Millis
+  readonly faultsEndAt: Millis
   /**
    * Whether one dead node costs a range its quorum, so that removing the node requires `loseData`.
    */
@@ -56,7 +56,7 @@ const MIN_CLIENT_PAUSE_MS: Millis = 100
 /** Adds operational faults to a scenario, and extends its fault phase if necessary. */
 export function withOperationalFaults(scenario: RingScenario, random: Random): RingScenario {
   const names = scenario.nodes.map(({ name }) => name)
-  const founders = names.slice(0, scenario.founders)
+  const initialNodes = names.slice(0, scenario.founders)
   const others = names.slice(scenario.founders)
   const findReplacement = (name: string): string | undefined => {
     const old = scenario.nodes.find((node) => node.name === name)
@@ -64,8 +64,8 @@ export function withOperationalFaults(scenario: RingScenario, random: Random): R
     return scenario.nodes.slice(scenario.founders).findLast(isAlike)?.name
   }
   const loseData = scenario.copies < 3
-  const { trouble: until } = scenario
-  const context = { founders, others, trouble: until, loseData, findReplacement }
+  const until = scenario.trouble
+  const context = { initialNodes, others, faultsEndAt: until, loseData, findReplacement }
   const kinds =
     scenario.load.pause < MIN_CLIENT_PAUSE_MS ? SHORT_FAULTS : [...SHORT_FAULTS, ...LONG_FAULTS]
   const added = kinds.flatMap(([kind, draw]) => {
@@ -75,15 +75,19 @@ export function withOperationalFaults(scenario: RingScenario, random: Random): R
   if (added.length === 0) return scenario
   const steps = [...scenario.steps, ...added.map((step) => ({ ...step, at: Math.round(step.at) }))]
   const last = Math.max(...added.map(({ at }) => at))
-  const trouble = Math.max(scenario.trouble, Math.round(last) + 1000)
-  return { ...scenario, steps: steps.sort((a, b) => a.at - b.at), trouble }
+  const faultsEndAt = Math.max(scenario.trouble, Math.round(last) + 1000)
+  return { ...scenario, steps: steps.sort((a, b) => a.at - b.at), trouble: faultsEndAt }
 }
 
 /** Sets wrong wall clocks on a minority of the initial members. */
-function drawWrongClocks(random: Random, { founders, others, trouble }: FaultContext): RingStep[] {
-  const maxWrong = Math.max(1, Math.ceil(founders.length / 2) - 1)
-  const wrong = random.sample(founders, random.pick([1, maxWrong]))
-  const at = founders.length > 2 ? random.pick([0, random.between(1, trouble)]) : trouble / 3
+function drawWrongClocks(
+  random: Random,
+  { initialNodes, others, faultsEndAt }: FaultContext,
+): RingStep[] {
+  const maxWrong = Math.max(1, Math.ceil(initialNodes.length / 2) - 1)
+  const wrong = random.sample(initialNodes, random.pick([1, maxWrong]))
+  const at =
+    initialNodes.length > 2 ? random.pick([0, random.between(1, faultsEndAt)]) : faultsEndAt / 3
   const [joiner = ''] = others
   const steps = [...wrong, ...(random.int(4) === 0 ? [joiner] : [])].flatMap((name) => {
     const off = random.pick(CLOCK_OFFSETS_MS)
@@ -103,10 +107,13 @@ function drawWrongClocks(random: Random, { founders, others, trouble }: FaultCon
  * Makes all disk writes fail on some nodes for a while, and sometimes restarts one of them during
  * the failure.
  */
-function drawFailingDisks(random: Random, { founders, others, trouble }: FaultContext): RingStep[] {
-  const names = [...founders, ...others.slice(0, 2)]
+function drawFailingDisks(
+  random: Random,
+  { initialNodes, others, faultsEndAt }: FaultContext,
+): RingStep[] {
+  const names = [...initialNodes, ...others.slice(0, 2)]
   return Array.from({ length: 1 + random.int(4) }, (): RingStep[] => {
-    const at = random.between(200, trouble)
+    const at = random.between(200, faultsEndAt)
     const nodes = random.sample(names, random.pick([1, 1, 2, names.length]))
     const span = random.pick([300, 1500, 5000, 12_000])
     const act = { kind: 'disk', nodes, storing: 'fails', span } as const
@@ -122,16 +129,16 @@ function drawFailingDisks(random: Random, { founders, others, trouble }: FaultCo
 /** A node that is down for long is removed or replaced, and returns just when that is proposed. */
 function drawReturnDuringRemoval(
   random: Random,
-  { founders, trouble, loseData, findReplacement }: FaultContext,
+  { initialNodes, faultsEndAt, loseData, findReplacement }: FaultContext,
 ): RingStep[] {
-  const [node = '', by = '', ...rest] = random.sample(founders, founders.length)
+  const [node = '', by = '', ...rest] = random.sample(initialNodes, initialNodes.length)
   if (rest.length === 0) return []
-  const at = random.between(200, trouble / 2)
+  const at = random.between(200, faultsEndAt / 2)
   const requestedAt = at + random.between(5000, 9000)
   const replacement = random.int(4) === 0 ? findReplacement(node) : undefined
   const late = random.pick([20, 20, 60, 200])
   const span = random.pick([0, 1500, 4000])
-  const to = random.sample(founders, random.pick([1, founders.length]))
+  const to = random.sample(initialNodes, random.pick([1, initialNodes.length]))
   const after = late * random.pick([1, 2, 3])
   const remove = { kind: 'remove', node, loseData } as const
   const create = { kind: 'create', keyspace: 'late', copies: 1 } as const
@@ -156,13 +163,13 @@ function drawReturnDuringRemoval(
  */
 function drawStaleRemoval(
   random: Random,
-  { founders, trouble, loseData }: FaultContext,
+  { initialNodes, faultsEndAt, loseData }: FaultContext,
 ): RingStep[] {
-  const [by = '', node = '', ...rest] = random.sample(founders, founders.length)
+  const [by = '', node = '', ...rest] = random.sample(initialNodes, initialNodes.length)
   if (rest.length === 0) return []
   const isFrozen = random.int(3) > 0
-  const down = isFrozen ? [node, ...rest.slice(0, majority(founders.length) - 1)] : [node]
-  const at = random.between(200, trouble / 2)
+  const down = isFrozen ? [node, ...rest.slice(0, majority(initialNodes.length) - 1)] : [node]
+  const at = random.between(200, faultsEndAt / 2)
   const requestedAt = at + random.between(2000, isFrozen ? 8000 : 4000)
   const back = requestedAt + random.between(500, isFrozen ? 5000 : 2000)
   const again = back + random.pick([4000, 8000, 16_000])
@@ -174,16 +181,19 @@ function drawStaleRemoval(
     { at: again + random.between(12_000, 20_000), act: { kind: 'start', nodes: [node] } },
   ]
   if (random.int(3) > 0) return steps
-  const who = random.pick(founders)
+  const who = random.pick(initialNodes)
   const cancel = { kind: 'ask', by: who, request: { kind: 'cancel intent' } } as const
   return [...steps, { at: random.between(requestedAt, back), act: cancel }]
 }
 
 /** A node that some range needs for its quorum dies, and is removed with data loss accepted. */
-function drawDataLoss(random: Random, { founders, trouble, loseData }: FaultContext): RingStep[] {
-  const [node = '', by = '', ...rest] = random.sample(founders, founders.length)
+function drawDataLoss(
+  random: Random,
+  { initialNodes, faultsEndAt, loseData }: FaultContext,
+): RingStep[] {
+  const [node = '', by = '', ...rest] = random.sample(initialNodes, initialNodes.length)
   if (!loseData || rest.length === 0 || random.int(3) > 0) return []
-  const at = random.between(200, trouble / 2)
+  const at = random.between(200, faultsEndAt / 2)
   const requestedAt = at + random.between(4000, 9000)
   const steps: RingStep[] = [
     { at, act: { kind: 'crash', nodes: [node] } },

@@ -23,8 +23,8 @@ const [n1, n2, n3] = [hostIdFor('n1'), hostIdFor('n2'), hostIdFor('n3')]
 interface CoverageOptions {
   /** Whether the disk of n1 may be stale. */
   readonly isLocalDiskStale?: boolean
-  /** A node that has reported that it must not vote, because its disk may be stale. */
-  readonly nonVoting?: string
+  /** A peer that has reported a failing or stale disk. */
+  readonly unusableDisk?: string
   readonly down?: string
   readonly isPartial?: boolean
 }
@@ -32,7 +32,7 @@ interface CoverageOptions {
 /** Returns the nodes that a snapshot taken on n1 would read and skip. */
 function checkCoverage({
   isLocalDiskStale = false,
-  nonVoting,
+  unusableDisk,
   down,
   isPartial = false,
 }: CoverageOptions) {
@@ -40,7 +40,7 @@ function checkCoverage({
     records: [ring],
     trusted: !isLocalDiskStale,
     isPresent: (hostId: string) => hostId !== down,
-    isMute: (hostId: string) => hostId === nonVoting,
+    isMute: (hostId: string) => hostId === unusableDisk,
     addressOf: () => undefined,
     time: () => 0,
   }
@@ -55,7 +55,7 @@ function checkCoverage({
   return snapshots.checkCoverage(ring.record, isPartial)
 }
 
-test('a full snapshot skips a node whose disk may be stale', () => {
+test('a full snapshot skips the local node if its disk may be stale', () => {
   expect(checkCoverage({ isLocalDiskStale: true })).toEqual({
     readable: [n2, n3],
     unreadable: [n1],
@@ -63,8 +63,8 @@ test('a full snapshot skips a node whose disk may be stale', () => {
   })
 })
 
-test('a snapshot skips a non-voting node', () => {
-  expect(checkCoverage({ nonVoting: n2 })).toEqual({
+test('a snapshot skips a peer that reports an unusable disk', () => {
+  expect(checkCoverage({ unusableDisk: n2 })).toEqual({
     readable: [n1, n3],
     unreadable: [n2],
     incompleteKeyspaces: [],
