@@ -56,7 +56,7 @@ export class DataNode implements StreamingView {
   readonly handoverEpochs: number[] = []
   /** Handovers from an earlier epoch are rejected. */
   minHandoverEpoch = 0
-  /** Simulates an agent that supports only the older handover RPC. */
+  /** Simulates a released build, which rejects the newer handover RPC with a known error text. */
   isOldVersion = false
   readonly sockets = new Set<Socket>()
   readonly store: VersionedStore
@@ -101,7 +101,7 @@ export class DataNode implements StreamingView {
     services.add('copy', {
       answer: (method, body) =>
         this.isOldVersion && method === HANDOVER_METHOD
-          ? Promise.reject(new Error(`unknown method ${method}`))
+          ? Promise.reject(new Error(`there is no question ${method}`))
           : source.answer(method, body),
       stream: (method, body, from) => this.trackStream(source.stream(method, body, from)),
     })
