@@ -68,6 +68,7 @@ const config = {
     'pgrep',
     'debootstrap',
     'dnsperf',
+    'prometheus',
   ],
 }
 

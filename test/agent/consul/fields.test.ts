@@ -1,6 +1,6 @@
 /**
- * Tests every row of the tables of Consul's fields, in both spellings: a supported field changes the
- * registration, a harmless one does not, and a rejected one is named in the error.
+ * Tests every row of the tables of Consul's fields, in both spellings: a supported field changes
+ * the registration, a harmless one does not, and a rejected one is named in the error.
  */
 import { describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'

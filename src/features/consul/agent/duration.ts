@@ -14,7 +14,7 @@ const MS_PER_UNIT: Readonly<Record<string, Millis>> = {
 }
 const TERM_PATTERN = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)/gy
 
-/** Converts a duration such as 9.8s or 1m30s to milliseconds. Returns undefined if it is invalid. */
+/** Converts a duration such as 9.8s or 1m30s to milliseconds, or to undefined if it is invalid. */
 export function tryParseGoDuration(text: string): Millis | undefined {
   if (text === '0') return 0
   const terms = [...text.matchAll(TERM_PATTERN)]

@@ -87,7 +87,7 @@ export class Catalogue {
   }[] = []
   private serviceCount = 0
   private emitTimer: NodeJS.Immediate | undefined
-  /** The indexes for blocking queries. They start from the time, so that runs do not share values. */
+  /** The indexes start from the current time, so that runs do not share values. */
   private readonly indexes = new CatalogueIndexes(Math.floor(wallTime() / 1000))
   private isClosed = false
   private readonly changes = new EventEmitter().setMaxListeners(0)

@@ -108,7 +108,7 @@ export function createPlainHttpProbe(url: string): HttpProbe {
   }
 }
 
-/** Returns the part of a registration that is gossiped. It omits URLs and headers, which may be secret. */
+/** Returns the gossiped part of a registration. It omits URLs and headers, which may be secret. */
 export function toPublishedService(
   id: string,
   registration: ServiceRegistration,
