@@ -1037,6 +1037,8 @@
     network;
     /** The total number of steps of all machines. */
     steps = 0;
+    /** The source address of the message that is being delivered, if any. */
+    deliveringFrom;
     random;
     options;
     /** The hosts by name; bounded by the run. */
@@ -1073,6 +1075,10 @@
     }
     get now() {
       return this.micros / 1e3;
+    }
+    /** The host whose message caused the current step; undefined for timers and commands. */
+    get sender() {
+      return this.deliveringFrom === void 0 ? void 0 : this.network.at(this.deliveringFrom);
     }
     /** A hash of all events so far, as 16 hexadecimal digits. */
     get traceHash() {
@@ -1258,7 +1264,9 @@
       if (node === void 0) return;
       const pausedUntil = Math.max(host.heldUntil, host.blockedUntil);
       if (this.micros < pausedUntil) return host.keep({ kind: "arrive", from, bytes, via });
+      this.deliveringFrom = from;
       this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.micros)));
+      this.deliveringFrom = void 0;
     }
     handleInput(host, input) {
       if (input.kind === "arrive") return this.deliver(host, input.from, input.bytes, input.via);

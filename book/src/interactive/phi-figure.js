@@ -389,10 +389,13 @@
     return { setting: key, says: `${key}: unknown setting${hint}` };
   }
   function suggestName(declarations, mistyped) {
-    const suggestion = findClosestName(mistyped, [
-      ...documentedNames(declarations),
-      ...Object.keys(declarations)
-    ]);
+    const names = [...documentedNames(declarations), ...Object.keys(declarations)];
+    const ending = `${mistyped.charAt(0).toUpperCase()}${mistyped.slice(1)}`.replaceAll("-", "");
+    const byEnding = new Set(
+      names.filter((name) => name.endsWith(ending)).map((name) => findKey(declarations, name))
+    );
+    const [only] = byEnding.size === 1 ? byEnding : [];
+    const suggestion = findClosestName(mistyped, names) ?? only;
     return suggestion === void 0 ? void 0 : declarations[suggestion]?.name ?? suggestion;
   }
 
