@@ -98,6 +98,9 @@ murmur: embedded-library
 murmur: unstripped-binary-or-object
 murmur: hardening-no-pie
 murmur: shared-library-lacks-prerequisites
+# npm packages are included as they were published.
+murmur: embedded-javascript-library
+murmur: script-not-executable
 # An upgrade must drain and stop a running agent, whatever policy-rc.d allows.
 murmur: maintainer-script-calls-systemctl
 """
@@ -181,7 +184,9 @@ def musl_files(wheel, licences):
 def package_files(completions):
     """Yields (path, data) for the files that a .deb or .rpm installs."""
     for path, data in glibc_files():
-        yield f"usr/lib/murmur/{path}", data
+        # Dependencies ship their development settings, and LevelDB also a build for musl.
+        if not os.path.basename(path).startswith(".") and not path.endswith(".musl.node"):
+            yield f"usr/lib/murmur/{path}", data
     yield "usr/lib/systemd/system/murmur.service", read(content, "deploy/murmur.service")
     yield "etc/murmur/agent.yaml", read(content, "examples/agent.yaml")
     yield "usr/share/man/man1/murmur.1.gz", gzip.compress(read(content, "share/murmur.1"), mtime=0)
