@@ -68,6 +68,8 @@ const config = {
     'pgrep',
     'debootstrap',
     'dnsperf',
+    'haproxy',
+    'redis-server',
     'prometheus',
   ],
 }
