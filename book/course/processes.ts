@@ -1,4 +1,4 @@
-/** The reader's node as real processes on loopback: started, asked, killed and started again. */
+/** Runs the reader's node as real processes on loopback, and passes typed commands to them. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -31,7 +31,10 @@ export class Processes {
     for (const name of this.addresses.keys()) process.stdout.write(`${this.start(name)}\n`)
   }
 
-  /** `kill n3`, `start n3`, or a command to a part of a node: `n1 rows read 1 breakfast`. @returns what became of it */
+  /**
+   * Executes `kill n3`, `start n3`, or a module's command such as `n1 rows read 1 breakfast`.
+   * @returns a confirmation, or usage help
+   */
   obey(line: string): string {
     const [first = '', ...rest] = line.trim().split(/ +/)
     const [name = ''] = rest
@@ -39,10 +42,10 @@ export class Processes {
       return this.start(name)
     const node = this.running.get(first === 'kill' ? name : first)
     if (node === undefined)
-      return 'Say `kill n3`, `start n3`, or a node that runs, a part and a command: `n1 rows read 1 breakfast`.'
+      return 'Type `kill n3`, `start n3`, or a running node, a module and a command: `n1 rows read 1 breakfast`.'
     if (first === 'kill') node.kill('SIGKILL')
-    else node.stdin?.write(`${this.addressed(rest.join(' '))}\n`)
-    return first === 'kill' ? `${name} is killed.` : `${first} is asked.`
+    else node.stdin?.write(`${this.replaceNames(rest.join(' '))}\n`)
+    return first === 'kill' ? `${name} was killed.` : `Sent to ${first}.`
   }
 
   end(): void {
@@ -60,21 +63,21 @@ export class Processes {
       if (this.running.size === 0) this.finish()
     })
     createInterface({ input: child.stdout }).on('line', (line) => {
-      const told = JSON.parse(line) as Told
-      // Each node says at each ring that it has it: the ring itself is shown.
-      if (told.kind === 'fact' && told.key === 'ring') return
+      const event = JSON.parse(line) as Told
+      // Epoch announcements would only repeat the `ring` events.
+      if (event.kind === 'fact' && event.key === 'ring') return
       const time = ((performance.now() - this.from) / 1000).toFixed(1).padStart(6)
-      process.stdout.write(`${time} s  ${name}  ${this.named(shown(told))}\n`)
+      process.stdout.write(`${time} s  ${name}  ${this.replaceAddresses(formatEvent(event))}\n`)
     })
-    return `${name} is the process ${child.pid}`
+    return `${name} is process ${child.pid}`
   }
 
-  /** In JSON a node may be called by its name. */
-  private addressed(text: string): string {
+  /** Replaces node names in a JSON command with their addresses. */
+  private replaceNames(text: string): string {
     return text.replace(/"(n\d+)"/g, (_, name: string) => `"${this.addresses.get(name) ?? name}"`)
   }
 
-  private named(text: string): string {
+  private replaceAddresses(text: string): string {
     return [...this.addresses].reduce(
       (named, [name, address]) => named.replaceAll(address, name),
       text,
@@ -82,11 +85,11 @@ export class Processes {
   }
 }
 
-/** Of a ring the members, and how far a move is; of all else what the node told. */
-function shown(told: Told): string {
-  if (told.kind !== 'ring') return JSON.stringify(told)
-  const { epoch, members } = told
+/** Formats a `ring` event as its members and stage, and any other event as JSON. */
+function formatEvent(event: Told): string {
+  if (event.kind !== 'ring') return JSON.stringify(event)
+  const { epoch, members } = event
   const stage = stageIn(members)
-  const moving = stage === undefined ? '' : `, and rows move: stage ${stage}`
+  const moving = stage === undefined ? '' : `, moving in stage ${stage}`
   return `ring ${epoch}: ${namesIn(members).join(' ')}${moving}`
 }
