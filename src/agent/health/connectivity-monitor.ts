@@ -2,6 +2,7 @@
  * Diagnoses why agents cannot reach each other: a wrong advertised address, a firewall that passes
  * TCP but not UDP, or a loopback bind address with remote seeds.
  */
+import { BoundedMap } from '../../base/bounded-map.js'
 import {
   createFinding,
   describeFinding,
@@ -76,9 +77,9 @@ interface ConnectAttempt {
 export class ConnectivityMonitor implements MemberObservations {
   private readonly deps: ConnectivityMonitorDeps
   /** In epoch milliseconds. Bounded by `MAX_TRACKED_MEMBERS`. */
-  private readonly lastWarnedAt = new Map<HostId, number>()
+  private readonly lastWarnedAt = new BoundedMap<HostId, number>(MAX_TRACKED_MEMBERS)
   /** The last attempt per member. Bounded by `MAX_TRACKED_MEMBERS`. */
-  private readonly connectAttempts = new Map<HostId, ConnectAttempt>()
+  private readonly connectAttempts = new BoundedMap<HostId, ConnectAttempt>(MAX_TRACKED_MEMBERS)
   /** Only one connection attempt runs at a time. */
   private isConnecting = false
   private hasWarnedOfLoopback = false
@@ -205,7 +206,6 @@ export class ConnectivityMonitor implements MemberObservations {
     const memberAddress = identity(hostId)?.address ?? address
     const answer = memberAddress === address ? 'open' : await probeTcpTwice(memberAddress)
     this.isConnecting = false
-    if (this.connectAttempts.size >= MAX_TRACKED_MEMBERS) this.connectAttempts.clear()
     this.connectAttempts.set(hostId, { time: now(), result: answer })
     const member = view().members.find((each) => each.hostId === hostId)
     const finding = member && checkFlappingMember(member, this, now())
@@ -214,7 +214,6 @@ export class ConnectivityMonitor implements MemberObservations {
       now() - (this.lastWarnedAt.get(hostId) ?? -Infinity) < WARNING_INTERVAL_MS
     )
       return
-    if (this.lastWarnedAt.size >= MAX_TRACKED_MEMBERS) this.lastWarnedAt.clear()
     this.lastWarnedAt.set(hostId, now())
     log('warn', describeFinding(finding).text)
   }

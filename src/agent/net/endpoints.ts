@@ -4,6 +4,7 @@
  * DNS.
  */
 import { isIP, isIPv4 } from 'node:net'
+import { BoundedMap } from '../../base/bounded-map.js'
 import { joinAddress, readAddress, splitAddress, writeAddress } from '../../base/address.js'
 import { Reader, Writer } from '../../base/bytes.js'
 import type { Address } from '../../base/machine.js'
@@ -21,7 +22,7 @@ const IPV4_MAPPED_PREFIX = '::ffff:'
 export class EndpointParser {
   private readonly version: 4 | 6
   /** Bounded by `MAX_CACHED_ADDRESSES`, and cleared when full. */
-  private readonly cache = new Map<Address, HostAndPort | null>()
+  private readonly cache = new BoundedMap<Address, HostAndPort | null>(MAX_CACHED_ADDRESSES)
 
   /**
    * @param version the IP version of the sending sockets. IPv6 sockets reach IPv4 through mapped
@@ -35,7 +36,6 @@ export class EndpointParser {
   getEndpoint(address: Address): HostAndPort | null {
     const cached = this.cache.get(address)
     if (cached !== undefined) return cached
-    if (this.cache.size >= MAX_CACHED_ADDRESSES) this.cache.clear()
     const endpoint = this.parse(address)
     this.cache.set(address, endpoint)
     return endpoint

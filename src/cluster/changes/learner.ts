@@ -19,6 +19,7 @@
  * History: a node that is new or was down for long has only the latest record, and requests earlier
  * ones with a `recall` message. Each is verified by its digest, so any member may send them.
  */
+import { BoundedMap } from '../../base/bounded-map.js'
 import { assert, assertDefined } from '../../base/assert.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -125,7 +126,7 @@ export class Learner {
   private readonly catchUpFetch: FetchState
   private readonly historyFetch: FetchState
   /** Records awaiting confirmation, by digest. Bounded by `MAX_CANDIDATES`. */
-  private readonly candidates = new Map<RecordDigest, CandidateRecord>()
+  private readonly candidates = new BoundedMap<RecordDigest, CandidateRecord>(MAX_CANDIDATES)
   private readonly confirmTimer: RetryTimer
   /** Retry timer and round-robin position of the search for a first record. */
   private readonly searchTimer: RetryTimer
@@ -460,9 +461,6 @@ export class Learner {
     if (this.candidates.has(newest.digest)) return
     const candidate = { encoded: newest, by, directConfirmations: new Set<HostId>(), attempts: 0 }
     this.candidates.set(newest.digest, candidate)
-    const [oldest] = this.candidates.keys()
-    if (this.candidates.size > MAX_CANDIDATES && oldest !== undefined)
-      this.candidates.delete(oldest)
     this.requestConfirmations(candidate)
     this.confirmTimer.ensureScheduled(now)
   }

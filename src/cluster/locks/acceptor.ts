@@ -17,6 +17,7 @@
  * disks and persistence. The in-memory registers, sessions and queues follow at the end of the
  * file.
  */
+import { BoundedMap } from '../../base/bounded-map.js'
 import { assert, assertDefined } from '../../base/assert.js'
 import { flag, decodeBytes, struct, varint, type Infer } from '../../base/codec.js'
 import { LinkedQueue } from '../../base/linked-queue.js'
@@ -1444,6 +1445,8 @@ const MAX_IGNORED_OFFERS = 3
 const MAX_WANTED_PER_RENEWAL = 16
 /** Space for the wanted locks in the smallest datagram. */
 const MAX_WANTED_BYTES = 380
+/** How many holders can have a pending notification that their locks are wanted. */
+const MAX_NOTIFIED_HOLDERS = 4096
 const GRANT_OVERHEAD_BYTES = 10
 
 /**
@@ -1454,8 +1457,11 @@ export class WaitQueues {
   /** Keyed by lock name; bounded by `MAX_WAITERS`. */
   private readonly queues = new Map<string, LinkedQueue<HostId, Waiter>>()
   private count = 0
-  /** For each holder, the tokens of its locks that have waiters; bounded by `MAX_WAITERS`. */
-  private readonly wanted = new Map<HostId, Map<string, number>>()
+  /**
+   * For each holder, the tokens of its grants that have waiters, by lock name. A dead holder never
+   * collects its entry. Evicting one is harmless, because waiters repeat their requests.
+   */
+  private readonly wanted = new BoundedMap<HostId, Map<string, number>>(MAX_NOTIFIED_HOLDERS)
 
   /** @returns false if the limit on waiters is reached */
   join(name: string, host: HostId, now: Millis): boolean {

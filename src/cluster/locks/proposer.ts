@@ -20,6 +20,7 @@
  * If the session expires, all locks are lost. Local callers that want the same lock form a queue,
  * and the proposer runs one ballot per name at a time, on behalf of the first caller.
  */
+import { BoundedMap } from '../../base/bounded-map.js'
 import { assert, assertDefined } from '../../base/assert.js'
 import { LinkedQueue } from '../../base/linked-queue.js'
 import { NEVER, type Millis } from '../../base/machine.js'
@@ -210,7 +211,7 @@ export class LockProposer {
    * release; at most `MAX_CACHED_PROMISES`. If another agent has held the lock since, the voters
    * reject that ballot.
    */
-  private readonly cachedPromises = new Map<string, number>()
+  private readonly cachedPromises = new BoundedMap<string, number>(MAX_CACHED_PROMISES)
   /** Bounded by what one step causes. */
   private outcomes: Outcome[] = []
   /** The highest ballot that this agent has seen, across all locks. */
@@ -607,7 +608,7 @@ export class LockProposer {
     const { name, ballot, releasedToken, proposed } = attempt
     assert(isQuorum(attempt.accepted, this.voters), 'a value is chosen by a quorum of acceptors')
     if (releasedToken !== null) {
-      if (!wanted) this.cachePromise(name, ballot + 1)
+      if (!wanted) this.cachedPromises.set(name, ballot + 1)
       // The voters have notified other waiting agents. Delay the next local caller so that they go
       // first.
       return this.completeRelease(attempt, wanted ? STAGGER_MS : 0)
@@ -623,13 +624,6 @@ export class LockProposer {
     this.attempts.delete(name)
     this.held.set(name, proposed)
     this.outcomes.push({ kind: 'granted', name, token: proposed.token })
-  }
-
-  private cachePromise(name: string, ballot: number): void {
-    this.cachedPromises.set(name, ballot)
-    const [oldest] = this.cachedPromises.keys()
-    if (this.cachedPromises.size > MAX_CACHED_PROMISES && oldest !== undefined)
-      this.cachedPromises.delete(oldest)
   }
 
   private completeRelease({ name }: Attempt, pause: Millis): void {

@@ -7,6 +7,7 @@
  * ack. A late ack proves that the member is alive and yields a round-trip sample. Without late
  * samples the adaptive timeouts could never grow.
  */
+import { BoundedMap } from '../../base/bounded-map.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { MemberUpdate } from '../wire/member-update.js'
@@ -54,8 +55,8 @@ export class PendingPings {
   private lastSeq: number
   /** By sequence number; bounded by `MAX_PENDING_PINGS`. */
   private readonly pending = new Map<number, PendingPing>()
-  /** Send times by sequence number, oldest first; bounded by `MAX_TIMED_OUT_PINGS`. */
-  private readonly timedOut = new Map<number, Millis>()
+  /** Send times by sequence number. */
+  private readonly timedOut = new BoundedMap<number, Millis>(MAX_TIMED_OUT_PINGS)
   private earliest: Millis = NEVER
 
   constructor(random: Random) {
@@ -118,11 +119,6 @@ export class PendingPings {
   /** Remembers a ping or probe that timed out, so that a late ack can be recognized. */
   recordTimeout(seq: number, sentAt: Millis): void {
     this.timedOut.set(seq, sentAt)
-    if (this.timedOut.size <= MAX_TIMED_OUT_PINGS) return
-    for (const oldest of this.timedOut.keys()) {
-      this.timedOut.delete(oldest)
-      return
-    }
   }
 
   /**

@@ -1,4 +1,5 @@
 /** A short per-member history of reports and state changes, which `murmur explain` prints. */
+import { BoundedMap } from '../../base/bounded-map.js'
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../identity.js'
 import type { Evidence } from '../view.js'
@@ -15,7 +16,7 @@ export class EvidenceLog {
    * Least recently updated first. Bounded by `MAX_LOGGED_MEMBERS` members with
    * `MAX_EVIDENCE_ENTRIES` entries each.
    */
-  private readonly logs = new Map<HostId, Evidence[]>()
+  private readonly logs = new BoundedMap<HostId, Evidence[]>(MAX_LOGGED_MEMBERS)
 
   constructor(wall: WallTime) {
     this.wall = wall
@@ -27,8 +28,6 @@ export class EvidenceLog {
     if (log.length > MAX_EVIDENCE_ENTRIES) log.shift()
     this.logs.delete(hostId)
     this.logs.set(hostId, log)
-    const [oldest] = this.logs.keys()
-    if (this.logs.size > MAX_LOGGED_MEMBERS && oldest !== undefined) this.logs.delete(oldest)
   }
 
   getEntries(hostId: HostId): readonly Evidence[] {

@@ -2,6 +2,7 @@
  * Caches the addresses of the host names under which services are registered. An expired entry is
  * still served while it is refreshed, so that a slow or failing resolver removes no instance.
  */
+import { BoundedMap } from '../../../base/bounded-map.js'
 import type { Resolver } from '../../../agent/net/seeds.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import { within } from '../../../agent/system/deferred.js'
@@ -24,7 +25,7 @@ export class AddressCache {
   private readonly resolver: Pick<Resolver, 'addresses'>
   private readonly now: () => Millis
   /** In order of insertion. Bounded by `MAX_NAMES`. */
-  private readonly entries = new Map<string, CacheEntry>()
+  private readonly entries = new BoundedMap<string, CacheEntry>(MAX_NAMES)
 
   constructor(resolver: Pick<Resolver, 'addresses'>, now: () => Millis = monotonic) {
     this.resolver = resolver
@@ -40,8 +41,6 @@ export class AddressCache {
   }
 
   private addEntry(name: string): CacheEntry {
-    const [oldest] = this.entries.keys()
-    if (oldest !== undefined && this.entries.size >= MAX_NAMES) this.entries.delete(oldest)
     const entry: CacheEntry = { addresses: [], refreshAt: Infinity }
     entry.ready = within(this.refresh(name, entry), FIRST_LOOKUP_TIMEOUT_MS)
     this.entries.set(name, entry)

@@ -2,6 +2,7 @@
  * Serializes and restores a node's complete state. The restored node produces the same effects for
  * the same inputs. A recording of a node's inputs, kept for replay, starts with such a snapshot.
  */
+import { BoundedMap } from '../../../base/bounded-map.js'
 import { LinkedQueue } from '../../../base/linked-queue.js'
 import { Random } from '../../../base/random.js'
 import { readSnapshot } from '../../../base/snapshot-reader.js'
@@ -86,6 +87,7 @@ import { RingOutbox, DurableMetadata } from '../../../cluster/ring-outbox.js'
 export const nodeClasses: SnapshotClasses = {
   AntiEntropy,
   AutomaticRules,
+  BoundedMap,
   ChangeRequests,
   ClusterClock,
   ClusterIdentity,

@@ -2,6 +2,7 @@
  * Decrypts incoming datagrams and rejects replays. Faults are returned as codes instead of thrown,
  * and the cheapest checks run first. An invalid datagram never gets a response.
  */
+import { BoundedMap } from '../../../base/bounded-map.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import { aeadOpen, TAG_BYTES } from './cipher.js'
 import {
@@ -43,7 +44,7 @@ export class DatagramOpener {
   private keys: readonly ClusterKey[]
   private readonly isOwnSession: (session: Uint8Array) => boolean
   /** An LRU cache keyed by key ID and session ID. Bounded by `MAX_SESSIONS`. */
-  private readonly sessions = new Map<string, PeerSession>()
+  private readonly sessions = new BoundedMap<string, PeerSession>(MAX_SESSIONS)
   /** The start of the current one-second rate limit window. */
   private rateWindowStart = monotonic()
   private newSessionCount = 0
@@ -93,8 +94,6 @@ export class DatagramOpener {
     if (!key.verifySessionId(id)) return 'foreign'
     if (!this.tryCountNewSession()) return 'crowded'
     const session = { clusterKey: key, key: key.deriveSessionKey(id), window: new ReplayWindow() }
-    const [oldest] = this.sessions.keys()
-    if (oldest !== undefined && this.sessions.size >= MAX_SESSIONS) this.sessions.delete(oldest)
     this.sessions.set(name, session)
     return session
   }
