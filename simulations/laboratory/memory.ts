@@ -10,11 +10,11 @@ import { getExpectedUpdates } from '../measures/announce.js'
 import type { Scenario } from '../scenario.js'
 
 /** Fitted to the peak process size of `convergence`, `detection` and `bootstrap`. */
-const PROCESS_BYTES = 110e6
+const PROCESS_BYTES = 150e6
 const NODE_BYTES = 120_000
 /** The following are per pair of nodes. */
 const SHARED_ENTRY_BYTES = 1
-const CHANGED_ENTRY_BYTES = 1500
+const CHANGED_ENTRY_BYTES = 2500
 const PRIVATE_ENTRY_BYTES = 4000
 /** The simulator's own record of what a custom node knows. The protocol's state is unknown. */
 const CUSTOM_ENTRY_BYTES = 50
