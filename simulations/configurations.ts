@@ -10,12 +10,12 @@ import { lifeguardParts, plainSwim } from './variants.js'
 
 export interface ProtocolVariant {
   readonly name: string
-  readonly says: string
+  readonly description: string
   /** Whether the variant is SWIM or builds on it, so that memberlist's setting names apply. */
   readonly isSwim?: boolean
   readonly settings: Partial<GossipSettings>
   /** Set for a protocol with a separate implementation, to which `settings` does not apply. */
-  readonly own?: CustomProtocolSource
+  readonly implementation?: CustomProtocolSource
 }
 
 /**
@@ -31,7 +31,7 @@ export type CustomProtocolCode =
 /** The default protocol, in the profile of the run. */
 export const DEFAULT_VARIANT: ProtocolVariant = {
   name: 'murmur',
-  says: "murmur's protocol with all its features",
+  description: "murmur's protocol with all its features",
   settings: {},
 }
 
@@ -40,49 +40,54 @@ const { probe, suspicion, buddy } = lifeguardParts
 /** In the order of tables and plots. The first is the baseline for comparisons. */
 export const protocolVariants: readonly ProtocolVariant[] = [
   DEFAULT_VARIANT,
-  { name: 'swim', says: 'plain SWIM with fixed timeouts', isSwim: true, settings: plainSwim },
+  {
+    name: 'swim',
+    description: 'plain SWIM with fixed timeouts',
+    isSwim: true,
+    settings: plainSwim,
+  },
   {
     name: 'swim+probe',
-    says: "SWIM with Lifeguard's local health aware probes",
+    description: "SWIM with Lifeguard's local health aware probes",
     isSwim: true,
     settings: { ...plainSwim, ...probe },
   },
   {
     name: 'swim+suspicion',
-    says: "SWIM with Lifeguard's dynamic suspicion timeout",
+    description: "SWIM with Lifeguard's dynamic suspicion timeout",
     isSwim: true,
     settings: { ...plainSwim, ...suspicion },
   },
   {
     name: 'swim+buddy',
-    says: "SWIM with Lifeguard's direct notification of suspects",
+    description: "SWIM with Lifeguard's direct notification of suspects",
     isSwim: true,
     settings: { ...plainSwim, ...buddy },
   },
   {
     name: 'lifeguard',
-    says: 'SWIM with all three parts of Lifeguard',
+    description: 'SWIM with all three parts of Lifeguard',
     isSwim: true,
     settings: { ...plainSwim, ...probe, ...suspicion, ...buddy },
   },
   {
     name: 'no-lines',
-    says: 'murmur without TCP connections that reveal a crash',
+    description: 'murmur without TCP connections that reveal a crash',
     settings: { crashWait: 0 },
   },
   {
     name: 'no-phi-timeout',
-    says: 'murmur with a fixed probe timeout of 0.5 s',
+    description: 'murmur with a fixed probe timeout of 0.5 s',
     settings: { ackFloor: 500, ackPrior: 500, ackCap: 500 },
   },
   {
     name: 'no-phi-accusation',
-    says: 'murmur, but a high phi alone raises no suspicion',
+    description: 'murmur, but a high phi alone raises no suspicion',
     settings: { phiAccuses: false },
   },
   {
     name: 'no-edges',
-    says: 'murmur without monitored peers, and so without phi',
+    description: 'murmur without monitored peers, and so without phi',
     settings: { edges: 0 },
   },
 ]

@@ -162,8 +162,8 @@ function tuneVariant(protocol: ProtocolVariant, given: RawSettings): VariantOrPr
     else problems.push(createProblem(name, `unknown setting, ${suggestSetting(name, protocol)}`))
   }
   const resolved = resolveSettings(memberlistSettings, memberlist)
-  const own = resolveOverrides(gossipSettings, native)
-  problems.push(...resolved.problems, ...own.problems)
+  const overrides = resolveOverrides(gossipSettings, native)
+  problems.push(...resolved.problems, ...overrides.problems)
   if (problems.length > 0) return { kind: 'refused', problems }
 
   let { settings } = protocol
@@ -174,7 +174,7 @@ function tuneVariant(protocol: ProtocolVariant, given: RawSettings): VariantOrPr
   const configuration = {
     ...protocol,
     name: `${protocol.name}:${assignments.join(',')}`,
-    settings: { ...settings, ...own.values },
+    settings: { ...settings, ...overrides.values },
   }
   return { kind: 'tuned', configuration }
 }
@@ -183,7 +183,7 @@ function tuneVariant(protocol: ProtocolVariant, given: RawSettings): VariantOrPr
  * Validates the given values against the settings that a separately implemented protocol declares.
  */
 export function configureCustomProtocol(
-  { name, says, settings: declared, conflicts }: Omit<BuiltInProtocol, 'start'>,
+  { name, description, settings: declared, conflicts }: Omit<BuiltInProtocol, 'start'>,
   code: CustomProtocolCode,
   given: RawSettings,
 ): VariantOrProblems {
@@ -192,8 +192,11 @@ export function configureCustomProtocol(
   if (problems.length > 0) return { kind: 'refused', problems }
   const assignments = Object.entries(given).map(([key, value]) => `${key}=${value}`)
   const named = assignments.length === 0 ? name : `${name}:${assignments.join()}`
-  const own = { ...code, settings: resolved.values }
-  return { kind: 'tuned', configuration: { name: named, says, settings: {}, own } }
+  const implementation = { ...code, settings: resolved.values }
+  return {
+    kind: 'tuned',
+    configuration: { name: named, description, settings: {}, implementation },
+  }
 }
 
 /** Returns the named protocol with these settings applied; undefined if the name is unknown. */

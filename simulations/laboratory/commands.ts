@@ -61,7 +61,7 @@ function addScenarioCommand(
   scenario: NamedScenario,
   context: CommandContext,
 ): void {
-  const command = simulate.command(scenario.name).description(scenario.asks)
+  const command = simulate.command(scenario.name).description(scenario.question)
   for (const [key, setting] of Object.entries(scenario.options))
     command.addOption(createSettingOption(key, setting))
   addScenarioHelp(command, scenario)

@@ -24,7 +24,7 @@ export async function loadComparedModules(
     })
     const described = {
       name: basename(file).replace(/\.m?js$/, ''),
-      says: `the protocol in ${file}`,
+      description: `the protocol in ${file}`,
       settings: protocol.settings ?? {},
       conflicts: () => [],
     }

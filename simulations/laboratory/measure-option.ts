@@ -16,7 +16,7 @@ const KEY_BY_SHORT_NAME: ReadonlyMap<string, string> = new Map([
 
 /** Returns a name and a description for each measure, for help. */
 export function describeMeasures(measures: readonly string[]): string[][] {
-  const rows = measures.map((key) => [getShortName(key), getMeasureLabel(key).words])
+  const rows = measures.map((key) => [getShortName(key), getMeasureLabel(key).description])
   const curve = [INFORMED_CURVE, 'fraction of nodes that have the update, over time']
   return measures.includes('factLastMs') ? [...rows, curve] : rows
 }

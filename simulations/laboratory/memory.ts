@@ -23,7 +23,7 @@ const CUSTOM_ENTRY_BYTES = 50
 const HEAP_FRACTION = 0.6
 
 type Cluster = Pick<Scenario, 'nodes' | 'settled' | 'steps'>
-type Protocols = readonly Pick<ProtocolVariant, 'own'>[]
+type Protocols = readonly Pick<ProtocolVariant, 'implementation'>[]
 
 /** Returns the peak bytes of one run with the most demanding of the protocols. */
 export function estimateMemory(cluster: Cluster, protocols: Protocols): number {
@@ -59,7 +59,7 @@ function computeBytes(nodes: number, bytesPerPair: number): number {
 }
 
 function estimateBytesPerPair(cluster: Cluster, protocols: Protocols): number {
-  const sources = protocols.flatMap(({ own }) => own ?? [])
+  const sources = protocols.flatMap(({ implementation }) => implementation ?? [])
   // The nodes of the built-in reference protocols share nothing.
   if (cluster.settled !== true || sources.some((source) => 'builtIn' in source))
     return PRIVATE_ENTRY_BYTES

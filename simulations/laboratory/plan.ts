@@ -15,7 +15,7 @@ import type { SimulateOptions } from './options.js'
 export interface SimulationPlan {
   readonly scenario: Scenario
   /** The question that the scenario answers. */
-  readonly asks: string
+  readonly question: string
   /** The scenario's main plot. */
   readonly figure: PlotKind
   /** The few measures that answer the question, the most important first. */
@@ -162,8 +162,9 @@ export function listIgnoredSettingWarnings(
   return set.flatMap((text) => {
     const [rawKey = '', value] = text.split('=')
     const key = findKey(gossipSettings, rawKey) ?? rawKey
-    const isOther = ({ settings, own }: ProtocolVariant): boolean =>
-      own !== undefined || (key in settings && String(Reflect.get(settings, key)) !== value)
+    const isOther = ({ settings, implementation }: ProtocolVariant): boolean =>
+      implementation !== undefined ||
+      (key in settings && String(Reflect.get(settings, key)) !== value)
     const names = compared.filter(isOther).map(({ name }) => name)
     return names.length === 0 ? [] : [`--set ${text} does not apply to ${formatList(names)}`]
   })

@@ -19,7 +19,10 @@ export function formatProtocolList(): string {
   const lines = [
     'Protocols:',
     ...formatTable(
-      [...protocolVariants, ...builtInProtocols].map(({ name, says }) => [`  ${name}`, says]),
+      [...protocolVariants, ...builtInProtocols].map(({ name, description }) => [
+        `  ${name}`,
+        description,
+      ]),
     ),
     '',
     'Settings of the SWIM and Lifeguard variants, named as in memberlist and the papers:',

@@ -66,7 +66,7 @@ export async function runPlan(
  */
 export function limitThreadsByMemory(
   scenarios: Iterable<Scenario>,
-  protocols: readonly Pick<ProtocolVariant, 'own'>[],
+  protocols: readonly Pick<ProtocolVariant, 'implementation'>[],
 ): number {
   let threads = Infinity
   for (const scenario of scenarios) {

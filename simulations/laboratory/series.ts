@@ -42,9 +42,9 @@ function toSummaryLines(summary: Readonly<Record<string, number | null>>): Serie
 /** One line for each value that was recorded over time. */
 export function toSeriesLines({ spreads, traffic, tables, phi, edge }: RunRecording): SeriesLine[] {
   return [
-    ...spreads.flatMap(({ news, about, took, audience }) =>
-      took.map((ms, i): SeriesLine => [
-        `${news} known`,
+    ...spreads.flatMap(({ kind, about, delays, audience }) =>
+      delays.map((ms, i): SeriesLine => [
+        `${kind} known`,
         about,
         roundToThousandths(ms),
         (i + 1) / audience,

@@ -57,7 +57,7 @@ export async function simulateNamed(
   ): SimulationPlan => {
     const built = named.build(combination.given, Random.from(seed))
     if (built.kind === 'refused') throw usageError(formatProblems(built.problems))
-    const { name, asks, figure, measures } = named
+    const { name, question, figure, measures } = named
     const optionValues = Object.entries(named.options).map(
       ([key, setting]) =>
         [key, formatOptionValue(combination.given[key] ?? setting.default)] as const,
@@ -66,7 +66,7 @@ export async function simulateNamed(
       setting.kind === 'number' ? [[key, setting.unit] as const] : [],
     )
     const described = {
-      asks,
+      question,
       figure,
       measures,
       options: optionValues,
@@ -116,7 +116,7 @@ export async function simulateFile(
   for (const text of listDatacenterWarnings(scenario))
     context.err.write(`murmur: ${file}: ${text}\n`)
   const described = {
-    asks: `${file}, ${scenario.steps.length} steps`,
+    question: `${file}, ${scenario.steps.length} steps`,
     figure: 'tables',
     measures: FILE_MEASURES,
     options: [['nodes', String(scenario.nodes.length)]],
@@ -137,7 +137,7 @@ export async function simulateFile(
 }
 
 function createPlan(
-  described: Pick<SimulationPlan, 'asks' | 'figure' | 'measures' | 'options' | 'units'>,
+  described: Pick<SimulationPlan, 'question' | 'figure' | 'measures' | 'options' | 'units'>,
   baseScenario: Scenario,
   options: SimulateOptions,
   command: (options: SimulateOptions) => string,
@@ -283,11 +283,11 @@ function formatReproCommand(
   given: Readonly<Record<string, unknown>>,
   { seed, seeds, profile, set = [], compare }: SimulateOptions,
 ): string {
-  const own = Object.entries(given).map(
+  const optionFlags = Object.entries(given).map(
     ([key, value]) => `${flagName(key)} ${formatOptionValue(value)}`,
   )
   const flags = [
-    ...own,
+    ...optionFlags,
     seeds === undefined ? `--seed ${seed}` : `--seeds ${seeds.text}`,
     ...(profile === undefined ? [] : [`--profile ${profile}`]),
     ...set.map((each) => `--set ${each}`),

@@ -38,7 +38,7 @@ export function formatSummary(
   )
   const lines = [
     ...(isComplete ? [...formatConclusion(plan, variants, colours), ''] : []),
-    `${plan.scenario.name}: ${plan.asks}`,
+    `${plan.scenario.name}: ${plan.question}`,
     colours.dim(formatRunDetails(plan, variants)),
     '',
     ...(variants.length > 1 && !allMeasures
@@ -80,7 +80,7 @@ function formatByMeasure(
 ): string[] {
   const head = ['', ...variants.map(({ configuration }) => configuration.name)]
   const rows = keys.map((key) => [
-    getMeasureLabel(key).words,
+    getMeasureLabel(key).description,
     ...variants.map((variant) => formatCell(variant, key)),
   ])
   return variants.length > 1
@@ -123,7 +123,7 @@ export function formatIndentedTable(
 /** Explains the names of the protocols, if there are several. */
 export function formatLegend(protocols: readonly ProtocolVariant[], colours: Colours): string[] {
   if (protocols.length < 2) return []
-  const rows = formatPaddedTable(protocols.map(({ name, says }) => [name, says]))
+  const rows = formatPaddedTable(protocols.map(({ name, description }) => [name, description]))
   return ['', ...rows.map((line) => colours.dim(`  ${line.trimEnd()}`))]
 }
 

@@ -12,7 +12,7 @@ export type MeasureName =
   | keyof typeof OTHER_LABELS
 
 export interface MeasureLabel {
-  readonly words: string
+  readonly description: string
   readonly unit: MeasureUnit
 }
 
@@ -26,33 +26,33 @@ const UPDATE_LABELS = {
 function createPropagationLabels(name: keyof typeof UPDATE_LABELS): Record<string, MeasureLabel> {
   const known = `${UPDATE_LABELS[name]} known to`
   return {
-    [`${name}FirstMs`]: { words: `${known} the first node`, unit: 'ms' },
-    [`${name}MedianMs`]: { words: `${known} half of the nodes`, unit: 'ms' },
-    [`${name}P99Ms`]: { words: `${known} 99 % of the nodes`, unit: 'ms' },
-    [`${name}LastMs`]: { words: `${known} the last node`, unit: 'ms' },
+    [`${name}FirstMs`]: { description: `${known} the first node`, unit: 'ms' },
+    [`${name}MedianMs`]: { description: `${known} half of the nodes`, unit: 'ms' },
+    [`${name}P99Ms`]: { description: `${known} 99 % of the nodes`, unit: 'ms' },
+    [`${name}LastMs`]: { description: `${known} the last node`, unit: 'ms' },
     [`${name}Missed`]: {
-      words: `nodes that never learned of the ${UPDATE_LABELS[name]}`,
+      description: `nodes that never learned of the ${UPDATE_LABELS[name]}`,
       unit: 'count',
     },
   }
 }
 
 const OTHER_LABELS = {
-  factLastMs: { words: 'time until the last node has the update', unit: 'ms' },
-  factRounds: { words: 'gossip rounds until the last node has the update', unit: 'rounds' },
-  factHops: { words: 'hops on the longest path of the update', unit: 'hops' },
-  wholeMs: { words: 'time until every node sees all others', unit: 'ms' },
-  agreedMs: { words: 'convergence after the last fault', unit: 'ms' },
-  falseAlarms: { words: 'false alarms: healthy nodes marked down', unit: 'count' },
-  falseAlarmsAtHealthy: { words: 'of these, raised by healthy nodes', unit: 'count' },
-  troubledCalledDown: { words: 'impaired nodes marked down', unit: 'count' },
-  suspicions: { words: 'suspicions', unit: 'count' },
-  refutations: { words: 'refutations', unit: 'count' },
-  viewSizes: { words: 'cluster sizes reported to applications', unit: 'count' },
-  mostTables: { words: 'peak number of distinct member tables', unit: 'count' },
-  steadyBytesPerSecond: { words: 'traffic per node, median', unit: 'bytes/s' },
-  bytesPerSecond: { words: 'traffic per node, mean', unit: 'bytes/s' },
-  mostBytesPerSecond: { words: 'traffic per node, peak', unit: 'bytes/s' },
+  factLastMs: { description: 'time until the last node has the update', unit: 'ms' },
+  factRounds: { description: 'gossip rounds until the last node has the update', unit: 'rounds' },
+  factHops: { description: 'hops on the longest path of the update', unit: 'hops' },
+  wholeMs: { description: 'time until every node sees all others', unit: 'ms' },
+  agreedMs: { description: 'convergence after the last fault', unit: 'ms' },
+  falseAlarms: { description: 'false alarms: healthy nodes marked down', unit: 'count' },
+  falseAlarmsAtHealthy: { description: 'of these, raised by healthy nodes', unit: 'count' },
+  troubledCalledDown: { description: 'impaired nodes marked down', unit: 'count' },
+  suspicions: { description: 'suspicions', unit: 'count' },
+  refutations: { description: 'refutations', unit: 'count' },
+  viewSizes: { description: 'cluster sizes reported to applications', unit: 'count' },
+  mostTables: { description: 'peak number of distinct member tables', unit: 'count' },
+  steadyBytesPerSecond: { description: 'traffic per node, median', unit: 'bytes/s' },
+  bytesPerSecond: { description: 'traffic per node, mean', unit: 'bytes/s' },
+  mostBytesPerSecond: { description: 'traffic per node, peak', unit: 'bytes/s' },
 } as const satisfies Record<string, MeasureLabel>
 
 /** By summary key, in print order. */
@@ -65,7 +65,7 @@ export const measureLabels: Readonly<Record<string, MeasureLabel>> = {
 }
 
 export function getMeasureLabel(name: string): MeasureLabel {
-  return measureLabels[name] ?? { words: name, unit: 'count' }
+  return measureLabels[name] ?? { description: name, unit: 'count' }
 }
 
 /** The measures in a comparison of protocols, with short column headers. */

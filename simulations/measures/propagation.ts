@@ -11,22 +11,22 @@ export type UpdateKind = 'fall' | 'departure' | 'arrival' | 'fact'
 
 /** The propagation of one update, as plain data. */
 export interface Propagation {
-  readonly news: UpdateKind
+  readonly kind: UpdateKind
   /** The name of the node that the update is about. */
   readonly about: string
   readonly since: Millis
   /** The number of nodes that should receive the update. */
   readonly audience: number
   /** The delay of each node that received the update, ascending. */
-  readonly took: readonly Millis[]
-  /** The names of the receiving nodes, in the order of `took`. */
-  readonly who: readonly string[]
+  readonly delays: readonly Millis[]
+  /** The names of the receiving nodes, in the order of `delays`. */
+  readonly receivers: readonly string[]
   /** The length of the longest chain of messages that carried the update; 0 if there was none. */
   readonly hops: number
 }
 
 export class PropagationTracker {
-  readonly news: UpdateKind
+  readonly kind: UpdateKind
   readonly about: string
   readonly since: Millis
   /** Whether a newer update about the same node has superseded this one. */
@@ -34,15 +34,15 @@ export class PropagationTracker {
   /** Names of the nodes that have not received the update; bounded by the nodes of the world. */
   private readonly waiting: Set<string>
   /** Bounded by the nodes of the world. */
-  private readonly took: Millis[] = []
+  private readonly delays: Millis[] = []
   /** The node of each delay; bounded by the nodes of the world. */
-  private readonly who: string[] = []
+  private readonly receivers: string[] = []
   /** The number of messages between the origin and each node; bounded by the nodes of the world. */
   private readonly hopsByNode = new Map<string, number>()
   private maxHops = 0
 
-  constructor(news: UpdateKind, about: string, since: Millis, audience: readonly string[]) {
-    this.news = news
+  constructor(kind: UpdateKind, about: string, since: Millis, audience: readonly string[]) {
+    this.kind = kind
     this.about = about
     this.since = since
     this.waiting = new Set(audience)
@@ -57,8 +57,8 @@ export class PropagationTracker {
    */
   recordReceipt(name: string, now: Millis, sender: string | undefined): boolean {
     if (!this.isSuperseded && this.waiting.delete(name)) {
-      this.took.push(now - this.since)
-      this.who.push(name)
+      this.delays.push(now - this.since)
+      this.receivers.push(name)
       const senderHops = sender === undefined ? undefined : this.hopsByNode.get(sender)
       if (senderHops !== undefined) {
         this.hopsByNode.set(name, senderHops + 1)
@@ -80,7 +80,7 @@ export class PropagationTracker {
   }
 
   get result(): Propagation {
-    const { news, about, since, took, who, waiting, maxHops: hops } = this
-    return { news, about, since, audience: took.length + waiting.size, took, who, hops }
+    const { kind, about, since, delays, receivers, waiting, maxHops: hops } = this
+    return { kind, about, since, audience: delays.length + waiting.size, delays, receivers, hops }
   }
 }

@@ -119,11 +119,11 @@ export class RunRecorder implements Check {
   }
 
   /** Starts tracking an update about a node, which all running nodes should receive. */
-  trackUpdate(news: UpdateKind, about: string, now: Millis): void {
-    this.supersedeUpdates(about, news)
+  trackUpdate(kind: UpdateKind, about: string, now: Millis): void {
+    this.supersedeUpdates(about, kind)
     const audience = this.running().map(({ name }) => name)
-    const tracker = new PropagationTracker(news, about, now, audience)
-    this.inProgress.set(`${news} ${about}`, tracker)
+    const tracker = new PropagationTracker(kind, about, now, audience)
+    this.inProgress.set(`${kind} ${about}`, tracker)
     this.spreads.push(tracker)
   }
 
@@ -202,8 +202,8 @@ export class RunRecorder implements Check {
     return running[0]?.node?.table.present === this.hosts.length
   }
 
-  private recordReceipt(news: UpdateKind, by: string, about: string, now: Millis): void {
-    const key = `${news} ${about}`
+  private recordReceipt(kind: UpdateKind, by: string, about: string, now: Millis): void {
+    const key = `${kind} ${about}`
     const isComplete = this.inProgress.get(key)?.recordReceipt(by, now, this.world?.sender?.name)
     if (isComplete === true) this.inProgress.delete(key)
   }
@@ -212,8 +212,8 @@ export class RunRecorder implements Check {
    * Stops tracking a node's superseded updates: its crash after a restart, or its join after a
    * crash.
    */
-  private supersedeUpdates(about: string, news: UpdateKind): void {
-    if (news === 'fact') return
+  private supersedeUpdates(about: string, kind: UpdateKind): void {
+    if (kind === 'fact') return
     for (const older of ['fall', 'departure', 'arrival'] as const) {
       const key = `${older} ${about}`
       this.inProgress.get(key)?.supersede()

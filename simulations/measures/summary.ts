@@ -12,7 +12,7 @@ import type { UpdateKind } from './propagation.js'
 export type Summary = Readonly<Record<string, number | null>>
 
 /** The prefix of the measures for each kind of update. */
-export const MEASURE_BY_UPDATE: readonly (readonly [news: UpdateKind, measure: string])[] = [
+export const MEASURE_BY_UPDATE: readonly (readonly [kind: UpdateKind, measure: string])[] = [
   ['fall', 'detection'],
   ['departure', 'departure'],
   ['arrival', 'arrival'],
@@ -30,8 +30,8 @@ export function summarizeRun(
   const { alarms, traffic } = recorded
   return {
     ...Object.fromEntries(
-      MEASURE_BY_UPDATE.flatMap(([news, name]) =>
-        Object.entries(summarizePropagation(recorded, news, name)),
+      MEASURE_BY_UPDATE.flatMap(([kind, name]) =>
+        Object.entries(summarizePropagation(recorded, kind, name)),
       ),
     ),
     ...countRoundsAndHops(recorded, gossipPeriod),
@@ -54,12 +54,12 @@ export function summarizeRun(
  * Summarizes the delays of all updates of one kind. `First` is the median, over the updates, of the
  * first receiver's delay.
  */
-function summarizePropagation(recorded: RunRecording, news: UpdateKind, name: string): Summary {
-  const spreads = recorded.spreads.filter((each) => each.news === news && each.audience > 0)
+function summarizePropagation(recorded: RunRecording, kind: UpdateKind, name: string): Summary {
+  const spreads = recorded.spreads.filter((each) => each.kind === kind && each.audience > 0)
   if (spreads.length === 0) return {}
-  const firsts = sortAscending(spreads.flatMap(({ took }) => took[0] ?? []))
-  const all = sortAscending(spreads.flatMap(({ took }) => took))
-  const missed = spreads.reduce((sum, { audience, took }) => sum + audience - took.length, 0)
+  const firsts = sortAscending(spreads.flatMap(({ delays }) => delays[0] ?? []))
+  const all = sortAscending(spreads.flatMap(({ delays }) => delays))
+  const missed = spreads.reduce((sum, { audience, delays }) => sum + audience - delays.length, 0)
   return {
     [`${name}FirstMs`]: roundOrNull(quantile(firsts, 0.5)),
     [`${name}MedianMs`]: roundOrNull(quantile(all, 0.5)),
@@ -74,8 +74,8 @@ function summarizePropagation(recorded: RunRecording, news: UpdateKind, name: st
  * is published.
  */
 function countRoundsAndHops({ spreads }: RunRecording, gossipPeriod: Millis | undefined): Summary {
-  const updates = spreads.filter(({ news }) => news === 'fact')
-  const slowest = maximum(updates.flatMap(({ took }) => took.at(-1) ?? []))
+  const updates = spreads.filter(({ kind }) => kind === 'fact')
+  const slowest = maximum(updates.flatMap(({ delays }) => delays.at(-1) ?? []))
   if (slowest === null) return {}
   const hops = maximum(updates.map((update) => update.hops))
   return {
@@ -97,9 +97,10 @@ function computeConvergenceTime(
 ): Millis | null {
   const lastDiffering = tables.findLastIndex(({ value }) => value > 1)
   const agreed = tables[lastDiffering + 1]
-  const news = spreads.filter((each) => MEMBERSHIP_UPDATES.has(each.news))
-  if (agreed === undefined || news.some(({ took, audience }) => took.length < audience)) return null
-  const known = news.map(({ since, took }) => since + (took.at(-1) ?? 0))
+  const kind = spreads.filter((each) => MEMBERSHIP_UPDATES.has(each.kind))
+  if (agreed === undefined || kind.some(({ delays, audience }) => delays.length < audience))
+    return null
+  const known = kind.map(({ since, delays }) => since + (delays.at(-1) ?? 0))
   return Math.max(0, agreed.at - faultsEndAt, (maximum(known) ?? 0) - faultsEndAt)
 }
 

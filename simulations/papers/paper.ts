@@ -26,7 +26,7 @@ export interface Paper {
 export interface PaperRun {
   readonly scenario: Scenario
   readonly seed: number
-  readonly own: CustomProtocolSource | undefined
+  readonly implementation: CustomProtocolSource | undefined
 }
 
 /** The table columns that `--figure` plots against the first column. */
@@ -59,8 +59,12 @@ export function requireProtocol(
 
 export function createPaperRun(
   scenario: Scenario,
-  { settings, own }: ProtocolVariant,
+  { settings, implementation }: ProtocolVariant,
   seed: number,
 ): PaperRun {
-  return { scenario: { ...scenario, settings: { ...scenario.settings, ...settings } }, seed, own }
+  return {
+    scenario: { ...scenario, settings: { ...scenario.settings, ...settings } },
+    seed,
+    implementation,
+  }
 }

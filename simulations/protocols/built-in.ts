@@ -22,7 +22,7 @@ import type {
 
 export interface BuiltInProtocol extends SimulatedProtocol {
   readonly name: string
-  readonly says: string
+  readonly description: string
   readonly settings: SettingDeclarations
   /** Reports conflicts between values that are individually valid. */
   readonly conflicts: (given: SimulatedNode['settings']) => readonly SettingProblem[]
@@ -30,7 +30,7 @@ export interface BuiltInProtocol extends SimulatedProtocol {
 
 interface ProtocolDefinition<D extends SettingDeclarations> extends Pick<
   BuiltInProtocol,
-  'name' | 'says'
+  'name' | 'description'
 > {
   readonly settings: D
   readonly conflicts?: (settings: SettingValues<D>) => readonly SettingProblem[]

@@ -56,7 +56,7 @@ type Settings = SettingValues<typeof cassandraSettings>
 
 export const cassandra = defineBuiltIn({
   name: 'cassandra',
-  says: "Cassandra's gossiped heartbeats with exponential phi (Lakshman and Malik, 2009)",
+  description: "Cassandra's gossiped heartbeats with exponential phi (Lakshman and Malik, 2009)",
   settings: cassandraSettings,
   conflicts: ({ intervalInMillis, max_local_pause_in_ms: pause }) =>
     intervalInMillis < pause

@@ -61,7 +61,7 @@ type Settings = SettingValues<typeof phiAccrualSettings>
 
 export const phiAccrual = defineBuiltIn({
   name: 'phi-accrual',
-  says: 'all-to-all heartbeats with a phi accrual detector (Hayashibara et al., 2004)',
+  description: 'all-to-all heartbeats with a phi accrual detector (Hayashibara et al., 2004)',
   settings: phiAccrualSettings,
   start: (node, settings) => new PhiAccrualNode(node, settings),
 })

@@ -8,7 +8,7 @@ import { defineScenario, nodesOption } from './named.js'
 
 export const bootstrapScenario = defineScenario({
   name: 'bootstrap',
-  asks: 'how fast does a cluster form when all nodes start at once, and in how many steps?',
+  question: 'how fast does a cluster form when all nodes start at once, and in how many steps?',
   figure: 'tables',
   measures: ['wholeMs', 'viewSizes', 'mostBytesPerSecond'],
   settings: ['gossipFanout', 'gossipPeriod', 'retransmits', 'viewQuiet'],

@@ -12,7 +12,7 @@ const STABLE_SEED_COUNT = 3
 
 export const churnScenario = defineScenario({
   name: 'churn',
-  asks: 'does membership stay consistent while nodes come and go?',
+  question: 'does membership stay consistent while nodes come and go?',
   figure: 'tables',
   measures: ['agreedMs', 'detectionLastMs', 'arrivalLastMs', 'falseAlarms'],
   settings: ['gossipFanout', 'gossipPeriod', 'suspicionFactor', 'syncWait'],

@@ -8,7 +8,7 @@ import { defineScenario, nodesOption } from './named.js'
 
 export const convergenceScenario = defineScenario({
   name: 'convergence',
-  asks: 'how fast does gossip carry a metadata update to every node?',
+  question: 'how fast does gossip carry a metadata update to every node?',
   figure: 'infection',
   measures: ['factLastMs', 'factRounds', 'factHops'],
   settings: ['gossipFanout', 'gossipPeriod', 'retransmits', 'syncWait'],

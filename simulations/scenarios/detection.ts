@@ -7,7 +7,7 @@ const RACK_COUNT = 5
 
 export const detectionScenario = defineScenario({
   name: 'detection',
-  asks: 'how fast does every survivor detect a crash?',
+  question: 'how fast does every survivor detect a crash?',
   figure: 'detection',
   measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms', 'steadyBytesPerSecond'],
   settings: ['crashWait', 'probePeriod', 'edges', 'suspicionFactor', 'confirmations'],

@@ -13,7 +13,7 @@ const EGRESS_LOSS_RATE = 0.8
 
 export const flipflopScenario = defineScenario({
   name: 'flipflop',
-  asks: 'do one-way network faults cause healthy nodes to be marked down?',
+  question: 'do one-way network faults cause healthy nodes to be marked down?',
   figure: 'alarms',
   measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'troubledCalledDown'],
   settings: ['suspicionFactor', 'relays', 'healthMax', 'confirmations'],

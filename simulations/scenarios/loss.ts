@@ -8,7 +8,7 @@ import { defineScenario, nodesOption } from './named.js'
 
 export const lossScenario = defineScenario({
   name: 'loss',
-  asks: 'how does packet loss affect false alarms and detection time?',
+  question: 'how does packet loss affect false alarms and detection time?',
   figure: 'alarms',
   measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'detectionLastMs'],
   settings: ['suspicionFactor', 'relays', 'streamPing', 'phiThreshold'],

@@ -20,7 +20,7 @@ export type PlotKind = 'infection' | 'detection' | 'alarms' | 'tables' | 'traffi
 interface ScenarioInfo {
   readonly name: string
   /** The question that the scenario answers, in one line. */
-  readonly asks: string
+  readonly question: string
   readonly figure: PlotKind
   /** The few measures that answer the question, the most important first. */
   readonly measures: readonly MeasureName[]

@@ -7,7 +7,7 @@ import { defineScenario, nodesOption } from './named.js'
 
 export const partitionScenario = defineScenario({
   name: 'partition',
-  asks: 'how fast does membership converge after a partition heals?',
+  question: 'how fast does membership converge after a partition heals?',
   figure: 'tables',
   measures: ['agreedMs', 'mostTables', 'troubledCalledDown', 'falseAlarms'],
   settings: ['reconnectPace', 'syncWait', 'gossipFanout'],

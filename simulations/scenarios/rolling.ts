@@ -5,7 +5,7 @@ import { defineScenario, nodesOption } from './named.js'
 
 export const rollingRestartScenario = defineScenario({
   name: 'rolling',
-  asks: 'does a rolling restart cause false alarms?',
+  question: 'does a rolling restart cause false alarms?',
   figure: 'tables',
   measures: ['falseAlarms', 'arrivalLastMs', 'agreedMs'],
   settings: ['crashWait', 'leaveWait', 'suspicionFactor'],

@@ -7,7 +7,7 @@ import { defineScenario, nodesOption } from './named.js'
 
 export const smallClusterScenario = defineScenario({
   name: 'small',
-  asks: 'do clusters of one to three nodes handle a crash, a restart and a leave?',
+  question: 'do clusters of one to three nodes handle a crash, a restart and a leave?',
   figure: 'detection',
   measures: ['detectionLastMs', 'arrivalLastMs', 'departureLastMs', 'falseAlarms'],
   settings: ['crashWait', 'probePeriod', 'suspicionFactor'],

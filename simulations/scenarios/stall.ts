@@ -12,7 +12,7 @@ const RECOVERY_MS: Millis = 20_000
 
 export const stallScenario = defineScenario({
   name: 'stall',
-  asks: 'are healthy nodes marked down while other nodes pause repeatedly?',
+  question: 'are healthy nodes marked down while other nodes pause repeatedly?',
   figure: 'alarms',
   measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'troubledCalledDown', 'agreedMs'],
   settings: ['suspicionFactor', 'suspicionRange', 'healthMax', 'confirmations'],

@@ -20,7 +20,7 @@ const DATACENTER_DELAYS = [
 
 export const wanScenario = defineScenario({
   name: 'wan',
-  asks: 'does a cluster work across three datacenters on three continents?',
+  question: 'does a cluster work across three datacenters on three continents?',
   figure: 'infection',
   measures: ['factLastMs', 'detectionLastMs', 'falseAlarms'],
   settings: ['gossipFanout', 'gossipPeriod', 'probePeriod', 'suspicionFactor'],

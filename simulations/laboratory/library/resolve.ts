@@ -135,8 +135,13 @@ async function configureProtocol({
   const isUrl = use instanceof URL
   const protocol = isUrl ? await importProtocol(use.href) : use
   const name = (isUrl ? /([^/]+)\.\w+$/.exec(use.pathname)?.[1] : undefined) ?? 'custom'
-  const description = { name, says: name, settings: protocol.settings ?? {}, conflicts: () => [] }
-  return configureCustomProtocol(description, isUrl ? { url: use.href } : { module: use }, texts)
+  const declared = {
+    name,
+    description: name,
+    settings: protocol.settings ?? {},
+    conflicts: () => [],
+  }
+  return configureCustomProtocol(declared, isUrl ? { url: use.href } : { module: use }, texts)
 }
 
 function createProblemsError(problems: readonly SettingProblem[]): RangeError {

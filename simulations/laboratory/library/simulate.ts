@@ -137,12 +137,12 @@ function expandParameters(vary: NonNullable<ParameterSweepOptions['vary']>): Par
 }
 
 /** Returns how many such runs can use worker threads at once. */
-function getThreadLimit({ scenario, own }: RunTask): number {
-  const protocols = own === undefined ? [] : [{ own }]
+function getThreadLimit({ scenario, implementation }: RunTask): number {
+  const protocols = implementation === undefined ? [] : [{ implementation }]
   const problem = findMemoryProblem(scenario, protocols)
   if (problem !== undefined) throw new RangeError(problem)
   // Functions cannot be sent to another thread.
-  if (own !== undefined && 'module' in own) return 0
+  if (implementation !== undefined && 'module' in implementation) return 0
   return maxConcurrentRuns(estimateMemory(scenario, protocols))
 }
 

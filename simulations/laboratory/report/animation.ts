@@ -40,11 +40,11 @@ export function renderAnimationSection(
   if (animations.length === 0 || nodes.length > MAX_NODES) return ''
   const indexByName = new Map(nodes.map(({ name }, i) => [name, i]))
   // For each animation: its name, and each node's index with its arrival time.
-  const payload = animations.map(({ name, spread: { who, took, audience, about } }) => ({
+  const payload = animations.map(({ name, spread: { receivers, delays, audience, about } }) => ({
     name,
     audience,
     about: indexByName.get(about) ?? -1,
-    known: who.map((node, i) => [indexByName.get(node) ?? -1, took[i] ?? 0]),
+    known: receivers.map((node, i) => [indexByName.get(node) ?? -1, delays[i] ?? 0]),
   }))
   const options = animations.map(({ name }, i) => `<option value="${i}">${name}</option>`).join('')
   const controls =
@@ -54,9 +54,9 @@ export function renderAnimationSection(
     '<input type="range" min="0" value="0" aria-label="Step through the animation">' +
     '</div>'
   const data = animations.flatMap(({ protocol, spread }) =>
-    spread.who.map((node, i): Datum => {
-      const { news, about, took } = spread
-      return { protocol, news, about, node, ms: took[i] ?? 0 }
+    spread.receivers.map((node, i): Datum => {
+      const { kind, about, delays } = spread
+      return { protocol, news: kind, about, node, ms: delays[i] ?? 0 }
     }),
   )
   const caption =
@@ -71,12 +71,12 @@ export function renderAnimationSection(
 /** Selects the first update of each kind for every protocol. */
 function selectAnimations(results: readonly VariantResult[]): Animation[] {
   return results.flatMap(({ configuration: { name: protocol }, measured }) => {
-    const known = measured.recorded.spreads.filter(({ took }) => took.length > 1)
+    const known = measured.recorded.spreads.filter(({ delays }) => delays.length > 1)
     const firsts = known.filter(
-      ({ news }, i) => known.findIndex((other) => other.news === news) === i,
+      ({ kind }, i) => known.findIndex((other) => other.kind === kind) === i,
     )
     return firsts.map((spread) => {
-      const name = `${protocol}: ${UPDATE_PHRASES[spread.news]} ${spread.about}`
+      const name = `${protocol}: ${UPDATE_PHRASES[spread.kind]} ${spread.about}`
       return { name, protocol, spread }
     })
   })

@@ -10,7 +10,7 @@ const MAX_TICKS_PER_ROW = 120
 interface Row {
   readonly name: string
   /** Detection times in seconds, ascending. */
-  readonly took: readonly number[]
+  readonly delays: readonly number[]
 }
 
 interface Mark {
@@ -20,9 +20,9 @@ interface Mark {
 
 export function plotDetectionTimes(results: readonly VariantResult[]): Drawing | undefined {
   const rows = results.map(toRow)
-  const known = rows.filter(({ took }) => took.length > 0)
+  const known = rows.filter(({ delays }) => delays.length > 0)
   if (known.length === 0) return undefined
-  const longest = known.reduce((most, { took }) => Math.max(most, took.at(-1) ?? 0), 0)
+  const longest = known.reduce((most, { delays }) => Math.max(most, delays.at(-1) ?? 0), 0)
   const svg = renderPlot(
     { label: 'Crash detection time by protocol', height: 70 + 34 * rows.length },
     {
@@ -49,28 +49,30 @@ export function plotDetectionTimes(results: readonly VariantResult[]): Drawing |
       'Each tick is one survivor detecting one crashed or drained node. The dot is the ' +
       'median; the number is the maximum.',
     svg,
-    data: rows.flatMap(({ name, took }) => took.map((seconds) => ({ protocol: name, seconds }))),
+    data: rows.flatMap(({ name, delays }) =>
+      delays.map((seconds) => ({ protocol: name, seconds })),
+    ),
   }
 }
 
 function toRow({ configuration, measured }: VariantResult): Row {
-  const crashes = measured.recorded.spreads.filter(({ news }) => news === 'fall')
-  const took = crashes.flatMap((spread) => spread.took.map((ms) => ms / 1000))
-  return { name: configuration.name, took: took.sort((a, b) => a - b) }
+  const crashes = measured.recorded.spreads.filter(({ kind }) => kind === 'fall')
+  const delays = crashes.flatMap((spread) => spread.delays.map((ms) => ms / 1000))
+  return { name: configuration.name, delays: delays.sort((a, b) => a - b) }
 }
 
 function createMarks(rows: readonly Row[]): Plot.Markish[] {
-  const pick = (at: (took: readonly number[]) => number | undefined): Mark[] =>
-    rows.map(({ name, took }) => ({ name, seconds: at(took) ?? 0 }))
-  const ticks = rows.flatMap(({ name, took }) =>
-    downsample(took).map((seconds): Mark => ({ name, seconds })),
+  const pick = (at: (delays: readonly number[]) => number | undefined): Mark[] =>
+    rows.map(({ name, delays }) => ({ name, seconds: at(delays) ?? 0 }))
+  const ticks = rows.flatMap(({ name, delays }) =>
+    downsample(delays).map((seconds): Mark => ({ name, seconds })),
   )
   const colour = ({ name }: Mark): string => getVariantColour(name)
   const place = { x: 'seconds', y: 'name' } as const
   return [
     Plot.tickX(ticks, { ...place, stroke: colour, strokeOpacity: 0.35, inset: 6 }),
     Plot.dot(
-      pick((took) => took[Math.floor((took.length - 1) / 2)]),
+      pick((delays) => delays[Math.floor((delays.length - 1) / 2)]),
       {
         ...place,
         r: 5,
@@ -79,7 +81,7 @@ function createMarks(rows: readonly Row[]): Plot.Markish[] {
       },
     ),
     Plot.text(
-      pick((took) => took.at(-1)),
+      pick((delays) => delays.at(-1)),
       {
         ...place,
         text: ({ seconds }: Mark) => `${seconds.toFixed(1)} s`,

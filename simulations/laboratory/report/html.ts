@@ -12,13 +12,13 @@ export interface ReportHead {
   /** The outcome in a few words. */
   readonly heading: string
   /** The question that the simulation answers. */
-  readonly asks: string
+  readonly question: string
   readonly tone: Tone
 }
 
 /** Returns a self-contained page. */
 export function renderReportHtml(
-  { title, heading, asks, tone }: ReportHead,
+  { title, heading, question, tone }: ReportHead,
   sections: readonly string[],
 ): string {
   const style = `
@@ -36,7 +36,7 @@ export function renderReportHtml(
   const body = `<header class="card headline ${tone}">
 <p class="soft">A simulation by Murmuration</p>
 <h1>${escapeXml(heading)}</h1>
-<p>${escapeXml(asks.charAt(0).toUpperCase() + asks.slice(1))}</p>
+<p>${escapeXml(question.charAt(0).toUpperCase() + question.slice(1))}</p>
 </header>
 ${sections.filter((each) => each !== '').join('\n')}
 <script>${createPageScript()}</script>`

@@ -19,7 +19,7 @@ const PLOTTED_UPDATES = ['arrival', 'fact'] as const
 const AXIS_MIN_MS = 0.2
 
 interface CoveragePoint extends CoverageSample {
-  readonly news: string
+  readonly kind: string
 }
 
 export function plotPropagation(
@@ -27,11 +27,11 @@ export function plotPropagation(
   results: readonly VariantResult[],
 ): Drawing | undefined {
   const spreads = results[0]?.measured.recorded.spreads ?? []
-  const measured = PLOTTED_UPDATES.flatMap((news) => {
-    const all = spreads.filter((each) => each.news === news && each.took.length > 1)
+  const measured = PLOTTED_UPDATES.flatMap((kind) => {
+    const all = spreads.filter((each) => each.kind === kind && each.delays.length > 1)
     return all.length === 0
       ? []
-      : computeCoverageCurve(all).map((point): CoveragePoint => ({ ...point, news }))
+      : computeCoverageCurve(all).map((point): CoveragePoint => ({ ...point, kind }))
   })
   if (measured.length === 0) return undefined
   const svg = renderPlot(
@@ -64,14 +64,14 @@ export function plotPropagation(
       'a node forwards an update at once and again in every round. Dotted: the logistic ' +
       'curve for rounds alone.',
     svg,
-    data: measured.map(({ news, after, share }) => ({ news, ms: after, share })),
+    data: measured.map(({ kind, after, share }) => ({ news: kind, ms: after, share })),
   }
 }
 
 function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel): Plot.Markish[] {
   const place = { x: 'after', y: 'share' } as const
-  const colour = ({ news }: CoveragePoint): string =>
-    news === 'fact' ? palette.ours : palette.ablated
+  const colour = ({ kind }: CoveragePoint): string =>
+    kind === 'fact' ? palette.ours : palette.ablated
   return [
     createLegendMark(
       'Dashed: epidemic model. Dotted: gossip in rounds only. A joining node contacts all others.',
@@ -88,7 +88,7 @@ function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel)
     }),
     Plot.lineY(measured, {
       ...place,
-      z: 'news',
+      z: 'kind',
       curve: 'step-after',
       stroke: colour,
       strokeWidth: 2.5,
@@ -97,8 +97,8 @@ function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel)
       measured,
       Plot.selectLast({
         ...place,
-        z: 'news',
-        text: ({ news }: CoveragePoint) => (news === 'fact' ? 'metadata' : 'join'),
+        z: 'kind',
+        text: ({ kind }: CoveragePoint) => (kind === 'fact' ? 'metadata' : 'join'),
         textAnchor: 'start',
         dx: 6,
         dy: 12,
@@ -110,9 +110,9 @@ function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel)
 
 /** The fraction of nodes reached over time, pooled over all updates of one kind. */
 function computeCoverageCurve(spreads: readonly Propagation[]): CoverageSample[] {
-  const took = spreads.flatMap((each) => each.took).sort((a, b) => a - b)
+  const delays = spreads.flatMap((each) => each.delays).sort((a, b) => a - b)
   const audience = spreads.reduce((sum, each) => sum + each.audience, 0)
-  return clampToAxis(took.map((after, i) => ({ after, share: (i + 1) / audience })))
+  return clampToAxis(delays.map((after, i) => ({ after, share: (i + 1) / audience })))
 }
 
 function clampToAxis(curve: readonly CoverageSample[]): CoverageSample[] {

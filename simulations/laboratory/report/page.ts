@@ -33,7 +33,7 @@ export function renderReport(
   const head = {
     title: `${name}, ${outcome.nodes} nodes, seed ${plan.seed}`,
     heading: `${name}: ${formatVerdict(outcome)}`,
-    asks: plan.asks,
+    question: plan.question,
     tone: chooseTone(outcome),
   }
   return renderReportHtml(head, [
@@ -83,10 +83,10 @@ function renderViolations({ violations }: SimulateJson): string {
 
 function renderMeasureTable(results: readonly VariantResult[]): string {
   const summary = results[0]?.measured.summary ?? {}
-  const rows = Object.entries(measureLabels).flatMap(([key, { words, unit }]) =>
+  const rows = Object.entries(measureLabels).flatMap(([key, { description, unit }]) =>
     summary[key] === undefined
       ? []
-      : [renderTableRow(escapeXml(words), [formatMeasureValue(summary[key], unit)])],
+      : [renderTableRow(escapeXml(description), [formatMeasureValue(summary[key], unit)])],
   )
   return `<table>${rows.join('')}</table>`
 }
@@ -98,11 +98,11 @@ function renderComparison(results: readonly VariantResult[]): string {
     .map(([, short]) => `<th scope="col" class="number">${escapeXml(short)}</th>`)
     .join('')
   const rows = results.map(({ configuration, measured }) => {
-    const { name, says } = configuration
+    const { name, description } = configuration
     const cells = columns.map(([key]) =>
       formatMeasureValue(measured.summary[key], measureLabels[key]?.unit ?? 'count'),
     )
-    return renderTableRow(`${escapeXml(name)}<small>${escapeXml(says)}</small>`, cells)
+    return renderTableRow(`${escapeXml(name)}<small>${escapeXml(description)}</small>`, cells)
   })
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
   return renderCard('Comparison with other protocols', `<div class="wide">${table}</div>`)
@@ -117,6 +117,6 @@ function renderSettings({ scenario }: SimulationPlan): string {
   const overrides =
     others.length === 0 ? 'all other settings have their defaults' : others.join(', ')
   const { steps } = scenario
-  const words = `Profile ${profile}; ${escapeXml(overrides)}. Steps: ${steps.length}.`
-  return renderCard('Settings', `<p>${words} All are described in docs/settings.md.</p>`)
+  const description = `Profile ${profile}; ${escapeXml(overrides)}. Steps: ${steps.length}.`
+  return renderCard('Settings', `<p>${description} All are described in docs/settings.md.</p>`)
 }

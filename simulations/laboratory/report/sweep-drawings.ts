@@ -50,7 +50,7 @@ export function createSweepPlots(
 function createGroupModel(sweep: Sweep, { varied, protocol }: RunGroup): EpidemicModel | undefined {
   const combination = sweep.combinations.find((each) => each.varied === varied)
   const variant = sweep.configurations.find(({ name }) => name === protocol)
-  if (combination === undefined || variant === undefined || variant.own !== undefined)
+  if (combination === undefined || variant === undefined || variant.implementation !== undefined)
     return undefined
   const { scenario, seed } = sweep.buildPlan(combination, sweep.seeds.at(0))
   return createEpidemicModel(createRunTask(scenario, seed, variant).scenario)

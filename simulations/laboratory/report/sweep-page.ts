@@ -23,7 +23,7 @@ export function renderSweepReport(
   const head = {
     title: `${name}, seeds ${seeds.text}`,
     heading: `${name}: ${formatOutcome(outcome)}`,
-    asks: plan.asks,
+    question: plan.question,
     tone: failures.length > 0 ? 'bad' : runs < planned ? 'warn' : 'well',
   } as const
   const options = plan.options.map(([key, value]): [string, string] => {
@@ -51,13 +51,13 @@ function renderGroupTable(group: RunGroup): string {
   const heads = [...MEAN_HEADERS, 'median', 'p95', 'worst'].map(
     (each) => `<th scope="col" class="number">${each}</th>`,
   )
-  const rows = Object.entries(measureLabels).flatMap(([name, { words, unit }]) => {
+  const rows = Object.entries(measureLabels).flatMap(([name, { description, unit }]) => {
     const spread = group.spreads[name]
     if (spread === undefined) return []
     const cells = [spread.median, spread.p95, spread.worst].map((value) =>
       formatMeasureValue(value, unit),
     )
-    return [renderTableRow(escapeXml(words), [...formatMeanCells(spread, unit), ...cells])]
+    return [renderTableRow(escapeXml(description), [...formatMeanCells(spread, unit), ...cells])]
   })
   const table = `<table><tr><th></th>${heads.join('')}</tr>${rows.join('')}</table>`
   const label = escapeXml(getGroupLabel(group).join(' '))

@@ -29,12 +29,12 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
 }
 
 export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
-  const { words, unit } = getMeasureLabel(measure)
+  const { description, unit } = getMeasureLabel(measure)
   const points = groups.flatMap((group) => {
     const spread = group.spreads[measure]
     return spread === undefined ? [] : [{ ...toDisplayUnit(spread, unit), group }]
   })
-  return { measure, title: capitalize(words), unit: UNIT_LABELS[unit], points }
+  return { measure, title: capitalize(description), unit: UNIT_LABELS[unit], points }
 }
 
 function toDisplayUnit(spread: Distribution, unit: MeasureUnit): Distribution {

@@ -66,8 +66,8 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
     rows.filter(({ group }) => curve.groups.includes(group))
 
   const drawCurve = (curve: Curve, index: number): Plot.Markish[] => {
-    const own = selectRows(sorted, curve)
-    const bars = clampIntervals(own, values)
+    const curvePoints = selectRows(sorted, curve)
+    const bars = clampIntervals(curvePoints, values)
     const spread = Math.min(MAX_SPREAD_PX, CURVE_SPACING_PX * curves.length)
     const dx = Math.round(((index + 0.5) / curves.length - 0.5) * spread)
     const line = { dx, stroke: curve.colour }
@@ -79,12 +79,19 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
         strokeWidth: 1,
         strokeDasharray: '5 4',
       }),
-      Plot.line(own, { ...line, x: getX, y: 'mean', strokeWidth: 2 }),
+      Plot.line(curvePoints, { ...line, x: getX, y: 'mean', strokeWidth: 2 }),
       Plot.ruleX(bars, { ...line, x: getX, y1: 'meanLow', y2: 'meanHigh' }),
       ...['meanLow', 'meanHigh'].map((y) =>
         Plot.ruleY(bars, { ...line, x1: getX, x2: getX, y, inset: -BAR_CAP_PX }),
       ),
-      Plot.dot(own, { x: getX, y: 'mean', dx, fill: curve.colour, symbol: curve.shape, r: 3.5 }),
+      Plot.dot(curvePoints, {
+        x: getX,
+        y: 'mean',
+        dx,
+        fill: curve.colour,
+        symbol: curve.shape,
+        r: 3.5,
+      }),
     ]
   }
   const plotHeight = HEIGHT_PX - MARGIN_TOP_PX - LEGEND_OFFSET_PX

@@ -21,7 +21,7 @@ export interface RunTask {
   /** Whether to check safety and convergence, which only the default protocol guarantees. */
   readonly checked: boolean
   /** Set if the protocol has a separate implementation. */
-  readonly own: CustomProtocolSource | undefined
+  readonly implementation: CustomProtocolSource | undefined
   /** Selects the messages to return as text. */
   readonly transcript?: TranscriptFilter | undefined
 }
@@ -35,7 +35,7 @@ export function createRunTask(scenario: Scenario, seed: number, variant: Protoco
     scenario: { ...scenario, settings: { ...scenario.settings, ...variant.settings } },
     seed,
     checked: variant === DEFAULT_VARIANT,
-    own: variant.own,
+    implementation: variant.implementation,
   }
 }
 
@@ -89,15 +89,15 @@ export async function executeRun(task: RunTask, control: RunControl): Promise<Ru
 }
 
 async function startRun(
-  { scenario, seed, checked, own }: RunTask,
+  { scenario, seed, checked, implementation }: RunTask,
   transcript: Transcript | undefined,
 ): Promise<MeasurableRun> {
-  if (own === undefined) return new MeasuredRun(scenario, seed, { checked, transcript })
+  if (implementation === undefined) return new MeasuredRun(scenario, seed, { checked, transcript })
   const protocol =
-    'module' in own
-      ? own.module
-      : 'url' in own
-        ? await importProtocol(own.url)
-        : assertDefined(findBuiltInProtocol(own.builtIn), own.builtIn)
-  return new CustomProtocolRun(scenario, seed, { protocol, settings: own.settings })
+    'module' in implementation
+      ? implementation.module
+      : 'url' in implementation
+        ? await importProtocol(implementation.url)
+        : assertDefined(findBuiltInProtocol(implementation.builtIn), implementation.builtIn)
+  return new CustomProtocolRun(scenario, seed, { protocol, settings: implementation.settings })
 }

@@ -70,7 +70,7 @@ export function formatSweepResult(
           ...formatAnswer(describeRange(answer, groups), listTradeOffs(sweep, groups), colours),
           '',
         ]),
-    `${plan.scenario.name}: ${plan.asks}`,
+    `${plan.scenario.name}: ${plan.question}`,
     colours.dim(`seeds ${sweep.seeds.text}, ${runs} runs`),
     ...names.flatMap((name) => ['', ...formatMeasureTable(name, groups, colours)]),
     ...formatLegend(sweep.configurations, colours),
@@ -87,7 +87,7 @@ export function formatSweepResult(
 
 /** Returns one sentence with the lowest and the highest mean of a measure. */
 function describeRange(name: string, groups: readonly RunGroup[]): string {
-  const { words, unit } = getMeasureLabel(name)
+  const { description, unit } = getMeasureLabel(name)
   const hasProtocols = new Set(groups.map(({ protocol }) => protocol)).size > 1
   const means = groups
     .flatMap(({ spreads, varied, protocol }) => {
@@ -102,7 +102,7 @@ function describeRange(name: string, groups: readonly RunGroup[]): string {
     low.text === high.text
       ? low.text
       : `from ${low.text} (${low.label}) to ${high.text} (${high.label})`
-  return `${capitalize(words)}, on average: ${range}.`
+  return `${capitalize(description)}, on average: ${range}.`
 }
 
 /** Compares murmur with a variant of SWIM, by their means over all combinations. */
@@ -110,9 +110,9 @@ function listTradeOffs({ configurations }: Sweep, groups: readonly RunGroup[]): 
   const [ours, other] = configurations
   if (ours === undefined || other?.isSwim !== true) return []
   const average = (protocol: string): Summary => {
-    const own = groups.filter((group) => group.protocol === protocol)
+    const matching = groups.filter((group) => group.protocol === protocol)
     const entries = Object.keys(measureLabels).map((name) => {
-      const value = mean(own.flatMap(({ spreads }) => spreads[name]?.mean ?? []))
+      const value = mean(matching.flatMap(({ spreads }) => spreads[name]?.mean ?? []))
       return [name, value === null ? null : Math.round(value)] as const
     })
     return Object.fromEntries(entries)
@@ -135,8 +135,8 @@ function formatVerdict({ failures }: SweepOutcome, colours: Colours): string {
 }
 
 function formatMeasureTable(name: string, groups: readonly RunGroup[], colours: Colours): string[] {
-  const { words, unit } = getMeasureLabel(name)
-  if (!isEverPositive(name, groups)) return [`${words}: 0 in all runs`]
+  const { description, unit } = getMeasureLabel(name)
+  if (!isEverPositive(name, groups)) return [`${description}: 0 in all runs`]
   const most = Math.max(...groups.map(({ spreads }) => spreads[name]?.worst ?? 0))
   const rows = groups.map((group) => {
     const spread = group.spreads[name]
@@ -149,7 +149,7 @@ function formatMeasureTable(name: string, groups: readonly RunGroup[], colours: 
     ]
   })
   const head = [...getLabelHeaders(groups[0]), ...MEAN_HEADERS, 'median', 'p95', 'worst', '']
-  return [words, ...formatIndentedTable(head, rows, colours)]
+  return [description, ...formatIndentedTable(head, rows, colours)]
 }
 
 export const MEAN_HEADERS = ['mean', '95 % interval']

@@ -33,8 +33,9 @@ async function computeInputDigest(
   plans: readonly SimulationPlan[],
 ): Promise<string> {
   const hash = createHash('sha256').update(JSON.stringify([getVersion(), plans]))
-  for (const { own } of configurations)
-    if (own !== undefined && 'url' in own) hash.update(await readFile(new URL(own.url)))
+  for (const { implementation } of configurations)
+    if (implementation !== undefined && 'url' in implementation)
+      hash.update(await readFile(new URL(implementation.url)))
   return hash.digest('hex')
 }
 

@@ -77,7 +77,8 @@ type Settings = SettingValues<typeof rapidSettings>
 
 export const rapid = defineBuiltIn({
   name: 'rapid',
-  says: 'K observers per node, cut detection and consensus on each view (Suresh et al., 2018)',
+  description:
+    'K observers per node, cut detection and consensus on each view (Suresh et al., 2018)',
   settings: rapidSettings,
   conflicts: ({ K, H, L }): SettingProblem[] =>
     L <= H && H <= K

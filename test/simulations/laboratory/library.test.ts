@@ -33,8 +33,8 @@ const PUBLISH = { at: 1000, fault: { kind: 'publish', node: 'n1', key: 'k', valu
 
 test('simulate gives the same trace and measures as the command', async () => {
   const context = new FakeContext()
-  const words = 'simulate convergence --nodes 8 --seed 4 --fanout 1 --compare none --json'
-  await runCli(words.split(' '), context)
+  const commandLine = 'simulate convergence --nodes 8 --seed 4 --fanout 1 --compare none --json'
+  await runCli(commandLine.split(' '), context)
   const { traceHash, measures, passed } = await simulate({
     scenario: 'convergence',
     options: { nodes: 8 },

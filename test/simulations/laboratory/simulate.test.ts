@@ -35,14 +35,17 @@ const Outcome = v.strictObject({
   measures: v.looseObject({ complete: v.boolean(), comparison: v.record(v.string(), v.unknown()) }),
 })
 
-async function simulateAsJson(words: string): Promise<v.InferOutput<typeof Outcome>> {
+async function simulateAsJson(commandLine: string): Promise<v.InferOutput<typeof Outcome>> {
   const context = new FakeContext()
-  await runCli(['simulate', ...words.split(' '), '--json'], context)
+  await runCli(['simulate', ...commandLine.split(' '), '--json'], context)
   return v.parse(Outcome, JSON.parse(context.out.text))
 }
 
-async function runExpectingUsageError(words: string, context = new FakeContext()): Promise<string> {
-  expect(await runCli(['simulate', ...words.split(' ')], context)).toBe(2)
+async function runExpectingUsageError(
+  commandLine: string,
+  context = new FakeContext(),
+): Promise<string> {
+  expect(await runCli(['simulate', ...commandLine.split(' ')], context)).toBe(2)
   return context.err.text
 }
 
@@ -58,27 +61,27 @@ test('--json has the documented shape, and the trace hash depends on the seed', 
 test('simulate without arguments lists the scenarios', async () => {
   const context = new FakeContext()
   expect(await runCli(['simulate'], context)).toBe(0)
-  for (const { name, asks } of namedScenarios) {
+  for (const { name, question } of namedScenarios) {
     expect(context.out.text).toContain(`  ${name} `)
-    expect(context.out.text.replaceAll(/\s+/g, ' ')).toContain(asks)
+    expect(context.out.text.replaceAll(/\s+/g, ' ')).toContain(question)
   }
 })
 
 test('the output includes the trace hash and the command that reproduces it', async () => {
   const context = new FakeContext()
-  const words = ['simulate', 'small', '--nodes', '2', '--seed', '3', '--compare', 'none']
-  expect(await runCli(words, context)).toBe(0)
+  const commandLine = ['simulate', 'small', '--nodes', '2', '--seed', '3', '--compare', 'none']
+  expect(await runCli(commandLine, context)).toBe(0)
   expect(context.out.text).toMatch(/PASSED {2}trace [0-9a-f]{16}/)
   expect(context.out.text).toContain('murmur simulate small --nodes 2 --seed 3 --compare none')
   expect(context.err.text).toBe('')
 })
 
 describe('--show messages', () => {
-  const words = ['simulate', 'small', '--nodes', '3', '--seed', '3', '--compare', 'none']
+  const commandLine = ['simulate', 'small', '--nodes', '3', '--seed', '3', '--compare', 'none']
 
   async function listMessageLines(...more: string[]): Promise<string[]> {
     const context = new FakeContext()
-    expect(await runCli([...words, ...more], context)).toBe(0)
+    expect(await runCli([...commandLine, ...more], context)).toBe(0)
     const [lines = ''] = context.out.text.split('\n\n')
     return lines.split('\n')
   }
@@ -167,24 +170,24 @@ describe('simulate input validation', () => {
   })
 
   test.each([
-    { words: 'detection --nodes 20000 --crash rack --dry-run', code: 0 },
-    { words: 'detection --nodes 20000 --crash rack', code: 2 },
-    { words: 'partition --nodes 10,20000', code: 2 },
-  ])('counts the table entries that faults change: $words', async ({ words, code }) => {
-    expect(await runCli(['simulate', ...words.split(' ')], new FakeContext())).toBe(code)
+    { commandLine: 'detection --nodes 20000 --crash rack --dry-run', code: 0 },
+    { commandLine: 'detection --nodes 20000 --crash rack', code: 2 },
+    { commandLine: 'partition --nodes 10,20000', code: 2 },
+  ])('counts the table entries that faults change: $commandLine', async ({ commandLine, code }) => {
+    expect(await runCli(['simulate', ...commandLine.split(' ')], new FakeContext())).toBe(code)
   })
 
   test.each([
-    { words: 'convergence --set fanout=2', names: 'gossipFanout' },
-    { words: 'convergence --gossip-period 50', names: '--set gossipPeriod=50' },
-    { words: 'convergence --measure round', names: 'rounds' },
-    { words: 'detection --measure hops', names: 'detectionLastMs' },
-    { words: 'convergence --measure informed', names: '--figure' },
-    { words: 'convergence --measure hops --json', names: '--json' },
-    { words: 'convergence --fanout 2 --set gossipFanout=3', names: '--fanout' },
-    { words: 'convergence --fanout 2,0', names: '1 to 16' },
-  ])('rejects $words before any run, and names $names', async ({ words, names }) => {
-    expect(await runExpectingUsageError(words)).toContain(names)
+    { commandLine: 'convergence --set fanout=2', names: 'gossipFanout' },
+    { commandLine: 'convergence --gossip-period 50', names: '--set gossipPeriod=50' },
+    { commandLine: 'convergence --measure round', names: 'rounds' },
+    { commandLine: 'detection --measure hops', names: 'detectionLastMs' },
+    { commandLine: 'convergence --measure informed', names: '--figure' },
+    { commandLine: 'convergence --measure hops --json', names: '--json' },
+    { commandLine: 'convergence --fanout 2 --set gossipFanout=3', names: '--fanout' },
+    { commandLine: 'convergence --fanout 2,0', names: '1 to 16' },
+  ])('rejects $commandLine before any run, and names $names', async ({ commandLine, names }) => {
+    expect(await runExpectingUsageError(commandLine)).toContain(names)
   })
 })
 
@@ -203,8 +206,8 @@ describe('a scenario file', () => {
   test('from the examples runs successfully', async () => {
     const context = new FakeContext()
     context.cwd = root
-    const words = ['simulate', 'examples/scenarios/bad-day.yaml', '--compare', 'none']
-    expect(await runCli(words, context)).toBe(0)
+    const commandLine = ['simulate', 'examples/scenarios/bad-day.yaml', '--compare', 'none']
+    expect(await runCli(commandLine, context)).toBe(0)
     expect(context.out.text).toContain('bad-day')
   })
 
@@ -324,9 +327,9 @@ test('reports and figures are self-contained and include their command', async (
   const context = new FakeContext()
   context.cwd = folder
   const files = ['--report', 'r.html', '--figure', 'f.svg']
-  const words = ['simulate', 'small', '--nodes', '3', '--compare', 'swim', ...files]
+  const commandLine = ['simulate', 'small', '--nodes', '3', '--compare', 'swim', ...files]
   try {
-    expect(await runCli(words, context)).toBe(0)
+    expect(await runCli(commandLine, context)).toBe(0)
     const page = readFileSync(join(folder, 'r.html'), 'utf8')
     const figure = readFileSync(join(folder, 'f.svg'), 'utf8')
     for (const text of [page, figure]) {

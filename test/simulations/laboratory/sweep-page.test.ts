@@ -11,7 +11,7 @@ function plan(): SimulationPlan {
   if (built.kind === 'refused') throw new RangeError('the size is valid')
   return {
     scenario: { ...built.scenario, name: 'stall' },
-    asks: detectionScenario.asks,
+    question: detectionScenario.question,
     figure: detectionScenario.figure,
     measures: detectionScenario.measures,
     seed: 1,

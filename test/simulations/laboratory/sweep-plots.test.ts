@@ -12,10 +12,12 @@ beforeAll(() => {
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 
-async function plot(words: string) {
+async function plot(commandLine: string) {
   const context = new FakeContext()
   context.cwd = folder
-  expect(await runCli(['simulate', ...words.split(' '), '--figure', 'f.svg'], context)).toBe(0)
+  expect(await runCli(['simulate', ...commandLine.split(' '), '--figure', 'f.svg'], context)).toBe(
+    0,
+  )
   const svg = readFileSync(join(folder, 'f.svg'), 'utf8')
   const axis = /aria-label="x-axis tick label".*?<\/g>/s.exec(svg)?.[0] ?? ''
   const lines =
