@@ -24,6 +24,7 @@ const figures = [
   'wan --nodes 30 --compare none',
   'small',
   // With a name of its own before the command.
+  'fanout: convergence --nodes 10,100,1000 --fanout 1,2,3,6 --seeds 1-5',
   'alarms: loss --nodes 20 --loss 0,10,20,30,40,50 --seeds 1-10 --compare swim,lifeguard,phi-accrual,cassandra,rapid',
 ]
 
