@@ -44,8 +44,8 @@ export function plotPropagation(
         label: 'ms since the update (log scale)',
         labelArrow: 'none',
         labelOffset: LABEL_OFFSET_PX,
-        ticks: [0.2, 1, 10, 100, 1000, 10_000],
-        tickFormat: (value: number) => String(value),
+        ticks: 4,
+        tickFormat: '~f',
       },
       y: {
         label: '% of nodes reached',
@@ -73,9 +73,7 @@ function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel)
   const colour = ({ kind }: CoveragePoint): string =>
     kind === 'fact' ? palette.ours : palette.ablated
   return [
-    createLegendMark(
-      'Dashed: epidemic model. Dotted: gossip in rounds only. A joining node contacts all others.',
-    ),
+    createLegendMark('Dashed: epidemic model. Dotted: gossip in rounds only.'),
     Plot.lineY(clampToAxis(computeLogisticCurve(setting)), {
       ...place,
       stroke: palette.other,

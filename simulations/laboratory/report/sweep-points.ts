@@ -182,5 +182,7 @@ export function labelCurves(
 
 /** The right margin that the labels of the curves need. */
 export function computeLabelMargin(curves: readonly Curve[]): number {
-  return TEXT_OFFSET_PX + 8 + LETTER_WIDTH_PX * Math.max(...curves.map(({ label }) => label.length))
+  return (
+    TEXT_OFFSET_PX + 18 + LETTER_WIDTH_PX * Math.max(...curves.map(({ label }) => label.length))
+  )
 }
