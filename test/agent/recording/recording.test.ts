@@ -135,7 +135,7 @@ describe('a recording', () => {
   })
 
   test('is rotated into segments that each replay to the start of the next', async () => {
-    const pair = await recordScenario(1, 3, 300)
+    const pair = await recordScenario(1, 3, 600)
     await pair.recorder.close()
     const numbers = [...Array(50).keys()].filter((n) => existsSync(`${path}.${n}`))
     expect(numbers).toHaveLength(2)
