@@ -5,7 +5,16 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { FEATURES } from '../../src/features/list.js'
@@ -19,7 +28,9 @@ const BUILD_INPUTS = [
 /** The files outside a feature's folder that may import it. */
 const FACADE_FILES = ['src/index.ts', 'src/deprecated.ts', 'src/compose/agent.ts']
 
-const { base, start } = setUpAgentFixture({ api: 'off' })
+const { start } = setUpAgentFixture({ api: 'off' })
+/** Not the fixture's folder, because it can be removed only after the child process has ended. */
+const base = mkdtempSync(join(tmpdir(), 'murmur-features-'))
 const copy = join(base, 'copy')
 const apiAddress = `unix:${join(base, 'api.sock')}`
 let child: ChildProcess | undefined
@@ -31,6 +42,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   if (child?.kill('SIGKILL') === true) await once(child, 'exit')
+  rmSync(base, { recursive: true, force: true })
 })
 
 function edit(path: string, change: (text: string) => string): void {
