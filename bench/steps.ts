@@ -82,7 +82,7 @@ function measureSteps(count: number, tokens: number): Costs {
   }
   const plan = (name: string, parent: EncodedRecord, change: RingChange): PlannerResult => {
     const intents = [createChangeRequest(createHostId(0), parent.record.epoch, 0, change)]
-    return step(name, () => getPlan(parent, { ...EMPTY_PLANNER_INPUTS, intents }))
+    return step(name, () => getPlan(parent, { ...EMPTY_PLANNER_INPUTS, requests: intents }))
   }
   const next = (name: string, parent: EncodedRecord, change: RingChange): EncodedRecord => {
     const result = plan(name, parent, change)
@@ -104,7 +104,7 @@ function measureSteps(count: number, tokens: number): Costs {
   step('ring', () =>
     createRingStatus(view, { name: 'shop', replication: simpleStrategy(3), from: 'record' }, ring),
   )
-  const seen = { peers: [], foreigners: [] } as Partial<RingView> as RingView
+  const seen = { peers: [], foreignRings: [] } as Partial<RingView> as RingView
   const [, ...others] = view.members
   const viewWithoutOne = { ...view, members: others }
   step('doctor', () =>

@@ -302,8 +302,8 @@ export class EmulatedCluster {
     const tokens = generateInitialTokens(this.members.identity(index).hostId, TOKENS)
     const ringState = this.ring && {
       ...this.createRingHeader(index),
-      intents: hashRequestIds([]),
-      votes: true,
+      requestsHash: hashRequestIds([]),
+      canVote: true,
     }
     const ring = ringState
       ? { key: RING_METADATA_KEY, value: encodeRingState(ringState) }
@@ -322,13 +322,13 @@ export class EmulatedCluster {
   private createRingHeader(index: MemberIndex) {
     const { digest } = assertDefined(this.ring, 'a ring')
     const sender = this.members.identity(index).hostId
-    return { sender, clusterId: digest, epoch: 1, digest, ballots: 0 }
+    return { sender, clusterId: digest, epoch: 1, digest, voteCount: 0 }
   }
 
   /** Responds to the agent's request for the ring record. Paxos messages are ignored. */
   private handleRingRequest(index: MemberIndex, bytes: Uint8Array, reply?: Reply): void {
     const body = decodeRingMessage(bytes)?.body
-    if (body?.kind !== 'ask' || this.ring === undefined) return
+    if (body?.kind !== 'fetchRecords' || this.ring === undefined) return
     const records = body.epoch === 0 ? [this.ring.bytes] : []
     reply?.(
       assertDefined(

@@ -228,7 +228,7 @@ export class SimulatedOperator {
     const recovery = recoverRing(record, ids)
     if (recovery.kind === 'refused') throw new Error(recovery.why)
     for (const host of survivors) {
-      host.disk.set(ringKeys.record, recovery.sealed.bytes)
+      host.disk.set(ringKeys.record, recovery.encoded.bytes)
       world.start(host, [])
     }
     const seeds = [assertDefined(first, 'a survivor').address]

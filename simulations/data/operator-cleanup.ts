@@ -107,5 +107,5 @@ function createSurvivorPredicate(world: World): SurvivorPredicate {
  * later.
  */
 function isMuted({ node, disk }: VirtualHost): boolean {
-  return node !== undefined && !node.ringView().votes && disk.has(ringKeys.muted)
+  return node !== undefined && !node.ringView().votes && disk.has(ringKeys.staleDiskReason)
 }

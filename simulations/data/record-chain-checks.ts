@@ -267,7 +267,8 @@ export class RecordChainChecks {
 
   private hasStreamed(hostId: string, move: string): boolean {
     const host = this.hosts().find((other) => other.hostId === hostId)
-    const isOnDisk = restoreRingKeys(host?.disk, 'copied')?.copied.includes(move) === true
+    const isOnDisk =
+      restoreRingKeys(host?.disk, 'streamedMoves')?.streamedMoves.includes(move) === true
     return isOnDisk || this.exemptLostDisk(hostId)
   }
 

@@ -107,16 +107,16 @@ export class RemovalChecks {
   ): void {
     if (body.kind === 'accept') {
       const proposal = this.getProposal(body.value, parent, () =>
-        findAbandonedJoiners(host, body.inputs?.intents ?? [], parent.record),
+        findAbandonedJoiners(host, body.inputs?.requests ?? [], parent.record),
       )
       if (proposal === null) return
-      const ballot = { round: body.ballot.round, by: head.sender }
+      const ballot = { round: body.ballot.round, proposer: head.sender }
       this.ballots.set(formatBallotKey(head.epoch, ballot), proposal)
       this.recordAcceptance(host, head.epoch, ballot, now)
     } else if (body.kind === 'accepted') this.recordAcceptance(host, head.epoch, body.ballot, now)
     // This kind of nack means that the voter has no objection to the ballot's value.
-    else if (body.kind === 'nack' && body.ballot.by === NO_AUTHOR)
-      this.recordAcceptance(host, head.epoch, body.by, now)
+    else if (body.kind === 'nack' && body.ballot.proposer === NO_AUTHOR)
+      this.recordAcceptance(host, head.epoch, body.promised, now)
   }
 
   /** Describes the unjustified removals and replacements in a new record. */
@@ -183,8 +183,8 @@ export class RemovalChecks {
   }
 }
 
-function formatBallotKey(epoch: number, { round, by }: Ballot): string {
-  return `${epoch} ${round} ${by}`
+function formatBallotKey(epoch: number, { round, proposer }: Ballot): string {
+  return `${epoch} ${round} ${proposer}`
 }
 
 /**
@@ -197,7 +197,7 @@ function findAbandonedJoiners(
   record: RingRecord,
 ): HostId[] {
   const known = [...record.members, ...record.banned].map(({ hostId }) => hostId)
-  const pending = proposer.node?.ringView().intents ?? []
+  const pending = proposer.node?.ringView().pendingRequests ?? []
   return record.moves.flatMap((move) => {
     const isAutomaticCancel = ({ id, author, stamp, wish }: ChangeRequest): boolean => {
       const isBySuccessor = stamp === 0 && author !== NO_AUTHOR && !known.includes(author)

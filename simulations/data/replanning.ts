@@ -21,7 +21,7 @@ export class PlanDeterminismCheck {
     // An accept without inputs re-proposes a value that was validated when it was first sent with
     // its inputs.
     if (body.kind !== 'accept' || body.inputs === null) return undefined
-    const name = `${head.epoch} ${body.ballot.round} ${body.ballot.by}`
+    const name = `${head.epoch} ${body.ballot.round} ${body.ballot.proposer}`
     if (name === this.lastBallot) return undefined
     this.lastBallot = name
     const replanned = computeReplannedDigest(parent, body.inputs)
@@ -32,11 +32,11 @@ export class PlanDeterminismCheck {
 }
 
 function computeReplannedDigest(parent: EncodedRecord, inputs: PlannerInputs): string | undefined {
-  const { intents, applied, copied } = structuredClone(inputs)
+  const { requests, applied, streamed } = structuredClone(inputs)
   const reversed = {
-    intents: intents.toReversed(),
+    requests: requests.toReversed(),
     applied: applied.toReversed(),
-    copied: copied.toReversed(),
+    streamed: streamed.toReversed(),
   }
   const replanned = computePlan(structuredClone(parent), reversed)
   return replanned.kind === 'next' ? encodeRecord(replanned.record)?.digest : undefined

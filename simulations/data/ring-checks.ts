@@ -215,7 +215,7 @@ export class RingChecks implements ClientObserver, ReplicaStates {
   private onRequestSubmitted(host: VirtualHost, id: string): void {
     this.chainChecks.recordOperatorRequest(id)
     this.policies.noteOperatorRequest(id)
-    const intent = host.node?.ringView().own.find((own) => own.id === id)
+    const intent = host.node?.ringView().localRequests.find((own) => own.id === id)
     if (intent === undefined) return
     this.requestChecks.recordRequest(host, intent)
     this.requestOrder.recordSubmission(intent, this.now())

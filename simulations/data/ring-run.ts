@@ -459,7 +459,7 @@ export class RingRun {
   private async awaitPendingJoins(): Promise<boolean> {
     const { world, checks } = this
     const views = () => world.live.flatMap(({ node }) => node?.ringView() ?? [])
-    const waiting = Math.max(1, ...views().map(({ intents }) => intents.length))
+    const waiting = Math.max(1, ...views().map(({ pendingRequests }) => pendingRequests.length))
     const until = world.now + waiting * CONVERGENCE_TIMEOUT_MS
     while (world.now < until) {
       if (
@@ -472,7 +472,7 @@ export class RingRun {
         return true
       // The operator helps only if a change is blocked. An unblocked join must complete, or be
       // rejected with a reason.
-      if (views().some(({ holds }) => holds.length > 0)) await this.intervene()
+      if (views().some(({ blockedChanges }) => blockedChanges.length > 0)) await this.intervene()
     }
     return this.hasSurvivingQuorums
   }
@@ -767,7 +767,7 @@ function isRingConverged({ live }: World): boolean {
 function formatBlockedChanges(world: World): string {
   return world.live
     .map(({ name, node }) => {
-      const holds = node?.ringView().holds.map(({ why }) => why) ?? []
+      const holds = node?.ringView().blockedChanges.map(({ why }) => why) ?? []
       return `${name} ${node?.record?.record.epoch ?? 0} ${[...new Set(holds)].join(', ')}`
     })
     .join('; ')

@@ -237,13 +237,13 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
       return move && { kind: 'cancel', move: move.id }
     }
     case 'cancel intent': {
-      const intents = world.host(by).node?.ringView().intents ?? []
+      const intents = world.host(by).node?.ringView().pendingRequests ?? []
       const pending = intents.find(({ wish: change }) => OPERATOR_CHANGE_KINDS.has(change.kind))
       return pending && { kind: 'cancel', move: pending.id }
     }
     case 'cancel join': {
       const { hostId } = world.host(request.node)
-      const intents = world.host(by).node?.ringView().intents ?? []
+      const intents = world.host(by).node?.ringView().pendingRequests ?? []
       const join = intents.find(
         ({ wish: change }) => change.kind === 'join' && change.who.hostId === hostId,
       )

@@ -1,6 +1,9 @@
 /**
  * Generates a random lock scenario from a seed. Each scenario enables only some kinds of faults,
  * because some bugs need many faults of one kind and few of the others.
+ *
+ * `lock-scenario.ts` describes the fields and the fault kinds. The labels passed to `fork`
+ * determine the random streams, so changing one changes the scenario of every seed.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -26,11 +29,14 @@ const FAULT_KINDS = [
   'seat',
 ] as const
 
+/** 'sever' cuts the same agent off again and again. All other kinds are those of `LockFault`. */
 type FaultKind = (typeof FAULT_KINDS)[number] | 'sever'
 
 interface FaultProfile {
   readonly kinds: readonly FaultKind[]
+  /** Candidates for the longest time that a lock is held. */
   readonly hold: readonly Millis[]
+  /** Candidates for the longest pause between two requests. */
   readonly pause: readonly Millis[]
   /** Candidates for the mean time between two steps. */
   readonly meanStepIntervals: readonly Millis[]
@@ -108,23 +114,23 @@ export function generateLockScenario(seed: number): LockScenario {
   const load = generateLoad(random.fork('load'), profile)
   // Busy clients get a shorter run: it has as many operations as a long one and takes as long to
   // simulate.
-  const trouble = random.between(4, 14) * (load.hold + load.pause < BUSY_CYCLE_MS ? 200 : 1000)
-  const rare = random.int(12)
-  const texts = seed % VALUE_SEED_MODULUS === VALUE_SEED_REMAINDER
+  const faultPhaseMs = random.between(4, 14) * (load.hold + load.pause < BUSY_CYCLE_MS ? 200 : 1000)
+  const rareCase = random.int(12)
+  const hasValueWriters = seed % VALUE_SEED_MODULUS === VALUE_SEED_REMAINDER
   const scenario: LockScenario = {
     name: `locks-${seed}`,
     agents,
     voters: random.pick([1, 3, 3, 3, 5].filter((voterCount) => voterCount <= count)),
-    load: texts ? { ...load, callers: 1 } : load,
-    texts: texts ? generateValueLoad(random.fork('texts')) : NO_VALUE_LOAD,
+    load: hasValueWriters ? { ...load, callers: 1 } : load,
+    texts: hasValueWriters ? generateValueLoad(random.fork('texts')) : NO_VALUE_LOAD,
     ttl: LOCK_TTL_MS,
     ...generateNetwork(random.fork('network')),
     writes: random.pick([0, 0, 5, 50, 300]),
     news: random.pick([20, 500, 3000]),
     mourned: seed % EXIT_RELEASE_SEED_MODULUS === EXIT_RELEASE_SEED_REMAINDER ? 0.8 : 0,
-    clocks: generateClockRates(random.fork('clocks'), count, rare === 0),
-    steps: generateSteps(random.fork('steps'), profile, agents, trouble, rare),
-    trouble,
+    clocks: generateClockRates(random.fork('clocks'), count, rareCase === 0),
+    steps: generateSteps(random.fork('steps'), profile, agents, faultPhaseMs, rareCase),
+    trouble: faultPhaseMs,
   }
   if (seed % MANY_WRITERS_SEED_MODULUS === VALUE_SEED_REMAINDER) return withManyWriters(scenario)
   if (seed % RING_LOSS_SEED_MODULUS === RING_LOSS_SEED_REMAINDER)
@@ -133,21 +139,21 @@ export function generateLockScenario(seed: number): LockScenario {
     return withMidBallotRestart(random.fork('cut short'), scenario)
   if (seed % DELAYED_REPLIES_SEED_MODULUS === DELAYED_REPLIES_SEED_REMAINDER)
     return withDelayedReplies(random.fork('belated'), scenario)
-  const turns = random.fork('turns')
-  return profile === LEASE_EXPIRY_PROFILE && count > 3 && turns.int(2) === 0
-    ? withRotatingPartition(turns, scenario)
+  const rotationRandom = random.fork('turns')
+  return profile === LEASE_EXPIRY_PROFILE && count > 3 && rotationRandom.int(2) === 0
+    ? withRotatingPartition(rotationRandom, scenario)
     : scenario
 }
 
 /** Makes the cluster lose its ring once or twice, along with all Paxos promises. */
 function withRingLoss(random: Random, scenario: LockScenario): LockScenario {
-  const ends = Array.from({ length: random.pick([1, 1, 2]) }, (): LockStep => {
-    const span = random.pick([0, 1000, 3 * LOCK_TTL_MS]) * random.between(0.5, 1.5)
-    const act = { kind: 'end ring', but: random.pick(scenario.agents), span } as const
-    return { at: random.between(0, scenario.trouble), act }
+  const ringLosses = Array.from({ length: random.pick([1, 1, 2]) }, (): LockStep => {
+    const durationMs = random.pick([0, 1000, 3 * LOCK_TTL_MS]) * random.between(0.5, 1.5)
+    const fault = { kind: 'end ring', but: random.pick(scenario.agents), span: durationMs } as const
+    return { at: random.between(0, scenario.trouble), act: fault }
   })
   const others = scenario.steps.filter(({ act }) => !FAULTS_REQUIRING_DISK.includes(act.kind))
-  return { ...scenario, steps: [...others, ...ends].sort((a, b) => a.at - b.at) }
+  return { ...scenario, steps: [...others, ...ringLosses].sort((a, b) => a.at - b.at) }
 }
 
 /**
@@ -158,15 +164,18 @@ function withRingLoss(random: Random, scenario: LockScenario): LockScenario {
 function withMidBallotRestart(random: Random, scenario: LockScenario): LockScenario {
   const voters = ['n1', 'n2', 'n3']
   const nodes = ['n4']
-  const by = random.between(50, 150)
-  const cutAt = random.between(0.5, 2.5) * by
-  const span = random.between(1, 2) * by
-  const partitionMs = cutAt + span + CLIENT_STOP_MS + random.between(0, LOCK_TTL_MS)
+  const lagMs = random.between(50, 150)
+  const cutAt = random.between(0.5, 2.5) * lagMs
+  const durationMs = random.between(1, 2) * lagMs
+  const partitionMs = cutAt + durationMs + CLIENT_STOP_MS + random.between(0, LOCK_TTL_MS)
   const steps: LockStep[] = [
     { at: 0, act: { kind: 'cut', from: voters, to: voters, span: partitionMs } },
-    { at: 0, act: { kind: 'lag', from: voters, to: nodes, by, span: cutAt + span } },
-    { at: cutAt, act: { kind: 'cut', from: nodes, to: random.sample(voters, 2), span } },
-    { at: cutAt + span, act: { kind: 'restart', nodes, disk: 'kept' } },
+    { at: 0, act: { kind: 'lag', from: voters, to: nodes, by: lagMs, span: cutAt + durationMs } },
+    {
+      at: cutAt,
+      act: { kind: 'cut', from: nodes, to: random.sample(voters, 2), span: durationMs },
+    },
+    { at: cutAt + durationMs, act: { kind: 'restart', nodes, disk: 'kept' } },
   ]
   const load = { callers: 1, names: 1, once: 0, hold: 5 * LOCK_TTL_MS, pause: 20, hasty: 0 }
   const agents = [...voters, ...nodes]
@@ -194,18 +203,18 @@ function withManyWriters(scenario: LockScenario): LockScenario {
 function withRotatingPartition(random: Random, scenario: LockScenario): LockScenario {
   const holder = random.pick(scenario.agents.slice(3))
   const steps: LockStep[] = []
-  const trouble = 8 * LOCK_TTL_MS
+  const faultPhaseMs = 8 * LOCK_TTL_MS
   let voter = 0
-  for (let at = random.between(500, LOCK_TTL_MS); at < trouble;) {
-    const span = Math.min(random.between(1.1, 1.7) * LOCK_TTL_MS, trouble - at)
+  for (let at = random.between(500, LOCK_TTL_MS); at < faultPhaseMs;) {
+    const durationMs = Math.min(random.between(1.1, 1.7) * LOCK_TTL_MS, faultPhaseMs - at)
     const to = [`n${1 + (voter++ % 3)}`]
-    steps.push({ at, act: { kind: 'cut', from: [holder], to, span } })
-    at += span * random.between(0.95, 1.2)
+    steps.push({ at, act: { kind: 'cut', from: [holder], to, span: durationMs } })
+    at += durationMs * random.between(0.95, 1.2)
     if (random.int(3) === 0) steps.push({ at, act: { kind: 'restart', nodes: to, disk: 'kept' } })
   }
   const load = { callers: 1, names: 1, once: 0, hold: 10 * LOCK_TTL_MS, pause: 20, hasty: 0 }
   const link = { ...scenario.link, loss: 0, lateMax: 100 }
-  return { ...scenario, voters: 3, load, link, clocks: [], steps, trouble }
+  return { ...scenario, voters: 3, load, link, clocks: [], steps, trouble: faultPhaseMs }
 }
 
 /**
@@ -215,19 +224,25 @@ function withRotatingPartition(random: Random, scenario: LockScenario): LockScen
  */
 function withDelayedReplies(random: Random, scenario: LockScenario): LockScenario {
   const voters = ['n1', 'n2', 'n3']
-  const turn = random.between(2.5, 3.5) * LOCK_TTL_MS
+  const periodMs = random.between(2.5, 3.5) * LOCK_TTL_MS
   const pause = LOCK_TTL_MS / 2
   const cuts = ['n1', 'n2', 'n1', 'n3'].map((voter, index): LockStep => {
-    const act = { kind: 'cut', from: ['n4'], to: [voter], span: turn - pause } as const
-    return { at: LOCK_TTL_MS + index * turn, act }
+    const fault = { kind: 'cut', from: ['n4'], to: [voter], span: periodMs - pause } as const
+    return { at: LOCK_TTL_MS + index * periodMs, act: fault }
   })
-  const trouble = LOCK_TTL_MS + cuts.length * turn
+  const faultPhaseMs = LOCK_TTL_MS + cuts.length * periodMs
   const steps: LockStep[] = [
     // Only n4 can take the lock at first.
     { at: 0, act: { kind: 'cut', from: voters, to: voters, span: pause } },
     {
       at: LOCK_TTL_MS,
-      act: { kind: 'lag', from: ['n1'], to: ['n2', 'n3'], by: turn, span: trouble - LOCK_TTL_MS },
+      act: {
+        kind: 'lag',
+        from: ['n1'],
+        to: ['n2', 'n3'],
+        by: periodMs,
+        span: faultPhaseMs - LOCK_TTL_MS,
+      },
     },
     ...cuts,
   ]
@@ -241,7 +256,7 @@ function withDelayedReplies(random: Random, scenario: LockScenario): LockScenari
     link,
     clocks: [],
     steps,
-    trouble,
+    trouble: faultPhaseMs,
   }
 }
 
@@ -282,40 +297,40 @@ function generateNetwork(random: Random): Pick<LockScenario, 'link' | 'isWild'> 
 
 /** Generates clock rates, either within the drift that locks tolerate or far beyond it. */
 function generateClockRates(random: Random, count: number, exceedsMaxDrift: boolean): number[] {
-  const off = exceedsMaxDrift ? 0.3 : random.pick([0, 0, 0.0099])
-  if (off === 0) return []
-  return Array.from({ length: count }, () => 1 + random.pick([-off, 0, off]))
+  const drift = exceedsMaxDrift ? 0.3 : random.pick([0, 0, 0.0099])
+  if (drift === 0) return []
+  return Array.from({ length: count }, () => 1 + random.pick([-drift, 0, drift]))
 }
 
 function generateSteps(
   random: Random,
   { kinds, meanStepIntervals }: FaultProfile,
   agents: readonly string[],
-  trouble: Millis,
-  rare: number,
+  faultPhaseMs: Millis,
+  rareCase: number,
 ): LockStep[] {
   const enabled = kinds.filter(() => random.int(2) === 0)
   const mean = random.pick(meanStepIntervals)
   const victim = random.pick(agents)
   const steps: LockStep[] = []
-  for (let at = random.between(0, 2000); at < trouble; at += random.between(0, 2 * mean)) {
+  for (let at = random.between(0, 2000); at < faultPhaseMs; at += random.between(0, 2 * mean)) {
     if (enabled.length === 0) break
     const kind = random.pick(enabled)
-    const remainingMs = trouble - at
-    const act =
+    const remainingMs = faultPhaseMs - at
+    const fault =
       kind === 'sever'
         ? createOneWayPartition(random, victim, agents, remainingMs)
         : generateFault(random, kind, agents, remainingMs)
-    steps.push({ at, act })
+    steps.push({ at, act: fault })
   }
   const extra =
-    rare === 1
+    rareCase === 1
       ? createStaleDiskRestart(random, agents)
-      : rare === 2
+      : rareCase === 2
         ? createMajorityLoss(random, agents)
         : undefined
   if (extra === undefined) return steps
-  const at = random.between(trouble / 4, trouble)
+  const at = random.between(faultPhaseMs / 4, faultPhaseMs)
   return [...steps, { at, act: extra }].sort((a, b) => a.at - b.at)
 }
 
@@ -338,12 +353,12 @@ function createOneWayPartition(
   agents: readonly string[],
   remainingMs: Millis,
 ): LockFault {
-  const span = Math.min(remainingMs, random.between(0.2, 2) * LOCK_TTL_MS)
+  const durationMs = Math.min(remainingMs, random.between(0.2, 2) * LOCK_TTL_MS)
   const others = agents.filter((name) => name !== victim)
   const some = random.sample(others, random.int(others.length) + 1)
   return random.int(3) > 0
-    ? { kind: 'cut', from: [victim], to: some, span }
-    : { kind: 'cut', from: some, to: [victim], span }
+    ? { kind: 'cut', from: [victim], to: some, span: durationMs }
+    : { kind: 'cut', from: some, to: [victim], span: durationMs }
 }
 
 function generateFault(
@@ -352,7 +367,7 @@ function generateFault(
   agents: readonly string[],
   remainingMs: Millis,
 ): LockFault {
-  const span = Math.min(
+  const durationMs = Math.min(
     remainingMs,
     random.pick([50, 600, LOCK_TTL_MS, 2.5 * LOCK_TTL_MS]) * random.between(0.5, 1.5),
   )
@@ -363,25 +378,34 @@ function generateFault(
       return { kind, nodes, disk: 'kept' }
     case 'stall':
     case 'hand over':
-      return { kind, nodes, span }
+      return { kind, nodes, span: durationMs }
     case 'reborn':
       return { kind, nodes }
     case 'disk':
-      return { kind, nodes, storing: random.pick(['fails', 'hangs']), span }
+      return { kind, nodes, storing: random.pick(['fails', 'hangs']), span: durationMs }
     case 'writes':
-      return { kind, nodes, most: random.pick([50, 1000]), span }
+      return { kind, nodes, most: random.pick([50, 1000]), span: durationMs }
     case 'cut':
       return random.int(2) === 0
-        ? { kind, from: nodes, to: random.sample(others, others.length), span }
-        : { kind, from: random.sample(others, random.int(others.length) + 1), to: nodes, span }
+        ? { kind, from: nodes, to: random.sample(others, others.length), span: durationMs }
+        : {
+            kind,
+            from: random.sample(others, random.int(others.length) + 1),
+            to: nodes,
+            span: durationMs,
+          }
     case 'partition':
-      return { kind, sides: [random.sample(agents, random.int(agents.length) + 1)], span }
+      return {
+        kind,
+        sides: [random.sample(agents, random.int(agents.length) + 1)],
+        span: durationMs,
+      }
     case 'lag':
-      return { kind, from: nodes, to: others, by: random.pick([30, 400]), span }
+      return { kind, from: nodes, to: others, by: random.pick([30, 400]), span: durationMs }
     case 'echo':
-      return { kind, nodes, share: 0.3, late: random.pick([50, 3000]), span }
+      return { kind, nodes, share: 0.3, late: random.pick([50, 3000]), span: durationMs }
     case 'slow':
-      return { kind, nodes, perInput: random.pick([1, 10]), span }
+      return { kind, nodes, perInput: random.pick([1, 10]), span: durationMs }
     case 'seat':
       return { kind, nodes: random.sample(agents, random.pick([1, 3, 3, 5])) }
   }

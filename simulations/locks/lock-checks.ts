@@ -12,6 +12,7 @@ import { ZERO_LOCK_COUNTS, type LockCount, type LockCounts } from './lock-counts
 /** A lock that a client has been granted and has not yet lost or released. */
 export interface ObservedHeldLock {
   readonly host: string
+  /** The ID of the lock request. */
   readonly claim: number
   readonly name: string
   readonly token: number
@@ -45,7 +46,7 @@ export class LockChecks {
   /** Bounded by `MAX_VIOLATIONS`. */
   readonly violations: Violation[] = []
   readonly counts: LockCounts = { ...ZERO_LOCK_COUNTS }
-  readonly excuses = new Exemptions()
+  readonly exemptions = new Exemptions()
   /** Keyed by lock name; bounded by the names of the scenario. */
   private readonly grants = new Map<string, GrantHistory>()
   /**
@@ -71,18 +72,18 @@ export class LockChecks {
     this.isAwake = isAwake
   }
 
-  recordGrant(holding: ObservedHeldLock): void {
-    const { host, name, token } = holding
+  recordGrant(heldLock: ObservedHeldLock): void {
+    const { host, name, token } = heldLock
     const grants = this.getHistory(name)
     this.count('grants')
     if (token <= grants.token)
       this.reportIfGuaranteed('tokens', host, `token ${token} of ${name} after ${grants.token}`)
     grants.token = Math.max(grants.token, token)
-    grants.holders.add(holding)
+    grants.holders.add(heldLock)
     if (grants.holders.size > 1) {
       this.multiplyHeld.add(name)
       if ([...grants.holders].some((each) => !this.isRunning(each)))
-        this.excuses.allow('a former holder stands still, and so does nothing with its lock')
+        this.exemptions.allow('a former holder stands still, and so does nothing with its lock')
     }
     this.checkMutualExclusion()
     const { expired } = grants
@@ -105,8 +106,8 @@ export class LockChecks {
   }
 
   /** Records that the work protected by the lock has ended. */
-  recordWorkEnd(holding: ObservedHeldLock): void {
-    this.getHistory(holding.name).holders.delete(holding)
+  recordWorkEnd(heldLock: ObservedHeldLock): void {
+    this.getHistory(heldLock.name).holders.delete(heldLock)
   }
 
   /**
@@ -145,7 +146,7 @@ export class LockChecks {
   /** Reports a violation, unless the scenario's clocks or disks void the safety guarantee. */
   private reportIfGuaranteed(check: string, host: string, what: string): void {
     if (this.isSafetyGuaranteed) this.reportViolation(check, host, what)
-    else this.excuses.allow('clocks or disks are worse than the promise of locks allows')
+    else this.exemptions.allow('clocks or disks are worse than the promise of locks allows')
   }
 
   private getHistory(name: string): GrantHistory {

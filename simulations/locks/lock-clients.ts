@@ -23,15 +23,18 @@ import { RequestScheduler } from './request-scheduler.js'
 
 interface SimulatedLockClient {
   readonly host: VirtualLockHost
-  readonly life: number
+  /** The host's start count when the client was created. A restart ends the client. */
+  readonly startCount: number
   readonly name: string
+  /** The ID of the lock request. */
   readonly claim: number
   /** Whether this is the final request of a run, after which the client makes no more. */
   readonly isFinal: boolean
   /** How long the client holds the lock. If undefined, the duration is random. */
   readonly holdMs: Millis | undefined
+  /** Whether the client models an external command. */
   readonly isCommand: boolean
-  holding: ObservedHeldLock | undefined
+  heldLock: ObservedHeldLock | undefined
 }
 
 /** Interval between the heartbeats that an agent sends to an external command. */
@@ -82,10 +85,10 @@ export class SimulatedLockClients {
   kill(host: VirtualLockHost): void {
     for (const client of this.clients.values()) {
       if (client.host !== host) continue
-      const silence = client.isCommand
+      const detectionDelay = client.isCommand
         ? this.commandRandom.between(0, CLIENT_HEARTBEAT_TIMEOUT_MS)
         : 0
-      this.removeClient(client, false, silence)
+      this.removeClient(client, false, detectionDelay)
     }
   }
 
@@ -94,19 +97,19 @@ export class SimulatedLockClients {
    */
   stop(): void {
     this.pauses.stop()
-    const waiting = [...this.clients.values()].filter(({ holding }) => holding === undefined)
+    const waiting = [...this.clients.values()].filter(({ heldLock }) => heldLock === undefined)
     for (const client of waiting) this.cancelRequest(client)
   }
 
   /** Requests each of these locks once, at the end of a run. */
-  requestFinalLocks(host: VirtualLockHost, names: readonly string[], span: Millis = 1): void {
-    this.requestLocks(host, names, true, span)
+  requestFinalLocks(host: VirtualLockHost, names: readonly string[], durationMs: Millis = 1): void {
+    this.requestLocks(host, names, true, durationMs)
   }
 
   /** Whether any client holds this lock. */
   hasLock(name: string): boolean {
     return [...this.clients.values()].some(
-      (each) => each.name === name && each.holding !== undefined,
+      (each) => each.name === name && each.heldLock !== undefined,
     )
   }
 
@@ -132,10 +135,10 @@ export class SimulatedLockClients {
     )
     const isLate =
       this.world.isLate(host) &&
-      this.checks.excuses.allow('a process that stood still learns late that its lock is lost')
+      this.checks.exemptions.allow('a process that stood still learns late that its lock is lost')
     this.removeClient(client, event.why === 'silence' && !isLate, 0)
     if (client.isFinal) this.requestFinalLocks(host, [client.name], client.holdMs)
-    else this.pauses.schedule(host, client.life, () => this.requestRandomLocks(host))
+    else this.pauses.schedule(host, client.startCount, () => this.requestRandomLocks(host))
   }
 
   private handleGrant({ claim, name, token }: Extract<LockEvent, { kind: 'lock.granted' }>): void {
@@ -147,15 +150,17 @@ export class SimulatedLockClients {
         `token ${token} for a cancelled lock request`,
       )
     const { host } = client
-    const holding = { host: host.name, claim, name, token, isCommand: client.isCommand }
-    client.holding = holding
-    this.checks.recordGrant(holding)
+    const heldLock = { host: host.name, claim, name, token, isCommand: client.isCommand }
+    client.heldLock = heldLock
+    this.checks.recordGrant(heldLock)
     const counter = this.checks.getCounter(name)
     const value = counter.read(token)
-    const span = client.holdMs ?? this.random.between(0, this.load.hold)
+    const durationMs = client.holdMs ?? this.random.between(0, this.load.hold)
     // The write arrives even if the lock was lost or the process has exited in the meantime.
-    this.world.after(this.random.between(0, span), () => this.incrementCounter(holding, value))
-    this.world.whenAwake(host, client.life, span, () => this.release(client))
+    this.world.after(this.random.between(0, durationMs), () =>
+      this.incrementCounter(heldLock, value),
+    )
+    this.world.whenAwake(host, client.startCount, durationMs, () => this.release(client))
     if (client.isCommand) this.watchHeartbeats(client, this.world.now)
   }
 
@@ -165,31 +170,32 @@ export class SimulatedLockClients {
    */
   private watchHeartbeats(client: SimulatedLockClient, lastHeartbeatAt: Millis): void {
     const { world } = this
-    const { host, life, claim } = client
+    const { host, startCount, claim } = client
     world.after(HEARTBEAT_INTERVAL_MS, () => {
       if (this.clients.get(claim) !== client) return
       const last = world.canSendHeartbeat(host) ? world.now : lastHeartbeatAt
       if (world.now - last < CLIENT_HEARTBEAT_TIMEOUT_MS) return this.watchHeartbeats(client, last)
       this.checks.count('commands ended by silence')
       this.removeClient(client, false, 0)
-      world.whenAwake(host, life, CLIENT_STOP_MS, () => {
+      world.whenAwake(host, startCount, CLIENT_STOP_MS, () => {
         world.tell(host, { kind: 'lock.release', claims: [claim] })
         if (client.isFinal) this.requestFinalLocks(host, [client.name], client.holdMs)
-        else this.pauses.schedule(host, life, () => this.requestRandomLocks(host))
+        else this.pauses.schedule(host, startCount, () => this.requestRandomLocks(host))
       })
     })
   }
 
-  private incrementCounter(holding: ObservedHeldLock, value: number | undefined): void {
-    const { host, name, token } = holding
-    const how = value === undefined ? 'refused' : this.checks.getCounter(name).write(token, value)
-    if (how === 'lost')
+  private incrementCounter(heldLock: ObservedHeldLock, value: number | undefined): void {
+    const { host, name, token } = heldLock
+    const outcome =
+      value === undefined ? 'refused' : this.checks.getCounter(name).write(token, value)
+    if (outcome === 'lost')
       return this.checks.reportViolation(
         'counter',
         host,
         `${name} lost a count under token ${token}`,
       )
-    this.checks.count(how === 'written' ? 'counted by token' : 'refused by token')
+    this.checks.count(outcome === 'written' ? 'counted by token' : 'refused by token')
   }
 
   private release(client: SimulatedLockClient): void {
@@ -197,21 +203,21 @@ export class SimulatedLockClients {
   }
 
   private cancelRequest(client: SimulatedLockClient): void {
-    if (client.holding === undefined && this.clients.has(client.claim))
+    if (client.heldLock === undefined && this.clients.has(client.claim))
       this.releaseAndContinue(client, 'attempts given up')
   }
 
-  private releaseAndContinue(client: SimulatedLockClient, how: LockCount): void {
-    this.checks.count(how)
+  private releaseAndContinue(client: SimulatedLockClient, outcome: LockCount): void {
+    this.checks.count(outcome)
     this.removeClient(client)
     this.world.tell(client.host, { kind: 'lock.release', claims: [client.claim] })
-    this.pauses.schedule(client.host, client.life, () => this.requestRandomLocks(client.host))
+    this.pauses.schedule(client.host, client.startCount, () => this.requestRandomLocks(client.host))
   }
 
   private requestRandomLocks(host: VirtualLockHost): void {
-    const isMany = this.load.callers > 1 && this.random.int(6) === 0
-    const several = isMany && this.clients.size < MAX_CLIENTS_FOR_BATCHES
-    this.requestLocks(host, this.pickLockNames(several ? LOCKS_PER_BATCH : 1), false)
+    const wantsBatch = this.load.callers > 1 && this.random.int(6) === 0
+    const isBatch = wantsBatch && this.clients.size < MAX_CLIENTS_FOR_BATCHES
+    this.requestLocks(host, this.pickLockNames(isBatch ? LOCKS_PER_BATCH : 1), false)
   }
 
   private pickLockNames(count: number): string[] {
@@ -224,8 +230,8 @@ export class SimulatedLockClients {
   private requestLocks(
     host: VirtualLockHost,
     names: readonly string[],
-    isLast: boolean,
-    span?: Millis,
+    isFinal: boolean,
+    durationMs?: Millis,
   ): void {
     const claims = names.map((name): AcquireRequest => ({
       claim: ++this.lastRequestId,
@@ -237,16 +243,16 @@ export class SimulatedLockClients {
       const isCommand = this.commandRandom.int(2) === 0
       const client = {
         host,
-        life,
+        startCount: life,
         name,
         claim,
-        isFinal: isLast,
-        holdMs: span,
+        isFinal,
+        holdMs: durationMs,
         isCommand,
-        holding: undefined,
+        heldLock: undefined,
       }
       this.clients.set(claim, client)
-      if (isLast || this.random.between(0, 1) >= this.load.hasty) continue
+      if (isFinal || this.random.between(0, 1) >= this.load.hasty) continue
       const timeout: Millis = this.random.between(0, 2 * this.load.hold)
       this.world.whenAwake(host, life, timeout, () => this.cancelRequest(client))
     }
@@ -263,13 +269,13 @@ export class SimulatedLockClients {
     expired = false,
     stopSignalDelay?: Millis,
   ): void {
-    const { claim, holding, isCommand } = client
+    const { claim, heldLock, isCommand } = client
     this.clients.delete(claim)
-    if (holding === undefined) return
-    if (expired) this.checks.recordExpiry(holding)
-    if (!isCommand || stopSignalDelay === undefined) return this.checks.recordWorkEnd(holding)
+    if (heldLock === undefined) return
+    if (expired) this.checks.recordExpiry(heldLock)
+    if (!isCommand || stopSignalDelay === undefined) return this.checks.recordWorkEnd(heldLock)
     this.checks.count('commands told to end')
-    const ending = this.commandRandom.between(0, WORK_STOP_MS * (1 - MAX_CLOCK_DRIFT))
-    this.world.after(stopSignalDelay + ending, () => this.checks.recordWorkEnd(holding))
+    const stopDuration = this.commandRandom.between(0, WORK_STOP_MS * (1 - MAX_CLOCK_DRIFT))
+    this.world.after(stopSignalDelay + stopDuration, () => this.checks.recordWorkEnd(heldLock))
   }
 }

@@ -2,6 +2,8 @@
  * Runs a lock scenario in two phases. The first injects faults and checks safety: no lock may ever
  * have two holders. The second injects no new faults and checks liveness: every agent must acquire
  * every lock in turn, even with one voter and one other agent down.
+ *
+ * `lock-scenario.ts` describes the fault kinds, and `lock-counts.ts` the counters.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -29,6 +31,7 @@ import { ValueWriters } from './value-writers.js'
 export interface LockOutcome {
   readonly violations: readonly Violation[]
   readonly counts: LockCounts
+  /** How often each exemption from a check was used. */
   readonly excused: Readonly<Record<string, number>>
   readonly traceHash: string
   readonly nodeHours: number
@@ -143,47 +146,47 @@ class LockRun {
   private afterStep(host: VirtualLockHost): void {
     const { world, checks } = this
     checks.checkMutualExclusion()
-    const copied = host.node?.locks.transferredEpoch ?? 0
+    const transferredEpoch = host.node?.locks.transferredEpoch ?? 0
     if (
-      copied === 0 ||
+      transferredEpoch === 0 ||
       world.isInLostRing(host) ||
-      !world.configurations.recordTransfer(host.hostId, copied)
+      !world.configurations.recordTransfer(host.hostId, transferredEpoch)
     )
       return
     checks.count('committees copied')
     world.broadcastRecord()
   }
 
-  private perform(act: LockFault): void {
+  private perform(fault: LockFault): void {
     const { world, checks } = this
-    switch (act.kind) {
+    switch (fault.kind) {
       case 'hand over':
-        return act.nodes.forEach((name) => this.drain(world.host(name), act.span))
+        return fault.nodes.forEach((name) => this.drain(world.host(name), fault.span))
       case 'reborn':
         checks.count('agents reborn')
-        return act.nodes.forEach((name) => world.tell(world.host(name), { kind: 'reborn' }))
+        return fault.nodes.forEach((name) => world.tell(world.host(name), { kind: 'reborn' }))
       case 'seat':
-        if (!world.configurations.reconfigure(this.findEligibleVoters(act.nodes))) return
+        if (!world.configurations.reconfigure(this.findEligibleVoters(fault.nodes))) return
         checks.count('committees changed')
         return world.broadcastRecord()
       case 'give up':
-        return this.loseMajority(act.nodes)
+        return this.loseMajority(fault.nodes)
       case 'end ring':
-        return this.loseRing(world.host(act.but), act.span)
+        return this.loseRing(world.host(fault.but), fault.span)
       case 'crash':
       case 'restart':
       case 'outage':
-        if (act.kind === 'restart' && act.disk === 'old') this.rollBackRecords(act.nodes)
-        for (const name of act.nodes) {
+        if (fault.kind === 'restart' && fault.disk === 'old') this.rollBackRecords(fault.nodes)
+        for (const name of fault.nodes) {
           this.clients.kill(world.host(name))
           this.releaseOnExit(world.host(name))
         }
         break
       default:
     }
-    injectDisturbance(world, act, (host) => this.start(host))
-    if (act.kind === 'disk' && act.storing === 'hangs')
-      this.restartAfterDiskHang(act.nodes, act.span)
+    injectDisturbance(world, fault, (host) => this.start(host))
+    if (fault.kind === 'disk' && fault.storing === 'hangs')
+      this.restartAfterDiskHang(fault.nodes, fault.span)
   }
 
   /** A stale disk may also lack the ring records after the configuration that it last voted in. */
@@ -192,8 +195,10 @@ class LockRun {
     checks.count('old disks')
     for (const host of names.map((name) => world.host(name))) {
       const restored = restoreLocks(host.formerDisk)
-      const since = typeof restored === 'string' ? 0 : restored.status.since
-      const index = world.configurations.history.findIndex((seats) => seats.since >= since)
+      const since = typeof restored === 'string' ? 0 : restored.status.configurationEpoch
+      const index = world.configurations.history.findIndex(
+        (configuration) => configuration.since >= since,
+      )
       world.rollBackRecord(host, Math.max(0, index))
     }
   }
@@ -215,9 +220,9 @@ class LockRun {
   }
 
   /** Restarts agents whose disks hung, because writes issued during the hang never complete. */
-  private restartAfterDiskHang(names: readonly string[], span: Millis): void {
+  private restartAfterDiskHang(names: readonly string[], durationMs: Millis): void {
     for (const name of names)
-      this.world.after(span, () => {
+      this.world.after(durationMs, () => {
         if (this.world.host(name).node !== undefined)
           this.perform({ kind: 'restart', nodes: [name], disk: 'kept' })
       })
@@ -231,7 +236,7 @@ class LockRun {
     this.writers.startOnHost(host)
   }
 
-  private drain(host: VirtualLockHost, span: Millis): void {
+  private drain(host: VirtualLockHost, durationMs: Millis): void {
     const { world, clients, checks } = this
     if (host.node === undefined) return
     checks.count('agents drained')
@@ -239,7 +244,7 @@ class LockRun {
     world.tell(host, { kind: 'lock.end' })
     const { life } = host
     world.after(DRAIN_MS, () => host.life === life && world.crash(host))
-    world.after(DRAIN_MS + span, () => {
+    world.after(DRAIN_MS + durationMs, () => {
       if (host.life === life) this.start(host)
     })
   }
@@ -251,9 +256,9 @@ class LockRun {
   private loseMajority(names: readonly string[]): void {
     const { world } = this
     const { voters } = world.configurations.newest
-    const counted = this.findActiveVoters(voters)
-    const tooMany = counted.length + majority(voters.length) - voters.length
-    for (const host of counted.slice(0, Math.max(0, tooMany))) {
+    const activeVoters = this.findActiveVoters(voters)
+    const crashCount = activeVoters.length + majority(voters.length) - voters.length
+    for (const host of activeVoters.slice(0, Math.max(0, crashCount))) {
       this.clients.kill(host)
       world.crash(host)
       this.removedHosts.add(host)
@@ -261,7 +266,7 @@ class LockRun {
     this.resetLockState(names)
   }
 
-  private loseRing(survivor: VirtualLockHost, span: Millis): void {
+  private loseRing(survivor: VirtualLockHost, durationMs: Millis): void {
     const { world, checks, valueChecks, scenario } = this
     const { voters, before } = world.configurations.newest
     // A survivor that is the only voter would be a majority and keep its ring alive, so it must
@@ -279,7 +284,7 @@ class LockRun {
     }
     world.bootstrapNewRing(ended, ended.length < 3 ? 1 : scenario.voters)
     for (const host of ended) this.start(host)
-    world.after(span, () => this.joinNewestRing())
+    world.after(durationMs, () => this.joinNewestRing())
   }
 
   /** Moves the agents that are still in a lost ring to the newest ring. */
@@ -297,12 +302,12 @@ class LockRun {
 
   private resetLockState(names: readonly string[]): void {
     const { world } = this
-    const left = this.findEligibleVoters(names)
-    if (left.length === 0) return
+    const newVoters = this.findEligibleVoters(names)
+    if (newVoters.length === 0) return
     this.checks.count('begun anew')
     this.valueChecks.recordReset()
     this.gracePeriodEnd = this.world.now + GRACE_PERIOD_MS
-    world.configurations.reset(left)
+    world.configurations.reset(newVoters)
     world.broadcastRecord()
   }
 
@@ -350,7 +355,9 @@ class LockRun {
     this.crashMinority()
     // Value register requests may legitimately fail while restarted voters are in their startup
     // grace period.
-    const isQuiet = world.live.some(({ node }) => node?.locks.isInStartupGrace(world.now) === true)
+    const isInStartupGrace = world.live.some(
+      ({ node }) => node?.locks.isInStartupGrace(world.now) === true,
+    )
     const names = Array.from({ length: scenario.load.names }, (_, number) => `lock ${number + 1}`)
     for (const host of world.live) {
       clients.requestFinalLocks(host, names)
@@ -360,8 +367,13 @@ class LockRun {
     const isServed = (): boolean => waiting().length === 0 || checks.violations.length > 0
     const served = world.until(isServed, limit, POLL_INTERVAL_MS)
     // The majority may be lost if a voter has only now detected that its disk is stale.
-    const isLost = this.lacksMajority(world.configurations.newest.voters)
-    if (writers.noQuorumCount > 0 && !isLost && !isQuiet && from >= this.gracePeriodEnd)
+    const hasLostMajority = this.lacksMajority(world.configurations.newest.voters)
+    if (
+      writers.noQuorumCount > 0 &&
+      !hasLostMajority &&
+      !isInStartupGrace &&
+      from >= this.gracePeriodEnd
+    )
       checks.reportViolation(
         'texts',
         'all',
@@ -372,7 +384,7 @@ class LockRun {
       this.checkListQuery()
       return after
     }
-    if (!isLost) checks.reportViolation('stuck', 'all', waiting().join(', '))
+    if (!hasLostMajority) checks.reportViolation('stuck', 'all', waiting().join(', '))
     return null
   }
 
@@ -417,10 +429,10 @@ class LockRun {
     world.run(QUEUE_HOLD_MS - 2 * POLL_INTERVAL_MS)
     for (const host of others.slice(1)) {
       const { voters } = world.configurations.newest
-      const isSpare =
+      const mayCrash =
         !voters.includes(host.hostId) ||
         this.findActiveVoters(voters).length > majority(voters.length)
-      if (!isSpare || random.int(4) === 0) continue
+      if (!mayCrash || random.int(4) === 0) continue
       checks.count('died in line')
       clients.kill(host)
       world.crash(host)
@@ -484,10 +496,10 @@ class LockRun {
 
   private runUntil(until: Millis): void {
     const { world } = this
-    const span = until - world.now
-    if (span <= 0) return
-    this.nodeMillis += span * world.live.length
-    world.run(span)
+    const durationMs = until - world.now
+    if (durationMs <= 0) return
+    this.nodeMillis += durationMs * world.live.length
+    world.run(durationMs)
   }
 
   private createOutcome(servedAfter: Millis | null): LockOutcome {
@@ -496,7 +508,7 @@ class LockRun {
     return {
       violations: checks.violations,
       counts: checks.counts,
-      excused: checks.excuses.counts,
+      excused: checks.exemptions.counts,
       traceHash: world.traceHash,
       nodeHours: nodeMillis / 3_600_000,
       servedAfter,

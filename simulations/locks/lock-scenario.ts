@@ -1,4 +1,8 @@
-/** A lock scenario as plain data: the agents, the load, the initial voters and the faults. */
+/**
+ * A lock scenario as plain data: the agents, the load, the initial voters and the faults.
+ *
+ * Scenario files use these field names and fault kinds, so they are frozen. A `span` is a duration.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import type { Disturbance } from '../disturbance.js'
 import type { Link } from '../links.js'
@@ -46,6 +50,7 @@ export type LockFault =
 
 export interface LockStep {
   readonly at: Millis
+  /** The fault that is injected at time `at`. */
   readonly act: LockFault
 }
 
@@ -55,8 +60,10 @@ export interface LockScenario {
   /** Number of initial voters, taken from the start of `agents`. */
   readonly voters: number
   readonly load: LockLoad
+  /** The load on the value register. */
   readonly texts: ValueLoad
   readonly ttl: Millis
+  /** The delay, loss and duplication of every network link. */
   readonly link: Partial<Link>
   /** Whether stream messages are sent as datagrams, which may be lost, duplicated or reordered. */
   readonly isWild: boolean

@@ -32,6 +32,7 @@ export interface LockWorldOptions {
   /** The longest TTL that agents are assumed to use. */
   readonly usualTtl?: Millis
   readonly link: Partial<Link>
+  /** Whether stream messages are sent as datagrams, as in `LockScenario`. */
   readonly isWild: boolean
   /** Maximum delay until an agent learns of a new voter configuration. */
   readonly news: Millis
@@ -64,7 +65,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    * The start count (`life`) at which a host first ran under its current host ID; bounded by the
    * agents.
    */
-  private readonly firstLifeByHostId = new Map<HostId, number>()
+  private readonly firstStartByHostId = new Map<HostId, number>()
   private readonly settings: LockWorldOptions
   private readonly deliveryRandom: Random
   /**
@@ -121,7 +122,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    */
   assignNewIdentity(host: VirtualLockHost): void {
     this.loseDisk(host)
-    this.firstLifeByHostId.set(host.hostId, host.life + 1)
+    this.firstStartByHostId.set(host.hostId, host.life + 1)
     this.addresses.set(host.hostId, host.address)
     this.hostsInLostRings.delete(host)
     this.recordIndexByHost.delete(host)
@@ -136,7 +137,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    * delay.
    */
   start(host: VirtualLockHost): void {
-    this.begin(host, [{ kind: 'seat', seats: this.getConfiguration(host) }])
+    this.begin(host, [{ kind: 'seat', configuration: this.getConfiguration(host) }])
     this.scheduleRecordDelivery(host)
   }
 
@@ -155,7 +156,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    */
   deliverRecord(host: VirtualLockHost, index: number): void {
     this.recordIndexByHost.set(host, index)
-    this.tell(host, { kind: 'seat', seats: this.getConfiguration(host) })
+    this.tell(host, { kind: 'seat', configuration: this.getConfiguration(host) })
   }
 
   /** Makes the next start of an agent use an earlier ring record, as a stale disk does. */
@@ -169,14 +170,19 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   }
 
   /**
-   * Runs `act` after `span`, or when the host resumes if it is paused then. Does nothing if the
-   * process has exited.
+   * Runs `action` after `durationMs`, or when the host resumes if it is paused then. Does nothing
+   * if the process has exited.
    */
-  whenAwake(host: VirtualLockHost, life: number, span: Millis, act: () => void): void {
-    this.after(span, () => {
-      if (host.node === undefined || host.life !== life) return
-      if (this.isAwake(host)) act()
-      else this.whenAwake(host, life, PAUSE_POLL_INTERVAL_MS, act)
+  whenAwake(
+    host: VirtualLockHost,
+    startCount: number,
+    durationMs: Millis,
+    action: () => void,
+  ): void {
+    this.after(durationMs, () => {
+      if (host.node === undefined || host.life !== startCount) return
+      if (this.isAwake(host)) action()
+      else this.whenAwake(host, startCount, PAUSE_POLL_INTERVAL_MS, action)
     })
   }
 
@@ -262,7 +268,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
         ttl: this.settings.ttls?.[host.name] ?? this.settings.ttl,
         usualTtl: this.settings.usualTtl,
         restored,
-        isNew: host.life === (this.firstLifeByHostId.get(host.hostId) ?? 1),
+        isNew: host.life === (this.firstStartByHostId.get(host.hostId) ?? 1),
         lostRingLeaseMs: computeSessionTtl(this.settings.ttl) * (1 + MAX_CLOCK_DRIFT),
         ring: this.lostRingCount.toString(16),
         datagram: MAX_DATAGRAM_BYTES,

@@ -26,9 +26,9 @@ export class RequestScheduler {
   }
 
   /** Runs a request after a random pause, unless the process has exited by then. */
-  schedule(host: VirtualLockHost, life: number, request: () => void): void {
+  schedule(host: VirtualLockHost, startCount: number, request: () => void): void {
     if (this.isStopped) return
-    this.world.whenAwake(host, life, this.random.between(0, this.maxPauseMs), () => {
+    this.world.whenAwake(host, startCount, this.random.between(0, this.maxPauseMs), () => {
       if (!this.isStopped) request()
     })
   }

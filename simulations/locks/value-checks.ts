@@ -68,12 +68,12 @@ export class ValueChecks {
     if (token < minToken) this.reportViolation(host, `text ${token} is older than ${minToken}`)
     this.highestToken = Math.max(this.highestToken, token)
     if (text !== null && text !== '') {
-      const [before = 0, change = 0] = text.split(' ').map(Number)
-      const writeId = this.writeByToken.get(token) ?? change
+      const [predecessor = 0, writeQuery = 0] = text.split(' ').map(Number)
+      const writeId = this.writeByToken.get(token) ?? writeQuery
       this.writeByToken.set(token, writeId)
-      if (writeId !== change)
-        this.reportViolation(host, `text ${token} is of ${writeId} and of ${change}`)
-      this.recordSuccessor(host, token, before, change)
+      if (writeId !== writeQuery)
+        this.reportViolation(host, `text ${token} is of ${writeId} and of ${writeQuery}`)
+      this.recordSuccessor(host, token, predecessor, writeQuery)
     }
     if (after === null) return
     if (made) this.recordSuccessor(host, token, after, query)
@@ -82,14 +82,19 @@ export class ValueChecks {
       this.reportViolation(host, `change ${query} was applied, but reported as failed`)
   }
 
-  private recordSuccessor(host: string, token: number, before: number, change: number): void {
-    const versionKey = `${Math.floor(token / TOKENS_PER_RESET)} ${before}`
-    const next = this.successorByVersion.get(versionKey) ?? change
+  private recordSuccessor(
+    host: string,
+    token: number,
+    predecessor: number,
+    writeQuery: number,
+  ): void {
+    const versionKey = `${Math.floor(token / TOKENS_PER_RESET)} ${predecessor}`
+    const next = this.successorByVersion.get(versionKey) ?? writeQuery
     this.successorByVersion.set(versionKey, next)
-    if (next !== change)
-      this.reportViolation(host, `${next} and ${change} both follow text ${before}`)
-    if (this.rejectedWrites.has(change))
-      this.reportViolation(host, `change ${change} was refused, and made`)
+    if (next !== writeQuery)
+      this.reportViolation(host, `${next} and ${writeQuery} both follow text ${predecessor}`)
+    if (this.rejectedWrites.has(writeQuery))
+      this.reportViolation(host, `change ${writeQuery} was refused, and made`)
   }
 
   private reportViolation(host: string, what: string): void {

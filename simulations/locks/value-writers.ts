@@ -13,7 +13,8 @@ import { encodeWrittenValue, type ValueChecks, type ValueOperation } from './val
 
 interface Writer {
   readonly host: VirtualLockHost
-  readonly life: number
+  /** The host's start count when the writer was created. A restart ends the writer. */
+  readonly startCount: number
   /** The token of the last version that this writer has seen. */
   token: number
   operation: ValueOperation | undefined
@@ -84,21 +85,21 @@ export class ValueWriters {
       writer.token = event.token
     }
     if (!writer.isFinal)
-      this.pauses.schedule(writer.host, writer.life, () => this.sendRequest(writer))
+      this.pauses.schedule(writer.host, writer.startCount, () => this.sendRequest(writer))
     else if (isDone) this.finalWriters.delete(writer)
     else this.sendRequest(writer)
   }
 
   private createWriter(host: VirtualLockHost): Writer {
-    return { host, life: host.life, token: 0, operation: undefined, isFinal: false }
+    return { host, startCount: host.life, token: 0, operation: undefined, isFinal: false }
   }
 
   private sendRequest(writer: Writer): void {
     const { host, token, isFinal } = writer
     const query = ++this.lastQueryId
     const isWrite = isFinal || this.random.int(3) > 0
-    const task = this.checks.startOperation(host.name, isWrite ? token : null, query)
-    writer.operation = task
+    const operation = this.checks.startOperation(host.name, isWrite ? token : null, query)
+    writer.operation = operation
     this.pending.set(query, writer)
     this.world.tell(
       host,
@@ -108,7 +109,7 @@ export class ValueWriters {
             query,
             name: REGISTER_NAME,
             after: token,
-            text: encodeWrittenValue(task),
+            text: encodeWrittenValue(operation),
           }
         : {
             kind: 'lock.read',

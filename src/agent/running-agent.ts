@@ -278,7 +278,7 @@ export class RunningAgent implements AgentCore, Host {
       sleep: (millis) => sleep(millis, undefined, { ref: false }),
       canSendTo: (to) => transport.datagrams.canSendTo(to),
       isRejectedBy: async (seed) =>
-        this.node.ringView().foreigners.some(({ from }) => from === seed) ||
+        this.node.ringView().foreignRings.some(({ from }) => from === seed) ||
         ((await deps.encryption?.waitIfRejectedBy(seed)) ?? false),
       routesToSelf: (seed) => routesToSelf(seed, deps.configuration.cluster, transport),
       detectOneSidedEncryption: async (seed) => {

@@ -2,6 +2,9 @@
  * Requests for ring changes, made by an operator, a node or an automatic rule of the voters. A
  * request is gossiped as metadata of its node, and has no effect until the voters choose a record
  * that includes it. Its ID is a digest of its content, so duplicates collapse.
+ *
+ * A record's `horizon` is the epoch before which it no longer remembers decisions. It rejects
+ * requests that are older, so that none is applied twice.
  */
 import { address } from '../base/address.js'
 import {
@@ -41,6 +44,10 @@ const hostIds = checked(
   (read) => read.length > 0 && isStrictlyAscending(read, (each) => each),
 )
 
+/**
+ * A node that wants to enter the ring, with its token count and the highest feature level that it
+ * supports.
+ */
 const JoiningNode = struct({
   hostId,
   name,
@@ -69,7 +76,12 @@ export function createJoiningNode(identity: Identity, features: number): Joining
   }
 }
 
+/**
+ * A change of the ring. The kinds and field names are part of the public API, so they cannot be
+ * renamed.
+ */
 export const RingChange = union({
+  /** Adds the node `who`. */
   join: { who: JoiningNode },
   /** Decommissions a live node. `force` allows it even if fewer replicas or racks remain. */
   leave: { hostId, force: flag },
@@ -77,6 +89,7 @@ export const RingChange = union({
    * Removes dead nodes. `loseData` allows it even if a range has lost the majority of its replicas.
    */
   remove: { hostIds, loseData: flag },
+  /** Gives the tokens of the dead member `hostId` to the new node `by`. */
   replace: { hostId, by: JoiningNode, loseData: flag },
   /**
    * One rebalance pass. `bar` is the highest ownership allowed, in thousandths of the rack's mean.
@@ -86,6 +99,7 @@ export const RingChange = union({
    * Rolls a movement back, stage by stage. `move` is the ID of a movement or of a pending request.
    */
   cancel: { move: name },
+  /** Creates a keyspace. `drop` deletes one, and `alter` changes its replication. */
   create: { name, replication },
   drop: { name },
   /** Replaces committee members that are down. Requested automatically. */
@@ -121,6 +135,7 @@ export const NO_AUTHOR: HostId = '00000000-0000-0000-0000-000000000000'
  */
 export const ANY_EPOCH = WIRE_NUMBER_LIMIT - 1
 
+/** One request for a change. Its ID is derived from the other fields. */
 export interface ChangeRequest {
   readonly id: string
   readonly author: HostId
@@ -134,6 +149,7 @@ export interface ChangeRequest {
    * milliseconds.
    */
   readonly stamp: number
+  /** The requested change. `Node.ringView()` exposes this field, so its name is frozen. */
   readonly wish: RingChange
 }
 

@@ -17,6 +17,7 @@ export interface Keyspace {
   readonly from: 'record' | 'asked' | 'default'
 }
 
+/** A keyspace, or a rejection with its error message in `says`. */
 export type KeyspaceParseResult =
   | { readonly kind: 'keyspace'; readonly keyspace: Keyspace }
   | { readonly kind: 'refused'; readonly says: string }
@@ -97,9 +98,9 @@ function parseNetworkReplication(text: string, dcs: readonly string[]): Replicat
     if (factor === undefined) return formatReplicationError(part)
     if (factors.has(dc)) return `${dc} is named twice in the replication`
     if (!dcs.includes(dc)) {
-      const near = findClosestName(dc, dcs)
+      const closest = findClosestName(dc, dcs)
       const hint =
-        near === undefined ? `the datacenters are ${dcs.join(', ')}` : `did you mean ${near}?`
+        closest === undefined ? `the datacenters are ${dcs.join(', ')}` : `did you mean ${closest}?`
       return `datacenter ${dc} has no nodes: ${hint}`
     }
     factors.set(dc, factor)

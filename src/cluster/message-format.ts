@@ -6,48 +6,38 @@ import { decodeBytes } from '../base/codec.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../gossip/dissemination/message-sender.js'
 import { decodeGossipMessage } from '../gossip/wire/codec.js'
 import { formatGossipMessage, type MessageLabels } from '../gossip/wire/format-message.js'
-import { isRingMessage, decodeRingMessage, type RingMessageBody } from './changes/message.js'
-import { isLockMessage, decodeLockMessage, type LockBody } from './locks/lock-message.js'
+import { isRingMessage, decodeRingMessage } from './changes/message.js'
+import { isLockMessage, decodeLockMessage } from './locks/lock-message.js'
 import { RingRecord } from './record/record.js'
+import {
+  applyReleasedLabels,
+  hasKind,
+  LOCK_MESSAGE_LABELS,
+  RING_MESSAGE_LABELS,
+} from './released-labels.js'
 
 /** Further list items are only counted. */
 const MAX_LISTED_ITEMS = 4
 /** The longest string (in UTF-16 units) or byte array that is printed in full. */
 const MAX_INLINE_LENGTH = 32
 
-/**
- * The printed labels of the Paxos replies. Three differ from the kinds in the source, because they
- * are part of the released output of `murmur replay --json`.
- */
-const RING_NACK_LABEL = 'bound'
-const LOCK_REPLY_LABELS = { promise: 'state', accepted: 'accepted', nack: 'outranked' } as const
-
-export function formatWireMessage(bytes: Uint8Array, legend: MessageLabels): string {
+export function formatWireMessage(bytes: Uint8Array, labels: MessageLabels): string {
   const lockMessage = isLockMessage(bytes) ? decodeLockMessage(bytes) : undefined
   if (lockMessage !== undefined) {
     const { head, body } = lockMessage
-    return `locks: ${formatTaggedObject(labelLockBody(body), legend, [`voter set of epoch ${head.since}`])}`
+    const labelled = applyReleasedLabels(body, LOCK_MESSAGE_LABELS)
+    return `locks: ${formatTaggedObject(labelled, labels, [`voter set of epoch ${head.configurationEpoch}`])}`
   }
   const ringMessage = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
   if (ringMessage !== undefined) {
     const { head, body } = ringMessage
-    return `ring: ${formatTaggedObject(labelRingBody(body), legend, [`sender epoch ${head.epoch}`])}`
+    const labelled = applyReleasedLabels(body, RING_MESSAGE_LABELS)
+    return `ring: ${formatTaggedObject(labelled, labels, [`sender epoch ${head.epoch}`])}`
   }
   const message = decodeGossipMessage(bytes, MAX_RECEIVED_FRAME_BYTES)
   return 'kind' in message
     ? `undecodable (${message.reason})`
-    : formatGossipMessage(message, legend)
-}
-
-function labelRingBody(body: RingMessageBody): { readonly kind: string } {
-  return body.kind === 'nack' ? { ...body, kind: RING_NACK_LABEL } : body
-}
-
-function labelLockBody(body: LockBody): { readonly kind: string } {
-  if (body.kind !== 'answers') return body
-  const answers = body.answers.map((reply) => ({ ...reply, kind: LOCK_REPLY_LABELS[reply.kind] }))
-  const labelled = { ...body, answers }
-  return labelled
+    : formatGossipMessage(message, labels)
 }
 
 /**
@@ -58,50 +48,46 @@ function labelLockBody(body: LockBody): { readonly kind: string } {
  */
 export function formatTaggedObject(
   { kind, ...fields }: { readonly kind: string },
-  legend: MessageLabels,
+  labels: MessageLabels,
   prefixItems: readonly string[] = [],
 ): string {
-  const items = [...prefixItems, ...formatFields(fields, legend)]
+  const items = [...prefixItems, ...formatFields(fields, labels)]
   return items.length === 0 ? kind : `${kind} { ${items.join('; ')} }`
 }
 
-function formatFields(fields: object, legend: MessageLabels): string[] {
+function formatFields(fields: object, labels: MessageLabels): string[] {
   return Object.entries(fields).flatMap(([name, value]: [string, unknown]) => {
     if (value === true) return [name]
-    const formatted = formatValue(value, legend)
+    const formatted = formatValue(value, labels)
     return formatted === '' ? [] : [`${name} ${formatted}`]
   })
 }
 
 /** Returns '' for an empty value. */
-function formatValue(value: unknown, legend: MessageLabels): string {
+function formatValue(value: unknown, labels: MessageLabels): string {
   if (value instanceof Uint8Array) return formatBinaryValue(value)
-  if (Array.isArray(value)) return formatList(value, legend)
-  if (value instanceof Map) return formatList([...value], legend)
+  if (Array.isArray(value)) return formatList(value, labels)
+  if (value instanceof Map) return formatList([...value], labels)
   switch (typeof value) {
     case 'number':
       return String(Number(value.toFixed(3)))
     case 'string':
-      return legend.host(value) ?? truncate(value)
+      return labels.host(value) ?? truncate(value)
     case 'object':
       if (value === null) return ''
       return hasKind(value)
-        ? formatTaggedObject(value, legend)
-        : `(${formatFields(value, legend).join(', ')})`
+        ? formatTaggedObject(value, labels)
+        : `(${formatFields(value, labels).join(', ')})`
     default:
       return ''
   }
 }
 
-function hasKind(value: object): value is { readonly kind: string } {
-  return 'kind' in value && typeof value.kind === 'string'
-}
-
-function formatList(items: readonly unknown[], legend: MessageLabels): string {
+function formatList(items: readonly unknown[], labels: MessageLabels): string {
   if (items.length === 0) return ''
-  const told = items.slice(0, MAX_LISTED_ITEMS).map((item) => formatValue(item, legend))
+  const shown = items.slice(0, MAX_LISTED_ITEMS).map((item) => formatValue(item, labels))
   const more = items.length > MAX_LISTED_ITEMS ? [`${items.length - MAX_LISTED_ITEMS} more`] : []
-  return `[${[...told, ...more].join(', ')}]`
+  return `[${[...shown, ...more].join(', ')}]`
 }
 
 function formatBinaryValue(bytes: Uint8Array): string {

@@ -3,6 +3,9 @@
  * `status`, rejections and the runbook. Steps are ordered by cost: restarting a node loses nothing,
  * replacing it streams its rows from other replicas, and removing it loses any rows that only it
  * has.
+ *
+ * An advice step's `do` is its action ('mend' is a manual fix), and `when` is the condition under
+ * which it applies. See `AdvisedStep`.
  */
 import { DEFAULT_TOKENS } from '../ring/allocate.js'
 import { waitStep, type AdvisedStep } from '../base/advice.js'

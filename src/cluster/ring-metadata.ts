@@ -32,14 +32,14 @@ const GossipedRingState = struct({
   epoch: count,
   digest: checked(digest, (read) => read !== NO_DIGEST),
   /** Hash of the IDs of all pending change requests that the node knows; see `hashRequestIds`. */
-  intents: u32,
+  requestsHash: u32,
   /** Whether the node votes. False if its disk is failing or stale. */
-  votes: flag,
+  canVote: flag,
   /**
    * Promises and accepts that the node has ever persisted. A lower count later reveals a stale
    * disk.
    */
-  ballots: count,
+  voteCount: count,
 })
 export type GossipedRingState = Infer<typeof GossipedRingState>
 

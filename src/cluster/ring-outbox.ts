@@ -24,11 +24,12 @@ interface Write {
   readonly bytes: Uint8Array | null
 }
 
+/** An action that the node performs on behalf of ring consensus. */
 export type RingTask =
   | {
-      readonly kind: 'say'
+      readonly kind: 'send'
       readonly to: HostId
-      readonly by: Address
+      readonly fallbackAddress: Address
       readonly body: RingMessageBody
     }
   | (Write & { readonly kind: 'persist' })
@@ -71,7 +72,7 @@ export class RingOutbox {
 
   /** @param fallbackAddress the recipient's address, used if gossip does not know it yet */
   send(to: HostId, body: RingMessageBody, fallbackAddress: Address = ''): void {
-    this.tasks.push({ kind: 'say', to, by: fallbackAddress, body })
+    this.tasks.push({ kind: 'send', to, fallbackAddress, body })
   }
 
   emit(event: RingEvent): void {

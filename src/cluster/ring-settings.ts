@@ -1,5 +1,8 @@
 /**
  * The tunable parameters of the ring protocol, with their help texts. Times are in milliseconds.
+ *
+ * Each key is the released name of a setting, which keeps working. `name` is the name that the
+ * documentation uses, and `why` is the help text.
  */
 import { command } from '../base/message.js'
 import type { SettingDeclarations, SettingValues } from '../base/settings.js'

@@ -255,7 +255,8 @@ function withStalledBootstrap(): Scenario {
   const world = new World({ seed: SEED, expect: 3 })
   const hosts = world.boot(3)
   const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
-  const hasPledged = (host: VirtualHost): boolean => (host.node?.ringView().pledged ?? '') !== ''
+  const hasPledged = (host: VirtualHost): boolean =>
+    (host.node?.ringView().votedDigest ?? '') !== ''
   world.until(() => hasPledged(n1) || hasPledged(n2), 20_000, 1)
   world.crash(n3)
   world.run(15_000)
@@ -284,7 +285,7 @@ export function withRecoveredAndOldRing(): Scenario {
   )
   if (made.kind === 'refused') throw new Error(made.why)
   for (const host of survivors) {
-    host.disk.set(ringKeys.record, made.sealed.bytes)
+    host.disk.set(ringKeys.record, made.encoded.bytes)
     world.start(host, world.seedsOf(host))
   }
   waitForRingRecord(world, survivors, ({ members }) => members.length === 2)

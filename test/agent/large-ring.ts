@@ -63,25 +63,32 @@ function createRingView(current: EncodedRecord, { members }: GossipView): RingVi
   const { digest, record } = current
   const clusterId = 'c1'
   return {
-    ...{ current, clusterId, history: [current], recalls: false, holds: [], frozen: false },
     ...{
-      votes: true,
-      own: [],
-      intents: [],
-      standings: [],
-      ended: [],
-      foreigners: [],
-      doubts: [],
-      outgrown: null,
+      current,
+      clusterId,
+      history: [current],
+      isFetchingHistory: false,
+      blockedChanges: [],
+      frozen: false,
     },
     ...{
-      pledged: '',
+      votes: true,
+      localRequests: [],
+      pendingRequests: [],
+      requestStatuses: [],
+      ended: [],
+      foreignRings: [],
+      unconfirmedRecords: [],
+      unsupportedRecord: null,
+    },
+    ...{
+      votedDigest: '',
       founders: [],
       obstacle: null,
       bootstrap: null,
       copies: [],
       drop: null,
-      dropWaits: null,
+      cleanupWaitsFor: null,
       served: null,
     },
     peers: members.map(({ hostId, liveness }) => {

@@ -245,7 +245,7 @@ test('a voter whose state log lost writes starts, reports state.lost, and stops 
   await again.stop('now')
   const later = await openDataDirectory(join(base, 'b'), DEFAULT_CLUSTER_NAME)
   await later.database.close()
-  expect(later).toMatchObject({ hasLostWrites: false, restoredRing: { muted: true } })
+  expect(later).toMatchObject({ hasLostWrites: false, restoredRing: { hasStaleDisk: true } })
 })
 
 test('the only member keeps voting after losing writes, even if a start was interrupted', async () => {
@@ -257,7 +257,7 @@ test('the only member keeps voting after losing writes, even if a start was inte
   await (await StateDatabase.open(join(directory, 'state'), { onLoss })).database.close()
   const opened = await openDataDirectory(directory, DEFAULT_CLUSTER_NAME)
   await opened.database.close()
-  expect(opened).toMatchObject({ hasLostWrites: true, restoredRing: { muted: false } })
+  expect(opened).toMatchObject({ hasLostWrites: true, restoredRing: { hasStaleDisk: false } })
 })
 
 test('a voter with a stale disk votes again after an offline replacement of its ring record', async () => {
@@ -267,14 +267,17 @@ test('a voter with a stale disk votes again after an offline replacement of its 
   const directory = join(base, 'a')
   const { database } = await openDataDirectory(directory, DEFAULT_CLUSTER_NAME)
   const store = new StateStore(database, () => undefined)
-  store.persist(1, ringKeys.muted, encodeUtf8('an old copy, as the others have told it'))
+  store.persist(1, ringKeys.staleDiskReason, encodeUtf8('an old copy, as the others have told it'))
   await store.close()
   const stopped = await openStoppedNode(directory)
   await stopped.replace(stopped.record)
   await stopped.close()
   const again = await openDataDirectory(directory, DEFAULT_CLUSTER_NAME)
   await again.database.close()
-  expect(again.restoredRing).toMatchObject({ muted: false, record: { record: { epoch: 1 } } })
+  expect(again.restoredRing).toMatchObject({
+    hasStaleDisk: false,
+    record: { record: { epoch: 1 } },
+  })
 })
 
 test('a node started from its old directory and address exits while the moved node is running', async () => {

@@ -11,7 +11,7 @@ import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { hostIdFor, createPeers } from './fixture.js'
 
 const proposer = hostIdFor('n1')
-const ballot = { round: 1, by: proposer }
+const ballot = { round: 1, proposer }
 
 function createAcceptor(outbox: RingOutbox): RingAcceptor {
   return new RingAcceptor(hostIdFor('n1'), { outbox, peers: createPeers() }, 1000, NOTHING_RESTORED)
@@ -21,44 +21,44 @@ function createAcceptor(outbox: RingOutbox): RingAcceptor {
  * Returns the kinds of the messages sent and the IDs of the disk writes started since the last
  * call.
  */
-function drainOutbox(outbox: RingOutbox): { said: string[]; tickets: number[] } {
+function drainOutbox(outbox: RingOutbox): { sentKinds: string[]; tickets: number[] } {
   const tasks = outbox.drain()
-  const said = tasks.flatMap((task) => (task.kind === 'say' ? [task.body.kind] : []))
+  const sentKinds = tasks.flatMap((task) => (task.kind === 'send' ? [task.body.kind] : []))
   const tickets = tasks.flatMap((task) => (task.kind === 'persist' ? [task.ticket] : []))
-  return { said, tickets }
+  return { sentKinds, tickets }
 }
 
 test('a promise is sent only after it is persisted', () => {
   const outbox = new RingOutbox()
-  const voter = createAcceptor(outbox)
-  voter.handlePrepare(proposer, ballot, 2)
-  const { said, tickets } = drainOutbox(outbox)
-  expect(said).toEqual([])
+  const acceptor = createAcceptor(outbox)
+  acceptor.handlePrepare(proposer, ballot, 2)
+  const { sentKinds, tickets } = drainOutbox(outbox)
+  expect(sentKinds).toEqual([])
   expect(tickets).toHaveLength(1)
-  voter.handlePersisted(tickets[0] ?? 0, 2)
-  expect(drainOutbox(outbox).said).toEqual(['promise'])
+  acceptor.handlePersisted(tickets[0] ?? 0, 2)
+  expect(drainOutbox(outbox).sentKinds).toEqual(['promise'])
 })
 
 test.each(['promise', 'acceptance'])(
   'no %s is sent for an epoch that was decided meanwhile, because it would count for the next one',
   (replyKind) => {
     const outbox = new RingOutbox()
-    const voter = createAcceptor(outbox)
-    if (replyKind === 'promise') voter.handlePrepare(proposer, ballot, 2)
-    else voter.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
+    const acceptor = createAcceptor(outbox)
+    if (replyKind === 'promise') acceptor.handlePrepare(proposer, ballot, 2)
+    else acceptor.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
     const { tickets } = drainOutbox(outbox)
-    voter.handlePersisted(tickets[0] ?? 0, 3)
-    expect(drainOutbox(outbox).said).toEqual([])
-    expect(voter.persistedVoteCount).toBe(1)
+    acceptor.handlePersisted(tickets[0] ?? 0, 3)
+    expect(drainOutbox(outbox).sentKinds).toEqual([])
+    expect(acceptor.persistedVoteCount).toBe(1)
   },
 )
 
 test('a failed disk write is retried with backoff, and the promise is sent only after it succeeds', () => {
   const outbox = new RingOutbox()
-  const voter = createAcceptor(outbox)
-  voter.handlePrepare(proposer, ballot, 2)
+  const acceptor = createAcceptor(outbox)
+  acceptor.handlePrepare(proposer, ballot, 2)
   const [ticket = 0] = drainOutbox(outbox).tickets
-  for (const [at, pause] of [
+  for (const [at, delay] of [
     [0, 1000],
     [1000, 2000],
     [3000, 4000],
@@ -67,22 +67,22 @@ test('a failed disk write is retried with backoff, and the promise is sent only 
     [25_000, 10_000],
   ] as const) {
     expect(outbox.handleWriteResult(ticket, false, at)).toBeUndefined()
-    voter.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
-    outbox.retryFailedWrites(at + pause - 1)
-    expect([voter.canVote, voter.persistedVoteCount, drainOutbox(outbox)]).toEqual([
+    acceptor.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
+    outbox.retryFailedWrites(at + delay - 1)
+    expect([acceptor.canVote, acceptor.persistedVoteCount, drainOutbox(outbox)]).toEqual([
       false,
       0,
-      { said: [], tickets: [] },
+      { sentKinds: [], tickets: [] },
     ])
-    expect(outbox.wakeAt).toBe(at + pause)
-    outbox.retryFailedWrites(at + pause)
-    expect([voter.canVote, drainOutbox(outbox).tickets]).toEqual([false, [ticket]])
+    expect(outbox.wakeAt).toBe(at + delay)
+    outbox.retryFailedWrites(at + delay)
+    expect([acceptor.canVote, drainOutbox(outbox).tickets]).toEqual([false, [ticket]])
   }
-  voter.handlePersisted(
+  acceptor.handlePersisted(
     assertDefined(outbox.handleWriteResult(ticket, true, 35_000), 'a write').upTo,
     2,
   )
-  expect([voter.canVote, voter.persistedVoteCount, drainOutbox(outbox).said]).toEqual([
+  expect([acceptor.canVote, acceptor.persistedVoteCount, drainOutbox(outbox).sentKinds]).toEqual([
     true,
     1,
     ['promise'],
@@ -92,9 +92,9 @@ test('a failed disk write is retried with backoff, and the promise is sent only 
 
 test('a failed write is not retried once a later write has superseded it', () => {
   const outbox = new RingOutbox()
-  const voter = createAcceptor(outbox)
-  voter.handlePrepare(proposer, ballot, 2)
-  voter.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
+  const acceptor = createAcceptor(outbox)
+  acceptor.handlePrepare(proposer, ballot, 2)
+  acceptor.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
   const [first = 0, second = 0] = drainOutbox(outbox).tickets
   outbox.handleWriteResult(first, false, 0)
   outbox.retryFailedWrites(60_000)
@@ -110,14 +110,14 @@ test('a failed write is not retried once a later write has superseded it', () =>
 
 test('after a disk stall, each proposer gets only the reply to its latest request', () => {
   const outbox = new RingOutbox()
-  const voter = createAcceptor(outbox)
+  const acceptor = createAcceptor(outbox)
   const other = hostIdFor('n2')
   for (let round = 1; round <= 100; round++)
-    for (const by of [proposer, other]) voter.handlePrepare(by, { round, by }, 2)
-  voter.handleAccept(other, { round: 100, by: other }, 2, Uint8Array.of(1))
+    for (const by of [proposer, other]) acceptor.handlePrepare(by, { round, proposer: by }, 2)
+  acceptor.handleAccept(other, { round: 100, proposer: other }, 2, Uint8Array.of(1))
   const { tickets } = drainOutbox(outbox)
-  voter.handlePersisted(tickets.at(-1) ?? 0, 2)
-  expect([drainOutbox(outbox).said, voter.persistedVoteCount]).toEqual([
+  acceptor.handlePersisted(tickets.at(-1) ?? 0, 2)
+  expect([drainOutbox(outbox).sentKinds, acceptor.persistedVoteCount]).toEqual([
     ['promise', 'accepted'],
     201,
   ])
@@ -126,12 +126,12 @@ test('after a disk stall, each proposer gets only the reply to its latest reques
 test('no sequence of messages trips an assertion of the acceptor, whatever vote it restored', () => {
   const ballots = fc.record({
     round: fc.nat(3),
-    by: fc.constantFrom(hostIdFor('n1'), hostIdFor('n2')),
+    proposer: fc.constantFrom(hostIdFor('n1'), hostIdFor('n2')),
   })
   const value = fc.uint8Array({ maxLength: 1 })
   const restored = fc.record({
     epoch: fc.nat(3),
-    ballots: fc.nat(5),
+    voteCount: fc.nat(5),
     promised: fc.option(ballots),
     accepted: fc.option(fc.record({ ballot: ballots, value })),
   })
@@ -141,18 +141,19 @@ test('no sequence of messages trips an assertion of the acceptor, whatever vote 
   })
   const property = fc.property(restored, steps, (vote, sequence) => {
     const outbox = new RingOutbox()
-    const parts = { outbox, peers: createPeers() }
-    const voter = new RingAcceptor(hostIdFor('n3'), parts, 1000, { ...NOTHING_RESTORED, vote })
+    const deps = { outbox, peers: createPeers() }
+    const acceptor = new RingAcceptor(hostIdFor('n3'), deps, 1000, { ...NOTHING_RESTORED, vote })
     for (const step of sequence) {
-      if (step.kind === 'prepare') voter.handlePrepare(step.ballot.by, step.ballot, step.epoch)
+      if (step.kind === 'prepare')
+        acceptor.handlePrepare(step.ballot.proposer, step.ballot, step.epoch)
       if (step.kind === 'accept')
-        voter.handleAccept(step.ballot.by, step.ballot, step.epoch, step.value)
-      if (step.kind === 'forget') voter.discardAccepted(step.ballot, step.epoch)
+        acceptor.handleAccept(step.ballot.proposer, step.ballot, step.epoch, step.value)
+      if (step.kind === 'forget') acceptor.discardAccepted(step.ballot, step.epoch)
       if (step.kind === 'stored')
-        voter.handlePersisted(drainOutbox(outbox).tickets[0] ?? 0, step.epoch)
-      if (step.kind === 'stale') voter.handleStaleNotice({ epoch: step.epoch, ballots: 0 }, 2)
+        acceptor.handlePersisted(drainOutbox(outbox).tickets[0] ?? 0, step.epoch)
+      if (step.kind === 'stale') acceptor.handleStaleNotice({ epoch: step.epoch, voteCount: 0 }, 2)
     }
-    expect(voter.persistedVoteCount).toBeGreaterThanOrEqual(vote.ballots)
+    expect(acceptor.persistedVoteCount).toBeGreaterThanOrEqual(vote.voteCount)
   })
   fc.assert(property, { seed: 1, numRuns: 200 })
 })
@@ -164,8 +165,8 @@ test.each([
     'accepts below its promise',
     { accepted: { ballot: { ...ballot, round: 0 }, value: Uint8Array.of(1) } },
   ],
-  ['counts fewer votes', { ballots: 0 }],
+  ['counts fewer votes', { voteCount: 0 }],
 ])('an acceptor that %s fails an assertion', (_, change) => {
-  const before = { epoch: 2, ballots: 1, promised: ballot, accepted: null }
+  const before = { epoch: 2, voteCount: 1, promised: ballot, accepted: null }
   expect(() => assertTransition(before, { ...before, ...change })).toThrow(Bug)
 })

@@ -43,7 +43,7 @@ const anyCase: fc.Arbitrary<Case> = fc
     const [one, other, ...rest] = removeDuplicateTokens([...claims, { ...at(claims, 0), tokens }])
     const [first, second] = [assertDefined(one, 'a member'), assertDefined(other, 'another')]
     const others = rest.slice(0, -1)
-    const fresh = { ...first, tokens: assertDefined(rest.at(-1), 'other tokens').tokens }
+    const withNewTokens = { ...first, tokens: assertDefined(rest.at(-1), 'other tokens').tokens }
     const keyspaces = replications.map((replication, i) => ({
       name: `k${i}`,
       replication,
@@ -55,21 +55,23 @@ const anyCase: fc.Arbitrary<Case> = fc
       ...{ stage: 'prepare', since: 2 },
       ...(kind === 'replace' ? { by: second.id } : {}),
       ...(kind === 'join' || kind === 'rebalance'
-        ? { tokens: [{ hostId: first.id, tokens: fresh.tokens }] }
+        ? { tokens: [{ hostId: first.id, tokens: withNewTokens.tokens }] }
         : {}),
       ...(kind === 'alter' ? { nodes: [], alters: { ...alters, replication: altered } } : {}),
     }
-    const idle = kind === 'join' ? first : kind === 'replace' ? second : undefined
-    const now = [first, second, ...others].map((claim) => createMember(claim, claim === idle))
+    const joiner = kind === 'join' ? first : kind === 'replace' ? second : undefined
+    const membersBefore = [first, second, ...others].map((assignment) =>
+      createMember(assignment, assignment === joiner),
+    )
     const then = {
-      join: [fresh, second, ...others],
+      join: [withNewTokens, second, ...others],
       leave: [second, ...others],
       remove: [second, ...others],
       replace: [{ ...second, tokens: first.tokens }, ...others],
-      rebalance: [fresh, second, ...others],
+      rebalance: [withNewTokens, second, ...others],
       alter: [first, second, ...others],
     }[kind]
-    const members = now.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+    const members = membersBefore.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
     return {
       record: { ...bootstrapRing('n1').record, members, keyspaces, moves: [move] },
       move,
@@ -80,37 +82,37 @@ const anyCase: fc.Arbitrary<Case> = fc
 /** Removes tokens that an earlier entry already has. */
 function removeDuplicateTokens(claims: readonly TokenAssignment[]): TokenAssignment[] {
   const taken: Token[] = []
-  return claims.map((claim) => {
-    const tokens = claim.tokens.filter((token) => {
+  return claims.map((assignment) => {
+    const tokens = assignment.tokens.filter((token) => {
       const isFree = taken.every((each) => !sameToken(each, token))
       if (isFree) taken.push(token)
       return isFree
     })
-    return { ...claim, tokens }
+    return { ...assignment, tokens }
   })
 }
 
-function createMember({ id, dc, rack, tokens }: TokenAssignment, joins: boolean): RecordMember {
-  const state = joins ? 'joining' : 'normal'
+function createMember({ id, dc, rack, tokens }: TokenAssignment, isJoining: boolean): RecordMember {
+  const state = isJoining ? 'joining' : 'normal'
   const identity = { hostId: id, name: id, address: '10.0.0.1:7946', features: 1 }
-  return { ...identity, dc, rack, weight: 1000, state, tokens: joins ? [] : tokens }
+  return { ...identity, dc, rack, weight: 1000, state, tokens: isJoining ? [] : tokens }
 }
 
-interface ExpectedFootprint {
+interface ExpectedReplicas {
   readonly targets: Set<string>
-  readonly olds: Set<string>
-  readonly news: Set<string>
+  readonly oldGroups: Set<string>
+  readonly newGroups: Set<string>
 }
 
 /** Compares the replicas range by range. Every range ends at a token of the old or the new ring. */
-function computeByBruteForce({ record, move, claimsAfter }: Case): ExpectedFootprint {
-  const settled = record.members.filter(({ state }) => state !== 'joining')
+function computeByBruteForce({ record, move, claimsAfter }: Case): ExpectedReplicas {
+  const owners = record.members.filter(({ state }) => state !== 'joining')
   const rings = [
-    Ring.of(settled.map((each) => ({ ...each, id: each.hostId }))),
+    Ring.of(owners.map((each) => ({ ...each, id: each.hostId }))),
     Ring.of(claimsAfter),
   ]
   const ends = rings.flatMap((ring) => Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)))
-  const found: ExpectedFootprint = { targets: new Set(), olds: new Set(), news: new Set() }
+  const found: ExpectedReplicas = { targets: new Set(), oldGroups: new Set(), newGroups: new Set() }
   for (const keyspace of record.keyspaces) {
     const before = new Placement(at(rings, 0), keyspace.replication)
     const after = new Placement(at(rings, 1), getReplicationAfter(move, keyspace))
@@ -130,35 +132,35 @@ function addRangeDifference(
   before: Placement,
   after: Placement,
   end: Token,
-  found: ExpectedFootprint,
+  found: ExpectedReplicas,
 ): void {
-  const [olds, news] = [groupReplicas(before, end), groupReplicas(after, end)]
+  const [oldByDc, newByDc] = [groupReplicas(before, end), groupReplicas(after, end)]
   const [all, then] = [before, after].map((each) => each.replicasOf(end).map(({ id }) => id))
   const [oldReplicas, newReplicas] = [assertDefined(all, 'before'), assertDefined(then, 'after')]
   if (oldReplicas.join() === newReplicas.join()) return
   for (const id of newReplicas) if (!oldReplicas.includes(id)) found.targets.add(id)
   const isSameStrategy = before.replication.kind === after.replication.kind
-  const isThinned =
+  const needsRefill =
     canMissNewQuorum(oldReplicas.length, newReplicas.length) ||
-    (isSameStrategy && [...olds.keys()].some((dc) => !news.has(dc))) ||
-    [...news].some(([dc, group]) =>
+    (isSameStrategy && [...oldByDc.keys()].some((dc) => !newByDc.has(dc))) ||
+    [...newByDc].some(([dc, group]) =>
       canMissNewQuorum(
-        isSameStrategy ? (olds.get(dc)?.length ?? 0) : (olds.get(dc) ?? oldReplicas).length,
+        isSameStrategy ? (oldByDc.get(dc)?.length ?? 0) : (oldByDc.get(dc) ?? oldReplicas).length,
         group.length,
       ),
     )
-  if (isThinned) for (const id of newReplicas) found.targets.add(id)
+  if (needsRefill) for (const id of newReplicas) found.targets.add(id)
   if ([...oldReplicas].sort().join() === [...newReplicas].sort().join()) return
-  for (const group of olds.values()) found.olds.add(group.sort().join())
-  for (const group of news.values()) found.news.add(group.sort().join())
+  for (const group of oldByDc.values()) found.oldGroups.add(group.sort().join())
+  for (const group of newByDc.values()) found.newGroups.add(group.sort().join())
 }
 
 /**
  * Whether a majority of the old replicas, less the replicas that are dropped, can fall short of a
  * majority of the new ones.
  */
-function canMissNewQuorum(olds: number, news: number): boolean {
-  return olds > news && majority(olds) - (olds - news) < majority(news)
+function canMissNewQuorum(oldCount: number, newCount: number): boolean {
+  return oldCount > newCount && majority(oldCount) - (oldCount - newCount) < majority(newCount)
 }
 
 function groupReplicas(placement: Placement, end: Token): Map<string, string[]> {
@@ -170,21 +172,21 @@ function groupReplicas(placement: Placement, end: Token): Map<string, string[]> 
   return groups
 }
 
-test('the computed footprint of a movement matches a range-by-range comparison of replicas', () => {
-  const run = fc.property(anyCase, (drawn) => {
+test('the affected replicas of a movement match a range-by-range comparison of replicas', () => {
+  const property = fc.property(anyCase, (testCase) => {
     const { targets, participants, oldGroups, newGroups } = getAffectedReplicas(
-      drawn.record,
-      drawn.move,
+      testCase.record,
+      testCase.move,
     )
-    const expected = computeByBruteForce(drawn)
+    const expected = computeByBruteForce(testCase)
     expect(targets).toEqual([...expected.targets].sort())
     const sets = [oldGroups, newGroups].map((groups) => groups.map((group) => group.join()).sort())
-    expect(sets).toEqual([[...expected.olds].sort(), [...expected.news].sort()])
+    expect(sets).toEqual([[...expected.oldGroups].sort(), [...expected.newGroups].sort()])
     const all = [
       ...expected.targets,
-      ...[...expected.olds, ...expected.news].flatMap((set) => set.split(',')),
+      ...[...expected.oldGroups, ...expected.newGroups].flatMap((set) => set.split(',')),
     ]
     expect(participants).toEqual([...new Set(all)].sort())
   })
-  fc.assert(run, { numRuns: sample(20_000, 150) })
+  fc.assert(property, { numRuns: sample(20_000, 150) })
 })

@@ -172,39 +172,39 @@ const ringChange: fc.Arbitrary<RingChange> = fc.oneof(
 
 export const changeRequest: fc.Arbitrary<ChangeRequest> = fc
   .tuple(hostId, count, count, ringChange)
-  .map((parts) => createChangeRequest(...parts))
+  .map((deps) => createChangeRequest(...deps))
 
 const inputs: fc.Arbitrary<PlannerInputs> = fc.record({
-  intents: fc.array(changeRequest, { maxLength: 3 }),
+  requests: fc.array(changeRequest, { maxLength: 3 }),
   applied: fc.array(fc.tuple(hostId, count), { maxLength: 3 }),
-  copied: fc.array(fc.tuple(id, hostId), { maxLength: 3 }),
+  streamed: fc.array(fc.tuple(id, hostId), { maxLength: 3 }),
 })
 
-const ballot = fc.record({ round: count, by: hostId })
+const ballot = fc.record({ round: count, proposer: hostId })
 const bytes = fc.uint8Array({ maxLength: 40 })
 const accepted = fc.option(fc.record({ ballot, value: bytes }))
 
 const body: fc.Arbitrary<RingMessageBody> = fc.oneof(
-  fc.record({ kind: fc.constant('ask'), epoch: count, digest }),
+  fc.record({ kind: fc.constant('fetchRecords'), epoch: count, digest }),
   fc.record({ kind: fc.constant('records'), records: fc.array(bytes, { maxLength: 3 }) }),
   fc.record({ kind: fc.constantFrom('prepare', 'accepted'), ballot }),
   fc.record({ kind: fc.constant('promise'), ballot, accepted }),
   fc.record({ kind: fc.constant('accept'), ballot, value: bytes, inputs: fc.option(inputs) }),
-  fc.record({ kind: fc.constant('nack'), ballot, by: ballot }),
-  fc.record({ kind: fc.constant('refused'), ballot, reason: fc.string({ maxLength: 20 }) }),
-  fc.record({ kind: fc.constant('pledge'), value: bytes }),
-  fc.record({ kind: fc.constantFrom('pledged', 'unpledged'), digest }),
-  fc.record({ kind: fc.constant('stale'), epoch: count, ballots: count }),
-  fc.record({ kind: fc.constant('recall'), epoch: count }),
-  fc.record({ kind: fc.constant('past'), records: fc.array(bytes, { maxLength: 3 }) }),
+  fc.record({ kind: fc.constant('nack'), ballot, promised: ballot }),
+  fc.record({ kind: fc.constant('objection'), ballot, reason: fc.string({ maxLength: 20 }) }),
+  fc.record({ kind: fc.constant('bootstrapRequest'), value: bytes }),
+  fc.record({ kind: fc.constantFrom('bootstrapVote', 'bootstrapRejection'), digest }),
+  fc.record({ kind: fc.constant('stale'), epoch: count, voteCount: count }),
+  fc.record({ kind: fc.constant('fetchHistory'), epoch: count }),
+  fc.record({ kind: fc.constant('history'), records: fc.array(bytes, { maxLength: 3 }) }),
   fc.record({
-    kind: fc.constant('holds'),
+    kind: fc.constant('ack'),
     generation: count,
-    copied: fc.array(id, { maxLength: 3 }),
+    streamedMoves: fc.array(id, { maxLength: 3 }),
   }),
 )
 
 export const message: fc.Arbitrary<RingMessage> = fc.record({
-  head: fc.record({ sender: hostId, clusterId: digest, epoch: count, digest, ballots: count }),
+  head: fc.record({ sender: hostId, clusterId: digest, epoch: count, digest, voteCount: count }),
   body,
 })

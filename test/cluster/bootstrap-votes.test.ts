@@ -47,7 +47,7 @@ class ScriptedNode {
   receive(from: string, body: RingMessageBody, ring?: EncodedRecord): string[] {
     const { hostId: sender, address } = this.host(from)
     const { digest = '', record } = ring ?? {}
-    const head = { sender, clusterId: digest, epoch: record?.epoch ?? 0, digest, ballots: 0 }
+    const head = { sender, clusterId: digest, epoch: record?.epoch ?? 0, digest, voteCount: 0 }
     const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message')
     return this.collectSentKinds(this.node.receive(address, bytes, 'stream', this.world.now))
   }
@@ -87,9 +87,9 @@ class ScriptedNode {
 test('a bootstrap rejection is sent only after it is persisted, so a crash cannot reverse it', () => {
   const node = new ScriptedNode()
   const value = node.createFirstRecord('n2', 'n3').bytes
-  expect(node.receive('n2', { kind: 'pledge', value })).toEqual([])
-  expect(node.receive('n3', { kind: 'pledge', value })).toEqual([])
-  expect(node.completeWrites()).toEqual(['unpledged', 'unpledged'])
+  expect(node.receive('n2', { kind: 'bootstrapRequest', value })).toEqual([])
+  expect(node.receive('n3', { kind: 'bootstrapRequest', value })).toEqual([])
+  expect(node.completeWrites()).toEqual(['bootstrapRejection', 'bootstrapRejection'])
 })
 
 test('a node that is persisting the record of one ring does not vote to bootstrap another', () => {
@@ -98,22 +98,23 @@ test('a node that is persisting the record of one ring does not vote to bootstra
   node.receive('n2', { kind: 'records', records: [joined.bytes] }, joined)
   for (const voter of ['n2', 'n3']) node.receive(voter, { kind: 'records', records: [] }, joined)
   expect(node.ringDigest).toBeUndefined()
-  node.receive('n4', { kind: 'pledge', value: node.createFirstRecord('n1', 'n4').bytes })
-  expect(node.completeWrites()).not.toContain('pledged')
+  node.receive('n4', { kind: 'bootstrapRequest', value: node.createFirstRecord('n1', 'n4').bytes })
+  expect(node.completeWrites()).not.toContain('bootstrapVote')
   expect(node.ringDigest).toBe(joined.digest)
 })
 
 test("a node that has voted to bootstrap a ring does not adopt another ring's record that it received earlier", () => {
   const node = new ScriptedNode()
-  const shown = node.createFirstRecord('n2', 'n3')
-  const pledged = node.createFirstRecord('n1', 'n4')
-  node.receive('n2', { kind: 'records', records: [shown.bytes] }, shown)
-  node.receive('n4', { kind: 'pledge', value: pledged.bytes })
-  expect(node.completeWrites()).toContain('pledged')
-  for (const voter of ['n2', 'n3']) node.receive(voter, { kind: 'records', records: [] }, shown)
+  const otherRecord = node.createFirstRecord('n2', 'n3')
+  const votedRecord = node.createFirstRecord('n1', 'n4')
+  node.receive('n2', { kind: 'records', records: [otherRecord.bytes] }, otherRecord)
+  node.receive('n4', { kind: 'bootstrapRequest', value: votedRecord.bytes })
+  expect(node.completeWrites()).toContain('bootstrapVote')
+  for (const voter of ['n2', 'n3'])
+    node.receive(voter, { kind: 'records', records: [] }, otherRecord)
   node.completeWrites()
   expect(node.ringDigest).toBeUndefined()
-  node.receive('n4', { kind: 'records', records: [pledged.bytes] }, pledged)
+  node.receive('n4', { kind: 'records', records: [votedRecord.bytes] }, votedRecord)
   node.completeWrites()
-  expect(node.ringDigest).toBe(pledged.digest)
+  expect(node.ringDigest).toBe(votedRecord.digest)
 })

@@ -18,7 +18,7 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const three = bootstrapRing('n1', 'n2', 'n3')
+const threeNodeRing = bootstrapRing('n1', 'n2', 'n3')
 const configure = (name: string, value: string) => ({ kind: 'configure', name, value }) as const
 const alter = (replicationFactor: number, name = 'shop') =>
   ({
@@ -29,25 +29,27 @@ const alter = (replicationFactor: number, name = 'shop') =>
 
 describe('a cluster setting', () => {
   test('is stored in the ring record when set, and removed when reset to its default', () => {
-    const slow = applyChanges(three, [configure('autoReplaceAfter', '1800')])
-    expect(slow.record.config).toEqual([{ name: 'autoReplaceAfter', value: '1800' }])
-    expect(parseClusterSettings(slow.record.config)).toMatchObject({
+    const configured = applyChanges(threeNodeRing, [configure('autoReplaceAfter', '1800')])
+    expect(configured.record.config).toEqual([{ name: 'autoReplaceAfter', value: '1800' }])
+    expect(parseClusterSettings(configured.record.config)).toMatchObject({
       autoReplaceAfter: 1800,
       autoReplace: false,
     })
-    expect(slow.record.why).toEqual(['autoReplaceAfter from 3600 to 1800'])
-    expect(applyChanges(slow, [configure('autoReplaceAfter', '')]).record.config).toEqual([])
-    expect(applyChanges(slow, [configure('autoReplaceAfter', '3600')]).record.config).toEqual([])
+    expect(configured.record.why).toEqual(['autoReplaceAfter from 3600 to 1800'])
+    expect(applyChanges(configured, [configure('autoReplaceAfter', '')]).record.config).toEqual([])
+    expect(applyChanges(configured, [configure('autoReplaceAfter', '3600')]).record.config).toEqual(
+      [],
+    )
   })
 
   test('is normalized, so equivalent spellings give the same record', () => {
     const [a, b] = ['1.20', '1.2'].map((value) =>
-      applyChanges(three, [configure('rebalanceAbove', value)]),
+      applyChanges(threeNodeRing, [configure('rebalanceAbove', value)]),
     )
     expect(a?.record.config).toEqual(b?.record.config)
     expect(
       planOutcome(
-        applyChanges(three, [configure('autoReplace', '1')]),
+        applyChanges(threeNodeRing, [configure('autoReplace', '1')]),
         configure('autoReplace', 'true'),
       ),
     ).toMatchObject({ kind: 'void', reason: { code: 'setting.unchanged', value: 'true' } })
@@ -58,7 +60,7 @@ describe('a cluster setting', () => {
     ['autoReplace', 'perhaps'],
     ['autoReplaced', 'true'],
   ])('is rejected if invalid: %s = %s', (name, value) => {
-    expect(planOutcome(three, configure(name, value))).toMatchObject({
+    expect(planOutcome(threeNodeRing, configure(name, value))).toMatchObject({
       kind: 'refused',
       reason: { code: 'setting.invalid', setting: name, value },
     })
@@ -71,10 +73,10 @@ describe('a cluster setting', () => {
 })
 
 describe('altering the replication of a keyspace', () => {
-  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
+  const ringWithKeyspace = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
 
   test('takes three records to add replicas, so new replicas stream before they serve reads', () => {
-    const prepared = applyChanges(shop, [alter(3)])
+    const prepared = applyChanges(ringWithKeyspace, [alter(3)])
     const [move] = prepared.record.moves
     expect(move).toMatchObject({ kind: 'alter', stage: 'prepare', alters: { name: 'shop' } })
     expect(formatReplication(prepared)).toBe('NetworkTopologyStrategy {dc1=2}')
@@ -93,7 +95,7 @@ describe('altering the replication of a keyspace', () => {
   })
 
   test('streams nothing when the replication factor is lowered', () => {
-    const prepared = applyChanges(shop, [alter(1)])
+    const prepared = applyChanges(ringWithKeyspace, [alter(1)])
     const { targets } = getAffectedReplicas(
       prepared.record,
       prepared.record.moves[0] ?? throwNotStarted(),
@@ -106,25 +108,25 @@ describe('altering the replication of a keyspace', () => {
 
   test('waits for a join in progress, and makes a later join wait', () => {
     const join = { kind: 'join', who: createJoiningNode('n5') } as const
-    expect(planOutcome(applyChanges(shop, [alter(3)]), join)).toMatchObject({
+    expect(planOutcome(applyChanges(ringWithKeyspace, [alter(3)]), join)).toMatchObject({
       kind: 'waits',
       reason: { code: 'wait.overlapping-move', move: { kind: 'alter', keyspace: 'shop' } },
     })
-    expect(planOutcome(applyChanges(shop, [join]), alter(3))).toMatchObject({
+    expect(planOutcome(applyChanges(ringWithKeyspace, [join]), alter(3))).toMatchObject({
       kind: 'waits',
       reason: { code: 'wait.overlapping-move', move: { kind: 'join', nodes: ['n5'] } },
     })
   })
 
   test('delays an upgrade to a feature level that changes the streaming rules', () => {
-    const members = shop.record.members.map((member) => ({ ...member, features: 3 }))
+    const members = ringWithKeyspace.record.members.map((member) => ({ ...member, features: 3 }))
     const upgradable = assertDefined(
-      encodeRecord({ ...shop.record, members }),
+      encodeRecord({ ...ringWithKeyspace.record, members }),
       'a record that fits',
     )
     const altering = applyChanges(upgradable, [alter(3)])
-    const verdicts = [2, 3].map((features) => planOutcome(altering, { kind: 'upgrade', features }))
-    expect(verdicts).toMatchObject([
+    const decisions = [2, 3].map((features) => planOutcome(altering, { kind: 'upgrade', features }))
+    expect(decisions).toMatchObject([
       { kind: 'done' },
       { kind: 'waits', reason: { code: 'wait.move-in-progress', move: { keyspace: 'shop' } } },
     ])
@@ -132,7 +134,7 @@ describe('altering the replication of a keyspace', () => {
   })
 
   test('does not affect a keyspace of the same name that was dropped and re-created meanwhile', () => {
-    const prepared = applyChanges(shop, [alter(3)])
+    const prepared = applyChanges(ringWithKeyspace, [alter(3)])
     const dropped = applyChanges(prepared, [{ kind: 'drop', name: 'shop' }])
     const again = withKeyspace(dropped, 1)
     expect(again.record.keyspaces).toMatchObject([{ name: 'shop', born: 5 }])
@@ -140,7 +142,7 @@ describe('altering the replication of a keyspace', () => {
   })
 
   test('keeps the old replication if cancelled', () => {
-    const prepared = applyChanges(shop, [alter(3)])
+    const prepared = applyChanges(ringWithKeyspace, [alter(3)])
     const cancel = { kind: 'cancel', move: prepared.record.moves[0]?.id ?? '' } as const
     const undone = applyChanges(prepared, [cancel])
     expect([formatReplication(undone), undone.record.moves]).toEqual([
@@ -169,28 +171,30 @@ describe('altering the replication of a keyspace', () => {
       { code: 'keyspace.unchanged', keyspace: 'shop' },
     ],
   ])('has no effect %s', (_, change, kind, reason) => {
-    expect(planOutcome(shop, change)).toMatchObject({ kind, reason })
+    expect(planOutcome(ringWithKeyspace, change)).toMatchObject({ kind, reason })
   })
 })
 
 test('a repeated request for a movement in progress is void and points to `murmur moves`', () => {
   const leave = { kind: 'leave', hostId: hostIdFor('n3'), force: true } as const
-  const leaving = applyChanges(withKeyspace(three, 2), [leave])
+  const leaving = applyChanges(withKeyspace(threeNodeRing, 2), [leave])
   const expected = { kind: 'void', next: expect.stringContaining('murmur moves') }
   expect(planOutcome(leaving, leave)).toMatchObject(expected)
 })
 
 test('the feature level can only be raised to a level that every member supports', () => {
   const upgrade = { kind: 'upgrade', features: 2 } as const
-  expect(planOutcome(three, upgrade)).toMatchObject({
+  expect(planOutcome(threeNodeRing, upgrade)).toMatchObject({
     kind: 'refused',
     reason: { code: 'level.unsupported', node: 'n1', supported: 1, requested: 2 },
     next: expect.stringContaining('n1'),
   })
-  expect(planOutcome(three, { kind: 'upgrade', features: 1 })).toMatchObject({ kind: 'void' })
-  const { record } = three
+  expect(planOutcome(threeNodeRing, { kind: 'upgrade', features: 1 })).toMatchObject({
+    kind: 'void',
+  })
+  const { record } = threeNodeRing
   const members = record.members.map((member) => ({ ...member, features: 2 }))
-  const upgradable = { ...three, record: { ...record, members } }
+  const upgradable = { ...threeNodeRing, record: { ...record, members } }
   const raised = applyChanges(upgradable, [upgrade])
   expect(raised.record.features).toBe(2)
   expect(planOutcome(raised, { kind: 'join', who: createJoiningNode('n4') })).toMatchObject({
@@ -204,7 +208,7 @@ test('the feature level can be raised once every upgraded member has reported it
   const upgraded = ['n1', 'n2', 'n3'].reduce(
     (record, name) =>
       applyChanges(record, [{ kind: 'understand', hostId: hostIdFor(name), features }]),
-    three,
+    threeNodeRing,
   )
   expect(upgraded.record.members.map((member) => member.features)).toEqual([2, 2, 2])
   expect(upgraded.record.why).toEqual(['n3 understands features up to 2'])
@@ -219,13 +223,15 @@ test('the feature level can be raised once every upgraded member has reported it
     reason: { code: 'level.node-too-old', node: 'n2', supported: 1, level: 2 },
   })
   expect(planOutcome(raised, { ...older, features })).toMatchObject({ kind: 'void' })
-  expect(planOutcome(three, { ...older, hostId: hostIdFor('n9') })).toMatchObject({ kind: 'void' })
+  expect(planOutcome(threeNodeRing, { ...older, hostId: hostIdFor('n9') })).toMatchObject({
+    kind: 'void',
+  })
 })
 
-function formatReplication({ record }: typeof three): string {
+function formatReplication({ record }: typeof threeNodeRing): string {
   return record.keyspaces.map(({ replication }) => describeReplication(replication)).join()
 }
 
 function throwNotStarted(): never {
-  throw new Error('it has not begun')
+  throw new Error('the movement has not started')
 }

@@ -61,9 +61,9 @@ function withFullHistory(parent: EncodedRecord, features: number): EncodedRecord
   return assertDefined(encodeRecord(record), 'a record that fits')
 }
 
-function decide(parent: EncodedRecord, ...intents: readonly ChangeRequest[]): EncodedRecord {
-  const result = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents })
-  if (result.kind === 'nothing') throw new Error('nothing follows')
+function decide(parent: EncodedRecord, ...changeRequests: readonly ChangeRequest[]): EncodedRecord {
+  const result = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, requests: changeRequests })
+  if (result.kind === 'nothing') throw new Error('the planner produced no record')
   return assertDefined(encodeRecord(result.record), 'a record that fits')
 }
 
@@ -78,9 +78,9 @@ function applyUnrelatedChanges(parent: EncodedRecord, changes: number): EncodedR
 }
 
 describe('a node whose automatic removal was cancelled is exempt from autoReplace', () => {
-  const four = bootstrapRing('n1', 'n2', 'n3', 'n4')
+  const fourNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4')
   const ring = applyUnrelatedChanges(
-    withFullHistory(four, FEATURE_LEVELS.lastingReplaceExemption),
+    withFullHistory(fourNodeRing, FEATURE_LEVELS.lastingReplaceExemption),
     3,
   )
 
@@ -117,12 +117,12 @@ describe('a node whose automatic removal was cancelled is exempt from autoReplac
 
   test('also by an exemption in the old format, which expires with the horizon only below the required feature level', () => {
     const change = { kind: 'cancel', move: `of ${n4} by autoReplace` } as const
-    expect(createAutoReplaceExemption(four.record, n4, 1)).toEqual(
+    expect(createAutoReplaceExemption(fourNodeRing.record, n4, 1)).toEqual(
       createChangeRequest(NO_AUTHOR, 0, 1, change),
     )
-    const marked = decide(four, createAutoReplaceExemption(four.record, n4, 1))
-    const later: RingRecord = { ...marked.record, horizon: 9 }
-    expect(isExemptFromAutoReplace(marked.record, n4, 1)).toBe(true)
+    const exempted = decide(fourNodeRing, createAutoReplaceExemption(fourNodeRing.record, n4, 1))
+    const later: RingRecord = { ...exempted.record, horizon: 9 }
+    expect(isExemptFromAutoReplace(exempted.record, n4, 1)).toBe(true)
     expect(isExemptFromAutoReplace(later, n4, 1)).toBe(false)
     expect(
       isExemptFromAutoReplace(
@@ -135,22 +135,36 @@ describe('a node whose automatic removal was cancelled is exempt from autoReplac
 })
 
 /** Starts the ring state machine of n1 with this record and these requests on disk. */
-function restartChain(record: EncodedRecord, intents: readonly ChangeRequest[]) {
+function restartConsensus(record: EncodedRecord, changeRequests: readonly ChangeRequest[]) {
   const outbox = new RingOutbox()
-  const memory = new VoterHighWaterMarks(outbox, [])
+  const highWaterMarks = new VoterHighWaterMarks(outbox, [])
   const gossipPeriod = 1000
   const { features } = record.record
-  const own = { self: n1, bootstrapExpect: 0, hasNoStore: true, replaces: '', features, lockTtl: 0 }
-  const restored = { ...NOTHING_RESTORED, record, intents }
+  const identity = {
+    self: n1,
+    bootstrapExpect: 0,
+    hasNoStore: true,
+    replaces: '',
+    features,
+    lockTtl: 0,
+  }
+  const restored = { ...NOTHING_RESTORED, record, requests: changeRequests }
   const settings = withDefaults(ringSettings, {})
-  const options = { ...own, settings, gossipPeriod, restored, memory, random: Random.from(1) }
-  const chain = new RingConsensus(options, outbox, createPeers())
-  chain.start()
-  return { chain, outbox }
+  const options = {
+    ...identity,
+    settings,
+    gossipPeriod,
+    restored,
+    highWaterMarks,
+    random: Random.from(1),
+  }
+  const consensus = new RingConsensus(options, outbox, createPeers())
+  consensus.start()
+  return { chain: consensus, outbox }
 }
 
 describe('a decommission that was rolled back for a removal is resubmitted', () => {
-  const five = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
+  const fiveNodeRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
 
   const removal = { kind: 'remove', hostIds: [n4], loseData: false } as const
 
@@ -163,13 +177,13 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     const outbox = new RingOutbox()
     const requests = new ChangeRequests(n1, { outbox, peers: createPeers(up) }, stored)
     requests.tick(record, [], 0)
-    const learn = (next: EncodedRecord): void => requests.applyRecord(next.record, 0)
+    const applyRecord = (next: EncodedRecord): void => requests.applyRecord(next.record, 0)
     const tasks = (): readonly RingTask[] => outbox.drain()
     return {
       requests,
-      learn,
+      applyRecord,
       tasks,
-      asked: () => requests.localPending.map(({ wish: change }) => change),
+      listPendingChanges: () => requests.localPending.map(({ wish: change }) => change),
     }
   }
 
@@ -181,7 +195,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     features: number,
     change: RingChange = { kind: 'leave', hostId: n4, force: false },
   ) {
-    const ring = applyUnrelatedChanges(withFullHistory(five, features), 1)
+    const ring = applyUnrelatedChanges(withFullHistory(fiveNodeRing, features), 1)
     const leave = createChangeRequest(n1, ring.record.epoch, 7, change)
     const { requests, ...asked } = createAgent(ring)
     requests.add(leave, 0)
@@ -193,36 +207,36 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
   /** Returns the requests that are on disk after these tasks. */
   function decodePersistedRequests(tasks: readonly RingTask[]): readonly ChangeRequest[] {
     const writes = tasks.flatMap((task) =>
-      task.kind === 'persist' && task.key === ringKeys.intents ? [task.bytes] : [],
+      task.kind === 'persist' && task.key === ringKeys.requests ? [task.bytes] : [],
     )
     const last = writes.at(-1) ?? null
-    return last === null ? [] : assertDefined(decodeChangeRequests(last), 'intents')
+    return last === null ? [] : assertDefined(decodeChangeRequests(last), 'requests')
   }
 
   test.each([2, 3])('at feature level %i', (features) => {
-    const { moving, leave, learn, asked } = startMovement(features)
-    learn(moving)
-    learn(decide(applyUnrelatedChanges(moving, 1), createVoterRollback(leave.id)))
-    expect(asked()).toEqual([leave.wish])
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement(features)
+    applyRecord(moving)
+    applyRecord(decide(applyUnrelatedChanges(moving, 1), createVoterRollback(leave.id)))
+    expect(listPendingChanges()).toEqual([leave.wish])
   })
 
   test('even if the requesting agent missed the intermediate records', () => {
-    const { moving, leave, learn, asked } = startMovement(3)
-    learn(decide(moving, createVoterRollback(leave.id)))
-    expect(asked()).toEqual([leave.wish])
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement(3)
+    applyRecord(decide(moving, createVoterRollback(leave.id)))
+    expect(listPendingChanges()).toEqual([leave.wish])
   })
 
   test('even if the cancellation is evicted from the history before the rollback completes', () => {
-    const { moving, leave, learn, asked } = startMovement(3)
-    learn(moving)
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement(3)
+    applyRecord(moving)
     const read = applyChanges(moving, [], createAllAcks(moving))
-    const going = decide(read, createVoterRollback(leave.id))
-    expect(going.record.moves.map(({ stage }) => stage)).toEqual(['back'])
-    learn(going)
-    expect(asked()).toEqual([])
-    const later = applyUnrelatedChanges(going, MAX_RECORDED_DECISIONS)
-    learn(applyChanges(later, [], createAllAcks(later)))
-    expect(asked()).toEqual([leave.wish])
+    const rollingBack = decide(read, createVoterRollback(leave.id))
+    expect(rollingBack.record.moves.map(({ stage }) => stage)).toEqual(['back'])
+    applyRecord(rollingBack)
+    expect(listPendingChanges()).toEqual([])
+    const later = applyUnrelatedChanges(rollingBack, MAX_RECORDED_DECISIONS)
+    applyRecord(applyChanges(later, [], createAllAcks(later)))
+    expect(listPendingChanges()).toEqual([leave.wish])
   })
 
   test.each<RingChange>([
@@ -230,37 +244,37 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     removal,
     { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 4 }) },
   ])('even if the agent was restarted meanwhile: $kind', (change) => {
-    const { moving, leave, learn, tasks } = startMovement(3, change)
-    learn(moving)
+    const { moving, leave, applyRecord, tasks } = startMovement(3, change)
+    applyRecord(moving)
     const later = createAgent(moving, decodePersistedRequests(tasks()))
-    expect(later.asked()).toEqual([])
+    expect(later.listPendingChanges()).toEqual([])
     expect(decodePersistedRequests(later.tasks())).toEqual([leave])
-    later.learn(decide(moving, createVoterRollback(leave.id)))
-    expect(later.asked()).toEqual([change])
+    later.applyRecord(decide(moving, createVoterRollback(leave.id)))
+    expect(later.listPendingChanges()).toEqual([change])
   })
 
   test('even if the agent crashed after persisting the last record and before acting on it', () => {
     const { moving, leave } = startMovement(3)
     const back = decide(moving, createVoterRollback(leave.id))
-    const { chain } = restartChain(back, [leave])
+    const { chain } = restartConsensus(back, [leave])
     chain.tick(0)
     expect(chain.requests.localPending.map(({ wish: change }) => change)).toContainEqual(leave.wish)
   })
 
   test('and stays persisted if the agent receives another change right after startup', () => {
     const { moving, leave } = startMovement(3)
-    const { chain, outbox } = restartChain(moving, [leave])
+    const { chain, outbox } = restartConsensus(moving, [leave])
     const change = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
-    expect(chain.requestChange(change, 8, 0)).toMatchObject({ intents: [{ wish: change }] })
+    expect(chain.requestChange(change, 8, 0)).toMatchObject({ requests: [{ wish: change }] })
     expect(decodePersistedRequests(outbox.drain())).toContainEqual(leave)
   })
 
   test('except for the removal of a node that is up again', () => {
-    const { moving, leave, learn, tasks } = startMovement(3, removal)
-    learn(moving)
+    const { moving, leave, applyRecord, tasks } = startMovement(3, removal)
+    applyRecord(moving)
     const later = createAgent(moving, decodePersistedRequests(tasks()), [n4])
-    later.learn(decide(moving, createVoterRollback(leave.id)))
-    expect(later.asked()).toEqual([])
+    later.applyRecord(decide(moving, createVoterRollback(leave.id)))
+    expect(later.listPendingChanges()).toEqual([])
     const event = {
       kind: 'ring.withdrawn',
       code: 'rolled-back-node-up',
@@ -270,20 +284,20 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
   })
 
   test('and is deleted from disk once the movement has finished', () => {
-    const { moving, leave, learn, tasks } = startMovement(3)
-    learn(moving)
+    const { moving, leave, applyRecord, tasks } = startMovement(3)
+    applyRecord(moving)
     expect(decodePersistedRequests(tasks())).toEqual([leave])
-    learn(finishMoves(moving))
-    expect(tasks()).toMatchObject([{ kind: 'persist', key: ringKeys.intents, bytes: null }])
+    applyRecord(finishMoves(moving))
+    expect(tasks()).toMatchObject([{ kind: 'persist', key: ringKeys.requests, bytes: null }])
   })
 
   test('unless an operator cancelled it at the same time', () => {
-    const { moving, leave, learn, asked } = startMovement(3)
-    learn(moving)
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement(3)
+    applyRecord(moving)
     const cancel = { kind: 'cancel', move: leave.id } as const
     const operatorCancel = createChangeRequest(hostIdFor('n2'), moving.record.epoch, 8, cancel)
-    learn(decide(moving, operatorCancel, createVoterRollback(leave.id)))
-    expect(asked()).toEqual([])
+    applyRecord(decide(moving, operatorCancel, createVoterRollback(leave.id)))
+    expect(listPendingChanges()).toEqual([])
   })
 })
 
@@ -295,72 +309,78 @@ describe('a change request that is pending while more than 256 others are decide
   const leave = { kind: 'leave', hostId: n4, force: false } as const
 
   /** Submits a change on n1 and exposes the withdrawal events that n1 emits. */
-  function asked(change: RingChange) {
+  function submitChange(change: RingChange) {
     const outbox = new RingOutbox()
     const requests = new ChangeRequests(n1, { outbox, peers: createPeers() }, [])
-    const intent = createChangeRequest(n1, ring.record.epoch, 7, change)
-    const learn = ({ record }: EncodedRecord): void => requests.applyRecord(record, 0)
-    learn(ring)
-    requests.add(intent, 0)
-    const told = (): string[] =>
+    const request = createChangeRequest(n1, ring.record.epoch, 7, change)
+    const applyRecord = ({ record }: EncodedRecord): void => requests.applyRecord(record, 0)
+    applyRecord(ring)
+    requests.add(request, 0)
+    const drainEndCodes = (): string[] =>
       outbox
         .drain()
         .flatMap((task) =>
           task.kind === 'event' && task.event.kind === 'ring.withdrawn' ? [task.event.code] : [],
         )
-    return { intent, learn, told, isPending: () => requests.localPending.length > 0 }
+    return {
+      intent: request,
+      applyRecord,
+      told: drainEndCodes,
+      isPending: () => requests.localPending.length > 0,
+    }
   }
 
   test('is withdrawn as expired', () => {
-    const { learn, told, isPending } = asked(leave)
+    const { applyRecord, told, isPending } = submitChange(leave)
     const last = applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS)
-    learn(last)
+    applyRecord(last)
     expect([isPending(), told()]).toEqual([true, []])
-    learn(applyUnrelatedChanges(last, 1))
+    applyRecord(applyUnrelatedChanges(last, 1))
     const reason = 'expired'
     expect([isPending(), told()]).toEqual([false, [reason]])
   })
 
   test('is withdrawn with an unknown outcome if the agent missed records that may have decided it', () => {
-    const { intent, learn, told } = asked(leave)
+    const { intent, applyRecord, told } = submitChange(leave)
     const left = decide(ring, intent)
     const reason = 'outcome-unknown'
-    learn(applyUnrelatedChanges(left, 2 * MAX_RECORDED_DECISIONS))
+    applyRecord(applyUnrelatedChanges(left, 2 * MAX_RECORDED_DECISIONS))
     // The movement is still in the record, which proves that the request was decided.
     expect(told()).toEqual([])
-    const late = asked(leave)
-    late.learn(applyUnrelatedChanges(ring, 2 * MAX_RECORDED_DECISIONS))
+    const late = submitChange(leave)
+    late.applyRecord(applyUnrelatedChanges(ring, 2 * MAX_RECORDED_DECISIONS))
     expect(late.told()).toEqual([reason])
   })
 
   test('emits no event if it was decided, or if it is a join that the node retries itself', () => {
-    const decided = asked({ kind: 'configure', name: 'autoReplace', value: 'true' })
-    decided.learn(decide(ring, decided.intent))
-    const joining = asked({ kind: 'join', who: createJoiningNode('n1') })
-    joining.learn(applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS + 1))
+    const decided = submitChange({ kind: 'configure', name: 'autoReplace', value: 'true' })
+    decided.applyRecord(decide(ring, decided.intent))
+    const joining = submitChange({ kind: 'join', who: createJoiningNode('n1') })
+    joining.applyRecord(applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS + 1))
     expect([decided, joining].map(({ isPending }) => isPending())).toEqual([false, false])
     expect([decided, joining].flatMap(({ told }) => told())).toEqual([])
   })
 
   test('is reported as expired, if it is a cancellation, only while its movement exists', () => {
-    const moving = asked(leave)
-    const obsolete = asked({ kind: 'cancel', move: moving.intent.id })
-    obsolete.learn(applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS + 1))
+    const moving = submitChange(leave)
+    const obsolete = submitChange({ kind: 'cancel', move: moving.intent.id })
+    obsolete.applyRecord(applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS + 1))
     expect(obsolete.told()).toEqual([])
-    const late = asked({ kind: 'cancel', move: moving.intent.id })
-    const begun = decide(ring, moving.intent)
-    late.learn(begun)
-    late.learn(applyUnrelatedChanges(begun, MAX_RECORDED_DECISIONS))
+    const late = submitChange({ kind: 'cancel', move: moving.intent.id })
+    const started = decide(ring, moving.intent)
+    late.applyRecord(started)
+    late.applyRecord(applyUnrelatedChanges(started, MAX_RECORDED_DECISIONS))
     expect(late.told()).toEqual(['expired'])
   })
 })
 
 test('vote counts are retained for members and evicted for former nodes', () => {
-  const memory = new VoterHighWaterMarks(new RingOutbox(), [])
-  const passing = Array.from({ length: 2000 }, (_, i) => `gone ${i}`)
-  for (const hostId of [n1, ...passing]) memory.observe(hostId, { epoch: 5, ballots: 5 })
-  memory.persistIfDue(bootstrapRing('n1', 'n2').record, 0)
+  const highWaterMarks = new VoterHighWaterMarks(new RingOutbox(), [])
+  const formerNodes = Array.from({ length: 2000 }, (_, i) => `gone ${i}`)
+  for (const hostId of [n1, ...formerNodes])
+    highWaterMarks.observe(hostId, { epoch: 5, voteCount: 5 })
+  highWaterMarks.persistIfDue(bootstrapRing('n1', 'n2').record, 0)
   const isKnown = (hostId: HostId) =>
-    memory.detectRollback(hostId, { epoch: 1, ballots: 0 }) !== undefined
-  expect([n1, ...passing].filter(isKnown)).toEqual([n1])
+    highWaterMarks.detectRollback(hostId, { epoch: 1, voteCount: 0 }) !== undefined
+  expect([n1, ...formerNodes].filter(isKnown)).toEqual([n1])
 })

@@ -1,6 +1,8 @@
 /**
  * One encoded sample of each kind of gossip metadata, data-plane message and stored value. Ring
  * records, ballots and lock messages are not included.
+ *
+ * The sample names are the keys of `test/released/bytes-62f1bdf.json`, so they are frozen.
  */
 import * as copies from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { encodeJournalRecord } from '../../src/features/kv/core/streaming/streaming-journal.js'
@@ -95,7 +97,14 @@ const proof = { keyspace: 'shop@2', marks: 12, waitsFor: [hostB] }
 
 export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefined>> = {
   ring: facts.encodeRingState({
-    ...{ clusterId: digest, epoch, digest, intents: 0xfedcba98, votes: true, ballots: 1000 },
+    ...{
+      clusterId: digest,
+      epoch,
+      digest,
+      requestsHash: 0xfedcba98,
+      canVote: true,
+      voteCount: 1000,
+    },
   }),
   copied: facts.encodeStreamedMoves(['5f1c09a7b2e4d863', 'locks@7']),
   found: facts.encodeBootstrapOffer({ expect: 3, features: 2 }),
@@ -104,11 +113,11 @@ export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefin
   load: encodeLoad(5_000_000_000),
   current: encodeCaughtUpGeneration(1_790_000_000),
   repair: encodeRepairMetadata({
-    proofs: [
+    keyspaces: [
       { ...proof, upTo: time, since: 0 },
       { ...proof, upTo: null, since: time },
     ],
-    hints: [{ hostId: hostA, count: 5, more: time }],
+    hints: [{ hostId: hostA, count: 5, lastUnhintedMissAt: time }],
   }),
   copying: encodeStreamProgress([progress]),
   missed: encodeMissedWrites([

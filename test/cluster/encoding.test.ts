@@ -100,15 +100,15 @@ describe('ring consensus message encoding', () => {
   })
 
   test('truncates a rejection reason to 1024 bytes at a character boundary', () => {
-    const head = { sender: hostIdFor('n1'), clusterId: '', epoch: 0, digest: '', ballots: 0 }
-    const ballot = { round: 1, by: hostIdFor('n2') }
+    const head = { sender: hostIdFor('n1'), clusterId: '', epoch: 0, digest: '', voteCount: 0 }
+    const ballot = { round: 1, proposer: hostIdFor('n2') }
     for (const [reason, keptLength] of [
       ['n'.repeat(1024), 1024],
       ['n'.repeat(100_000), 1024],
       [`n${'ü'.repeat(600)}`, 512],
       [`n${'🐦'.repeat(600)}`, 511],
     ] as const) {
-      const body = { kind: 'refused', ballot, reason } as const
+      const body = { kind: 'objection', ballot, reason } as const
       const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message that fits')
       const read = decodeRingMessage(bytes)?.body
       expect(read).toEqual({ ...body, reason: reason.slice(0, keptLength) })
@@ -142,8 +142,8 @@ test('restoring the ring state loads the observed vote counts of 1,500 voters, a
   const seen = Array.from({ length: 1500 }, (_, i) => ({
     hostId: `00000000-0000-4000-8000-${String(i).padStart(12, '0')}`,
     epoch: 9,
-    ballots: 1,
+    voteCount: 1,
   }))
-  const restored = restoreRing(new Map([[ringKeys.seen, encodeHighWaterMarks(seen)]]))
-  expect(restored).toMatchObject({ kind: 'restored', ring: { seen } })
+  const restored = restoreRing(new Map([[ringKeys.highWaterMarks, encodeHighWaterMarks(seen)]]))
+  expect(restored).toMatchObject({ kind: 'restored', ring: { highWaterMarks: seen } })
 })

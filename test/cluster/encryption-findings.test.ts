@@ -11,14 +11,14 @@ import type { MemberView } from '../../src/gossip/view.js'
 /** Builds a member from `NAME: MODE KEYS`. A `!` before the name means that the member is down. */
 function parseMember(spec: string): MemberView {
   const [name = '', metadata = ''] = spec.split(': ')
-  const place = {
+  const location = {
     address: '10.0.0.1:7946',
     dc: 'dc1',
     rack: 'rack1',
     generation: 1,
     incarnation: 0,
   }
-  const seen = { gone: null, phi: null, rtt: null, since: 0, version: 1, tokenCount: 1 }
+  const health = { gone: null, phi: null, rtt: null, since: 0, version: 1, tokenCount: 1 }
   const facts = [
     {
       key: metadata === '' ? 'load' : ENCRYPTION_METADATA_KEY,
@@ -28,7 +28,7 @@ function parseMember(spec: string): MemberView {
   ]
   const isDown = name.startsWith('!')
   return {
-    ...{ hostId: name, name: name.replace('!', ''), ...place, ...seen, facts, observers: [] },
+    ...{ hostId: name, name: name.replace('!', ''), ...location, ...health, facts, observers: [] },
     ...{ liveness: isDown ? 'down' : 'up', self: false },
   }
 }
@@ -84,16 +84,18 @@ test('a key rotation is reported in stages: distribute, activate, retire', () =>
     'require 2:bbbb 1:aaaa',
     'require 2:bbbb',
   ]
-  const at = (evidence: object) => [{ code: 'key.rotation', evidence, steps: [{ do: 'mend' }] }]
+  const rotationFinding = (evidence: object) => [
+    { code: 'key.rotation', evidence, steps: [{ do: 'mend' }] },
+  ]
   expect(findingsForMembers(`n1: ${both}`, `n2: ${old}`)).toMatchObject(
-    at({ stage: 'distribute', keyId: 2, pending: ['n2'] }),
+    rotationFinding({ stage: 'distribute', keyId: 2, pending: ['n2'] }),
   )
   expect(findingsForMembers(`n1: ${both}`, `n2: ${both}`)).toMatchObject(
-    at({ stage: 'activate', keyId: 2, pending: ['n1', 'n2'] }),
+    rotationFinding({ stage: 'activate', keyId: 2, pending: ['n1', 'n2'] }),
   )
   expect(findingsForMembers(`n1: ${both}`, `n2: ${both}`, `!n3: ${old}`)).toMatchObject([AWAITS_N3])
   expect(findingsForMembers(`n1: ${moved}`, `n2: ${both}`)).toMatchObject(
-    at({ stage: 'activate', pending: ['n2'] }),
+    rotationFinding({ stage: 'activate', pending: ['n2'] }),
   )
   expect(findingsForMembers(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${old}`)).toMatchObject([
     AWAITS_N3,
@@ -102,7 +104,7 @@ test('a key rotation is reported in stages: distribute, activate, retire', () =>
     AWAITS_N3,
   ])
   expect(findingsForMembers(`n1: ${last}`, `n2: ${moved}`)).toMatchObject(
-    at({ stage: 'retire', oldKeyIds: [1] }),
+    rotationFinding({ stage: 'retire', oldKeyIds: [1] }),
   )
   expect(findingsForMembers(`n1: ${last}`, `n2: ${last}`)).toEqual([])
 })
@@ -121,24 +123,24 @@ test('a rotation waits for a node that left gossip only if the node is a ring me
 })
 
 test('no stricter mode is advised while a node that it would lock out is down', () => {
-  const away = (mode: string, last: string) =>
+  const findingsWithDownNode = (mode: string, last: string) =>
     findingsForMembers(`n1: ${mode} 1:aaaa`, `n2: ${mode} 1:aaaa`, last)
-  expect(away('accept', '!n3')).toMatchObject([{ steps: AWAITS_N3.steps }])
-  expect(away('prefer', '!n3: accept 1:aaaa')).toMatchObject([AWAITS_N3])
-  expect(away('accept', '!n3: accept 1:aaaa')).toMatchObject([
+  expect(findingsWithDownNode('accept', '!n3')).toMatchObject([{ steps: AWAITS_N3.steps }])
+  expect(findingsWithDownNode('prefer', '!n3: accept 1:aaaa')).toMatchObject([AWAITS_N3])
+  expect(findingsWithDownNode('accept', '!n3: accept 1:aaaa')).toMatchObject([
     { steps: [{ do: 'mend' }, { do: 'mend' }] },
   ])
 })
 
 test('if keyrings are incompatible, the advice is to copy the one compatible with most nodes', () => {
-  const steps = (...members: readonly string[]): unknown =>
+  const getSteps = (...members: readonly string[]): unknown =>
     checkEncryptionRollout({ members: members.map(parseMember) }).flatMap((each) => each.steps)
-  const copied = (from: string, ...to: readonly string[]): unknown => [
+  const copyKeyringSteps = (from: string, ...to: readonly string[]): unknown => [
     { do: 'copy keyring', from, to },
   ]
   const [one, other] = ['require 1:aaaa', 'require 1:cccc']
-  expect(steps(`n1: ${other}`, `n2: ${one}`, `n3: ${one}`)).toEqual(copied('n2', 'n1'))
-  expect(steps('n1: require 2:bbbb 1:aaaa', `n2: ${one}`)).toEqual(copied('n1', 'n2'))
+  expect(getSteps(`n1: ${other}`, `n2: ${one}`, `n3: ${one}`)).toEqual(copyKeyringSteps('n2', 'n1'))
+  expect(getSteps('n1: require 2:bbbb 1:aaaa', `n2: ${one}`)).toEqual(copyKeyringSteps('n1', 'n2'))
 })
 
 test('key.unknown is reported if a node encrypts with a key that others lack, or one key ID has two keys', () => {

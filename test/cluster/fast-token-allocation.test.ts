@@ -19,22 +19,22 @@ import { applyChanges, bootstrapRing, createJoiningNode, withKeyspace } from './
 test.each([
   [FEATURE_LEVELS.fastTokenAllocation, true],
   [FEATURE_LEVELS.fastTokenAllocation - 1, false],
-])('at feature level %i, use of fast token allocation is %s', (features, isQuick) => {
+])('at feature level %i, use of fast token allocation is %s', (features, isFast) => {
   const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
   const parent = assertDefined(encodeRecord({ ...record, features }), 'a record that fits')
-  const who = createJoiningNode('n4', 64, features)
-  const joined = applyChanges(parent, [{ kind: 'join', who }])
-  const wanted = { joiner: toRingMember(createJoiningMember(who)), count: 64 }
-  const tokens = (quick: boolean) =>
+  const joiner = createJoiningNode('n4', 64, features)
+  const joined = applyChanges(parent, [{ kind: 'join', who: joiner }])
+  const wanted = { joiner: toRingMember(createJoiningMember(joiner)), count: 64 }
+  const allocate = (isFast: boolean) =>
     allocateTokens(
       getTokenRing(record),
       getAllocationReplication(record, ['dc1']),
       wanted,
       parent.digest,
-      quick,
+      isFast,
     )
       .sort(compareTokens)
       .map(({ hi, lo }) => ({ hi, lo }))
-  expect(joined.record.moves).toMatchObject([{ tokens: [{ tokens: tokens(isQuick) }] }])
-  expect(tokens(true)).not.toEqual(tokens(false))
+  expect(joined.record.moves).toMatchObject([{ tokens: [{ tokens: allocate(isFast) }] }])
+  expect(allocate(true)).not.toEqual(allocate(false))
 })

@@ -51,13 +51,13 @@ export function bootstrapRing(...spec: string[]): EncodedRecord {
 export function planChanges(
   parent: EncodedRecord,
   changes: readonly RingChange[],
-  acks: Partial<Omit<PlannerInputs, 'intents'>> = {},
+  acks: Partial<Omit<PlannerInputs, 'requests'>> = {},
 ): PlannerResult {
-  const intents = changes.map((change, i) =>
+  const changeRequests = changes.map((change, i) =>
     createChangeRequest(hostIdFor('n1'), parent.record.epoch, i, change),
   )
-  intents.sort((a, b) => (a.id < b.id ? -1 : 1))
-  return computePlan(parent, { ...EMPTY_PLANNER_INPUTS, ...acks, intents })
+  changeRequests.sort((a, b) => (a.id < b.id ? -1 : 1))
+  return computePlan(parent, { ...EMPTY_PLANNER_INPUTS, ...acks, requests: changeRequests })
 }
 
 /**
@@ -67,7 +67,7 @@ export function planChanges(
 export function applyChanges(
   parent: EncodedRecord,
   changes: readonly RingChange[],
-  acks: Partial<Omit<PlannerInputs, 'intents'>> = {},
+  acks: Partial<Omit<PlannerInputs, 'requests'>> = {},
 ): EncodedRecord {
   const result = planChanges(parent, changes, acks)
   if (result.kind === 'nothing') throw new Error(`nothing: ${JSON.stringify(result.blocked)}`)
@@ -78,11 +78,11 @@ export function applyChanges(
 export function planOutcome(
   parent: EncodedRecord,
   change: RingChange,
-): DecidedRequest['verdict'] | (BlockedChange & { kind: 'waits' }) {
+): DecidedRequest['decision'] | (BlockedChange & { kind: 'waits' }) {
   const result = planChanges(parent, [change])
-  const [taken] = result.kind === 'next' ? result.taken : []
+  const [taken] = result.kind === 'next' ? result.decided : []
   return (
-    taken?.verdict ?? {
+    taken?.decision ?? {
       kind: 'waits',
       ...assertDefined(result.blocked.at(-1), 'a blocked request'),
     }
@@ -103,12 +103,12 @@ export function withKeyspace(parent: EncodedRecord, replicationFactor = 3): Enco
 /**
  * Returns planner inputs in which every member has applied the record and finished all streaming.
  */
-export function createAllAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'intents'> {
+export function createAllAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'requests'> {
   const hosts = record.members.map(({ hostId }) => hostId)
   const applied = hosts.map((hostId) => [hostId, record.epoch] as const)
   const ids = [...record.moves.map(({ id }) => id), getLockHandoverId(record) ?? []].flat()
   const copied = ids.flatMap((id) => hosts.map((hostId) => [id, hostId] as const))
-  return { applied, copied }
+  return { applied, streamed: copied }
 }
 
 /** Commits stage after stage until no movement is left. */

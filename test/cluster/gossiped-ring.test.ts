@@ -28,7 +28,7 @@ function createTokensMetadata(...tokens: readonly bigint[]): MetadataEntryView {
 function createMember(
   number: number,
   tokens: readonly bigint[],
-  more: Partial<MemberView> = {},
+  overrides: Partial<MemberView> = {},
 ): MemberView {
   return {
     hostId: hostId(number),
@@ -48,7 +48,7 @@ function createMember(
     facts: [createTokensMetadata(...tokens)],
     observers: [],
     self: number === 1,
-    ...more,
+    ...overrides,
   }
 }
 
@@ -58,13 +58,13 @@ function createView(...members: readonly MemberView[]): GossipView {
 }
 
 function resolveKeyspace(view: GossipView, replication?: string): Keyspace {
-  const read = parseKeyspace(resolveKnownRing(view).ring, 'ks', replication)
-  if (read.kind === 'refused') throw new Error(read.says)
-  return read.keyspace
+  const result = parseKeyspace(resolveKnownRing(view).ring, 'ks', replication)
+  if (result.kind === 'refused') throw new Error(result.says)
+  return result.keyspace
 }
 
 const QUARTER = 2n ** 62n
-const four = createView(
+const fourNodeView = createView(
   createMember(1, [-QUARTER]),
   createMember(2, [0n]),
   createMember(3, [QUARTER]),
@@ -73,7 +73,7 @@ const four = createView(
 
 describe('the ring derived from gossip', () => {
   test('has the published tokens, and reports ownership in both status and ring', () => {
-    const { nodes, clashes, waitingFor, epoch } = createRingStatus(four)
+    const { nodes, clashes, waitingFor, epoch } = createRingStatus(fourNodeView)
     expect(nodes.map(({ tokens }) => tokens)).toEqual([
       ['-4611686018427387904'],
       ['0'],
@@ -82,17 +82,18 @@ describe('the ring derived from gossip', () => {
     ])
     expect(nodes.map(({ owns }) => owns)).toEqual([0.25, 0.25, 0.25, 0.25])
     expect({ clashes, waitingFor, epoch }).toEqual({ clashes: [], waitingFor: [], epoch: null })
-    expect(createClusterStatus(four).nodes.map(({ owns }) => owns)).toEqual([
+    expect(createClusterStatus(fourNodeView).nodes.map(({ owns }) => owns)).toEqual([
       0.25, 0.25, 0.25, 0.25,
     ])
   })
 
   test('counts every replica in the ownership of a keyspace', () => {
-    const owns = createClusterStatus(four, resolveKeyspace(four, 'dc1=3')).nodes.map(
-      (node) => node.owns,
-    )
+    const owns = createClusterStatus(
+      fourNodeView,
+      resolveKeyspace(fourNodeView, 'dc1=3'),
+    ).nodes.map((node) => node.owns)
     expect(owns).toEqual([0.75, 0.75, 0.75, 0.75])
-    const status = createRingStatus(four, resolveKeyspace(four))
+    const status = createRingStatus(fourNodeView, resolveKeyspace(fourNodeView))
     expect(status).toMatchObject({
       keyspace: 'ks',
       replication: 'NetworkTopologyStrategy {dc1=3}',
@@ -159,7 +160,9 @@ describe('the ring derived from gossip', () => {
 describe('the endpoints of a key', () => {
   test('are the replicas in ring order, with their liveness', () => {
     const down = createView(
-      ...four.members.map((one, i): MemberView => (i === 1 ? { ...one, liveness: 'down' } : one)),
+      ...fourNodeView.members.map((one, i): MemberView =>
+        i === 1 ? { ...one, liveness: 'down' } : one,
+      ),
     )
     const found = createEndpointsReport(
       down,
@@ -180,7 +183,7 @@ describe('the endpoints of a key', () => {
 })
 
 describe('a keyspace', () => {
-  const two = createView(createMember(1, [0n]), createMember(2, [1n], { dc: 'dc2' }))
+  const twoDatacenterView = createView(createMember(1, [0n]), createMember(2, [1n], { dc: 'dc2' }))
 
   test.each([
     [undefined, 'NetworkTopologyStrategy {dc1=3, dc2=3}'],
@@ -189,7 +192,9 @@ describe('a keyspace', () => {
     ['dc1=3, dc2=3/1', 'NetworkTopologyStrategy {dc1=3, dc2=3/1}'],
     ['simple:3', 'SimpleStrategy {3}'],
   ])('with the replication %s resolves to %s', (requested, expected) => {
-    expect(describeReplication(resolveKeyspace(two, requested).replication)).toBe(expected)
+    expect(describeReplication(resolveKeyspace(twoDatacenterView, requested).replication)).toBe(
+      expected,
+    )
   })
 
   test.each([
@@ -203,8 +208,8 @@ describe('a keyspace', () => {
     ['a b', '3', '"a b" is not a valid keyspace name'],
     ['', '3', '"" is not a valid keyspace name'],
   ])('%j with the replication %j is rejected', (name, requested, expected) => {
-    const read = parseKeyspace(resolveKnownRing(two).ring, name, requested)
-    expect(read.kind === 'refused' && read.says).toContain(expected)
+    const result = parseKeyspace(resolveKnownRing(twoDatacenterView).ring, name, requested)
+    expect(result.kind === 'refused' && result.says).toContain(expected)
   })
 })
 

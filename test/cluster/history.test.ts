@@ -29,11 +29,11 @@ class LogFixture {
   readonly log: RecordLog
   private readonly outbox = new RingOutbox()
 
-  constructor(bounds = LARGE_LIMITS, disk = new Map<string, Uint8Array>()) {
+  constructor(limits = LARGE_LIMITS, disk = new Map<string, Uint8Array>()) {
     this.disk = disk
     const found = restoreRing(disk)
     if (found.kind === 'damaged') throw new Error(`damaged: ${found.key}`)
-    this.log = new RecordLog(this.outbox, bounds, found.ring)
+    this.log = new RecordLog(this.outbox, limits, found.ring)
     this.flushToDisk()
   }
 
@@ -77,16 +77,23 @@ test('records appended one at a time survive a restart', () => {
 })
 
 test('the history is trimmed to its record and byte limits, in memory and on disk', () => {
-  const few = new LogFixture({ ...LARGE_LIMITS, historyRecords: 3 })
-  for (const encoded of createChain(9)) few.append([encoded])
-  expect(few.epochs).toEqual([7, 8, 9])
-  expect([...few.disk.keys()].sort()).toEqual(['ring/history/7', 'ring/history/8', ringKeys.record])
+  const limitedByCount = new LogFixture({ ...LARGE_LIMITS, historyRecords: 3 })
+  for (const encoded of createChain(9)) limitedByCount.append([encoded])
+  expect(limitedByCount.epochs).toEqual([7, 8, 9])
+  expect([...limitedByCount.disk.keys()].sort()).toEqual([
+    'ring/history/7',
+    'ring/history/8',
+    ringKeys.record,
+  ])
   const size = assertDefined(createChain(9).at(-1), 'the last').bytes.length
-  const small = new LogFixture({ ...LARGE_LIMITS, historyBytes: size * 2.5 }, few.disk)
-  expect(small.epochs).toEqual([8, 9])
-  const one = new LogFixture({ ...LARGE_LIMITS, historyBytes: 0 }, small.disk)
-  expect(one.epochs).toEqual([9])
-  expect([...one.disk.keys()]).toEqual([ringKeys.record])
+  const limitedBySize = new LogFixture(
+    { ...LARGE_LIMITS, historyBytes: size * 2.5 },
+    limitedByCount.disk,
+  )
+  expect(limitedBySize.epochs).toEqual([8, 9])
+  const withoutHistory = new LogFixture({ ...LARGE_LIMITS, historyBytes: 0 }, limitedBySize.disk)
+  expect(withoutHistory.epochs).toEqual([9])
+  expect([...withoutHistory.disk.keys()]).toEqual([ringKeys.record])
 })
 
 test('all records of a batch are persisted', () => {

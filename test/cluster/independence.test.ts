@@ -40,8 +40,8 @@ function drawChange(random: Random, ring: Ring, index: number, racks: number): P
     case 2:
       return { kind: 'replace', id, by: { ...findMember(ring, id), id: `r${index}` } }
     default: {
-      const claim = { id: `j${index}`, dc: 'dc1', rack, tokens: drawTokens(random, 1) }
-      return { kind: 'join', claim }
+      const assignment = { id: `j${index}`, dc: 'dc1', rack, tokens: drawTokens(random, 1) }
+      return { kind: 'join', claim: assignment }
     }
   }
 }
@@ -80,7 +80,7 @@ function hasInterference(
   tokens: readonly Token[],
 ): boolean {
   const first = new Placement(ring, replication)
-  const alone = changes.map(
+  const afterSingleChange = changes.map(
     (change) => new Placement(applyRingChanges(ring, [change]), replication),
   )
   const states = listPermutations(changes).flatMap((order) => {
@@ -92,12 +92,12 @@ function hasInterference(
   })
   return tokens.some((token) => {
     const before = formatReplicas(first, token)
-    const touching = alone.flatMap((placement, i) => {
+    const affecting = afterSingleChange.flatMap((placement, i) => {
       const then = formatReplicas(placement, token)
       return then === before ? [] : [{ change: changes[i], then }]
     })
-    if (touching.length > 1) return true
-    const [only] = touching
+    if (affecting.length > 1) return true
+    const [only] = affecting
     return states.some(({ done, placement }) => {
       const isMoved = only !== undefined && done.some((change) => change === only.change)
       return formatReplicas(placement, token) !== (isMoved ? only.then : before)
@@ -123,8 +123,10 @@ test('non-conflicting movements can finish in any order, and no range is affecte
       continue
     }
     independentCount++
-    const set = changes.flatMap((change) => (change.kind === 'join' ? change.claim.tokens : []))
-    const tokens = [...Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)), ...set]
+    const joinTokens = changes.flatMap((change) =>
+      change.kind === 'join' ? change.claim.tokens : [],
+    )
+    const tokens = [...Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)), ...joinTokens]
     if (hasInterference(ring, replication, changes, tokens)) throw new Error(`seed ${seed}`)
   }
   // Both outcomes must occur often enough for the test to be meaningful.

@@ -7,11 +7,11 @@ import { bootstrapRing } from './fixture.js'
 
 test('the placement cache evicts old client-supplied replications and keeps those of the ring record', () => {
   const ring = getTokenRing(bootstrapRing('n1', 'n2', 'n3').record)
-  const place = (copies: number, from: Keyspace['from']): object =>
-    getKeyspacePlacement(ring, { name: 'shop', replication: simpleStrategy(copies), from })
-  const [agreed, asked] = [place(1, 'record'), place(2, 'asked')]
-  expect(place(2, 'asked')).toBe(asked)
-  for (let copies = 3; copies < 100; copies++) place(copies, 'asked')
-  expect(place(1, 'record')).toBe(agreed)
-  expect(place(2, 'asked')).not.toBe(asked)
+  const getPlacementFor = (factor: number, from: Keyspace['from']): object =>
+    getKeyspacePlacement(ring, { name: 'shop', replication: simpleStrategy(factor), from })
+  const [fromRecord, fromCaller] = [getPlacementFor(1, 'record'), getPlacementFor(2, 'asked')]
+  expect(getPlacementFor(2, 'asked')).toBe(fromCaller)
+  for (let factor = 3; factor < 100; factor++) getPlacementFor(factor, 'asked')
+  expect(getPlacementFor(1, 'record')).toBe(fromRecord)
+  expect(getPlacementFor(2, 'asked')).not.toBe(fromCaller)
 })

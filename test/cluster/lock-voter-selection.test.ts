@@ -31,7 +31,7 @@ const remove = (...nodeNames: string[]) =>
   ({ kind: 'remove', hostIds: nodeNames.map(hostIdFor), loseData: false }) as const
 
 function getLockVoters({ record }: EncodedRecord): LockVoters {
-  if (record.locks === null) throw new Error('nobody keeps the locks')
+  if (record.locks === null) throw new Error('the record has no lock voters')
   return record.locks
 }
 
@@ -44,17 +44,14 @@ function getVoterNames(encoded: EncodedRecord): string[] {
 }
 
 /** Joins the nodes one at a time, completing every movement and handover. */
-function addNodes(encoded: EncodedRecord, ...newcomers: string[]): EncodedRecord {
-  return newcomers.reduce(
-    (ring, spec) => finishHandovers(applyChanges(ring, [join(spec)])),
-    encoded,
-  )
+function addNodes(encoded: EncodedRecord, ...specs: string[]): EncodedRecord {
+  return specs.reduce((ring, spec) => finishHandovers(applyChanges(ring, [join(spec)])), encoded)
 }
 
 /** Commits records until no movement or lock handover is in progress. */
 function finishHandovers(encoded: EncodedRecord): EncodedRecord {
-  const isOpen = encoded.record.moves.length > 0 || getLockVoters(encoded).before.length > 0
-  return isOpen ? finishHandovers(applyChanges(encoded, [], createAllAcks(encoded))) : encoded
+  const isInProgress = encoded.record.moves.length > 0 || getLockVoters(encoded).before.length > 0
+  return isInProgress ? finishHandovers(applyChanges(encoded, [], createAllAcks(encoded))) : encoded
 }
 
 test('a ring bootstrapped with a node at feature level 1 has no lock voters', () => {
@@ -64,8 +61,13 @@ test('a ring bootstrapped with a node at feature level 1 has no lock voters', ()
 })
 
 test('raising the feature level to 2 selects lock voters with empty state', () => {
-  const old = createFirstRecord([createNode('n1'), createNode('n2'), createNode('n3', 1)], 0)
-  const reported = applyChanges(old, [{ kind: 'understand', hostId: hostIdFor('n3'), features: 2 }])
+  const staleDiskAcks = createFirstRecord(
+    [createNode('n1'), createNode('n2'), createNode('n3', 1)],
+    0,
+  )
+  const reported = applyChanges(staleDiskAcks, [
+    { kind: 'understand', hostId: hostIdFor('n3'), features: 2 },
+  ])
   expect(reported.record.locks).toBeNull()
   const raised = applyChanges(reported, [{ kind: 'upgrade', features: 2 }])
   expect(getLockVoters(raised)).toMatchObject({ since: 3, began: 3, before: [], resets: 0 })
@@ -90,8 +92,8 @@ describe('lock voter selection', () => {
   })
 
   test('puts no two voters in one rack while another rack has none', () => {
-    const places = ['n1@a', 'n2@a', 'n3@a', 'n4@a', 'n5@b', 'n6@b', 'n7@c', 'n8@d', 'n9@e']
-    const ring = bootstrapWithLocks(...places)
+    const specs = ['n1@a', 'n2@a', 'n3@a', 'n4@a', 'n5@b', 'n6@b', 'n7@c', 'n8@d', 'n9@e']
+    const ring = bootstrapWithLocks(...specs)
     const racks = getLockVoters(ring).voters.map(
       (hostId) => findRingMember(ring.record, hostId)?.rack,
     )
@@ -100,49 +102,53 @@ describe('lock voter selection', () => {
 })
 
 describe('a lock voter handover', () => {
-  const four = bootstrapWithLocks('n1', 'n2', 'n3', 'n4')
-  const five = applyChanges(four, [join('n5')])
+  const fourNodeRing = bootstrapWithLocks('n1', 'n2', 'n3', 'n4')
+  const fiveNodeRing = applyChanges(fourNodeRing, [join('n5')])
 
   test('lists the previous voters until a majority of the new ones has copied the registers', () => {
-    const { since, voters, before, began } = getLockVoters(five)
+    const { since, voters, before, began } = getLockVoters(fiveNodeRing)
     expect([since, began]).toEqual([2, 1])
     expect([voters, before]).toEqual([
-      five.record.members.map(({ hostId }) => hostId),
-      getLockVoters(four).voters,
+      fiveNodeRing.record.members.map(({ hostId }) => hostId),
+      getLockVoters(fourNodeRing).voters,
     ])
-    const copied = voters.map((hostId) => ['locks@2', hostId] as const)
-    expect(planChanges(five, [], { copied: copied.slice(0, 2) }).kind).toBe('nothing')
+    const streamed = voters.map((hostId) => ['locks@2', hostId] as const)
+    expect(planChanges(fiveNodeRing, [], { streamed: streamed.slice(0, 2) }).kind).toBe('nothing')
     expect(
-      planChanges(five, [], { copied: voters.map((id) => ['locks@1', id] as const) }).kind,
+      planChanges(fiveNodeRing, [], { streamed: voters.map((id) => ['locks@1', id] as const) })
+        .kind,
     ).toBe('nothing')
-    const done = planChanges(five, [], { copied: copied.slice(0, 3) })
+    const done = planChanges(fiveNodeRing, [], { streamed: streamed.slice(0, 3) })
     expect(done.kind).toBe('next')
     expect(done.kind === 'next' && done.record.locks).toEqual({
-      ...getLockVoters(five),
+      ...getLockVoters(fiveNodeRing),
       before: [],
     })
   })
 
   test('completes before the voters change again', () => {
-    const nine = addNodes(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5'), 'n6', 'n7')
-    const [first = '', second = ''] = getVoterNames(nine)
-    const one = applyChanges(nine, [remove(first)])
-    const two = applyChanges(one, [remove(second)])
-    expect(getLockVoters(two)).toEqual(getLockVoters(one))
-    const next = applyChanges(two, [], createAllAcks(two))
+    const sevenNodeRing = addNodes(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5'), 'n6', 'n7')
+    const [first = '', second = ''] = getVoterNames(sevenNodeRing)
+    const one = applyChanges(sevenNodeRing, [remove(first)])
+    const twoNodeRing = applyChanges(one, [remove(second)])
+    expect(getLockVoters(twoNodeRing)).toEqual(getLockVoters(one))
+    const next = applyChanges(twoNodeRing, [], createAllAcks(twoNodeRing))
     expect(getVoterNames(next)).not.toContain(second)
     expect(getLockVoters(next)).toMatchObject({
       since: 6,
-      before: getLockVoters(two).voters,
+      before: getLockVoters(twoNodeRing).voters,
       began: 1,
     })
   })
 
   test('replaces only the leaving voter, even during a range movement', () => {
-    const six = addNodes(withKeyspace(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')), 'n6')
-    const [first = ''] = getVoterNames(six)
-    const kept = getVoterNames(six).slice(1)
-    const leaving = applyChanges(six, [leave(first)])
+    const sixNodeRing = addNodes(
+      withKeyspace(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')),
+      'n6',
+    )
+    const [first = ''] = getVoterNames(sixNodeRing)
+    const kept = getVoterNames(sixNodeRing).slice(1)
+    const leaving = applyChanges(sixNodeRing, [leave(first)])
     expect(leaving.record.moves).toHaveLength(1)
     expect(getVoterNames(leaving)).toEqual([...kept, 'n6'])
   })
@@ -150,10 +156,10 @@ describe('a lock voter handover', () => {
 
 describe('a leaving node', () => {
   test('stays until its lock registers are transferred, even if it stores no rows', () => {
-    const two = bootstrapWithLocks('n1', 'n2')
-    const [only = ''] = getVoterNames(two)
-    const [other = ''] = listMemberStates(two.record).filter((name) => name !== only)
-    const leaving = applyChanges(two, [leave(only)])
+    const twoNodeRing = bootstrapWithLocks('n1', 'n2')
+    const [only = ''] = getVoterNames(twoNodeRing)
+    const [other = ''] = listMemberStates(twoNodeRing.record).filter((name) => name !== only)
+    const leaving = applyChanges(twoNodeRing, [leave(only)])
     expect(getVoterNames(leaving)).toEqual([other])
     expect(listMemberStates(leaving.record)).toContain(`${only} leaving`)
     expect(planChanges(leaving, [])).toMatchObject({
@@ -170,8 +176,8 @@ describe('a leaving node', () => {
   })
 
   test('is removed immediately if it has no rows and is not a lock voter', () => {
-    const six = addNodes(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5'), 'n6')
-    expect(listMemberStates(applyChanges(six, [leave('n6')]).record)).toHaveLength(5)
+    const sixNodeRing = addNodes(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5'), 'n6')
+    expect(listMemberStates(applyChanges(sixNodeRing, [leave('n6')]).record)).toHaveLength(5)
   })
 })
 
@@ -182,12 +188,12 @@ describe('a lock voter with a stale disk', () => {
       Array.from({ length: count }, (_, i) => createNode(`n${i + 1}`, level)),
       0,
     )
-  const old = (since: number, ...called: string[]) => ({
-    copied: called.map((name) => [`old-locks@${since}`, hostIdFor(name)] as const),
+  const staleDiskAcks = (since: number, ...names: string[]) => ({
+    streamed: names.map((name) => [`old-locks@${since}`, hostIdFor(name)] as const),
   })
 
   test('is dropped from the voters, and selected again after the handover', () => {
-    const next = applyChanges(ring(3), [], old(1, 'n1'))
+    const next = applyChanges(ring(3), [], staleDiskAcks(1, 'n1'))
     expect(getVoterNames(next)).not.toContain('n1')
     expect(getLockVoters(next)).toMatchObject({
       since: 2,
@@ -197,7 +203,7 @@ describe('a lock voter with a stale disk', () => {
     const all = createAllAcks(next)
     const again = applyChanges(next, [], {
       ...all,
-      copied: [...all.copied, ...old(2, 'n1').copied],
+      streamed: [...all.streamed, ...staleDiskAcks(2, 'n1').streamed],
     })
     expect(getVoterNames(again)).toEqual(['n1', 'n2', 'n3'])
     expect(getLockVoters(again)).toMatchObject({
@@ -208,41 +214,43 @@ describe('a lock voter with a stale disk', () => {
   })
 
   test('does not count as a source for a handover, so locks are reset if too few sources remain', () => {
-    const two = ring(2)
-    const [only = ''] = getVoterNames(two)
-    const reset = applyChanges(two, [], old(1, only))
+    const twoNodeRing = ring(2)
+    const [only = ''] = getVoterNames(twoNodeRing)
+    const reset = applyChanges(twoNodeRing, [], staleDiskAcks(1, only))
     expect(getVoterNames(reset)).not.toContain(only)
     expect(getLockVoters(reset)).toMatchObject({ began: 2, before: [], resets: 1 })
     expect(reset.record.why.join()).toContain('have old disks')
-    const moving = applyChanges(ring(3), [], old(1, 'n1'))
-    const left = applyChanges(moving, [remove('n3')], old(2, 'n1'))
+    const moving = applyChanges(ring(3), [], staleDiskAcks(1, 'n1'))
+    const left = applyChanges(moving, [remove('n3')], staleDiskAcks(2, 'n1'))
     expect(getLockVoters(left)).toMatchObject({ before: [], resets: 1 })
-    expect(getLockVoters(applyChanges(ring(3), [], old(1, 'n1', 'n2', 'n3'))).resets).toBe(1)
+    expect(
+      getLockVoters(applyChanges(ring(3), [], staleDiskAcks(1, 'n1', 'n2', 'n3'))).resets,
+    ).toBe(1)
   })
 
   test('stays a voter below the required feature level, or if its report is for another voter set', () => {
-    expect(planChanges(ring(3, features - 1), [], old(1, 'n1')).kind).toBe('nothing')
-    expect(planChanges(ring(3), [], old(2, 'n1')).kind).toBe('nothing')
+    expect(planChanges(ring(3, features - 1), [], staleDiskAcks(1, 'n1')).kind).toBe('nothing')
+    expect(planChanges(ring(3), [], staleDiskAcks(2, 'n1')).kind).toBe('nothing')
   })
 })
 
 describe('lock state is reset, with a new start epoch,', () => {
   test('if a majority of the lock voters is removed', () => {
-    const five = bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')
-    expect(getLockVoters(applyChanges(five, [remove('n1', 'n2')]))).toMatchObject({
+    const fiveNodeRing = bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')
+    expect(getLockVoters(applyChanges(fiveNodeRing, [remove('n1', 'n2')]))).toMatchObject({
       began: 1,
       resets: 0,
     })
-    const left = applyChanges(five, [remove('n1', 'n2', 'n3')])
+    const left = applyChanges(fiveNodeRing, [remove('n1', 'n2', 'n3')])
     expect(getLockVoters(left)).toMatchObject({ since: 2, began: 2, before: [], resets: 1 })
     expect(left.record.why.join()).toMatch(/the locks begin anew with n\d: most of those who kept/)
   })
 
   test('if the previous voters are removed during a handover', () => {
     const one = bootstrapWithLocks('n1')
-    const three = applyChanges(one, [join('n2'), join('n3')])
-    expect(getLockVoters(three)).toMatchObject({ since: 2, before: [hostIdFor('n1')] })
-    expect(getLockVoters(applyChanges(three, [remove('n1')]))).toMatchObject({
+    const threeNodeRing = applyChanges(one, [join('n2'), join('n3')])
+    expect(getLockVoters(threeNodeRing)).toMatchObject({ since: 2, before: [hostIdFor('n1')] })
+    expect(getLockVoters(applyChanges(threeNodeRing, [remove('n1')]))).toMatchObject({
       since: 3,
       began: 3,
       resets: 1,
@@ -250,11 +258,11 @@ describe('lock state is reset, with a new start epoch,', () => {
   })
 
   test('after a recovery', () => {
-    const five = bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')
-    const recovery = recoverRing(five, ['n1', 'n2'].map(hostIdFor))
+    const fiveNodeRing = bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')
+    const recovery = recoverRing(fiveNodeRing, ['n1', 'n2'].map(hostIdFor))
     if (recovery.kind === 'refused') throw new Error(recovery.why)
-    const { epoch } = recovery.sealed.record
-    expect(getLockVoters(recovery.sealed)).toMatchObject({ since: epoch, began: epoch, resets: 1 })
-    expect(['n1', 'n2']).toContain(getVoterNames(recovery.sealed).join())
+    const { epoch } = recovery.encoded.record
+    expect(getLockVoters(recovery.encoded)).toMatchObject({ since: epoch, began: epoch, resets: 1 })
+    expect(['n1', 'n2']).toContain(getVoterNames(recovery.encoded).join())
   })
 })

@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { EMPTY_PLANNER_INPUTS, computePlan, getPlan as kept } from '../../src/cluster/plan/plan.js'
+import { EMPTY_PLANNER_INPUTS, computePlan, getPlan } from '../../src/cluster/plan/plan.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_RECORDED_DECISIONS, getRingVoters } from '../../src/cluster/record/record.js'
@@ -26,8 +26,8 @@ import {
 } from './fixture.js'
 import type { PlanReason } from '../../src/cluster/record/reason.js'
 
-const three = bootstrapRing('n1', 'n2', 'n3')
-const shop = withKeyspace(three)
+const threeNodeRing = bootstrapRing('n1', 'n2', 'n3')
+const ringWithKeyspace = withKeyspace(threeNodeRing)
 const join = (spec: string) => ({ kind: 'join', who: createJoiningNode(spec) }) as const
 const leave = (name: string, force = false) =>
   ({ kind: 'leave', hostId: hostIdFor(name), force }) as const
@@ -43,13 +43,13 @@ const replace = (name: string, by: string) =>
 
 describe('a range movement', () => {
   test('takes three records if the ring has a keyspace, and one otherwise', () => {
-    expect(listMemberStates(applyChanges(three, [join('n4')]).record)).toEqual([
+    expect(listMemberStates(applyChanges(threeNodeRing, [join('n4')]).record)).toEqual([
       'n1',
       'n2',
       'n3',
       'n4',
     ])
-    const prepared = applyChanges(shop, [join('n4')])
+    const prepared = applyChanges(ringWithKeyspace, [join('n4')])
     expect(listMemberStates(prepared.record)).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
     expect(prepared.record.moves).toMatchObject([{ kind: 'join', stage: 'prepare', since: 3 }])
     const reading = applyChanges(prepared, [], createAllAcks(prepared))
@@ -60,28 +60,28 @@ describe('a range movement', () => {
   })
 
   test('does not advance until every node in its barrier has acknowledged', () => {
-    const prepared = applyChanges(shop, [join('n4')])
-    const { applied, copied } = createAllAcks(prepared)
+    const prepared = applyChanges(ringWithKeyspace, [join('n4')])
+    const { applied, streamed } = createAllAcks(prepared)
     const without = (name: string) => applied.filter(([hostId]) => hostId !== hostIdFor(name))
-    expect(planChanges(prepared, [], { applied: without('n4'), copied }).kind).toBe('nothing')
-    expect(planChanges(prepared, [], { applied, copied: [] })).toMatchObject({
+    expect(planChanges(prepared, [], { applied: without('n4'), streamed }).kind).toBe('nothing')
+    expect(planChanges(prepared, [], { applied, streamed: [] })).toMatchObject({
       kind: 'nothing',
       blocked: [{ reason: { code: 'wait.streaming', nodes: ['n4'] }, missing: [hostIdFor('n4')] }],
     })
     const late = applied.map(([hostId]) => [hostId, 2] as const)
-    expect(planChanges(prepared, [], { applied: late, copied }).kind).toBe('nothing')
+    expect(planChanges(prepared, [], { applied: late, streamed }).kind).toBe('nothing')
   })
 
   test('is not served from the plan cache if the acknowledgements differ but are equal in number', () => {
-    const prepared = applyChanges(shop, [join('n4')])
+    const prepared = applyChanges(ringWithKeyspace, [join('n4')])
     const acks = { ...EMPTY_PLANNER_INPUTS, ...createAllAcks(prepared) }
     const late = acks.applied.map(([hostId]) => [hostId, 2] as const)
-    expect(kept(prepared, { ...acks, applied: late }).kind).toBe('nothing')
-    expect(kept(prepared, acks).kind).toBe('next')
+    expect(getPlan(prepared, { ...acks, applied: late }).kind).toBe('nothing')
+    expect(getPlan(prepared, acks).kind).toBe('next')
   })
 
   test('is rolled back in one step, or in two once the new replicas serve reads', () => {
-    const prepared = applyChanges(shop, [join('n4')])
+    const prepared = applyChanges(ringWithKeyspace, [join('n4')])
     const cancel = { kind: 'cancel', move: prepared.record.moves[0]?.id ?? '' } as const
     const undone = applyChanges(prepared, [cancel])
     expect(listMemberStates(undone.record)).toEqual(['n1', 'n2', 'n3'])
@@ -97,7 +97,7 @@ describe('a range movement', () => {
   })
 
   test('makes an overlapping movement wait, and is named as the reason', () => {
-    const prepared = applyChanges(shop, [join('n4')])
+    const prepared = applyChanges(ringWithKeyspace, [join('n4')])
     expect(planOutcome(prepared, join('n5'))).toMatchObject({
       kind: 'waits',
       reason: { code: 'wait.overlapping-move', move: { kind: 'join', nodes: ['n4'] } },
@@ -121,90 +121,101 @@ describe('a range movement', () => {
 })
 
 describe('the planner rejects a request, with a reason and advice,', () => {
-  const gone = finishMoves(
+  const ringWithBannedNode = finishMoves(
     applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')), [remove(['n4'])]),
   )
 
-  test.each<[string, EncodedRecord, Parameters<typeof planOutcome>[1], Partial<PlanReason>]>([
-    [
-      'to join with a banned id',
-      gone,
-      join('n4'),
-      { code: 'node.banned', node: 'n4', as: 'removed' },
-    ],
-    [
-      'to leave if too few nodes would remain',
-      shop,
-      leave('n3'),
-      { code: 'leave.too-few-nodes', keyspace: 'shop', dc: 'dc1', replicas: 3, left: 2 },
-    ],
-    [
-      'to leave if too few racks would remain',
-      withKeyspace(bootstrapRing('n1@a', 'n2@b', 'n3@c', 'n4@a')),
-      leave('n3'),
-      { code: 'leave.too-few-racks', replicas: 3, left: 2 },
-    ],
-    [
-      'to leave while still joining',
-      applyChanges(shop, [join('n4')]),
-      leave('n4'),
-      { code: 'node.still-joining', node: 'n4' },
-    ],
-    [
-      'to remove a joining node',
-      applyChanges(shop, [join('n4')]),
-      remove(['n4']),
-      { code: 'node.still-joining', node: 'n4' },
-    ],
-    [
-      'to replace a leaving node',
-      applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')), [leave('n4')]),
-      replace('n4', 'n9'),
-      { code: 'replace.wrong-state', node: 'n4', state: 'leaving' },
-    ],
-    [
-      'to use a banned node as a replacement',
-      gone,
-      replace('n3', 'n4'),
-      { code: 'node.banned', node: 'n4' },
-    ],
-    [
-      'to remove all members',
-      bootstrapRing('n1', 'n2'),
-      remove(['n1', 'n2']),
-      { code: 'remove.all-members' },
-    ],
-    [
-      'to leave as the last node',
-      bootstrapRing('n1'),
-      leave('n1'),
-      { code: 'leave.last-node', node: 'n1' },
-    ],
-    [
-      'to remove so many that a range has no majority',
-      withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')),
-      remove(['n1', 'n2']),
-      { code: 'move.no-quorum' },
-    ],
-    [
-      'to use a replacement from another rack',
-      shop,
-      replace('n3', 'n9@other'),
-      { code: 'replace.wrong-location', node: 'n3', rack: 'rack1', by: 'n9', byRack: 'other' },
-    ],
-    [
-      'to create a keyspace in a datacenter without nodes',
-      three,
-      { kind: 'create', name: 'k', replication: networkTopologyStrategy({ dc9: 3 }) },
-      { code: 'keyspace.unknown-dc', dc: 'dc9' },
-    ],
-    [
-      'to create an existing keyspace with different replication',
-      shop,
-      { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
-      { code: 'keyspace.conflict', replication: 'NetworkTopologyStrategy {dc1=3}' },
-    ],
-  ])('%s', (_, parent, change, reason) => {
+  test.each<{
+    title: string
+    parent: EncodedRecord
+    change: Parameters<typeof planOutcome>[1]
+    reason: Partial<PlanReason>
+  }>([
+    {
+      title: 'to join with a banned id',
+      parent: ringWithBannedNode,
+      change: join('n4'),
+      reason: { code: 'node.banned', node: 'n4', as: 'removed' },
+    },
+    {
+      title: 'to leave if too few nodes would remain',
+      parent: ringWithKeyspace,
+      change: leave('n3'),
+      reason: { code: 'leave.too-few-nodes', keyspace: 'shop', dc: 'dc1', replicas: 3, left: 2 },
+    },
+    {
+      title: 'to leave if too few racks would remain',
+      parent: withKeyspace(bootstrapRing('n1@a', 'n2@b', 'n3@c', 'n4@a')),
+      change: leave('n3'),
+      reason: { code: 'leave.too-few-racks', replicas: 3, left: 2 },
+    },
+    {
+      title: 'to leave while still joining',
+      parent: applyChanges(ringWithKeyspace, [join('n4')]),
+      change: leave('n4'),
+      reason: { code: 'node.still-joining', node: 'n4' },
+    },
+    {
+      title: 'to remove a joining node',
+      parent: applyChanges(ringWithKeyspace, [join('n4')]),
+      change: remove(['n4']),
+      reason: { code: 'node.still-joining', node: 'n4' },
+    },
+    {
+      title: 'to replace a leaving node',
+      parent: applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')), [leave('n4')]),
+      change: replace('n4', 'n9'),
+      reason: { code: 'replace.wrong-state', node: 'n4', state: 'leaving' },
+    },
+    {
+      title: 'to use a banned node as a replacement',
+      parent: ringWithBannedNode,
+      change: replace('n3', 'n4'),
+      reason: { code: 'node.banned', node: 'n4' },
+    },
+    {
+      title: 'to remove all members',
+      parent: bootstrapRing('n1', 'n2'),
+      change: remove(['n1', 'n2']),
+      reason: { code: 'remove.all-members' },
+    },
+    {
+      title: 'to leave as the last node',
+      parent: bootstrapRing('n1'),
+      change: leave('n1'),
+      reason: { code: 'leave.last-node', node: 'n1' },
+    },
+    {
+      title: 'to remove so many that a range has no majority',
+      parent: withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')),
+      change: remove(['n1', 'n2']),
+      reason: { code: 'move.no-quorum' },
+    },
+    {
+      title: 'to use a replacement from another rack',
+      parent: ringWithKeyspace,
+      change: replace('n3', 'n9@other'),
+      reason: {
+        code: 'replace.wrong-location',
+        node: 'n3',
+        rack: 'rack1',
+        by: 'n9',
+        byRack: 'other',
+      },
+    },
+    {
+      title: 'to create a keyspace in a datacenter without nodes',
+      parent: threeNodeRing,
+      change: { kind: 'create', name: 'k', replication: networkTopologyStrategy({ dc9: 3 }) },
+      reason: { code: 'keyspace.unknown-dc', dc: 'dc9' },
+    },
+    {
+      title: 'to create an existing keyspace with different replication',
+      parent: ringWithKeyspace,
+      change: { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
+      reason: { code: 'keyspace.conflict', replication: 'NetworkTopologyStrategy {dc1=3}' },
+    },
+  ])('$title', ({ parent, change, reason }) => {
     const outcome = planOutcome(parent, change)
     expect(outcome).toMatchObject({ kind: 'refused', reason })
     expect('next' in outcome && outcome.next.length > 10).toBe(true)
@@ -222,22 +233,21 @@ describe('the planner rejects a request, with a reason and advice,', () => {
 
   test('to decommission the only node of a rack, with advice about racks instead of replicas', () => {
     const racks = withKeyspace(bootstrapRing('n1@a', 'n2@b', 'n3@c', 'n4@a'))
-    const refusal = planOutcome(racks, leave('n3'))
-    expect(refusal).toMatchObject({ next: expect.stringContaining('rack c') })
-    expect(refusal).toMatchObject({ next: expect.not.stringContaining('fewer') })
+    const rejection = planOutcome(racks, leave('n3'))
+    expect(rejection).toMatchObject({ next: expect.stringContaining('rack c') })
+    expect(rejection).toMatchObject({ next: expect.not.stringContaining('fewer') })
     expect(
       listMemberStates(finishMoves(applyChanges(racks, [leave('n3', true)])).record),
     ).toHaveLength(3)
   })
 
   test('unless the operator forces it or accepts data loss', () => {
-    const four = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'))
-    const current = finishMoves(applyChanges(four, [remove(['n1', 'n2'], true)]))
+    const fourNodeRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'))
+    const current = finishMoves(applyChanges(fourNodeRing, [remove(['n1', 'n2'], true)]))
     expect(listMemberStates(current.record)).toEqual(['n3', 'n4'])
-    expect(listMemberStates(finishMoves(applyChanges(shop, [leave('n3', true)])).record)).toEqual([
-      'n1',
-      'n2',
-    ])
+    expect(
+      listMemberStates(finishMoves(applyChanges(ringWithKeyspace, [leave('n3', true)])).record),
+    ).toEqual(['n1', 'n2'])
   })
 })
 
@@ -247,19 +257,24 @@ describe('last-replica protection', () => {
     const replication = networkTopologyStrategy({ dc2: 1 })
     return applyChanges(createFirstRecord(all, 0), [{ kind: 'create', name: 'far', replication }])
   }
-  const none = {
+  const alterToNoReplicas = {
     kind: 'alter',
     name: 'far',
     replication: networkTopologyStrategy({ dc1: 0 }),
   } as const
-  const emptied = { kind: 'refused', reason: { code: 'move.no-replica', keyspace: 'far' } }
+  const noReplicaRejection = {
+    kind: 'refused',
+    reason: { code: 'move.no-replica', keyspace: 'far' },
+  }
 
   test('rejects an alter or a forced leave until the keyspace is moved or dropped', () => {
     const current = createRemoteKeyspaceRing(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a')
-    expect(planOutcome(current, none)).toMatchObject(emptied)
-    expect(planOutcome(current, leave('n3', true))).toMatchObject(emptied)
+    expect(planOutcome(current, alterToNoReplicas)).toMatchObject(noReplicaRejection)
+    expect(planOutcome(current, leave('n3', true))).toMatchObject(noReplicaRejection)
     const moved = finishMoves(
-      applyChanges(current, [{ ...none, replication: networkTopologyStrategy({ dc1: 1 }) }]),
+      applyChanges(current, [
+        { ...alterToNoReplicas, replication: networkTopologyStrategy({ dc1: 1 }) },
+      ]),
     )
     for (const fixed of [moved, applyChanges(current, [{ kind: 'drop', name: 'far' }])])
       expect(planOutcome(fixed, leave('n3')).kind).toBe('done')
@@ -271,9 +286,9 @@ describe('last-replica protection', () => {
       'n3@dc2/a',
       'n4@dc2/a',
     )
-    const begun = applyChanges(both, [leave('n3', true), leave('n4', true)])
-    expect(listMemberStates(begun.record)).toEqual(['n1', 'n2', 'n3 leaving', 'n4'])
-    expect(planOutcome(finishMoves(begun), leave('n4', true))).toMatchObject(emptied)
+    const started = applyChanges(both, [leave('n3', true), leave('n4', true)])
+    expect(listMemberStates(started.record)).toEqual(['n1', 'n2', 'n3 leaving', 'n4'])
+    expect(planOutcome(finishMoves(started), leave('n4', true))).toMatchObject(noReplicaRejection)
   })
 
   test('delays a new keyspace while its only possible replica leaves, and then rejects it', () => {
@@ -294,10 +309,9 @@ describe('last-replica protection', () => {
 
   test('is off below its feature level, but the advice still omits --force', () => {
     const current = createRemoteKeyspaceRing(FEATURE_LEVELS.lastReplicaProtection - 1, 'n3@dc2/a')
-    expect([none, leave('n3', true)].map((change) => planOutcome(current, change).kind)).toEqual([
-      'done',
-      'done',
-    ])
+    expect(
+      [alterToNoReplicas, leave('n3', true)].map((change) => planOutcome(current, change).kind),
+    ).toEqual(['done', 'done'])
     expect(planOutcome(current, leave('n3'))).toMatchObject({
       reason: { code: 'leave.too-few-nodes', keyspace: 'far', dc: 'dc2', replicas: 1, left: 0 },
       next: expect.not.stringContaining('--force'),
@@ -307,16 +321,16 @@ describe('last-replica protection', () => {
 
 describe('a change request', () => {
   test('is decided only once, even if it is submitted again', () => {
-    const intent = createChangeRequest(hostIdFor('n1'), 1, 7, { kind: 'drop', name: 'shop' })
-    const inputs = { ...EMPTY_PLANNER_INPUTS, intents: [intent] }
-    const once = computePlan(shop, inputs)
-    if (once.kind === 'nothing') throw new Error('it was not taken up')
+    const request = createChangeRequest(hostIdFor('n1'), 1, 7, { kind: 'drop', name: 'shop' })
+    const inputs = { ...EMPTY_PLANNER_INPUTS, requests: [request] }
+    const once = computePlan(ringWithKeyspace, inputs)
+    if (once.kind === 'nothing') throw new Error('the request was not decided')
     const next = encodeRecord(once.record)
     expect(next && computePlan(next, inputs).kind).toBe('nothing')
   })
 
   test('is ignored if it is older than the history of decided requests', () => {
-    let current = three
+    let current = threeNodeRing
     const old = createChangeRequest(hostIdFor('n1'), 1, 0, { kind: 'drop', name: 'no such' })
     for (let i = 0; i <= MAX_RECORDED_DECISIONS; i++) {
       const change = { kind: 'drop', name: `k${i}` } as const
@@ -324,12 +338,12 @@ describe('a change request', () => {
     }
     expect(current.record.settled).toHaveLength(MAX_RECORDED_DECISIONS)
     expect(current.record.horizon).toBe(2)
-    expect(computePlan(current, { ...EMPTY_PLANNER_INPUTS, intents: [old] }).kind).toBe('nothing')
+    expect(computePlan(current, { ...EMPTY_PLANNER_INPUTS, requests: [old] }).kind).toBe('nothing')
   })
 })
 
 test('if two agents request different values for a setting, the later request wins', () => {
-  const { record } = three
+  const { record } = threeNodeRing
   const upgraded = assertDefined(
     encodeRecord({ ...record, features: FEATURE_LEVELS.requestOrder }),
     'a record that fits',
@@ -342,7 +356,7 @@ test('if two agents request different values for a setting, the later request wi
     )
     const result = computePlan(upgraded, {
       ...EMPTY_PLANNER_INPUTS,
-      intents: [assertDefined(last, 'one'), assertDefined(first, 'one')],
+      requests: [assertDefined(last, 'one'), assertDefined(first, 'one')],
     })
     expect(result).toMatchObject({ record: { config: [{ name: 'app.schema', value: '8' }] } })
   }
@@ -355,18 +369,20 @@ test('the plan does not depend on the order of the change requests', () => {
     leave('n1', true),
     { kind: 'drop', name: 'shop' },
   ] as const
-  const intents = changes.map((change, i) => createChangeRequest(hostIdFor('n2'), 2, i, change))
-  const expected = computePlan(shop, { ...EMPTY_PLANNER_INPUTS, intents })
+  const requests = changes.map((change, i) => createChangeRequest(hostIdFor('n2'), 2, i, change))
+  const expected = computePlan(ringWithKeyspace, { ...EMPTY_PLANNER_INPUTS, requests })
   fc.assert(
-    fc.property(fc.shuffledSubarray(intents, { minLength: intents.length }), (shuffled) => {
-      expect(computePlan(shop, { ...EMPTY_PLANNER_INPUTS, intents: shuffled })).toEqual(expected)
+    fc.property(fc.shuffledSubarray(requests, { minLength: requests.length }), (shuffled) => {
+      expect(
+        computePlan(ringWithKeyspace, { ...EMPTY_PLANNER_INPUTS, requests: shuffled }),
+      ).toEqual(expected)
     }),
     { numRuns: 20 },
   )
 })
 
 test('the plan does not depend on the order of datacenters in a replication setting', () => {
-  const [asked, heard] = [
+  const [firstOrder, secondOrder] = [
     networkTopologyStrategy({ dc2: 1, dc1: 2 }),
     networkTopologyStrategy({ dc1: 2, dc2: 1 }),
   ].map((replication) => {
@@ -379,35 +395,37 @@ test('the plan does not depend on the order of datacenters in a replication sett
     })
     return { digest: result.digest, again: again.kind }
   })
-  expect(asked).toEqual(heard)
-  expect(asked?.again).toBe('void')
+  expect(firstOrder).toEqual(secondOrder)
+  expect(firstOrder?.again).toBe('void')
 })
 
 describe('the ring voter committee', () => {
-  const many = bootstrapRing(
+  const largeRing = bootstrapRing(
     ...Array.from({ length: 52 }, (_, i) => `n${i + 1}@${['a', 'b', 'c'][i % 3] ?? 'a'}`),
   )
 
   test('has nine voters, spread evenly over racks, above fifty members', () => {
-    const voters = getRingVoters(many.record)
+    const voters = getRingVoters(largeRing.record)
     expect(voters).toHaveLength(9)
     const racks = voters.map(({ rack }) => rack).sort()
     expect(racks.join('')).toBe('aaabbbccc')
   })
 
   test('replaces dead voters without moving data', () => {
-    const [first = '', second = ''] = many.record.committee
-    const next = applyChanges(many, [{ kind: 'replaceVoters', hostIds: [first, second].sort() }])
+    const [first = '', second = ''] = largeRing.record.committee
+    const next = applyChanges(largeRing, [
+      { kind: 'replaceVoters', hostIds: [first, second].sort() },
+    ])
     expect(next.record.committee).toHaveLength(9)
     expect(next.record.committee).not.toContain(first)
     expect(next.record.moves).toEqual([])
-    const kept = many.record.committee.filter((hostId) => ![first, second].includes(hostId))
-    expect(next.record.committee).toEqual(expect.arrayContaining(kept))
+    const getPlan = largeRing.record.committee.filter((hostId) => ![first, second].includes(hostId))
+    expect(next.record.committee).toEqual(expect.arrayContaining(getPlan))
   })
 
   test('is empty in a small ring, in which all members vote', () => {
-    expect(getRingVoters(three.record)).toHaveLength(3)
-    expect(three.record.committee).toEqual([])
+    expect(getRingVoters(threeNodeRing.record)).toHaveLength(3)
+    expect(threeNodeRing.record.committee).toEqual([])
   })
 })
 

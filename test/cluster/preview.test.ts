@@ -19,19 +19,23 @@ import {
 } from './fixture.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
-const shop = withKeyspace(bootstrapRing(...NAMES))
+const ringWithKeyspace = withKeyspace(bootstrapRing(...NAMES))
 /** Twelve stored bytes at RF 3 are four bytes of distinct rows. */
 const loads = new Map(NAMES.map((name) => [hostIdFor(name), 3]))
 
-function of(change: RingChange, from = loads): ChangePreview {
-  return createChangePreview(shop.record, applyChanges(shop, [change]).record, from)
+function previewOf(change: RingChange, nodeLoads = loads): ChangePreview {
+  return createChangePreview(
+    ringWithKeyspace.record,
+    applyChanges(ringWithKeyspace, [change]).record,
+    nodeLoads,
+  )
 }
 
 const getStreaming = ({ copies: [only] }: ChangePreview) =>
   only ?? { keyspace: '', moved: 0, flows: [] }
 
 test('the preview of a join streams to the joining node only, with bytes proportional to the moved share', () => {
-  const result = of({ kind: 'join', who: createJoiningNode('n5') })
+  const result = previewOf({ kind: 'join', who: createJoiningNode('n5') })
   const { moved, flows } = getStreaming(result)
   expect(new Set(flows.map(({ to }) => to))).toEqual(new Set(['n5']))
   expect(flows.every(({ from }) => from !== 'nobody' && from !== 'replicas')).toBe(true)
@@ -41,7 +45,7 @@ test('the preview of a join streams to the joining node only, with bytes proport
 
 test('the preview of a lower replication factor refills the remaining replicas from the others', () => {
   const { flows } = getStreaming(
-    of({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) }),
+    previewOf({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) }),
   )
   expect(new Set(flows.map(({ from }) => from))).toEqual(new Set(['replicas']))
   const share = flows.reduce((sum, flow) => sum + flow.share, 0)
@@ -49,20 +53,24 @@ test('the preview of a lower replication factor refills the remaining replicas f
 })
 
 test('the preview of dropping a keyspace streams nothing', () => {
-  expect(of({ kind: 'drop', name: 'shop' })).toMatchObject({ commits: 1, copies: [], bytes: null })
+  expect(previewOf({ kind: 'drop', name: 'shop' })).toMatchObject({
+    commits: 1,
+    copies: [],
+    bytes: null,
+  })
 })
 
 test('the preview has no byte estimate if a node has not reported its load', () => {
-  const three = new Map([...loads].slice(1))
-  const result = of({ kind: 'leave', hostId: hostIdFor('n4'), force: false }, three)
+  const partialLoads = new Map([...loads].slice(1))
+  const result = previewOf({ kind: 'leave', hostId: hostIdFor('n4'), force: false }, partialLoads)
   expect(result.bytes).toBeNull()
   expect(getStreaming(result).flows.map(({ bytes }) => bytes)).toEqual(
     getStreaming(result).flows.map(() => null),
   )
 })
 
-const nodeRange = (from: number, to: number): string[] =>
-  Array.from({ length: to - from + 1 }, (_, i) => `n${from + i}`)
+const nodeRange = (nodeLoads: number, to: number): string[] =>
+  Array.from({ length: to - nodeLoads + 1 }, (_, i) => `n${nodeLoads + i}`)
 
 /** Returns the outcome of a change in a ring without keyspaces while some nodes are down. */
 function previewOutcome(
@@ -70,9 +78,9 @@ function previewOutcome(
   down: readonly string[],
   change: RingChange,
 ): string {
-  const away = down.map((name) => hostIdFor(name.split('@')[0] ?? ''))
+  const downIds = down.map((name) => hostIdFor(name.split('@')[0] ?? ''))
   return previewChange(bootstrapRing(...ring), change, hostIdFor('n1'), (hostId) =>
-    away.includes(hostId),
+    downIds.includes(hostId),
   ).kind
 }
 

@@ -48,20 +48,20 @@ import {
 } from './fixture.js'
 
 const HOUR = 3_600_000
-const four = bootstrapRing('n1', 'n2', 'n3', 'n4')
+const fourNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4')
 
 /** Uses n1's view: n4 has been down since time 0, and all other nodes are alive. */
 function createProposals(
   changes: readonly RingChange[] = [],
-  own: readonly ChangeRequest[] = [],
+  localAcks: readonly ChangeRequest[] = [],
   outbox = new RingOutbox(),
 ): Proposals {
-  return createVoter(changes, own, outbox).proposals
+  return createVoter(changes, localAcks, outbox).proposals
 }
 
 function createVoter(
   changes: readonly RingChange[],
-  own: readonly ChangeRequest[],
+  localAcks: readonly ChangeRequest[],
   outbox: RingOutbox,
 ) {
   const state = (hostId: string) => (hostId === hostIdFor('n4') ? 'down' : 'alive')
@@ -74,11 +74,11 @@ function createVoter(
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
   const requests = new ChangeRequests(hostIdFor('n1'), { outbox, peers }, [])
   for (const change of changes) requests.add(createChangeRequest(hostIdFor('n1'), 1, 0, change), 0)
-  for (const intent of own) requests.add(intent, 0)
+  for (const request of localAcks) requests.add(request, 0)
   const proposer = new RingProposer(hostIdFor('n1'), outbox)
-  const voter = { hasAccepted: () => false }
-  const parts = { outbox, peers, requests, acceptor: voter, proposer, random: Random.from(1) }
-  return { ...parts, proposals: new Proposals(parts, withDefaults(ringSettings, {}), 200) }
+  const acceptor = { hasAccepted: () => false }
+  const deps = { outbox, peers, requests, acceptor, proposer, random: Random.from(1) }
+  return { ...deps, proposals: new Proposals(deps, withDefaults(ringSettings, {}), 200) }
 }
 
 function createIdentity(hostId: string): Identity {
@@ -89,23 +89,29 @@ function createIdentity(hostId: string): Identity {
 }
 
 function getBlockReasons(change: RingChange): string {
-  const subject = createProposals([change])
-  const own = { hostId: hostIdFor('n1'), clusterId: four.digest, epoch: 1, copied: [] }
-  subject.tick(four, own, true, HOUR)
-  return subject.blocked.map(({ why }) => why).join('; ')
+  const proposals = createProposals([change])
+  const localAcks = {
+    hostId: hostIdFor('n1'),
+    clusterId: fourNodeRing.digest,
+    epoch: 1,
+    streamedMoves: [],
+  }
+  proposals.tick(fourNodeRing, localAcks, true, HOUR)
+  return proposals.blocked.map(({ why }) => why).join('; ')
 }
 
 /** Creates a single-node ring whose record is padded with banned nodes to the given size. */
 function createRingOfSize(bytes: number): EncodedRecord {
   const { record } = withKeyspace(bootstrapRing('n1'), 1)
-  const left = (place: number, name: string) =>
-    ({ hostId: hostIdFor(`n${place + 100}`), name, as: 'left', epoch: 1 }) as const
-  const least = measureRecord({ ...record, banned: [left(0, 'n')] }) - measureRecord(record)
-  const most = Math.floor((bytes - measureRecord(record)) / (least + 63)) - 1
-  const banned = Array.from({ length: most }, (_, i) => left(i, 'n'.repeat(64)))
-  const rest = bytes - measureRecord({ ...record, banned }) - 2 * least
+  const createBan = (index: number, name: string) =>
+    ({ hostId: hostIdFor(`n${index + 100}`), name, as: 'left', epoch: 1 }) as const
+  const minBanBytes =
+    measureRecord({ ...record, banned: [createBan(0, 'n')] }) - measureRecord(record)
+  const longBanCount = Math.floor((bytes - measureRecord(record)) / (minBanBytes + 63)) - 1
+  const banned = Array.from({ length: longBanCount }, (_, i) => createBan(i, 'n'.repeat(64)))
+  const rest = bytes - measureRecord({ ...record, banned }) - 2 * minBanBytes
   const last = ['n'.repeat(1 + Math.floor(rest / 2)), 'n'.repeat(1 + Math.ceil(rest / 2))]
-  const all = [...banned, ...last.map((name, i) => left(most + i, name))]
+  const all = [...banned, ...last.map((name, i) => createBan(longBanCount + i, name))]
   return assertDefined(encodeRecord({ ...record, banned: all }), 'a record that fits')
 }
 
@@ -114,12 +120,12 @@ test('a change that would exceed the record size limit is blocked without blocki
   const full = createRingOfSize(MAX_RING_MESSAGE_BYTES - 450)
   const outbox = new RingOutbox()
   const create = { kind: 'create', name: 'long'.repeat(16), replication } as const
-  const subject = createProposals([create, { kind: 'drop', name: 'shop' }], [], outbox)
-  const own = { hostId: hostIdFor('n1'), clusterId: full.digest, epoch: 2, copied: [] }
-  for (let now = HOUR; now < HOUR + 20_000; now += 250) subject.tick(full, own, true, now)
+  const proposals = createProposals([create, { kind: 'drop', name: 'shop' }], [], outbox)
+  const localAcks = { hostId: hostIdFor('n1'), clusterId: full.digest, epoch: 2, streamedMoves: [] }
+  for (let now = HOUR; now < HOUR + 20_000; now += 250) proposals.tick(full, localAcks, true, now)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
   expect(events).toMatchObject([{ kind: 'ring.proposed', why: ['keyspace shop dropped'] }])
-  expect(subject.blocked).toMatchObject([
+  expect(proposals.blocked).toMatchObject([
     { why: 'it would exceed the size limit of the ring record' },
   ])
 })
@@ -127,32 +133,39 @@ test('a change that would exceed the record size limit is blocked without blocki
 test('with lagging voters, a request that supersedes another just before the proposal is still proposed', () => {
   const set = (value: string): RingChange => ({ kind: 'configure', name: 'app.mode', value })
   const { proposals, requests, peers, proposer } = createVoter([set('a')], [], new RingOutbox())
-  const { digest } = four
+  const { digest } = fourNodeRing
   for (const sender of [hostIdFor('n2'), hostIdFor('n3')]) {
-    const head = { sender, clusterId: digest, epoch: 1, digest, ballots: 0 }
-    peers.handleDirectAck(head, { kind: 'holds', generation: 1, copied: [] })
+    const head = { sender, clusterId: digest, epoch: 1, digest, voteCount: 0 }
+    peers.handleDirectAck(head, { kind: 'ack', generation: 1, streamedMoves: [] })
   }
-  const own = { hostId: hostIdFor('n1'), clusterId: digest, epoch: 1, copied: [] }
-  proposals.tick(four, own, true, HOUR)
+  const localAcks = { hostId: hostIdFor('n1'), clusterId: digest, epoch: 1, streamedMoves: [] }
+  proposals.tick(fourNodeRing, localAcks, true, HOUR)
   const late = proposals.wakeAt - 1
   requests.add(createChangeRequest(hostIdFor('n1'), 1, 1, set('b')), late)
   // There is no other input, so the node runs only at the deadlines that it sets itself.
   for (let now = late; !proposer.isBallotInFlight && now < late + HOUR; now = proposals.wakeAt)
-    proposals.tick(four, own, true, now)
+    proposals.tick(fourNodeRing, localAcks, true, now)
   expect(proposer.isBallotInFlight).toBe(true)
 })
 
 describe('while a node joins', () => {
-  const joining = applyChanges(withKeyspace(four), [{ kind: 'join', who: createJoiningNode('n5') }])
-  const own = { hostId: hostIdFor('n1'), clusterId: four.digest, epoch: 3, copied: [] }
+  const joining = applyChanges(withKeyspace(fourNodeRing), [
+    { kind: 'join', who: createJoiningNode('n5') },
+  ])
+  const localAcks = {
+    hostId: hostIdFor('n1'),
+    clusterId: fourNodeRing.digest,
+    epoch: 3,
+    streamedMoves: [],
+  }
   const set: RingChange = { kind: 'configure', name: 'autoRebalance', value: 'false' }
 
   test('a waiting removal that voters would object to is not proposed together with other changes', () => {
     const remove = { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: false } as const
-    const subject = createProposals([set], [createChangeRequest(NO_AUTHOR, 1, 0, remove)])
-    subject.tick(joining, own, true, HOUR)
-    subject.tick(joining, own, true, HOUR + 100)
-    expect(subject.blocked.map(({ why }) => why)).toContain('autoReplace is off')
+    const proposals = createProposals([set], [createChangeRequest(NO_AUTHOR, 1, 0, remove)])
+    proposals.tick(joining, localAcks, true, HOUR)
+    proposals.tick(joining, localAcks, true, HOUR + 100)
+    expect(proposals.blocked.map(({ why }) => why)).toContain('autoReplace is off')
   })
 
   test('an objection is attributed to the only change in the proposal, not to a waiting one', () => {
@@ -160,23 +173,23 @@ describe('while a node joins', () => {
       { kind: 'join', who: createJoiningNode('n5') },
     ])
     const outbox = new RingOutbox()
-    const subject = createProposals([set, { kind: 'rebalance', bar: 1050 }], [], outbox)
+    const proposals = createProposals([set, { kind: 'rebalance', bar: 1050 }], [], outbox)
     const proposed = () =>
       outbox.drain().some((task) => task.kind === 'event' && task.event.kind === 'ring.proposed')
     let now = HOUR
-    while (!proposed() && now < HOUR + 20_000) subject.tick(alone, own, true, (now += 50))
-    subject.handleLostBallot('a reason', 3, now, true)
-    subject.tick(alone, own, true, now + 50)
-    expect(subject.blocked.map(({ why }) => why)).toContain('voters object: a reason')
+    while (!proposed() && now < HOUR + 20_000) proposals.tick(alone, localAcks, true, (now += 50))
+    proposals.handleLostBallot('a reason', 3, now, true)
+    proposals.tick(alone, localAcks, true, now + 50)
+    expect(proposals.blocked.map(({ why }) => why)).toContain('voters object: a reason')
   })
 })
 
 test('a join or replacement from the address of a live member is blocked, with the reason', () => {
-  const who = { ...createJoiningNode('n9'), address: createJoiningNode('n3').address }
+  const joiner = { ...createJoiningNode('n9'), address: createJoiningNode('n3').address }
   const reason = 'n9 is at 10.0.0.3:7946, the address of n3, which is alive'
-  expect(getBlockReasons({ kind: 'join', who })).toBe(reason)
+  expect(getBlockReasons({ kind: 'join', who: joiner })).toBe(reason)
   expect(
-    getBlockReasons({ kind: 'replace', hostId: hostIdFor('n4'), by: who, loseData: false }),
+    getBlockReasons({ kind: 'replace', hostId: hostIdFor('n4'), by: joiner, loseData: false }),
   ).toBe(reason)
 })
 
@@ -204,31 +217,33 @@ test.each<[string, RingChange]>([
  * Returns n1's objection to an automatic change, one without an author, that another node proposes.
  */
 function findObjection(parent: EncodedRecord, change: RingChange, now: number): string | undefined {
-  const intent = createChangeRequest(NO_AUTHOR, parent.record.epoch, 7, change)
-  const { value, inputs } = createProposal(parent, intent)
+  const request = createChangeRequest(NO_AUTHOR, parent.record.epoch, 7, change)
+  const { value, inputs } = createProposal(parent, request)
   return createProposals().findObjection(parent, value, inputs, now)
 }
 
 test('an automatic removal requires autoReplace, and that the voter has seen the node down long enough', () => {
   const remove = { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: false } as const
-  const on = applyChanges(four, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
-  expect(findObjection(four, remove, 2 * HOUR)).toBe('autoReplace is off')
-  expect(findObjection(on, remove, HOUR / 2)).toBe(
+  const withAutoReplace = applyChanges(fourNodeRing, [
+    { kind: 'configure', name: 'autoReplace', value: 'true' },
+  ])
+  expect(findObjection(fourNodeRing, remove, 2 * HOUR)).toBe('autoReplace is off')
+  expect(findObjection(withAutoReplace, remove, HOUR / 2)).toBe(
     'n4 has not been down long enough, as seen by this voter',
   )
-  expect(findObjection(on, remove, HOUR)).toBeUndefined()
+  expect(findObjection(withAutoReplace, remove, HOUR)).toBeUndefined()
 })
 
 test('voters object to a request without an author that no automatic policy makes', () => {
   const drop = { kind: 'drop', name: 'shop' } as const
-  const shop = applyChanges(four, [
+  const ringWithKeyspace = applyChanges(fourNodeRing, [
     {
       kind: 'create',
       name: 'shop',
       replication: { kind: 'simple', factor: { all: 1, transient: 0 } },
     },
   ])
-  expect(findObjection(shop, drop, HOUR)).toBe(
+  expect(findObjection(ringWithKeyspace, drop, HOUR)).toBe(
     'the request has no author, and no automatic policy requests drop',
   )
 })
@@ -254,7 +269,7 @@ class Voters {
   runBallot(by: string, round: number, proposal: Proposal): BallotOutcome | undefined {
     const messages: [string, RingMessageBody][] = []
     const proposer = new RingProposer(by, { send: (to, body) => void messages.push([to, body]) })
-    proposer.observeBallot({ round, by })
+    proposer.observeBallot({ round, proposer: by })
     proposer.startBallot(proposal, [...this.votes.keys()], { extraPromises: 5, timeout: 10 })
     for (let message = messages.shift(); message !== undefined; message = messages.shift()) {
       const outcome = proposer.handleReply(message[0], this.handleRequest(by, ...message))
@@ -270,11 +285,11 @@ class Voters {
     const { ballot } = body
     if (body.kind === 'accept' && body.inputs !== null && to !== by) {
       const reason = this.validator.findObjection(this.parent, body.value, body.inputs, HOUR / 2)
-      if (reason !== undefined) return { kind: 'refused', ballot, reason }
+      if (reason !== undefined) return { kind: 'objection', ballot, reason }
     }
     const result =
       body.kind === 'prepare' ? applyPrepare(vote, ballot) : applyAccept(vote, ballot, body.value)
-    if (result.kind === 'nack') return { kind: 'nack', ballot, by: result.by }
+    if (result.kind === 'nack') return { kind: 'nack', ballot, promised: result.promised }
     this.votes.set(to, result.vote)
     return body.kind === 'prepare'
       ? { kind: 'promise', ballot, accepted: vote.accepted }
@@ -287,76 +302,89 @@ describe('a proposal that most voters object to fails and is not adopted by a la
   const remove = (name: string): RingChange => {
     return { kind: 'remove', hostIds: [hostIdFor(name)], loseData: false }
   }
-  const taken = { ...createJoiningNode('n9'), address: createJoiningNode('n3').address }
-  const many = bootstrapRing(...Array.from({ length: 51 }, (_, i) => `n${i + 1}`))
-  const seat = assertDefined(many.record.committee[1], 'a member of the committee')
-  const shop = withKeyspace(four)
-  const on = applyChanges(shop, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
-  const gone = createChangeRequest(n1, 1, 0, remove('n4'))
+  const joinerAtLiveAddress = {
+    ...createJoiningNode('n9'),
+    address: createJoiningNode('n3').address,
+  }
+  const largeRing = bootstrapRing(...Array.from({ length: 51 }, (_, i) => `n${i + 1}`))
+  const committeeMember = assertDefined(largeRing.record.committee[1], 'a member of the committee')
+  const ringWithKeyspace = withKeyspace(fourNodeRing)
+  const withAutoReplace = applyChanges(ringWithKeyspace, [
+    { kind: 'configure', name: 'autoReplace', value: 'true' },
+  ])
+  const cancelledRemoval = createChangeRequest(n1, 1, 0, remove('n4'))
 
-  test.each<[string, EncodedRecord, ChangeRequest, RegExp]>([
-    [
-      'a live node is removed',
-      four,
-      createChangeRequest(n1, 1, 0, remove('n3')),
-      /n3 still answers/,
-    ],
-    [
-      'a live node is replaced',
-      four,
-      createChangeRequest(n1, 1, 0, {
+  test.each<{ title: string; parent: EncodedRecord; request: ChangeRequest; reason: RegExp }>([
+    {
+      title: 'a live node is removed',
+      parent: fourNodeRing,
+      request: createChangeRequest(n1, 1, 0, remove('n3')),
+      reason: /n3 still answers/,
+    },
+    {
+      title: 'a live node is replaced',
+      parent: fourNodeRing,
+      request: createChangeRequest(n1, 1, 0, {
         kind: 'replace',
         hostId: hostIdFor('n3'),
         by: createJoiningNode('n9'),
         loseData: false,
       }),
-      /n3 still answers/,
-    ],
-    [
-      'a live member of the committee gives up its seat',
-      many,
-      createChangeRequest(NO_AUTHOR, 1, 0, { kind: 'replaceVoters', hostIds: [seat] }),
-      /still answers/,
-    ],
-    [
-      'a node joins at the address of a live one',
-      four,
-      createChangeRequest(n1, 1, 0, { kind: 'join', who: taken }),
-      /the address of n3, which is alive/,
-    ],
-    [
-      'a node replaces another at the address of a live one',
-      four,
-      createChangeRequest(n1, 1, 0, {
+      reason: /n3 still answers/,
+    },
+    {
+      title: 'a live member of the committee is replaced as a voter',
+      parent: largeRing,
+      request: createChangeRequest(NO_AUTHOR, 1, 0, {
+        kind: 'replaceVoters',
+        hostIds: [committeeMember],
+      }),
+      reason: /still answers/,
+    },
+    {
+      title: 'a node joins at the address of a live one',
+      parent: fourNodeRing,
+      request: createChangeRequest(n1, 1, 0, { kind: 'join', who: joinerAtLiveAddress }),
+      reason: /the address of n3, which is alive/,
+    },
+    {
+      title: 'a node replaces another at the address of a live one',
+      parent: fourNodeRing,
+      request: createChangeRequest(n1, 1, 0, {
         kind: 'replace',
         hostId: hostIdFor('n4'),
-        by: taken,
+        by: joinerAtLiveAddress,
         loseData: false,
       }),
-      /the address of n3, which is alive/,
-    ],
-    [
-      'a node is removed automatically while autoReplace is off',
-      four,
-      createChangeRequest(NO_AUTHOR, 1, 0, remove('n4')),
-      /autoReplace is off/,
-    ],
-    [
-      'autoReplace removes a node too early',
-      on,
-      createChangeRequest(NO_AUTHOR, 1, 0, remove('n4')),
-      /n4 has not been down long enough/,
-    ],
-    [
-      'a request has neither an author nor an automatic policy',
-      shop,
-      createChangeRequest(NO_AUTHOR, 1, 0, { kind: 'drop', name: 'shop' }),
-      /has no author/,
-    ],
-    ['the request was cancelled', four, gone, /remove n4 was cancelled/],
-  ])('%s', (_, parent, intent, reason) => {
-    const voters = new Voters(parent, [createRequestCancellation(gone)])
-    const lost = voters.runBallot(n1, 1, createProposal(parent, intent))
+      reason: /the address of n3, which is alive/,
+    },
+    {
+      title: 'a node is removed automatically while autoReplace is off',
+      parent: fourNodeRing,
+      request: createChangeRequest(NO_AUTHOR, 1, 0, remove('n4')),
+      reason: /autoReplace is off/,
+    },
+    {
+      title: 'autoReplace removes a node too early',
+      parent: withAutoReplace,
+      request: createChangeRequest(NO_AUTHOR, 1, 0, remove('n4')),
+      reason: /n4 has not been down long enough/,
+    },
+    {
+      title: 'a request has neither an author nor an automatic policy',
+      parent: ringWithKeyspace,
+      request: createChangeRequest(NO_AUTHOR, 1, 0, { kind: 'drop', name: 'shop' }),
+      reason: /has no author/,
+    },
+    {
+      title: 'the request was cancelled',
+      parent: fourNodeRing,
+      request: cancelledRemoval,
+      reason: /remove n4 was cancelled/,
+    },
+  ])('$title', ({ parent, request, reason }) => {
+    const voters = new Voters(parent, [createRequestCancellation(cancelledRemoval)])
+    const lost = voters.runBallot(n1, 1, createProposal(parent, request))
     expect(lost).toEqual({
       kind: 'lost',
       reason: expect.stringMatching(reason),
@@ -376,18 +404,18 @@ describe('a proposal that most voters object to fails and is not adopted by a la
   })
 
   test('the record does not follow from its inputs', () => {
-    const voters = new Voters(four, [])
-    const { inputs } = createProposal(four, gone)
-    const lost = voters.runBallot(n1, 1, { value: shop.bytes, inputs })
+    const voters = new Voters(fourNodeRing, [])
+    const { inputs } = createProposal(fourNodeRing, cancelledRemoval)
+    const lost = voters.runBallot(n1, 1, { value: ringWithKeyspace.bytes, inputs })
     const reason = "the proposal's inputs produce a different record on this voter"
     expect(lost).toEqual({ kind: 'lost', reason, isOpposed: true })
     expect(voters.accepted).toBe(0)
   })
 })
 
-function createProposal(parent: EncodedRecord, intent: ChangeRequest): Proposal {
-  const inputs = { ...EMPTY_PLANNER_INPUTS, intents: [intent] }
+function createProposal(parent: EncodedRecord, request: ChangeRequest): Proposal {
+  const inputs = { ...EMPTY_PLANNER_INPUTS, requests: [request] }
   const result = computePlan(parent, inputs)
-  if (result.kind === 'nothing') throw new Error('nothing follows from it')
+  if (result.kind === 'nothing') throw new Error('the planner produced no record')
   return { value: assertDefined(encodeRecord(result.record), 'a record that fits').bytes, inputs }
 }

@@ -38,17 +38,23 @@ interface Rules {
    * union.
    */
   readonly level: 'both' | 'union' | 'one more'
+  /** The old replicas that the range is streamed from. */
   readonly source: 'replaced' | 'majority' | 'any'
   /** Whether streaming waits until a majority of the old replicas has applied the movement. */
-  readonly copyBarrier: boolean
+  readonly streamingBarrier: boolean
   /** Whether a source streams only after it has applied the movement. */
   readonly sourceWaits: boolean
   /** Whether a replica repeats the epoch check after the disk write, before it acknowledges. */
   readonly rechecksFence: boolean
   /** With `slow`, other steps can occur between accepting a write and persisting it. */
   readonly disk: 'at once' | 'slow'
+  /** Whether the stages after `PREPARE` end only once their barrier has passed. */
   readonly dropBarrier: boolean
-  readonly cleanup: 'confirmed' | 'copied'
+  /**
+   * When c deletes the range: once all new replicas have confirmed the final record, or right after
+   * streaming.
+   */
+  readonly cleanup: 'confirmed' | 'streamed'
   /** Whether c may crash permanently at any moment. */
   readonly crash: boolean
 }
@@ -58,7 +64,7 @@ const FULL_PROTOCOL: Rules = {
   fence: 'strict',
   level: 'both',
   source: 'replaced',
-  copyBarrier: true,
+  streamingBarrier: true,
   sourceWaits: true,
   rechecksFence: true,
   disk: 'at once',
@@ -92,10 +98,11 @@ interface State {
   /** The epoch that each node has applied, as an index into `Rules.path`. */
   readonly applied: readonly number[]
   readonly crashed: boolean
+  /** The latest epoch that the voters have chosen. */
   readonly committed: number
   /** Whether each node has stored the write. */
   readonly hasWrite: readonly boolean[]
-  readonly copied: boolean
+  readonly streamed: boolean
   readonly cleaned: boolean
   /** The epoch at which the write started, or -1 if it has not started. */
   readonly write: number
@@ -110,7 +117,7 @@ const START: State = {
   crashed: false,
   committed: 0,
   hasWrite: [false, false, false, false],
-  copied: false,
+  streamed: false,
   cleaned: false,
   write: -1,
   writing: [false, false, false, false],
@@ -123,35 +130,35 @@ const START: State = {
  * @returns the first violation, if any, and the number of states visited
  */
 function explore(overrides: Partial<Rules>): {
-  readonly wrong: string | undefined
+  readonly violation: string | undefined
   states: number
 } {
   const model = new Model({ ...FULL_PROTOCOL, ...overrides })
   const seen = new Set([encodeState(START)])
-  const todo = [START]
-  for (let state = todo.pop(); state !== undefined; state = todo.pop()) {
-    const wrong = model.findViolation(state)
-    if (wrong !== undefined) return { wrong, states: seen.size }
+  const pending = [START]
+  for (let state = pending.pop(); state !== undefined; state = pending.pop()) {
+    const violation = model.findViolation(state)
+    if (violation !== undefined) return { violation, states: seen.size }
     for (const next of model.successors(state)) {
-      const name = encodeState(next)
-      if (seen.has(name)) continue
-      seen.add(name)
-      todo.push(next)
+      const key = encodeState(next)
+      if (seen.has(key)) continue
+      seen.add(key)
+      pending.push(next)
     }
   }
-  return { wrong: undefined, states: seen.size }
+  return { violation: undefined, states: seen.size }
 }
 
 /** Packs a state into one number. Epochs are below 8, so it takes 34 of the 53 available bits. */
 function encodeState(state: State): number {
-  let name = 0
-  for (const epoch of state.applied) name = name * 8 + epoch
-  name = (name * 8 + state.committed) * 8 + state.write + 1
+  let key = 0
+  for (const epoch of state.applied) key = key * 8 + epoch
+  key = (key * 8 + state.committed) * 8 + state.write + 1
   for (const flags of [state.hasWrite, state.writing, state.acks])
-    for (const flag of flags) name = name * 2 + Number(flag)
-  const { crashed, copied, cleaned, acknowledged } = state
-  for (const flag of [crashed, copied, cleaned, acknowledged]) name = name * 2 + Number(flag)
-  return name
+    for (const flag of flags) key = key * 2 + Number(flag)
+  const { crashed, streamed, cleaned, acknowledged } = state
+  for (const flag of [crashed, streamed, cleaned, acknowledged]) key = key * 2 + Number(flag)
+  return key
 }
 
 class Model {
@@ -190,9 +197,10 @@ class Model {
   private *commitSteps(state: State): Generator<State> {
     const next = this.rules.path[state.committed + 1]
     if (next === undefined) return
-    const here = this.stageAt(state.committed)
-    const free = here === 'O' || (here === 'PREPARE' && next === 'O') || next === 'BACK'
-    if (free || this.isBarrierPassed(state)) yield { ...state, committed: state.committed + 1 }
+    const stage = this.stageAt(state.committed)
+    const needsNoBarrier = stage === 'O' || (stage === 'PREPARE' && next === 'O') || next === 'BACK'
+    if (needsNoBarrier || this.isBarrierPassed(state))
+      yield { ...state, committed: state.committed + 1 }
   }
 
   /** Whether the planner would advance the movement from its current stage. */
@@ -202,34 +210,35 @@ class Model {
     const stage = here === 'PREPARE' ? 'prepare' : here === 'READ_NEW' ? 'read-new' : 'back'
     if (stage !== 'prepare' && !this.rules.dropBarrier) return true
     const epochs = state.applied.map((epoch) => (epoch >= state.committed ? 1000 : 1))
-    const cacheKey = `${stage} ${epochs.join()} ${state.copied}`
+    const cacheKey = `${stage} ${epochs.join()} ${state.streamed}`
     const cached = this.barrierCache.get(cacheKey)
     if (cached !== undefined) return cached
-    const copied = state.copied
+    const streamed = state.streamed
     const acks: AckLookup = {
       getAppliedEpoch: (hostId) => epochs[NAMES.indexOf(getNodeName(hostId))] ?? 0,
       abandoned: NO_ABANDONED_NODES,
-      hasStreamed: () => copied,
+      hasStreamed: () => streamed,
     }
     const move = { ...prepared.move, stage, since: 1000 } as const
     // Without the first barrier, finished streaming alone advances the stage.
-    const early = !this.rules.copyBarrier && stage === 'prepare' && copied
-    const isPassed = early || checkBarrier(record, move, acks) === undefined
+    const skipsBarrier = !this.rules.streamingBarrier && stage === 'prepare' && streamed
+    const isPassed = skipsBarrier || checkBarrier(record, move, acks) === undefined
     this.barrierCache.set(cacheKey, isPassed)
     return isPassed
   }
 
   private *streamingSteps(state: State): Generator<State> {
-    if (this.stageAt(state.committed) !== 'PREPARE' || state.copied || !this.isUp(state, 3)) return
+    if (this.stageAt(state.committed) !== 'PREPARE' || state.streamed || !this.isUp(state, 3))
+      return
     const ready = (i: number): boolean => this.isUp(state, i) && at(state.applied, i) >= 1
-    const barrier = !this.rules.copyBarrier || O.filter(ready).length >= 2
+    const barrier = !this.rules.streamingBarrier || O.filter(ready).length >= 2
     if (!barrier || at(state.applied, 3) < 1) return
     for (const sources of this.sources()) {
       const usable = (i: number): boolean =>
         this.rules.sourceWaits ? ready(i) : this.isUp(state, i)
       if (!sources.every(usable)) continue
       const gained = state.hasWrite[3] === true || sources.some((i) => state.hasWrite[i])
-      yield { ...state, copied: true, hasWrite: withElement(state.hasWrite, 3, gained) }
+      yield { ...state, streamed: true, hasWrite: withElement(state.hasWrite, 3, gained) }
     }
   }
 
@@ -250,9 +259,9 @@ class Model {
 
   private mayClean(state: State): boolean {
     if (state.cleaned || !this.isUp(state, 2)) return false
-    if (this.rules.cleanup === 'copied') return state.copied
-    const there = [...N, 2].every((i) => at(state.applied, i) >= state.committed)
-    return this.stageAt(state.committed) === 'N' && there
+    if (this.rules.cleanup === 'streamed') return state.streamed
+    const haveAllApplied = [...N, 2].every((i) => at(state.applied, i) >= state.committed)
+    return this.stageAt(state.committed) === 'N' && haveAllApplied
   }
 
   private *writeSteps(state: State): Generator<State> {
@@ -267,8 +276,8 @@ class Model {
       else if (this.accepts(state, i, state.write)) {
         // A replica with an older epoch than the request catches up before it accepts the write.
         const applied = withElement(state.applied, i, Math.max(at(state.applied, i), state.write))
-        const taken = { ...state, applied, writing: withElement(state.writing, i, true) }
-        yield this.rules.disk === 'slow' ? taken : this.completeDiskWrite(taken, i)
+        const accepted = { ...state, applied, writing: withElement(state.writing, i, true) }
+        yield this.rules.disk === 'slow' ? accepted : this.completeDiskWrite(accepted, i)
       }
     }
   }
@@ -287,9 +296,9 @@ class Model {
 
   private hasEnoughAcks(epoch: number, acks: readonly boolean[]): boolean {
     const count = (set: readonly number[]): number => set.filter((i) => acks[i]).length
-    const place = this.stageAt(epoch)
-    if (place === 'O') return count(O) >= 2
-    if (place === 'N') return count(N) >= 2
+    const stage = this.stageAt(epoch)
+    if (stage === 'O') return count(O) >= 2
+    if (stage === 'N') return count(N) >= 2
     if (this.rules.level === 'both') return count(O) >= 2 && count(N) >= 2
     return count(ALL) >= (this.rules.level === 'one more' ? 3 : 2)
   }
@@ -305,17 +314,17 @@ class Model {
   }
 
   private stageAt(epoch: number): Stage {
-    return assertDefined(this.rules.path[epoch], 'a place on the path')
+    return assertDefined(this.rules.path[epoch], 'a stage for the epoch')
   }
 
   private writeSet(epoch: number): readonly number[] {
-    const place = this.stageAt(epoch)
-    return place === 'O' ? O : place === 'N' ? N : ALL
+    const stage = this.stageAt(epoch)
+    return stage === 'O' ? O : stage === 'N' ? N : ALL
   }
 
   private readSet(epoch: number): readonly number[] {
-    const place = this.stageAt(epoch)
-    return place === 'READ_NEW' || place === 'N' ? N : O
+    const stage = this.stageAt(epoch)
+    return stage === 'READ_NEW' || stage === 'N' ? N : O
   }
 }
 
@@ -329,9 +338,9 @@ function withElement<T>(list: readonly T[], i: number, value: T): T[] {
 
 function getNodeName(hostId: string): (typeof NAMES)[number] {
   const { record } = prepared.parent
-  const name = findRingMember(record, hostId)?.name
+  const key = findRingMember(record, hostId)?.name
   return assertDefined(
-    NAMES.find((each) => each === name),
+    NAMES.find((each) => each === key),
     'one of the four',
   )
 }
@@ -351,15 +360,15 @@ describe('a range movement loses no acknowledged write', () => {
     ['when aborted in two steps after the new replicas serve reads', { path: ABORT_LATE }],
     // The barrier and waiting sources are redundant: either ensures that a source rejects old
     // epochs before it streams.
-    ['without the barrier before copying, as long as sources wait', { copyBarrier: false }],
+    ['without the barrier before streaming, as long as sources wait', { streamingBarrier: false }],
     [
-      'without the barrier before copying, when a majority is merged',
-      { copyBarrier: false, source: 'majority' },
+      'without the barrier before streaming, when a majority is merged',
+      { streamingBarrier: false, source: 'majority' },
     ],
     ["under Cassandra's rule of one more acknowledgement", { level: 'one more' }],
   ])('%s', (_, rules) => {
-    const { wrong, states } = explore(rules)
-    expect(wrong).toBeUndefined()
+    const { violation, states } = explore(rules)
+    expect(violation).toBeUndefined()
     expect(states).toBeGreaterThan(1000)
   })
 })
@@ -368,12 +377,18 @@ describe('a weakened range movement loses a write', () => {
   test.each<[string, Partial<Rules>]>([
     ['without the fence', { fence: 'none' }],
     ['when the fence lets the last epoch through', { fence: 'adjacent' }],
-    ['when a source may be copied before it has applied the movement', { sourceWaits: false }],
-    ['when neither the source nor the target waits', { copyBarrier: false, sourceWaits: false }],
+    [
+      'when a source may be streamed from before it has applied the movement',
+      { sourceWaits: false },
+    ],
+    [
+      'when neither the source nor the target waits',
+      { streamingBarrier: false, sourceWaits: false },
+    ],
     ['without the barrier before the old replicas are dropped', { dropBarrier: false }],
     ['when a replica does not repeat the epoch check after a slow write', NO_FENCE_RECHECK],
-    ['when any one replica is copied', { source: 'any' }],
-    ['when the old copy is deleted as soon as it was copied', { cleanup: 'copied' }],
+    ['when any one replica is the source', { source: 'any' }],
+    ['when the old replica deletes the range as soon as it was streamed', { cleanup: 'streamed' }],
     ['when acknowledgements are counted over the union', { level: 'union' }],
     [
       'when aborted in one step after the new replicas serve reads',
@@ -381,6 +396,6 @@ describe('a weakened range movement loses a write', () => {
     ],
     ['by an abort in two steps without the barrier', { path: ABORT_LATE, dropBarrier: false }],
   ])('%s', (_, rules) => {
-    expect(explore(rules).wrong).toMatch(/^(missed|lost)/)
+    expect(explore(rules).violation).toMatch(/^(missed|lost)/)
   })
 })

@@ -17,7 +17,7 @@ import { applyChanges, hostIdFor, createJoiningNode, withKeyspace } from './fixt
 
 const LEVEL = FEATURE_LEVELS.reasonCodes
 
-function ringAt(level: number) {
+function createRingAtLevel(level: number) {
   return createFirstRecord(
     ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 4, level)),
     0,
@@ -30,7 +30,7 @@ const dropBoth = [
 ] as const
 
 test('a level 5 record stores codes and values, which survive encoding', () => {
-  const { record, bytes } = applyChanges(withKeyspace(ringAt(LEVEL)), dropBoth)
+  const { record, bytes } = applyChanges(withKeyspace(createRingAtLevel(LEVEL)), dropBoth)
   expect(record.why).toEqual([
     '["done","keyspace.dropped","shop"]',
     '["void","keyspace.not-found","other"]',
@@ -42,7 +42,7 @@ test('a level 5 record stores codes and values, which survive encoding', () => {
 })
 
 test('a level 4 record stores the frozen sentences, which are displayed as they are', () => {
-  const { record } = applyChanges(withKeyspace(ringAt(LEVEL - 1)), dropBoth)
+  const { record } = applyChanges(withKeyspace(createRingAtLevel(LEVEL - 1)), dropBoth)
   expect(record.why).toEqual(['keyspace shop dropped', 'void: there is no keyspace other'])
   expect(describeReasons(record)).toEqual(record.why)
   expect(toReasonsJson(record)).toEqual([
@@ -53,7 +53,7 @@ test('a level 4 record stores the frozen sentences, which are displayed as they 
 
 test('the record that raises the level to 5 stores codes, also for requests decided before it', () => {
   const ready = applyChanges(
-    withKeyspace(ringAt(LEVEL - 1)),
+    withKeyspace(createRingAtLevel(LEVEL - 1)),
     ['n1', 'n2', 'n3'].map((name) => ({
       kind: 'understand',
       hostId: hostIdFor(name),
@@ -68,7 +68,7 @@ test('the record that raises the level to 5 stores codes, also for requests deci
 })
 
 test('a level 5 record keeps the layout of level 4, so an older agent can read its level', () => {
-  expect(ringAt(LEVEL).bytes[0]).toBe(ringAt(LEVEL - 1).bytes[0])
+  expect(createRingAtLevel(LEVEL).bytes[0]).toBe(createRingAtLevel(LEVEL - 1).bytes[0])
 })
 
 test('an encoded reason fits into a record, whatever its names contain', () => {
@@ -109,5 +109,5 @@ test.each([
   '["maybe","keyspace.dropped","shop"]',
   'not JSON',
 ])('the unknown reason %s is displayed as it is stored', (stored) => {
-  expect(describeReasons({ ...ringAt(LEVEL).record, why: [stored] })).toEqual([stored])
+  expect(describeReasons({ ...createRingAtLevel(LEVEL).record, why: [stored] })).toEqual([stored])
 })

@@ -40,7 +40,7 @@ test.each([
   (features, kind) => {
     const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 2)
     const members = record.members.map((member, i) => {
-      const [weight, ...tokens] = assertDefined(WEIGHTS_AND_TOKENS[i], 'a holding')
+      const [weight, ...tokens] = assertDefined(WEIGHTS_AND_TOKENS[i], 'a weight and tokens')
       return {
         ...member,
         weight,

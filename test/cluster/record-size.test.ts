@@ -46,9 +46,9 @@ function setUpBootstrap(tokens: number) {
   const identities = new Map<string, Identity>()
   const restart = (count: number): void => {
     for (let index = 0; index < NODE_COUNT; index++) {
-      const who = createJoiningNode(nodeName(index))
-      const born = { generation: count, tokenCount: count, tokenDigest: 0 }
-      identities.set(who.hostId, createIdentity({ ...who, ...born }))
+      const joiner = createJoiningNode(nodeName(index))
+      const identityFields = { generation: count, tokenCount: count, tokenDigest: 0 }
+      identities.set(joiner.hostId, createIdentity({ ...joiner, ...identityFields }))
     }
   }
   restart(tokens)
@@ -70,17 +70,17 @@ function setUpBootstrap(tokens: number) {
   const outbox = new RingOutbox()
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
   for (const hostId of identities.keys()) peers.refreshPeer(hostId)
-  const times = { debounce: 100, rankDelay: 0, timeout: 1000 }
-  const restored = { value: null, refused: [], attempt: 0 }
+  const timings = { debounce: 100, rankDelay: 0, timeout: 1000 }
+  const restored = { value: null, rejected: [], attempt: 0 }
   const evidence = new RingEvidence(hostIdFor('n1'), { outbox, peers })
-  const founding = new RingBootstrap(
+  const bootstrap = new RingBootstrap(
     hostIdFor('n1'),
     { outbox, peers, evidence },
-    times,
+    timings,
     NODE_COUNT,
     restored,
   )
-  return { founding, outbox, restart }
+  return { founding: bootstrap, outbox, restart }
 }
 
 test('a bootstrap of 122 nodes with 1,024 tokens each is rejected, and starts once they use fewer', () => {
@@ -99,14 +99,14 @@ test('a bootstrap of 122 nodes with 1,024 tokens each is rejected, and starts on
   restart(1)
   for (const now of [6000, 6100]) founding.tick(now)
   expect(founding.obstacle).toBeUndefined()
-  expect(outbox.drain().filter(({ kind }) => kind === 'say')).toHaveLength(NODE_COUNT)
+  expect(outbox.drain().filter(({ kind }) => kind === 'send')).toHaveLength(NODE_COUNT)
 })
 
 /**
  * 120 nodes with 1,024 tokens each. Ownership is even, except that the first node is 20% off its
  * fair share.
  */
-function fullRing(): EncodedRecord {
+function createFullRing(): EncodedRecord {
   const { record } = bootstrapRing(...Array.from({ length: 120 }, (_, index) => nodeName(index)))
   const step = 2 ** 32 / (120 * 1024)
   const members = record.members.map((member, index) => {
@@ -120,7 +120,7 @@ function fullRing(): EncodedRecord {
 }
 
 test('a nearly full ring rejects a joining node with 1,024 tokens and accepts one with 16', () => {
-  const full = fullRing()
+  const full = createFullRing()
   const join = (tokens: number) =>
     planOutcome(full, { kind: 'join', who: createJoiningNode('n121', tokens) })
   const reason = { code: 'record.full-for-tokens', nodes: 121, tokens: 121 * 1024 }
@@ -129,13 +129,13 @@ test('a nearly full ring rejects a joining node with 1,024 tokens and accepts on
 })
 
 test('a nearly full ring can be rebalanced only while it has no keyspace', () => {
-  const empty = fullRing()
-  const level = { kind: 'rebalance', bar: 1150 } as const
-  expect(planOutcome(empty, level).kind).toBe('done')
+  const empty = createFullRing()
+  const rebalance = { kind: 'rebalance', bar: 1150 } as const
+  expect(planOutcome(empty, rebalance).kind).toBe('done')
   expect(isWorthRebalancing(empty.record)).toBe(true)
   const full = withKeyspace(empty)
   const reason = { code: 'record.full-for-rebalance' }
-  expect(planOutcome(full, level)).toMatchObject({
+  expect(planOutcome(full, rebalance)).toMatchObject({
     kind: 'refused',
     reason,
     steps: fewerTokensAdvice,
@@ -155,10 +155,10 @@ function createBans(count: number): RingRecord['banned'] {
   })
 }
 
-function createRingWith(more: Partial<RingRecord>): EncodedRecord {
+function createRingWith(overrides: Partial<RingRecord>): EncodedRecord {
   const { record, digest } = bootstrapRing('n1', 'n2', 'n3')
   const chained = { epoch: 30_000, parent: digest, clusterId: digest }
-  return assertDefined(encodeRecord({ ...record, ...chained, ...more }), 'a record that fits')
+  return assertDefined(encodeRecord({ ...record, ...chained, ...overrides }), 'a record that fits')
 }
 
 describe('after very many nodes have left', () => {
@@ -188,8 +188,10 @@ describe('after very many nodes have left', () => {
   })
 
   /** With locks enabled, a leave takes a second record even without data. */
-  function finishLeave(begun: EncodedRecord): EncodedRecord {
-    return begun.record.moves.length === 0 ? begun : applyChanges(begun, [], createAllAcks(begun))
+  function finishLeave(started: EncodedRecord): EncodedRecord {
+    return started.record.moves.length === 0
+      ? started
+      : applyChanges(started, [], createAllAcks(started))
   }
 })
 
@@ -197,12 +199,12 @@ test.each([1024, 1025])(
   'a removal of %i nodes is accepted only within the limit of 1,024 hosts',
   (count) => {
     const hostIds = Array.from({ length: count }, (_, i) => hostIdFor(nodeName(i + 10_000)))
-    const gone = {
+    const removal = {
       kind: 'remove',
       hostIds: [hostIdFor('n2'), ...hostIds.slice(1)],
       loseData: false,
     } as const
-    const outcome = planOutcome(bootstrapRing('n1', 'n2', 'n3'), gone)
+    const outcome = planOutcome(bootstrapRing('n1', 'n2', 'n3'), removal)
     if (count === 1024) expect(outcome.kind).toBe('done')
     else
       expect(outcome).toMatchObject({
@@ -213,7 +215,7 @@ test.each([1024, 1025])(
 )
 
 /** Creates a ring of `count` nodes with 16 tokens each and a keyspace at RF 2. */
-function largeRing(count: number, features: number): EncodedRecord {
+function createLargeRing(count: number, features: number): EncodedRecord {
   const random = Random.from(1)
   const members = Array.from({ length: count }, (_, i): RecordMember => {
     const tokens = Array.from({ length: 16 }, () => ({ hi: random.bits() | 0, lo: random.bits() }))
@@ -243,14 +245,14 @@ test('a change starts only if the record and all its acknowledgements fit into o
     name: 'shop',
     replication: networkTopologyStrategy({ dc1: 3 }),
   } as const
-  const outcome = planOutcome(largeRing(4600, FEATURE_LEVELS.ackSizeCheck), alter)
+  const outcome = planOutcome(createLargeRing(4600, FEATURE_LEVELS.ackSizeCheck), alter)
   expect(outcome).toMatchObject({
     reason: { code: 'record.full-for-acks', nodes: 4600 },
   })
-  const begun = applyChanges(largeRing(1000, FEATURE_LEVELS.ackSizeCheck), [alter])
-  const acks = createAllAcks(begun)
-  const next = applyChanges(begun, [], acks)
-  expect(proposalFitsInFrame(next.bytes, { ...acks, intents: [] })).toBe(true)
+  const started = applyChanges(createLargeRing(1000, FEATURE_LEVELS.ackSizeCheck), [alter])
+  const acks = createAllAcks(started)
+  const next = applyChanges(started, [], acks)
+  expect(proposalFitsInFrame(next.bytes, { ...acks, requests: [] })).toBe(true)
 })
 
 test('a change started at an older feature level whose acknowledgements do not fit can still be cancelled', () => {
@@ -259,8 +261,8 @@ test('a change started at an older feature level whose acknowledgements do not f
     name: 'shop',
     replication: networkTopologyStrategy({ dc1: 3 }),
   } as const
-  const begun = applyChanges(largeRing(4600, FEATURE_LEVELS.ackSizeCheck - 1), [alter])
-  const { epoch, clusterId, moves } = begun.record
+  const started = applyChanges(createLargeRing(4600, FEATURE_LEVELS.ackSizeCheck - 1), [alter])
+  const { epoch, clusterId, moves } = started.record
   const [move] = moves
   const outcome = {
     ring: { clusterId },
@@ -268,13 +270,18 @@ test('a change started at an older feature level whose acknowledgements do not f
     streamedMoves: moves.map(({ id }) => id),
   }
   const peers = { get: () => outcome } as unknown as Peers
-  const own = { hostId: hostIdFor('n10000'), clusterId, epoch, copied: outcome.streamedMoves }
-  const { acks, without } = collectAcksWithinLimit(begun, peers, own)
-  expect(without).toEqual([move])
+  const localAcks = {
+    hostId: hostIdFor('n10000'),
+    clusterId,
+    epoch,
+    streamedMoves: outcome.streamedMoves,
+  }
+  const { acks, omittedMoves } = collectAcksWithinLimit(started, peers, localAcks)
+  expect(omittedMoves).toEqual([move])
   const cancel = { kind: 'cancel', move: move?.id ?? '' } as const
-  const next = applyChanges(begun, [cancel], acks)
+  const next = applyChanges(started, [cancel], acks)
   expect(next.record.moves).toEqual([])
-  const intents = [createChangeRequest(hostIdFor('n10000'), epoch, 0, cancel)]
-  expect(proposalFitsInFrame(next.bytes, { ...acks, intents })).toBe(true)
-  expect(proposalFitsInFrame(next.bytes, { ...createAllAcks(begun), intents })).toBe(false)
+  const requests = [createChangeRequest(hostIdFor('n10000'), epoch, 0, cancel)]
+  expect(proposalFitsInFrame(next.bytes, { ...acks, requests })).toBe(true)
+  expect(proposalFitsInFrame(next.bytes, { ...createAllAcks(started), requests })).toBe(false)
 })

@@ -18,17 +18,17 @@ test.each<[QuorumLoss, readonly string[], string]>([
   ['majority', ['n3', 'n4'], 'start,reconnect,remove'],
   ['last copies', ['n3'], 'start,reconnect,replace,replace,remove'],
   ['voters', ['n2', 'n3', 'n4'], 'start,reconnect,join,read'],
-])('with %s lost and %j down, the steps are %s', (lacking, names, expected) => {
-  const steps = listRecoverySteps(record, names.map(hostIdFor), lacking)
+])('with %s lost and %j down, the steps are %s', (quorumLoss, names, expected) => {
+  const steps = listRecoverySteps(record, names.map(hostIdFor), quorumLoss)
   expect(listActions(steps)).toBe(expected)
   expect(steps[0]).toEqual({ do: 'start', nodes: names })
   // Exactly the steps that risk data carry a warning.
   for (const step of steps) {
-    const isRisked = step.do === 'run' && step.argv.includes('--accept-data-loss')
+    const risksData = step.do === 'run' && step.argv.includes('--accept-data-loss')
     const isRemoval = step.do === 'run' && step.argv.includes('remove')
-    expect(step.loses !== undefined).toBe(isRisked || isRemoval)
+    expect(step.loses !== undefined).toBe(risksData || isRemoval)
   }
-  const isLoss = lacking === 'majority' || lacking === 'last copies'
+  const isLoss = quorumLoss === 'majority' || quorumLoss === 'last copies'
   expect(JSON.stringify(steps).includes('--accept-data-loss')).toBe(isLoss)
 })
 
@@ -67,15 +67,19 @@ test('the advice does not restart a node that is being replaced', () => {
 
 test('the advice does not replace or remove a node that is already being removed', () => {
   const move = { id: 'f00', kind: 'remove', stage: 'prepare', by: '', nodes: [hostIdFor('n3')] }
-  const during = (changed: object, lost: string[], lacking?: QuorumLoss): string => {
-    const moves = [{ ...move, ...changed } as never]
-    return listActions(listRecoverySteps({ ...record, moves }, lost.map(hostIdFor), lacking))
+  const listActionsDuringRemoval = (
+    moveOverrides: object,
+    lost: string[],
+    quorumLoss?: QuorumLoss,
+  ): string => {
+    const moves = [{ ...move, ...moveOverrides } as never]
+    return listActions(listRecoverySteps({ ...record, moves }, lost.map(hostIdFor), quorumLoss))
   }
-  expect(during({}, ['n3'])).toBe('wait')
-  expect(during({}, ['n3'], 'last copies')).toBe('wait')
+  expect(listActionsDuringRemoval({}, ['n3'])).toBe('wait')
+  expect(listActionsDuringRemoval({}, ['n3'], 'last copies')).toBe('wait')
   // If the removal is being rolled back or cannot finish, its node is treated like any other down
   // node.
-  expect(during({ stage: 'back' }, ['n3'])).toBe('start,reconnect,replace,remove')
-  expect(during({}, ['n3', 'n4'], 'majority')).toBe('start,reconnect,remove')
-  expect(during({}, ['n3'], 'voters')).toBe('start,reconnect,join,read')
+  expect(listActionsDuringRemoval({ stage: 'back' }, ['n3'])).toBe('start,reconnect,replace,remove')
+  expect(listActionsDuringRemoval({}, ['n3', 'n4'], 'majority')).toBe('start,reconnect,remove')
+  expect(listActionsDuringRemoval({}, ['n3'], 'voters')).toBe('start,reconnect,join,read')
 })

@@ -27,25 +27,25 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const five = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
+const fiveNodeRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
 const ids = (...nodeNames: string[]) => nodeNames.map(hostIdFor)
 
 function recoverWith(encoded: EncodedRecord, ...survivors: string[]): EncodedRecord {
   const recovery = recoverRing(encoded, ids(...survivors))
   if (recovery.kind === 'refused') throw new Error(recovery.why)
-  return recovery.sealed
+  return recovery.encoded
 }
 
 describe('a recovered record', () => {
-  const recovery = recoverWith(five, 'n1', 'n2')
+  const recovery = recoverWith(fiveNodeRing, 'n1', 'n2')
 
   test('has a new cluster ID, so that it never merges with the old ring', () => {
     expect(getClusterId(recovery.record, recovery.digest)).not.toBe(
-      getClusterId(five.record, five.digest),
+      getClusterId(fiveNodeRing.record, fiveNodeRing.digest),
     )
-    expect(recovery.record).toMatchObject({ epoch: 3, generation: 1, parent: five.digest })
+    expect(recovery.record).toMatchObject({ epoch: 3, generation: 1, parent: fiveNodeRing.digest })
     expect(decodeRecord(recovery.bytes)?.digest).toBe(recovery.digest)
-    const others = recoverWith(five, 'n1', 'n3')
+    const others = recoverWith(fiveNodeRing, 'n1', 'n3')
     expect(getClusterId(others.record, '')).not.toBe(getClusterId(recovery.record, ''))
   })
 
@@ -81,7 +81,7 @@ describe('a recovered record', () => {
   })
 
   test('discards earlier movements and change requests', () => {
-    const joining = applyChanges(five, [{ kind: 'join', who: createJoiningNode('n6') }])
+    const joining = applyChanges(fiveNodeRing, [{ kind: 'join', who: createJoiningNode('n6') }])
     const { record } = recoverWith(joining, 'n1', 'n2')
     expect(record.moves.map(({ kind, nodes }) => [kind, nodes])).toEqual([
       ['remove', ids('n3', 'n4', 'n5')],
@@ -117,13 +117,13 @@ describe('a recovered record', () => {
 })
 
 test('the loss report counts ranges without any replica and ranges without a quorum', () => {
-  const [loss] = computeKeyspaceLosses(five.record, ids('n3', 'n4', 'n5'))
+  const [loss] = computeKeyspaceLosses(fiveNodeRing.record, ids('n3', 'n4', 'n5'))
   expect(loss).toMatchObject({ keyspace: 'shop', ranges: 40 })
-  const { gone = 0, thin = 0 } = loss ?? {}
-  expect(gone).toBeGreaterThan(0)
-  expect(gone + thin).toBeLessThanOrEqual(40)
-  expect(computeKeyspaceLosses(five.record, [])).toEqual([
-    { keyspace: 'shop', ranges: 40, gone: 0, thin: 0 },
+  const { withoutReplica = 0, withoutQuorum = 0 } = loss ?? {}
+  expect(withoutReplica).toBeGreaterThan(0)
+  expect(withoutReplica + withoutQuorum).toBeLessThanOrEqual(40)
+  expect(computeKeyspaceLosses(fiveNodeRing.record, [])).toEqual([
+    { keyspace: 'shop', ranges: 40, withoutReplica: 0, withoutQuorum: 0 },
   ])
 })
 
@@ -133,18 +133,18 @@ describe('recovery is rejected, with advice,', () => {
     ['without a survivor', [], /a survivor must be a member with tokens/],
     ['if a survivor is not a member', ['n1', 'n9'], /a survivor must be a member/],
   ])('%s', (_, survivors, why) => {
-    const outcome = recoverRing(five, ids(...survivors))
+    const outcome = recoverRing(fiveNodeRing, ids(...survivors))
     expect(outcome).toMatchObject({ kind: 'refused', why: expect.stringMatching(why) })
     expect('next' in outcome && outcome.next.length > 10).toBe(true)
   })
 
   test('on a node that is not a survivor or has a later record', () => {
-    const recovery = recoverWith(five, 'n1', 'n2')
-    expect(findAdoptionObstacle(five, recovery, hostIdFor('n2'))).toBeUndefined()
-    expect(findAdoptionObstacle(five, recovery, hostIdFor('n3'))?.why).toBe(
+    const recovery = recoverWith(fiveNodeRing, 'n1', 'n2')
+    expect(findAdoptionObstacle(fiveNodeRing, recovery, hostIdFor('n2'))).toBeUndefined()
+    expect(findAdoptionObstacle(fiveNodeRing, recovery, hostIdFor('n3'))?.why).toBe(
       "this node is not among the record's survivors",
     )
-    const later = applyChanges(five, [{ kind: 'drop', name: 'shop' }])
+    const later = applyChanges(fiveNodeRing, [{ kind: 'drop', name: 'shop' }])
     expect(findAdoptionObstacle(later, recovery, hostIdFor('n2'))?.why).toBe(
       'this node is already at epoch 3',
     )
@@ -171,20 +171,20 @@ test('two survivors that are removed at once are not streaming targets, whicheve
     'n4',
     'n5',
   )
-  const intents = ['n4', 'n5'].map((name, i) => {
+  const changeRequests = ['n4', 'n5'].map((name, i) => {
     const change = { kind: 'remove', hostIds: ids(name), loseData: true } as const
     return createChangeRequest(hostIdFor('n1'), recovery.record.epoch, i, change)
   })
-  computePlan(recovery, { ...EMPTY_PLANNER_INPUTS, intents: intents.slice(1) })
-  const both = computePlan(recovery, { ...EMPTY_PLANNER_INPUTS, intents })
+  computePlan(recovery, { ...EMPTY_PLANNER_INPUTS, requests: changeRequests.slice(1) })
+  const both = computePlan(recovery, { ...EMPTY_PLANNER_INPUTS, requests: changeRequests })
   const { record } = both.kind === 'next' ? both : recovery
   const targets = record.moves.map((move) => getAffectedReplicas(record, move).targets)
   expect(targets).toEqual([ids('n1', 'n2', 'n3')])
 })
 
 test('a survivor that recovered from an outdated record can adopt the recovery of a more recent one', () => {
-  const later = applyChanges(five, [{ kind: 'drop', name: 'shop' }])
-  const premature = recoverWith(five, 'n1', 'n2')
+  const later = applyChanges(fiveNodeRing, [{ kind: 'drop', name: 'shop' }])
+  const premature = recoverWith(fiveNodeRing, 'n1', 'n2')
   expect(findAdoptionObstacle(later, premature, hostIdFor('n2'))?.next).toMatch(
     /^Recover on the node with the highest/,
   )
@@ -194,9 +194,13 @@ test('a survivor that recovered from an outdated record can adopt the recovery o
 })
 
 test('a range counts as lacking a quorum if it lacks one in any datacenter, because writes may have been local', () => {
-  const six = bootstrapRing('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
+  const sixNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
   const replication = networkTopologyStrategy({ dc1: 3, dc2: 3 })
-  const { record } = applyChanges(six, [{ kind: 'create', name: 'shop', replication }])
-  expect(computeKeyspaceLosses(record, ids('n1', 'n4'))).toMatchObject([{ gone: 0, thin: 0 }])
-  expect(computeKeyspaceLosses(record, ids('n1', 'n2'))).toMatchObject([{ gone: 0, thin: 48 }])
+  const { record } = applyChanges(sixNodeRing, [{ kind: 'create', name: 'shop', replication }])
+  expect(computeKeyspaceLosses(record, ids('n1', 'n4'))).toMatchObject([
+    { withoutReplica: 0, withoutQuorum: 0 },
+  ])
+  expect(computeKeyspaceLosses(record, ids('n1', 'n2'))).toMatchObject([
+    { withoutReplica: 0, withoutQuorum: 48 },
+  ])
 })

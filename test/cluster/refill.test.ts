@@ -33,8 +33,8 @@ import {
 
 const { record } = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5', 'n6')
 
-function listSubsetsOfMinSize<T>(some: readonly T[], count: number): T[][] {
-  const sets = some.reduce<T[][]>(
+function listSubsetsOfMinSize<T>(items: readonly T[], count: number): T[][] {
+  const sets = items.reduce<T[][]>(
     (accumulated, one) => [...accumulated, ...accumulated.map((set) => [...set, one])],
     [[]],
   )
@@ -52,17 +52,17 @@ describe.each([1, 2, 3, 4, 5])('changing the replication factor from %i', (befor
       const refilled = computeRequiredRefills(record, from, to)
       for (const { replicas, range } of diffPlacements(from, to)) {
         const { oldReplicas, newReplicas } = replicas
-        const stay = newReplicas.filter(({ id }) => oldReplicas.some((each) => each.id === id))
-        const gained = newReplicas.length - stay.length
+        const remaining = newReplicas.filter(({ id }) => oldReplicas.some((each) => each.id === id))
+        const gained = newReplicas.length - remaining.length
         // A node that gains a range has merged a majority of the old replicas.
         const isSafe = listSubsetsOfMinSize(oldReplicas, majority(oldReplicas.length)).every(
           (ackedBy) =>
-            stay.filter((each) => ackedBy.includes(each)).length + gained >=
+            remaining.filter((each) => ackedBy.includes(each)).length + gained >=
             majority(newReplicas.length),
         )
-        const here = refilled.filter((each) => sameToken(each.range.right, range.right))
-        expect(here.map(({ target }) => target.id).sort()).toEqual(
-          isSafe ? [] : stay.map(({ id }) => id).sort(),
+        const refillsOfRange = refilled.filter((each) => sameToken(each.range.right, range.right))
+        expect(refillsOfRange.map(({ target }) => target.id).sort()).toEqual(
+          isSafe ? [] : remaining.map(({ id }) => id).sort(),
         )
       }
     },
@@ -93,8 +93,8 @@ function listQuorums(sets: readonly Member[][]): Member[][] {
     .filter(({ length }) => length > 0)
     .reduce<Member[][]>(
       (accumulated, set) => {
-        const parts = listSubsetsOfMinSize(set, majority(set.length))
-        return accumulated.flatMap((one) => parts.map((part) => [...one, ...part]))
+        const majorities = listSubsetsOfMinSize(set, majority(set.length))
+        return accumulated.flatMap((one) => majorities.map((part) => [...one, ...part]))
       },
       [[]],
     )
@@ -107,20 +107,23 @@ const anyReplication = fc.oneof(
   fc
     .record({ dc1: anyFactor, dc2: anyFactor })
     .filter(({ dc1, dc2 }) => dc1 + dc2 > 0)
-    .map((copies) => networkTopologyStrategy(copies)),
+    .map((replicas) => networkTopologyStrategy(replicas)),
 )
 
 test('after any replication change, every read quorum sees a write acknowledged at the same consistency level', () => {
   const names = ['n1@dc1/r', 'n2@dc2/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc1/r', 'n6@dc2/r']
-  const wide = createFirstRecord(
+  const twoDatacenterRing = createFirstRecord(
     names.map((name) => createJoiningNode(name, 1)),
     0,
   )
-  const ring = getTokenRing(wide.record)
-  const now = { ...wide.record, features: FEATURE_LEVELS.refillOnStrategyChange }
-  const run = fc.property(anyReplication, anyReplication, (before, next) => {
+  const ring = getTokenRing(twoDatacenterRing.record)
+  const recordWithRefills = {
+    ...twoDatacenterRing.record,
+    features: FEATURE_LEVELS.refillOnStrategyChange,
+  }
+  const property = fc.property(anyReplication, anyReplication, (before, next) => {
     const [from, to] = [new Placement(ring, before), new Placement(ring, next)]
-    const refilled = computeRequiredRefills(now, from, to)
+    const refilled = computeRequiredRefills(recordWithRefills, from, to)
     const seen = new Set<unknown>()
     for (const { replicas, range } of diffPlacements(from, to, true)) {
       if (seen.has(replicas)) continue
@@ -136,26 +139,30 @@ test('after any replication change, every read quorum sees a write acknowledged 
           for (const ackedBy of listQuorums(level(from, oldReplicas, dc))) {
             const ids = new Set(ackedBy.map(({ id }) => id))
             // A node that gains the range or is refilled has streamed from a quorum of every level.
-            const has = ({ id }: Member): boolean =>
+            const hasWrite = ({ id }: Member): boolean =>
               ids.has(id) || filled.has(id) || oldReplicas.every((old) => old.id !== id)
-            const missing = listQuorums(level(to, newReplicas, dc)).find((read) => !read.some(has))
+            const missing = listQuorums(level(to, newReplicas, dc)).find(
+              (read) => !read.some(hasWrite),
+            )
             if (missing !== undefined)
               throw new Error(`${missing.map(({ id }) => id).join()} miss it`)
           }
     }
   })
-  fc.assert(run, { numRuns: sample(60, 25) })
+  fc.assert(property, { numRuns: sample(60, 25) })
 })
 
 test('changing from SimpleStrategy 3 to dc1=2, dc2=1 refills all ranges', () => {
-  const wide = bootstrapRing('n1@dc1/r', 'n2@dc1/r', 'n3@dc2/r')
-  const was = applyChanges(wide, [{ kind: 'create', name: 'shop', replication: simpleStrategy(3) }])
-  const shop = {
-    ...was,
-    record: { ...was.record, features: FEATURE_LEVELS.refillOnStrategyChange },
+  const twoDatacenterRing = bootstrapRing('n1@dc1/r', 'n2@dc1/r', 'n3@dc2/r')
+  const simpleRing = applyChanges(twoDatacenterRing, [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+  ])
+  const ringWithKeyspace = {
+    ...simpleRing,
+    record: { ...simpleRing.record, features: FEATURE_LEVELS.refillOnStrategyChange },
   }
   const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
-  const altered = applyChanges(shop, [{ kind: 'alter', name: 'shop', replication }])
+  const altered = applyChanges(ringWithKeyspace, [{ kind: 'alter', name: 'shop', replication }])
   const move = assertDefined(altered.record.moves[0], 'the movement')
   const shares = ['n1', 'n2', 'n3'].map((name) =>
     planStreamTasks(altered.record, move, hostIdFor(name)).reduce(
@@ -167,27 +174,44 @@ test('changing from SimpleStrategy 3 to dc1=2, dc2=1 refills all ranges', () => 
   // During the movement, a write needs a quorum under both strategies.
   const token = getTokenRing(altered.record).tokenAt(0)
   const [keyspace] = altered.record.keyspaces.map(getKeyspaceLabel)
-  const places = getReplicaPlan(altered.record, {
+  const plan = getReplicaPlan(altered.record, {
     keyspace: assertDefined(keyspace, 'a keyspace'),
     token,
   })
-  expect(places?.writes.map((copies) => copies.replication.kind)).toEqual(['simple', 'network'])
+  expect(plan?.writes.map((replicas) => replicas.replication.kind)).toEqual(['simple', 'network'])
 })
 
 test('refills are decided per datacenter, even if the total number of replicas is unchanged', () => {
-  const two = bootstrapRing('n1@dc1/r', 'n2@dc1/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
-  const place = (dc1: number, dc2: number): Placement =>
-    new Placement(getTokenRing(two.record), networkTopologyStrategy({ dc1, dc2 }))
-  expect(computeRequiredRefills(two.record, place(3, 2), place(3, 3))).toEqual([])
-  const refilled = computeRequiredRefills(two.record, place(3, 2), place(2, 3))
+  const twoDatacenterRing = bootstrapRing(
+    'n1@dc1/r',
+    'n2@dc1/r',
+    'n3@dc1/r',
+    'n4@dc2/r',
+    'n5@dc2/r',
+    'n6@dc2/r',
+  )
+  const createPlacement = (dc1: number, dc2: number): Placement =>
+    new Placement(getTokenRing(twoDatacenterRing.record), networkTopologyStrategy({ dc1, dc2 }))
+  expect(
+    computeRequiredRefills(twoDatacenterRing.record, createPlacement(3, 2), createPlacement(3, 3)),
+  ).toEqual([])
+  const refilled = computeRequiredRefills(
+    twoDatacenterRing.record,
+    createPlacement(3, 2),
+    createPlacement(2, 3),
+  )
   expect(refilled.length).toBeGreaterThan(0)
 })
 
 test('when the last replica of a datacenter leaves, other datacenters stream from its local quorum', () => {
-  const wide = bootstrapRing('n1@dc1/r', 'n2@dc2/r')
+  const twoDatacenterRing = bootstrapRing('n1@dc1/r', 'n2@dc2/r')
   const replication = networkTopologyStrategy({ dc1: 1, dc2: 1 })
-  const shop = applyChanges(wide, [{ kind: 'create', name: 'shop', replication }])
-  const leaving = applyChanges(shop, [{ kind: 'leave', hostId: hostIdFor('n1'), force: true }])
+  const ringWithKeyspace = applyChanges(twoDatacenterRing, [
+    { kind: 'create', name: 'shop', replication },
+  ])
+  const leaving = applyChanges(ringWithKeyspace, [
+    { kind: 'leave', hostId: hostIdFor('n1'), force: true },
+  ])
   const move = assertDefined(leaving.record.moves[0], 'the movement')
   const tasks = planStreamTasks(leaving.record, move, hostIdFor('n2'))
   expect(tasks.length).toBeGreaterThan(0)
@@ -196,8 +220,10 @@ test('when the last replica of a datacenter leaves, other datacenters stream fro
 })
 
 test('a remaining replica streams from enough others to intersect every old quorum', () => {
-  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
-  const leaving = applyChanges(shop, [{ kind: 'leave', hostId: hostIdFor('n3'), force: true }])
+  const ringWithKeyspace = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+  const leaving = applyChanges(ringWithKeyspace, [
+    { kind: 'leave', hostId: hostIdFor('n3'), force: true },
+  ])
   const [move] = leaving.record.moves
   const tasks = planStreamTasks(
     leaving.record,

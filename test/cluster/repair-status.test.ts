@@ -24,21 +24,25 @@ const { record } = withKeyspace(
     0,
   ),
 )
-const shop = getKeyspaceLabel(assertDefined(record.keyspaces[0], 'the keyspace'))
+const keyspaceLabel = getKeyspaceLabel(assertDefined(record.keyspaces[0], 'the keyspace'))
 const HOUR = 3_600_000
 const NOW = 1_000 * HOUR
 
 interface RepairReport extends Partial<RepairMetadata> {
   readonly name: string
   /** The generation in which the node last caught up. */
-  readonly current?: number
+  readonly caughtUpGeneration?: number
 }
 
 function createView(...all: readonly RepairReport[]): GossipView {
-  const members = all.map(({ name, current = 5, proofs = [], hints = [] }) => {
+  const members = all.map(({ name, caughtUpGeneration = 5, keyspaces = [], hints = [] }) => {
     const facts = [
-      { key: CAUGHT_UP_METADATA_KEY, version: 1, value: encodeCaughtUpGeneration(current) },
-      { key: REPAIR_METADATA_KEY, version: 2, value: encodeRepairMetadata({ proofs, hints }) },
+      {
+        key: CAUGHT_UP_METADATA_KEY,
+        version: 1,
+        value: encodeCaughtUpGeneration(caughtUpGeneration),
+      },
+      { key: REPAIR_METADATA_KEY, version: 2, value: encodeRepairMetadata({ keyspaces, hints }) },
     ]
     return {
       name,
@@ -54,9 +58,11 @@ function createView(...all: readonly RepairReport[]): GossipView {
 const repairedUpTo = (
   upTo: number | null,
   ...waitsFor: string[]
-): Pick<RepairMetadata, 'proofs'> => {
-  const least = { upTo, since: upTo === null ? NOW - 25 * HOUR : 0, marks: 7 }
-  return { proofs: [{ keyspace: shop, ...least, waitsFor: waitsFor.map(hostIdFor) }] }
+): Pick<RepairMetadata, 'keyspaces'> => {
+  const progress = { upTo, since: upTo === null ? NOW - 25 * HOUR : 0, marks: 7 }
+  return {
+    keyspaces: [{ keyspace: keyspaceLabel, ...progress, waitsFor: waitsFor.map(hostIdFor) }],
+  }
 }
 
 test('the repair time of a keyspace is the oldest that any node reports', () => {
@@ -74,15 +80,15 @@ test('the repair time of a keyspace is the oldest that any node reports', () => 
     { code: 'copies.unproved', evidence: { keyspace: 'shop', hours: 30, waitingFor: ['n3'] } },
   ])
   expect(checkOverdueRepairs(view, record, { steps: [] }, NOW - 7 * HOUR)).toEqual([])
-  const partly = createView(
+  const partlyRepaired = createView(
     { name: 'n1', ...repairedUpTo(NOW) },
     { name: 'n2', ...repairedUpTo(null) },
   )
-  expect(createRepairStatus(partly, record).keyspaces).toMatchObject([{ provedTo: null }])
-  expect(checkOverdueRepairs(partly, record, { steps: [] }, NOW)).toMatchObject([
+  expect(createRepairStatus(partlyRepaired, record).keyspaces).toMatchObject([{ provedTo: null }])
+  expect(checkOverdueRepairs(partlyRepaired, record, { steps: [] }, NOW)).toMatchObject([
     { evidence: { hours: 25, waitingFor: [] } },
   ])
-  expect(checkOverdueRepairs(partly, record, { steps: [] }, NOW - 2 * HOUR)).toEqual([])
+  expect(checkOverdueRepairs(partlyRepaired, record, { steps: [] }, NOW - 2 * HOUR)).toEqual([])
 })
 
 test('repair times are not overstated if there are more keyspaces than a node can report', () => {
@@ -90,9 +96,9 @@ test('repair times are not overstated if there are more keyspaces than a node ca
     ...record.keyspaces[0],
     name: `k${i}`,
   }))
-  const many = { ...record, keyspaces } as typeof record
-  const proofs = (upTo: (index: number) => number) =>
-    many.keyspaces.map((each, index) => {
+  const recordWithManyKeyspaces = { ...record, keyspaces } as typeof record
+  const createProgress = (upTo: (index: number) => number) =>
+    recordWithManyKeyspaces.keyspaces.map((each, index) => {
       return {
         keyspace: getKeyspaceLabel(each),
         upTo: upTo(index) * HOUR,
@@ -102,19 +108,23 @@ test('repair times are not overstated if there are more keyspaces than a node ca
       }
     })
   const view = createView(
-    { name: 'n1', proofs: proofs((index) => (index === 0 ? 300 : 400)) },
-    { name: 'n2', proofs: proofs((index) => (index === 0 ? 200 : 100)) },
+    { name: 'n1', keyspaces: createProgress((index) => (index === 0 ? 300 : 400)) },
+    { name: 'n2', keyspaces: createProgress((index) => (index === 0 ? 200 : 100)) },
   )
-  const statuses = createRepairStatus(view, many).keyspaces
+  const statuses = createRepairStatus(view, recordWithManyKeyspaces).keyspaces
   expect(statuses).toHaveLength(18)
   expect(statuses.every(({ provedTo }) => (provedTo ?? 0) <= 200 * HOUR)).toBe(true)
 })
 
 test('a node is behind until it reports catching up after a restart, or while other nodes have hints for it', () => {
-  const hint = (name: string, count: number, more = 0) => ({ hostId: hostIdFor(name), count, more })
+  const hint = (name: string, count: number, lastUnhintedMissAt = 0) => ({
+    hostId: hostIdFor(name),
+    count,
+    lastUnhintedMissAt,
+  })
   const view = createView(
     { name: 'n1', ...repairedUpTo(NOW), hints: [hint('n3', 7)] },
-    { name: 'n2', ...repairedUpTo(NOW), current: 4, hints: [hint('n3', 5, NOW)] },
+    { name: 'n2', ...repairedUpTo(NOW), caughtUpGeneration: 4, hints: [hint('n3', 5, NOW)] },
     { name: 'n3', ...repairedUpTo(NOW) },
   )
   expect(createRepairStatus(view, record).behind).toMatchObject([
@@ -124,7 +134,10 @@ test('a node is behind until it reports catching up after a restart, or while ot
 })
 
 test('hints are counted for a member that is absent from gossip', () => {
-  const view = createView({ name: 'n1', hints: [{ hostId: hostIdFor('n3'), count: 40, more: 0 }] })
+  const view = createView({
+    name: 'n1',
+    hints: [{ hostId: hostIdFor('n3'), count: 40, lastUnhintedMissAt: 0 }],
+  })
   expect(createRepairStatus(view, record).behind).toEqual([
     { name: 'n3', hostId: hostIdFor('n3'), liveness: 'down', rows: 40, more: false },
   ])

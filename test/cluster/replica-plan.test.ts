@@ -15,7 +15,7 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
+const ringWithKeyspace = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
 const keys = Array.from({ length: 64 }, (_, i) => Uint8Array.of(i))
 const changes: readonly RingChange[] = [
   { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
@@ -26,23 +26,27 @@ const changes: readonly RingChange[] = [
 
 /** Returns the host IDs of each write set of a key, and of its read set. */
 function findReplicas({ record }: EncodedRecord, key: Uint8Array) {
-  const places = getReplicaPlan(record, { keyspace: 'shop@2', token: tokenOf(key) })
-  const ids = (copies = places?.reads): string[] =>
-    (copies?.members ?? []).map(({ id }) => id).sort()
-  return { writes: (places?.writes ?? []).map((copies) => ids(copies)), reads: ids() }
+  const plan = getReplicaPlan(record, { keyspace: 'shop@2', token: tokenOf(key) })
+  const ids = (replicaSet = plan?.reads): string[] =>
+    (replicaSet?.members ?? []).map(({ id }) => id).sort()
+  return { writes: (plan?.writes ?? []).map((replicaSet) => ids(replicaSet)), reads: ids() }
 }
 
 describe.each(changes)('during a movement of kind $kind', (change) => {
-  const prepared = applyChanges(shop, [change])
+  const prepared = applyChanges(ringWithKeyspace, [change])
   const reading = applyChanges(prepared, [], createAllAcks(prepared))
   const done = finishMoves(prepared)
 
   test('writes go to the old and new replicas, and reads switch from old to new', () => {
     for (const key of keys) {
-      const [olds, news] = [findReplicas(shop, key).reads, findReplicas(done, key).reads]
-      const both = String(olds) === String(news) ? [olds] : [olds, news]
-      expect(findReplicas(prepared, key)).toEqual({ writes: both, reads: olds })
-      expect(findReplicas(reading, key)).toEqual({ writes: both, reads: news })
+      const [oldReplicas, newReplicas] = [
+        findReplicas(ringWithKeyspace, key).reads,
+        findReplicas(done, key).reads,
+      ]
+      const both =
+        String(oldReplicas) === String(newReplicas) ? [oldReplicas] : [oldReplicas, newReplicas]
+      expect(findReplicas(prepared, key)).toEqual({ writes: both, reads: oldReplicas })
+      expect(findReplicas(reading, key)).toEqual({ writes: both, reads: newReplicas })
     }
   })
 

@@ -32,11 +32,11 @@ import {
 } from './fixture.js'
 
 /** Creates the request tracker of n1, without peers. */
-function createRequests(intents: readonly ChangeRequest[]) {
+function createRequests(changeRequests: readonly ChangeRequest[]) {
   const outbox = new RingOutbox()
   const requests = new ChangeRequests(hostIdFor('n1'), { outbox, peers: createPeers() }, [])
-  for (const intent of intents) requests.add(intent, 0)
-  return { requests, told: () => flushAndGetPublished(requests, outbox) }
+  for (const request of changeRequests) requests.add(request, 0)
+  return { requests, flushAndPublish: () => flushAndGetPublished(requests, outbox) }
 }
 
 /** Completes all disk writes and returns the request lists that are then gossiped. */
@@ -61,13 +61,13 @@ test("the gossiped request list stays decodable if an agent with a full list can
   const drops = Array.from({ length: MAX_REQUESTS_PER_NODE }, (_, i) => {
     return createChangeRequest(hostIdFor('n1'), 1, i, { kind: 'drop', name: `shop${i}` })
   })
-  const { requests, told } = createRequests(drops)
+  const { requests, flushAndPublish } = createRequests(drops)
   expect(requests.hasCapacityFor({ kind: 'drop', name: 'other' })).toBe(false)
   requests.add(
     createChangeRequest(hostIdFor('n2'), 1, 0, { kind: 'cancel', move: 'a request of n2' }),
     0,
   )
-  expect(told()).toEqual([drops])
+  expect(flushAndPublish()).toEqual([drops])
   expect(requests.listStatuses(bootstrapRing('n1').record).map(({ state }) => state)).toEqual([
     ...drops.map(() => 'told'),
     'stored',
@@ -83,7 +83,7 @@ test('large requests are gossiped even if cancellations push the list over the m
     return createChangeRequest(hostIdFor('n1'), 1, 0, { kind: 'cancel', move: `request ${i}` })
   })
   const all = [...large, ...cancels]
-  const published = assertDefined(createRequests(all).told()[0], 'a list')
+  const published = assertDefined(createRequests(all).flushAndPublish()[0], 'a list')
   expect(published).toEqual(all.slice(0, published.length))
   expect(published.length).toBeGreaterThan(large.length)
   expect(encodeChangeRequests(published).length).toBeLessThanOrEqual(MAX_METADATA_VALUE_BYTES)
@@ -93,19 +93,19 @@ test('a restarted agent does not report its restart as the start time of a movem
   const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
   const { record } = applyChanges(ring, [{ kind: 'join', who: createJoiningNode('n4') }])
   const { id } = assertDefined(record.moves[0], 'a movement')
-  const parts = { outbox: new RingOutbox(), peers: createPeers() }
+  const deps = { outbox: new RingOutbox(), peers: createPeers() }
   const restored = createChangeRequest(hostIdFor('n1'), 1, 0, { kind: 'drop', name: 'shop' })
-  const sinceOf = (requests: ChangeRequests) =>
+  const getMoveStartTime = (requests: ChangeRequests) =>
     requests.listStatuses(record).find((each) => each.id === id)?.since
-  const requests = new ChangeRequests(hostIdFor('n1'), parts, [restored])
+  const requests = new ChangeRequests(hostIdFor('n1'), deps, [restored])
   requests.tick(record, [], 5000)
-  expect(sinceOf(requests)).toBeUndefined()
-  const observer = new ChangeRequests(hostIdFor('n1'), parts, [])
+  expect(getMoveStartTime(requests)).toBeUndefined()
+  const observer = new ChangeRequests(hostIdFor('n1'), deps, [])
   observer.applyRecord(record, 5000)
-  expect(sinceOf(observer)).toBe(5000)
+  expect(getMoveStartTime(observer)).toBe(5000)
 })
 
-const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
+const ringWithKeyspace = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
 
 /** Creates a request by n1 to change the replication factor. */
 function createAlterRequest(all: number, timestamp: number): ChangeRequest {
@@ -119,16 +119,16 @@ function createAlterRequest(all: number, timestamp: number): ChangeRequest {
 
 function decideRequests(
   parent: EncodedRecord,
-  ...intents: readonly ChangeRequest[]
+  ...changeRequests: readonly ChangeRequest[]
 ): EncodedRecord {
-  const result = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents })
+  const result = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, requests: changeRequests })
   return assertDefined(result.kind === 'next' ? encodeRecord(result.record) : undefined, 'a record')
 }
 
 test('a movement that voters rolled back does not supersede a later operator request', () => {
   const [first, second] = [createAlterRequest(3, 1), createAlterRequest(4, 2)]
   const { requests } = createRequests([first])
-  const moving = decideRequests(shop, first)
+  const moving = decideRequests(ringWithKeyspace, first)
   requests.applyRecord(moving.record, 0)
   requests.add(second, 0)
   requests.applyRecord(decideRequests(moving, createVoterRollback(first.id)).record, 0)
@@ -139,17 +139,17 @@ test('a movement that voters rolled back does not supersede a later operator req
 test('a movement that voters roll back is not resubmitted if an operator also cancels it', () => {
   const alter = createAlterRequest(3, 1)
   const { requests } = createRequests([alter])
-  const moving = decideRequests(shop, alter)
+  const moving = decideRequests(ringWithKeyspace, alter)
   const reading = applyChanges(moving, [], createAllAcks(moving))
   const back = decideRequests(reading, createVoterRollback(alter.id))
   for (const { record } of [moving, reading, back]) requests.applyRecord(record, 0)
   expect(back.record.moves).toMatchObject([{ stage: 'back' }])
   requests.refreshPending(back.record, 0)
   expect(requests.cancel(alter.id, back.record, 0)).toBe(true)
-  const told = decideRequests(back, assertDefined(requests.localPending[0], 'a cancel'))
-  requests.applyRecord(told.record, 0)
+  const withCancellation = decideRequests(back, assertDefined(requests.localPending[0], 'a cancel'))
+  requests.applyRecord(withCancellation.record, 0)
   expect(requests.localPending).toEqual([])
-  requests.applyRecord(finishMoves(told).record, 0)
+  requests.applyRecord(finishMoves(withCancellation).record, 0)
   expect(requests.localPending).toEqual([])
   expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled'])
 })
@@ -157,9 +157,9 @@ test('a movement that voters roll back is not resubmitted if an operator also ca
 test('a movement that started while its request was being cancelled is rolled back', () => {
   const alter = createAlterRequest(3, 1)
   const { requests } = createRequests([alter])
-  requests.refreshPending(shop.record, 0)
-  expect(requests.cancel(alter.id, shop.record, 0)).toBe(true)
-  const moving = decideRequests(shop, alter)
+  requests.refreshPending(ringWithKeyspace.record, 0)
+  expect(requests.cancel(alter.id, ringWithKeyspace.record, 0)).toBe(true)
+  const moving = decideRequests(ringWithKeyspace, alter)
   requests.applyRecord(moving.record, 0)
   const [cancel, ...others] = requests.localPending
   expect([cancel?.wish, others]).toEqual([{ kind: 'cancel', move: alter.id }, []])
@@ -178,21 +178,21 @@ function createSettingRequest(
 }
 
 test('a setting that was decided while its request was being cancelled is reverted', () => {
-  const before = decideRequests(shop, createSettingRequest('7200', 0))
+  const before = decideRequests(ringWithKeyspace, createSettingRequest('7200', 0))
   const { requests } = createRequests([createSettingRequest('10800')])
   requests.applyRecord(before.record, 0)
   requests.refreshPending(before.record, 0)
   expect(requests.cancel(createSettingRequest('10800').id, before.record, 0)).toBe(true)
   const decided = decideRequests(before, createSettingRequest('10800'))
   requests.applyRecord(decided.record, 0)
-  const undo = assertDefined(requests.localPending[0], 'a request for the value before')
+  const undo = assertDefined(requests.localPending[0], 'a request that restores the value')
   expect(decideRequests(decided, undo).record.config).toEqual(before.record.config)
   requests.applyRecord(decideRequests(decided, undo).record, 0)
   expect(requests.localPending).toEqual([])
 })
 
 test('a setting is also reverted if the cancellation was submitted on another agent', () => {
-  const before = decideRequests(shop, createSettingRequest('7200', 0))
+  const before = decideRequests(ringWithKeyspace, createSettingRequest('7200', 0))
   const peers = createPeers()
   jest
     .spyOn(peers, 'listRequesters')
@@ -205,7 +205,7 @@ test('a setting is also reverted if the cancellation was submitted on another ag
   requests.applyRecord(decided.record, 0)
   const undone = decideRequests(
     decided,
-    assertDefined(requests.localPending[0], 'a request for the value before'),
+    assertDefined(requests.localPending[0], 'a request that restores the value'),
   )
   expect(undone.record.config).toEqual(before.record.config)
   requests.applyRecord(undone.record, 0)
@@ -214,11 +214,11 @@ test('a setting is also reverted if the cancellation was submitted on another ag
 
 test('a cancelled setting is not reverted if the operator has requested another value since', () => {
   const { requests } = createRequests([createSettingRequest('10800')])
-  requests.applyRecord(shop.record, 0)
-  requests.refreshPending(shop.record, 0)
-  requests.cancel(createSettingRequest('10800').id, shop.record, 0)
+  requests.applyRecord(ringWithKeyspace.record, 0)
+  requests.refreshPending(ringWithKeyspace.record, 0)
+  requests.cancel(createSettingRequest('10800').id, ringWithKeyspace.record, 0)
   requests.add(createSettingRequest('14400', 2), 0)
-  requests.applyRecord(decideRequests(shop, createSettingRequest('10800')).record, 0)
+  requests.applyRecord(decideRequests(ringWithKeyspace, createSettingRequest('10800')).record, 0)
   expect(requests.localPending).toEqual([createSettingRequest('14400', 2)])
 })
 
@@ -228,38 +228,41 @@ test.each([
 ])(
   "a cancelled setting is not reverted over another agent's request that %s",
   (_, decided, expectedCodes) => {
-    const wish = { kind: 'configure', name: 'autoReplaceAfter', value: '14400' } as const
-    const [mine, theirs] = [
+    const change = { kind: 'configure', name: 'autoReplaceAfter', value: '14400' } as const
+    const [localRequest, remoteRequest] = [
       createSettingRequest('10800'),
-      createChangeRequest(hostIdFor('n2'), 2, 2, wish),
+      createChangeRequest(hostIdFor('n2'), 2, 2, change),
     ]
     const peers = createPeers()
     jest
       .spyOn(peers, 'listRequesters')
-      .mockImplementation(() => [createRequestingPeer(theirs)].values())
+      .mockImplementation(() => [createRequestingPeer(remoteRequest)].values())
     const requests = new ChangeRequests(hostIdFor('n1'), { outbox: new RingOutbox(), peers }, [])
-    requests.add(mine, 0)
-    requests.applyRecord(shop.record, 0)
-    requests.refreshPending(shop.record, 0)
-    requests.cancel(mine.id, shop.record, 0)
-    requests.applyRecord(decideRequests(shop, mine, ...decided.map(() => theirs)).record, 0)
+    requests.add(localRequest, 0)
+    requests.applyRecord(ringWithKeyspace.record, 0)
+    requests.refreshPending(ringWithKeyspace.record, 0)
+    requests.cancel(localRequest.id, ringWithKeyspace.record, 0)
+    requests.applyRecord(
+      decideRequests(ringWithKeyspace, localRequest, ...decided.map(() => remoteRequest)).record,
+      0,
+    )
     expect(requests.localPending).toEqual([])
     expect(requests.ended.map(({ code }) => code)).toEqual(expectedCodes)
   },
 )
 
 /** Returns the gossip state of the agent that made a request. */
-function createRequestingPeer(intent: ChangeRequest): RingPeer {
-  const silent = {
+function createRequestingPeer(request: ChangeRequest): RingPeer {
+  const emptyState = {
     ring: undefined,
     storeEpoch: undefined,
     bootstrapOffer: undefined,
     isUpToDate: false,
   }
   return {
-    ...silent,
-    hostId: intent.author,
-    requests: [intent],
+    ...emptyState,
+    hostId: request.author,
+    requests: [request],
     appliedEpoch: 0,
     streamedMoves: [],
   }
@@ -271,26 +274,28 @@ test('after a restart, a restored request waits for the disk, and an automatic o
     createSettingRequest('10800'),
     createChangeRequest(hostIdFor('n1'), 2, 0, remove),
   ]
-  const parts = { outbox: new RingOutbox(), peers: createPeers() }
-  const requests = new ChangeRequests(hostIdFor('n1'), parts, restored)
-  requests.tick(shop.record, [], 0)
+  const deps = { outbox: new RingOutbox(), peers: createPeers() }
+  const requests = new ChangeRequests(hostIdFor('n1'), deps, restored)
+  requests.tick(ringWithKeyspace.record, [], 0)
   expect(requests.ended).toEqual([])
-  expect(requests.listStatuses(shop.record).map(({ state }) => state)).toEqual(['asked'])
+  expect(requests.listStatuses(ringWithKeyspace.record).map(({ state }) => state)).toEqual([
+    'asked',
+  ])
 })
 
 test('cancelling an irreversible change that was already decided reports cancel-too-late', () => {
   const drop = createChangeRequest(hostIdFor('n1'), 2, 1, { kind: 'drop', name: 'shop' })
   const { requests } = createRequests([drop])
-  requests.applyRecord(shop.record, 0)
-  requests.refreshPending(shop.record, 0)
-  requests.cancel(drop.id, shop.record, 0)
-  requests.applyRecord(decideRequests(shop, drop).record, 0)
+  requests.applyRecord(ringWithKeyspace.record, 0)
+  requests.refreshPending(ringWithKeyspace.record, 0)
+  requests.cancel(drop.id, ringWithKeyspace.record, 0)
+  requests.applyRecord(decideRequests(ringWithKeyspace, drop).record, 0)
   expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled', 'cancel-too-late'])
 })
 
 test('the cancellation of a finished movement is dropped without a decision', () => {
   const alter = createAlterRequest(3, 1)
-  const moving = decideRequests(shop, alter)
+  const moving = decideRequests(ringWithKeyspace, alter)
   const cancel = createChangeRequest(hostIdFor('n1'), 3, 2, { kind: 'cancel', move: alter.id })
   const { requests } = createRequests([cancel])
   requests.applyRecord(moving.record, 0)
@@ -329,7 +334,7 @@ test('a request to restore the old replication during its movement advises cance
     ({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1 }) }) as const
   const moving = applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2), [alter(3)])
   const { requests } = createRequests([])
-  expect(requests.submit(alter(4), moving, 1, 0)).toHaveProperty('intents')
+  expect(requests.submit(alter(4), moving, 1, 0)).toHaveProperty('requests')
   const steps = [{ argv: ['murmur', 'cancel', moving.record.moves[0]?.id] }]
   expect(requests.submit(alter(2), moving, 2, 0)).toMatchObject({ steps })
 })

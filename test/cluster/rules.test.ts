@@ -58,13 +58,13 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
   const outbox = new RingOutbox()
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
   const requests = new ChangeRequests(hostId, { outbox, peers }, [])
-  const times = { silentFor: 0, joinerPatience: JOINER_TIMEOUT_MS, lockTtl: 0 }
-  const settings = { replaces, expect: 0, features: 2, ...times }
+  const timings = { silentFor: 0, joinerPatience: JOINER_TIMEOUT_MS, lockTtl: 0 }
+  const settings = { replaces, expect: 0, features: 2, ...timings }
   const rules = new AutomaticRules(hostId, { outbox, peers, requests }, settings)
-  const own = { hostId, clusterId: '', epoch: 0, copied: [] }
+  const localAcks = { hostId, clusterId: '', epoch: 0, streamedMoves: [] }
   const runRules = (
     now: number,
-    votes = true,
+    canVote = true,
     current = ring,
     blocked: BlockedChange[] = [],
   ): string[] => {
@@ -72,8 +72,8 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
     rules.tick({
       current,
       record: current.record,
-      localAcks: own,
-      canVote: votes,
+      localAcks,
+      canVote,
       isDiskStale: false,
       blocked,
       hasForeignRing: false,
@@ -81,18 +81,18 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
     })
     return requests.localPending.map(({ wish }) => wish.kind)
   }
-  return { requests, kinds: runRules, rules, outbox }
+  return { requests, runRules, rules, outbox }
 }
 
 test('a node with a stale disk does not request a join, and withdraws a pending one', () => {
-  const { kinds: runRules } = createRules('n3')
+  const { runRules } = createRules('n3')
   expect(runRules(0, false)).toEqual([])
   expect(runRules(0)).toEqual(['join'])
   expect(runRules(1000, false)).toEqual([])
 })
 
 test('a join that an operator cancelled is not requested again', () => {
-  const { requests, kinds: runRules } = createRules('n3')
+  const { requests, runRules } = createRules('n3')
   expect(runRules(0)).toEqual(['join'])
   const [join] = requests.refreshPending(ring.record, 0)
   expect(requests.cancel(join?.id ?? '', ring.record, 0)).toBe(true)
@@ -100,7 +100,7 @@ test('a join that an operator cancelled is not requested again', () => {
 })
 
 test('a cancelled report of the supported feature level is resubmitted after the next record', () => {
-  const { requests, kinds: runRules } = createRules('n1')
+  const { requests, runRules } = createRules('n1')
   expect(runRules(0)).toEqual(['understand'])
   const [report] = requests.refreshPending(ring.record, 0)
   requests.cancel(report?.id ?? '', ring.record, 0)
@@ -113,17 +113,19 @@ test('a cancelled report of the supported feature level is resubmitted after the
 test('an ambiguous replacement name is reported without needing any further input', () => {
   const members = ['n1', 'n2'].map((each) => ({ ...createJoiningNode(each), name: 'twin' }))
   const twins = createFirstRecord(members, 0)
-  const { kinds: runRules, rules, outbox } = createRules('n3', 'twin')
+  const { runRules, rules, outbox } = createRules('n3', 'twin')
   for (let now = 0; now < 10_000; now = rules.wakeAt) runRules(now, true, twins)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
   expect(events).toMatchObject([{ reason: '2 ring members are named twin' }])
 })
 
 test('autoReplace removes a node on time, even if a node that died earlier is exempt', () => {
-  const five = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')
-  const replacing = applyChanges(five, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
-  const intents = [createAutoReplaceExemption(replacing.record, hostIdFor('n5'), 1)]
-  const next = computePlan(replacing, { ...EMPTY_PLANNER_INPUTS, intents })
+  const fiveNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')
+  const replacing = applyChanges(fiveNodeRing, [
+    { kind: 'configure', name: 'autoReplace', value: 'true' },
+  ])
+  const changeRequests = [createAutoReplaceExemption(replacing.record, hostIdFor('n5'), 1)]
+  const next = computePlan(replacing, { ...EMPTY_PLANNER_INPUTS, requests: changeRequests })
   const current = assertDefined(
     next.kind === 'next' ? encodeRecord(next.record) : undefined,
     'a record',
@@ -135,7 +137,7 @@ test('autoReplace removes a node on time, even if a node that died earlier is ex
     createMemberEntry('n4', hour),
     createMemberEntry('n5', 0),
   ]
-  const { kinds: runRules, rules, requests } = createRules('n1', '', others)
+  const { runRules, rules, requests } = createRules('n1', '', others)
   for (let now = hour; now <= 2 * hour; now = rules.wakeAt) runRules(now, true, current)
   const removals = requests.localPending
     .map(({ wish }) => wish)
@@ -147,7 +149,7 @@ test('the join of a node unknown to gossip is cancelled after a timeout if it bl
   const current = applyChanges(withKeyspace(ring), [{ kind: 'join', who: createJoiningNode('n3') }])
   const behind = assertDefined(current.record.moves[0], 'a movement').id
   const blocked = [{ id: 'another join', why: '', missing: [], behind }]
-  const { kinds: runRules, rules } = createRules('n1', '', [createMemberEntry('n2')])
+  const { runRules, rules } = createRules('n1', '', [createMemberEntry('n2')])
   // The node may be new and not yet known through gossip.
   expect(runRules(JOINER_TIMEOUT_MS, true, current, blocked)).not.toContain('cancel')
   expect(rules.wakeAt).toBe(2 * JOINER_TIMEOUT_MS)
@@ -157,9 +159,6 @@ test('the join of a node unknown to gossip is cancelled after a timeout if it bl
 test('a node with an empty disk replaces its former identity, even after gossip has forgotten that identity', () => {
   const former = { ...createJoiningNode('n3'), hostId: hostIdFor('n9') }
   const current = createFirstRecord([createJoiningNode('n1'), createJoiningNode('n2'), former], 0)
-  const { kinds: runRules } = createRules('n3', '', [
-    createMemberEntry('n1'),
-    createMemberEntry('n2'),
-  ])
+  const { runRules } = createRules('n3', '', [createMemberEntry('n1'), createMemberEntry('n2')])
   expect([runRules(0, true, current), runRules(5000, true, current)]).toEqual([[], ['replace']])
 })

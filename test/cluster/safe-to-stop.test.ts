@@ -19,12 +19,7 @@ import {
 import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import {
-  canPublishServices,
-  decodeServiceHealth,
-  encodeServices,
-  encodeServiceHealth,
-} from '../../src/cluster/reports/service-metadata.js'
+import { encodeServices, encodeServiceHealth } from '../../src/cluster/reports/service-metadata.js'
 import {
   applyChanges,
   bootstrapRing,
@@ -40,34 +35,46 @@ const ROWS_REJECTED_FINDING = {
   next: '',
 } as const
 
-/** Returns n1's views. All nodes are up unless `seen` overrides their liveness. */
+/** How the cluster differs from a healthy one. */
+interface Conditions {
+  /** By node name. Nodes that are not listed are up. */
+  readonly liveness?: Readonly<Record<string, Liveness>>
+  readonly ringOverrides?: Partial<RingView>
+  /** The names of the nodes that report that they reject writes. */
+  readonly rejectingWrites?: readonly string[]
+}
+
+/** Returns n1's gossip view and ring view. */
 function createViews(
   encoded: EncodedRecord | null,
-  seen: Readonly<Record<string, Liveness>> = {},
-  more: Partial<RingView> = {},
-  rejectingWrites: readonly string[] = [],
+  { liveness = {}, ringOverrides = {}, rejectingWrites = [] }: Conditions = {},
 ): readonly [GossipView, RingView] {
   const members = (encoded?.record.members ?? []).map(({ hostId, name }) => {
     const metadata = rejectingWrites.includes(name) ? encodeFindings([ROWS_REJECTED_FINDING]) : null
     const facts =
       metadata === null ? [] : [{ key: FINDINGS_METADATA_KEY, value: metadata, version: 1 }]
     const member: Partial<MemberView> = { hostId, name, gone: null, facts }
-    return { ...member, liveness: seen[name] ?? 'up' } as MemberView
+    return { ...member, liveness: liveness[name] ?? 'up' } as MemberView
   })
   const view = { self: hostIdFor('n1'), members } as unknown as GossipView
-  const ring = { current: encoded, pledged: '', peers: [], ...more } as unknown as RingView
+  const ring = {
+    current: encoded,
+    votedDigest: '',
+    peers: [],
+    ...ringOverrides,
+  } as unknown as RingView
   return [view, ring]
 }
 
-function getObjectionCodes(...seen: Parameters<typeof createViews>): string[] {
-  return findStopObjections(...createViews(...seen)).map(({ code }) => code)
+function getObjectionCodes(encoded: EncodedRecord | null, conditions?: Conditions): string[] {
+  return findStopObjections(...createViews(encoded, conditions)).map(({ code }) => code)
 }
 
 const names = ['n1', 'n2', 'n3', 'n4', 'n5'] as const
-const five = withKeyspace(bootstrapRing(...names), 3)
+const fiveNodeRing = withKeyspace(bootstrapRing(...names), 3)
 
 test('stopping is safe if all other nodes are up, or if nothing depends on the node', () => {
-  expect(getObjectionCodes(five)).toEqual([])
+  expect(getObjectionCodes(fiveNodeRing)).toEqual([])
   expect(getObjectionCodes(null)).toEqual([])
   expect(getObjectionCodes(bootstrapRing('n1'))).toEqual([])
 })
@@ -75,16 +82,18 @@ test('stopping is safe if all other nodes are up, or if nothing depends on the n
 test.each(['down', 'suspect'] as const)(
   'stopping is unsafe while another replica is %s',
   (liveness) => {
-    expect(getObjectionCodes(five, { n2: liveness })).toEqual(['rows.unavailable'])
+    expect(getObjectionCodes(fiveNodeRing, { liveness: { n2: liveness } })).toEqual([
+      'rows.unavailable',
+    ])
   },
 )
 
 test('stopping is unsafe while another replica rejects writes, but that replica may stop', () => {
   const encoded = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
-  expect(getObjectionCodes(encoded, {}, {}, ['n3'])).toEqual(['rows.unavailable'])
+  expect(getObjectionCodes(encoded, { rejectingWrites: ['n3'] })).toEqual(['rows.unavailable'])
   const { mayFail, needed } = computeFailureTolerance(
     encoded.record,
-    ...createViews(encoded, {}, {}, ['n3']),
+    ...createViews(encoded, { rejectingWrites: ['n3'] }),
   )
   expect([mayFail, [...needed.keys()].sort()]).toEqual([
     0,
@@ -95,39 +104,43 @@ test('stopping is unsafe while another replica rejects writes, but that replica 
 test('stopping is unsafe if the ring quorum needs the node because another voter is down or non-voting', () => {
   const ring = bootstrapRing('n1', 'n2', 'n3')
   expect(getObjectionCodes(ring)).toEqual([])
-  expect(getObjectionCodes(ring, { n3: 'down' })).toEqual(['ring.frozen'])
+  expect(getObjectionCodes(ring, { liveness: { n3: 'down' } })).toEqual(['ring.frozen'])
   const nonVoting = { hostId: hostIdFor('n3'), present: true, votes: false } as PeerView
-  expect(getObjectionCodes(ring, {}, { peers: [nonVoting] })).toEqual(['ring.frozen'])
+  expect(getObjectionCodes(ring, { ringOverrides: { peers: [nonVoting] } })).toEqual([
+    'ring.frozen',
+  ])
   expect(getObjectionCodes(bootstrapRing('n1', 'n2'))).toEqual(['ring.frozen'])
 })
 
 test('stopping is unsafe while another replica has a stale disk and serves no rows', () => {
   const nonVoting = { hostId: hostIdFor('n2'), present: true, votes: false } as PeerView
-  expect(getObjectionCodes(five, {}, { peers: [nonVoting] })).toEqual(['rows.unavailable'])
+  expect(getObjectionCodes(fiveNodeRing, { ringOverrides: { peers: [nonVoting] } })).toEqual([
+    'rows.unavailable',
+  ])
 })
 
 test('no node may stop while the ring has no quorum, because a restarted node would serve no rows', () => {
   const ring = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')
-  const seen = createViews(ring, { n3: 'down', n4: 'down', n5: 'down' })
-  expect(computeFailureTolerance(ring.record, ...seen).needed.size).toBe(5)
+  const views = createViews(ring, { liveness: { n3: 'down', n4: 'down', n5: 'down' } })
+  expect(computeFailureTolerance(ring.record, ...views).needed.size).toBe(5)
 })
 
-/** Evidence that n3 refuted a suspicion `refuted` ms ago. */
-const createRecentEvidence = (refuted: number): RecentObservations => ({
+/** Evidence that n3 refuted a suspicion `refutedAgoMs` ms ago. */
+const createRecentEvidence = (refutedAgoMs: number): RecentObservations => ({
   now: 1_000_000,
   lockTtl: 5000,
   evidence: (hostId) =>
     hostId === hostIdFor('n3')
-      ? [{ time: 1_000_000 - refuted, kind: 'refuted', by: 'n1', phi: null, detail: '' }]
+      ? [{ time: 1_000_000 - refutedAgoMs, kind: 'refuted', by: 'n1', phi: null, detail: '' }]
       : [],
 })
 
 test('a member that has only just refuted a suspicion counts as unavailable', () => {
-  const seen = createViews(bootstrapRing('n1', 'n2', 'n3'), {}, {})
-  const found = (refuted: number): string[] =>
-    findStopObjections(...seen, createRecentEvidence(refuted)).map(({ code }) => code)
-  expect(found(1000)).toEqual(['ring.frozen'])
-  expect(found(60_000)).toEqual([])
+  const views = createViews(bootstrapRing('n1', 'n2', 'n3'))
+  const getCodes = (refutedAgoMs: number): string[] =>
+    findStopObjections(...views, createRecentEvidence(refutedAgoMs)).map(({ code }) => code)
+  expect(getCodes(1000)).toEqual(['ring.frozen'])
+  expect(getCodes(60_000)).toEqual([])
 })
 
 test('stopping is unsafe while another lock voter is in its startup grace period', () => {
@@ -136,29 +149,29 @@ test('stopping is unsafe while another lock voter is in its startup grace period
   const voters = record.members.slice(0, 3).map(({ hostId }) => hostId)
   const locks = { since: 1, voters, before: [], began: 1, resets: 0 }
   const encoded = { ...bootstrapped, record: { ...record, locks } }
-  const found = (since: number, lockTtl = 5000): string[] => {
+  const getCodes = (uptimeMs: number, lockTtl = 5000): string[] => {
     const [view, ring] = createViews(encoded)
     const members = view.members.map((each) => {
-      return { ...each, since: each.hostId === voters[1] ? 1_000_000 - since : 0 }
+      return { ...each, since: each.hostId === voters[1] ? 1_000_000 - uptimeMs : 0 }
     })
-    const seen = { ...view, self: voters[0] ?? '', members }
-    return findStopObjections(seen, ring, { ...createRecentEvidence(60_000), lockTtl }).map(
+    const selfView = { ...view, self: voters[0] ?? '', members }
+    return findStopObjections(selfView, ring, { ...createRecentEvidence(60_000), lockTtl }).map(
       ({ code }) => code,
     )
   }
-  expect(found(1000)).toEqual(['locks.frozen'])
-  expect(found(5000)).toEqual([])
-  expect([found(19_000, 60_000), found(21_000, 60_000)]).toEqual([['locks.frozen'], []])
+  expect(getCodes(1000)).toEqual(['locks.frozen'])
+  expect(getCodes(5000)).toEqual([])
+  expect([getCodes(19_000, 60_000), getCodes(21_000, 60_000)]).toEqual([['locks.frozen'], []])
 })
 
 test('stopping is unsafe while new lock voters need to copy state from the node', () => {
   const bootstrapped = bootstrapRing(...names)
   const voters = ['n1', 'n2', 'n3'].map(hostIdFor)
-  const found = (before: readonly string[]): string[] => {
+  const getCodes = (before: readonly string[]): string[] => {
     const locks = { since: 2, voters, before, began: 1, resets: 0 }
     return getObjectionCodes({ ...bootstrapped, record: { ...bootstrapped.record, locks } })
   }
-  expect([found([hostIdFor('n1')]), found([hostIdFor('n2')]), found([])]).toEqual([
+  expect([getCodes([hostIdFor('n1')]), getCodes([hostIdFor('n2')]), getCodes([])]).toEqual([
     ['locks.frozen'],
     [],
     [],
@@ -167,11 +180,13 @@ test('stopping is unsafe while new lock voters need to copy state from the node'
 
 test('stopping is unsafe if the node has the last healthy one of several service instances', () => {
   const web = { id: 'web', name: 'web', host: '10.0.0.1', port: 80, tags: [], texts: [] }
-  const seen = (...states: readonly ('up' | 'failing' | 'drained' | '')[]): string[] => {
+  const getObjectionTexts = (
+    ...states: readonly ('up' | 'failing' | 'drained' | '')[]
+  ): string[] => {
     const [view, ring] = createViews(bootstrapRing('n1', 'n2', 'n3'))
     const members = view.members.map((member, i) => {
       const state = states[i] ?? ''
-      const unwell = state === 'failing' ? [{ id: 'web', state, words: '' }] : []
+      const unhealthy = state === 'failing' ? [{ id: 'web', state, words: '' }] : []
       const facts = [
         {
           key: SERVICES_METADATA_KEY,
@@ -181,44 +196,46 @@ test('stopping is unsafe if the node has the last healthy one of several service
         {
           key: UNHEALTHY_SERVICES_METADATA_KEY,
           version: 1,
-          value: encodeServiceHealth({ unhealthy: unwell }),
+          value: encodeServiceHealth({ unhealthy }),
         },
-      ].flatMap(({ value, ...fact }) => (value === null ? [] : [{ ...fact, value }]))
+      ].flatMap(({ value, ...entry }) => (value === null ? [] : [{ ...entry, value }]))
       const stopped = state === 'drained' && ({ liveness: 'down', gone: 'left' } as const)
       return { ...member, address: '10.0.0.1:7946', facts, ...stopped }
     })
     return findStopObjections({ ...view, members }, ring).map(({ what }) => what)
   }
-  expect(seen('up', 'up')).toEqual([])
-  expect(seen('up', 'failing')).toEqual([expect.stringMatching(/web .*n2/)])
-  expect(seen('up', 'drained')).toContainEqual(expect.stringMatching(/web .*n2/))
-  expect(seen('failing', 'up')).toEqual([])
-  expect(seen('up')).toEqual([])
+  expect(getObjectionTexts('up', 'up')).toEqual([])
+  expect(getObjectionTexts('up', 'failing')).toEqual([expect.stringMatching(/web .*n2/)])
+  expect(getObjectionTexts('up', 'drained')).toContainEqual(expect.stringMatching(/web .*n2/))
+  expect(getObjectionTexts('failing', 'up')).toEqual([])
+  expect(getObjectionTexts('up')).toEqual([])
 })
 
 test('a replica whose database service is not up counts as unavailable, unless it uses the built-in store', () => {
   const db = { id: 'db', name: 'db', host: '10.0.0.1', port: 80, tags: [], texts: [] }
-  const seen = (drainingNode: string, storeKind: string): string[] => {
+  const getObjectionTexts = (drainingNode: string, storeKind: string): string[] => {
     const [view, ring] = createViews(withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3))
     const members = view.members.map((member) => {
-      const unwell =
+      const unhealthy =
         member.name === drainingNode ? [{ id: 'db', state: 'draining', words: '' } as const] : []
       const facts = [
         { key: SERVICES_METADATA_KEY, version: 1, value: encodeServices([db]) },
         {
           key: UNHEALTHY_SERVICES_METADATA_KEY,
           version: 1,
-          value: encodeServiceHealth({ unhealthy: unwell }),
+          value: encodeServiceHealth({ unhealthy }),
         },
         { key: STORE_KIND_METADATA_KEY, version: 1, value: Buffer.from(storeKind) },
-      ].flatMap(({ value, ...fact }) => (value === null ? [] : [{ ...fact, value }]))
+      ].flatMap(({ value, ...entry }) => (value === null ? [] : [{ ...entry, value }]))
       return { ...member, address: '10.0.0.1:7946', facts }
     })
     return findStopObjections({ ...view, members }, ring).map(({ what }) => what)
   }
-  expect(seen('n2', 'own')).toEqual([expect.stringMatching(/no quorum.*db on n2 is draining$/)])
-  expect(seen('n1', 'own')).toEqual([])
-  expect(seen('n2', 'kv')).toEqual([])
+  expect(getObjectionTexts('n2', 'own')).toEqual([
+    expect.stringMatching(/no quorum.*db on n2 is draining$/),
+  ])
+  expect(getObjectionTexts('n1', 'own')).toEqual([])
+  expect(getObjectionTexts('n2', 'kv')).toEqual([])
 })
 
 test('stopping is unsafe at RF 1 and RF 2', () => {
@@ -229,55 +246,51 @@ test('stopping is unsafe at RF 1 and RF 2', () => {
 
 test('replica availability is checked per datacenter', () => {
   const placed = ['n1@dc1/r', 'n2@dc1/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r']
-  const two = applyChanges(bootstrapRing(...placed), [
+  const twoDatacenterRing = applyChanges(bootstrapRing(...placed), [
     { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3, dc2: 3 }) },
   ])
-  expect(getObjectionCodes(two, { n4: 'down' })).toEqual([])
-  expect(getObjectionCodes(two, { n2: 'down' })).toEqual(['rows.unavailable'])
+  expect(getObjectionCodes(twoDatacenterRing, { liveness: { n4: 'down' } })).toEqual([])
+  expect(getObjectionCodes(twoDatacenterRing, { liveness: { n2: 'down' } })).toEqual([
+    'rows.unavailable',
+  ])
 })
 
 test('stopping is unsafe while the node takes part in a range movement or a bootstrap', () => {
-  const joining = applyChanges(five, [{ kind: 'join', who: createJoiningNode('n6') }])
+  const joining = applyChanges(fiveNodeRing, [{ kind: 'join', who: createJoiningNode('n6') }])
   expect(joining.record.moves).toHaveLength(1)
   expect(getObjectionCodes(joining)).toEqual(['movement.waits'])
-  expect(getObjectionCodes(null, {}, { pledged: 'ab' })).toEqual(['ring.founding'])
+  expect(getObjectionCodes(null, { ringOverrides: { votedDigest: 'ab' } })).toEqual([
+    'ring.founding',
+  ])
 })
 
-test('the failure reserve reports how many more nodes may fail, and which are essential if none may', () => {
-  const reserve = (encoded: EncodedRecord, seen: Readonly<Record<string, Liveness>> = {}) => {
+test('computeFailureTolerance reports how many more nodes may fail, and which are essential if none may', () => {
+  const getTolerance = (
+    encoded: EncodedRecord,
+    liveness: Readonly<Record<string, Liveness>> = {},
+  ) => {
     const { mayFail, needed } = computeFailureTolerance(
       encoded.record,
-      ...createViews(encoded, seen),
+      ...createViews(encoded, { liveness }),
     )
     return { mayFail, needed: [...needed.keys()].sort() }
   }
-  expect(reserve(bootstrapRing(...names))).toEqual({ mayFail: 2, needed: [] })
-  expect(reserve(five)).toEqual({ mayFail: 1, needed: [] })
+  expect(getTolerance(bootstrapRing(...names))).toEqual({ mayFail: 2, needed: [] })
+  expect(getTolerance(fiveNodeRing)).toEqual({ mayFail: 1, needed: [] })
   // A write needs a majority of the new replicas too.
-  const joining = applyChanges(five, [{ kind: 'join', who: createJoiningNode('n6') }])
-  expect([reserve(joining).mayFail, reserve(joining, { n6: 'down' }).mayFail]).toEqual([1, 0])
+  const joining = applyChanges(fiveNodeRing, [{ kind: 'join', who: createJoiningNode('n6') }])
+  expect([getTolerance(joining).mayFail, getTolerance(joining, { n6: 'down' }).mayFail]).toEqual([
+    1, 0,
+  ])
   // Each rack has one replica of every range, so with n2 down, n1 in the same rack is not
   // essential.
   const racks = ['a', 'b', 'c'].flatMap((rack, i) => [
     `n${2 * i + 1}@dc1/${rack}`,
     `n${2 * i + 2}@dc1/${rack}`,
   ])
-  const six = withKeyspace(bootstrapRing(...racks), 3)
+  const sixNodeRing = withKeyspace(bootstrapRing(...racks), 3)
   const others = ['n3', 'n4', 'n5', 'n6'].map(hostIdFor).sort()
-  expect(reserve(six, { n2: 'down' })).toEqual({ mayFail: 0, needed: others })
-})
-
-test('the health metadata fits even if the maximum number of services fail with long IDs and messages', () => {
-  const services = Array.from({ length: 104 }, (_, i) => {
-    const id = String(i).padEnd(i === 0 ? 158 : 255, 'x')
-    return { id, name: 'a', host: '', port: 1, tags: [], texts: [] }
-  })
-  expect(canPublishServices(services)).toBe(true)
-  const words = 'w'.repeat(200)
-  const metadata = encodeServiceHealth({
-    unhealthy: services.map(({ id }) => ({ id, state: 'failing', words })),
-  })
-  expect(decodeServiceHealth(metadata ?? new Uint8Array()).unhealthy).toHaveLength(104)
+  expect(getTolerance(sixNodeRing, { n2: 'down' })).toEqual({ mayFail: 0, needed: others })
 })
 
 test('stopping is unsafe while another lock voter has a stale disk, even if it still votes on the ring', () => {

@@ -48,17 +48,17 @@ test('a voter looks up only a few members when one leaves', () => {
 test('a node without a ring does not iterate over all members when one leaves', () => {
   const world = createWorld()
   world.settle(world.hosts)
-  const walks = jest.spyOn(Peers.prototype, 'all')
+  const iterations = jest.spyOn(Peers.prototype, 'all')
   world.tell(world.host('n0'), { kind: 'ban', hostId: world.host('n1').hostId, as: 'left' })
   expect(world.host('n0').node?.table.present).toBe(NODES - 1)
-  expect(walks).not.toHaveBeenCalled()
+  expect(iterations).not.toHaveBeenCalled()
 })
 
 test('a node never counts itself as unavailable, even if gossip reports all members down', () => {
   const hosts = createWorld().hosts.slice(0, 2)
   const { record } = createInitialRecord(hosts.map(toJoiningNode))
-  const nobody = { member: () => undefined, getMetadata: () => [], presentMembers: () => [] }
-  const peers = new Peers({ ...nobody, state: () => 'down' }, { observe: () => undefined })
-  const away = peers.listAbsentMembers(record, at(hosts, 0).hostId)
-  expect(away.map(({ name }) => name)).toEqual(['n1'])
+  const noMembers = { member: () => undefined, getMetadata: () => [], presentMembers: () => [] }
+  const peers = new Peers({ ...noMembers, state: () => 'down' }, { observe: () => undefined })
+  const absent = peers.listAbsentMembers(record, at(hosts, 0).hostId)
+  expect(absent.map(({ name }) => name)).toEqual(['n1'])
 })

@@ -53,19 +53,19 @@ test('each served range lists its write replicas, its read replicas and the epoc
     })
     for (let i = 0; i < 200; i++) {
       const token = tokenOf(`key ${i}`)
-      const place = { keyspace: keyspaceLabel, token }
-      const places = assertDefined(getReplicaPlan(newest, place), 'places')
+      const location = { keyspace: keyspaceLabel, token }
+      const plan = assertDefined(getReplicaPlan(newest, location), 'a replica plan')
       const [found, ...others] = ranges.filter(({ bounds }) => rangeContains(bounds, token))
       expect(others).toEqual([])
       const served = assertDefined(
         computeKeyReplicaSets(upTo, keyspaceLabel, token),
-        'who serves the key',
+        'the replicas of the key',
       )
       expect(found?.served).toMatchObject(served)
-      expect(served.writes).toEqual(places.writes.map(({ members }) => members.map(({ id }) => id)))
-      expect(served.reads).toEqual(places.reads.members.map(({ id }) => id))
+      expect(served.writes).toEqual(plan.writes.map(({ members }) => members.map(({ id }) => id)))
+      expect(served.reads).toEqual(plan.reads.members.map(({ id }) => id))
       for (let epoch = 2; epoch <= newest.epoch; epoch++)
-        expect(epoch < served.since).toBe(hasPlanChangedSince(upTo, place, epoch))
+        expect(epoch < served.since).toBe(hasPlanChangedSince(upTo, location, epoch))
     }
   }
 })

@@ -13,8 +13,8 @@ function formatStartFlags(cluster: string, host: string, ...modes: readonly stri
   const members = modes.map((mode, i) => {
     const value = mode === 'off' ? [] : [{ key: ENCRYPTION_METADATA_KEY, value: Buffer.from(`${mode} 1:abcd`) }] // prettier-ignore
     const facts = [...value, { key: 'keeps', value: Buffer.from('kv') }]
-    const seen = { name: `n${i}`, hostId: `n${i}`, address: `${host}:700${i}`, self: i === 0 }
-    return { ...seen, liveness: 'up', gone: null, facts } as unknown as MemberView
+    const identity = { name: `n${i}`, hostId: `n${i}`, address: `${host}:700${i}`, self: i === 0 }
+    return { ...identity, liveness: 'up', gone: null, facts } as unknown as MemberView
   })
   const view = { cluster, self: 'n0', members } as unknown as GossipView
   const step = { do: 'replace', node: 'n9' } as const
@@ -35,9 +35,9 @@ test('without encryption, the command has the seeds and a reachable bind address
 })
 
 test('with a join token, the command adds --encryption accept if a member only accepts encryption', () => {
-  const code = '--join TOKEN --data-dir EMPTY-DIR'
-  expect(formatStartFlags('blue', '10.0.0.1', 'require', 'prefer')).toBe(`${code} --kv`)
+  const joinFlags = '--join TOKEN --data-dir EMPTY-DIR'
+  expect(formatStartFlags('blue', '10.0.0.1', 'require', 'prefer')).toBe(`${joinFlags} --kv`)
   expect(formatStartFlags('blue', '10.0.0.1', 'require', 'accept')).toBe(
-    `${code} --encryption accept --kv`,
+    `${joinFlags} --encryption accept --kv`,
   )
 })

@@ -19,12 +19,12 @@ import { finishMoves, hostIdFor, createJoiningNode, withKeyspace } from './fixtu
 
 const LEVEL = FEATURE_LEVELS.staleRequestRejection
 
-function ringAt(level: number): EncodedRecord {
+function createRingAtLevel(level: number): EncodedRecord {
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => createJoiningNode(name, 2, level))
   return withKeyspace(createFirstRecord(nodes, 0))
 }
 
-const ring = ringAt(LEVEL)
+const ring = createRingAtLevel(LEVEL)
 const drop = { kind: 'drop', name: 'shop' } as const
 const create = {
   kind: 'create',
@@ -35,22 +35,22 @@ const alter = (dc1: number) =>
   ({ ...create, kind: 'alter', replication: networkTopologyStrategy({ dc1 }) }) as const
 const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
 
-/** Creates a request made at `agent` while its current record was `seen`. */
-function request(
+/** Creates a request made at `agent` while its current record was `knownRecord`. */
+function createRequest(
   agent: string,
-  seen: EncodedRecord,
+  knownRecord: EncodedRecord,
   stamp: number,
   change: RingChange,
 ): ChangeRequest {
-  return createChangeRequest(hostIdFor(agent), seen.record.epoch, stamp, change)
+  return createChangeRequest(hostIdFor(agent), knownRecord.record.epoch, stamp, change)
 }
 
 /**
  * Decides each request in a record of its own, and round-trips every record through its encoding.
  */
-function decide(from: EncodedRecord, ...intents: readonly ChangeRequest[]): EncodedRecord {
-  return intents.reduce((parent, intent) => {
-    const next = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents: [intent] })
+function decide(from: EncodedRecord, ...changeRequests: readonly ChangeRequest[]): EncodedRecord {
+  return changeRequests.reduce((parent, changeRequest) => {
+    const next = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, requests: [changeRequest] })
     if (next.kind === 'nothing') return parent
     return assertDefined(
       decodeRecord(assertDefined(encodeRecord(next.record), 'a record').bytes),
@@ -59,33 +59,35 @@ function decide(from: EncodedRecord, ...intents: readonly ChangeRequest[]): Enco
   }, from)
 }
 
-function getReasonCode(parent: EncodedRecord, intent: ChangeRequest): string | undefined {
-  const next = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents: [intent] })
-  const verdict = next.kind === 'next' ? next.taken[0]?.verdict : next.blocked.at(-1)
-  return verdict?.reason?.code
+function getReasonCode(parent: EncodedRecord, changeRequest: ChangeRequest): string | undefined {
+  const next = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, requests: [changeRequest] })
+  const decision = next.kind === 'next' ? next.decided[0]?.decision : next.blocked.at(-1)
+  return decision?.reason?.code
 }
 
-function permutations<T>(items: readonly T[]): T[][] {
+function listPermutations<T>(items: readonly T[]): T[][] {
   if (items.length === 0) return [[]]
   return items.flatMap((item, i) =>
-    permutations(items.toSpliced(i, 1)).map((rest) => [item, ...rest]),
+    listPermutations(items.toSpliced(i, 1)).map((rest) => [item, ...rest]),
   )
 }
 
 test('of four concurrent values of a setting the last one stays, in any order of arrival', () => {
   const requests = ['a', 'b', 'a', 'c'].map((value, i) =>
-    request(`n${i + 1}`, ring, i + 1, set(value)),
+    createRequest(`n${i + 1}`, ring, i + 1, set(value)),
   )
   for (const length of [3, 4])
-    for (const order of permutations(requests.slice(0, length)))
+    for (const order of listPermutations(requests.slice(0, length)))
       expect(decide(ring, ...order).record.config).toEqual([
         { name: 'app.schema', value: length === 3 ? 'a' : 'c' },
       ])
 })
 
 test('of three concurrent replication changes the last one stays, in any order of arrival', () => {
-  const requests = [2, 5, 4].map((factor, i) => request(`n${i + 1}`, ring, i + 1, alter(factor)))
-  for (const order of permutations(requests)) {
+  const requests = [2, 5, 4].map((factor, i) =>
+    createRequest(`n${i + 1}`, ring, i + 1, alter(factor)),
+  )
+  for (const order of listPermutations(requests)) {
     const { record } = order.reduce((parent, each) => finishMoves(decide(parent, each)), ring)
     expect(record.keyspaces).toMatchObject([{ replication: networkTopologyStrategy({ dc1: 4 }) }])
   }
@@ -95,46 +97,62 @@ test.each([
   ['earlier', 1],
   ['later, by a clock that is ahead', 1000],
 ])('a delayed drop or alter spares a recreated keyspace, if its timestamp is %s', (_, stamp) => {
-  const recreated = decide(ring, request('n2', ring, 10, drop), request('n2', ring, 11, create))
+  const recreated = decide(
+    ring,
+    createRequest('n2', ring, 10, drop),
+    createRequest('n2', ring, 11, create),
+  )
   for (const change of [drop, alter(2)])
-    expect(getReasonCode(recreated, request('n1', ring, stamp, change))).toBe('request.superseded')
+    expect(getReasonCode(recreated, createRequest('n1', ring, stamp, change))).toBe(
+      'request.superseded',
+    )
 })
 
 test('a repeated drop spares a keyspace that another agent recreated, whatever the clocks say', () => {
-  const dropped = decide(ring, request('n1', ring, 1000, drop))
-  const recreated = decide(dropped, request('n2', dropped, 11, create))
+  const dropped = decide(ring, createRequest('n1', ring, 1000, drop))
+  const recreated = decide(dropped, createRequest('n2', dropped, 11, create))
   for (const change of [drop, alter(2)])
-    expect(getReasonCode(recreated, request('n1', ring, 1001, change))).toBe('request.superseded')
+    expect(getReasonCode(recreated, createRequest('n1', ring, 1001, change))).toBe(
+      'request.superseded',
+    )
 })
 
 test('creating a keyspace that already exists does not supersede a pending replication change', () => {
-  const repeated = request('n2', ring, 2, create)
+  const repeated = createRequest('n2', ring, 2, create)
   expect(getReasonCode(ring, repeated)).toBe('keyspace.exists')
-  expect(getReasonCode(decide(ring, repeated), request('n1', ring, 1, alter(4)))).toBe(
+  expect(getReasonCode(decide(ring, repeated), createRequest('n1', ring, 1, alter(4)))).toBe(
     'alter.started',
   )
 })
 
 test('requests that one agent has queued behind each other are all applied', () => {
-  const queued = [drop, create, drop].map((change, i) => request('n1', ring, i + 1, change))
+  const queued = [drop, create, drop].map((change, i) => createRequest('n1', ring, i + 1, change))
   expect(decide(ring, ...queued).record.keyspaces).toEqual([])
 })
 
 test('a drop at another agent may follow a creation that is still pending', () => {
-  const empty = decide(ring, request('n3', ring, 1, drop))
-  const created = decide(empty, request('n1', empty, 2, create))
-  expect(getReasonCode(created, request('n2', empty, 3, drop))).toBe('keyspace.dropped')
+  const empty = decide(ring, createRequest('n3', ring, 1, drop))
+  const created = decide(empty, createRequest('n1', empty, 2, create))
+  expect(getReasonCode(created, createRequest('n2', empty, 3, drop))).toBe('keyspace.dropped')
 })
 
 test('a request made after its agent saw a decision is applied, even if its clock is behind', () => {
-  const decided = decide(ring, request('n1', ring, 1000, set('7')))
-  expect(getReasonCode(decided, request('n2', decided, 1, set('8')))).toBe('app-setting.set')
+  const decided = decide(ring, createRequest('n1', ring, 1000, set('7')))
+  expect(getReasonCode(decided, createRequest('n2', decided, 1, set('8')))).toBe('app-setting.set')
 })
 
 test('an older request for the same result is void or waits, so that its client sees no failure', () => {
-  const decided = decide(ring, request('n2', ring, 2, set('7')), request('n2', ring, 3, alter(4)))
-  expect(getReasonCode(decided, request('n1', ring, 1, set('7')))).toBe('app-setting.unchanged')
-  expect(getReasonCode(decided, request('n1', ring, 1, alter(4)))).toBe('wait.overlapping-move')
+  const decided = decide(
+    ring,
+    createRequest('n2', ring, 2, set('7')),
+    createRequest('n2', ring, 3, alter(4)),
+  )
+  expect(getReasonCode(decided, createRequest('n1', ring, 1, set('7')))).toBe(
+    'app-setting.unchanged',
+  )
+  expect(getReasonCode(decided, createRequest('n1', ring, 1, alter(4)))).toBe(
+    'wait.overlapping-move',
+  )
 })
 
 test.each<RingChange>([
@@ -142,25 +160,30 @@ test.each<RingChange>([
   { kind: 'leave', hostId: hostIdFor('n5'), force: false },
   alter(4),
 ])('cancelling a $kind ends its repetitions, but no other request', (change) => {
-  const first = request('n1', ring, 1, change)
+  const first = createRequest('n1', ring, 1, change)
   const moving = decide(ring, first)
-  const cancelled = decide(moving, request('n3', moving, 3, { kind: 'cancel', move: first.id }))
-  expect(getReasonCode(cancelled, request('n2', moving, 2, change))).toBe('request.superseded')
-  expect(getReasonCode(cancelled, request('n2', moving, 2, alter(2)))).toBe('alter.started')
-  expect(getReasonCode(cancelled, request('n2', cancelled, 4, change))).toBe(
+  const cancelled = decide(
+    moving,
+    createRequest('n3', moving, 3, { kind: 'cancel', move: first.id }),
+  )
+  expect(getReasonCode(cancelled, createRequest('n2', moving, 2, change))).toBe(
+    'request.superseded',
+  )
+  expect(getReasonCode(cancelled, createRequest('n2', moving, 2, alter(2)))).toBe('alter.started')
+  expect(getReasonCode(cancelled, createRequest('n2', cancelled, 4, change))).toBe(
     `${change.kind}.started`,
   )
 })
 
 test('a record keeps one effect for a setting that changes repeatedly', () => {
-  const changes = ['a', 'b', 'c'].map((value, i) => request('n1', ring, i + 1, set(value)))
+  const changes = ['a', 'b', 'c'].map((value, i) => createRequest('n1', ring, i + 1, set(value)))
   const effects = decide(ring, ...changes).record.settled.flatMap(({ effect }) => effect ?? [])
   expect(effects).toMatchObject([{ stamp: 3 }])
 })
 
 test('below level 5 the planner neither records effects nor rejects a delayed request', () => {
-  const old = ringAt(LEVEL - 1)
-  const decided = decide(old, request('n2', old, 2, set('8')))
+  const old = createRingAtLevel(LEVEL - 1)
+  const decided = decide(old, createRequest('n2', old, 2, set('8')))
   expect(decided.record.settled.filter(({ effect }) => effect !== undefined)).toEqual([])
-  expect(getReasonCode(decided, request('n1', old, 1, set('7')))).toBe('app-setting.set')
+  expect(getReasonCode(decided, createRequest('n1', old, 1, set('7')))).toBe('app-setting.set')
 })

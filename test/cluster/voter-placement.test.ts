@@ -155,8 +155,8 @@ describe('the planner', () => {
     'moves the voters as datacenters of $sizes members are added in turn',
     ({ sizes, ...voters }) => {
       const specs = listNodeSpecs(sizes)
-      const founded = createFirstRecord(specs.slice(0, sizes[0]).map(createNode), 0)
-      const grown = specs.slice(sizes[0]).reduce((ring, spec) => join(ring, spec), founded)
+      const bootstrapped = createFirstRecord(specs.slice(0, sizes[0]).map(createNode), 0)
+      const grown = specs.slice(sizes[0]).reduce((ring, spec) => join(ring, spec), bootstrapped)
       expect(countVoters(grown)).toEqual(voters)
       expect(countVoters(createFirstRecord(specs.map(createNode), 0))).toEqual(voters)
     },
@@ -165,17 +165,17 @@ describe('the planner', () => {
   test('chooses a committee from the members that are up, and moves it when the rest return', () => {
     const specs = listNodeSpecs([26, 24], 6)
     const secondDatacenter = specs.slice(26).map((spec) => createNode(spec).hostId)
-    const founded = createFirstRecord(specs.map(createNode), 0)
-    const grown = join(founded, 'n51@dc1/rack1', secondDatacenter)
+    const bootstrapped = createFirstRecord(specs.map(createNode), 0)
+    const grown = join(bootstrapped, 'n51@dc1/rack1', secondDatacenter)
     expect(countVoters(grown).ring).toEqual([9])
     expect(countVoters(planToCompletion(grown)).ring).toEqual([5, 4])
   })
 
   test('lets all members vote again once the third datacenter has left', () => {
-    const founded = createFirstRecord(listNodeSpecs([4, 1, 1]).map(createNode), 0)
+    const bootstrapped = createFirstRecord(listNodeSpecs([4, 1, 1]).map(createNode), 0)
     const leave = { kind: 'leave', hostId: hostIdFor('n6'), force: false } as const
-    const shrunk = planToCompletion(applyChanges(founded, [leave]))
-    expect([countVoters(founded).ring, countVoters(shrunk).ring]).toEqual([
+    const shrunk = planToCompletion(applyChanges(bootstrapped, [leave]))
+    expect([countVoters(bootstrapped).ring, countVoters(shrunk).ring]).toEqual([
       [1, 1, 1],
       [4, 1],
     ])

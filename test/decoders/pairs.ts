@@ -84,7 +84,7 @@ function restoreRingEntry(key: string, bytes: Uint8Array): durable.RestoredRing 
 }
 
 const { ringKeys } = durable
-const ballot = fc.record({ round: count, by: hostId })
+const ballot = fc.record({ round: count, proposer: hostId })
 const accepted = fc.record({ ballot, value: shortBytes })
 
 const ring: readonly Format[] = [
@@ -94,20 +94,20 @@ const ring: readonly Format[] = [
   }),
   format('a message of the chain', chain.message, { write: encodeRingMessage, read: decodeRingMessage, cuts: true }), // prettier-ignore
   format('intents', fc.array(chain.changeRequest, { minLength: 1, maxLength: 3 }), { write: encodeChangeRequests, read: decodeChangeRequests, cuts: true }), // prettier-ignore
-  format('a vote', fc.record({ epoch: count, ballots: count, promised: ballot, accepted }), {
+  format('a vote', fc.record({ epoch: count, voteCount: count, promised: ballot, accepted }), {
     write: durable.encodeAcceptorState,
     read: (bytes) => restoreRingEntry(ringKeys.vote, bytes)?.vote,
   }),
   format(
     'votes that were seen',
     fc
-      .array(fc.record({ hostId, epoch: count, ballots: count }), { minLength: 1 })
+      .array(fc.record({ hostId, epoch: count, voteCount: count }), { minLength: 1 })
       .map((seen) => ({ seen })),
     {
       // prettier-ignore
       write: ({ seen }) => durable.encodeHighWaterMarks(seen),
       read: (bytes) => {
-        const seen = restoreRingEntry(ringKeys.seen, bytes)?.seen
+        const seen = restoreRingEntry(ringKeys.highWaterMarks, bytes)?.highWaterMarks
         return seen && { seen }
       },
     },
@@ -116,13 +116,13 @@ const ring: readonly Format[] = [
     'a pledge',
     fc.record({
       value: fc.constant(null),
-      refused: fc.array(chain.digest, { minLength: 1 }),
+      rejected: fc.array(chain.digest, { minLength: 1 }),
       attempt: count,
     }),
     {
       // prettier-ignore
       write: durable.encodeBootstrapVote,
-      read: (bytes) => restoreRingEntry(ringKeys.pledge, bytes)?.pledge,
+      read: (bytes) => restoreRingEntry(ringKeys.bootstrapVote, bytes)?.bootstrapVote,
     },
   ),
 ]
@@ -131,7 +131,7 @@ const locks: readonly Format[] = [
   format('a message of the locks', lockMessage, { write: encodeLockMessage, read: decodeLockMessage, cuts: true }), // prettier-ignore
   format(
     'a register',
-    lockValue.map((value) => ({ at: 7, value })),
+    lockValue.map((value) => ({ acceptedBallot: 7, value })),
     {
       write: (register) => createRegisterWrite('nightly', register)[1],
       read: (bytes) => {
@@ -175,10 +175,10 @@ function nonEmptyOrUndefined<T>(list: readonly T[]): readonly T[] | undefined {
 }
 
 const metadataFormats: readonly Format[] = [
-  format('the fact of the ring', fc.record({ clusterId: chain.digest, epoch: count, digest: chain.digest, intents: count, votes: fc.boolean(), ballots: count }), { write: facts.encodeRingState, read: facts.decodeRingState }), // prettier-ignore
+  format('the fact of the ring', fc.record({ clusterId: chain.digest, epoch: count, digest: chain.digest, requestsHash: count, canVote: fc.boolean(), voteCount: count }), { write: facts.encodeRingState, read: facts.decodeRingState }), // prettier-ignore
   format('finished copies', fc.array(word, { minLength: 1 }), { write: facts.encodeStreamedMoves, read: (bytes) => nonEmptyOrUndefined(facts.decodeStreamedMoves(bytes)), cuts: true }), // prettier-ignore
   format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), { write: encodeStreamProgress, read: (bytes) => nonEmptyOrUndefined(decodeStreamProgress(bytes)), cuts: true }), // prettier-ignore
-  format('proofs', fc.record({ proofs: fc.tuple(proof), hints: fc.tuple(fc.record({ hostId, count, more: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => nonEmptyOrUndefined(decodeRepairMetadata(bytes).proofs), cuts: true }), // prettier-ignore
+  format('proofs', fc.record({ keyspaces: fc.tuple(proof), hints: fc.tuple(fc.record({ hostId, count, lastUnhintedMissAt: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => nonEmptyOrUndefined(decodeRepairMetadata(bytes).keyspaces), cuts: true }), // prettier-ignore
   format('findings', fc.tuple(finding), { write: encodeFindings, read: (bytes) => nonEmptyOrUndefined(decodeFindings(bytes)), cuts: true }), // prettier-ignore
   format('services', fc.tuple(service), { write: services.encodeServices, read: (bytes) => nonEmptyOrUndefined(services.decodeServices(bytes)), cuts: true }), // prettier-ignore
   format('services that are not up', fc.tuple(unwell), { write: (unhealthy) => services.encodeServiceHealth({ unhealthy }), read: (bytes) => nonEmptyOrUndefined(services.decodeServiceHealth(bytes).unhealthy), cuts: true }), // prettier-ignore

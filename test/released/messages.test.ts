@@ -1,6 +1,13 @@
 /** This build decodes the messages and stored values of c9db32be, and encodes the same bytes. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
+import { decodeRingMessage } from '../../src/cluster/changes/message.js'
+import { decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
+import {
+  applyReleasedLabels,
+  LOCK_MESSAGE_LABELS,
+  RING_MESSAGE_LABELS,
+} from '../../src/cluster/released-labels.js'
 import { formats } from '../decoders/pairs.js'
 import { fromHex, readJsonLines, toHex, toPlainJson, type MessageSample } from './fixtures.js'
 
@@ -8,8 +15,31 @@ const samples = readJsonLines<MessageSample>('messages-c9db32be.jsonl')
 
 /** Message kinds that have been renamed since c9db32be, by format. The wire has only positions. */
 const RENAMED_KINDS: Record<string, Record<string, string>> = {
-  'a message of the chain': { bound: 'nack' },
-  'a message of the locks': { state: 'promise', outranked: 'nack' },
+  'a message of the chain': {
+    ask: 'fetchRecords',
+    bound: 'nack',
+    refused: 'objection',
+    pledge: 'bootstrapRequest',
+    pledged: 'bootstrapVote',
+    unpledged: 'bootstrapRejection',
+    holds: 'ack',
+    recall: 'fetchHistory',
+    past: 'history',
+  },
+  'a message of the locks': {
+    state: 'promise',
+    outranked: 'nack',
+    asks: 'requests',
+    answers: 'replies',
+    silent: 'leaseQuery',
+    silence: 'leaseStatus',
+    newer: 'newerConfiguration',
+    copy: 'fetchRegisters',
+    copied: 'registerPage',
+    look: 'inspect',
+    looked: 'inspected',
+    text: 'readResult',
+  },
   'a note of a copy': { key: 'checkpoint' },
   'a question of a repair': { promise: 'sketch', give: 'merge' },
 }
@@ -24,6 +54,54 @@ const RENAMED_FIELDS: Record<string, Record<string, string>> = {
     'rows.told': 'includedBuckets',
     'rows.rows': 'digests',
     'rows.stand': 'stateVersion',
+  },
+  'a message of the chain': {
+    ballots: 'voteCount',
+    'ballot.by': 'proposer',
+    'body.by': 'promised',
+    'by.by': 'proposer',
+    'body.copied': 'streamedMoves',
+    'inputs.copied': 'streamed',
+    intents: 'requests',
+  },
+  'a vote': { ballots: 'voteCount', by: 'proposer' },
+  'votes that were seen': { ballots: 'voteCount' },
+  'a pledge': { refused: 'rejected' },
+  'the fact of the ring': { intents: 'requestsHash', votes: 'canVote', ballots: 'voteCount' },
+  proofs: { proofs: 'keyspaces', more: 'lastUnhintedMissAt' },
+  'a message of the locks': {
+    'head.since': 'configurationEpoch',
+    writes: 'writeCount',
+    life: 'generation',
+    asks: 'requests',
+    answers: 'replies',
+    insists: 'force',
+    top: 'highestPromised',
+    at: 'acceptedBallot',
+    closed: 'isHolderRevoked',
+    'answers.wanted': 'hasWaiters',
+    'body.wanted': 'wantedGrants',
+    sent: 'sentAt',
+    close: 'revoke',
+    left: 'remainingMs',
+    names: 'locks',
+    place: 'position',
+    votes: 'isVoting',
+    floor: 'minPromised',
+    more: 'hasMore',
+    most: 'limit',
+    sight: 'report',
+    seen: 'knownToken',
+    waits: 'longPoll',
+  },
+  'a register': {
+    'status.since': 'configurationEpoch',
+    writes: 'writeCount',
+    votes: 'hasCompleteState',
+    muted: 'hasStaleDisk',
+    held: 'registers',
+    refused: 'revokedSessions',
+    at: 'acceptedBallot',
   },
   'what is asked of a source': { of: 'source' },
   'a note of a copy': { part: 'spanId' },
@@ -67,4 +145,14 @@ describe.each([...new Set(samples.map(({ format }) => format))])('format "%s"', 
         expect(toHex(assertDefined(format.reencode(bytes) ?? undefined, hex))).toBe(hex)
     }
   })
+})
+
+test.each([
+  { format: 'a message of the chain', decode: decodeRingMessage, labels: RING_MESSAGE_LABELS },
+  { format: 'a message of the locks', decode: decodeLockMessage, labels: LOCK_MESSAGE_LABELS },
+])('$format is printed with the names that it had in c9db32be', ({ format, decode, labels }) => {
+  for (const { hex, decoded } of samples.filter((each) => each.format === format)) {
+    const { body } = assertDefined(decode(fromHex(hex)), hex)
+    expect(decoded).toMatchObject({ body: toPlainJson(applyReleasedLabels(body, labels)) })
+  }
 })

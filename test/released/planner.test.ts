@@ -14,7 +14,7 @@ import { fromHex, readJsonLines, type PlannerHistory, type PlannerStep } from '.
 function replayStep(parent: EncodedRecord, step: PlannerStep): EncodedRecord | undefined {
   if ('survivors' in step) {
     const recovery = recoverRing(parent, step.survivors)
-    return recovery.kind === 'recovered' ? recovery.sealed : undefined
+    return recovery.kind === 'recovered' ? recovery.encoded : undefined
   }
   const planned = computePlan(
     parent,

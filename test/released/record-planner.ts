@@ -100,7 +100,7 @@ class HistoryRecorder {
       .map(({ hostId }) => hostId)
       .filter(() => this.chance(0.4))
     const recovery = recoverRing(parent, survivors)
-    const next = recovery.kind === 'recovered' ? recovery.sealed : undefined
+    const next = recovery.kind === 'recovered' ? recovery.encoded : undefined
     return [{ survivors, digest: next?.digest ?? null }, next]
   }
 
@@ -116,15 +116,15 @@ class HistoryRecorder {
     )
     const waiting = this.pending.filter(() => this.chance(0.6))
     const intents = [...waiting, ...added].sort((a, b) => (a.id < b.id ? -1 : 1))
-    const { applied, copied } = createAllAcks(parent)
+    const { applied, streamed } = createAllAcks(parent)
     const ackRate = scripted.length > 0 ? 0 : this.pick([0, 0.7, 1, 1])
     // A node that is being removed is dead, and acknowledges nothing.
     const dead = intents.flatMap(({ wish }) => getRemovedHosts(wish))
     const acknowledges = (hostId: string) => !dead.includes(hostId) && this.chance(ackRate)
     const inputs = {
-      intents,
+      requests: intents,
       applied: applied.filter(([hostId]) => acknowledges(hostId)),
-      copied: copied.filter(([, hostId]) => acknowledges(hostId)),
+      streamed: streamed.filter(([, hostId]) => acknowledges(hostId)),
     }
     const planned = computePlan(parent, inputs)
     this.pending = intents.filter(({ id }) => planned.blocked.some((each) => each.id === id))

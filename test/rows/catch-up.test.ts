@@ -169,10 +169,10 @@ test('a running node learns by gossip that it missed writes without hints', asyn
   caughtUpReports.length = 0
   hints.markHintsLost([hostIdFor('n1')])
   await hints.close()
-  const hintTotals = hints.all.map((totals) => ({ ...totals, more: START_TIME }))
+  const hintTotals = hints.all.map((totals) => ({ ...totals, lastUnhintedMissAt: START_TIME }))
   metadata.set(
     hostIdFor('n2'),
-    encodeRepairMetadata({ proofs: [], hints: hintTotals }) ?? new Uint8Array(),
+    encodeRepairMetadata({ keyspaces: [], hints: hintTotals }) ?? new Uint8Array(),
   )
   repairProgress.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
   node.handleEvent({

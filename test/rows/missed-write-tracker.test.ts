@@ -39,7 +39,7 @@ const NO_OUTAGES: Outage = {
   rejectingWrites: NONE,
   staleDisks: NONE,
   availableVoters: 4,
-  lacking: 'nothing',
+  quorumLoss: 'nothing',
   steps: [],
 }
 

@@ -26,6 +26,10 @@ const LOCK = 'lock 1'
 /** PROPOSERS of trace.pml. Agent n has the leases n + 1, n + 1 + AGENTS, and so on. */
 const AGENTS = 7
 
+/**
+ * A recorded `Step`, which is left out of the trace unless it is confirmed. `position` is its index
+ * in the recording.
+ */
 interface Entry {
   readonly op: Operation
   x: number
@@ -45,6 +49,10 @@ interface Proposal {
   readonly lastDeliveryTo: Map<HostId, Entry>
 }
 
+/**
+ * An agent's state, in the numbering that the specification uses for records, configurations and
+ * leases.
+ */
 interface Agent {
   readonly index: number
   record: number
@@ -108,17 +116,20 @@ class Recording {
     return holder === null ? 0 : assertDefined(this.leases.get(leaseKey(holder.session)), 'a lease')
   }
 
-  addRecord(seats: LockVoters, isEphemeral = false): void {
-    const members = this.toBitSet(seats.voters)
+  addRecord(configuration: LockVoters, isEphemeral = false): void {
+    const members = this.toBitSet(configuration.voters)
     if (this.records.size === 0) this.add('start', members)
-    else if (seats.began === seats.since) {
+    else if (configuration.began === configuration.since) {
       this.ring = 2 * (Math.ceil(this.ring / 2) + 1)
       this.add('recover', members, Number(isEphemeral))
     } else {
       this.ring++
-      this.add(seats.before.length > 0 ? 'startReconfiguration' : 'endReconfiguration', members)
+      this.add(
+        configuration.before.length > 0 ? 'startReconfiguration' : 'endReconfiguration',
+        members,
+      )
     }
-    this.records.set(seats, this.ring)
+    this.records.set(configuration, this.ring)
   }
 
   endLease(agent: Agent, isRestart: boolean): void {
@@ -142,11 +153,11 @@ class Recording {
   /** Compares an acceptor's register, and notes which step could have written it to disk. */
   checkRegister(voter: LockAcceptor, write?: Entry): void {
     const agent = this.getAgent(voter['self'])
-    const { at, value } = voter['registers'].get(LOCK)
-    this.add('checkRegister', agent.index, toBallot(at), this.toValue(value))
+    const { acceptedBallot, value } = voter['registers'].get(LOCK)
+    this.add('checkRegister', agent.index, toBallot(acceptedBallot), this.toValue(value))
     if (value.holder === null)
       agent.writes.push({ acceptedAt: 0, entry: this.addTentative('erase', agent.index) })
-    else if (write !== undefined) agent.writes.push({ acceptedAt: at, entry: write })
+    else if (write !== undefined) agent.writes.push({ acceptedAt: acceptedBallot, entry: write })
   }
 
   /** Returns the confirmed steps, with a slot of `inFlight` assigned to each accept request. */
@@ -240,20 +251,23 @@ ring['append'] = wrap(
 
 const acceptor = LockAcceptor.prototype
 
-acceptor['reconfigure'] = wrap(acceptor['reconfigure'], (self: LockAcceptor, seats) => {
+acceptor['reconfigure'] = wrap(acceptor['reconfigure'], (self: LockAcceptor, configuration) => {
   const agent = recording.getAgent(self['self'])
   if (self['configuration'] === undefined && agent.hasStarted) {
     // Registers that were stored before a recovery are ignored.
-    const isObsolete = seats.resets > self['status'].resets
-    const { at, value } = self['registers'].get(LOCK)
-    const write = agent.writes.findLast(({ acceptedAt }) => acceptedAt === (isObsolete ? 0 : at))
+    const isObsolete = configuration.resets > self['status'].resets
+    const { acceptedBallot, value } = self['registers'].get(LOCK)
+    const write = agent.writes.findLast(
+      ({ acceptedAt }) => acceptedAt === (isObsolete ? 0 : acceptedBallot),
+    )
     if (write !== undefined) Object.assign(write.entry, { isConfirmed: true, z: 1 })
-    if (!isObsolete) recording.add('checkDisk', agent.index, toBallot(at), recording.toValue(value))
+    if (!isObsolete)
+      recording.add('checkDisk', agent.index, toBallot(acceptedBallot), recording.toValue(value))
     recording.add('restart', agent.index)
     agent.writes = []
   }
   agent.hasStarted = true
-  const record = assertDefined(recording.records.get(seats), 'a ring record')
+  const record = assertDefined(recording.records.get(configuration), 'a ring record')
   if (record !== agent.record) recording.add('learn', agent.index, record)
   agent.record = record
   return () => recording.checkRegister(self)
@@ -261,9 +275,9 @@ acceptor['reconfigure'] = wrap(acceptor['reconfigure'], (self: LockAcceptor, sea
 
 acceptor['persistVotingStatus'] = wrap(acceptor['persistVotingStatus'], (self: LockAcceptor) => {
   const agent = recording.getAgent(self['self'])
-  // The specification's first configuration votes from the start. 'storing' retries a write.
-  if (agent.record === 0 || self['phase'] === 'storing') return
-  if (self['phase'] !== 'copying') recording.endGracePeriod(agent)
+  // The specification's first configuration votes from the start. 'persisting' retries a write.
+  if (agent.record === 0 || self['phase'] === 'persisting') return
+  if (self['phase'] !== 'transferring') recording.endGracePeriod(agent)
   agent.startVoting = recording.addTentative('startVoting', agent.index)
 })
 
@@ -276,18 +290,25 @@ function stateKey(
   from: HostId,
   to: Agent,
   record: number,
-  state: LockBodyByKind<'copied'>,
+  state: LockBodyByKind<'registerPage'>,
 ): string {
-  const ballots = state.registers.map(({ at }) => at)
-  return [from, to.index, Math.ceil(record / 2), state.votes, state.floor, ...ballots].join()
+  const ballots = state.registers.map(({ acceptedBallot }) => acceptedBallot)
+  return [
+    from,
+    to.index,
+    Math.ceil(record / 2),
+    state.isVoting,
+    state.minPromised,
+    ...ballots,
+  ].join()
 }
 
 acceptor['sendPage'] = wrap(acceptor['sendPage'], (self: LockAcceptor, to) => {
-  const letters = self['outbox']['envelopes']
-  const count = letters.length
+  const envelopes = self['outbox']['envelopes']
+  const count = envelopes.length
   return () => {
-    const body = letters[count]?.body
-    if (body?.kind !== 'copied') return
+    const body = envelopes[count]?.body
+    if (body?.kind !== 'registerPage') return
     const agent = recording.getAgent(self['self'])
     recording.endGracePeriod(agent)
     const key = stateKey(self['self'], recording.getAgent(to), agent.record, body)
@@ -296,9 +317,9 @@ acceptor['sendPage'] = wrap(acceptor['sendPage'], (self: LockAcceptor, to) => {
 })
 
 acceptor['handlePage'] = wrap(acceptor['handlePage'], (self: LockAcceptor, from, state) => {
-  const { writes } = self['status']
+  const { writeCount } = self['status']
   return () => {
-    if (self['status'].writes === writes) return
+    if (self['status'].writeCount === writeCount) return
     const agent = recording.getAgent(self['self'])
     const key = stateKey(from, agent, agent.record, state)
     const sent = assertDefined(recording.sentStates.get(key), 'the sender of a state')
@@ -322,7 +343,7 @@ acceptor['handlePrepare'] = wrap(
     return () => {
       const reply = replies.immediate[count] ?? replies.afterPersist.at(-1)
       if (name !== LOCK || reply?.kind !== 'promise') return
-      const { promised, at } = reply
+      const { promised, acceptedBallot } = reply
       const key = [
         self['self'],
         from.host,
@@ -330,7 +351,7 @@ acceptor['handlePrepare'] = wrap(
         self['configuration']?.since,
         ballot,
         promised,
-        at,
+        acceptedBallot,
       ]
       if (recording.replies.has(key.join())) return
       const [p, a] = [recording.getAgent(from.host).index, recording.getAgent(self['self']).index]
@@ -363,12 +384,15 @@ acceptor['handleAccept'] = wrap(
   },
 )
 
-acceptor['handleRenew'] = wrap(acceptor['handleRenew'], (self: LockAcceptor, { session, sent }) => {
-  const key = [self['self'], leaseKey(session), Math.floor(sent)].join()
-  if (recording.renewals.has(key)) return
-  const votesFrom = recording.getAgent(self['self']).startVoting?.position ?? 0
-  recording.renewals.set(key, { entry: recording.addTentative('renew'), votesFrom })
-})
+acceptor['handleRenew'] = wrap(
+  acceptor['handleRenew'],
+  (self: LockAcceptor, { session, sentAt }) => {
+    const key = [self['self'], leaseKey(session), Math.floor(sentAt)].join()
+    if (recording.renewals.has(key)) return
+    const votesFrom = recording.getAgent(self['self']).startVoting?.position ?? 0
+    recording.renewals.set(key, { entry: recording.addTentative('renew'), votesFrom })
+  },
+)
 
 acceptor['startRevocation'] = wrap(
   acceptor['startRevocation'],
@@ -391,13 +415,14 @@ acceptor['completeRevocation'] = wrap(acceptor['completeRevocation'], (_, sessio
 
 const proposer = LockProposer.prototype
 
-proposer['reconfigure'] = wrap(proposer['reconfigure'], (self: LockProposer, seats) => {
+proposer['reconfigure'] = wrap(proposer['reconfigure'], (self: LockProposer, configuration) => {
   const agent = recording.getAgent(self['self'])
-  const config = Math.ceil(assertDefined(recording.records.get(seats), 'a ring record') / 2)
+  const config = Math.ceil(assertDefined(recording.records.get(configuration), 'a ring record') / 2)
   if (config === agent.config) return
   // The implementation ends its lease after a recovery. The specification would end it again.
   const previous = self['configuration']
-  if (previous !== undefined && seats.resets > previous.resets) recording.endLease(agent, false)
+  if (previous !== undefined && configuration.resets > previous.resets)
+    recording.endLease(agent, false)
   recording.add('follow', agent.index, config)
   agent.config = config
 })
@@ -417,8 +442,16 @@ proposer['propose'] = wrap(
     if (name !== LOCK) return
     const agent = recording.getAgent(self['self'])
     const since = self['configuration']?.since
-    for (const [voter, { promised, at }] of prepareReplies) {
-      const key = [voter, self['self'], self.generation, since, ballot, promised, at].join()
+    for (const [voter, { promised, acceptedBallot }] of prepareReplies) {
+      const key = [
+        voter,
+        self['self'],
+        self.generation,
+        since,
+        ballot,
+        promised,
+        acceptedBallot,
+      ].join()
       assertDefined(recording.replies.get(key), 'the sender of a reply').isConfirmed = true
     }
     if (value.holder !== null) recording.leases.set(leaseKey(value.holder.session), agent.lease)

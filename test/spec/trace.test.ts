@@ -75,8 +75,8 @@ const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Op
   {
     bug: 'state is transferred from one acceptor instead of a quorum',
     file: 'cluster/locks/acceptor.ts',
-    right: 'stopped + own >= majority(before.length)',
-    wrong: 'stopped > 0',
+    right: 'previousVoterCount + localCount >= majority(before.length)',
+    wrong: 'previousVoterCount > 0',
     rejects: 'startVoting',
     seed: 25,
   },
@@ -91,7 +91,7 @@ const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Op
   {
     bug: 'a nack counts as a promise',
     file: 'cluster/locks/proposer.ts',
-    right: 'prepareReplies.filter((state) => state.promised).length',
+    right: 'prepareReplies.filter((reply) => reply.promised).length',
     wrong: 'prepareReplies.length',
     rejects: 'acquire',
     seed: 3,

@@ -9,8 +9,8 @@ export const lockBugs: readonly PlantedBug[] = [
     bug: 'a voter says that it has closed a session, and answers its renewals later',
     seed: 107,
     file: 'cluster/locks/acceptor.ts',
-    right: `    this.startRevocation(session, to, now)`,
-    wrong: `    this.outbox.sendMessage(to, { kind: 'silence', session, close, left: 0 })`,
+    right: `    this.startRevocation(session, from, now)`,
+    wrong: `    this.outbox.sendMessage(from, { kind: 'leaseStatus', session, revoke, remainingMs: 0 })`,
   },
   {
     bug: 'a new voter answers before it has copied',
@@ -24,19 +24,19 @@ export const lockBugs: readonly PlantedBug[] = [
     bug: 'a new voter copies from one of those before it, not from a majority',
     seed: 168,
     file: 'cluster/locks/acceptor.ts',
-    right: `stopped + own >= majority(before.length)`,
-    wrong: `stopped > 0`,
+    right: `previousVoterCount + localCount >= majority(before.length)`,
+    wrong: `previousVoterCount > 0`,
   },
   {
     bug: 'what was promised is not copied to new voters',
     file: 'cluster/locks/acceptor.ts',
-    right: `    this.registers.raiseFloor(floor)`,
+    right: `    this.registers.raiseFloor(minPromised)`,
     wrong: ``,
     also: [
       {
         file: 'cluster/locks/acceptor.ts',
         right: `names.map((name) => ({ name, ...registers.get(name) }))`,
-        wrong: `names.map((name) => ({ name, ...registers.get(name), promised: registers.get(name).at }))`,
+        wrong: `names.map((name) => ({ name, ...registers.get(name), promised: registers.get(name).acceptedBallot }))`,
       },
     ],
   },
@@ -46,7 +46,7 @@ export const lockBugs: readonly PlantedBug[] = [
     quick: true,
     file: 'cluster/locks/acceptor.ts',
     right: `return isVoting && configuration !== undefined`,
-    wrong: `return this.phase !== 'away' && configuration !== undefined`,
+    wrong: `return this.phase !== 'non-voter' && configuration !== undefined`,
   },
   {
     bug: 'a voter that goes on in the next committee does not begin to wait anew',
@@ -59,7 +59,7 @@ export const lockBugs: readonly PlantedBug[] = [
     bug: 'a lease is counted from the answer',
     seed: 1215,
     file: 'cluster/locks/proposer.ts',
-    right: `Math.max(this.acknowledgedAt.get(from) ?? 0, sent)`,
+    right: `Math.max(this.acknowledgedAt.get(from) ?? 0, sentAt)`,
     wrong: `Math.max(this.acknowledgedAt.get(from) ?? 0, now)`,
   },
   {
@@ -82,13 +82,13 @@ export const lockBugs: readonly PlantedBug[] = [
     seed: 3,
     quick: true,
     file: 'cluster/locks/proposer.ts',
-    right: `    if (holder.revoked.size >= majority(this.voters.length)) return 'closed'`,
-    wrong: `    if (holder.revoked.size > 0) return 'closed'`,
+    right: `    if (lease.revoked.size >= majority(this.voters.length)) return 'revoked'`,
+    wrong: `    if (lease.revoked.size > 0) return 'revoked'`,
     also: [
       {
         file: 'cluster/locks/proposer.ts',
-        right: `return holder !== undefined && holder.revoked.size >= majority(this.voters.length)`,
-        wrong: `return holder !== undefined && holder.revoked.size > 0`,
+        right: `return lease !== undefined && lease.revoked.size >= majority(this.voters.length)`,
+        wrong: `return lease !== undefined && lease.revoked.size > 0`,
       },
       {
         file: 'cluster/locks/proposer.ts',
@@ -119,7 +119,7 @@ export const lockBugs: readonly PlantedBug[] = [
     quick: true,
     file: 'cluster/locks/acceptor.ts',
     right: `const isRetry =
-      ballot === highest && last?.host === to.host && last.generation === to.generation`,
+      ballot === highest && last?.host === from.host && last.generation === from.generation`,
     wrong: `const isRetry = ballot === highest`,
   },
   {
@@ -127,7 +127,7 @@ export const lockBugs: readonly PlantedBug[] = [
     seed: 59,
     quick: true,
     file: 'cluster/locks/acceptor.ts',
-    right: ` && last.generation === to.generation`,
+    right: ` && last.generation === from.generation`,
     wrong: ``,
   },
   {
@@ -135,7 +135,7 @@ export const lockBugs: readonly PlantedBug[] = [
     seed: 9,
     quick: true,
     file: 'cluster/locks/proposer.ts',
-    right: `const promised = prepareReplies.filter((state) => state.promised).length`,
+    right: `const promised = prepareReplies.filter((reply) => reply.promised).length`,
     wrong: `const promised = prepareReplies.length`,
   },
   {
@@ -159,8 +159,8 @@ export const lockBugs: readonly PlantedBug[] = [
     seed: 12,
     quick: true,
     file: 'cluster/locks/acceptor.ts',
-    right: `this.store(name, { promised: ballot + 1, at: ballot, value })`,
-    wrong: `this.store(name, { promised: ballot, at: ballot, value })`,
+    right: `this.store(name, { promised: ballot + 1, acceptedBallot: ballot, value })`,
+    wrong: `this.store(name, { promised: ballot, acceptedBallot: ballot, value })`,
   },
   {
     bug: 'an agent that reads its own name in a register takes that for a grant',
@@ -248,24 +248,25 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a text is read that a restart may undo',
     file: 'cluster/locks/acceptor.ts',
-    right: `const stored = !this.unpersistedValues.has(name)`,
-    wrong: `const stored = true`,
+    right: `const isDurable = !this.unpersistedValues.has(name)`,
+    wrong: `const isDurable = true`,
   },
   {
     bug: 'a text is read that one voter has',
     seed: 12,
     quick: true,
     file: 'cluster/locks/value-registers.ts',
-    right: `each.at === at).length >= this.quorumSize,
+    right: `each.acceptedBallot === acceptedBallot).length >=
+        this.quorumSize,
     )`,
-    wrong: `each.at >= at).length > 0)`,
+    wrong: `each.acceptedBallot >= acceptedBallot).length > 0)`,
   },
   {
     bug: 'a change does not know itself again',
     seed: 12,
     quick: true,
     file: 'cluster/locks/value-registers.ts',
-    right: `  if (changes.some((each) => isSameId(each, change))) return 'made'`,
+    right: `  if (changes.some((each) => isSameId(each, change))) return 'applied'`,
     wrong: ``,
   },
   {

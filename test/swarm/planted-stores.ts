@@ -45,7 +45,7 @@ export const externalStoreBugs: readonly PlantedBug[] = [
     bug: 'barriers wait for agents, not for the stores beside them',
     story: movesExternalStore,
     file: 'cluster/peers.ts',
-    right: `Math.min(ringState?.epoch ?? 0, served ?? Infinity)`,
+    right: `Math.min(ringState?.epoch ?? 0, storeEpoch ?? Infinity)`,
     wrong: `Math.min(ringState?.epoch ?? 0, Infinity)`,
   },
   {

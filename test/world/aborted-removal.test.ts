@@ -54,7 +54,7 @@ test('a removal that the voters rejected does not take effect with the next chan
   world.run(30)
   world.network.passes = () => true
   const asked = nth(hosts, 0)
-  for (const { id } of getRingView(asked).own) world.tell(asked, { kind: 'withdraw', id })
+  for (const { id } of getRingView(asked).localRequests) world.tell(asked, { kind: 'withdraw', id })
   world.run(60_000)
   const lost = findEvents(world, 'ring.lost').map(({ event }) => event)
   expect(lost).toMatchObject([{ reason: expect.stringContaining('n5 still answers') }])
@@ -91,7 +91,7 @@ describe('a removal that waits for a majority', () => {
     const n5 = nth(hosts, 4)
     startHosts(world, hosts.slice(2))
     world.run(5000)
-    expect(hosts.flatMap((host) => getRingView(host).intents)).toEqual([])
+    expect(hosts.flatMap((host) => getRingView(host).pendingRequests)).toEqual([])
     expect(hosts.some((host) => getRingView(host).frozen)).toBe(false)
     const withdrawals = findEvents(world, 'ring.withdrawn').map(({ by, event }) => ({ by, event }))
     const code = 'node-up'
@@ -109,7 +109,7 @@ describe('a removal that waits for a majority', () => {
     n1.storing = 'fails'
     startHosts(world, hosts.slice(2))
     world.run(5000)
-    expect(hosts.slice(1).flatMap((host) => getRingView(host).intents)).toEqual([])
+    expect(hosts.slice(1).flatMap((host) => getRingView(host).pendingRequests)).toEqual([])
     world.crash(n5)
     world.run(20_000)
     expect(listRingMembers(getRingRecord(n1))).toEqual(ALL_NODES)
@@ -118,7 +118,7 @@ describe('a removal that waits for a majority', () => {
   test('can be cancelled through another agent, and stays cancelled', () => {
     const { world, hosts } = requestRemovalWithoutQuorum()
     const [n1, n2, n5] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 4)]
-    const [hold] = getRingView(n2).holds
+    const [hold] = getRingView(n2).blockedChanges
     expect(hold?.why).toBe('waits for a majority of the voters')
     submitChange(world, n2, { kind: 'cancel', move: hold?.id ?? '' })
     world.run(2000)
@@ -126,8 +126,8 @@ describe('a removal that waits for a majority', () => {
     const there = hosts.slice(0, 4)
     waitForRingRecord(world, there, ({ settled }) => settled.length === 1)
     world.run(30_000)
-    expect(there.flatMap((host) => getRingView(host).intents)).toEqual([])
-    expect(getRingView(n1).own).toEqual([])
+    expect(there.flatMap((host) => getRingView(host).pendingRequests)).toEqual([])
+    expect(getRingView(n1).localRequests).toEqual([])
     expect(listRingMembers(getRingRecord(n1))).toEqual(ALL_NODES)
     // The removal can be requested again.
     requestRemoval(world, n1, n5)

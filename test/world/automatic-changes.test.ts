@@ -167,7 +167,7 @@ describe('a join that is still streaming', () => {
     world.run(10 * SECOND)
     partitionHosts(world, [n4])
     world.run(2 * JOINER_TIMEOUT_MS)
-    expect(getRingView(n4).own).toEqual([])
+    expect(getRingView(n4).localRequests).toEqual([])
     healPartition(world)
     world.run(20 * SECOND)
     expect(bans()).toEqual([])

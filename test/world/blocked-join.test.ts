@@ -25,7 +25,7 @@ function createBlockedJoin() {
   world.run(15_000)
   const joiningNode = startJoiningHost(world, 'n4')
   world.run(5000)
-  expect(getRingView(n1).intents.map(({ wish }) => wish.kind)).toEqual(['join'])
+  expect(getRingView(n1).pendingRequests.map(({ wish }) => wish.kind)).toEqual(['join'])
   return { world, n1, n3, newcomer: joiningNode }
 }
 
@@ -52,11 +52,14 @@ test.each(['left', 'removed'] as const)(
     const { world, n1, newcomer: joiningNode } = createBlockedJoin()
     world.crash(joiningNode)
     world.run(15_000)
-    expect(getRingView(n1).intents).toHaveLength(1)
+    expect(getRingView(n1).pendingRequests).toHaveLength(1)
     world.tell(n1, { kind: 'ban', hostId: joiningNode.hostId, as })
     world.run(5000)
     expect(
-      world.live.flatMap((host) => [...getRingView(host).intents, ...getRingView(host).holds]),
+      world.live.flatMap((host) => [
+        ...getRingView(host).pendingRequests,
+        ...getRingView(host).blockedChanges,
+      ]),
     ).toEqual([])
   },
 )

@@ -139,7 +139,7 @@ describe('ring bootstrap', () => {
       const world = new World({ seed, expect: 3 })
       const hosts = world.boot(3)
       const pledged = world.until(
-        () => hosts.some((host) => getRingView(host).pledged !== ''),
+        () => hosts.some((host) => getRingView(host).votedDigest !== ''),
         9000,
         1,
       )

@@ -100,7 +100,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
         submitChange(world, n1, change)
         world.run(30_000)
         expect(listMovementKinds(world)).toEqual([])
-        expect(getRingView(n1).holds).toMatchObject([
+        expect(getRingView(n1).blockedChanges).toMatchObject([
           {
             reason: { code: 'wait.nodes-down', nodes: ['n5'] },
             next: expect.stringMatching(/murmur remove n5/),
@@ -157,7 +157,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     submitChange(world, n1, change)
     world.run(20_000)
     expect(listMovementKinds(world)).toEqual([])
-    expect(getRingView(n1).holds).toMatchObject([{ reason, steps, missing: [n4.hostId] }])
+    expect(getRingView(n1).blockedChanges).toMatchObject([{ reason, steps, missing: [n4.hostId] }])
   })
 
   test.each([
@@ -178,7 +178,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       crashAndDetect(world, n5)
       completeStreams(world)
       world.run(20_000)
-      const [hold] = getRingView(n2).holds
+      const [hold] = getRingView(n2).blockedChanges
       expect(hold).toMatchObject({
         missing: [n5.hostId],
         next: expect.stringMatching(/murmur remove n5/),
@@ -322,7 +322,7 @@ describe('a rollback waits for a dead joining node that is the only read replica
     submitChange(world, n1, removeChange(lost))
     world.run(60_000)
     expect(getRingRecord(n1).moves).toMatchObject([{ kind: 'join', stage: 'back' }])
-    expect(getRingView(n1).holds).toContainEqual(
+    expect(getRingView(n1).blockedChanges).toContainEqual(
       expect.objectContaining({
         reason: { code: 'wait.epoch', nodes: ['n2'], epoch: 5 },
         next: expect.stringMatching(/^Start n2 again.*`murmur remove n2 --accept-data-loss`/),
@@ -369,7 +369,7 @@ test('a rollback proceeds without a dead old replica once data loss is accepted'
   submitChange(world, n1, removeChange(n2))
   world.run(10_000)
   expect(getRingRecord(n1).moves).toMatchObject([{ stage: 'back' }])
-  expect(getRingView(n1).holds[0]?.next).toMatch(formatDataLossCommand('n2'))
+  expect(getRingView(n1).blockedChanges[0]?.next).toMatch(formatDataLossCommand('n2'))
   submitChange(world, n1, removeWithDataLoss(n2))
   waitForRingRecord(
     world,
@@ -390,7 +390,7 @@ describe('a survivor that dies during recovery streaming can be removed', () => 
     const made = recoverRing(current, ids)
     if (made.kind === 'refused') throw new Error(made.why)
     for (const host of survivors) {
-      host.disk.set(ringKeys.record, made.sealed.bytes)
+      host.disk.set(ringKeys.record, made.encoded.bytes)
       world.start(host, world.seedsOf(host))
     }
     world.run(5000)
@@ -410,7 +410,7 @@ describe('a survivor that dies during recovery streaming can be removed', () => 
     crashAndDetect(world, n3)
     if (!isRead) completeStreams(world)
     world.run(5000)
-    expect(getRingView(n1).holds).toMatchObject([
+    expect(getRingView(n1).blockedChanges).toMatchObject([
       { next: expect.stringMatching(formatDataLossCommand('n3')) },
     ])
     submitChange(world, n1, removeWithDataLoss(n3))
@@ -449,7 +449,7 @@ test('a decommission that would cost the ring its quorum waits until the dead vo
   crashAndDetect(world, n3)
   submitChange(world, n2, leaveChange(n2))
   world.run(10_000)
-  expect(getRingView(n1).holds).toMatchObject([
+  expect(getRingView(n1).blockedChanges).toMatchObject([
     { reason: { code: 'wait.voter-quorum', nodes: ['n3'], areDown: true }, missing: [n3.hostId] },
   ])
   submitChange(world, n1, removeChange(n3))
@@ -463,7 +463,7 @@ test('with a dead node, only the decommission that would break the quorum waits'
   for (const host of hosts.slice(1, 4)) submitChange(world, n1, leaveChange(host))
   waitForRingRecord(world, [n1], ({ members }) => members.length === 3)
   world.run(1000)
-  expect(getRingView(n1).holds).toMatchObject([{ missing: [nth(hosts, 4).hostId] }])
+  expect(getRingView(n1).blockedChanges).toMatchObject([{ missing: [nth(hosts, 4).hostId] }])
 })
 
 test('a cancelled change is no longer reported as waiting for a dead node', () => {
@@ -473,9 +473,9 @@ test('a cancelled change is no longer reported as waiting for a dead node', () =
   submitChange(world, n1, leaveChange(n1))
   submitChange(world, n1, leaveChange(nth(hosts, 1)))
   world.run(1000)
-  submitChange(world, n1, { kind: 'cancel', move: nth(getRingView(n1).own, 0).id })
+  submitChange(world, n1, { kind: 'cancel', move: nth(getRingView(n1).localRequests, 0).id })
   world.run(1000)
-  expect(getRingView(n1).holds).toHaveLength(1)
+  expect(getRingView(n1).blockedChanges).toHaveLength(1)
 })
 
 test('a decommission blocked by the quorum proceeds once the preceding one is cancelled', () => {
@@ -486,7 +486,7 @@ test('a decommission blocked by the quorum proceeds once the preceding one is ca
   world.run(5)
   submitChange(world, n1, leaveChange(nth(hosts, 2)))
   world.run(200)
-  submitChange(world, n1, { kind: 'cancel', move: nth(getRingView(n1).own, 0).id })
+  submitChange(world, n1, { kind: 'cancel', move: nth(getRingView(n1).localRequests, 0).id })
   waitForRingRecord(world, [n1], (record) => listRingMembers(record).join() === 'n1,n2,n4')
 })
 

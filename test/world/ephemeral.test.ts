@@ -262,7 +262,7 @@ test.each(['killed', 'told to end'])(
   (how) => {
     const world = new World({ seed: 1, expect: 3, make: createNode })
     const hosts = world.boot(3)
-    const hasPledged = (host: VirtualHost): boolean => getRingView(host).pledged !== ''
+    const hasPledged = (host: VirtualHost): boolean => getRingView(host).votedDigest !== ''
     expect(world.until(() => hosts.every(hasPledged), 9000, 1)).toBeDefined()
     expect(hosts.some(hasRing)).toBe(false)
     if (how === 'killed') world.crash(nth(hosts, 0))

@@ -68,10 +68,10 @@ test('a voter with a stale disk stays non-voting even if persisting that status 
   healPartition(world)
   world.run(8000)
   expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual(['n3'])
-  expect(host.disk.has(ringKeys.muted)).toBe(false)
+  expect(host.disk.has(ringKeys.staleDiskReason)).toBe(false)
   host.storing = 'works'
   world.run(12_000)
-  expect(host.disk.has(ringKeys.muted)).toBe(true)
+  expect(host.disk.has(ringKeys.staleDiskReason)).toBe(true)
   expect(getRingView(host).votes).toBe(false)
 })
 

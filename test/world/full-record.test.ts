@@ -108,13 +108,13 @@ function encodeOversizedRecord(current: EncodedRecord): Uint8Array {
 
 describe('a ring blocked by an accepted value that no node can decode', () => {
   const encodeAcceptedVote = (current: EncodedRecord): Uint8Array => {
-    const ballot = { round: 7, by: nth(current.record.members, 0).hostId }
+    const ballot = { round: 7, proposer: nth(current.record.members, 0).hostId }
     const accepted = { ballot, value: encodeOversizedRecord(current) }
     const epoch = current.record.epoch + 1
     return encodeAcceptorState({
       ...NOTHING_RESTORED.vote,
       epoch,
-      ballots: 99,
+      voteCount: 99,
       promised: ballot,
       accepted,
     })
@@ -157,7 +157,7 @@ test("a node emits ring.unreadable once if it cannot decode a peer's record", ()
   const { world, hosts } = bootstrapCluster(2, { seed: 4 })
   const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
   const clusterId = n2.node?.record?.digest ?? ''
-  const head = { sender: n2.hostId, clusterId, epoch: 7, digest: clusterId, ballots: 1 }
+  const head = { sender: n2.hostId, clusterId, epoch: 7, digest: clusterId, voteCount: 1 }
   const body = { kind: 'records', records: [Uint8Array.of(9)] } as const
   const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message that fits')
   for (let times = 0; times < 3; times++) world.inject(n1.address, n2.address, bytes, 'stream')
@@ -211,7 +211,7 @@ test('a joined node does not mistake a delayed pre-join record for its removal',
     clusterId: before.digest,
     epoch: record.epoch,
     digest,
-    ballots: 1,
+    voteCount: 1,
   }
   const body = { kind: 'records', records: [before.bytes] } as const
   const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message that fits')

@@ -89,7 +89,7 @@ test('after a manual recovery, locks are granted only once old leases expire, wi
   const made = recoverRing(record, ids)
   if (made.kind === 'refused') throw new Error(made.why)
   for (const host of survivors) {
-    host.disk.set(ringKeys.record, made.sealed.bytes)
+    host.disk.set(ringKeys.record, made.encoded.bytes)
     world.start(host, world.seedsOf(host))
   }
   const next = requestLock(world, nth(hosts, 1), 'report')
@@ -179,9 +179,14 @@ test("a replacement at a lock voter's address is not mistaken for that voter wit
   // last known write count.
   const { record, digest } = assertDefined(replacement.node?.record, 'a record')
   const cluster = parseInt(getClusterId(record, digest).slice(0, 12), 16)
-  const head = { sender: by.hostId, cluster, since: record.locks?.since ?? 0, writes: 1e6 }
+  const head = {
+    sender: by.hostId,
+    cluster,
+    configurationEpoch: record.locks?.since ?? 0,
+    writeCount: 1e6,
+  }
   const asks = assertDefined(
-    encodeLockMessage({ head, body: { kind: 'copy', after: '' } }),
+    encodeLockMessage({ head, body: { kind: 'fetchRegisters', after: '' } }),
     'a message',
   )
   world.drive(replacement, (node, now) => node.receive(by.address, asks, 'stream', now))

@@ -32,7 +32,7 @@ test.each(seeds(1, 2))(
     )
     if (made.kind === 'refused') throw new Error(made.why)
     for (const host of survivors) {
-      host.disk.set(ringKeys.record, made.sealed.bytes)
+      host.disk.set(ringKeys.record, made.encoded.bytes)
       world.start(host, world.seedsOf(host))
     }
     waitForRingRecord(world, survivors, (record) => listRingMembers(record).join() === 'n1,n2')

@@ -38,12 +38,12 @@ function observeRequestState(world: World, by: VirtualHost, id: string, last = '
   const decided = newest.settled.find(hasSameId)
   if (decided !== undefined) return decided.outcome
   const others = world.live.filter((host) => host !== by)
-  const asked = others.flatMap((host) => getRingView(host).own)
+  const asked = others.flatMap((host) => getRingView(host).localRequests)
   if (asked.some(({ wish }) => wish.kind === 'cancel' && wish.move === id)) return 'taken back'
-  if (others.some((host) => getRingView(host).intents.some(hasSameId))) return 'told'
+  if (others.some((host) => getRingView(host).pendingRequests.some(hasSameId))) return 'told'
   const stored = restoreRing(by.disk)
-  if (stored.kind === 'restored' && stored.ring.intents.some(hasSameId)) return 'stored'
-  return by.node !== undefined && getRingView(by).own.some(hasSameId) ? 'asked' : 'over'
+  if (stored.kind === 'restored' && stored.ring.requests.some(hasSameId)) return 'stored'
+  return by.node !== undefined && getRingView(by).localRequests.some(hasSameId) ? 'asked' : 'over'
 }
 
 /** A request submitted to n1, with its expected states and withdrawal codes. */
@@ -234,9 +234,9 @@ test(`an agent rejects requests beyond ${MAX_REQUESTS_PER_NODE} pending ones, bu
     submitChange(world, n1, { kind: 'configure', name: `app.n${i}`, value: 'x' })
   const refused = findEvents(world, 'command.refused').map(({ event }) => event.reason)
   expect(refused).toEqual(['this agent has too many pending change requests'])
-  const [first] = getRingView(n1).own
+  const [first] = getRingView(n1).localRequests
   submitChange(world, n1, { kind: 'cancel', move: assertDefined(first, 'a request').id })
-  expect(getRingView(n1).own).toHaveLength(MAX_REQUESTS_PER_NODE - 1)
+  expect(getRingView(n1).localRequests).toHaveLength(MAX_REQUESTS_PER_NODE - 1)
 })
 
 const shopWithReplicas = (dc1: number) => ({
@@ -312,9 +312,9 @@ test('a keyspace that is dropped while its creation is pending is never created'
   world.until(() => getRingRecord(n1).moves.length > 0, 60_000)
   submitChange(world, n1, { kind: 'create', ...shopWithReplicas(1), name: 'cart' })
   world.run(3000)
-  expect(getRingView(n1).own).toHaveLength(1)
+  expect(getRingView(n1).localRequests).toHaveLength(1)
   submitChange(world, n1, { kind: 'drop', name: 'cart' })
   world.run(5000)
-  expect(getRingView(n1).own).toEqual([])
+  expect(getRingView(n1).localRequests).toEqual([])
   expect(getRingRecord(n1).keyspaces).toMatchObject([shopWithReplicas(3)])
 })

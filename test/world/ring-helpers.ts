@@ -78,7 +78,7 @@ export function waitForRingRecord(
 }
 
 function describeBlockers(host: VirtualHost): string {
-  const holds = host.node?.ringView().holds ?? []
+  const holds = host.node?.ringView().blockedChanges ?? []
   return holds.map(({ why }) => why).join(', ')
 }
 

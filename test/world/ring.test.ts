@@ -85,7 +85,7 @@ describe('a join', () => {
     expect(asked).toBeDefined()
     world.run(20_000)
     expect(listRingMembers(getRingRecord(fourth))).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
-    expect(getRingView(nth(hosts, 0)).holds).toMatchObject([
+    expect(getRingView(nth(hosts, 0)).blockedChanges).toMatchObject([
       { reason: { code: 'wait.streaming', nodes: ['n4'] } },
     ])
     const { move, tasks } = nth(findEvents(world, 'ring.copy'), 0).event
@@ -241,7 +241,7 @@ describe('failed nodes', () => {
     submitChange(world, nth(hosts, 0), wish)
     world.run(30_000)
     expect(getRingEpoch(nth(hosts, 0))).toBe(1)
-    expect(nth(getRingView(nth(hosts, 0)).holds, 0).why).toMatch(/n4 still answers/)
+    expect(nth(getRingView(nth(hosts, 0)).blockedChanges, 0).why).toMatch(/n4 still answers/)
   })
 })
 

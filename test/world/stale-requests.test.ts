@@ -41,7 +41,8 @@ describe.each([4, 5])('at feature level %i', (features) => {
       submitChange(world, host, change)
       world.run(10_000)
     }
-    const countPending = (): number => world.live.flatMap((host) => getRingView(host).own).length
+    const countPending = (): number =>
+      world.live.flatMap((host) => getRingView(host).localRequests).length
     return { world, hosts, n1: nth(hosts, 0), n2: nth(hosts, 1), submit, countPending }
   }
 
@@ -102,9 +103,9 @@ describe.each([4, 5])('at feature level %i', (features) => {
   test('an agent that is cut off does not claim that a cancel has succeeded', () => {
     const { world, n1, n2, submit } = start(3)
     submitChange(world, n1, drop)
-    const { id } = nth(getRingView(n1).own, 0)
+    const { id } = nth(getRingView(n1).localRequests, 0)
     assertDefined(
-      world.until(() => getRingView(n2).intents.length > 0, 5000, 1),
+      world.until(() => getRingView(n2).pendingRequests.length > 0, 5000, 1),
       'that n2 hears of the drop',
     )
     partitionHosts(world, [n1])

@@ -58,7 +58,7 @@ test('a member without a store does not acknowledge streaming if other members h
   submitChange(world, first, { kind: 'leave', hostId: nth(hosts, 1).hostId, force: false })
   world.run(20_000)
   expect(listRingMembers(getRingRecord(first))).toEqual(['n1', 'n2 leaving', 'n3', 'n4'])
-  const [hold] = getRingView(first).holds
+  const [hold] = getRingView(first).blockedChanges
   expect(hold?.missing).toContain(last.hostId)
   expect(hold?.reason).toEqual({ code: 'wait.streaming', nodes: expect.arrayContaining(['n4']) })
   expect(last.node?.ringView().copies).toEqual([])

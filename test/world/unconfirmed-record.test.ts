@@ -78,7 +78,8 @@ describe.each(seeds(1, 2))(
 
     test('is no longer reported once it is down', () => {
       world.crash(divergent)
-      const isOver = (): boolean => others.every((host) => getRingView(host).doubts.length === 0)
+      const isOver = (): boolean =>
+        others.every((host) => getRingView(host).unconfirmedRecords.length === 0)
       expect(world.until(isOver, 60_000)).toBeDefined()
     })
   },

@@ -50,7 +50,7 @@ test('each member advertises its new feature level after an upgrade', () => {
   }
   waitForRingRecord(world, hosts, ({ members }) => members.every(({ features }) => features === 2))
   expect(getRingRecord(first).features).toBe(1)
-  expect(hosts.flatMap((host) => getRingView(host).own)).toEqual([])
+  expect(hosts.flatMap((host) => getRingView(host).localRequests)).toEqual([])
 })
 
 test("the ring's feature level can be raised once all members support it", () => {
@@ -90,7 +90,7 @@ test('a downgraded member stays at its last supported record until it is upgrade
   world.run(20_000)
   expect(getRingEpoch(second)).toBeLessThan(getRingEpoch(first))
   expect(getRingEpoch(second)).toBeGreaterThanOrEqual(epoch)
-  expect(getRingView(second).outgrown).toMatchObject({ features: 3, understood: 2 })
+  expect(getRingView(second).unsupportedRecord).toMatchObject({ features: 3, understood: 2 })
   restartWithFeatureLevel(second, 3)
   waitForRingRecord(world, world.live, ({ features }) => features === 3)
 })

@@ -93,9 +93,9 @@ function deriveReferenceStages(): Table {
     const { epoch, moves } = held.record
     const hosts = [n1, n2, n3, n4].map(({ hostId }) => hostId)
     const made = computePlan(held, {
-      intents: changes.map((wish) => createChangeRequest(n1.hostId, epoch, 0, wish)),
+      requests: changes.map((wish) => createChangeRequest(n1.hostId, epoch, 0, wish)),
       applied: hosts.map((hostId) => [hostId, epoch]),
-      copied: moves.flatMap(({ id }) => hosts.map((hostId) => [id, hostId] as const)),
+      streamed: moves.flatMap(({ id }) => hosts.map((hostId) => [id, hostId] as const)),
     })
     return assertDefined(
       made.kind === 'next' ? encodeRecord(made.record) : undefined,

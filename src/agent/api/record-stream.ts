@@ -49,7 +49,7 @@ export function parseWatchPosition(id: string): WatchPosition | undefined {
 }
 
 /** The ring records that the node has, and whether it is still fetching older ones. */
-type RingHistory = Pick<RingView, 'history' | 'recalls'>
+type RingHistory = Pick<RingView, 'history' | 'isFetchingHistory'>
 
 export class RecordStream extends StreamSet {
   private readonly journal: Journal
@@ -72,7 +72,7 @@ export class RecordStream extends StreamSet {
     const oldest = ringHistory.history[0]?.record.epoch ?? 0
     let last = after ?? ringHistory.history.at(-1)?.record.epoch ?? 0
     const next = getNextEpoch(last, ringHistory)
-    if (next < oldest && !ringHistory.recalls) return oldest
+    if (next < oldest && !ringHistory.isFetchingHistory) return oldest
     const before = ringHistory.history.findLast(({ record }) => record.epoch < next)
     const { generation } = typeof last === 'object' ? last : (before?.record ?? { generation: 0 })
     const preamble = `id: ${formatEventId({ epoch: next - 1, generation })}\n: records of the ring\n\n`
@@ -96,7 +96,7 @@ export class RecordStream extends StreamSet {
       getNextEpoch(last, ringHistory),
       ringHistory.history[0]?.record.epoch ?? 0,
     ]
-    if (next < oldest && !ringHistory.recalls)
+    if (next < oldest && !ringHistory.isFetchingHistory)
       response.end(`event: trimmed\ndata: ${JSON.stringify({ next, oldest })}\n\n`)
     const records = getRecordsAfter(last, ringHistory)
     for (const encoded of records) this.write(response, formatRecordEvent(encoded))
@@ -123,13 +123,14 @@ function getRecordsAfter(
   last: WatchPosition | number,
   ringHistory: RingHistory,
 ): readonly EncodedRecord[] {
-  const { history, recalls } = ringHistory
+  const { history, isFetchingHistory } = ringHistory
   const next = getNextEpoch(last, ringHistory)
   const generation = typeof last === 'number' ? 0 : last.generation
   const [oldest] = history
   if (oldest === undefined || next < oldest.record.epoch) return []
   // The recovery may have started at an older record that is still being fetched.
-  if (recalls && typeof last === 'object' && oldest.record.generation > generation) return []
+  if (isFetchingHistory && typeof last === 'object' && oldest.record.generation > generation)
+    return []
   return history.filter(({ record }) => record.epoch >= next && record.generation >= generation)
 }
 

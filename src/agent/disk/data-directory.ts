@@ -129,7 +129,7 @@ export async function openDataDirectory(
         ? await stopVotingAfterLoss(directory, database, read.ring, restored?.hostId, manifest)
         : read.ring
       const voting =
-        hasLost && ring.muted ? ' This node no longer votes on the ring or on locks.' : ''
+        hasLost && ring.hasStaleDisk ? ' This node no longer votes on the ring or on locks.' : ''
       const finding = hasLost ? STATE_LOST : STATE_LOG_ZEROED
       if (hasLost || hasZeroedTail)
         warn(msg`Data directory ${directory}: ${describeFinding(finding)}${voting}`)
@@ -141,8 +141,8 @@ export async function openDataDirectory(
         restoredRing: ring,
         manifest,
         isStale:
-          ring.muted ||
-          ring.locks.status.muted ||
+          ring.hasStaleDisk ||
+          ring.locks.status.hasStaleDisk ||
           (await readStaleDiskMarker(directory)) !== undefined,
         hasLostWrites: hasLost,
         hasZeroedTail,

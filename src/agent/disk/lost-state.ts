@@ -82,12 +82,17 @@ export async function stopVotingAfterLoss(
 
 function markNonVoting(ring: RestoredRing): RestoredRing {
   const since = ring.record?.record.locks?.since ?? 0
-  const status = { ...ring.locks.status, since, votes: true, muted: true }
-  return { ...ring, muted: true, locks: { ...ring.locks, status } }
+  const status = {
+    ...ring.locks.status,
+    configurationEpoch: since,
+    hasCompleteState: true,
+    hasStaleDisk: true,
+  }
+  return { ...ring, hasStaleDisk: true, locks: { ...ring.locks, status } }
 }
 
 function encodeNonVotingState({ locks }: RestoredRing): StateEntry[] {
   const [key, bytes] = createStatusWrite(locks.status)
-  const ringEntry = { key: ringKeys.muted, bytes: encodeUtf8(STATE_LOST.what) }
+  const ringEntry = { key: ringKeys.staleDiskReason, bytes: encodeUtf8(STATE_LOST.what) }
   return [ringEntry, { key, bytes }]
 }

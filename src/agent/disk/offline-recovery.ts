@@ -45,8 +45,9 @@ export async function openStoppedNode(directory: string): Promise<StoppedNode> {
       store.persist(1, ringKeys.record, next.bytes)
       // Also clear the non-voting flag: a stale disk lacks only promises made in the old ring, so
       // the node may vote in the new one.
-      const { intents, copied, pledge, seen, muted } = ringKeys
-      for (const key of [intents, copied, pledge, seen, muted]) store.persist(2, key, null)
+      const { requests, streamedMoves, bootstrapVote, highWaterMarks, staleDiskReason } = ringKeys
+      for (const key of [requests, streamedMoves, bootstrapVote, highWaterMarks, staleDiskReason])
+        store.persist(2, key, null)
       await store.flush()
       if (failed) throw createWriteError(directory, store.lastFailure)
     },

@@ -95,14 +95,14 @@ async function createRecoveryRecord(
         ? `Nothing was changed. Do not recover while ${formatList(running, 'or')} is running.`
         : 'Nothing was changed. Repeat the command with --yes to accept this loss.',
     )
-  await writeFileAtomically(out, recovery.sealed.bytes).catch((thrown: unknown) => {
+  await writeFileAtomically(out, recovery.encoded.bytes).catch((thrown: unknown) => {
     throw new CommandFailure(
       `Cannot write ${out} (${errorMessage(thrown)}). Choose another path for --out.`,
     )
   })
-  await node.replace(recovery.sealed)
+  await node.replace(recovery.encoded)
   print([
-    describeResult(recovery.sealed),
+    describeResult(recovery.encoded),
     survivors.length === 1
       ? 'Next: start its agent.'
       : `Next: copy ${out} to each of the other survivors and run ${remoteCommand('cluster recover --data-dir DIR --use', out).text} there. Then start all survivors.`,
@@ -153,8 +153,8 @@ function describeResult(encoded: EncodedRecord): string {
 function formatRecoveryPlan({ record, digest }: EncodedRecord, lost: readonly string[]): string[] {
   const names = formatNodeNames(record, lost)
   const rows = computeKeyspaceLosses(record, lost).map(
-    ({ keyspace, ranges, gone, thin }: KeyspaceLoss) => [
-      ...[keyspace, String(ranges), String(gone), String(thin)],
+    ({ keyspace, ranges, withoutReplica, withoutQuorum }: KeyspaceLoss) => [
+      ...[keyspace, String(ranges), String(withoutReplica), String(withoutQuorum)],
     ],
   )
   const head = ['Keyspace', 'Ranges', 'All replicas lost', 'Quorum lost']

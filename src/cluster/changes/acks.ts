@@ -24,7 +24,7 @@ export interface LocalAcks {
   /** The latest epoch that both this node and its store have applied. */
   readonly epoch: number
   /** IDs of the movements whose rows this node has fully streamed to disk. */
-  readonly copied: readonly string[]
+  readonly streamedMoves: readonly string[]
 }
 
 /**
@@ -34,28 +34,28 @@ export function collectAcks(
   record: RingRecord,
   peers: Peers,
   localAcks: LocalAcks,
-): Pick<PlannerInputs, 'applied' | 'copied'> {
+): Pick<PlannerInputs, 'applied' | 'streamed'> {
   const participants = new Set<HostId>()
-  const copied: (readonly [string, HostId])[] = []
+  const streamed: (readonly [string, HostId])[] = []
   for (const move of record.moves) {
-    const { targets, participants: parties } = getAffectedReplicas(record, move)
-    for (const hostId of parties) participants.add(hostId)
+    const { targets, participants: moveParticipants } = getAffectedReplicas(record, move)
+    for (const hostId of moveParticipants) participants.add(hostId)
     if (move.stage !== 'prepare') continue
     for (const hostId of targets)
       if (getStreamedMoveIds(hostId, peers, localAcks).includes(move.id))
-        copied.push([move.id, hostId])
+        streamed.push([move.id, hostId])
   }
   const { voters, before } = record.locks ?? { voters: [], before: [] }
   for (const hostId of new Set([...voters, ...before]))
     for (const id of getStreamedMoveIds(hostId, peers, localAcks))
       if (id === getLockHandoverId(record) || id === getStaleLockVoterAckId(record))
-        copied.push([id, hostId])
+        streamed.push([id, hostId])
   const applied = [...participants].sort().flatMap((hostId) => {
     const epoch = getAppliedEpoch(hostId, peers, localAcks)
     return epoch === 0 ? [] : [[hostId, epoch] as const]
   })
-  copied.sort(([a, b], [c, d]) => (`${a} ${b}` < `${c} ${d}` ? -1 : 1))
-  return { applied, copied }
+  streamed.sort(([a, b], [c, d]) => (`${a} ${b}` < `${c} ${d}` ? -1 : 1))
+  return { applied, streamed }
 }
 
 /**
@@ -63,23 +63,28 @@ export function collectAcks(
  * next to the record, those of some movements are omitted, so that an oversized movement blocks
  * neither other movements nor change requests.
  *
- * @returns the acknowledgements, and in `without` the omitted movements, which must not advance
+ * @returns the acknowledgements, and in `omittedMoves` the omitted movements, which must not
+ *   advance
  */
 export function collectAcksWithinLimit(
   { record, bytes }: EncodedRecord,
   peers: Peers,
   localAcks: LocalAcks,
-): { readonly acks: Pick<PlannerInputs, 'applied' | 'copied'>; readonly without: readonly Move[] } {
-  const fits = ({ applied, copied }: Pick<PlannerInputs, 'applied' | 'copied'>): boolean =>
-    bytes.length + estimateProposalOverhead(applied.length, copied.length) <= MAX_RING_MESSAGE_BYTES
+): {
+  readonly acks: Pick<PlannerInputs, 'applied' | 'streamed'>
+  readonly omittedMoves: readonly Move[]
+} {
+  const fits = ({ applied, streamed }: Pick<PlannerInputs, 'applied' | 'streamed'>): boolean =>
+    bytes.length + estimateProposalOverhead(applied.length, streamed.length) <=
+    MAX_RING_MESSAGE_BYTES
   const all = collectAcks(record, peers, localAcks)
-  if (fits(all)) return { acks: all, without: [] }
+  if (fits(all)) return { acks: all, omittedMoves: [] }
   const moves = record.moves.reduce<readonly Move[]>((kept, move) => {
-    const more = [...kept, move]
-    return fits(collectAcks({ ...record, moves: more }, peers, localAcks)) ? more : kept
+    const extended = [...kept, move]
+    return fits(collectAcks({ ...record, moves: extended }, peers, localAcks)) ? extended : kept
   }, [])
-  const without = record.moves.filter((move) => !moves.includes(move))
-  return { acks: collectAcks({ ...record, moves }, peers, localAcks), without }
+  const omittedMoves = record.moves.filter((move) => !moves.includes(move))
+  return { acks: collectAcks({ ...record, moves }, peers, localAcks), omittedMoves }
 }
 
 /**
@@ -93,7 +98,9 @@ export function getAppliedEpoch(hostId: HostId, peers: Peers, localAcks: LocalAc
 }
 
 function getStreamedMoveIds(hostId: HostId, peers: Peers, localAcks: LocalAcks): readonly string[] {
-  return hostId === localAcks.hostId ? localAcks.copied : (peers.get(hostId)?.streamedMoves ?? [])
+  return hostId === localAcks.hostId
+    ? localAcks.streamedMoves
+    : (peers.get(hostId)?.streamedMoves ?? [])
 }
 
 /**
@@ -148,7 +155,13 @@ function findNextProposers({ record, digest }: EncodedRecord, peers: Peers): Hos
 }
 
 function findMoveParticipants(record: RingRecord): ReadonlySet<HostId> {
-  const parties = record.moves.flatMap((move) => getAffectedReplicas(record, move).participants)
-  const locks = getLockHandoverId(record) === undefined ? [] : (record.locks?.voters ?? [])
-  return new Set([...getRingVoters(record).map(({ hostId }) => hostId), ...parties, ...locks])
+  const moveParticipants = record.moves.flatMap(
+    (move) => getAffectedReplicas(record, move).participants,
+  )
+  const lockVoters = getLockHandoverId(record) === undefined ? [] : (record.locks?.voters ?? [])
+  return new Set([
+    ...getRingVoters(record).map(({ hostId }) => hostId),
+    ...moveParticipants,
+    ...lockVoters,
+  ])
 }

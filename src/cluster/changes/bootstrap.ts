@@ -1,6 +1,6 @@
 /**
  * Bootstraps a new cluster. The first ring record lists exactly the expected nodes (the founders),
- * and is chosen once every founder has persisted a vote for it (a `pledge` on the wire). A node
+ * and is chosen once every founder has persisted a vote for it. A node
  * votes for one record at a time, and withdraws its vote only if another founder has permanently
  * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
  */
@@ -38,14 +38,14 @@ interface BootstrapTimings {
 interface PendingReply {
   readonly to: HostId
   readonly digest: RecordDigest
-  readonly pledged: boolean
+  readonly isGranted: boolean
 }
 
 export class RingBootstrap {
   private readonly self: HostId
   private readonly outbox: RingOutbox
   private readonly peers: Peers
-  private readonly times: BootstrapTimings
+  private readonly timings: BootstrapTimings
   /** How many nodes bootstrap the cluster; 0 if this node is not configured to bootstrap. */
   private expectedNodes: number
   /** Whether an operator has forced a bootstrap with the nodes that are up. */
@@ -70,16 +70,16 @@ export class RingBootstrap {
   constructor(
     self: HostId,
     deps: { readonly outbox: RingOutbox; readonly peers: Peers; readonly evidence: RingEvidence },
-    times: BootstrapTimings,
-    expect: number,
+    timings: BootstrapTimings,
+    expectedNodes: number,
     restored: BootstrapVote,
   ) {
     this.self = self
     this.outbox = deps.outbox
     this.peers = deps.peers
     this.evidence = deps.evidence
-    this.times = times
-    this.expectedNodes = expect
+    this.timings = timings
+    this.expectedNodes = expectedNodes
     this.vote = restored
   }
 
@@ -126,7 +126,7 @@ export class RingBootstrap {
       this.foundersFingerprint = fingerprint
       this.obstacle = this.checkRecordSize(founders)
       const shouldRequest = founders.includes(this.self) && this.obstacle === undefined
-      const { debounce, rankDelay } = this.times
+      const { debounce, rankDelay } = this.timings
       this.requestVotesAt = shouldRequest
         ? now + debounce + rankDelay * this.computeRank(founders)
         : NEVER
@@ -134,19 +134,20 @@ export class RingBootstrap {
     if (founders.length === 0) this.requestVotesAt = NEVER
     if (now < this.requestVotesAt) return
     this.requestVotesAt =
-      now + this.times.timeout + this.times.rankDelay * this.computeRank(founders)
+      now + this.timings.timeout + this.timings.rankDelay * this.computeRank(founders)
     const value =
       this.vote.value ?? createFirstRecord(this.toJoiningNodes(founders), this.vote.attempt)
-    for (const hostId of founders) this.outbox.send(hostId, { kind: 'pledge', value: value.bytes })
+    for (const hostId of founders)
+      this.outbox.send(hostId, { kind: 'bootstrapRequest', value: value.bytes })
   }
 
   /**
-   * Handles a request from node `by` to vote for a first record.
+   * Handles a request from node `from` to vote for a first record.
    * @param hasRecord whether this node already has a record
    * @param isPersistingRecord whether this node is currently persisting its first record
    */
   handleVoteRequest(
-    by: HostId,
+    from: HostId,
     bytes: Uint8Array,
     hasRecord: boolean,
     isPersistingRecord: boolean,
@@ -156,38 +157,38 @@ export class RingBootstrap {
     const { digest } = value
     const votedRecord = this.vote.value
     if (votedRecord?.digest === digest)
-      return this.persistThenReply({ to: by, digest, pledged: true })
-    if (hasRecord) return this.outbox.send(by, { kind: 'unpledged', digest })
+      return this.persistThenReply({ to: from, digest, isGranted: true })
+    if (hasRecord) return this.outbox.send(from, { kind: 'bootstrapRejection', digest })
     // The rejection may not be durable yet, and a crash would undo it, so reply only after a write.
-    if (this.vote.refused.includes(digest))
-      return this.persistThenReply({ to: by, digest, pledged: false })
+    if (this.vote.rejected.includes(digest))
+      return this.persistThenReply({ to: from, digest, isGranted: false })
     if (isPersistingRecord || votedRecord !== null || !this.isListedIn(value))
-      return this.rejectRecord(digest, votedRecord, { to: by, digest, pledged: false })
+      return this.rejectRecord(digest, votedRecord, { to: from, digest, isGranted: false })
     this.votesReceived = new Set()
     this.vote = { ...this.vote, value }
-    this.persistThenReply({ to: by, digest, pledged: true })
+    this.persistThenReply({ to: from, digest, isGranted: true })
   }
 
   /**
-   * Counts the vote of node `by`.
+   * Counts the vote of node `from`.
    * @returns the record, once all its members have voted for it
    */
-  handleVote(by: HostId, digest: RecordDigest): EncodedRecord | undefined {
+  handleVote(from: HostId, digest: RecordDigest): EncodedRecord | undefined {
     const { value } = this.vote
     if (value?.digest !== digest) return undefined
-    this.votesReceived.add(by)
+    this.votesReceived.add(from)
     const { members } = value.record
     return members.every(({ hostId }) => this.votesReceived.has(hostId)) ? value : undefined
   }
 
   /**
-   * Handles a permanent rejection by node `by`. If the record lists that node it can never be
+   * Handles a permanent rejection by node `from`. If the record lists that node it can never be
    * chosen, so this node withdraws its vote and starts a new attempt.
    */
-  handleRejection(by: HostId, digest: RecordDigest, now: Millis): void {
+  handleRejection(from: HostId, digest: RecordDigest, now: Millis): void {
     const { value } = this.vote
     if (value?.digest !== digest) return
-    if (!value.record.members.some(({ hostId }) => hostId === by)) return
+    if (!value.record.members.some(({ hostId }) => hostId === from)) return
     this.vote = {
       ...this.vote,
       attempt: Math.max(this.vote.attempt, value.record.attempt) + 1,
@@ -199,10 +200,10 @@ export class RingBootstrap {
 
   /** Sends the replies that waited for writes up to `upTo`. */
   handlePersisted(upTo: Ticket): void {
-    for (const [ticket, { to, digest, pledged }] of this.pendingReplies) {
+    for (const [ticket, { to, digest, isGranted }] of this.pendingReplies) {
       if (ticket > upTo) return
       this.pendingReplies.delete(ticket)
-      this.outbox.send(to, { kind: pledged ? 'pledged' : 'unpledged', digest })
+      this.outbox.send(to, { kind: isGranted ? 'bootstrapVote' : 'bootstrapRejection', digest })
     }
   }
 
@@ -211,13 +212,13 @@ export class RingBootstrap {
     value: EncodedRecord | null,
     reply?: PendingReply,
   ): void {
-    const refused = [...this.vote.refused, digest].slice(-MAX_REJECTED_BOOTSTRAPS)
-    this.vote = { ...this.vote, value, refused }
+    const rejected = [...this.vote.rejected, digest].slice(-MAX_REJECTED_BOOTSTRAPS)
+    this.vote = { ...this.vote, value, rejected }
     this.persistThenReply(reply)
   }
 
   private persistThenReply(reply?: PendingReply): void {
-    const ticket = this.outbox.persist(ringKeys.pledge, encodeBootstrapVote(this.vote))
+    const ticket = this.outbox.persist(ringKeys.bootstrapVote, encodeBootstrapVote(this.vote))
     if (reply !== undefined) this.pendingReplies.set(ticket, reply)
   }
 
@@ -298,8 +299,8 @@ export class RingBootstrap {
   }
 
   private computeRank(founders: readonly HostId[]): number {
-    const before = (hostId: HostId): boolean => rankHash(hostId, '') < rankHash(this.self, '')
-    return founders.filter(before).length
+    const ranksBefore = (hostId: HostId): boolean => rankHash(hostId, '') < rankHash(this.self, '')
+    return founders.filter(ranksBefore).length
   }
 
   private toJoiningNodes(hostIds: readonly HostId[]): JoiningNode[] {

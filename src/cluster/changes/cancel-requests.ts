@@ -8,6 +8,8 @@
  * | cancellation | any agent   | ends a request that no record has decided yet       |
  * | rollback     | the voters  | rolls back a movement, whose request is resubmitted |
  * | exemption    | an operator | keeps autoReplace from removing a down node         |
+ *
+ * A request's `wish` is the change that it asks for. A record's `settled` lists its recent decisions, back to the epoch `horizon`.
  */
 import type { HostId } from '../../gossip/identity.js'
 import { ANY_EPOCH, createChangeRequest, NO_AUTHOR, type ChangeRequest } from '../change-request.js'

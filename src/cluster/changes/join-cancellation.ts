@@ -22,7 +22,10 @@ interface VoterView {
 }
 
 /** The absent members that pending requests would remove or replace. */
-export function findDoomedMembers(pending: readonly ChangeRequest[], peers: Peers): Set<HostId> {
+export function findMembersPendingRemoval(
+  pending: readonly ChangeRequest[],
+  peers: Peers,
+): Set<HostId> {
   const hostIds = pending.flatMap(({ wish: change }) => getRemovedHosts(change))
   return new Set(hostIds.filter((hostId) => !peers.isPresent(hostId)))
 }
@@ -54,8 +57,11 @@ export function findObjectionToCancel(
 
   // The join may also be in the way of a removal. The requester may lack acknowledgements that this
   // voter has, so none are assumed.
-  const doomed = findDoomedMembers(pending, peers)
-  if (isByVoters && cannotCompleteWithout(record, move, doomed, indexAcks(EMPTY_PLANNER_INPUTS)))
+  const pendingRemoval = findMembersPendingRemoval(pending, peers)
+  if (
+    isByVoters &&
+    cannotCompleteWithout(record, move, pendingRemoval, indexAcks(EMPTY_PLANNER_INPUTS))
+  )
     return undefined
   return `${getNodeName(record, joiner)} has not been down long enough to cancel its join`
 }

@@ -64,8 +64,7 @@ export class JoinRule {
    * value of `replaces`.
    */
   private takeover:
-    | { readonly move: string; readonly joiner: HostId; readonly replaces: string }
-    | undefined
+    { readonly move: string; readonly joiner: HostId; readonly replaces: string } | undefined
   /**
    * The member that this node identified as its own former instance when it last chose how to join.
    */
@@ -164,9 +163,9 @@ export class JoinRule {
     }
     // Only an update about an absent member can reveal a predecessor, and the search is slow in a
     // large ring.
-    const { silentRevision } = this.deps.peers
-    if (this.predecessor === undefined && silentRevision === this.searchedAtRevision) return
-    this.searchedAtRevision = silentRevision
+    const { eventlessRevision } = this.deps.peers
+    if (this.predecessor === undefined && eventlessRevision === this.searchedAtRevision) return
+    this.searchedAtRevision = eventlessRevision
     const predecessor =
       this.replaces === '' ? this.findPredecessor(node, record)?.hostId : undefined
     if (predecessor !== this.predecessor) this.joinAt = now
@@ -185,13 +184,13 @@ export class JoinRule {
       .refreshPending(record, now)
       .flatMap(({ wish: change }) => getRemovedHosts(change))
     const hostIds = record.members.map(({ hostId }) => hostId)
-    const isEarly =
+    const mustWait =
       hostIds.some(
         (id) => (peers.getEphemeralDeadline(id) ?? now) > now && !beingRemoved.includes(id),
       ) ||
       (hostIds.some((id) => peers.identity(id) === undefined) && this.deferForDiscovery(now))
-    if (isEarly) this.wakeAt = now + REMOVAL_POLL_MS
-    return isEarly
+    if (mustWait) this.wakeAt = now + REMOVAL_POLL_MS
+    return mustWait
   }
 
   /**
@@ -200,12 +199,12 @@ export class JoinRule {
    */
   private detectOperatorOverride({ record, now }: RuleContext): boolean {
     const { requests } = this.deps
-    const bringsIn = ({ wish: change }: ChangeRequest): boolean =>
+    const addsThisNode = ({ wish: change }: ChangeRequest): boolean =>
       getJoiningNode(change)?.hostId === this.self
     const isOwn = ({ author }: ChangeRequest): boolean => author === this.self
     return (
-      requests.cancelled.some((each) => isOwn(each) && bringsIn(each)) ||
-      requests.refreshPending(record, now).some((each) => !isOwn(each) && bringsIn(each))
+      requests.cancelled.some((each) => isOwn(each) && addsThisNode(each)) ||
+      requests.refreshPending(record, now).some((each) => !isOwn(each) && addsThisNode(each))
     )
   }
 
@@ -215,14 +214,18 @@ export class JoinRule {
    */
   private takeOverUnfinishedJoin({ record, now }: RuleContext): void {
     const { peers } = this.deps
-    const [old, ...more] = this.matchReplaceTarget(record.members)
-    const move = old && findJoinMove(record, old.hostId)
-    if (old === undefined) {
+    const [replaced, ...otherMatches] = this.matchReplaceTarget(record.members)
+    const move = replaced && findJoinMove(record, replaced.hostId)
+    if (replaced === undefined) {
       const cancelled = record.banned.filter(({ as }) => as === 'cancelled')
       if (this.matchReplaceTarget(cancelled).length > 0) this.replaces = ''
-    } else if (move !== undefined && more.length === 0 && !peers.isPresent(old.hostId)) {
-      if (peers.identity(old.hostId) === undefined && this.deferForDiscovery(now)) return
-      this.takeover = { move: move.id, joiner: old.hostId, replaces: this.replaces }
+    } else if (
+      move !== undefined &&
+      otherMatches.length === 0 &&
+      !peers.isPresent(replaced.hostId)
+    ) {
+      if (peers.identity(replaced.hostId) === undefined && this.deferForDiscovery(now)) return
+      this.takeover = { move: move.id, joiner: replaced.hostId, replaces: this.replaces }
       this.replaces = move.by === '' ? '' : (move.nodes[0] ?? '')
     }
   }
@@ -263,18 +266,18 @@ export class JoinRule {
     const { peers, requests } = this.deps
     if (this.replaces === '') return this.chooseJoinOrSelfReplacement(node, context)
     const matches = this.matchReplaceTarget(record.members)
-    const [old] = matches
-    if (old !== undefined && requests.wasFoundUp(old.hostId)) return undefined
-    if (old?.state === 'joining') {
-      if (peers.identity(old.hostId) === undefined && this.deferForDiscovery(context.now))
+    const [replaced] = matches
+    if (replaced !== undefined && requests.wasFoundUp(replaced.hostId)) return undefined
+    if (replaced?.state === 'joining') {
+      if (peers.identity(replaced.hostId) === undefined && this.deferForDiscovery(context.now))
         return undefined
       const how = msg`Stop it first, or start this node without ${setting('replace')}`
-      const reason = `${old.name} is still joining and is up`
+      const reason = `${replaced.name} is still joining and is up`
       this.reportRejection('replace', { reason, steps: [manualStep(how)] })
       return undefined
     }
-    if (old !== undefined && matches.length === 1)
-      return { kind: 'replace', hostId: old.hostId, by: node, loseData: false }
+    if (replaced !== undefined && matches.length === 1)
+      return { kind: 'replace', hostId: replaced.hostId, by: node, loseData: false }
     const areAllKnown = matches.every(({ hostId }) => peers.identity(hostId) !== undefined)
     if (!areAllKnown && this.deferForDiscovery(context.now)) return undefined
     const dead = matches.filter(({ hostId }) => !peers.isPresent(hostId))
@@ -315,11 +318,11 @@ export class JoinRule {
     const isUnknown = peers.identity(hostId) === undefined
     // Gossip forgets members that left long ago. Assume that such a member was ephemeral only if
     // this node is.
-    const isLost = !peers.isEphemeral(isUnknown ? this.self : hostId)
-    const fits = dc === node.dc && rack === node.rack
+    const hadDisk = !peers.isEphemeral(isUnknown ? this.self : hostId)
+    const isSameLocation = dc === node.dc && rack === node.rack
     // A plain join would need the former instance too. If its rows might be lost, the operator must
     // decide.
-    return isLost && fits
+    return hadDisk && isSameLocation
       ? { kind: 'replace', hostId, by: node, loseData: false }
       : { kind: 'join', who: node }
   }
@@ -376,17 +379,19 @@ export class JoinRule {
    */
   private checkStoreKind({ members }: RingRecord): AdvisedRejection | undefined {
     const { peers } = this.deps
-    const own = peers.getStoreKind(this.self)
+    const localKind = peers.getStoreKind(this.self)
     const presentMembers = members.filter(
       ({ hostId }) => peers.isPresent(hostId) && peers.get(hostId)?.ring,
     )
-    const mismatched = presentMembers.filter(({ hostId }) => peers.getStoreKind(hostId) !== own)
+    const mismatched = presentMembers.filter(
+      ({ hostId }) => peers.getStoreKind(hostId) !== localKind,
+    )
     const [first] = mismatched
     if (first === undefined) return undefined
     const names = mismatched.map(({ name }) => name).join(', ')
-    const theirs = describeStoreKind(peers.getStoreKind(first.hostId))
+    const memberStore = describeStoreKind(peers.getStoreKind(first.hostId))
     return {
-      reason: `this node uses ${describeStoreKind(own)}, but members of the ring use ${theirs}: ${names}`,
+      reason: `this node uses ${describeStoreKind(localKind)}, but members of the ring use ${memberStore}: ${names}`,
       steps: [{ do: 'mend', how: 'Restart it with the same storage settings as the members' }],
     }
   }

@@ -1,9 +1,9 @@
 /**
  * The Paxos learner: fetches the ring records that the voters have chosen.
  *
- * Catching up: if a peer has a later epoch, this node requests the missing records with an `ask`
- * message. All nodes have the same sequence of records, so any peer will do, and another is tried
- * after a timeout.
+ * Catching up: if a peer has a later epoch, this node requests the missing records with a
+ * `fetchRecords` message. All nodes have the same sequence of records, so any peer will do, and
+ * another is tried after a timeout.
  *
  * Confirmation: a record whose parent digest links it to the current record is stored immediately,
  * because only chosen records are ever sent. Any other record may come from the disk of a different
@@ -17,7 +17,7 @@
  * for from any node.
  *
  * History: a node that is new or was down for long has only the latest record, and requests earlier
- * ones with a `recall` message. Each is verified by its digest, so any member may send them.
+ * ones with a `fetchHistory` message. Each is verified by its digest, so any member may send them.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import { assert, assertDefined } from '../../base/assert.js'
@@ -95,7 +95,7 @@ interface FetchState {
  */
 interface CandidateRecord {
   readonly encoded: EncodedRecord
-  readonly by: HostId
+  readonly sender: HostId
   /** The record's voters that have confirmed it by direct message. */
   readonly directConfirmations: Set<HostId>
   attempts: number
@@ -137,7 +137,7 @@ export class Learner {
    */
   private readonly foreignRingsById = new Map<
     string,
-    { readonly from: Address; readonly heard: Millis }
+    { readonly from: Address; readonly lastContactAt: Millis }
   >()
   /** The last epoch reported as undecodable. */
   private lastUnreadableEpoch = 0
@@ -172,12 +172,17 @@ export class Learner {
 
   get wakeAt(): Millis {
     const isSearching = this.log.current === undefined && this.bootstrap.votedRecord === null
-    const later = this.isBehind ? this.catchUpFetch.retryTimer.wakeAt : NEVER
-    const next = isSearching ? this.searchTimer.wakeAt : later
-    const heard = [...this.foreignRingsById.values()].map(
-      (each) => each.heard + FOREIGN_RING_TTL_MS,
+    const catchUpAt = this.isBehind ? this.catchUpFetch.retryTimer.wakeAt : NEVER
+    const next = isSearching ? this.searchTimer.wakeAt : catchUpAt
+    const expiries = [...this.foreignRingsById.values()].map(
+      (each) => each.lastContactAt + FOREIGN_RING_TTL_MS,
     )
-    return Math.min(next, this.confirmTimer.wakeAt, this.historyFetch.retryTimer.wakeAt, ...heard)
+    return Math.min(
+      next,
+      this.confirmTimer.wakeAt,
+      this.historyFetch.retryTimer.wakeAt,
+      ...expiries,
+    )
   }
 
   get isBehind(): boolean {
@@ -212,23 +217,23 @@ export class Learner {
     const id = clusterId.slice(0, GOSSIPED_ID_DIGITS)
     const isNew = !this.foreignRingsById.has(id)
     if (id === '' || (isNew && this.foreignRingsById.size >= MAX_FOREIGN_RINGS)) return false
-    this.foreignRingsById.set(id, { from, heard: now })
+    this.foreignRingsById.set(id, { from, lastContactAt: now })
     return isNew
   }
 
   /** Forgets foreign rings that have gone silent: they have ended or are unreachable. */
   expireForeignRings(now: Millis): void {
-    for (const [id, { heard }] of this.foreignRingsById)
+    for (const [id, { lastContactAt }] of this.foreignRingsById)
       // Use the same sum as `wakeAt`. A subtraction could round down, and the deadline would then
       // never pass.
-      if (now >= heard + FOREIGN_RING_TTL_MS) this.foreignRingsById.delete(id)
+      if (now >= lastContactAt + FOREIGN_RING_TTL_MS) this.foreignRingsById.delete(id)
   }
 
-  observeEpoch(epoch: number, by: HostId, now: Millis): void {
+  observeEpoch(epoch: number, from: HostId, now: Millis): void {
     if (epoch <= this.log.epoch) return
     const isNewTarget = epoch > this.targetEpoch
     this.targetEpoch = Math.max(this.targetEpoch, epoch)
-    if (isNewTarget || this.catchUpFetch.retryTimer.isDue(now)) this.requestNewerRecords(by, now)
+    if (isNewTarget || this.catchUpFetch.retryTimer.isDue(now)) this.requestNewerRecords(from, now)
   }
 
   /**
@@ -257,13 +262,13 @@ export class Learner {
   }
 
   /** Persists records that are known to be chosen. */
-  learnRecords(records: readonly EncodedRecord[], by: HostId): void {
+  learnRecords(records: readonly EncodedRecord[], from: HostId): void {
     const newest = records.at(-1)?.record
     if (newest !== undefined && newest.features > this.features)
       return this.reportUnsupportedLevel(newest)
     if (newest !== undefined && !this.isNamedIn(newest)) this.disableIfFormerMember(records)
     const conflict = this.log.append(records)
-    if (conflict !== undefined) this.outbox.emit({ kind: 'ring.conflict', ...conflict, by })
+    if (conflict !== undefined) this.outbox.emit({ kind: 'ring.conflict', ...conflict, by: from })
   }
 
   private isNamedIn(record: RingRecord): boolean {
@@ -311,7 +316,7 @@ export class Learner {
     this.searchTimer.restart(now)
     const next = unseen[this.searchIndex++ % unseen.length]
     if (next !== undefined)
-      this.outbox.send(next.hostId, { kind: 'ask', epoch: 0, digest: NO_DIGEST })
+      this.outbox.send(next.hostId, { kind: 'fetchRecords', epoch: 0, digest: NO_DIGEST })
   }
 
   /**
@@ -364,7 +369,7 @@ export class Learner {
       historyFetch.lastPeer === undefined ? 1 << historyFetch.attempts : 1,
     )
     if (historyFetch.lastPeer !== undefined)
-      this.outbox.send(historyFetch.lastPeer, { kind: 'recall', epoch: oldest - 1 })
+      this.outbox.send(historyFetch.lastPeer, { kind: 'fetchHistory', epoch: oldest - 1 })
   }
 
   private requestNewerRecords(peer: HostId, now: Millis): void {
@@ -374,7 +379,7 @@ export class Learner {
     catchUpFetch.attempts = epoch > catchUpFetch.fromEpoch ? 1 : catchUpFetch.attempts + 1
     catchUpFetch.fromEpoch = epoch
     this.scheduleCatchUpRetry(now)
-    this.outbox.send(peer, { kind: 'ask', epoch, digest })
+    this.outbox.send(peer, { kind: 'fetchRecords', epoch, digest })
   }
 
   /**
@@ -405,10 +410,10 @@ export class Learner {
   /** Whether at most one ring is reachable. If there are several, an operator must choose. */
   private get isRingUnambiguous(): boolean {
     // The local peers may have joined a ring that was foreign before, so count its ID only once.
-    const here = this.listRecordHolders().map(({ clusterId }) =>
+    const localRingIds = this.listRecordHolders().map(({ clusterId }) =>
       clusterId.slice(0, GOSSIPED_ID_DIGITS),
     )
-    return new Set([...here, ...this.foreignRingsById.keys()]).size <= 1
+    return new Set([...localRingIds, ...this.foreignRingsById.keys()]).size <= 1
   }
 
   /** Returns the peers that are up and have a record, highest epoch first. */
@@ -426,8 +431,8 @@ export class Learner {
    */
   private isOfOurRing({ record, digest }: EncodedRecord): boolean {
     const { log, bootstrap } = this
-    const own = log.current === undefined ? bootstrap.votedRecord?.digest : log.clusterId
-    return own === undefined || getClusterId(record, digest) === own
+    const localRingId = log.current === undefined ? bootstrap.votedRecord?.digest : log.clusterId
+    return localRingId === undefined || getClusterId(record, digest) === localRingId
   }
 
   private extendsLog(records: readonly EncodedRecord[]): boolean {
@@ -453,13 +458,19 @@ export class Learner {
   private addCandidate(
     records: readonly EncodedRecord[],
     newest: EncodedRecord,
-    by: HostId,
+    from: HostId,
     now: Millis,
   ): void {
     const conflict = this.log.findConflict(records)
-    if (conflict !== undefined) return this.outbox.emit({ kind: 'ring.conflict', ...conflict, by })
+    if (conflict !== undefined)
+      return this.outbox.emit({ kind: 'ring.conflict', ...conflict, by: from })
     if (this.candidates.has(newest.digest)) return
-    const candidate = { encoded: newest, by, directConfirmations: new Set<HostId>(), attempts: 0 }
+    const candidate = {
+      encoded: newest,
+      sender: from,
+      directConfirmations: new Set<HostId>(),
+      attempts: 0,
+    }
     this.candidates.set(newest.digest, candidate)
     this.requestConfirmations(candidate)
     this.confirmTimer.ensureScheduled(now)
@@ -491,7 +502,7 @@ export class Learner {
     const { digest, record } = candidate.encoded
     for (const voter of this.listOtherVoters(candidate)) {
       if (this.isConfirmedBy(candidate, voter)) continue
-      const body = { kind: 'ask', epoch: record.epoch, digest } as const
+      const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
       this.outbox.send(voter.hostId, body, voter.address)
     }
   }
@@ -520,11 +531,11 @@ export class Learner {
       'the offer of a confirmed record',
     )
     const voters = getRingVoters(encoded.record)
-    const backers = voters.filter(
+    const confirming = voters.filter(
       (it) => it.hostId === this.self || this.isConfirmedBy(candidate, it),
     )
     assert(
-      backers.length >= majority(voters.length),
+      confirming.length >= majority(voters.length),
       'a quorum of its voters backs a learned record',
     )
     assert(this.isOfOurRing(encoded), 'a learner never switches to another ring')
@@ -593,7 +604,7 @@ export class Learner {
     const { record, digest } = candidate.encoded
     const confirmed = this.listConfirmingVoters(candidate).length
     const needed = majority(getRingVoters(record).length)
-    return { epoch: record.epoch, digest, by: candidate.by, confirmed, needed }
+    return { epoch: record.epoch, digest, by: candidate.sender, confirmed, needed }
   }
 }
 

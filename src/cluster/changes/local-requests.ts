@@ -3,6 +3,10 @@
  *
  * A request is persisted before it is gossiped, so the agent cannot forget something that others
  * may decide. It stays on disk during its movement, so that it can be resubmitted after a rollback.
+ *
+ * The states are 'asked' (being persisted), 'stored' (on disk), 'told' (gossiped), 'moves' (its
+ * range movement is running) and 'turned' (the voters are rolling that back). The API reports these
+ * names, so they are frozen.
  */
 import { REQUESTS_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { Millis } from '../../base/machine.js'
@@ -46,7 +50,7 @@ export class LocalRequests {
     this.outbox = outbox
     this.history = history
     this.restored = restored
-    const keys = { disk: ringKeys.intents, gossip: REQUESTS_METADATA_KEY }
+    const keys = { disk: ringKeys.requests, gossip: REQUESTS_METADATA_KEY }
     this.metadata = new DurableMetadata(outbox, keys, [], null)
   }
 

@@ -24,6 +24,7 @@ interface HistoryLimits {
  * Two different records for the same epoch. Either two clusters share a name, or a disk was cloned.
  */
 interface RecordConflict {
+  /** The digest that this node has for the epoch. */
   readonly own: RecordDigest
   readonly other: RecordDigest
   readonly epoch: number
@@ -199,9 +200,9 @@ export class RecordLog {
     const from = records.findIndex(({ record }) => record.epoch === epoch + 1)
     const first = records[from]
     if (first === undefined || (epoch > 0 && first.record.parent !== digest)) return [current]
-    const follows = records.slice(from)
-    const fits = limitToResponseSize(follows)
-    return fits.length < follows.length && epoch === 0 ? [current] : fits
+    const following = records.slice(from)
+    const fitting = limitToResponseSize(following)
+    return fitting.length < following.length && epoch === 0 ? [current] : fitting
   }
 
   /** Returns the latest records up to `epoch`, oldest first, as many as fit in a response. */
@@ -260,8 +261,11 @@ export function isHashChain(records: readonly EncodedRecord[]): boolean {
 /** Returns the longest prefix that fits in a response, but at least one record. */
 function limitToResponseSize(records: readonly EncodedRecord[]): readonly EncodedRecord[] {
   let bytes = 0
-  const over = records.findIndex(
+  const overflowIndex = records.findIndex(
     (encoded, i) => (bytes += encoded.bytes.length) > MAX_RESPONSE_BYTES && i > 0,
   )
-  return records.slice(0, Math.min(over < 0 ? records.length : over, MAX_RESPONSE_RECORDS))
+  return records.slice(
+    0,
+    Math.min(overflowIndex < 0 ? records.length : overflowIndex, MAX_RESPONSE_RECORDS),
+  )
 }

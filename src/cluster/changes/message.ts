@@ -4,12 +4,12 @@
  * and the node that is ahead replies with the missing records.
  *
  * - Paxos phase 1: `prepare`, answered by `promise` or `nack`.
- * - Validation: `accept` with inputs, answered by `refused` (an objection) or `nack`.
+ * - Validation: `accept` with inputs, answered by `objection` or `nack`.
  * - Paxos phase 2: `accept` without inputs, answered by `accepted` or `nack`.
- * - Catching up and joining: `ask`, answered by `records`.
- * - History for watchers: `recall`, answered by `past`.
- * - Bootstrap: `pledge`, answered by `pledged` or `unpledged`.
- * - One-way: `holds` (acknowledgement for barriers) and `stale` (the receiver's disk is stale).
+ * - Catching up and joining: `fetchRecords`, answered by `records`.
+ * - History for watchers: `fetchHistory`, answered by `history`.
+ * - Bootstrap: `bootstrapRequest`, answered by `bootstrapVote` or `bootstrapRejection`.
+ * - One-way: `ack` (acknowledgement for barriers) and `stale` (the receiver's disk is stale).
  */
 import {
   blob,
@@ -41,7 +41,7 @@ const MAX_OVERHEAD_BYTES = 256
 
 const records = list(blob(MAX_RING_MESSAGE_BYTES), MAX_MESSAGE_RECORDS)
 
-export const Ballot = struct({ round: count, by: hostId })
+export const Ballot = struct({ round: count, proposer: hostId })
 export type Ballot = Infer<typeof Ballot>
 
 export const AcceptedRecord = struct({
@@ -59,14 +59,14 @@ const RingMessageHeader = struct({
   epoch: count,
   digest,
   /** How many votes the sender has ever persisted. Used to detect a stale disk. */
-  ballots: count,
+  voteCount: count,
 })
 export type RingMessageHeader = Infer<typeof RingMessageHeader>
 
 const RingMessageBody = union({
   /** Requests the records after this one. A node without a record sends epoch 0 and `NO_DIGEST`. */
-  ask: { epoch: count, digest },
-  /** Response to `ask`, oldest first. Empty if there is nothing newer. */
+  fetchRecords: { epoch: count, digest },
+  /** Response to `fetchRecords`, oldest first. Empty if there is nothing newer. */
   records: { records },
   prepare: { ballot: Ballot },
   promise: { ballot: Ballot, accepted: nullable(AcceptedRecord) },
@@ -78,37 +78,39 @@ const RingMessageBody = union({
   accept: { ballot: Ballot, value: blob(MAX_RING_MESSAGE_BYTES), inputs: nullable(PlannerInputs) },
   accepted: { ballot: Ballot },
   /**
-   * The voter has promised ballot `by` and accepts nothing lower. In reply to a validation request,
-   * a `by` equal to the proposer's own ballot means that the voter has no objection.
+   * The voter has promised the ballot `promised` and accepts nothing lower. In reply to a
+   * validation request, a `promised` equal to the proposer's own ballot means that the voter has no
+   * objection.
    */
-  nack: { ballot: Ballot, by: Ballot },
-  refused: { ballot: Ballot, reason: textTruncatedToBytes(MAX_REASON_BYTES) },
-  pledge: { value: blob(MAX_RING_MESSAGE_BYTES) },
-  pledged: { digest },
+  nack: { ballot: Ballot, promised: Ballot },
+  objection: { ballot: Ballot, reason: textTruncatedToBytes(MAX_REASON_BYTES) },
+  bootstrapRequest: { value: blob(MAX_RING_MESSAGE_BYTES) },
+  bootstrapVote: { digest },
   /** The sender has durably rejected this first record, and will never vote for it. */
-  unpledged: { digest },
+  bootstrapRejection: { digest },
   /**
    * The receiver's disk is stale: the sender has seen it at this later epoch or higher vote count.
    */
-  stale: { epoch: count, ballots: count },
+  stale: { epoch: count, voteCount: count },
   /**
    * Acknowledges the record in the header and the completed streams. Faster than waiting for
    * gossip.
    */
-  holds: {
+  ack: {
     /**
      * The sender's generation. What an earlier generation acknowledged may have been lost with its
      * disk.
      */
     generation: count,
-    copied: list(name, MAX_STREAMED_MOVES),
+    streamedMoves: list(name, MAX_STREAMED_MOVES),
   },
   /** Requests the records up to this epoch. */
-  recall: { epoch: count },
+  fetchHistory: { epoch: count },
   /**
-   * Response to `recall`: the latest matching records, oldest first. Empty if none are retained.
+   * Response to `fetchHistory`: the latest matching records, oldest first. Empty if none are
+   * retained.
    */
-  past: { records },
+  history: { records },
 })
 export type RingMessageBody = Infer<typeof RingMessageBody>
 

@@ -5,6 +5,9 @@
  *
  * The memory does not survive a restart. A stale drop or alter of a recreated keyspace is detected
  * without it, because every record has the epoch that created a keyspace.
+ *
+ * A request's `wish` is the change that it asks for. A record's `settled` lists its recent
+ * decisions, back to the epoch `horizon`.
  */
 import type { ChangeRequest } from '../change-request.js'
 import { appendDecision, computeEffect, findSupersedingEpoch } from '../plan/supersession.js'

@@ -86,24 +86,28 @@ export function previewChange(
   const requests = expandChange(change, current.record).map((each) =>
     createChangeRequest(author, epoch, 0, each),
   )
-  const intents = [...requests].sort((a, b) => (a.id < b.id ? -1 : 1))
-  const inputs = withDownMembers({ ...EMPTY_PLANNER_INPUTS, intents }, current.record, isAbsent)
+  const sorted = [...requests].sort((a, b) => (a.id < b.id ? -1 : 1))
+  const inputs = withDownMembers(
+    { ...EMPTY_PLANNER_INPUTS, requests: sorted },
+    current.record,
+    isAbsent,
+  )
   const next = getPlan(current, inputs)
-  const [stranded] = findChangesBlockedByAbsence(current.record, next, isAbsent, isNonVoting)
-  if (stranded !== undefined) return toWaitingResult(stranded)
-  const taken = next.kind === 'next' ? next.taken : []
-  const verdicts: Extract<RequestDecision, { kind: 'done' }>[] = []
+  const [blockedChange] = findChangesBlockedByAbsence(current.record, next, isAbsent, isNonVoting)
+  if (blockedChange !== undefined) return toWaitingResult(blockedChange)
+  const decided = next.kind === 'next' ? next.decided : []
+  const decisions: Extract<RequestDecision, { kind: 'done' }>[] = []
   for (const { id } of requests) {
-    const verdict = taken.find(({ intent }) => intent.id === id)?.verdict
-    if (verdict !== undefined && verdict.kind !== 'done') return verdict
-    if (verdict !== undefined) verdicts.push(verdict)
+    const decision = decided.find(({ request }) => request.id === id)?.decision
+    if (decision !== undefined && decision.kind !== 'done') return decision
+    if (decision !== undefined) decisions.push(decision)
   }
-  const last = verdicts.at(-1)
+  const last = decisions.at(-1)
   if (next.kind === 'nothing' || last === undefined)
     return toWaitingResult(
-      next.blocked.find(({ id }) => requests.some((intent) => intent.id === id)),
+      next.blocked.find(({ id }) => requests.some((request) => request.id === id)),
     )
-  const why = verdicts.map((each) => each.why).join('; ')
+  const why = decisions.map((each) => each.why).join('; ')
   return { kind: 'done', record: next.record, why, reason: last.reason }
 }
 
@@ -175,9 +179,9 @@ export function findChangesBlockedByAbsence(
   isNonVoting: HostPredicate = () => false,
 ): BlockedChange[] {
   if (plan.kind === 'nothing') return []
-  const unending = findUnfinishableMoves(record, plan, isAbsent, isNonVoting)
-  return unending.length > 0
-    ? unending
+  const unfinishable = findUnfinishableMoves(record, plan, isAbsent, isNonVoting)
+  return unfinishable.length > 0
+    ? unfinishable
     : findChangesLosingQuorum(record, plan, isAbsent, isNonVoting)
 }
 
@@ -197,8 +201,8 @@ function findChangesLosingQuorum(
       .filter((id) => isAbsent(id) || isNonVoting(id))
     return voters.length - unable.length < majority(voters.length) ? unable : []
   }
-  return plan.taken.flatMap(({ intent: { id, wish: change }, verdict }): BlockedChange[] => {
-    if (verdict.kind !== 'done') return []
+  return plan.decided.flatMap(({ request: { id, wish: change }, decision }): BlockedChange[] => {
+    if (decision.kind !== 'done') return []
     const missing = findMissingForQuorum(predictVoters(change, record, plan.record, isAbsent))
     // A ring that has already lost its quorum reports that separately.
     if (missing.length === 0 || findMissingForQuorum(getRingVoters(record)).length > 0) return []
@@ -299,18 +303,19 @@ const DISK_ADVICE = createAdvice(createCommandStep('for the cause and the fix', 
 function adviseOnAbsentNodes(
   record: RingRecord,
   missing: readonly HostId[],
-  by: RingRecord,
+  plannedRecord: RingRecord,
 ): Advice {
   const steps = listRecoverySteps(record, missing)
   const start: AdvisedStep = {
     do: 'start',
-    nodes: missing.map((hostId) => getNodeName(by, hostId)),
+    nodes: missing.map((hostId) => getNodeName(plannedRecord, hostId)),
   }
   return createAdvice(...(steps.length === 0 ? [start] : steps))
 }
 
 // ---- Dry-run figures ----
 
+/** The result of a dry run. The API returns it as JSON, so the field names are frozen. */
 export interface ChangePreview {
   readonly epoch: number
   /** How many records the change takes: one, or three if data moves. */
@@ -322,6 +327,7 @@ export interface ChangePreview {
     readonly before: number | null
     readonly after: number | null
   }[]
+  /** The data to be streamed, for each keyspace. */
   readonly copies: readonly {
     readonly keyspace: string
     /** Data streamed, as a fraction of the keyspace: 1 is one full replica. */
@@ -356,7 +362,7 @@ export function createChangePreview(
 ): ChangePreview {
   const newMoves = after.moves.filter(({ id }) => before.moves.every((move) => move.id !== id))
   const ring = applyMovesToRing(after, newMoves)
-  const name = (hostId: string): string => getNodeName(after, hostId)
+  const getName = (hostId: string): string => getNodeName(after, hostId)
   const nodes = buildNodePlans(
     getPlacement(getTokenRing(before), simpleStrategy(1)),
     getPlacement(ring, simpleStrategy(1)),
@@ -376,20 +382,20 @@ export function createChangePreview(
   const keyspaceBytes = estimateKeyspaceBytes(plans, loads)
   const estimateBytes = (share: number): number | null =>
     keyspaceBytes && Math.round(share * keyspaceBytes)
-  const copies = plans.map(({ keyspace, flows: direct }) => {
-    const copied = [
-      ...direct.map((flow) => toNamedFlow(flow, name)),
-      ...computeRefillFlows(after, newMoves, keyspace, name),
+  const copies = plans.map(({ keyspace, flows: transferFlows }) => {
+    const unsizedFlows = [
+      ...transferFlows.map((flow) => toNamedFlow(flow, getName)),
+      ...computeRefillFlows(after, newMoves, keyspace, getName),
     ]
-    const moved = copied.reduce((sum, { share }) => sum + share, 0)
-    const flows = copied.map((flow) => ({ ...flow, bytes: estimateBytes(flow.share) }))
+    const moved = unsizedFlows.reduce((sum, { share }) => sum + share, 0)
+    const flows = unsizedFlows.map((flow) => ({ ...flow, bytes: estimateBytes(flow.share) }))
     return { keyspace: keyspace.name, moved, flows }
   })
   return {
     epoch: after.epoch,
     commits: newMoves.length > 0 ? 3 : 1,
     nodes: nodes.map(({ member, before: old, after: next }) => ({
-      name: name(member.id),
+      name: getName(member.id),
       hostId: member.id,
       before: old?.primary ?? null,
       after: next?.primary ?? null,
@@ -409,8 +415,8 @@ function applyMovesToRing(record: RingRecord, moves: readonly Move[]): Ring {
   )
 }
 
-function toNamedFlow({ from, to, share }: Flow, name: (hostId: HostId) => string): UnsizedFlow {
-  return { from: from === undefined ? 'nobody' : name(from.id), to: name(to.id), share }
+function toNamedFlow({ from, to, share }: Flow, getName: (hostId: HostId) => string): UnsizedFlow {
+  return { from: from === undefined ? 'nobody' : getName(from.id), to: getName(to.id), share }
 }
 
 /**
@@ -420,13 +426,13 @@ function computeRefillFlows(
   after: RingRecord,
   newMoves: readonly Move[],
   keyspace: RecordKeyspace,
-  name: (hostId: HostId) => string,
+  getName: (hostId: HostId) => string,
 ): UnsizedFlow[] {
   const shares = new Map<HostId, number>()
   for (const move of newMoves)
     for (const { target, share } of computeMoveRefills(after, move, keyspace))
       shares.set(target.id, (shares.get(target.id) ?? 0) + share)
-  return [...shares].map(([to, share]) => ({ from: 'replicas', to: name(to), share }))
+  return [...shares].map(([to, share]) => ({ from: 'replicas', to: getName(to), share }))
 }
 
 /**
@@ -445,12 +451,12 @@ function estimateKeyspaceBytes(
       ownership.set(id, (ownership.get(id) ?? 0) + (effective[i] ?? 0))
     })
   }
-  let [copies, bytes] = [0, 0]
+  let [totalOwnership, bytes] = [0, 0]
   for (const [hostId, share] of ownership) {
     const load = loads.get(hostId)
     if (share > 0 && load === undefined) return null
-    copies += share
+    totalOwnership += share
     bytes += load ?? 0
   }
-  return copies === 0 ? null : bytes / copies
+  return totalOwnership === 0 ? null : bytes / totalOwnership
 }

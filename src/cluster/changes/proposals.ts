@@ -81,7 +81,7 @@ interface ProposalsDeps {
   readonly random: Random
 }
 
-type Acks = Omit<PlannerInputs, 'intents'>
+type Acks = Omit<PlannerInputs, 'requests'>
 
 /** How far the voters agree on the record and the pending requests, according to gossip. */
 interface VoterAgreement {
@@ -172,7 +172,7 @@ export class Proposals {
   private lastProposedIds: readonly string[] = []
   /** By request ID. Bounded by the pending requests. */
   private objectionBackoffs: ReadonlyMap<string, ObjectionBackoff> = new Map()
-  /** Blocked changes with their reasons; at most one for each movement and each intent. */
+  /** Blocked changes with their reasons; at most one for each movement and each request. */
   blocked: readonly BlockedChange[] = []
 
   constructor(deps: ProposalsDeps, settings: RingSettings, gossipPeriod: Millis) {
@@ -192,20 +192,20 @@ export class Proposals {
   // Proposing.
 
   /** Plans the next record, and proposes it once gossip has converged. */
-  tick(current: EncodedRecord, localAcks: LocalAcks, votes: boolean, now: Millis): void {
+  tick(current: EncodedRecord, localAcks: LocalAcks, canVote: boolean, now: Millis): void {
     this.dueAt = NEVER
-    const mayPropose = votes && isVoter(current.record, localAcks.hostId)
+    const mayPropose = canVote && isVoter(current.record, localAcks.hostId)
     if (!mayPropose && now < this.recheckAt) {
       this.dueAt = this.recheckAt
       return
     }
     this.recheckAt = now + RECHECK_INTERVAL_MS
-    const intents = this.deps.requests.refreshPending(current.record, now)
+    const pending = this.deps.requests.refreshPending(current.record, now)
     this.blocked = []
     const { peers } = this.deps
-    const { acks: received, without } = collectAcksWithinLimit(current, peers, localAcks)
+    const { acks: received, omittedMoves } = collectAcksWithinLimit(current, peers, localAcks)
     const hasWork =
-      intents.length + received.copied.length > 0 ||
+      pending.length + received.streamed.length > 0 ||
       hasMovesInFlight(current.record) ||
       canImproveVoters(current.record)
     if (!hasWork) return this.tickIdle(current, localAcks, mayPropose, now)
@@ -215,15 +215,16 @@ export class Proposals {
       (hostId) =>
         hostId !== localAcks.hostId && (!peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)),
     )
-    const agreement = this.measureAgreement(current, localAcks, intents)
+    const agreement = this.measureAgreement(current, localAcks, pending)
     if (agreement.fingerprint !== this.agreementFingerprint)
       [this.agreementFingerprint, this.stableSince] = [agreement.fingerprint, now]
     // Plan the next record from the requests that can be proposed.
-    const proposable = this.selectProposable(current, localAcks, intents, acks, now)
+    const proposable = this.selectProposable(current, localAcks, pending, acks, now)
     if (proposable === undefined) return this.scheduleReplan(now)
-    if (without.length > 0) this.blocked = [...blockOversizedMoves(without), ...this.blocked]
-    if (proposable.length < intents.length) this.dueAt = now + RECHECK_INTERVAL_MS
-    if (getPlan(current, { ...acks, intents: proposable }).kind === 'nothing')
+    if (omittedMoves.length > 0)
+      this.blocked = [...blockOversizedMoves(omittedMoves), ...this.blocked]
+    if (proposable.length < pending.length) this.dueAt = now + RECHECK_INTERVAL_MS
+    if (getPlan(current, { ...acks, requests: proposable }).kind === 'nothing')
       return this.tickIdle(current, localAcks, mayPropose, now)
     if (this.neededSince === NEVER) this.neededSince = now
     this.proposeInTurn({ current, localAcks, acks, proposable, agreement }, mayPropose, now)
@@ -232,24 +233,26 @@ export class Proposals {
   private measureAgreement(
     { record, digest }: EncodedRecord,
     localAcks: LocalAcks,
-    intents: readonly ChangeRequest[],
+    pending: readonly ChangeRequest[],
   ): VoterAgreement {
-    const requestsHash = hashRequestIds(intents.map(({ id }) => id))
-    const localState = { epoch: record.epoch, digest, intents: requestsHash }
+    const requestsHash = hashRequestIds(pending.map(({ id }) => id))
+    const localState = { epoch: record.epoch, digest, requestsHash }
     const { present, needed } = this.getQuorumStatus(record, localAcks.hostId)
     const states = present.map((hostId) => {
-      const other = this.deps.peers.get(hostId)?.ring ?? { epoch: 0, digest: '', intents: 0 }
+      const other = this.deps.peers.get(hostId)?.ring ?? { epoch: 0, digest: '', requestsHash: 0 }
       return { ...(hostId === localAcks.hostId ? localState : other), hostId }
     })
     const agreeing = states.filter((each) => each.digest === digest)
-    const same = agreeing.filter((each) => each.intents === requestsHash)
-    const names = states.map(({ hostId, epoch, intents: known }) => `${hostId} ${epoch} ${known}`)
+    const fullyAgreeing = agreeing.filter((each) => each.requestsHash === requestsHash)
+    const summaries = states.map(
+      ({ hostId, epoch, requestsHash: known }) => `${hostId} ${epoch} ${known}`,
+    )
     return {
       present,
       needed,
       agreeing: agreeing.length,
-      laggards: states.filter((each) => !same.includes(each)).map(({ hostId }) => hostId),
-      fingerprint: `${digest} ${requestsHash} ${names.join()}`,
+      laggards: states.filter((each) => !fullyAgreeing.includes(each)).map(({ hostId }) => hostId),
+      fingerprint: `${digest} ${requestsHash} ${summaries.join()}`,
     }
   }
 
@@ -272,7 +275,7 @@ export class Proposals {
   private selectProposable(
     encoded: EncodedRecord,
     localAcks: LocalAcks,
-    intents: readonly ChangeRequest[],
+    pending: readonly ChangeRequest[],
     acks: Acks,
     now: Millis,
   ): readonly ChangeRequest[] | undefined {
@@ -281,30 +284,30 @@ export class Proposals {
     // operators.
     const current = withCurrentNames(encoded, peers)
     // A withdrawn request may have been what made other requests infeasible.
-    const ids = new Set(intents.map(({ id }) => id))
+    const ids = new Set(pending.map(({ id }) => id))
     const isWithdrawn = this.lastPending.some(({ id }) => !ids.has(id))
-    this.lastPending = intents
+    this.lastPending = pending
     if (isWithdrawn || peers.presenceRevision !== this.presenceRevision)
       [this.infeasible, this.presenceRevision] = [[], peers.presenceRevision]
     // Withhold requests that this node would object to as a voter, or that other voters recently
     // objected to.
-    const opposed = intents.flatMap((intent): BlockedChange[] => {
+    const opposed = pending.flatMap((request): BlockedChange[] => {
       const why =
-        this.findLivenessObjection(intent, current.record, now, localAcks.hostId) ??
-        this.findEphemeralObjection(intent, current.record, intents)
-      return why === undefined ? [] : [{ id: intent.id, why, missing: [] }]
+        this.findLivenessObjection(request, current.record, now, localAcks.hostId) ??
+        this.findEphemeralObjection(request, current.record, pending)
+      return why === undefined ? [] : [{ id: request.id, why, missing: [] }]
     })
     this.objectionBackoffs = new Map([...this.objectionBackoffs].filter(([id]) => ids.has(id)))
     const objected = [...this.objectionBackoffs].flatMap(([id, { why, until }]) =>
       now < until ? [{ id, why, missing: [] }] : [],
     )
     const withheld = [...opposed, ...this.infeasible, ...objected]
-    const free = intents.filter(({ id }) => withheld.every((blocked) => blocked.id !== id))
-    const proposable = free.filter(({ id }) => this.allowedIds?.has(id) ?? true)
-    const next = getPlan(current, { ...acks, intents: proposable })
-    const objections = listObjectableRequests(proposable, next).flatMap((intent) => {
-      const why = findPolicyObjection(intent, current.record, peers, now)
-      return why === undefined ? [] : [[intent.id, why] as const]
+    const unblocked = pending.filter(({ id }) => withheld.every((blocked) => blocked.id !== id))
+    const proposable = unblocked.filter(({ id }) => this.allowedIds?.has(id) ?? true)
+    const next = getPlan(current, { ...acks, requests: proposable })
+    const objections = listObjectableRequests(proposable, next).flatMap((request) => {
+      const why = findPolicyObjection(request, current.record, peers, now)
+      return why === undefined ? [] : [[request.id, why] as const]
     })
     for (const [id, why] of objections) this.backOffRequest(id, why, now)
     if (objections.length > 0) return undefined
@@ -334,13 +337,16 @@ export class Proposals {
     plan: PlannerResult,
   ): readonly BlockedChange[] {
     if (infeasible.length === 1 || plan.kind === 'nothing') return infeasible
-    const intents = plan.taken
-      .map(({ intent }) => intent)
-      .filter((intent) => infeasible.some(({ id }) => id === intent.id))
-    const alone = intents.flatMap((intent) =>
-      this.findInfeasibleChanges(current.record, getPlan(current, { ...acks, intents: [intent] })),
+    const pending = plan.decided
+      .map(({ request }) => request)
+      .filter((request) => infeasible.some(({ id }) => id === request.id))
+    const alone = pending.flatMap((request) =>
+      this.findInfeasibleChanges(
+        current.record,
+        getPlan(current, { ...acks, requests: [request] }),
+      ),
     )
-    return alone.length > 0 ? alone : infeasible.filter(({ id }) => id === intents.at(-1)?.id)
+    return alone.length > 0 ? alone : infeasible.filter(({ id }) => id === pending.at(-1)?.id)
   }
 
   /**
@@ -348,17 +354,17 @@ export class Proposals {
    * node must not have a live member's address.
    */
   private findLivenessObjection(
-    intent: ChangeRequest,
+    request: ChangeRequest,
     record: RingRecord,
     now: Millis,
     self?: HostId,
   ): string | undefined {
     const { settings } = this
     const { peers, requests } = this.deps
-    const { wish: change } = intent
+    const { wish: change } = request
     if (change.kind === 'cancel')
       return findObjectionToCancel(
-        intent,
+        request,
         record,
         { peers, pending: requests.clusterPending, settings },
         now,
@@ -376,16 +382,19 @@ export class Proposals {
     )
     if (unconfirmed !== undefined && (self === undefined || peers.downtime.isObserving))
       return `${getNodeName(record, unconfirmed)} has not been seen down for long enough yet`
-    const who = getJoiningNode(change)
-    if (who === undefined) return undefined
-    if (peers.getEphemeralDeadline(who.hostId) !== undefined)
-      return `${who.name} was ephemeral and has stopped`
+    const joiner = getJoiningNode(change)
+    if (joiner === undefined) return undefined
+    if (peers.getEphemeralDeadline(joiner.hostId) !== undefined)
+      return `${joiner.name} was ephemeral and has stopped`
     const holder = record.members.find(
       ({ hostId }) =>
-        hostId !== who.hostId && peers.address(hostId) === who.address && peers.isPresent(hostId),
+        hostId !== joiner.hostId &&
+        peers.address(hostId) === joiner.address &&
+        peers.isPresent(hostId),
     )
     return (
-      holder && `${who.name} is at ${who.address}, the address of ${holder.name}, which is alive`
+      holder &&
+      `${joiner.name} is at ${joiner.address}, the address of ${holder.name}, which is alive`
     )
   }
 
@@ -394,30 +403,33 @@ export class Proposals {
    * same record or an earlier one. If they all counted as voters, a crash-looping instance would
    * cost the ring its majority.
    *
-   * @param intents all requests in the proposal
+   * @param pending all requests in the proposal
    */
   private findEphemeralObjection(
     { wish: change }: ChangeRequest,
     { members }: RingRecord,
-    intents: readonly ChangeRequest[],
+    pending: readonly ChangeRequest[],
   ): string | undefined {
     const { peers } = this.deps
-    const who = getJoiningNode(change)
-    if (who === undefined || !peers.isEphemeral(who.hostId)) return undefined
+    const joiner = getJoiningNode(change)
+    if (joiner === undefined || !peers.isEphemeral(joiner.hostId)) return undefined
     const isOther = (other: JoiningNode | undefined): boolean =>
-      other !== undefined && other.hostId !== who.hostId && other.address === who.address
-    if (intents.some((each) => isOther(getJoiningNode(each.wish))))
-      return `two nodes have requested to join at ${who.address}; one of them is no longer running`
-    const removed = intents.flatMap((each) =>
+      other !== undefined && other.hostId !== joiner.hostId && other.address === joiner.address
+    if (pending.some((each) => isOther(getJoiningNode(each.wish))))
+      return `two nodes have requested to join at ${joiner.address}; one of them is no longer running`
+    const removed = pending.flatMap((each) =>
       each.wish.kind === 'leave' ? each.wish.hostId : getRemovedHosts(each.wish),
     )
-    const left = members.find(
+    const unremoved = members.find(
       ({ hostId, state }) =>
         state === 'normal' &&
         peers.getEphemeralDeadline(hostId) !== undefined &&
         !removed.includes(hostId),
     )
-    return left && `${who.name} waits for the removal of ${left.name}, a dead ephemeral member`
+    return (
+      unremoved &&
+      `${joiner.name} waits for the removal of ${unremoved.name}, a dead ephemeral member`
+    )
   }
 
   /**
@@ -440,13 +452,13 @@ export class Proposals {
     const turn =
       ownLeave === undefined ? this.computeTurnDelay(localAcks.hostId, present, current) : 0
     // Advancing a movement needs no debounce window, because the movement was already agreed.
-    const advance = getPlan(current, { ...acks, intents: [] })
+    const advance = getPlan(current, { ...acks, requests: [] })
     if (advance.kind === 'next')
       return this.runWhenDue(this.neededSince + turn, now, () =>
-        this.propose(current, advance, { ...acks, intents: [] }, now),
+        this.propose(current, advance, { ...acks, requests: [] }, now),
       )
     if (ownLeave !== undefined && ownLeave.length > 0) {
-      const inputs = { ...acks, intents: ownLeave }
+      const inputs = { ...acks, requests: ownLeave }
       return this.runWhenDue(now, now, () =>
         this.propose(current, getPlan(current, inputs), inputs, now),
       )
@@ -462,10 +474,10 @@ export class Proposals {
       : this.neededSince + window * quietWindows
     this.runWhenDue(ready + turn, now, () => {
       if (!allAgree) this.reportLaggards(current, laggards)
-      const intents = allAgree ? proposable : this.filterDisseminated(proposable, window, now)
+      const pending = allAgree ? proposable : this.filterDisseminated(proposable, window, now)
       // One window later the remaining requests are old enough, so schedule a tick for them.
-      if (intents.length < proposable.length) this.dueAt = Math.min(this.dueAt, now + window)
-      const inputs = { ...acks, intents }
+      if (pending.length < proposable.length) this.dueAt = Math.min(this.dueAt, now + window)
+      const inputs = { ...acks, requests: pending }
       this.propose(current, getPlan(current, inputs), inputs, now)
     })
   }
@@ -500,26 +512,26 @@ export class Proposals {
     present: readonly HostId[],
     { record, digest }: EncodedRecord,
   ): Millis {
-    const localPlan = rankHash(self, digest)
+    const localRank = rankHash(self, digest)
     // A leaving ephemeral voter goes first; see `findOwnEphemeralLeave`.
     const isEphemeralLeaver = (hostId: HostId): boolean =>
       findRingMember(record, hostId)?.state === 'leaving' && this.deps.peers.isEphemeral(hostId)
-    const before = present.filter((id) => rankHash(id, digest) < localPlan || isEphemeralLeaver(id))
+    const before = present.filter((id) => rankHash(id, digest) < localRank || isEphemeralLeaver(id))
     return before.length * this.settings.rankDelay
   }
 
   private filterDisseminated(
-    intents: readonly ChangeRequest[],
+    pending: readonly ChangeRequest[],
     window: Millis,
     now: Millis,
   ): readonly ChangeRequest[] {
-    return intents.filter(({ id }) => now - this.deps.requests.getFirstSeenAt(id) >= window)
+    return pending.filter(({ id }) => now - this.deps.requests.getFirstSeenAt(id) >= window)
   }
 
-  private runWhenDue(due: Millis, now: Millis, act: () => void): void {
+  private runWhenDue(due: Millis, now: Millis, action: () => void): void {
     const from = Math.max(due, this.notBefore)
     if (now < from) this.dueAt = Math.min(this.dueAt, from)
-    else act()
+    else action()
   }
 
   private propose(
@@ -531,15 +543,15 @@ export class Proposals {
     if (next.kind === 'nothing') return
     const encoded = encodeRecord(next.record)
     const fits = encoded !== undefined && proposalFitsInFrame(encoded.bytes, inputs)
-    if (!fits && next.taken.length > 0) {
-      this.shrinkOversizedProposal(next.taken, inputs)
+    if (!fits && next.decided.length > 0) {
+      this.shrinkOversizedProposal(next.decided, inputs)
       return this.scheduleReplan(now)
     }
     if (encoded === undefined)
       return this.handleLostBallot('the record would be too large', current.record.epoch, now)
     const voters = getRingVoters(current.record).map(({ hostId }) => hostId)
     const proposal = { value: encoded.bytes, inputs }
-    this.lastProposedIds = listObjectableRequests(inputs.intents, next).map(({ id }) => id)
+    this.lastProposedIds = listObjectableRequests(inputs.requests, next).map(({ id }) => id)
     const { round } = this.deps.proposer.startBallot(proposal, voters, this.computeDeadlines(now))
     const { epoch } = next.record
     const why = describeReasons(next.record)
@@ -548,11 +560,11 @@ export class Proposals {
 
   /** Halves the next proposal, or blocks the request if it is too large on its own. */
   private shrinkOversizedProposal(
-    taken: readonly DecidedRequest[],
-    { intents }: PlannerInputs,
+    decided: readonly DecidedRequest[],
+    { requests }: PlannerInputs,
   ): void {
-    const ids = taken.map(({ intent }) => intent.id)
-    if (intents.length > 1) return this.restrictToFirstHalf(ids)
+    const ids = decided.map(({ request }) => request.id)
+    if (requests.length > 1) return this.restrictToFirstHalf(ids)
     const why = 'it would exceed the size limit of the ring record'
     const advice = createAdvice('Drop unused keyspaces or reset unused settings')
     this.infeasible = [
@@ -665,13 +677,13 @@ export class Proposals {
       return "the proposal's inputs produce a different record on this voter"
     const { requests, peers } = this.deps
     const { record } = withCurrentNames(current, peers)
-    for (const intent of listObjectableRequests(inputs.intents, localPlan)) {
-      if (requests.isRevoked(intent, record))
-        return `${formatChangeLabel(intent.wish, record)} was cancelled`
+    for (const request of listObjectableRequests(inputs.requests, localPlan)) {
+      if (requests.isRevoked(request, record))
+        return `${formatChangeLabel(request.wish, record)} was cancelled`
       const why =
-        this.findLivenessObjection(intent, record, now) ??
-        this.findEphemeralObjection(intent, record, inputs.intents) ??
-        findPolicyObjection(intent, record, peers, now)
+        this.findLivenessObjection(request, record, now) ??
+        this.findEphemeralObjection(request, record, inputs.requests) ??
+        findPolicyObjection(request, record, peers, now)
       if (why !== undefined) return why
     }
     return this.findInfeasibleChanges(record, localPlan)[0]?.why
@@ -704,13 +716,13 @@ export class Proposals {
     this.neededSince = NEVER
     this.allowedIds = null
     if (this.notBefore <= now) this.notBefore = 0
-    const isOpen = this.deps.acceptor.hasAccepted(current.record.epoch + 1)
-    if (!isOpen) this.undecidedSince = NEVER
-    if (!isOpen && !this.quorumLost) return
+    const hasUndecidedValue = this.deps.acceptor.hasAccepted(current.record.epoch + 1)
+    if (!hasUndecidedValue) this.undecidedSince = NEVER
+    if (!hasUndecidedValue && !this.quorumLost) return
     const agreement = this.getQuorumStatus(current.record, localAcks.hostId)
     if (agreement.present.length < agreement.needed) return
     this.updateQuorumState(false, current, agreement)
-    if (isOpen && mayPropose && !this.deps.proposer.isBallotInFlight)
+    if (hasUndecidedValue && mayPropose && !this.deps.proposer.isBallotInFlight)
       this.resolveAcceptedValue(current, localAcks, agreement.present, now)
   }
 
@@ -735,15 +747,15 @@ export class Proposals {
   // Events.
 
   private updateQuorumState(
-    frozen: boolean,
+    isQuorumLost: boolean,
     { record }: EncodedRecord,
     { present, needed }: Pick<VoterAgreement, 'present' | 'needed'>,
   ): void {
-    if (frozen === this.quorumLost) return
-    this.quorumLost = frozen
+    if (isQuorumLost === this.quorumLost) return
+    this.quorumLost = isQuorumLost
     const { epoch } = record
     this.deps.outbox.emit(
-      frozen
+      isQuorumLost
         ? { kind: 'ring.frozen', epoch, present: present.length, needed }
         : { kind: 'ring.thawed', epoch },
     )
@@ -762,14 +774,16 @@ export class Proposals {
  * order, and waiting removals, because movements advance without the nodes that are to be removed.
  */
 function listObjectableRequests(
-  intents: readonly ChangeRequest[],
+  pending: readonly ChangeRequest[],
   plan: PlannerResult,
 ): readonly ChangeRequest[] {
-  const taken = plan.kind === 'next' ? plan.taken : []
+  const decided = plan.kind === 'next' ? plan.decided : []
   const isWaiting = ({ id, wish: change }: ChangeRequest): boolean =>
-    getRemovedHosts(change).length > 0 && taken.every(({ intent }) => intent.id !== id)
-  const done = taken.filter(({ verdict }) => verdict.kind === 'done').map(({ intent }) => intent)
-  return [...done, ...intents.filter(isWaiting)]
+    getRemovedHosts(change).length > 0 && decided.every(({ request }) => request.id !== id)
+  const done = decided
+    .filter(({ decision }) => decision.kind === 'done')
+    .map(({ request }) => request)
+  return [...done, ...pending.filter(isWaiting)]
 }
 
 /** Reports movements as blocked because their acknowledgements do not fit in a proposal. */
@@ -785,8 +799,8 @@ function blockForLostQuorum(
   proposable: readonly ChangeRequest[],
   blocked: readonly BlockedChange[],
 ): readonly BlockedChange[] {
-  const free = proposable.filter(({ id }) => blocked.every((each) => each.id !== id))
-  return free.map(({ id }) => ({ id, why: 'waits for a majority of the voters', missing: [] }))
+  const unblocked = proposable.filter(({ id }) => blocked.every((each) => each.id !== id))
+  return unblocked.map(({ id }) => ({ id, why: 'waits for a majority of the voters', missing: [] }))
 }
 
 /**
@@ -815,7 +829,7 @@ export type BallotOutcome =
       readonly isOpposed: boolean
     }
   /** Outcome of a ballot without a proposal: no earlier ballot has chosen a value, or ever will. */
-  | { readonly kind: 'open'; readonly ballot: Ballot }
+  | { readonly kind: 'none-chosen'; readonly ballot: Ballot }
 
 interface BallotDeadlines {
   /**
@@ -834,17 +848,16 @@ interface BallotState {
   readonly proposal: Proposal | null
   readonly deadlines: BallotDeadlines
   /**
-   * What the ballot waits for: promises ('hears'), validation replies ('asks') or `accepted`
-   * messages ('accepts').
+   * What the ballot waits for: promises, replies to the validation request, or `accepted` messages.
    */
-  stage: 'hears' | 'asks' | 'accepts'
+  stage: 'prepare' | 'validate' | 'accept'
   readonly promises: Map<HostId, AcceptedRecord | null>
   readonly objections: Map<HostId, string>
   /** Voters that have no objection to the proposal. */
   readonly approvals: Set<HostId>
   /** The value sent in phase 2, or null before that. */
   value: Uint8Array | null
-  readonly accepts: Set<HostId>
+  readonly acceptedBy: Set<HostId>
 }
 
 export class RingProposer {
@@ -886,24 +899,24 @@ export class RingProposer {
   startBallot(
     proposal: Proposal | null,
     voters: readonly HostId[],
-    until: BallotDeadlines,
+    deadlines: BallotDeadlines,
   ): Ballot {
     assert(
       voters.includes(this.self),
       'a proposer is a voter, whose stored promise makes its ballot unique',
     )
-    const ballot = { round: ++this.highestRound, by: this.self }
+    const ballot = { round: ++this.highestRound, proposer: this.self }
     this.attempt = {
       ballot,
       voters,
       proposal,
-      deadlines: until,
-      stage: 'hears',
+      deadlines,
+      stage: 'prepare',
       promises: new Map(),
       objections: new Map(),
       approvals: new Set(),
       value: null,
-      accepts: new Set(),
+      acceptedBy: new Set(),
     }
     this.outbox.send(this.self, { kind: 'prepare', ballot })
     return ballot
@@ -914,7 +927,7 @@ export class RingProposer {
    * @returns the ballot's outcome, if this reply determines it
    */
   handleReply(from: HostId, body: RingMessageBody): BallotOutcome | undefined {
-    if (body.kind === 'nack') this.observeBallot(body.by)
+    if (body.kind === 'nack') this.observeBallot(body.promised)
     const { attempt } = this
     if (attempt?.voters.includes(from) !== true) return undefined
     const isOurs = 'ballot' in body && isSameBallot(body.ballot, attempt.ballot)
@@ -925,10 +938,10 @@ export class RingProposer {
         return isOurs ? this.handlePromise(attempt, from, body.accepted) : undefined
       case 'accepted':
         return isOurs ? this.handleAccepted(attempt, from) : undefined
-      case 'refused':
+      case 'objection':
         return isValidationReply ? this.handleObjection(attempt, from, body.reason) : undefined
       case 'nack':
-        if (isValidationReply && isSameBallot(body.by, attempt.ballot))
+        if (isValidationReply && isSameBallot(body.promised, attempt.ballot))
           this.handleApproval(attempt, from)
         else if (isOurs || isValidationReply)
           return this.abandonBallot('it was preempted by a higher ballot')
@@ -948,8 +961,8 @@ export class RingProposer {
     promises.set(from, accepted)
     if (promises.size === 1 && from === this.self)
       this.sendToOtherVoters(attempt, { kind: 'prepare', ballot })
-    if (stage === 'asks') this.sendValidationRequest(attempt, from)
-    if (stage !== 'hears' || promises.size < majority(voters.length)) return undefined
+    if (stage === 'validate') this.sendValidationRequest(attempt, from)
+    if (stage !== 'prepare' || promises.size < majority(voters.length)) return undefined
     if (findPossiblyChosenValue(promises, voters.length) !== undefined) {
       // Wait for the remaining voters, whose promises may show that the value was not chosen.
       if (promises.size === voters.length) this.adoptPossiblyChosenValue(attempt)
@@ -957,9 +970,9 @@ export class RingProposer {
     }
     if (proposal === null) {
       this.attempt = null
-      return { kind: 'open', ballot }
+      return { kind: 'none-chosen', ballot }
     }
-    attempt.stage = 'asks'
+    attempt.stage = 'validate'
     for (const voter of promises.keys()) this.sendValidationRequest(attempt, voter)
     return undefined
   }
@@ -976,18 +989,18 @@ export class RingProposer {
 
   private handleApproval(attempt: BallotState, from: HostId): void {
     const { approvals, stage, voters, proposal } = attempt
-    if (stage !== 'asks' || proposal === null) return
+    if (stage !== 'validate' || proposal === null) return
     approvals.add(from)
     if (approvals.size >= majority(voters.length)) this.sendAccept(attempt, proposal.value)
   }
 
   private handleAccepted(attempt: BallotState, from: HostId): BallotOutcome | undefined {
-    const { accepts, voters, value, promises } = attempt
+    const { acceptedBy, voters, value, promises } = attempt
     if (value === null) return undefined
-    accepts.add(from)
-    if (accepts.size < majority(voters.length)) return undefined
+    acceptedBy.add(from)
+    if (acceptedBy.size < majority(voters.length)) return undefined
     assert(isQuorum(promises.keys(), voters), 'a chosen value was prepared by a quorum of voters')
-    assert(isQuorum(accepts, voters), 'a chosen value was accepted by a quorum of voters')
+    assert(isQuorum(acceptedBy, voters), 'a chosen value was accepted by a quorum of voters')
     this.attempt = null
     return { kind: 'chosen', value }
   }
@@ -998,7 +1011,7 @@ export class RingProposer {
   handleDeadlines(now: Millis): BallotOutcome | undefined {
     const { attempt } = this
     if (attempt === null) return undefined
-    const { voters, stage, promises, objections, approvals, accepts, deadlines } = attempt
+    const { voters, stage, promises, objections, approvals, acceptedBy, deadlines } = attempt
     if (now < deadlines.timeout) {
       if (this.isAwaitingExtraPromises(attempt) && now >= deadlines.extraPromises)
         this.adoptPossiblyChosenValue(attempt)
@@ -1006,8 +1019,8 @@ export class RingProposer {
     }
     // The silent voters may be down, so a single objection counts as the cause.
     const [objection] = objections.values()
-    if (stage === 'asks' && objection !== undefined) return this.abandonBallot(objection, true)
-    const replyCount = { hears: promises, asks: approvals, accepts }[stage].size
+    if (stage === 'validate' && objection !== undefined) return this.abandonBallot(objection, true)
+    const replyCount = { prepare: promises, validate: approvals, accept: acceptedBy }[stage].size
     return this.abandonBallot(
       `${replyCount} of ${voters.length} voters responded before the timeout`,
     )
@@ -1022,7 +1035,7 @@ export class RingProposer {
    * Whether a majority has promised, but the proposer still waits to learn if a value was chosen.
    */
   private isAwaitingExtraPromises({ stage, promises, voters }: BallotState): boolean {
-    return stage === 'hears' && promises.size >= majority(voters.length)
+    return stage === 'prepare' && promises.size >= majority(voters.length)
   }
 
   private sendValidationRequest({ proposal, ballot }: BallotState, voter: HostId): void {
@@ -1046,7 +1059,7 @@ export class RingProposer {
       isReported || isApproved,
       'a value comes from a promise, or a quorum has no objection to it',
     )
-    attempt.stage = 'accepts'
+    attempt.stage = 'accept'
     attempt.value = value
     const body = { kind: 'accept', ballot: attempt.ballot, value, inputs: null } as const
     this.outbox.send(this.self, body)

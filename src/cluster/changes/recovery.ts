@@ -28,7 +28,11 @@ import {
 import { withReasons } from '../record/record-reasons.js'
 
 type RecoveryResult =
-  | { readonly kind: 'recovered'; readonly sealed: EncodedRecord; readonly lost: readonly HostId[] }
+  | {
+      readonly kind: 'recovered'
+      readonly encoded: EncodedRecord
+      readonly lost: readonly HostId[]
+    }
   | OperationRejection
 
 /** What a keyspace loses by a recovery, counted in ranges of the ring. */
@@ -36,12 +40,12 @@ export interface KeyspaceLoss {
   readonly keyspace: string
   readonly ranges: number
   /** Ranges with no surviving replica. */
-  readonly gone: number
+  readonly withoutReplica: number
   /**
    * Ranges that have lost the majority of their replicas in some datacenter, and may lack recent
    * writes.
    */
-  readonly thin: number
+  readonly withoutQuorum: number
 }
 
 /** The ID of the re-replication movement is a prefix of the new cluster ID, of this length. */
@@ -59,8 +63,8 @@ export function recoverRing(current: EncodedRecord, survivors: readonly HostId[]
   const lost = withoutMoves.members
     .map(({ hostId }) => hostId)
     .filter((hostId) => !survivors.includes(hostId))
-  const sealed = encodeRecord(buildRecoveredRecord(withoutMoves, current, lost))
-  if (sealed !== undefined) return { kind: 'recovered', sealed, lost }
+  const encoded = encodeRecord(buildRecoveredRecord(withoutMoves, current, lost))
+  if (encoded !== undefined) return { kind: 'recovered', encoded, lost }
   return rejectOperation('the record would be too large', 'Report this as a bug')
 }
 
@@ -71,17 +75,17 @@ function buildRecoveredRecord(
 ): RingRecord {
   const generation = withoutMoves.generation + 1
   const epoch = withoutMoves.epoch + 1
-  const before = getClusterId(current.record, current.digest)
-  const idSource = [before, current.digest, String(generation), ...lost].join(' ')
+  const previousClusterId = getClusterId(current.record, current.digest)
+  const idSource = [previousClusterId, current.digest, String(generation), ...lost].join(' ')
   const clusterId = digestHex(encodeUtf8(idSource))
   const id = clusterId.slice(0, MOVE_ID_DIGITS)
-  const left = withMemberState(withoutMoves, lost, 'lost')
+  const withLostMembers = withMemberState(withoutMoves, lost, 'lost')
   // Lost lock voters may still be running and granting locks among themselves, so the survivors
   // reset the lock state.
   const { record } =
     withoutMoves.locks === null
-      ? { record: left }
-      : resetLockVoters(left, epoch, { seed: current.digest })
+      ? { record: withLostMembers }
+      : resetLockVoters(withLostMembers, epoch, { seed: current.digest })
   const recovered = {
     ...record,
     epoch,
@@ -109,10 +113,10 @@ function validateSurvivors(
     return rejectOperation('a survivor must be a member with tokens', `Choose from ${names}.`)
   }
   const voters = getRingVoters(record)
-  const left = voters.filter(({ hostId }) => survivors.includes(hostId)).length
-  if (left < majority(voters.length)) return undefined
+  const survivingVoters = voters.filter(({ hostId }) => survivors.includes(hostId)).length
+  if (survivingVoters < majority(voters.length)) return undefined
   return rejectOperation(
-    `${left} of ${voters.length} voters survive, and ${majority(voters.length)} form a quorum, so no recovery is needed`,
+    `${survivingVoters} of ${voters.length} voters survive, and ${majority(voters.length)} form a quorum, so no recovery is needed`,
     manualStep(msg`Start them, then run ${command('doctor')} for advice on the others. If it reports
       some of them as voter.mute, their disks are stale: name only the most recent node as the
       survivor.`),
@@ -126,44 +130,45 @@ export function computeKeyspaceLosses(record: RingRecord, lost: readonly HostId[
     replicas.filter(({ id }) => !lost.includes(id)).length
   return record.keyspaces.map(({ name, replication }) => {
     const placement = getPlacement(ring, replication)
-    let [gone, thin] = [0, 0]
+    let [withoutReplica, withoutQuorum] = [0, 0]
     for (let i = 0; i < ring.size; i++) {
       const replicas = placement.replicasAt(i)
       const datacenters = [
         ...groupBy(replicas, (member) => getEffectiveLocation(member, replication).dc).values(),
       ]
-      if (countSurvivors(replicas) === 0) gone++
-      else if (datacenters.some((group) => countSurvivors(group) < majority(group.length))) thin++
+      if (countSurvivors(replicas) === 0) withoutReplica++
+      else if (datacenters.some((group) => countSurvivors(group) < majority(group.length)))
+        withoutQuorum++
     }
-    return { keyspace: name, ranges: ring.size, gone, thin }
+    return { keyspace: name, ranges: ring.size, withoutReplica, withoutQuorum }
   })
 }
 
 /**
- * Returns why a node whose current record is `own` must not adopt a record recovered on another
+ * Returns why a node whose current record is `local` must not adopt a record recovered on another
  * node, or undefined if it may.
  */
 export function findAdoptionObstacle(
-  own: EncodedRecord,
+  local: EncodedRecord,
   { record, digest }: EncodedRecord,
   self: HostId,
 ): OperationRejection | undefined {
   const advice = 'Recover on the node with the highest epoch, and use its record.'
-  if (own.digest === digest)
+  if (local.digest === digest)
     return rejectOperation(
       'this node already has that record',
       'Start the survivors once all have it.',
     )
   // A recovery made on a node with too low an epoch may be redone, as long as the recovered ring
   // has decided nothing.
-  const isRedone = record.generation === own.record.generation && isMadeByRecovery(own.record)
-  if (!isRedone && record.generation !== own.record.generation + 1)
+  const isRedone = record.generation === local.record.generation && isMadeByRecovery(local.record)
+  if (!isRedone && record.generation !== local.record.generation + 1)
     return rejectOperation(
-      `this node is at recovery generation ${own.record.generation}, but the record is at ${record.generation}`,
+      `this node is at recovery generation ${local.record.generation}, but the record is at ${record.generation}`,
       advice,
     )
-  if (own.record.epoch >= record.epoch)
-    return rejectOperation(`this node is already at epoch ${own.record.epoch}`, advice)
+  if (local.record.epoch >= record.epoch)
+    return rejectOperation(`this node is already at epoch ${local.record.epoch}`, advice)
   const member = record.members.find(({ hostId }) => hostId === self)
   if (member !== undefined && member.state !== 'lost') return undefined
   return rejectOperation("this node is not among the record's survivors", { do: 'join' })

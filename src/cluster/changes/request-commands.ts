@@ -26,7 +26,7 @@ import { hasSameSubject, isAutomatic, isOverwrittenBy, isSameChange } from './re
 
 /** The requests created for an operator's change, or the reason why it was rejected. */
 export type SubmitResult =
-  | { readonly intents: readonly ChangeRequest[] }
+  | { readonly requests: readonly ChangeRequest[] }
   | { readonly why: string; readonly steps?: readonly AdvisedStep[] }
 
 /**
@@ -58,7 +58,7 @@ export function submitChange(
     (own) => isOverwrittenBy(own.wish, change) && isSameChange(own.wish, change),
   )
   if (identical !== undefined && conflicting.every(({ id }) => id === identical.id))
-    return { intents: [identical] }
+    return { requests: [identical] }
   // This change would be decided as a no-op while the conflicting request waits, and the
   // conflicting one would then be applied. Cancel it instead.
   if (prediction.kind === 'void')
@@ -70,7 +70,7 @@ export function submitChange(
     createChangeRequest(self, record.epoch, timestamp, each),
   )
   for (const request of requests) local.add(request, now)
-  return { intents: requests }
+  return { requests }
 }
 
 /**

@@ -1,6 +1,10 @@
 /**
  * Applies a new ring record to this agent's change requests: ends those that it decides, resubmits
  * those that the voters rolled back, and reverts those that were applied despite a cancellation.
+ *
+ * The states are 'asked' (being persisted), 'stored' (on disk), 'told' (gossiped), 'moves' (its
+ * range movement is running) and 'turned' (the voters are rolling that back). The API reports these
+ * names, so they are frozen.
  */
 import type { Millis } from '../../base/machine.js'
 import {

@@ -1,4 +1,9 @@
-/** Pure predicates on change requests: their status in a record, and how they relate. */
+/**
+ * Pure predicates on change requests: their status in a record, and how they relate.
+ *
+ * A request's `wish` is the change that it asks for. A record's `settled` lists its recent
+ * decisions, back to the epoch `horizon`.
+ */
 import {
   createChangeRequest,
   NO_AUTHOR,

@@ -5,7 +5,7 @@ import { MAX_RECORDED_DECISIONS } from '../record/record.js'
 
 /**
  * The states of a pending request, each with the text shown until a voter has evaluated the
- * request.
+ * request. The API reports the state names, so they are frozen; `requests.ts` describes them.
  */
 export const REQUEST_STATE_TEXTS = {
   asked: 'being written to disk on the requesting agent',

@@ -90,7 +90,7 @@ export class ChangeRequests {
     if (!this.hasCapacityFor(change))
       return { why: 'this agent has too many pending change requests' }
     if (change.kind === 'cancel' && this.cancel(change.move, current.record, now, time))
-      return { intents: [] }
+      return { requests: [] }
     return submitChange(this.context, change, current, time, now)
   }
 

@@ -32,11 +32,11 @@ import type { Ballot, RingMessageBody } from './message.js'
 
 /** Whether `a` is higher than `b`. Ballots are ordered by round, then by host ID. */
 export function isHigherBallot(a: Ballot, b: Ballot): boolean {
-  return a.round === b.round ? a.by > b.by : a.round > b.round
+  return a.round === b.round ? a.proposer > b.proposer : a.round > b.round
 }
 
 export function isSameBallot(a: Ballot, b: Ballot): boolean {
-  return a.round === b.round && a.by === b.by
+  return a.round === b.round && a.proposer === b.proposer
 }
 
 /**
@@ -47,20 +47,20 @@ export function isSameBallot(a: Ballot, b: Ballot): boolean {
  * and none stores anything.
  */
 export function toValidationBallot({ round }: Ballot): Ballot {
-  return { round, by: NO_AUTHOR }
+  return { round, proposer: NO_AUTHOR }
 }
 
-/** The acceptor's new state, or a nack because it has promised the higher ballot `by`. */
+/** The acceptor's new state, or a nack because it has promised the higher ballot `promised`. */
 type AcceptorResult =
-  | { readonly kind: 'given'; readonly vote: RingAcceptorState }
-  | { readonly kind: 'nack'; readonly by: Ballot }
+  | { readonly kind: 'granted'; readonly vote: RingAcceptorState }
+  | { readonly kind: 'nack'; readonly promised: Ballot }
 
 // ANCHOR: promise
 /** Phase 1: promises to ignore lower ballots, unless a higher one is already promised. */
 export function applyPrepare(vote: RingAcceptorState, ballot: Ballot): AcceptorResult {
   const { promised } = vote
-  if (promised !== null && isHigherBallot(promised, ballot)) return { kind: 'nack', by: promised }
-  return { kind: 'given', vote: { ...vote, promised: ballot, ballots: vote.ballots + 1 } }
+  if (promised !== null && isHigherBallot(promised, ballot)) return { kind: 'nack', promised }
+  return { kind: 'granted', vote: { ...vote, promised: ballot, voteCount: vote.voteCount + 1 } }
 }
 // ANCHOR_END: promise
 
@@ -71,7 +71,7 @@ export function applyAccept(
 ): AcceptorResult {
   const promised = applyPrepare(vote, ballot)
   if (promised.kind === 'nack') return promised
-  return { kind: 'given', vote: { ...promised.vote, accepted: { ballot, value } } }
+  return { kind: 'granted', vote: { ...promised.vote, accepted: { ballot, value } } }
 }
 
 /** Drops a value accepted before `ballot`. Safe only once no earlier ballot can choose a value. */
@@ -86,7 +86,7 @@ export function discardAcceptedValue(vote: RingAcceptorState, ballot: Ballot): R
  * restored vote, because they relate the new state only to the one before.
  */
 export function assertTransition(before: RingAcceptorState, after: RingAcceptorState): void {
-  assert(after.ballots >= before.ballots, 'the count of stored votes never decreases')
+  assert(after.voteCount >= before.voteCount, 'the count of stored votes never decreases')
   if (after.epoch !== before.epoch) return
   const [{ promised: old }, { promised, accepted }] = [before, after]
   const keepsPromise = old === null || (promised !== null && !isHigherBallot(old, promised))
@@ -135,14 +135,14 @@ export class RingAcceptor {
     self: HostId,
     deps: { readonly outbox: RingOutbox; readonly peers: Peers },
     timeout: Millis,
-    { record, vote, muted }: Pick<RestoredRing, 'record' | 'vote' | 'muted'>,
+    { record, vote, hasStaleDisk }: Pick<RestoredRing, 'record' | 'vote' | 'hasStaleDisk'>,
   ) {
     this.self = self
     this.outbox = deps.outbox
     this.peers = deps.peers
     this.state = vote
-    this.persistedVoteCount = vote.ballots
-    this.hasStaleDisk = muted
+    this.persistedVoteCount = vote.voteCount
+    this.hasStaleDisk = hasStaleDisk
     // A node that never had a record cannot have lost a vote.
     this.isStaleCheckDone = record === null
     this.staleCheckTimer = new RetryTimer(timeout, this.isStaleCheckDone ? NEVER : 0)
@@ -177,7 +177,7 @@ export class RingAcceptor {
   private getStateForEpoch(epoch: number): RingAcceptorState {
     return this.state.epoch === epoch
       ? this.state
-      : createEmptyAcceptorState(epoch, this.state.ballots)
+      : createEmptyAcceptorState(epoch, this.state.voteCount)
   }
 
   private persistThenReply(
@@ -187,10 +187,11 @@ export class RingAcceptor {
     body: RingMessageBody,
   ): void {
     if (!this.canVote) return
-    if (result.kind === 'nack') return this.outbox.send(to, { kind: 'nack', ballot, by: result.by })
+    if (result.kind === 'nack')
+      return this.outbox.send(to, { kind: 'nack', ballot, promised: result.promised })
     const { vote } = result
     assert(
-      vote.ballots > this.persistedVoteCount,
+      vote.voteCount > this.persistedVoteCount,
       'each answered vote raises the count that peers remember',
     )
     const ticket = this.persistVote(vote)
@@ -216,7 +217,7 @@ export class RingAcceptor {
       if (ticket > upTo) return
       this.pendingReplies.delete(ticket)
       if (this.hasStaleDisk) continue
-      this.persistedVoteCount = Math.max(this.persistedVoteCount, vote.ballots)
+      this.persistedVoteCount = Math.max(this.persistedVoteCount, vote.voteCount)
       if (vote.epoch === openEpoch) this.outbox.send(to, body)
     }
   }
@@ -250,9 +251,9 @@ export class RingAcceptor {
    * has.
    */
   handleStaleNotice(seenByPeer: PersistedProgress, localEpoch: number): void {
-    if (seenByPeer.epoch <= localEpoch && seenByPeer.ballots <= this.persistedVoteCount) return
+    if (seenByPeer.epoch <= localEpoch && seenByPeer.voteCount <= this.persistedVoteCount) return
     this.stopVotingPermanently(
-      `stale disk: peers have seen this node at epoch ${seenByPeer.epoch} with ${seenByPeer.ballots} votes, ` +
+      `stale disk: peers have seen this node at epoch ${seenByPeer.epoch} with ${seenByPeer.voteCount} votes, ` +
         `but its disk has epoch ${localEpoch} and ${this.persistedVoteCount} votes; replace the node`,
     )
   }
@@ -261,7 +262,7 @@ export class RingAcceptor {
   stopVotingPermanently(reason: string): void {
     if (this.hasStaleDisk) return
     this.hasStaleDisk = true
-    this.outbox.persist(ringKeys.muted, encodeUtf8(reason))
+    this.outbox.persist(ringKeys.staleDiskReason, encodeUtf8(reason))
     this.outbox.emit({ kind: 'ring.muted', reason })
   }
 
@@ -273,8 +274,8 @@ export class RingAcceptor {
    * Counts a voter's reply. The voter would also have sent a `stale` message if it had seen this
    * node further ahead.
    */
-  handleStaleCheckReply(by: HostId): void {
-    if (!this.isStaleCheckDone) this.staleCheckResponders.add(by)
+  handleStaleCheckReply(from: HostId): void {
+    if (!this.isStaleCheckDone) this.staleCheckResponders.add(from)
   }
 
   /**
@@ -299,7 +300,7 @@ export class RingAcceptor {
     this.staleCheckTimer.restart(now)
     this.staleCheckRounds++
     for (const { hostId, address } of silent)
-      this.outbox.send(hostId, { kind: 'ask', epoch: record.epoch, digest }, address)
+      this.outbox.send(hostId, { kind: 'fetchRecords', epoch: record.epoch, digest }, address)
   }
 }
 
@@ -308,7 +309,7 @@ const WRITE_INTERVAL_MS: Millis = 1000
 /** Once more non-members than this are tracked, all of them are dropped. They have no vote. */
 const MAX_NON_MEMBERS = 1024
 
-type PersistedProgress = Pick<VoterHighWaterMark, 'epoch' | 'ballots'>
+type PersistedProgress = Pick<VoterHighWaterMark, 'epoch' | 'voteCount'>
 
 /**
  * The highest epoch and vote count seen from each voter. A voter that later reports less has a
@@ -326,20 +327,21 @@ export class VoterHighWaterMarks {
 
   constructor(outbox: RingOutbox, restored: readonly VoterHighWaterMark[]) {
     this.outbox = outbox
-    for (const { hostId, epoch, ballots } of restored) this.highest.set(hostId, { epoch, ballots })
+    for (const { hostId, epoch, voteCount } of restored)
+      this.highest.set(hostId, { epoch, voteCount })
   }
 
   get wakeAt(): Millis {
     return this.isDirty ? this.writeAt : NEVER
   }
 
-  observe(hostId: HostId, { epoch, ballots }: PersistedProgress): void {
-    const current = this.highest.get(hostId) ?? { epoch: 0, ballots: 0 }
-    if (epoch <= current.epoch && ballots <= current.ballots) return
+  observe(hostId: HostId, { epoch, voteCount }: PersistedProgress): void {
+    const current = this.highest.get(hostId) ?? { epoch: 0, voteCount: 0 }
+    if (epoch <= current.epoch && voteCount <= current.voteCount) return
     this.isDirty = true
     this.highest.set(hostId, {
       epoch: Math.max(current.epoch, epoch),
-      ballots: Math.max(current.ballots, ballots),
+      voteCount: Math.max(current.voteCount, voteCount),
     })
   }
 
@@ -351,7 +353,7 @@ export class VoterHighWaterMarks {
     const current = this.highest.get(hostId)
     const isLower =
       current !== undefined &&
-      (reported.epoch < current.epoch || reported.ballots < current.ballots)
+      (reported.epoch < current.epoch || reported.voteCount < current.voteCount)
     return isLower ? current : undefined
   }
 
@@ -362,13 +364,13 @@ export class VoterHighWaterMarks {
     if (this.highest.size > record.members.length + MAX_NON_MEMBERS)
       for (const hostId of this.highest.keys())
         if (!findRingMember(record, hostId)) this.highest.delete(hostId)
-    const marks = getRingVoters(record).flatMap(({ hostId }) => {
+    const entries = getRingVoters(record).flatMap(({ hostId }) => {
       const current = this.highest.get(hostId)
       return current === undefined ? [] : [{ hostId, ...current }]
     })
-    const bytes = encodeHighWaterMarks(marks)
+    const bytes = encodeHighWaterMarks(entries)
     if (sameBytes(bytes, this.written)) return
     this.written = bytes
-    this.outbox.persist(ringKeys.seen, bytes)
+    this.outbox.persist(ringKeys.highWaterMarks, bytes)
   }
 }

@@ -58,7 +58,7 @@ interface RingConsensusOptions {
   readonly discarded?: readonly HostId[]
   readonly clusterIdentity?: GossipRingEvidence
   /** Shared with `Peers`, which adds the vote counts that members publish by gossip. */
-  readonly memory: VoterHighWaterMarks
+  readonly highWaterMarks: VoterHighWaterMarks
   readonly random: Random
 }
 
@@ -96,7 +96,7 @@ export class RingConsensus {
    * The highest vote counts seen from other voters. A voter that restarts with a lower count has a
    * stale disk.
    */
-  private readonly voteMemory: VoterHighWaterMarks
+  private readonly highWaterMarks: VoterHighWaterMarks
 
   /** The pending change requests. */
   readonly requests: ChangeRequests
@@ -117,7 +117,7 @@ export class RingConsensus {
   private mustBroadcast = false
   /** Identifies the ring state last published by gossip, to avoid publishing it again. */
   private publishedFingerprint = ''
-  /** Whether any state has changed since `work` last ran. */
+  /** Whether any state has changed since `tick` last ran. */
   private dirty = true
   private seenRevision = -1
   /**
@@ -144,28 +144,28 @@ export class RingConsensus {
     )
 
     const log = (this.log = new RecordLog(outbox, settings, restored))
-    const requests = (this.requests = new ChangeRequests(self, common, restored.intents))
-    const voter = (this.acceptor = new RingAcceptor(self, common, timeout, restored))
+    const requests = (this.requests = new ChangeRequests(self, common, restored.requests))
+    const acceptor = (this.acceptor = new RingAcceptor(self, common, timeout, restored))
     const proposer = (this.proposer = new RingProposer(self, outbox))
     // A ballot from before the restart must not be reused for a different value.
     if (restored.vote.promised !== null) proposer.observeBallot(restored.vote.promised)
-    this.voteMemory = options.memory
-    const retry = random.fork('retry')
-    const proposalDeps = { ...common, requests, acceptor: voter, proposer, random: retry }
+    this.highWaterMarks = options.highWaterMarks
+    const retryRandom = random.fork('retry')
+    const proposalDeps = { ...common, requests, acceptor, proposer, random: retryRandom }
     this.proposals = new Proposals(proposalDeps, settings, gossipPeriod)
 
-    const quiet = gossipPeriod * settings.quietRounds * BOOTSTRAP_DEBOUNCE_FACTOR
-    const times = { debounce: quiet, rankDelay, timeout }
+    const debounce = gossipPeriod * settings.quietRounds * BOOTSTRAP_DEBOUNCE_FACTOR
+    const timings = { debounce, rankDelay, timeout }
     const evidence = new RingEvidence(self, common, options.clusterIdentity, restored.hasMetRing)
-    const founding = new RingBootstrap(
+    const bootstrap = new RingBootstrap(
       self,
       { ...common, evidence },
-      times,
+      timings,
       options.bootstrapExpect,
-      restored.pledge,
+      restored.bootstrapVote,
     )
-    this.bootstrap = founding
-    const learnerDeps = { ...common, log, bootstrap: founding, acceptor: voter, features }
+    this.bootstrap = bootstrap
+    const learnerDeps = { ...common, log, bootstrap, acceptor, features }
     this.learner = new Learner(self, learnerDeps, timeout, random)
 
     const { silentFor, joinerPatience } = settings
@@ -197,7 +197,7 @@ export class RingConsensus {
       clusterId,
       epoch,
       digest,
-      ballots: this.acceptor.persistedVoteCount,
+      voteCount: this.acceptor.persistedVoteCount,
     }
   }
 
@@ -272,7 +272,7 @@ export class RingConsensus {
   requestChange(change: RingChange, time: number, now: Millis): SubmitResult {
     if (this.current === undefined) return { why: 'this node has not joined a ring yet' }
     const requested = this.requests.submit(change, this.current, time, now)
-    this.dirty ||= 'intents' in requested
+    this.dirty ||= 'requests' in requested
     return requested
   }
 
@@ -314,9 +314,9 @@ export class RingConsensus {
     const { head, body } = message
     if (this.detectForeignCluster(head, now)) return
     this.dirty ||= !isHandledInline(body)
-    this.voteMemory.observe(head.sender, head)
-    const stale = this.voteMemory.detectRollback(head.sender, head)
-    if (stale !== undefined && body.kind === 'ask')
+    this.highWaterMarks.observe(head.sender, head)
+    const stale = this.highWaterMarks.detectRollback(head.sender, head)
+    if (stale !== undefined && body.kind === 'fetchRecords')
       this.outbox.send(head.sender, { kind: 'stale', ...stale }, from)
     if (body.kind === 'records') this.acceptor.handleStaleCheckReply(head.sender)
     this.dispatch(message, from, now)
@@ -334,21 +334,21 @@ export class RingConsensus {
     const { head, body } = message
     const { sender } = head
     switch (body.kind) {
-      case 'ask':
+      case 'fetchRecords':
         return this.sendRecordsAfter(body.epoch, body.digest, sender, from)
       case 'records':
         return this.learner.handleRecords(body.records, head, now)
-      case 'recall': {
+      case 'fetchHistory': {
         const records = this.log.getRecordsUpTo(body.epoch).map(({ bytes }) => bytes)
-        return this.outbox.send(sender, { kind: 'past', records }, from)
+        return this.outbox.send(sender, { kind: 'history', records }, from)
       }
-      case 'past':
+      case 'history':
         return this.learner.handleHistory(body.records)
-      case 'holds':
+      case 'ack':
         return this.peers.handleDirectAck(head, body)
       case 'stale':
         return this.acceptor.handleStaleNotice(body, this.log.epoch)
-      case 'pledge':
+      case 'bootstrapRequest':
         this.bootstrap.handleVoteRequest(
           sender,
           body.value,
@@ -356,18 +356,18 @@ export class RingConsensus {
           this.log.isWriting,
         )
         return this.sendRecordsAfter(0, '', sender, from)
-      case 'pledged': {
+      case 'bootstrapVote': {
         const first = this.bootstrap.handleVote(sender, body.digest)
         return first === undefined || this.current ? undefined : this.learnChosenRecord(first)
       }
-      case 'unpledged':
+      case 'bootstrapRejection':
         return this.bootstrap.handleRejection(sender, body.digest, now)
       case 'prepare':
       case 'accept':
       case 'promise':
       case 'accepted':
       case 'nack':
-      case 'refused':
+      case 'objection':
         return this.handlePaxosMessage(message, from, now)
     }
   }
@@ -433,7 +433,7 @@ export class RingConsensus {
     const { value, inputs } = body
     const reason =
       inputs === null ? undefined : this.proposals.findObjection(current, value, inputs, now)
-    if (reason !== undefined) return this.outbox.send(from, { kind: 'refused', ballot, reason })
+    if (reason !== undefined) return this.outbox.send(from, { kind: 'objection', ballot, reason })
     this.acceptor.handleAccept(from, ballot, epoch, value)
     // An accepted value must eventually be decided. If its proposer fails, this node starts a
     // ballot for it.
@@ -448,16 +448,16 @@ export class RingConsensus {
   }
 
   private replayDeferredMessages(now: Millis): void {
-    const early = [...this.deferredMessages.values()]
+    const deferred = [...this.deferredMessages.values()]
     this.deferredMessages.clear()
-    for (const { message, from } of early) this.dispatch(message, from, now)
+    for (const { message, from } of deferred) this.dispatch(message, from, now)
   }
 
   /** Handles the end of a ballot that this node proposed. */
   private handleBallotOutcome(outcome: BallotOutcome, now: Millis): void {
     if (outcome.kind === 'lost')
       return this.proposals.handleLostBallot(outcome.reason, this.log.epoch, now, outcome.isOpposed)
-    if (outcome.kind === 'open')
+    if (outcome.kind === 'none-chosen')
       return this.acceptor.discardAccepted(outcome.ballot, this.log.epoch + 1)
     const record = decodeRecord(outcome.value)
     if (record !== undefined) return this.learnChosenRecord(record)
@@ -487,17 +487,17 @@ export class RingConsensus {
   /** Passes a completed disk write to the component that issued it. */
   private dispatchCompletedWrite({ key, upTo, isLatest }: CompletedWrite, now: Millis): void {
     if (key === ringKeys.vote) return this.acceptor.handlePersisted(upTo, this.log.epoch + 1)
-    if (key === ringKeys.pledge) return this.bootstrap.handlePersisted(upTo)
+    if (key === ringKeys.bootstrapVote) return this.bootstrap.handlePersisted(upTo)
     if (!isLatest) return
     switch (key) {
       case ringKeys.record:
         this.applyPersistedRecords(now)
         break
-      case ringKeys.intents:
+      case ringKeys.requests:
         this.requests.handlePersisted(now)
         break
-      case ringKeys.copied:
-      case ringKeys.served:
+      case ringKeys.streamedMoves:
+      case ringKeys.storeEpoch:
         this.streaming.handlePersisted(key)
         this.sendAcks()
         break
@@ -577,10 +577,10 @@ export class RingConsensus {
     if (current === undefined || !isMoveParticipant(current.record, this.self)) return
     // The acknowledgement covers this node's store too, so wait until the store has applied the
     // record.
-    const { epoch, copied } = this.streaming.getLocalAcks(this.log)
+    const { epoch, streamedMoves } = this.streaming.getLocalAcks(this.log)
     if (epoch < current.record.epoch) return
     const generation = this.peers.identity(this.self)?.generation ?? 0
-    const body = { kind: 'holds', generation, copied } as const
+    const body = { kind: 'ack', generation, streamedMoves } as const
     for (const hostId of findAckRecipients(current, this.peers))
       if (hostId !== this.self) this.outbox.send(hostId, body)
   }
@@ -630,14 +630,14 @@ export class RingConsensus {
     // Update the change requests, including this node's automatic ones.
     const { blocked } = proposals
     this.updateRequests(current, now)
-    this.voteMemory.persistIfDue(record, now)
+    this.highWaterMarks.persistIfDue(record, now)
     this.persistEphemeralMembers(record)
     this.presumedDown.persist(now)
     // Clean up obsolete ranges, and propose the next record.
-    const votes = acceptor.canVote && acceptor.isStaleCheckDone
-    this.streaming.advanceCleanup(record, localAcks, votes && !learner.isBehind, now)
+    const canVote = acceptor.canVote && acceptor.isStaleCheckDone
+    this.streaming.advanceCleanup(record, localAcks, canVote && !learner.isBehind, now)
     if (learner.isCatchingUp || log.isWriting) proposals.pause()
-    else proposals.tick(current, localAcks, votes, now)
+    else proposals.tick(current, localAcks, canVote, now)
     // Requests depend on which changes are blocked, and vice versa. A new request triggers another
     // tick.
     if (blocked.length + proposals.blocked.length > 0) this.updateRequests(current, now)
@@ -699,13 +699,13 @@ export class RingConsensus {
     const { current, clusterId, epoch, digest } = this.log
     if (current === undefined) return
     const pending = this.requests.refreshPending(current.record, now)
-    const intents = hashRequestIds(pending.map(({ id }) => id))
+    const requestsHash = hashRequestIds(pending.map(({ id }) => id))
     const { canVote, persistedVoteCount } = this.acceptor
-    const published = `${digest} ${intents} ${canVote}`
-    if (published === this.publishedFingerprint) return
-    this.publishedFingerprint = published
-    const fact = { clusterId, epoch, digest, intents, votes: canVote, ballots: persistedVoteCount }
-    this.outbox.publish(RING_METADATA_KEY, encodeRingState(fact))
+    const fingerprint = `${digest} ${requestsHash} ${canVote}`
+    if (fingerprint === this.publishedFingerprint) return
+    this.publishedFingerprint = fingerprint
+    const state = { clusterId, epoch, digest, requestsHash, canVote, voteCount: persistedVoteCount }
+    this.outbox.publish(RING_METADATA_KEY, encodeRingState(state))
   }
 
   // The time of the next tick.
@@ -713,13 +713,13 @@ export class RingConsensus {
   get wakeAt(): Millis {
     if (!this.running) return NEVER
     if (this.dirty || this.peers.revision !== this.seenRevision) return 0
-    const least = Math.min(this.outbox.wakeAt, this.learner.wakeAt)
-    if (this.current === undefined) return Math.min(least, this.bootstrap.wakeAt)
+    const earliest = Math.min(this.outbox.wakeAt, this.learner.wakeAt)
+    if (this.current === undefined) return Math.min(earliest, this.bootstrap.wakeAt)
     return Math.min(
-      least,
+      earliest,
       this.proposals.wakeAt,
       this.acceptor.wakeAt,
-      this.voteMemory.wakeAt,
+      this.highWaterMarks.wakeAt,
       this.rules.wakeAt,
       this.streaming.wakeAt,
     )
@@ -728,6 +728,6 @@ export class RingConsensus {
 
 /** Whether a message needs no follow-up tick, because it is handled completely on receipt. */
 function isHandledInline({ kind }: RingMessageBody): boolean {
-  const isRequestOrAck = kind === 'ask' || kind === 'recall' || kind === 'holds'
+  const isRequestOrAck = kind === 'fetchRecords' || kind === 'fetchHistory' || kind === 'ack'
   return isRequestOrAck || kind === 'prepare' || kind === 'accept' || kind === 'promise'
 }

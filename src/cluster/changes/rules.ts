@@ -50,7 +50,7 @@ import {
 } from '../record/record.js'
 import type { RingSettings } from '../ring-settings.js'
 import { collectAcks } from './acks.js'
-import { DETECTION_SPREAD_MS, findDoomedMembers } from './join-cancellation.js'
+import { DETECTION_SPREAD_MS, findMembersPendingRemoval } from './join-cancellation.js'
 import { JoinRule } from './join-rule.js'
 import { findOrCreateRequest, type RuleDeps, type RuleContext } from './rule-inputs.js'
 import { findJoinMove } from './preview.js'
@@ -77,12 +77,12 @@ export const AUTO_REBALANCE_MAX_IMBALANCE = Math.round(DEFAULT_MAX_IMBALANCE * 1
 
 type RuleName =
   | 'join'
-  | 'understand'
+  | 'report feature level'
   | 'replace voters'
-  | 'bury ephemeral'
+  | 'remove ephemeral members'
   | 'autoReplace'
   | 'autoRebalance'
-  | 'end movements'
+  | 'roll back movements'
 
 interface RuleSettings extends Pick<RingSettings, 'silentFor' | 'joinerPatience'> {
   /** The longest time for which a node's locks stay held after it dies. */
@@ -158,7 +158,7 @@ export class AutomaticRules {
     // Some rules poll once a second.
     if (deadline <= context.now + SECOND_MS) return undefined
     this.evaluate(context)
-    const added = requests.localPending.find((intent) => !before.includes(intent))
+    const added = requests.localPending.find((request) => !before.includes(request))
     if (added !== undefined)
       return `the rules had not requested ${formatChangeLabel(added.wish, context.record)}`
     if (this.dueAt < deadline - 1)
@@ -176,14 +176,14 @@ export class AutomaticRules {
     this.isRingLost = this.detectLostRing(context, isMember)
     this.reconcileRequests('join', this.joinRule.evaluate(context), context)
     this.scheduleEvaluation(this.joinRule.wakeAt, context.now)
-    this.reconcileRequests('understand', this.planLevelReportRequest(context), context)
+    this.reconcileRequests('report feature level', this.planLevelReportRequest(context), context)
     this.reconcileRequests(
       'replace voters',
       isVoting ? this.planCommitteeRepair(context) : [],
       context,
     )
     this.reconcileRequests(
-      'bury ephemeral',
+      'remove ephemeral members',
       isVoting ? this.planEphemeralRemoval(context) : [],
       context,
     )
@@ -194,7 +194,7 @@ export class AutomaticRules {
       context,
     )
     this.reconcileRequests(
-      'end movements',
+      'roll back movements',
       isVoting ? this.planMoveRollbacks(context) : [],
       context,
     )
@@ -212,12 +212,12 @@ export class AutomaticRules {
   ): void {
     const { requests } = this.deps
     for (const { id } of this.desiredByRule.get(rule) ?? [])
-      if (desired.every((intent) => intent.id !== id)) requests.withdraw(id)
+      if (desired.every((request) => request.id !== id)) requests.withdraw(id)
     this.desiredByRule.set(rule, desired)
     const known = desired.length === 0 ? [] : requests.refreshPending(record, now)
-    for (const intent of desired)
-      if ([...known, ...requests.cancelled].every(({ id }) => id !== intent.id))
-        requests.add(intent, now)
+    for (const request of desired)
+      if ([...known, ...requests.cancelled].every(({ id }) => id !== request.id))
+        requests.add(request, now)
   }
   // ANCHOR_END: withdraw
 
@@ -350,13 +350,15 @@ export class AutomaticRules {
     const due = gone.filter((each) => each.due <= now).map(({ hostId }) => hostId)
     if (due.length === 0 || sortByRank(present, current.digest)[0]?.hostId !== this.self) return []
     const changes = requests.refreshPending(record, now).map(({ wish: change }) => change)
-    const taken = changes.flatMap((change) => (change.kind === 'replace' ? [change.hostId] : []))
-    const all = new Set(absent.map(({ hostId }) => hostId))
-    const left = due.filter((hostId) => !taken.includes(hostId))
-    const removable = findSafelyRemovable(record, left, all)
+    const alreadyHandled = changes.flatMap((change) =>
+      change.kind === 'replace' ? [change.hostId] : [],
+    )
+    const absentIds = new Set(absent.map(({ hostId }) => hostId))
+    const candidates = due.filter((hostId) => !alreadyHandled.includes(hostId))
+    const removable = findSafelyRemovable(record, candidates, absentIds)
     // A ring with ephemeral members stores no rows, so a keyspace without a quorum loses none.
-    const loseData = removable.length < left.length && peers.getStoreKind(this.self) === ''
-    const hostIds = (loseData ? left : removable).slice(0, MAX_HOSTS_PER_REQUEST)
+    const loseData = removable.length < candidates.length && peers.getStoreKind(this.self) === ''
+    const hostIds = (loseData ? candidates : removable).slice(0, MAX_HOSTS_PER_REQUEST)
     if (hostIds.length === 0) return []
     return [
       findOrCreateRequest(
@@ -401,12 +403,13 @@ export class AutomaticRules {
     }
     const changes = requests.refreshPending(record, now).map(({ wish: change }) => change)
     // Skip nodes that are in a movement or that a pending request replaces.
-    const taken = new Set(record.moves.flatMap(({ nodes }) => nodes))
-    for (const change of changes) if (change.kind === 'replace') taken.add(change.hostId)
+    const alreadyHandled = new Set(record.moves.flatMap(({ nodes }) => nodes))
+    for (const change of changes) if (change.kind === 'replace') alreadyHandled.add(change.hostId)
     const ids = due
       .map(({ hostId }) => hostId)
       .filter(
-        (id) => !taken.has(id) && !isExemptFromAutoReplace(record, id, getGeneration(id, peers)),
+        (id) =>
+          !alreadyHandled.has(id) && !isExemptFromAutoReplace(record, id, getGeneration(id, peers)),
       )
     const down = new Set(downMembers.map(({ hostId }) => hostId))
     // Put as many dead nodes as fit into one removal. Two removals would wait for each other's
@@ -441,8 +444,8 @@ export class AutomaticRules {
     const existing = this.listStillValidRequests('autoRebalance', context)
     // Ignore the requests of dead joining nodes, which would stay pending forever.
     const isViable = ({ wish: change }: ChangeRequest): boolean => {
-      const who = getJoiningNode(change)
-      return who === undefined || peers.isPresent(who.hostId)
+      const joiner = getJoiningNode(change)
+      return joiner === undefined || peers.isPresent(joiner.hostId)
     }
     if (
       !autoRebalance ||
@@ -471,9 +474,9 @@ export class AutomaticRules {
   ): readonly ChangeRequest[] {
     const { peers, requests } = this.deps
     return (this.desiredByRule.get(rule) ?? []).filter(
-      (intent) =>
-        requests.localPending.includes(intent) &&
-        findPolicyObjection(intent, record, peers, now) === undefined,
+      (request) =>
+        requests.localPending.includes(request) &&
+        findPolicyObjection(request, record, peers, now) === undefined,
     )
   }
 
@@ -486,7 +489,7 @@ export class AutomaticRules {
     const { record, localAcks, blocked, now } = context
     if (record.moves.length === 0) return []
     const { peers, requests } = this.deps
-    const gone = findDoomedMembers(requests.refreshPending(record, now), peers)
+    const gone = findMembersPendingRemoval(requests.refreshPending(record, now), peers)
     const acks = indexAcks(
       gone.size === 0 ? EMPTY_PLANNER_INPUTS : collectAcks(record, peers, localAcks),
     )
@@ -495,12 +498,14 @@ export class AutomaticRules {
       const rollback = createVoterRollback(move.id)
       // Once the rollback is pending, no change is reported as blocked by the movement, so count
       // the rollback itself.
-      const isInTheWay =
+      const blocksOtherChanges =
         blocked.some(({ behind }) => behind === move.id) ||
         requests.localPending.some(({ id }) => id === rollback.id) ||
         this.pollAutoReplaceDue(move, context)
-      const isHopeless = cannotCompleteWithout(record, move, gone, acks)
-      return isHopeless || (isInTheWay && this.pollJoinerTimeout(move, now)) ? [rollback] : []
+      const cannotComplete = cannotCompleteWithout(record, move, gone, acks)
+      return cannotComplete || (blocksOtherChanges && this.pollJoinerTimeout(move, now))
+        ? [rollback]
+        : []
     })
   }
 
@@ -602,10 +607,10 @@ function fingerprintOwnership({ epoch, members, moves }: RingRecord): string {
   if (moves.length > 0) return `moves at ${epoch}`
   const describeMember = ({ hostId, state, tokens }: RecordMember): string =>
     `${hostId} ${state} ${tokens.length} ${tokens[0]?.hi ?? 0} ${tokens[0]?.lo ?? 0}`
-  const shape =
+  const digest =
     fingerprintCache.get(members) ?? digestHex(encodeUtf8(members.map(describeMember).join()))
-  fingerprintCache.set(members, shape)
-  return shape
+  fingerprintCache.set(members, digest)
+  return digest
 }
 
 /** Cached, because a voter needs the digest whenever any member goes up or down. */

@@ -14,6 +14,9 @@
  * - all new owners have applied that record;
  * - a majority of the voters is up, since a partitioned node may have missed a newer record;
  * - the grace period `dropGrace` has passed since then.
+ *
+ * A barrier is a wait until enough replicas have applied an epoch; see `plan/stages.ts`. A refill
+ * streams a range to a node that already replicates it but may have missed writes.
  */
 import { STORE_EPOCH_METADATA_KEY, STREAMED_METADATA_KEY } from '../../base/metadata-keys.js'
 import { groupBy } from '../../base/group-by.js'
@@ -65,7 +68,10 @@ interface RangeStreamingOptions {
   readonly hasNoStore: boolean
   /** How long rows are retained after this node has stopped owning them. */
   readonly grace: Millis
-  readonly restored: { readonly copied: readonly string[]; readonly served: number | null }
+  readonly restored: {
+    readonly streamedMoves: readonly string[]
+    readonly storeEpoch: number | null
+  }
 }
 
 /**
@@ -73,7 +79,7 @@ interface RangeStreamingOptions {
  * over.
  */
 interface ScheduledCleanup {
-  readonly drop: CleanupPermission
+  readonly permission: CleanupPermission
   /**
    * When the grace period ends; NEVER until all new owners have confirmed these ranges for the
    * first time.
@@ -119,18 +125,23 @@ export class RangeStreaming {
     this.grace = grace
     this.outbox = outbox
     this.peers = peers
-    const { copied, served } = restored
+    const { streamedMoves, storeEpoch } = restored
     const [streamedKeys, storeEpochKeys] = [
-      { disk: ringKeys.copied, gossip: STREAMED_METADATA_KEY },
-      { disk: ringKeys.served, gossip: STORE_EPOCH_METADATA_KEY },
+      { disk: ringKeys.streamedMoves, gossip: STREAMED_METADATA_KEY },
+      { disk: ringKeys.storeEpoch, gossip: STORE_EPOCH_METADATA_KEY },
     ]
     this.streamedMoves = new DurableMetadata(
       outbox,
       streamedKeys,
-      copied,
-      encodeStreamedOrNull(copied),
+      streamedMoves,
+      encodeStreamedOrNull(streamedMoves),
     )
-    this.storeEpoch = new DurableMetadata(outbox, storeEpochKeys, served, encodeEpochOrNull(served))
+    this.storeEpoch = new DurableMetadata(
+      outbox,
+      storeEpochKeys,
+      storeEpoch,
+      encodeEpochOrNull(storeEpoch),
+    )
   }
 
   get wakeAt(): Millis {
@@ -139,7 +150,7 @@ export class RangeStreaming {
 
   /** Called when the streamed movements or the store's epoch have been persisted under `key`. */
   handlePersisted(key: string): void {
-    if (key === ringKeys.copied) return this.streamedMoves.handlePersisted()
+    if (key === ringKeys.streamedMoves) return this.streamedMoves.handlePersisted()
     this.storeEpoch.handlePersisted()
     this.emitStoreEpoch()
   }
@@ -151,7 +162,12 @@ export class RangeStreaming {
   getLocalAcks({ clusterId, epoch }: Pick<LocalAcks, 'clusterId' | 'epoch'>): LocalAcks {
     const { published, value } = this.storeEpoch
     const applied = Math.min(epoch, published ?? value ?? epoch)
-    return { hostId: this.self, clusterId, epoch: applied, copied: this.streamedMoves.published }
+    return {
+      hostId: this.self,
+      clusterId,
+      epoch: applied,
+      streamedMoves: this.streamedMoves.published,
+    }
   }
 
   // Streaming to this node.
@@ -173,10 +189,10 @@ export class RangeStreaming {
       )
         continue
       const tasks = this.hasNoStore ? [] : planStreamTasks(record, move, this.self)
-      const copy = { move: move.id, epoch: move.since, tasks }
-      this.requestedStreams.set(move.id, copy)
+      const stream = { move: move.id, epoch: move.since, tasks }
+      this.requestedStreams.set(move.id, stream)
       if (tasks.length === 0) this.acknowledge(move.id)
-      else this.outbox.emit({ kind: 'ring.copy', ...copy })
+      else this.outbox.emit({ kind: 'ring.copy', ...stream })
     }
   }
 
@@ -220,20 +236,20 @@ export class RangeStreaming {
   applyRecord(record: RingRecord): void {
     const moves = record.moves.map(({ id }) => id)
     const ids = new Set([...moves, getLockHandoverId(record), getStaleLockVoterAckId(record)])
-    for (const [id, copy] of this.requestedStreams) {
-      const tasks = copy.tasks.filter(({ keyspace }) => findKeyspaceByLabel(record, keyspace))
+    for (const [id, stream] of this.requestedStreams) {
+      const tasks = stream.tasks.filter(({ keyspace }) => findKeyspaceByLabel(record, keyspace))
       if (!ids.has(id)) this.requestedStreams.delete(id)
-      else if (tasks.length < copy.tasks.length) {
-        this.requestedStreams.set(id, { ...copy, tasks })
+      else if (tasks.length < stream.tasks.length) {
+        this.requestedStreams.set(id, { ...stream, tasks })
         if (tasks.length === 0) this.acknowledge(id)
       }
     }
-    const left = this.streamedMoves.value.filter((id) => ids.has(id))
-    if (left.length < this.streamedMoves.value.length) this.persistStreamedMoves(left)
+    const remaining = this.streamedMoves.value.filter((id) => ids.has(id))
+    if (remaining.length < this.streamedMoves.value.length) this.persistStreamedMoves(remaining)
   }
 
-  private persistStreamedMoves(done: readonly string[]): void {
-    this.streamedMoves.persist(done, encodeStreamedOrNull(done))
+  private persistStreamedMoves(moveIds: readonly string[]): void {
+    this.streamedMoves.persist(moveIds, encodeStreamedOrNull(moveIds))
   }
 
   // The store's epoch.
@@ -253,7 +269,7 @@ export class RangeStreaming {
   reportStoreEpoch(epoch: number | null, nodeEpoch: number): string | undefined {
     const { value, published } = this.storeEpoch
     if (epoch !== null && epoch > nodeEpoch) return `this node is only at epoch ${nodeEpoch}`
-    // Without a reported epoch, barriers have already counted this node at `held`.
+    // Without a reported epoch, barriers have already counted this node at `nodeEpoch`.
     if (epoch !== null && epoch < nodeEpoch && value === null)
       return `the ring has advanced to epoch ${nodeEpoch}`
     if (epoch === value || (epoch !== null && epoch < (value ?? 0))) {
@@ -301,21 +317,25 @@ export class RangeStreaming {
     this.scheduledCleanup = isPaused ? { ...previous, isConfirmed: false } : undefined
     this.cleanupWaitsFor = this.findCleanupObstacle(record, isStateCurrent)
     if (this.cleanupWaitsFor !== null) return
-    const drop =
-      previous?.drop.epoch === epoch ? previous.drop : computeDroppable(record, this.self)
-    const unconfirmed = this.describeMissingAcks(record, drop.spares, localAcks)
+    const permission =
+      previous?.permission.epoch === epoch
+        ? previous.permission
+        : computeCleanupPermission(record, this.self)
+    const unconfirmed = this.describeMissingAcks(record, permission.spares, localAcks)
     const isConfirmed = unconfirmed === null
     // Settings may change more often than the grace period lasts, so the deadline carries over to
     // records with the same obsolete ranges.
     const previousDeadline =
-      previous !== undefined && isSameDrop(previous.drop, drop) ? previous.at : NEVER
+      previous !== undefined && isSamePermission(previous.permission, permission)
+        ? previous.at
+        : NEVER
     const at = isConfirmed ? Math.min(previousDeadline, now + this.grace) : previousDeadline
     if (!isConfirmed || at > now) {
-      this.scheduledCleanup = { drop, at, isConfirmed }
+      this.scheduledCleanup = { permission, at, isConfirmed }
       this.cleanupWaitsFor = unconfirmed ?? WAITING_FOR_GRACE
       return
     }
-    this.droppable = drop
+    this.droppable = permission
     this.outbox.emit({ kind: 'ring.drop', ...this.droppable })
   }
 
@@ -331,22 +351,24 @@ export class RangeStreaming {
   /** Describes the nodes whose confirmation the cleanup still needs; null if there are none. */
   private describeMissingAcks(
     record: RingRecord,
-    spares: readonly ObsoleteRange[],
+    obsoleteRanges: readonly ObsoleteRange[],
     localAcks: LocalAcks,
   ): string | null {
     const voters = getRingVoters(record).map(({ hostId }) => hostId)
     const presentVoters = voters.filter((id) => id === this.self || this.peers.isPresent(id))
     if (presentVoters.length < majority(voters.length)) return 'a majority of the voters'
-    const owners = new Set(spares.flatMap((spare) => spare.owners))
-    const late = [...owners].filter(
+    const owners = new Set(obsoleteRanges.flatMap((range) => range.owners))
+    const lagging = [...owners].filter(
       (id) => getAppliedEpoch(id, this.peers, localAcks) < record.epoch,
     )
-    const names = late.map((id) => this.peers.getCurrentName(id) ?? getNodeName(record, id)).sort()
-    return late.length === 0 ? null : `${names.join(', ')} to apply epoch ${record.epoch}`
+    const names = lagging
+      .map((id) => this.peers.getCurrentName(id) ?? getNodeName(record, id))
+      .sort()
+    return lagging.length === 0 ? null : `${names.join(', ')} to apply epoch ${record.epoch}`
   }
 }
 
-function computeDroppable(record: RingRecord, self: HostId): CleanupPermission {
+function computeCleanupPermission(record: RingRecord, self: HostId): CleanupPermission {
   const { epoch, keyspaces } = record
   return {
     epoch,
@@ -355,7 +377,7 @@ function computeDroppable(record: RingRecord, self: HostId): CleanupPermission {
   }
 }
 
-function isSameDrop(a: CleanupPermission, b: CleanupPermission): boolean {
+function isSamePermission(a: CleanupPermission, b: CleanupPermission): boolean {
   const serialize = ({ spares, keyspaces }: CleanupPermission): string =>
     JSON.stringify([spares, keyspaces])
   return a === b || serialize(a) === serialize(b)
@@ -490,23 +512,23 @@ export function findObsoleteRanges(record: RingRecord, self: HostId): ObsoleteRa
   return record.keyspaces.flatMap((keyspace) => {
     const placement = getPlacement(getTokenRing(record), keyspace.replication)
     const { ring, width } = placement
-    const spares: ObsoleteRange[] = []
+    const obsolete: ObsoleteRange[] = []
     // The keyspace has no replicas anywhere: these rows may be the only copy, so they stay.
-    if (width === 0) return spares
+    if (width === 0) return obsolete
     for (let i = 0; i < ring.size; i++) {
       const owners = placement.replicasAt(i).map(({ id }) => id)
       if (owners.includes(self)) continue
       const range = ring.rangeAt(i)
-      const last = spares.at(-1)
+      const last = obsolete.at(-1)
       const isAdjacent = last !== undefined && sameToken(last.range.right, range.left)
       if (isAdjacent && hasOwners(last, owners))
-        spares[spares.length - 1] = {
+        obsolete[obsolete.length - 1] = {
           ...last,
           range: { left: last.range.left, right: range.right },
         }
-      else spares.push({ keyspace: getKeyspaceLabel(keyspace), range, owners })
+      else obsolete.push({ keyspace: getKeyspaceLabel(keyspace), range, owners })
     }
-    return spares
+    return obsolete
   })
 }
 
@@ -538,8 +560,12 @@ interface PendingDataWork {
  */
 type StreamEndReason = 'acknowledged' | 'done' | 'cancelled'
 
+/**
+ * An event for an external data plane: stream these ranges ('copy'), a stream is no longer needed
+ * ('over'), or delete these ranges ('drop'). The API sends these names, so they are frozen.
+ */
 export type MoveNotification =
-  /** Sent again, with fewer ranges, if a keyspace is dropped during the copy. */
+  /** Sent again, with fewer ranges, if a keyspace is dropped during the stream. */
   | { readonly kind: 'copy'; readonly copy: PendingStream }
   | { readonly kind: 'over'; readonly move: string; readonly why: StreamEndReason }
   | { readonly kind: 'drop'; readonly drop: CleanupPermission }

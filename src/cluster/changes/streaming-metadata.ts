@@ -44,6 +44,7 @@ const nullableVarint = mapCodec(
   (raw) => (raw === 0 ? null : raw - 1),
 )
 
+/** The progress of one movement's stream to this node. `move` is the movement's ID. */
 const ProgressCodec = struct({
   move: text(128),
   ranges: varint,
@@ -77,7 +78,7 @@ export interface StreamProgress extends Infer<typeof ProgressCodec> {
 }
 
 const StreamingMetadataCodec = struct({
-  copies: truncatedList(ProgressCodec, MAX_MOVES),
+  streams: truncatedList(ProgressCodec, MAX_MOVES),
   /** Omitted if all causes are '', because releases up to 62f1bdf do not know this field. */
   causes: {
     write: (out, value) => {
@@ -94,14 +95,14 @@ export function encodeStreamProgress(all: readonly StreamProgress[]): Uint8Array
     .map((each) => (each.causes ?? []).slice(0, MAX_WAIT_REASONS))
   return encodeToBytes(
     StreamingMetadataCodec,
-    { copies: all, causes: stallCauses },
+    { streams: all, causes: stallCauses },
     MAX_ENCODED_BYTES,
   )
 }
 
 export function decodeStreamProgress(bytes: Uint8Array): readonly StreamProgress[] {
-  const decoded = decodePrefix(StreamingMetadataCodec, bytes) ?? { copies: [], causes: [] }
-  return decoded.copies.map((copy, i) => ({ ...copy, causes: decoded.causes[i] ?? [] }))
+  const decoded = decodePrefix(StreamingMetadataCodec, bytes) ?? { streams: [], causes: [] }
+  return decoded.streams.map((stream, i) => ({ ...stream, causes: decoded.causes[i] ?? [] }))
 }
 
 /** Describes a value of `STORE_KIND_METADATA_KEY` for use in messages. */

@@ -16,6 +16,8 @@
  * The class covers, in order: reconfiguration, state transfer, Paxos requests, sessions, stale
  * disks and persistence. The in-memory registers, sessions and queues follow at the end of the
  * file.
+ *
+ * A configuration is a set of lock voters (`LockVoters`). Its `since` is the epoch that installed it, and `before` lists the previous voters while a state transfer is in progress. A disk is stale if it was rolled back, for example to a backup.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import { assert, assertDefined } from '../../base/assert.js'
@@ -98,34 +100,45 @@ const REVOKED_KEY_PREFIX = 'lock/refused/'
 
 const AcceptorStatus = struct({
   /** The epoch of the last configuration in which this acceptor took part, or 0 if none. */
-  since: varint,
+  configurationEpoch: varint,
   /** The number of lock state resets that this acceptor knows of. */
   resets: varint,
   /** Above every ballot that was promised in memory. */
   ceiling: varint,
   /** Number of disk writes. Peers remember this count, which is how a stale disk is detected. */
-  writes: varint,
+  writeCount: varint,
   /** Whether the disk has the complete initial state of the configuration. */
-  votes: flag,
+  hasCompleteState: flag,
   /** Whether the disk was found to be stale. The node then votes only in a later configuration. */
-  muted: flag,
+  hasStaleDisk: flag,
 })
 type AcceptorStatus = Infer<typeof AcceptorStatus>
 
 /**
  * A register on disk. The promise is not stored, because the ceiling replaces it after a restart.
  */
-const StoredRegister = struct({ at: varint, value: LockValue })
+const StoredRegister = struct({ acceptedBallot: varint, value: LockValue })
 
 export interface RestoredLocks {
   readonly status: AcceptorStatus
-  readonly held: readonly TransferredRegister[]
+  readonly registers: readonly TransferredRegister[]
   /** The last revoked session of each host. */
-  readonly refused: readonly SessionId[]
+  readonly revokedSessions: readonly SessionId[]
 }
 
-const INITIAL_STATUS = { since: 0, resets: 0, ceiling: 0, writes: 0, votes: false, muted: false }
-export const EMPTY_LOCK_STATE: RestoredLocks = { status: INITIAL_STATUS, held: [], refused: [] }
+const INITIAL_STATUS = {
+  configurationEpoch: 0,
+  resets: 0,
+  ceiling: 0,
+  writeCount: 0,
+  hasCompleteState: false,
+  hasStaleDisk: false,
+}
+export const EMPTY_LOCK_STATE: RestoredLocks = {
+  status: INITIAL_STATUS,
+  registers: [],
+  revokedSessions: [],
+}
 
 /**
  * Decodes the acceptor's state from disk.
@@ -135,20 +148,24 @@ export function restoreLocks(stored: ReadonlyMap<string, Uint8Array>): RestoredL
   const bytes = stored.get(STATUS_KEY)
   const status = bytes === undefined ? INITIAL_STATUS : decodeBytes(AcceptorStatus, bytes)
   if (status === undefined) return STATUS_KEY
-  const held: TransferredRegister[] = []
-  const refused: SessionId[] = []
+  const registers: TransferredRegister[] = []
+  const rejected: SessionId[] = []
   for (const [key, bytes] of stored) {
     if (key.startsWith(REGISTER_KEY_PREFIX)) {
       const register = decodeBytes(StoredRegister, bytes)
       if (register === undefined) return key
-      held.push({ name: key.slice(REGISTER_KEY_PREFIX.length), promised: register.at, ...register })
+      registers.push({
+        name: key.slice(REGISTER_KEY_PREFIX.length),
+        promised: register.acceptedBallot,
+        ...register,
+      })
     } else if (key.startsWith(REVOKED_KEY_PREFIX)) {
       const session = decodeBytes(SessionId, bytes)
       if (session === undefined) return key
-      refused.push(session)
+      rejected.push(session)
     }
   }
-  return { status, held, refused }
+  return { status, registers, revokedSessions: rejected }
 }
 
 /** A key and its bytes. Null deletes the key. */
@@ -161,12 +178,12 @@ export function createStatusWrite(status: AcceptorStatus): [string, Uint8Array] 
 /** The register of a free lock is deleted instead of stored. */
 export function createRegisterWrite(
   name: string,
-  { at, value }: Omit<Register, 'promised'>,
+  { acceptedBallot, value }: Omit<Register, 'promised'>,
 ): DiskWrite {
   return [
     REGISTER_KEY_PREFIX + name,
     mustRetain(value)
-      ? encodeOrThrow(StoredRegister, { at, value }, estimateValueSize(value))
+      ? encodeOrThrow(StoredRegister, { acceptedBallot, value }, estimateValueSize(value))
       : null,
   ]
 }
@@ -175,15 +192,18 @@ export function createRevocationWrite(session: SessionId): [string, Uint8Array] 
   return [REVOKED_KEY_PREFIX + session.host, encodeOrThrow(SessionId, session)]
 }
 
-/** What to do once a write is durable. */
+/**
+ * What to do once a write is durable: send the replies, complete the revocation of a session, or
+ * request the next page of a state transfer.
+ */
 type AfterPersist =
-  | { readonly kind: 'answer'; readonly to: Requester; readonly answers: readonly LockReply[] }
-  | { readonly kind: 'close'; readonly to: HostId; readonly session: SessionId }
+  | { readonly kind: 'reply'; readonly to: Requester; readonly replies: readonly LockReply[] }
+  | { readonly kind: 'revoke'; readonly to: HostId; readonly session: SessionId }
   | {
-      readonly kind: 'copied'
+      readonly kind: 'page'
       readonly from: HostId
       readonly source: TransferSource
-      readonly piece: TransferPage
+      readonly page: TransferPage
     }
 
 /** A write of several keys that the disk has not yet fully acknowledged. */
@@ -192,7 +212,7 @@ interface PendingPersist {
    * The epoch of the configuration at the time of the write. The follow-up is dropped if the
    * configuration has changed.
    */
-  readonly since: number
+  readonly configurationEpoch: number
   readonly status: AcceptorStatus
   readonly afterPersist: AfterPersist | undefined
   remainingKeys: number
@@ -208,37 +228,39 @@ interface Replies {
   readonly writes: DiskWrite[]
 }
 
+/** The progress of fetching registers from one other acceptor. */
 interface TransferSource {
   /** The last register name of the last page that has been persisted. */
   after: string
   /**
    * Whether the source was already voting in the new configuration when it sent every page so far.
    */
-  votes: boolean
+  isVoting: boolean
   done: boolean
   /** When to request the next page; `NEVER` while a page is being persisted. */
   requestAt: Millis
 }
 
-type TransferPage = Pick<TransferSource, 'after' | 'votes' | 'done'>
+type TransferPage = Pick<TransferSource, 'after' | 'isVoting' | 'done'>
 
 type AcceptorPhase =
-  | 'away'
+  /** This node is not a voter of the current configuration. */
+  | 'non-voter'
   /** State transfer from the previous configuration is in progress. */
-  | 'copying'
+  | 'transferring'
   /**
    * The lease grace period: all registers are empty, and the acceptor waits until every earlier
    * session has expired.
    */
-  | 'resting'
+  | 'lease-grace'
   /** The acceptor has the complete state and is persisting its status. */
-  | 'storing'
+  | 'persisting'
   | 'voting'
 
 export interface AcceptorMembers extends LockWallClock {
   /**
-   * Whether any member is ephemeral. If all members have a disk, one of them would remember an
-   * earlier ring.
+   * Whether any member is ephemeral, so that the cluster may have forgotten an earlier ring. If all
+   * members have a disk, one of them would remember it.
    */
   isForgetful(): boolean
 }
@@ -261,7 +283,7 @@ export class LockAcceptor {
   private readonly outbox: LockOutbox
   private configuration: LockVoters | undefined
   private features = 0
-  private phase: AcceptorPhase = 'away'
+  private phase: AcceptorPhase = 'non-voter'
   /**
    * When to call `persistVotingStatus`: at the end of the lease grace period, and again if its
    * write failed.
@@ -344,8 +366,8 @@ export class LockAcceptor {
     this.status = restored.status
     this.persistedStatus = restored.status
     this.registers = new LockRegisters(restored.status.ceiling)
-    for (const register of restored.held) this.registers.merge(register)
-    this.sessions = new SessionTable(members, now, restored.refused)
+    for (const register of restored.registers) this.registers.merge(register)
+    this.sessions = new SessionTable(members, now, restored.revokedSessions)
     this.startupGraceEnd = now + startupGraceMs
   }
 
@@ -366,11 +388,11 @@ export class LockAcceptor {
 
   /** Whether this acceptor has just restarted and does not respond to requests yet. */
   isInStartupGrace(now: Millis): boolean {
-    return now < this.startupGraceEnd && this.status.votes && !this.hasStaleDisk
+    return now < this.startupGraceEnd && this.status.hasCompleteState && !this.hasStaleDisk
   }
 
   get hasStaleDisk(): boolean {
-    return this.status.muted
+    return this.status.hasStaleDisk
   }
 
   /** Whether the ring should reconfigure without this acceptor, because its disk is stale. */
@@ -379,7 +401,7 @@ export class LockAcceptor {
   }
 
   get writeCount(): number {
-    return this.persistedStatus.writes
+    return this.persistedStatus.writeCount
   }
 
   get wakeAt(): Millis {
@@ -397,7 +419,7 @@ export class LockAcceptor {
 
   tick(now: Millis): void {
     if (now >= this.persistStatusAt) {
-      if (this.phase === 'resting') this.raiseFloorToClock(now)
+      if (this.phase === 'lease-grace') this.raiseFloorToClock(now)
       this.endLeaseGrace()
       this.persistVotingStatus()
     }
@@ -413,15 +435,17 @@ export class LockAcceptor {
   handleMessage({ head, body }: LockMessage, via: LockTransport, now: Millis): void {
     if (this.hasStaleDisk) return
     const isStarting = now < this.startupGraceEnd
-    if (body.kind === 'copied') return isStarting ? undefined : this.handlePage(head.sender, body)
+    if (body.kind === 'registerPage')
+      return isStarting ? undefined : this.handlePage(head.sender, body)
     // If this node is not an acceptor, the request is meant for a previous node at this address,
     // and its write count says nothing about this disk. Agents of older releases keep sending such
     // requests even if this node votes too.
     const { voters = [], before = [] } = this.configuration ?? {}
-    const request = body.kind === 'copy' || body.kind === 'renew' ? [...voters, ...before] : voters
-    if (!request.includes(this.self)) return
-    if (head.writes > this.writeCount) return this.isNew ? undefined : this.markDiskStale(now)
-    if (body.kind === 'copy')
+    const acceptors =
+      body.kind === 'fetchRegisters' || body.kind === 'renew' ? [...voters, ...before] : voters
+    if (!acceptors.includes(this.self)) return
+    if (head.writeCount > this.writeCount) return this.isNew ? undefined : this.markDiskStale(now)
+    if (body.kind === 'fetchRegisters')
       return isStarting ? undefined : this.sendPage(head.sender, body.after, now)
     if (this.phase !== 'voting') return
     if (body.kind === 'renew') return this.handleRenew(body, now)
@@ -429,17 +453,17 @@ export class LockAcceptor {
     if (body.kind === 'end') return this.startRevocation(body.session, body.session.host, now)
     if (isStarting) return
     switch (body.kind) {
-      case 'asks':
+      case 'requests':
         return this.handleRequests(
-          { host: head.sender, generation: body.life, via },
-          body.asks,
+          { host: head.sender, generation: body.generation, via },
+          body.requests,
           now,
         )
-      case 'silent':
+      case 'leaseQuery':
         return this.handleLeaseQuery(head.sender, body, now)
       case 'list':
         return this.handleList(head.sender, body, now)
-      case 'look':
+      case 'inspect':
         return this.handleInspect(head.sender, body, now)
       case 'read':
         return this.handleRead(head.sender, body)
@@ -476,7 +500,7 @@ export class LockAcceptor {
     if (isSameConfiguration) {
       // A majority of the new voters has the state, so a transfer from any one of them is now
       // sufficient.
-      if (this.phase === 'copying') this.startStateTransfer(configuration, now)
+      if (this.phase === 'transferring') this.startStateTransfer(configuration, now)
       return
     }
     this.endStateTransfer()
@@ -485,12 +509,18 @@ export class LockAcceptor {
     this.endLeaseGrace()
     // This node may have missed the first configuration, or restarted during its lease grace
     // period.
-    if (previous === undefined && isPreviousVoter && !status.votes && this.members.isForgetful())
+    if (
+      previous === undefined &&
+      isPreviousVoter &&
+      !status.hasCompleteState &&
+      this.members.isForgetful()
+    )
       this.guardAgainstLostRing(now)
-    if (!isVoter) this.phase = 'away'
-    else if (status.since === configuration.since && status.votes) this.startVoting(now)
+    if (!isVoter) this.phase = 'non-voter'
+    else if (status.configurationEpoch === configuration.since && status.hasCompleteState)
+      this.startVoting(now)
     else if (configuration.began < configuration.since) {
-      this.phase = 'copying'
+      this.phase = 'transferring'
       this.clearRevokedSessions()
       this.startStateTransfer(configuration, now)
     } else if (configuration.resets > 0) {
@@ -519,15 +549,15 @@ export class LockAcceptor {
     this.registers.raiseFloor(this.computeClockBallot(now))
   }
 
-  private startLeaseGrace(left: Millis, now: Millis): void {
-    this.phase = 'resting'
-    this.persistStatusAt = now + left
-    this.outbox.event({ kind: 'lock.resting', left })
+  private startLeaseGrace(durationMs: Millis, now: Millis): void {
+    this.phase = 'lease-grace'
+    this.persistStatusAt = now + durationMs
+    this.outbox.event({ kind: 'lock.resting', left: durationMs })
   }
 
   private endLeaseGrace(): void {
     this.persistStatusAt = NEVER
-    if (this.phase === 'resting') this.outbox.event({ kind: 'lock.resting', left: 0 })
+    if (this.phase === 'lease-grace') this.outbox.event({ kind: 'lock.resting', left: 0 })
   }
 
   /**
@@ -548,7 +578,7 @@ export class LockAcceptor {
     const used = Math.max(this.status.ceiling, this.registers.highest)
     const ceiling = Math.max(used, resets * BALLOTS_PER_RESET, this.computeClockBallot(now))
     this.registers = new LockRegisters(ceiling)
-    this.status = { ...this.status, resets, votes: false, ceiling }
+    this.status = { ...this.status, resets, hasCompleteState: false, ceiling }
   }
 
   /**
@@ -576,15 +606,15 @@ export class LockAcceptor {
   private persistVotingStatus(): void {
     const { since, voters } = assertDefined(this.configuration, 'the configuration of an acceptor')
     assert(voters.includes(this.self), 'only an acceptor prepares to vote')
-    this.phase = 'storing'
-    this.status = { ...this.status, since, votes: true }
+    this.phase = 'persisting'
+    this.status = { ...this.status, configurationEpoch: since, hasCompleteState: true }
     this.raiseCeiling(this.registers.highest)
     this.persist([])
   }
 
   /** Starts voting. Renewal times are not transferred, so every session counts as renewed now. */
   private startVoting(now: Millis): void {
-    assert(this.status.votes, 'an acceptor votes only with the complete state')
+    assert(this.status.hasCompleteState, 'an acceptor votes only with the complete state')
     this.phase = 'voting'
     this.leaseGraceEnd = 0
     this.endStateTransfer()
@@ -601,15 +631,15 @@ export class LockAcceptor {
    * are voting.
    */
   private startStateTransfer({ since, before, voters }: LockVoters, now: Millis): void {
-    const askAt = Math.max(now, this.startupGraceEnd)
+    const requestAt = Math.max(now, this.startupGraceEnd)
     this.sources.clear()
     for (const host of [...before, ...voters])
       if (host !== this.self)
-        this.sources.set(host, { after: '', votes: true, done: false, requestAt: askAt })
-    this.nextTransferAt = askAt
+        this.sources.set(host, { after: '', isVoting: true, done: false, requestAt })
+    this.nextTransferAt = requestAt
     // The only voter has reported a completed transfer to the ring, but its disk has no record of
     // that, so the disk is stale.
-    if (this.sources.size === 0 && this.status.since < since) this.markDiskStale(now)
+    if (this.sources.size === 0 && this.status.configurationEpoch < since) this.markDiskStale(now)
   }
 
   private endStateTransfer(): void {
@@ -624,7 +654,7 @@ export class LockAcceptor {
       if (source.done) continue
       if (now >= source.requestAt) {
         source.requestAt = now + TRANSFER_RETRY_MS
-        this.outbox.sendMessage(host, { kind: 'copy', after: source.after })
+        this.outbox.sendMessage(host, { kind: 'fetchRegisters', after: source.after })
       }
       this.nextTransferAt = Math.min(this.nextTransferAt, source.requestAt)
     }
@@ -634,21 +664,21 @@ export class LockAcceptor {
   private sendPage(to: HostId, after: string, now: Millis): void {
     assert(!this.hasStaleDisk, 'the state of a stale disk is never transferred')
     const { registers } = this
-    const votes = this.phase === 'voting'
+    const isVoting = this.phase === 'voting'
     if (
       now < this.leaseGraceEnd ||
-      (!votes && this.configuration?.before.includes(this.self) !== true)
+      (!isVoting && this.configuration?.before.includes(this.self) !== true)
     )
       return
     if (this.leaseGraceEnd > 0) this.raiseFloorToClock(now)
     const names = limitPage(registers.listNames(after, '', MAX_REGISTERS_PER_PAGE))
     this.outbox.sendMessage(to, {
-      kind: 'copied',
+      kind: 'registerPage',
       after,
-      votes,
-      floor: registers.highest,
+      isVoting,
+      minPromised: registers.highest,
       registers: names.map((name) => ({ name, ...registers.get(name) })),
-      more:
+      hasMore:
         names.length === MAX_REGISTERS_PER_PAGE ||
         (names.at(-1) ?? FIRST_LOCK_NAME) < FIRST_LOCK_NAME,
     })
@@ -657,25 +687,25 @@ export class LockAcceptor {
   /** Merges a page of another acceptor's registers into the local ones. */
   private handlePage(
     from: HostId,
-    { after, votes, floor, registers, more }: LockBodyByKind<'copied'>,
+    { after, isVoting, minPromised, registers, hasMore }: LockBodyByKind<'registerPage'>,
   ): void {
     const source = this.sources.get(from)
-    if (this.phase !== 'copying' || source?.done !== false || source.after !== after) return
+    if (this.phase !== 'transferring' || source?.done !== false || source.after !== after) return
     // This is a duplicate of the page that is being persisted.
     if (source.requestAt === NEVER) return
     source.requestAt = NEVER
-    this.registers.raiseFloor(floor)
+    this.registers.raiseFloor(minPromised)
     for (const register of registers) this.registers.merge(register)
-    const page = { after: registers.at(-1)?.name ?? after, votes, done: !more }
+    const page = { after: registers.at(-1)?.name ?? after, isVoting, done: !hasMore }
     const writes = registers.map(({ name }) => createRegisterWrite(name, this.registers.get(name)))
-    this.persist(writes, { kind: 'copied', from, source, piece: page })
+    this.persist(writes, { kind: 'page', from, source, page })
   }
 
   /** Advances the state transfer once a page is durable. */
   private handlePagePersisted(
     from: HostId,
     source: TransferSource,
-    { after, votes, done }: TransferPage,
+    { after, isVoting, done }: TransferPage,
     now: Millis,
   ): void {
     // If the transfer has restarted in the meantime, this page does not count.
@@ -683,12 +713,12 @@ export class LockAcceptor {
       source.after = after
       source.requestAt = now
       this.nextTransferAt = now
-      source.votes &&= votes
+      source.isVoting &&= isVoting
       source.done = done
       // The source started voting during the transfer and may have newer registers, so fetch them
       // again.
-      if (done && !source.votes && this.configuration?.before.length === 0)
-        this.sources.set(from, { after: '', votes: true, done: false, requestAt: now })
+      if (done && !source.isVoting && this.configuration?.before.length === 0)
+        this.sources.set(from, { after: '', isVoting: true, done: false, requestAt: now })
     }
     if (this.isTransferComplete()) this.persistVotingStatus()
   }
@@ -700,89 +730,99 @@ export class LockAcceptor {
   private isTransferComplete(): boolean {
     const before = this.configuration?.before ?? []
     const done = [...this.sources].filter(([, source]) => source.done)
-    if (done.some(([, { votes }]) => votes)) return true
-    const stopped = done.filter(([host]) => before.includes(host)).length
-    const own = before.includes(this.self) ? 1 : 0
-    return before.length > 0 && stopped + own >= majority(before.length)
+    if (done.some(([, { isVoting }]) => isVoting)) return true
+    const previousVoterCount = done.filter(([host]) => before.includes(host)).length
+    const localCount = before.includes(this.self) ? 1 : 0
+    return before.length > 0 && previousVoterCount + localCount >= majority(before.length)
   }
 
   // ---- Registers: prepare, accept, wait, read ----
 
-  private handleRequests(to: Requester, requests: readonly LockRequest[], now: Millis): void {
+  private handleRequests(from: Requester, requests: readonly LockRequest[], now: Millis): void {
     assert(this.isVoting, 'only a voting acceptor promises or accepts')
     assert(now >= this.startupGraceEnd, 'no promise or acceptance in the startup grace period')
     const replies: Replies = { immediate: [], afterPersist: [], writes: [] }
     for (const request of requests) {
-      if (request.kind === 'prepare') this.handlePrepare(to, request, replies, now)
-      else if (request.kind === 'accept') this.handleAccept(to.host, request, replies, now)
-      else if (request.kind === 'wait') this.handleWait(to.host, request, now)
+      if (request.kind === 'prepare') this.handlePrepare(from, request, replies, now)
+      else if (request.kind === 'accept') this.handleAccept(from.host, request, replies, now)
+      else if (request.kind === 'wait') this.handleWait(from.host, request, now)
       else {
-        this.waiters.leave(request.name, to.host)
-        this.writerQueues.leave(request.name, to.host)
+        this.waiters.leave(request.name, from.host)
+        this.writerQueues.leave(request.name, from.host)
       }
     }
     const { immediate, afterPersist, writes } = replies
-    this.outbox.sendReplies(to, immediate)
-    if (afterPersist.length > 0) this.persist(writes, { kind: 'answer', to, answers: afterPersist })
+    this.outbox.sendReplies(from, immediate)
+    if (afterPersist.length > 0)
+      this.persist(writes, { kind: 'reply', to: from, replies: afterPersist })
   }
 
   /**
    * CASPaxos phase 1. Replies with the accepted value, and promises the ballot if it is the highest
-   * so far and the lock is available (or the proposer sets `insists`). A writer of a value register
+   * so far and the lock is available (or the proposer sets `force`). A writer of a value register
    * that arrives during another agent's turn gets a nack, and is queued for a later reply.
    */
   private handlePrepare(
-    to: Requester,
+    from: Requester,
     request: LockRequestByKind<'prepare'>,
     replies: Replies,
     now: Millis,
   ): void {
-    const { name, ballot, insists } = request
-    const { promised: highest, promisedTo: last, at, value } = this.registers.get(name)
-    if (name < FIRST_LOCK_NAME && !this.writerQueues.tryAcquire(to, request, now)) {
-      replies.immediate.push({ kind: 'nack', name, ballot, top: highest })
+    const { name, ballot, force } = request
+    const { promised: highest, promisedTo: last, acceptedBallot, value } = this.registers.get(name)
+    if (name < FIRST_LOCK_NAME && !this.writerQueues.tryAcquire(from, request, now)) {
+      replies.immediate.push({ kind: 'nack', name, ballot, highestPromised: highest })
       return
     }
     const session = value.holder?.session
-    const closed = session !== undefined && this.sessions.isOver(session, now)
-    const isAvailable = session === undefined || session.host === to.host || closed
+    const isHolderRevoked = session !== undefined && this.sessions.isOver(session, now)
+    const isAvailable = session === undefined || session.host === from.host || isHolderRevoked
     // Ballot numbers are not unique per proposer, so an equal ballot is promised again only to the
     // same process. A restarted agent may have proposed another value under it before the restart.
     const isRetry =
-      ballot === highest && last?.host === to.host && last.generation === to.generation
-    const promised = (ballot > highest || isRetry) && (insists || isAvailable)
-    if (promised) this.registers.promise(name, ballot, to)
-    const top = promised ? ballot : highest
-    const reply = { kind: 'promise', name, ballot, promised, top, at, value, closed } as const
+      ballot === highest && last?.host === from.host && last.generation === from.generation
+    const promised = (ballot > highest || isRetry) && (force || isAvailable)
+    if (promised) this.registers.promise(name, ballot, from)
+    const highestPromised = promised ? ballot : highest
+    const reply = {
+      kind: 'promise',
+      name,
+      ballot,
+      promised,
+      highestPromised,
+      acceptedBallot,
+      value,
+      isHolderRevoked,
+    } as const
     if (promised && !this.reserveBallot(ballot)) replies.afterPersist.push(reply)
     else replies.immediate.push(reply)
   }
 
   /** CASPaxos phase 2. Accepts the value unless a higher ballot has been promised. */
   private handleAccept(
-    to: HostId,
+    from: HostId,
     request: LockRequestByKind<'accept'>,
     replies: Replies,
     now: Millis,
   ): void {
     const { name, ballot, value } = request
-    const { promised: top, at } = this.registers.get(name)
+    const { promised: highestPromised, acceptedBallot } = this.registers.get(name)
     // A repeated `accept` succeeds again, in case the first write failed. It is ignored while a
     // value register's write is still in flight.
-    const isRetry = ballot === at
+    const isRetry = ballot === acceptedBallot
     if (isRetry && this.unpersistedValues.get(name) === ballot) return
-    if (ballot < top && !isRetry) {
-      replies.immediate.push({ kind: 'nack', name, ballot, top })
+    if (ballot < highestPromised && !isRetry) {
+      replies.immediate.push({ kind: 'nack', name, ballot, highestPromised })
       return
     }
     if (!isRetry) this.registers.accept(name, ballot, value)
-    const wanted = this.waiters.length(name) > 0 || this.writerQueues.completeWrite(name)
-    const reply = { kind: 'accepted', name, ballot, wanted } as const
+    const hasWaiters = this.waiters.length(name) > 0 || this.writerQueues.completeWrite(name)
+    const reply = { kind: 'accepted', name, ballot, hasWaiters } as const
     const isBelowCeiling = this.reserveBallot(ballot + 1)
     if (mustRetain(value)) {
       if (value.kept !== undefined) this.unpersistedValues.set(name, ballot)
       this.inherited.delete(name)
-      this.waiters.leave(name, to)
+      this.waiters.leave(name, from)
       this.offers.delete(name)
       replies.writes.push(createRegisterWrite(name, this.registers.get(name)))
       replies.afterPersist.push(reply)
@@ -806,29 +846,29 @@ export class LockAcceptor {
     // The other acceptors have granted the lock again, and this one missed that.
     if (token > value.token) this.offers.delete(name)
     if (value.holder === null && value.token >= token)
-      return this.outbox.sendMessage(from, { kind: 'free', names: [{ name, place: 0 }] })
+      return this.outbox.sendMessage(from, { kind: 'free', locks: [{ name, position: 0 }] })
     if (hasRoom) this.waiters.markWanted(session.host, { name, token })
   }
 
-  private handleRead(to: HostId, request: LockBodyByKind<'read'>): void {
-    const { life, query, name, seen, waits } = request
-    const { at: ballot, value } = this.registers.get(name)
-    const at =
+  private handleRead(from: HostId, request: LockBodyByKind<'read'>): void {
+    const { generation, query, name, knownToken, longPoll } = request
+    const { acceptedBallot: ballot, value } = this.registers.get(name)
+    const acceptedBallot =
       hasFeature(this.features, 'inheritedRegisterBallot') && this.inherited.has(name) ? 0 : ballot
     // A restart could undo a value that is not durable yet, so the reply must wait.
-    const stored = !this.unpersistedValues.has(name)
-    if (stored && (!waits || value.token > seen)) {
-      const changedValue = value.token === seen ? null : value
+    const isDurable = !this.unpersistedValues.has(name)
+    if (isDurable && (!longPoll || value.token > knownToken)) {
+      const changedValue = value.token === knownToken ? null : value
       this.outbox.sendMessage(
-        to,
-        { kind: 'text', life, query, at, value: changedValue },
+        from,
+        { kind: 'readResult', generation, query, acceptedBallot, value: changedValue },
         'fragments',
       )
       return
     }
     const readers = this.deferredReads.get(name) ?? new DeferredReads()
     this.deferredReads.set(name, readers)
-    readers.add(to, request)
+    readers.add(from, request)
   }
 
   /**
@@ -836,8 +876,8 @@ export class LockAcceptor {
    *
    * @param writer the writer, if it was sent the acceptance. Its long polls need no reply.
    */
-  private handleValuesPersisted(answers: readonly LockReply[], writer: HostId | undefined): void {
-    for (const reply of answers) {
+  private handleValuesPersisted(replies: readonly LockReply[], writer: HostId | undefined): void {
+    for (const reply of replies) {
       if (reply.kind !== 'accepted' || this.unpersistedValues.get(reply.name) !== reply.ballot)
         continue
       this.unpersistedValues.delete(reply.name)
@@ -845,13 +885,13 @@ export class LockAcceptor {
       const readers = this.deferredReads.get(reply.name)
       this.deferredReads.delete(reply.name)
       for (const [to, request] of readers?.all() ?? [])
-        if (to !== writer || !request.waits) this.handleRead(to, request)
+        if (to !== writer || !request.longPoll) this.handleRead(to, request)
     }
   }
 
   /** Handles a failed write of value registers. Their reads stay deferred until the next write. */
-  private handleValuesNotPersisted(answers: readonly LockReply[]): void {
-    for (const { kind, name, ballot } of answers)
+  private handleValuesNotPersisted(replies: readonly LockReply[]): void {
+    for (const { kind, name, ballot } of replies)
       if (kind === 'accepted' && this.unpersistedValues.get(name) === ballot)
         this.unpersistedValues.set(name, 0)
   }
@@ -862,8 +902,8 @@ export class LockAcceptor {
    */
   private offerFreeLock(name: string, now: Millis, offerCount = INITIAL_OFFER_COUNT): void {
     const first = this.waiters.pickWaitersToNotify(name, offerCount)
-    first.forEach((host, place) => {
-      this.outbox.sendMessage(host, { kind: 'free', names: [{ name, place }] })
+    first.forEach((host, position) => {
+      this.outbox.sendMessage(host, { kind: 'free', locks: [{ name, position }] })
     })
     this.offers.delete(name)
     if (first.length > 0) this.offers.set(name, { offerCount, retryAt: now + OFFER_RETRY_MS })
@@ -882,13 +922,17 @@ export class LockAcceptor {
    * Acknowledges a renewal. A revoked or superseded session gets no reply, so it expires at its
    * holder too.
    */
-  private handleRenew({ session, sent }: LockBodyByKind<'renew'>, now: Millis): void {
+  private handleRenew({ session, sentAt }: LockBodyByKind<'renew'>, now: Millis): void {
     const { host } = session
     if (!this.sessions.renew(session, now)) return
     if (this.sessions.clearSupersededRevocation(session, now))
       this.outbox.persist(REVOKED_KEY_PREFIX + host, null)
     const wanted = this.waiters.takeWanted(host)
-    this.outbox.sendMessage(host, { kind: 'renewed', session, sent, wanted }, 'datagram')
+    this.outbox.sendMessage(
+      host,
+      { kind: 'renewed', session, sentAt, wantedGrants: wanted },
+      'datagram',
+    )
   }
 
   /**
@@ -896,14 +940,14 @@ export class LockAcceptor {
    * lease has expired.
    */
   private handleLeaseQuery(
-    to: HostId,
-    { session, close }: LockBodyByKind<'silent'>,
+    from: HostId,
+    { session, revoke }: LockBodyByKind<'leaseQuery'>,
     now: Millis,
   ): void {
-    const left = this.sessions.remainingMs(session, now)
-    if (!close || left > 0 || this.sessions.isOver(session, now))
-      return this.outbox.sendMessage(to, { kind: 'silence', session, close, left })
-    this.startRevocation(session, to, now)
+    const remainingMs = this.sessions.remainingMs(session, now)
+    if (!revoke || remainingMs > 0 || this.sessions.isOver(session, now))
+      return this.outbox.sendMessage(from, { kind: 'leaseStatus', session, revoke, remainingMs })
+    this.startRevocation(session, from, now)
   }
 
   /**
@@ -915,7 +959,7 @@ export class LockAcceptor {
    */
   private startRevocation(session: SessionId, to: HostId, now: Millis): void {
     const last = this.sessions.rejectRenewals(session, now)
-    this.persist([createRevocationWrite(last)], { kind: 'close', session, to })
+    this.persist([createRevocationWrite(last)], { kind: 'revoke', session, to })
   }
 
   /**
@@ -925,7 +969,12 @@ export class LockAcceptor {
     this.sessions.markRevoked(session, now)
     this.waiters.forgetHolder(session.host)
     if (to !== session.host)
-      return this.outbox.sendMessage(to, { kind: 'silence', session, close: true, left: 0 })
+      return this.outbox.sendMessage(to, {
+        kind: 'leaseStatus',
+        session,
+        revoke: true,
+        remainingMs: 0,
+      })
     for (const name of this.waiters.names()) {
       const holder = this.registers.get(name).value.holder?.session
       if (
@@ -939,8 +988,8 @@ export class LockAcceptor {
   // ---- Inspection ----
 
   private handleList(
-    to: HostId,
-    { query, after, prefix, most: limit }: LockBodyByKind<'list'>,
+    from: HostId,
+    { query, after, prefix, limit }: LockBodyByKind<'list'>,
     now: Millis,
   ): void {
     const start = after < FIRST_LOCK_NAME ? FIRST_LOCK_NAME : after
@@ -954,19 +1003,23 @@ export class LockAcceptor {
       const waiting = this.listLiveWaiters(name, now).length
       return holder === null ? [] : [{ name, token, holder, waiting }]
     })
-    this.outbox.sendMessage(to, { kind: 'listed', query, locks, more: names.length === limit })
+    this.outbox.sendMessage(from, { kind: 'listed', query, locks, hasMore: names.length === limit })
   }
 
-  private handleInspect(to: HostId, { query, name }: LockBodyByKind<'look'>, now: Millis): void {
+  private handleInspect(
+    from: HostId,
+    { query, name }: LockBodyByKind<'inspect'>,
+    now: Millis,
+  ): void {
     const { value } = this.registers.get(name)
     const silence = value.holder && this.sessions.timeSinceRenewal(value.holder.session, now)
-    const sight: VoterLockReport = {
+    const report: VoterLockReport = {
       voter: this.self,
       value,
       silence,
       waiting: this.listLiveWaiters(name, now),
     }
-    this.outbox.sendMessage(to, { kind: 'looked', query, sight })
+    this.outbox.sendMessage(from, { kind: 'inspected', query, report })
   }
 
   /**
@@ -987,7 +1040,12 @@ export class LockAcceptor {
   private markDiskStale(now: Millis): void {
     const configuration = assertDefined(this.configuration, 'the configuration of an acceptor')
     this.writerQueues.clear()
-    this.status = { ...this.status, since: configuration.since, votes: true, muted: true }
+    this.status = {
+      ...this.status,
+      configurationEpoch: configuration.since,
+      hasCompleteState: true,
+      hasStaleDisk: true,
+    }
     this.persist([])
     this.probe.start(configuration, now)
     this.outbox.event({ kind: 'lock.muted' })
@@ -1014,13 +1072,13 @@ export class LockAcceptor {
     // The sole acceptor after a recovery has no peers to probe. It waits until all leases have
     // expired.
     const isAlone = began === since && voters.every((host) => host === this.self)
-    return (isAlone && resets > this.status.resets) || this.probe.isUntouched(configuration)
+    return (isAlone && resets > this.status.resets) || this.probe.cannotHaveVotedIn(configuration)
   }
 
   private clearStaleDisk(): void {
     this.dropAllRegisters()
     this.probe.reset()
-    this.status = { ...this.status, muted: false }
+    this.status = { ...this.status, hasStaleDisk: false }
     this.persist([])
   }
 
@@ -1060,13 +1118,19 @@ export class LockAcceptor {
 
   /** Writes keys together with the status, which holds the write count and the ceiling. */
   private persist(writes: readonly DiskWrite[], afterPersist?: AfterPersist): void {
-    this.status = { ...this.status, writes: this.status.writes + 1 }
+    this.status = { ...this.status, writeCount: this.status.writeCount + 1 }
     const { status } = this
     assert(status.ceiling >= this.persistedStatus.ceiling, 'the ballot ceiling on disk never falls')
     for (const [key] of writes) this.pendingDeletes.delete(key)
     const all = [...writes, ...this.takePendingDeletes(), createStatusWrite(status)]
     const since = this.configuration?.since ?? 0
-    const pending = { since, status, afterPersist, remainingKeys: all.length, failed: false }
+    const pending = {
+      configurationEpoch: since,
+      status,
+      afterPersist,
+      remainingKeys: all.length,
+      failed: false,
+    }
     for (const [key, bytes] of all) this.pending.set(this.outbox.persist(key, bytes), pending)
   }
 
@@ -1077,39 +1141,44 @@ export class LockAcceptor {
     this.pending.delete(ticket)
     pending.failed ||= !ok
     if (--pending.remainingKeys > 0) return
-    const { failed, status, since, afterPersist } = pending
+    const { failed, status, configurationEpoch, afterPersist } = pending
     if (failed) {
-      if (afterPersist?.kind === 'answer') this.handleValuesNotPersisted(afterPersist.answers)
+      if (afterPersist?.kind === 'reply') this.handleValuesNotPersisted(afterPersist.replies)
       // Send no reply, so that the requester retries. Only writes without a requester are retried
       // here.
-      if (this.phase === 'storing') this.persistStatusAt = now + PERSIST_RETRY_MS
-      if (afterPersist?.kind === 'copied') {
+      if (this.phase === 'persisting') this.persistStatusAt = now + PERSIST_RETRY_MS
+      if (afterPersist?.kind === 'page') {
         afterPersist.source.requestAt = now + PERSIST_RETRY_MS
         this.nextTransferAt = Math.min(this.nextTransferAt, afterPersist.source.requestAt)
       }
       return
     }
-    if (status.writes > this.persistedStatus.writes) this.persistedStatus = status
-    if (since !== this.configuration?.since) {
+    if (status.writeCount > this.persistedStatus.writeCount) this.persistedStatus = status
+    if (configurationEpoch !== this.configuration?.since) {
       // Requests of the previous configuration get no reply, but reads may be waiting for the
       // values that they wrote.
-      if (afterPersist?.kind === 'answer')
-        this.handleValuesPersisted(afterPersist.answers, undefined)
+      if (afterPersist?.kind === 'reply')
+        this.handleValuesPersisted(afterPersist.replies, undefined)
       return
     }
-    if (this.phase === 'storing' && status.votes && status.since === since) this.startVoting(now)
-    if (afterPersist?.kind === 'answer') {
-      const isDurable = afterPersist.answers.every(
+    if (
+      this.phase === 'persisting' &&
+      status.hasCompleteState &&
+      status.configurationEpoch === configurationEpoch
+    )
+      this.startVoting(now)
+    if (afterPersist?.kind === 'reply') {
+      const isDurable = afterPersist.replies.every(
         ({ ballot }) => ballot < this.persistedStatus.ceiling,
       )
       assert(isDurable, 'a promise is sent only if it survives a restart')
       // Reply to the writer before the readers that wait for its value.
-      this.outbox.sendReplies(afterPersist.to, afterPersist.answers)
-      this.handleValuesPersisted(afterPersist.answers, afterPersist.to.host)
-    } else if (afterPersist?.kind === 'close')
+      this.outbox.sendReplies(afterPersist.to, afterPersist.replies)
+      this.handleValuesPersisted(afterPersist.replies, afterPersist.to.host)
+    } else if (afterPersist?.kind === 'revoke')
       this.completeRevocation(afterPersist.session, afterPersist.to, now)
-    else if (afterPersist?.kind === 'copied' && this.phase === 'copying')
-      this.handlePagePersisted(afterPersist.from, afterPersist.source, afterPersist.piece, now)
+    else if (afterPersist?.kind === 'page' && this.phase === 'transferring')
+      this.handlePagePersisted(afterPersist.from, afterPersist.source, afterPersist.page, now)
   }
 }
 
@@ -1124,7 +1193,7 @@ interface Register {
    */
   promisedTo?: Requester | undefined
   /** The ballot in which the value was accepted. */
-  at: number
+  acceptedBallot: number
   value: LockValue
 }
 
@@ -1147,16 +1216,17 @@ export class LockRegisters {
    */
   highest: number
 
-  /** @param base the ceiling on disk, above all ballots promised before a restart */
-  constructor(base: number) {
-    this.globalFloor = base
-    this.evictedFloor = base
-    this.highest = base
+  /** @param floor the ceiling on disk, above all ballots promised before a restart */
+  constructor(floor: number) {
+    this.globalFloor = floor
+    this.evictedFloor = floor
+    this.highest = floor
   }
 
   get(name: string): Register {
     const found = this.find(name)
-    if (found === undefined) return { promised: this.evictedFloor, at: 0, value: FREE_LOCK }
+    if (found === undefined)
+      return { promised: this.evictedFloor, acceptedBallot: 0, value: FREE_LOCK }
     const { promised } = found
     return promised < this.globalFloor
       ? { ...found, promised: this.globalFloor, promisedTo: undefined }
@@ -1168,7 +1238,12 @@ export class LockRegisters {
     this.highest = Math.max(this.highest, ballot)
     const found = this.find(name)
     if (found === undefined)
-      return this.storeIdle(name, { promised: ballot, promisedTo: to, at: 0, value: FREE_LOCK })
+      return this.storeIdle(name, {
+        promised: ballot,
+        promisedTo: to,
+        acceptedBallot: 0,
+        value: FREE_LOCK,
+      })
     found.promised = ballot
     found.promisedTo = to
   }
@@ -1180,30 +1255,37 @@ export class LockRegisters {
   accept(name: string, ballot: number, value: LockValue): void {
     assert(ballot >= this.promisedBallot(name), 'no value is accepted below a promise')
     this.highest = Math.max(this.highest, ballot + 1)
-    this.store(name, { promised: ballot + 1, at: ballot, value })
+    this.store(name, { promised: ballot + 1, acceptedBallot: ballot, value })
   }
 
   /**
    * Merges a register from another acceptor or from disk. Keeps the later value and the higher
    * promise, including the promise of an evicted register.
    */
-  merge({ name, promised, at, value }: TransferredRegister): void {
+  merge({ name, promised, acceptedBallot, value }: TransferredRegister): void {
     this.highest = Math.max(this.highest, promised)
     const found = this.find(name)
-    const later = found !== undefined && at <= found.at ? found : { at, value }
+    const later =
+      found !== undefined && acceptedBallot <= found.acceptedBallot
+        ? found
+        : { acceptedBallot, value }
     // The recipient of the promise is dropped, because the other acceptor may have promised that
     // ballot to a different proposer.
-    const higher = Math.max(promised, found?.promised ?? this.evictedFloor)
-    this.store(name, { promised: higher, at: later.at, value: later.value })
+    const highestPromised = Math.max(promised, found?.promised ?? this.evictedFloor)
+    this.store(name, {
+      promised: highestPromised,
+      acceptedBallot: later.acceptedBallot,
+      value: later.value,
+    })
   }
 
   /**
    * Counts all ballots up to this one as promised, because other acceptors may have promised them.
    */
-  raiseFloor(base: number): void {
-    this.globalFloor = Math.max(this.globalFloor, base)
-    this.evictedFloor = Math.max(this.evictedFloor, base)
-    this.highest = Math.max(this.highest, base)
+  raiseFloor(floor: number): void {
+    this.globalFloor = Math.max(this.globalFloor, floor)
+    this.evictedFloor = Math.max(this.evictedFloor, floor)
+    this.highest = Math.max(this.highest, floor)
   }
 
   retainedNames(): readonly string[] {
@@ -1225,8 +1307,8 @@ export class LockRegisters {
       if (name <= after || !name.startsWith(prefix)) continue
       const last = first[limit - 1]
       if ((last !== undefined && name >= last) || !isWanted(value)) continue
-      const place = partitionPoint(first, (other) => other < name)
-      first.splice(place, 0, name)
+      const position = partitionPoint(first, (other) => other < name)
+      first.splice(position, 0, name)
       if (first.length > limit) first.pop()
     }
     return first
@@ -1251,8 +1333,8 @@ export class LockRegisters {
   }
 
   /**
-   * Stores the register of a free lock. The oldest may be evicted, as long as `floor` covers its
-   * promise.
+   * Stores the register of a free lock. The oldest may be evicted, because `evictedFloor` then
+   * covers its promise.
    */
   private storeIdle(name: string, register: Register): void {
     this.idle.delete(name)
@@ -1270,13 +1352,13 @@ export class LockRegisters {
  * large.
  */
 function limitPage(names: readonly string[]): readonly string[] {
-  const texts = names.filter((name) => name < FIRST_LOCK_NAME).length
-  return texts === 0 ? names : names.slice(0, Math.min(texts, MAX_VALUES_PER_PAGE))
+  const valueCount = names.filter((name) => name < FIRST_LOCK_NAME).length
+  return valueCount === 0 ? names : names.slice(0, Math.min(valueCount, MAX_VALUES_PER_PAGE))
 }
 
 interface Renewal {
   readonly session: SessionId
-  readonly at: Millis
+  readonly renewedAt: Millis
 }
 
 /** One acceptor's view of the sessions of all agents, timed by its own clock alone. */
@@ -1293,10 +1375,10 @@ export class SessionTable {
   /** Rejected sessions whose revocation is durable and so may be reported; bounded by the hosts. */
   private readonly revoked = new Map<HostId, SessionId>()
 
-  constructor(members: LockWallClock, since: Millis, refused: readonly SessionId[]) {
+  constructor(members: LockWallClock, since: Millis, rejected: readonly SessionId[]) {
     this.members = members
     this.since = since
-    this.rejected = new Map(refused.map((session) => [session.host, session]))
+    this.rejected = new Map(rejected.map((session) => [session.host, session]))
   }
 
   /**
@@ -1305,10 +1387,10 @@ export class SessionTable {
    */
   renew(session: SessionId, now: Millis): boolean {
     if (this.isRejected(session, now)) return false
-    const before = this.renewals.get(session.host)
-    if (before !== undefined && this.isBefore(session, before.session, now)) return false
-    if (before === undefined) this.prune(now)
-    this.renewals.set(session.host, { session, at: now })
+    const previous = this.renewals.get(session.host)
+    if (previous !== undefined && this.isBefore(session, previous.session, now)) return false
+    if (previous === undefined) this.prune(now)
+    this.renewals.set(session.host, { session, renewedAt: now })
     return true
   }
 
@@ -1318,8 +1400,8 @@ export class SessionTable {
    * @returns whether a revocation was dropped
    */
   clearSupersededRevocation(session: SessionId, now: Millis): boolean {
-    const refused = this.rejected.get(session.host)
-    if (refused === undefined || !this.isBefore(refused, session, now)) return false
+    const rejected = this.rejected.get(session.host)
+    if (rejected === undefined || !this.isBefore(rejected, session, now)) return false
     // Drop it now: a session from a clock that was far ahead would count as the later one once that
     // time is reached.
     this.revoked.delete(session.host)
@@ -1346,8 +1428,8 @@ export class SessionTable {
    * Whether this acceptor has revoked the session, or its host has superseded it with a later one.
    */
   isOver(session: SessionId, now: Millis): boolean {
-    const closed = this.revoked.get(session.host)
-    if (closed !== undefined && !this.isBefore(closed, session, now)) return true
+    const revoked = this.revoked.get(session.host)
+    if (revoked !== undefined && !this.isBefore(revoked, session, now)) return true
     const renewal = this.renewals.get(session.host)
     return renewal !== undefined && this.isBefore(session, renewal.session, now)
   }
@@ -1366,8 +1448,8 @@ export class SessionTable {
   }
 
   private isRejected(session: SessionId, now: Millis): boolean {
-    const refused = this.rejected.get(session.host)
-    return refused !== undefined && !this.isBefore(refused, session, now)
+    const rejected = this.rejected.get(session.host)
+    return rejected !== undefined && !this.isBefore(rejected, session, now)
   }
 
   private isBefore(one: SessionId, other: SessionId, now: Millis): boolean {
@@ -1377,7 +1459,7 @@ export class SessionTable {
   private lastRenewalAt(session: SessionId): Millis {
     const renewal = this.renewals.get(session.host)
     return renewal !== undefined && isSameId(renewal.session, session)
-      ? Math.max(renewal.at, this.since)
+      ? Math.max(renewal.renewedAt, this.since)
       : this.since
   }
 
@@ -1385,8 +1467,8 @@ export class SessionTable {
    * Drops sessions that have not been renewed for twice their TTL, and so have certainly expired.
    */
   private prune(now: Millis): void {
-    for (const [host, { session, at }] of this.renewals)
-      if (now - at > session.ttl * 2) this.renewals.delete(host)
+    for (const [host, { session, renewedAt }] of this.renewals)
+      if (now - renewedAt > session.ttl * 2) this.renewals.delete(host)
   }
 }
 
@@ -1404,9 +1486,9 @@ export class DeferredReads {
   private readonly awaitingDisk = new Map<string, readonly [HostId, LockBodyByKind<'read'>]>()
 
   add(host: HostId, request: LockBodyByKind<'read'>): void {
-    if (request.waits) this.longPolls.set(host, request)
+    if (request.longPoll) this.longPolls.set(host, request)
     else if (this.awaitingDisk.size < MAX_DEFERRED_READS)
-      this.awaitingDisk.set(`${host} ${request.life} ${request.query}`, [host, request])
+      this.awaitingDisk.set(`${host} ${request.generation} ${request.query}`, [host, request])
   }
 
   *all(): Iterable<readonly [HostId, LockBodyByKind<'read'>]> {
@@ -1506,13 +1588,13 @@ export class WaitQueues {
    */
   pickWaitersToNotify(name: string, limit: number): readonly HostId[] {
     const fresh: HostId[] = []
-    const silent: HostId[] = []
+    const ignoring: HostId[] = []
     for (const [host, waiter] of this.queues.get(name) ?? []) {
       if (fresh.length === limit) break
       if (waiter.ignoredOffers >= MAX_IGNORED_OFFERS) this.leave(name, host)
-      else (waiter.ignoredOffers++ === 0 ? fresh : silent).push(host)
+      else (waiter.ignoredOffers++ === 0 ? fresh : ignoring).push(host)
     }
-    return [...fresh, ...silent].slice(0, limit)
+    return [...fresh, ...ignoring].slice(0, limit)
   }
 
   /** Records that the holder should be notified that this grant has waiters. */
@@ -1581,7 +1663,7 @@ export class WriterQueues {
     const { host } = requester
     const turn = this.turns.get(request.name)
     const queue = turn?.queue ?? new Map<HostId, QueuedPrepare>()
-    if (turn !== undefined && turn.host !== host && now < turn.until && !request.insists) {
+    if (turn !== undefined && turn.host !== host && now < turn.until && !request.force) {
       queue.set(host, [requester, request])
       return false
     }

@@ -24,7 +24,7 @@ export class ConfigurationProbe {
   private readonly replies = new Set<HostId>()
   private rounds = 0
   /** The epoch of the first configuration that was confirmed to be the latest one. */
-  private confirmed: number | undefined
+  private confirmedEpoch: number | undefined
   wakeAt: Millis = NEVER
 
   constructor(self: HostId, outbox: LockOutbox) {
@@ -41,16 +41,16 @@ export class ConfigurationProbe {
    * Whether the acceptor cannot have voted, before its restart, in `configuration` or any later
    * one.
    */
-  isUntouched({ since, voters }: LockVoters): boolean {
-    const { confirmed } = this
-    return confirmed !== undefined && (since > confirmed || !voters.includes(this.self))
+  cannotHaveVotedIn({ since, voters }: LockVoters): boolean {
+    const { confirmedEpoch } = this
+    return confirmedEpoch !== undefined && (since > confirmedEpoch || !voters.includes(this.self))
   }
 
   /**
    * Probes the acceptors of `configuration`, unless an earlier configuration is already confirmed.
    */
   start(configuration: LockVoters, now: Millis): void {
-    if (this.confirmed !== undefined) return
+    if (this.confirmedEpoch !== undefined) return
     if (configuration.since !== this.probed?.since) {
       this.replies.clear()
       this.rounds = 0
@@ -61,7 +61,7 @@ export class ConfigurationProbe {
 
   reset(): void {
     this.probed = undefined
-    this.confirmed = undefined
+    this.confirmedEpoch = undefined
     this.wakeAt = NEVER
   }
 
@@ -73,14 +73,14 @@ export class ConfigurationProbe {
       if (host !== this.self && !this.replies.has(host)) this.outbox.probeConfiguration(host)
   }
 
-  /** Handles a `newer` reply that names the probed configuration. */
+  /** Handles a `newerConfiguration` reply that names the probed configuration. */
   handleReply(from: HostId): void {
     const { probed, replies } = this
     if (probed?.voters.includes(from) !== true) return
     replies.add(from)
-    const others = probed.voters.length - replies.size
-    if (others >= majority(probed.voters.length)) return
+    const unconfirmedCount = probed.voters.length - replies.size
+    if (unconfirmedCount >= majority(probed.voters.length)) return
     this.reset()
-    this.confirmed = probed.since
+    this.confirmedEpoch = probed.since
   }
 }

@@ -34,26 +34,28 @@ const ACK_TYPE = 3
 const MAX_FRAGMENTS = 4096
 const FRAGMENT_HEADER_BYTES = 24
 
+/** One piece of a message. `index` counts from 0. */
 const Fragment = withHeader(
   [LOCK_MAGIC, FRAGMENT_TYPE],
   struct({
-    message: u48,
+    messageId: u48,
     /** The packet number: counts the transmissions for this message, including retransmissions. */
-    sending: varint,
-    place: varint,
-    of: checked(varint, (read) => read > 0 && read <= MAX_FRAGMENTS),
+    packetNumber: varint,
+    index: varint,
+    fragmentCount: checked(varint, (read) => read > 0 && read <= MAX_FRAGMENTS),
     bytes: remainingBytes,
   }),
 )
 
+/** Acknowledges one packet, and reports which fragments of its message have arrived. */
 const FragmentAck = withHeader(
   [LOCK_MAGIC, ACK_TYPE],
   struct({
-    message: u48,
+    messageId: u48,
     /** The packet number that is acknowledged. */
-    sending: varint,
+    packetNumber: varint,
     /** A bitmap of the fragments that have arrived. Empty once all have. */
-    has: blob(MAX_FRAGMENTS / 8),
+    bitmap: blob(MAX_FRAGMENTS / 8),
   }),
 )
 type FragmentAck = Infer<typeof FragmentAck>
@@ -109,7 +111,7 @@ interface UnackedFragment {
 }
 
 interface OutgoingMessage {
-  readonly number: number
+  readonly id: number
   readonly to: Address
   readonly fragmentCount: number
   /** Unacknowledged fragments, keyed by index; at most `MAX_FRAGMENTS`. */
@@ -154,31 +156,31 @@ export class FragmentTransport {
   private readonly smoothedRtts = new Map<Address, Millis>()
   wakeAt: Millis = NEVER
 
-  /** @param datagram maximum size of a datagram, in bytes */
-  constructor(outbox: LockOutbox, datagram: number, random: Random) {
+  /** @param maxDatagramBytes maximum size of a datagram, in bytes */
+  constructor(outbox: LockOutbox, maxDatagramBytes: number, random: Random) {
     this.outbox = outbox
-    this.maxPayloadBytes = datagram - FRAGMENT_HEADER_BYTES
+    this.maxPayloadBytes = maxDatagramBytes - FRAGMENT_HEADER_BYTES
     this.lastMessageId = random.int(2 ** 32)
   }
 
   send(to: Address, bytes: Uint8Array, now: Millis): void {
-    const parts = new Map<number, UnackedFragment>()
-    for (let from = 0; from < bytes.length; from += this.maxPayloadBytes)
-      parts.set(parts.size, {
-        bytes: bytes.subarray(from, from + this.maxPayloadBytes),
+    const fragments = new Map<number, UnackedFragment>()
+    for (let offset = 0; offset < bytes.length; offset += this.maxPayloadBytes)
+      fragments.set(fragments.size, {
+        bytes: bytes.subarray(offset, offset + this.maxPayloadBytes),
         packetNumber: 0,
       })
-    const number = ++this.lastMessageId
+    const id = ++this.lastMessageId
     const message = {
-      number,
+      id,
       to,
-      fragmentCount: parts.size,
-      unacked: parts,
+      fragmentCount: fragments.size,
+      unacked: fragments,
       sendTimes: [],
       timeouts: 0,
     }
     const outgoing = { ...message, expiresAt: now + SEND_TIMEOUT_MS, retransmitAt: NEVER }
-    this.outgoing.set(number, outgoing)
+    this.outgoing.set(id, outgoing)
     dropOldest(this.outgoing, MAX_MESSAGES)
     this.sendWindow(outgoing, 0, now)
   }
@@ -188,7 +190,7 @@ export class FragmentTransport {
     if (now < this.wakeAt) return
     this.wakeAt = NEVER
     for (const message of this.outgoing.values()) {
-      if (now >= message.expiresAt) this.outgoing.delete(message.number)
+      if (now >= message.expiresAt) this.outgoing.delete(message.id)
       else if (now < message.retransmitAt) this.wakeAt = Math.min(this.wakeAt, message.retransmitAt)
       else {
         // Resending one fragment is enough: its acknowledgement shows which others are lost.
@@ -205,22 +207,22 @@ export class FragmentTransport {
    * @returns the reassembled message, if this fragment completes one
    */
   handleDatagram(from: Address, packet: FragmentOrAck, now: Millis): Uint8Array | undefined {
-    if ('has' in packet) {
+    if ('bitmap' in packet) {
       this.handleAck(packet, now)
       return undefined
     }
-    const { message, sending, place: index, of } = packet
-    const key = `${from} ${message}`
+    const { messageId, packetNumber, index, fragmentCount } = packet
+    const key = `${from} ${messageId}`
     const partial = this.delivered.has(key)
       ? undefined
-      : this.storeFragment(key, of, index, packet.bytes)
+      : this.storeFragment(key, fragmentCount, index, packet.bytes)
     const isComplete = partial === undefined || partial.missing === 0
-    const has = isComplete ? EMPTY_BITMAP : createBitmap(partial.fragments)
+    const bitmap = isComplete ? EMPTY_BITMAP : createBitmap(partial.fragments)
     this.outbox.sendDatagram(
       from,
       encodeToBytes(
         FragmentAck,
-        { message, sending, has },
+        { messageId, packetNumber, bitmap },
         this.maxPayloadBytes + FRAGMENT_HEADER_BYTES,
       ),
     )
@@ -233,18 +235,22 @@ export class FragmentTransport {
 
   private storeFragment(
     key: string,
-    of: number,
+    fragmentCount: number,
     index: number,
     bytes: Uint8Array,
   ): IncomingMessage {
     const { incoming } = this
     const partial = incoming.get(key) ?? {
-      fragments: Array.from({ length: of }),
-      missing: of,
+      fragments: Array.from({ length: fragmentCount }),
+      missing: fragmentCount,
       size: 0,
     }
     incoming.set(key, partial)
-    if (partial.fragments.length !== of || index >= of || partial.fragments[index] !== undefined)
+    if (
+      partial.fragments.length !== fragmentCount ||
+      index >= fragmentCount ||
+      partial.fragments[index] !== undefined
+    )
       return partial
     partial.fragments[index] = bytes
     partial.missing--
@@ -266,19 +272,19 @@ export class FragmentTransport {
    * Handles an acknowledgement. Fragments that were sent before the acknowledged packet and are
    * still missing are lost.
    */
-  private handleAck({ message: number, sending, has }: FragmentAck, now: Millis): void {
-    const message = this.outgoing.get(number)
+  private handleAck({ messageId, packetNumber, bitmap }: FragmentAck, now: Millis): void {
+    const message = this.outgoing.get(messageId)
     if (message === undefined) return
     const { unacked, to, sendTimes } = message
     // Take the sample even if the fragment was retransmitted since. Otherwise a round trip longer
     // than the timeout would never be measured.
-    const sentAt = sendTimes[sending - 1]
+    const sentAt = sendTimes[packetNumber - 1]
     if (sentAt !== undefined) this.recordRtt(to, now - sentAt)
     for (const index of unacked.keys())
-      if (has.length === 0 || isBitSet(has, index)) unacked.delete(index)
+      if (bitmap.length === 0 || isBitSet(bitmap, index)) unacked.delete(index)
     message.timeouts = 0
-    if (unacked.size === 0) this.outgoing.delete(number)
-    else this.sendWindow(message, sending, now)
+    if (unacked.size === 0) this.outgoing.delete(messageId)
+    else this.sendWindow(message, packetNumber, now)
   }
 
   /**
@@ -286,11 +292,11 @@ export class FragmentTransport {
    * @param ackedPacket unacknowledged packets with a lower number are lost
    */
   private sendWindow(message: OutgoingMessage, ackedPacket: number, now: Millis): void {
-    let left = WINDOW_FRAGMENTS
-    for (const [index, part] of message.unacked) {
-      if (left-- === 0) break
-      if (part.packetNumber === 0 || part.packetNumber < ackedPacket)
-        this.sendFragment(message, index, part, now)
+    let windowSpace = WINDOW_FRAGMENTS
+    for (const [index, fragment] of message.unacked) {
+      if (windowSpace-- === 0) break
+      if (fragment.packetNumber === 0 || fragment.packetNumber < ackedPacket)
+        this.sendFragment(message, index, fragment, now)
     }
     this.scheduleRetransmit(message, now)
   }
@@ -301,13 +307,13 @@ export class FragmentTransport {
     part: UnackedFragment,
     now: Millis,
   ): void {
-    const { number, to, fragmentCount } = message
+    const { id, to, fragmentCount } = message
     part.packetNumber = message.sendTimes.push(now)
     const fragment = {
-      message: number,
-      sending: part.packetNumber,
-      place: index,
-      of: fragmentCount,
+      messageId: id,
+      packetNumber: part.packetNumber,
+      index,
+      fragmentCount,
       bytes: part.bytes,
     }
     this.outbox.sendDatagram(
@@ -331,10 +337,10 @@ export class FragmentTransport {
   }
 }
 
-function createBitmap(parts: readonly (Uint8Array | undefined)[]): Uint8Array {
-  const bits = new Uint8Array(Math.ceil(parts.length / 8))
-  parts.forEach((part, index) => {
-    if (part !== undefined) bits[index >>> 3] = (bits[index >>> 3] ?? 0) | (1 << (index & 7))
+function createBitmap(fragments: readonly (Uint8Array | undefined)[]): Uint8Array {
+  const bits = new Uint8Array(Math.ceil(fragments.length / 8))
+  fragments.forEach((fragment, index) => {
+    if (fragment !== undefined) bits[index >>> 3] = (bits[index >>> 3] ?? 0) | (1 << (index & 7))
   })
   return bits
 }
@@ -346,15 +352,15 @@ function isBitSet(bits: Uint8Array, index: number): boolean {
 function reassemble({ fragments, size }: IncomingMessage): Uint8Array {
   const message = new Uint8Array(size)
   let end = 0
-  for (const part of fragments) {
-    if (part === undefined) continue
-    message.set(part, end)
-    end += part.length
+  for (const fragment of fragments) {
+    if (fragment === undefined) continue
+    message.set(fragment, end)
+    end += fragment.length
   }
   return message
 }
 
-function dropOldest<K>(from: Map<K, unknown> | Set<K>, limit: number): void {
-  const [oldest] = from.keys()
-  if (from.size > limit && oldest !== undefined) from.delete(oldest)
+function dropOldest<K>(collection: Map<K, unknown> | Set<K>, limit: number): void {
+  const [oldest] = collection.keys()
+  if (collection.size > limit && oldest !== undefined) collection.delete(oldest)
 }

@@ -19,7 +19,7 @@ export interface LockEnvelope {
   readonly body: LockBody
   readonly via: LockTransport
   /** The configuration to name in the header, instead of the sender's own. */
-  readonly since?: number
+  readonly configurationEpoch?: number
 }
 
 /** The sender of a request: an agent, its generation, and the transport to reply on. */
@@ -55,16 +55,21 @@ export class LockOutbox {
 
   /**
    * Asks an agent which configuration it is in. Agents of every version answer a request from an
-   * outdated configuration with `newer`, whatever the request is, and no configuration has epoch 0.
+   * outdated configuration with `newerConfiguration`, whatever the request is, and no configuration
+   * has epoch 0.
    */
   probeConfiguration(to: HostId): void {
-    this.envelopes.push({ to, body: { kind: 'copy', after: '' }, via: 'stream', since: 0 })
+    this.envelopes.push({
+      to,
+      body: { kind: 'fetchRegisters', after: '' },
+      via: 'stream',
+      configurationEpoch: 0,
+    })
   }
 
   /** Replies over the transport on which the request arrived. */
-  sendReplies({ host, generation, via }: Requester, answers: readonly LockReply[]): void {
-    if (answers.length > 0)
-      this.sendMessage(host, { kind: 'answers', life: generation, answers }, via)
+  sendReplies({ host, generation, via }: Requester, replies: readonly LockReply[]): void {
+    if (replies.length > 0) this.sendMessage(host, { kind: 'replies', generation, replies }, via)
   }
 
   sendDatagram(to: Address, bytes: Uint8Array): void {

@@ -50,7 +50,7 @@ export interface LockMembers extends AcceptorMembers {
  */
 interface NewerConfiguration {
   readonly epoch: number
-  readonly by: HostId
+  readonly sender: HostId
 }
 
 export interface ExitMessage {
@@ -58,7 +58,7 @@ export interface ExitMessage {
   readonly bytes: Uint8Array
 }
 
-/** A node's status as a lock voter. */
+/** A node's status as a lock voter. The field names are public, and so frozen. */
 export interface LockVoterStatus {
   /** Whether the node is a lock voter and is responding to requests. */
   readonly votes: boolean
@@ -80,14 +80,14 @@ const MAX_REQUESTS_PER_MESSAGE = 1000
  */
 const VOTER_MESSAGE_KINDS: readonly LockBody['kind'][] = [
   'renewed',
-  'answers',
-  'silence',
+  'replies',
+  'leaseStatus',
   'free',
-  'newer',
-  'copied',
+  'newerConfiguration',
+  'registerPage',
   'listed',
-  'looked',
-  'text',
+  'inspected',
+  'readResult',
 ]
 
 export class Locks {
@@ -158,8 +158,11 @@ export class Locks {
   takeRingReport(): string {
     const { transferredEpoch, needsReplacement } = this.acceptor
     const { configuration: locks = null, features } = this
-    const old = needsReplacement ? getStaleLockVoterAckId({ locks, features }) : undefined
-    const report = transferredEpoch > 0 ? formatLockHandoverId(transferredEpoch) : (old ?? '')
+    const staleDiskAckId = needsReplacement
+      ? getStaleLockVoterAckId({ locks, features })
+      : undefined
+    const report =
+      transferredEpoch > 0 ? formatLockHandoverId(transferredEpoch) : (staleDiskAckId ?? '')
     if (report === this.lastReport) return ''
     this.lastReport = report
     return report
@@ -254,24 +257,26 @@ export class Locks {
     const { head, body } = message
     const { configuration } = this
     if (configuration === undefined || head.cluster !== this.clusterIdPrefix) return undefined
-    if (head.since > configuration.since) return { epoch: head.since, by: head.sender }
+    if (head.configurationEpoch > configuration.since)
+      return { epoch: head.configurationEpoch, sender: head.sender }
     const isFromVoter = VOTER_MESSAGE_KINDS.includes(body.kind)
     if (
       isFromVoter &&
-      (head.since === configuration.since || configuration.before.includes(head.sender))
+      (head.configurationEpoch === configuration.since ||
+        configuration.before.includes(head.sender))
     )
       this.peerWriteCounts.set(
         head.sender,
-        Math.max(this.peerWriteCounts.get(head.sender) ?? 0, head.writes),
+        Math.max(this.peerWriteCounts.get(head.sender) ?? 0, head.writeCount),
       )
-    if (head.since < configuration.since) {
-      if (!isFromVoter) this.outbox.sendMessage(head.sender, { kind: 'newer' })
+    if (head.configurationEpoch < configuration.since) {
+      if (!isFromVoter) this.outbox.sendMessage(head.sender, { kind: 'newerConfiguration' })
       return undefined
     }
     this.proposer.expireLease(now)
-    if (!isFromVoter || body.kind === 'copied') this.acceptor.handleMessage(message, via, now)
-    else if (body.kind === 'newer') this.acceptor.handleProbeReply(head.sender)
-    else if (body.kind === 'listed' || body.kind === 'looked')
+    if (!isFromVoter || body.kind === 'registerPage') this.acceptor.handleMessage(message, via, now)
+    else if (body.kind === 'newerConfiguration') this.acceptor.handleProbeReply(head.sender)
+    else if (body.kind === 'listed' || body.kind === 'inspected')
       this.queries.handleReply(head.sender, body)
     else if (configuration.voters.includes(head.sender)) {
       this.proposer.handleMessage(head.sender, body, now)
@@ -302,6 +307,7 @@ export class Locks {
     }
   }
 
+  /** Handles the result of a disk write. */
   stored(ticket: Ticket, ok: boolean, now: Millis): void {
     this.acceptor.handleWriteResult(ticket, ok, now)
   }
@@ -313,7 +319,12 @@ export class Locks {
   createExitMessages(): readonly ExitMessage[] {
     const { self: sender, clusterIdPrefix, configuration } = this
     if (configuration === undefined) return []
-    const head = { sender, cluster: clusterIdPrefix, since: configuration.since, writes: 0 }
+    const head = {
+      sender,
+      cluster: clusterIdPrefix,
+      configurationEpoch: configuration.since,
+      writeCount: 0,
+    }
     const bytes = encodeLockMessage({
       head,
       body: { kind: 'end', session: this.proposer.lastSession },
@@ -335,20 +346,20 @@ export class Locks {
       this.valueRegisters.tick(now)
       this.fragments.tick(now)
       if (this.outbox.isEmpty) return effects
-      const { requests, envelopes, effects: own } = this.outbox.drain()
-      effects.push(...own)
+      const { requests, envelopes, effects: ownEffects } = this.outbox.drain()
+      effects.push(...ownEffects)
       for (const envelope of [...this.batchRequests(requests), ...envelopes])
         this.sendEnvelope(envelope, effects, now)
     }
   }
 
-  private *batchRequests(asks: readonly LockRequest[]): Iterable<LockEnvelope> {
-    const life = this.proposer.generation
-    for (let from = 0; from < asks.length; from += MAX_REQUESTS_PER_MESSAGE) {
+  private *batchRequests(requests: readonly LockRequest[]): Iterable<LockEnvelope> {
+    const generation = this.proposer.generation
+    for (let offset = 0; offset < requests.length; offset += MAX_REQUESTS_PER_MESSAGE) {
       const body = {
-        kind: 'asks',
-        life,
-        asks: asks.slice(from, from + MAX_REQUESTS_PER_MESSAGE),
+        kind: 'requests',
+        generation,
+        requests: requests.slice(offset, offset + MAX_REQUESTS_PER_MESSAGE),
       } as const
       for (const to of this.configuration?.voters ?? []) yield { to, body, via: 'stream' }
     }
@@ -369,12 +380,15 @@ export class Locks {
   }
 
   private sendEnvelope(envelope: LockEnvelope, effects: Effect<LockEvent>[], now: Millis): void {
-    const { to, body, via, since = this.configuration?.since ?? 0 } = envelope
-    const writes = VOTER_MESSAGE_KINDS.includes(body.kind)
+    const { to, body, via, configurationEpoch = this.configuration?.since ?? 0 } = envelope
+    const writeCount = VOTER_MESSAGE_KINDS.includes(body.kind)
       ? this.acceptor.writeCount
       : (this.peerWriteCounts.get(to) ?? 0)
     const { self: sender, clusterIdPrefix } = this
-    const message = { head: { sender, cluster: clusterIdPrefix, since, writes }, body }
+    const message = {
+      head: { sender, cluster: clusterIdPrefix, configurationEpoch, writeCount },
+      body,
+    }
     if (to === this.self) {
       this.dispatch(message, via, now)
       return
@@ -391,7 +405,7 @@ export class Locks {
 // ---- Inspection ----
 
 type InspectionCommand = Extract<LockCommand, { kind: 'lock.list' | 'lock.look' }>
-type InspectionReply = LockBodyByKind<'listed' | 'looked'>
+type InspectionReply = LockBodyByKind<'listed' | 'inspected'>
 
 interface PendingQuery {
   readonly command: InspectionCommand
@@ -439,8 +453,14 @@ export class LockQueries {
     })
     const body: LockBody =
       command.kind === 'lock.look'
-        ? { kind: 'look', query, name: command.name }
-        : { ...command, kind: 'list', most: Math.min(command.most, MAX_LOCKS_PER_PAGE) }
+        ? { kind: 'inspect', query, name: command.name }
+        : {
+            kind: 'list',
+            query,
+            after: command.after,
+            prefix: command.prefix,
+            limit: Math.min(command.most, MAX_LOCKS_PER_PAGE),
+          }
     for (const voter of voters) this.outbox.sendMessage(voter, body)
   }
 
@@ -458,29 +478,29 @@ export class LockQueries {
     }
   }
 
-  private finish(number: number): void {
-    const query = this.queries.get(number)
+  private finish(queryId: number): void {
+    const query = this.queries.get(queryId)
     if (query === undefined) return
-    this.queries.delete(number)
+    this.queries.delete(queryId)
     const { command, voters, replies } = query
     const needed = majority(voters.length)
     const missingReplies = voters.length - replies.size
     if (command.kind === 'lock.list') {
       if (replies.size < needed)
-        return this.outbox.event({ kind: 'lock.unanswered', query: number, why: 'majority' })
+        return this.outbox.event({ kind: 'lock.unanswered', query: queryId, why: 'majority' })
       const { grants, next } = mergePages(replies.values())
       const locks = [...grants.values()].flatMap(
         (each) => findLatestGrant(each, needed - missingReplies) ?? [],
       )
       locks.sort((a, b) => (a.name < b.name ? -1 : 1))
-      return this.outbox.event({ kind: 'lock.listed', query: number, locks, next })
+      return this.outbox.event({ kind: 'lock.listed', query: queryId, locks, next })
     }
     const sights = [...replies.values()].flatMap((reply): VoterLockReport[] =>
-      reply.kind === 'looked' ? [reply.sight] : [],
+      reply.kind === 'inspected' ? [reply.report] : [],
     )
     const { name } = command
     const value = resolveLockValue(sights, needed - missingReplies)
-    this.outbox.event({ kind: 'lock.seen', query: number, name, value, sights, voters })
+    this.outbox.event({ kind: 'lock.seen', query: queryId, name, value, sights, voters })
   }
 }
 
@@ -505,11 +525,11 @@ function mergePages(replies: Iterable<InspectionReply>): {
   readonly next: string | null
 } {
   const lists = [...replies].flatMap((reply) => (reply.kind === 'listed' ? [reply] : []))
-  const ends = lists.flatMap(({ more, locks }) => (more ? [locks.at(-1)?.name ?? ''] : []))
+  const ends = lists.flatMap(({ hasMore, locks }) => (hasMore ? [locks.at(-1)?.name ?? ''] : []))
   const next = ends.sort()[0] ?? null
   const locks = lists.flatMap((list) => list.locks)
-  const seen = next === null ? locks : locks.filter(({ name }) => name <= next)
-  return { grants: groupBy(seen, ({ name }) => name), next }
+  const covered = next === null ? locks : locks.filter(({ name }) => name <= next)
+  return { grants: groupBy(covered, ({ name }) => name), next }
 }
 
 /**
@@ -530,8 +550,8 @@ function findLatestGrant<G extends { readonly token: number }>(
  * Derives the value of a lock from the voters' reports.
  * @param needed number of voters that must agree on a grant
  */
-function resolveLockValue(sights: readonly VoterLockReport[], needed: number): LockValue {
-  const values = sights.map(({ value }) => value)
+function resolveLockValue(reports: readonly VoterLockReport[], needed: number): LockValue {
+  const values = reports.map(({ value }) => value)
   const grant = findLatestGrant(
     values.filter(({ holder }) => holder !== null),
     needed,
@@ -541,8 +561,8 @@ function resolveLockValue(sights: readonly VoterLockReport[], needed: number): L
   const isReleased = values.some(({ token, holder }) => holder === null && token === grant?.token)
   // A holder whose lease has expired has lost the lock, even if no other agent has requested it
   // since.
-  const liveReports = sights.filter(
-    (sight) => sight.value.token === grant?.token && showsLiveHolder(sight),
+  const liveReports = reports.filter(
+    (report) => report.value.token === grant?.token && showsLiveHolder(report),
   )
   if (grant !== undefined && !isReleased && liveReports.length >= needed) return grant
   return { token: Math.max(0, ...values.map(({ token }) => token)), holder: null }

@@ -10,7 +10,7 @@
  *   only the acceptance of the current proposal is.
  * - Wait. If another agent holds the lock, the proposer waits until a voter reports it free, and
  *   polls the voters for the holder's remaining lease. Once the lease has expired on a majority, it
- *   asks the voters to revoke (`close`) the session. Callers are notified that the lock is held
+ *   asks the voters to revoke the session. Callers are notified that the lock is held
  *   only after the voters confirm a live lease; otherwise a caller that tries once would give up on
  *   a dead holder's lock.
  * - Release. The proposer proposes an empty holder. Unlike in basic Paxos, each acceptance includes
@@ -19,6 +19,8 @@
  *
  * If the session expires, all locks are lost. Local callers that want the same lock form a queue,
  * and the proposer runs one ballot per name at a time, on behalf of the first caller.
+ *
+ * A `claim` is the ID of a local request for a lock.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import { assert, assertDefined } from '../../base/assert.js'
@@ -163,7 +165,7 @@ interface Attempt {
 type Outcome =
   | { readonly kind: 'granted'; readonly name: string; readonly token: number }
   /** The next local caller may request the lock, after a pause if other agents are waiting too. */
-  | { readonly kind: 'returned'; readonly name: string; readonly pause: Millis }
+  | { readonly kind: 'released'; readonly name: string; readonly pause: Millis }
   | {
       readonly kind: 'waiting'
       readonly name: string
@@ -271,22 +273,22 @@ export class LockProposer {
     switch (body.kind) {
       case 'renewed':
         return this.handleRenewed(from, body, now)
-      case 'answers':
+      case 'replies':
         // Ignore replies addressed to an earlier generation of this agent.
-        if (body.life !== this.generation) return
-        for (const reply of body.answers) this.handleReply(from, reply, now)
+        if (body.generation !== this.generation) return
+        for (const reply of body.replies) this.handleReply(from, reply, now)
         return
       case 'free':
-        for (const { name, place } of body.names) {
+        for (const { name, position } of body.locks) {
           const attempt = this.attempts.get(name)
-          if (attempt?.phase === 'wait') this.scheduleRetry(attempt, now + place * STAGGER_MS)
+          if (attempt?.phase === 'wait') this.scheduleRetry(attempt, now + position * STAGGER_MS)
         }
         return
-      case 'silence': {
+      case 'leaseStatus': {
         const status = this.leaseWatcher.handleLeaseStatus(from, body, now)
         if (status === undefined) return
         for (const name of this.leaseWatcher.getLockNames(body.session))
-          if (status === 'closed') this.rereadRegister(name, true, now)
+          if (status === 'revoked') this.rereadRegister(name, true, now)
           else this.reportRemoteHolder(name, now)
         return
       }
@@ -334,19 +336,19 @@ export class LockProposer {
   }
 
   /** Starts acquiring a lock for the first caller in its queue. */
-  private startAcquire(name: string, now: Millis, pauseFor: Millis = 0): void {
+  private startAcquire(name: string, now: Millis, delayMs: Millis = 0): void {
     const first = this.getFirstCaller(name)
     if (first === undefined || this.held.has(name)) return
     if (this.configuration === undefined) return this.notifyWaiting(name, 'ring', null)
     this.lease.startRenewing(now)
-    const isLeased = this.lease.isValid(now)
-    if (!isLeased) this.awaitLease(now)
+    const hasValidLease = this.lease.isValid(now)
+    if (!hasValidLease) this.awaitLease(now)
     // A release may be in flight. The next caller is served when it completes.
     if (this.attempts.has(name)) return
     const attempt = this.createAttempt(name, first.note, null)
     const ballot = this.cachedPromises.get(name)
-    if (!isLeased) pauseAttempt(attempt)
-    else if (ballot === undefined || pauseFor > 0) this.scheduleRetry(attempt, now + pauseFor)
+    if (!hasValidLease) pauseAttempt(attempt)
+    else if (ballot === undefined || delayMs > 0) this.scheduleRetry(attempt, now + delayMs)
     else {
       this.usePromise(attempt, ballot)
       this.propose(attempt, this.createGrant(attempt, now), now)
@@ -388,9 +390,9 @@ export class LockProposer {
    * new ballot replaces it.
    */
   private replaceNote(attempt: Attempt, note: string, now: Millis): void {
-    const isWrong = attempt.phase === 'accept' && attempt.note !== note
+    const proposedOtherNote = attempt.phase === 'accept' && attempt.note !== note
     attempt.note = note
-    if (!isWrong || attempt.hasRestartedForNote) return
+    if (!proposedOtherNote || attempt.hasRestartedForNote) return
     attempt.hasRestartedForNote = true
     this.prepare(attempt, now)
   }
@@ -470,18 +472,19 @@ export class LockProposer {
     attempt.force = force
     // Recording a known revocation here saves a round trip. One recorded by
     // `evaluatePrepareReplies` may be newer, so it takes precedence.
-    const rival = attempt.blockingGrant?.holder.session
-    if (rival !== undefined && this.leaseWatcher.isRevoked(rival)) attempt.revoked ??= rival
+    const blockingSession = attempt.blockingGrant?.holder.session
+    if (blockingSession !== undefined && this.leaseWatcher.isRevoked(blockingSession))
+      attempt.revoked ??= blockingSession
     attempt.ballot = ++this.highestBallot
     this.cachedPromises.delete(name)
     this.scheduleRetry(attempt, now + this.computeBallotTimeout(attempt))
-    this.outbox.broadcastRequest({ kind: 'prepare', name, ballot: attempt.ballot, insists: force })
+    this.outbox.broadcastRequest({ kind: 'prepare', name, ballot: attempt.ballot, force })
   }
 
   private handleReply(from: HostId, reply: LockReply, now: Millis): void {
     this.highestBallot = Math.max(
       this.highestBallot,
-      reply.kind === 'accepted' ? reply.ballot + 1 : reply.top,
+      reply.kind === 'accepted' ? reply.ballot + 1 : reply.highestPromised,
     )
     const attempt = this.attempts.get(reply.name)
     // Ballot 0 marks an attempt that is between two ballots.
@@ -494,7 +497,7 @@ export class LockProposer {
       // A slow voter may be the only one that has accepted a release.
       if (
         !this.mayLearnMore(attempt) &&
-        reply.at <= findLatestAccepted([...prepareReplies.values()]).at
+        reply.acceptedBallot <= findLatestAccepted([...prepareReplies.values()]).acceptedBallot
       )
         return
       prepareReplies.set(from, reply)
@@ -502,7 +505,7 @@ export class LockProposer {
       this.evaluatePrepareReplies(attempt, now)
     } else if (reply.kind === 'accepted' && phase === 'accept') {
       accepted.add(from)
-      if (accepted.size === this.quorumSize) this.handleChosen(attempt, reply.wanted, now)
+      if (accepted.size === this.quorumSize) this.handleChosen(attempt, reply.hasWaiters, now)
     } else if (reply.kind === 'nack' && phase === 'accept') {
       nacked.add(from)
       if (this.voters.length - nacked.size < this.quorumSize) this.backOff(attempt, now)
@@ -526,10 +529,11 @@ export class LockProposer {
         return
       }
       this.waitForHolder(attempt, value, now)
-      const isEnding = prepareReplies.some(
-        (state) => state.closed && state.value.token === value.token,
+      const isPartlyRevoked = prepareReplies.some(
+        (reply) => reply.isHolderRevoked && reply.value.token === value.token,
       )
-      if (isEnding && value.holder !== null) this.leaseWatcher.querySoon(value.holder.session, now)
+      if (isPartlyRevoked && value.holder !== null)
+        this.leaseWatcher.querySoon(value.holder.session, now)
       return
     }
     // Revocations prove that a lease has ended only if this configuration was still current after
@@ -542,7 +546,7 @@ export class LockProposer {
       return this.prepare(attempt, now, true)
     }
     attempt.force = true
-    const promised = prepareReplies.filter((state) => state.promised).length
+    const promised = prepareReplies.filter((reply) => reply.promised).length
     if (promised >= this.quorumSize) {
       if (releasedToken !== null) this.propose(attempt, { ...value, holder: null }, now)
       else if (this.lease.isValid(now)) this.propose(attempt, this.createGrant(attempt, now), now)
@@ -559,8 +563,10 @@ export class LockProposer {
    */
   private mayLearnMore(attempt: Attempt): boolean {
     const prepareReplies = [...attempt.prepareReplies.values()]
-    const { at } = findLatestAccepted(prepareReplies)
-    const agreeing = prepareReplies.filter((state) => state.at === at).length
+    const { acceptedBallot } = findLatestAccepted(prepareReplies)
+    const agreeing = prepareReplies.filter(
+      (reply) => reply.acceptedBallot === acceptedBallot,
+    ).length
     return agreeing < this.quorumSize && prepareReplies.length < this.voters.length
   }
 
@@ -577,10 +583,10 @@ export class LockProposer {
     if (releasedToken !== null)
       return isOwn && token <= releasedToken && token !== this.held.get(name)?.token
     if (isOwn) return true
-    const closed = prepareReplies.filter(
-      (state) => state.closed && state.value.token === token,
+    const revokedCount = prepareReplies.filter(
+      (reply) => reply.isHolderRevoked && reply.value.token === token,
     ).length
-    return closed >= this.quorumSize || this.leaseWatcher.isRevoked(holder.session)
+    return revokedCount >= this.quorumSize || this.leaseWatcher.isRevoked(holder.session)
   }
 
   private createGrant({ ballot, note }: Attempt, now: Millis): LockValue {
@@ -604,14 +610,14 @@ export class LockProposer {
   }
 
   /** Completes an attempt whose proposal a majority has accepted. */
-  private handleChosen(attempt: Attempt, wanted: boolean, now: Millis): void {
+  private handleChosen(attempt: Attempt, hasWaiters: boolean, now: Millis): void {
     const { name, ballot, releasedToken, proposed } = attempt
     assert(isQuorum(attempt.accepted, this.voters), 'a value is chosen by a quorum of acceptors')
     if (releasedToken !== null) {
-      if (!wanted) this.cachedPromises.set(name, ballot + 1)
+      if (!hasWaiters) this.cachedPromises.set(name, ballot + 1)
       // The voters have notified other waiting agents. Delay the next local caller so that they go
       // first.
-      return this.completeRelease(attempt, wanted ? STAGGER_MS : 0)
+      return this.completeRelease(attempt, hasWaiters ? STAGGER_MS : 0)
     }
     // A grant to an expired session is void, and is not reported to the caller.
     if (!this.lease.isValid(now) || proposed === null) return pauseAttempt(attempt)
@@ -628,7 +634,7 @@ export class LockProposer {
 
   private completeRelease({ name }: Attempt, pause: Millis): void {
     this.attempts.delete(name)
-    this.outcomes.push({ kind: 'returned', name, pause })
+    this.outcomes.push({ kind: 'released', name, pause })
   }
 
   // ---- Retries ----
@@ -700,8 +706,9 @@ export class LockProposer {
     const { token, holder } = value
     if (holder === null) return
     const { session } = holder
-    const before = attempt.blockingGrant?.holder.session
-    if (before !== undefined && !isSameId(before, session)) this.leaseWatcher.unwatch(before, name)
+    const previous = attempt.blockingGrant?.holder.session
+    if (previous !== undefined && !isSameId(previous, session))
+      this.leaseWatcher.unwatch(previous, name)
     attempt.blockingGrant = { token, holder }
     attempt.phase = 'wait'
     attempt.failures = 0
@@ -747,11 +754,11 @@ export class LockProposer {
   private handleRenewed(from: HostId, body: LockBodyByKind<'renewed'>, now: Millis): void {
     // The locks of an earlier session are already lost, so there is nothing to release for it.
     if (!isSameId(body.session, this.lease.id)) return
-    if (this.lease.handleRenewed(from, body.sent, now))
+    if (this.lease.handleRenewed(from, body.sentAt, now))
       for (const attempt of this.attempts.values())
         if (attempt.phase === 'paused') this.prepare(attempt, now)
     // Other agents are waiting for these locks. Release any grant that no local caller holds.
-    for (const { name, token } of body.wanted)
+    for (const { name, token } of body.wantedGrants)
       if (!this.attempts.has(name) && this.held.get(name)?.token !== token)
         this.releaseOrphanedGrant(name, token, now)
   }
@@ -807,15 +814,16 @@ export class LockProposer {
 
   /** Switches to a new voter configuration. All ballots restart, and held locks are kept. */
   reconfigure(configuration: LockVoters, now: Millis): void {
-    const { configuration: before } = this
+    const { configuration: previous } = this
     this.configuration = configuration
     this.lease.departing = configuration.before.filter(
       (host) => !configuration.voters.includes(host),
     )
-    if (before?.since === configuration.since) return
+    if (previous?.since === configuration.since) return
     this.cachedPromises.clear()
     // After a recovery the registers are empty, so all locks are lost.
-    if (before !== undefined && configuration.resets > before.resets) this.loseAllLocks('anew', now)
+    if (previous !== undefined && configuration.resets > previous.resets)
+      this.loseAllLocks('anew', now)
     this.leaseWatcher.reconfigure(configuration.voters)
     this.lease.reconfigure(configuration.voters, now)
     for (const attempt of this.attempts.values()) {
@@ -826,7 +834,7 @@ export class LockProposer {
       attempt.totalTimeouts = 0
       if (attempt.phase !== 'paused') this.prepare(attempt, now)
     }
-    if (before === undefined) for (const name of this.queues.keys()) this.startAcquire(name, now)
+    if (previous === undefined) for (const name of this.queues.keys()) this.startAcquire(name, now)
   }
 
   /**
@@ -873,7 +881,7 @@ export class LockProposer {
         this.outbox.event({ kind: 'lock.granted', claim: caller.claim, name, token })
         return this.notifyHeldLocally(name)
       }
-      case 'returned':
+      case 'released':
         this.notifyReleased(name)
         return this.startAcquire(name, now, outcome.pause)
       case 'waiting':
@@ -927,7 +935,9 @@ export class LockProposer {
 }
 
 function findLatestAccepted(prepareReplies: readonly PrepareReply[]): PrepareReply {
-  return prepareReplies.reduce((best, each) => (each.at > best.at ? each : best))
+  return prepareReplies.reduce((best, each) =>
+    each.acceptedBallot > best.acceptedBallot ? each : best,
+  )
 }
 
 /** Suspends an attempt until the agent has a valid session. */
@@ -1040,7 +1050,7 @@ export class Lease {
     this.lastSentAt = now
     this.renewAt = now + this.ttl / RENEWAL_RETRIES_PER_TTL
     for (const voter of [...this.voters, ...this.departing])
-      this.outbox.sendMessage(voter, { kind: 'renew', session: this.id, sent: now }, 'datagram')
+      this.outbox.sendMessage(voter, { kind: 'renew', session: this.id, sentAt: now }, 'datagram')
   }
 
   // ANCHOR: heard
@@ -1048,9 +1058,9 @@ export class Lease {
    * Handles a voter's acknowledgement of a renewal.
    * @returns whether the lease has just become valid
    */
-  handleRenewed(from: HostId, sent: Millis, now: Millis): boolean {
+  handleRenewed(from: HostId, sentAt: Millis, now: Millis): boolean {
     if (this.hasExpired(now)) return false
-    this.acknowledgedAt.set(from, Math.max(this.acknowledgedAt.get(from) ?? 0, sent))
+    this.acknowledgedAt.set(from, Math.max(this.acknowledgedAt.get(from) ?? 0, sentAt))
     const quorumSize = majority(this.voters.length)
     const times = [...this.acknowledgedAt.values()].sort((a, b) => b - a)
     const time = times[quorumSize - 1]
@@ -1133,7 +1143,7 @@ export class LeaseWatcher {
 
   watch(session: SessionId, name: string, now: Millis): void {
     const key = formatSessionKey(session)
-    const holder = this.leases.get(key) ?? {
+    const lease = this.leases.get(key) ?? {
       session,
       names: new Set(),
       since: now,
@@ -1144,9 +1154,9 @@ export class LeaseWatcher {
       isRevoking: false,
       queryAt: now,
     }
-    holder.names.add(name)
-    this.leases.set(key, holder)
-    this.nextQueryAt = Math.min(this.nextQueryAt, holder.queryAt)
+    lease.names.add(name)
+    this.leases.set(key, lease)
+    this.nextQueryAt = Math.min(this.nextQueryAt, lease.queryAt)
   }
 
   /**
@@ -1155,22 +1165,22 @@ export class LeaseWatcher {
    * voter is the only one.
    */
   querySoon(session: SessionId, now: Millis): void {
-    const holder = this.leases.get(formatSessionKey(session))
-    if (holder === undefined) return
-    holder.queryAt = Math.min(holder.queryAt, now + holder.backoffMs)
-    holder.backoffMs = Math.min(holder.backoffMs * 2, LEASE_QUERY_TIMEOUT_MS)
-    this.nextQueryAt = Math.min(this.nextQueryAt, holder.queryAt)
+    const lease = this.leases.get(formatSessionKey(session))
+    if (lease === undefined) return
+    lease.queryAt = Math.min(lease.queryAt, now + lease.backoffMs)
+    lease.backoffMs = Math.min(lease.backoffMs * 2, LEASE_QUERY_TIMEOUT_MS)
+    this.nextQueryAt = Math.min(this.nextQueryAt, lease.queryAt)
   }
 
   unwatch(session: SessionId, name: string): void {
-    const holder = this.leases.get(formatSessionKey(session))
-    holder?.names.delete(name)
-    if (holder?.names.size === 0) this.leases.delete(formatSessionKey(session))
+    const lease = this.leases.get(formatSessionKey(session))
+    lease?.names.delete(name)
+    if (lease?.names.size === 0) this.leases.delete(formatSessionKey(session))
   }
 
   isRevoked(session: SessionId): boolean {
-    const holder = this.leases.get(formatSessionKey(session))
-    return holder !== undefined && holder.revoked.size >= majority(this.voters.length)
+    const lease = this.leases.get(formatSessionKey(session))
+    return lease !== undefined && lease.revoked.size >= majority(this.voters.length)
   }
 
   /**
@@ -1178,9 +1188,9 @@ export class LeaseWatcher {
    * yet to revoke it.
    */
   isInDoubt(session: SessionId, now: Millis): boolean {
-    const holder = this.leases.get(formatSessionKey(session))
-    if (holder === undefined) return false
-    const expiresAt = this.computeQuorumExpiry(holder) ?? holder.since
+    const lease = this.leases.get(formatSessionKey(session))
+    if (lease === undefined) return false
+    const expiresAt = this.computeQuorumExpiry(lease) ?? lease.since
     return expiresAt <= now && now < expiresAt + LEASE_DOUBT_TIMEOUT_MS
   }
 
@@ -1197,57 +1207,57 @@ export class LeaseWatcher {
     if (now < this.nextQueryAt) return []
     const due: string[] = []
     this.nextQueryAt = NEVER
-    for (const holder of this.leases.values()) {
-      if (now >= holder.queryAt) {
+    for (const lease of this.leases.values()) {
+      if (now >= lease.queryAt) {
         // At the first query, the registers have only just been read.
-        if (now > holder.since) due.push(...holder.names)
-        this.queryVoters(holder, now)
+        if (now > lease.since) due.push(...lease.names)
+        this.queryVoters(lease, now)
       }
-      this.nextQueryAt = Math.min(this.nextQueryAt, holder.queryAt)
+      this.nextQueryAt = Math.min(this.nextQueryAt, lease.queryAt)
     }
     return due
   }
 
   /**
    * Handles a voter's report of the time left on a lease.
-   * @returns 'closed' if a majority has revoked the session, 'lasts' if a majority has just
+   * @returns 'revoked' if a majority has revoked the session, 'alive' if a majority has just
    *   confirmed that it is alive, otherwise undefined
    */
   handleLeaseStatus(
     from: HostId,
-    reply: LockBodyByKind<'silence'>,
+    reply: LockBodyByKind<'leaseStatus'>,
     now: Millis,
-  ): 'closed' | 'lasts' | undefined {
-    const { session, close, left } = reply
-    const holder = this.leases.get(formatSessionKey(session))
-    if (holder === undefined) return undefined
+  ): 'revoked' | 'alive' | undefined {
+    const { session, revoke, remainingMs } = reply
+    const lease = this.leases.get(formatSessionKey(session))
+    if (lease === undefined) return undefined
     const wasInDoubt = this.isInDoubt(session, now)
     // For an expired lease, keep the earliest expiry time reported.
-    holder.expiryByVoter.set(
+    lease.expiryByVoter.set(
       from,
-      left > 0 ? now + left : Math.min(holder.expiryByVoter.get(from) ?? now, now),
+      remainingMs > 0 ? now + remainingMs : Math.min(lease.expiryByVoter.get(from) ?? now, now),
     )
-    if (left === 0) holder.expired.add(from)
-    if (close && left === 0) holder.revoked.add(from)
-    if (holder.revoked.size >= majority(this.voters.length)) return 'closed'
-    const expiresAt = this.computeQuorumExpiry(holder)
+    if (remainingMs === 0) lease.expired.add(from)
+    if (revoke && remainingMs === 0) lease.revoked.add(from)
+    if (lease.revoked.size >= majority(this.voters.length)) return 'revoked'
+    const expiresAt = this.computeQuorumExpiry(lease)
     if (expiresAt === undefined) return undefined
-    if (expiresAt > now) holder.queryAt = expiresAt + this.random.between(0, LEASE_QUERY_JITTER_MS)
-    else if (this.hasExpired(holder) && !holder.isRevoking) holder.queryAt = now
+    if (expiresAt > now) lease.queryAt = expiresAt + this.random.between(0, LEASE_QUERY_JITTER_MS)
+    else if (this.hasExpired(lease) && !lease.isRevoking) lease.queryAt = now
     // Voters that have not replied may be down, so this voter's expiry may be needed for a
     // majority.
-    else if (left > 0) holder.queryAt = Math.min(holder.queryAt, now + left)
-    this.nextQueryAt = Math.min(this.nextQueryAt, holder.queryAt)
-    return wasInDoubt && expiresAt > now ? 'lasts' : undefined
+    else if (remainingMs > 0) lease.queryAt = Math.min(lease.queryAt, now + remainingMs)
+    this.nextQueryAt = Math.min(this.nextQueryAt, lease.queryAt)
+    return wasInDoubt && expiresAt > now ? 'alive' : undefined
   }
 
-  private queryVoters(holder: WatchedLease, now: Millis): void {
-    const close = this.hasExpired(holder)
-    holder.expired.clear()
-    holder.isRevoking = close
-    holder.queryAt = now + LEASE_QUERY_TIMEOUT_MS
+  private queryVoters(lease: WatchedLease, now: Millis): void {
+    const revoke = this.hasExpired(lease)
+    lease.expired.clear()
+    lease.isRevoking = revoke
+    lease.queryAt = now + LEASE_QUERY_TIMEOUT_MS
     for (const voter of this.voters)
-      this.outbox.sendMessage(voter, { kind: 'silent', session: holder.session, close })
+      this.outbox.sendMessage(voter, { kind: 'leaseQuery', session: lease.session, revoke })
   }
 
   /**

@@ -51,23 +51,23 @@ interface PendingRead {
   readonly query: number
   /**
    * The ID sent to the voters. It differs from `query` because one query may cause two reads with
-   * different `seen` tokens, and a reply to the first would be wrong for the second.
+   * different known tokens, and a reply to the first would be wrong for the second.
    */
   readonly requestId: number
   readonly name: string
   /** The token of the version that the caller already has. */
-  readonly seen: number
+  readonly knownToken: number
   readonly beganAt: Millis
   /** Until this time, voters reply only if they have a newer version. */
-  waitsUntil: Millis
+  longPollEnd: Millis
   /**
    * The ballot of the reply that ended the long poll. A result from an earlier ballot is outdated.
    */
   minBallot: number
   /** Whether a voter has ended the long poll by reporting a newer version. */
-  isWoken: boolean
+  wasWoken: boolean
   /** At most one per voter. */
-  readonly replies: Map<HostId, LockBodyByKind<'text'>>
+  readonly replies: Map<HostId, LockBodyByKind<'readResult'>>
   rereads: number
   /** Number of times that too few voters replied in time. */
   timeouts: number
@@ -124,7 +124,7 @@ interface CachedPromise extends AcceptedValue {
 
 interface AcceptedValue {
   /** The ballot in which the value was accepted. */
-  readonly at: number
+  readonly acceptedBallot: number
   readonly value: LockValue
 }
 
@@ -194,7 +194,13 @@ export class ValueRegisters {
     else {
       const { seen, waits } = command
       this.startRead(
-        { query, name, seen, minBallot: 0, waitsUntil: waits ? now + LONG_POLL_MS : 0 },
+        {
+          query,
+          name,
+          knownToken: seen,
+          minBallot: 0,
+          longPollEnd: waits ? now + LONG_POLL_MS : 0,
+        },
         now,
       )
     }
@@ -219,10 +225,10 @@ export class ValueRegisters {
   handleMessage(from: HostId, body: LockBody, now: Millis): void {
     this.unresponsive.delete(from)
     // Ignore replies addressed to an earlier generation of this agent.
-    if ('life' in body && body.life !== this.generation) return
-    if (body.kind === 'text') this.handleReadReply(from, body, now)
-    else if (body.kind === 'answers')
-      for (const reply of body.answers) this.handleReply(from, reply, now)
+    if ('generation' in body && body.generation !== this.generation) return
+    if (body.kind === 'readResult') this.handleReadReply(from, body, now)
+    else if (body.kind === 'replies')
+      for (const reply of body.replies) this.handleReply(from, reply, now)
   }
 
   /** The first responsive voter, whose queue decides the order of competing writers. */
@@ -250,19 +256,19 @@ export class ValueRegisters {
   // ---- Reads ----
 
   private startRead(
-    options: Pick<PendingRead, 'query' | 'name' | 'seen' | 'minBallot' | 'waitsUntil'>,
+    options: Pick<PendingRead, 'query' | 'name' | 'knownToken' | 'minBallot' | 'longPollEnd'>,
     now: Millis,
   ): void {
-    const endsAt = Math.max(now, options.waitsUntil) + OPERATION_TIMEOUT_MS
+    const deadline = Math.max(now, options.longPollEnd) + OPERATION_TIMEOUT_MS
     const read: PendingRead = {
       ...options,
       requestId: ++this.lastRequestId,
       beganAt: now,
-      isWoken: false,
+      wasWoken: false,
       replies: new Map(),
       rereads: 0,
       timeouts: 0,
-      deadline: endsAt,
+      deadline,
       retryAt: now,
     }
     this.reads.set(options.query, read)
@@ -270,42 +276,51 @@ export class ValueRegisters {
   }
 
   private sendReadRequests(read: PendingRead, now: Millis): void {
-    const { requestId: query, name, seen, waitsUntil, replies } = read
+    const { requestId: query, name, knownToken, longPollEnd, replies } = read
     replies.clear()
-    const waits = now < waitsUntil
-    read.retryAt = waits ? waitsUntil : now + RETRANSMIT_TIMEOUT_MS
+    const longPoll = now < longPollEnd
+    read.retryAt = longPoll ? longPollEnd : now + RETRANSMIT_TIMEOUT_MS
     for (const voter of this.voters)
-      this.sendMessage(voter, { kind: 'read', life: this.generation, query, name, seen, waits })
+      this.sendMessage(voter, {
+        kind: 'read',
+        generation: this.generation,
+        query,
+        name,
+        knownToken,
+        longPoll,
+      })
   }
 
-  private handleReadReply(from: HostId, reply: LockBodyByKind<'text'>, now: Millis): void {
+  private handleReadReply(from: HostId, reply: LockBodyByKind<'readResult'>, now: Millis): void {
     const read = [...this.reads.values()].find(({ requestId }) => requestId === reply.query)
     if (read === undefined) return
     const { replies } = read
     replies.set(from, reply)
-    this.highestBallot = Math.max(this.highestBallot, reply.at + 1)
-    if (now < read.waitsUntil) {
-      read.waitsUntil = 0
-      read.minBallot = reply.at
-      read.isWoken = true
+    this.highestBallot = Math.max(this.highestBallot, reply.acceptedBallot + 1)
+    if (now < read.longPollEnd) {
+      read.longPollEnd = 0
+      read.minBallot = reply.acceptedBallot
+      read.wasWoken = true
       read.deadline = now + OPERATION_TIMEOUT_MS
       read.retryAt = this.computeRetryTime(now)
     }
     // A value with ballot 0 was inherited through state transfer and may not be chosen, so it does
     // not count.
     const decidedReplies = [...replies.values()].filter(
-      ({ at, value }) => at > 0 || (value?.token ?? read.seen) === 0,
+      ({ acceptedBallot, value }) => acceptedBallot > 0 || (value?.token ?? read.knownToken) === 0,
     )
     const found = decidedReplies.find(
-      ({ at }) => decidedReplies.filter((each) => each.at === at).length >= this.quorumSize,
+      ({ acceptedBallot }) =>
+        decidedReplies.filter((each) => each.acceptedBallot === acceptedBallot).length >=
+        this.quorumSize,
     )
-    if (found !== undefined && found.at >= read.minBallot) {
+    if (found !== undefined && found.acceptedBallot >= read.minBallot) {
       // The voter that ended the long poll has a write that was never chosen. It would end every
       // long poll at once until a ballot replaces that write.
-      const isMisled = read.isWoken && found.value === null
-      if (isMisled && this.findWrite(read.query, read.name) === undefined)
+      const wasWokenByUnchosenWrite = read.wasWoken && found.value === null
+      if (wasWokenByUnchosenWrite && this.findWrite(read.query, read.name) === undefined)
         this.resolveByBallot(read, now)
-      else this.completeRead(read, found.at, found.value, now)
+      else this.completeRead(read, found.acceptedBallot, found.value, now)
     } else if (replies.size < this.quorumSize) return
     else if (read.rereads < MAX_REREADS) {
       if (read.retryAt > now + REREAD_DELAY_MS * 2) read.rereads++
@@ -331,16 +346,21 @@ export class ValueRegisters {
    * Completes a read whose value a majority accepted in ballot `at`.
    * @param value null if the caller already has the current value
    */
-  private completeRead(read: PendingRead, at: number, value: LockValue | null, now: Millis): void {
-    const { query, name, seen } = read
+  private completeRead(
+    read: PendingRead,
+    acceptedBallot: number,
+    value: LockValue | null,
+    now: Millis,
+  ): void {
+    const { query, name, knownToken } = read
     this.reads.delete(query)
     const write = this.findWrite(query, name)
-    const outcome = write && determineWriteOutcome(write, at, value)
-    if (write !== undefined && outcome === 'forgotten') return this.abandon(write, now)
-    if (outcome === 'open') return
-    const token = value?.token ?? seen
+    const outcome = write && determineWriteOutcome(write, acceptedBallot, value)
+    if (write !== undefined && outcome === 'unknown') return this.abandon(write, now)
+    if (outcome === 'undecided') return
+    const token = value?.token ?? knownToken
     const text = value === null ? null : (value.kept?.text ?? '')
-    this.outbox.event({ kind: 'lock.text', query, name, made: outcome === 'made', token, text })
+    this.outbox.event({ kind: 'lock.text', query, name, made: outcome === 'applied', token, text })
     if (write !== undefined) this.finishWrite(write, now)
   }
 
@@ -354,7 +374,7 @@ export class ValueRegisters {
   private enqueueWrite(
     { query, name, after, text }: Pick<PendingWrite, 'query' | 'name' | 'after' | 'text'>,
     now: Millis,
-    endsAt = now + OPERATION_TIMEOUT_MS,
+    deadline = now + OPERATION_TIMEOUT_MS,
   ): void {
     const write: PendingWrite = {
       query,
@@ -374,7 +394,7 @@ export class ValueRegisters {
       accepted: new Map(),
       nacked: new Set(),
       failures: 0,
-      deadline: endsAt,
+      deadline,
       retryAt: NEVER,
     }
     const writes = this.writeQueues.get(name) ?? []
@@ -406,11 +426,11 @@ export class ValueRegisters {
   }
 
   private sendPhase(voter: HostId, { phase, name, ballot, force, proposed }: PendingWrite): void {
-    const ask: LockRequest =
+    const request: LockRequest =
       phase === 'prepare'
-        ? { kind: 'prepare', name, ballot, insists: force }
+        ? { kind: 'prepare', name, ballot, force }
         : { kind: 'accept', name, ballot, value: proposed }
-    this.sendMessage(voter, { kind: 'asks', life: this.generation, asks: [ask] })
+    this.sendMessage(voter, { kind: 'requests', generation: this.generation, requests: [request] })
   }
 
   /**
@@ -443,7 +463,7 @@ export class ValueRegisters {
     // reject all later ballots.
     this.highestBallot = Math.max(
       this.highestBallot,
-      reply.kind === 'accepted' ? reply.ballot + 1 : reply.top,
+      reply.kind === 'accepted' ? reply.ballot + 1 : reply.highestPromised,
     )
     const write = this.writeQueues.get(reply.name)?.[0]
     if (write === undefined) {
@@ -478,7 +498,9 @@ export class ValueRegisters {
     }
     const promises = [...prepareReplies.values()].filter(({ promised }) => promised)
     if (promises.length >= this.quorumSize) {
-      const latest = promises.reduce((best, each) => (each.at > best.at ? each : best))
+      const latest = promises.reduce((best, each) =>
+        each.acceptedBallot > best.acceptedBallot ? each : best,
+      )
       this.propose(write, latest, now)
     } else if (promises.length < prepareReplies.size) this.prepare(write, now, true)
     else {
@@ -497,19 +519,26 @@ export class ValueRegisters {
     now: Millis,
   ): void {
     if (!this.reads.has(query))
-      this.startRead({ query, name, seen: after ?? 0, minBallot: 0, waitsUntil: deadline }, now)
+      this.startRead(
+        { query, name, knownToken: after ?? 0, minBallot: 0, longPollEnd: deadline },
+        now,
+      )
   }
 
   /** Phase 2: proposes the write, now that this agent has the promises and the current value. */
-  private propose(write: PendingWrite, { at, value }: AcceptedValue, now: Millis): void {
+  private propose(
+    write: PendingWrite,
+    { acceptedBallot, value }: AcceptedValue,
+    now: Millis,
+  ): void {
     const { query, name, ballot, after, text, change } = write
     assert(write.phase !== 'accept' && ballot > 0, 'a ballot proposes one value, after phase 1')
     assert(this.writeQueues.get(name)?.[0] === write, 'one write per register is in flight')
     this.reads.delete(query)
-    const outcome = determineWriteOutcome(write, at, value)
-    if (outcome === 'forgotten') return this.abandon(write, now)
+    const outcome = determineWriteOutcome(write, acceptedBallot, value)
+    if (outcome === 'unknown') return this.abandon(write, now)
     const changes = value.kept?.changes ?? []
-    const isAlreadyApplied = outcome === 'made'
+    const isAlreadyApplied = outcome === 'applied'
     const replaces = !isAlreadyApplied && value.token === after
     const hasValue = value.token > 0
     if (
@@ -524,7 +553,7 @@ export class ValueRegisters {
       // it and another agent may complete it. In that case this ballot first commits the other
       // agent's value.
       this.giveUpTurn(name, write.prepareReplies.keys())
-      this.startRead({ query, name, seen: 0, minBallot: at, waitsUntil: 0 }, now)
+      this.startRead({ query, name, knownToken: 0, minBallot: acceptedBallot, longPollEnd: 0 }, now)
       return this.finishWrite(write, now)
     }
     write.isApplied = isAlreadyApplied || replaces
@@ -548,8 +577,8 @@ export class ValueRegisters {
     assert(isQuorum(accepted, this.voters), 'a value is chosen by a quorum of acceptors')
     const { token, kept } = proposed
     // If other agents are waiting to write, leave the next turn to them.
-    if (![...accepted.values()].some(({ wanted }) => wanted))
-      this.cachedPromises.set(name, { ballot: ballot + 1, at: ballot, value: proposed })
+    if (![...accepted.values()].some(({ hasWaiters }) => hasWaiters))
+      this.cachedPromises.set(name, { ballot: ballot + 1, acceptedBallot: ballot, value: proposed })
     this.outbox.event({
       kind: 'lock.text',
       query,
@@ -559,7 +588,7 @@ export class ValueRegisters {
       text: kept?.text ?? '',
     })
     for (const read of this.reads.values()) {
-      if (read.name !== name || now >= read.waitsUntil || read.seen === token) continue
+      if (read.name !== name || now >= read.longPollEnd || read.knownToken === token) continue
       // A read that began after the proposal cannot use this result, because another agent may have
       // written again in between.
       if (read.beganAt <= write.proposedAt) this.completeRead(read, ballot, proposed, now)
@@ -583,9 +612,9 @@ export class ValueRegisters {
   private giveUpTurn(name: string, voters: Iterable<HostId>): void {
     for (const voter of voters)
       this.sendMessage(voter, {
-        kind: 'asks',
-        life: this.generation,
-        asks: [{ kind: 'leave', name }],
+        kind: 'requests',
+        generation: this.generation,
+        requests: [{ kind: 'leave', name }],
       })
   }
 
@@ -605,7 +634,7 @@ export class ValueRegisters {
     // Restart the long polls. A voter keeps only one per agent, which the request from
     // `watchForCompetingWrite` replaces and this agent's own write ends.
     for (const read of this.reads.values())
-      if (read.name === write.name && now < read.waitsUntil) this.sendReadRequests(read, now)
+      if (read.name === write.name && now < read.longPollEnd) this.sendReadRequests(read, now)
     const [next] = writes
     if (next === undefined) this.writeQueues.delete(write.name)
     else if (index === 0) this.startWrite(next, now)
@@ -614,22 +643,24 @@ export class ValueRegisters {
 
 /**
  * Determines whether a write was applied, given the value chosen in ballot `at`. The outcome is
- * 'open' while that value predates the proposal, because a voter may still have the proposal and
- * another agent may complete it.
+ * 'undecided' while that value predates the proposal, because a voter may still have the proposal
+ * and another agent may complete it.
  */
 function determineWriteOutcome(
   { change, priorChanges, lastProposedBallot }: PendingWrite,
-  at: number,
+  acceptedBallot: number,
   value: LockValue | null,
-): 'made' | 'open' | 'forgotten' | 'not made' {
+): 'applied' | 'undecided' | 'unknown' | 'not-applied' {
   const changes = value?.kept?.changes ?? []
-  if (changes.some((each) => isSameId(each, change))) return 'made'
-  if (priorChanges === undefined) return 'not made'
+  if (changes.some((each) => isSameId(each, change))) return 'applied'
+  if (priorChanges === undefined) return 'not-applied'
   // After writes by `MAX_TRACKED_WRITERS` other agents, this write may have been applied and
   // evicted from the list. It cannot have been evicted while the list still has an older write.
-  const isSeen = changes.some((each) => priorChanges.some((earlier) => isSameId(each, earlier)))
-  if (!isSeen && changes.length === MAX_TRACKED_WRITERS) return 'forgotten'
+  const hasOlderWrite = changes.some((each) =>
+    priorChanges.some((earlier) => isSameId(each, earlier)),
+  )
+  if (!hasOlderWrite && changes.length === MAX_TRACKED_WRITERS) return 'unknown'
   // Voters do not persist an agreement on an empty register, so only another value rules the write
   // out.
-  return at > lastProposedBallot && value !== null ? 'not made' : 'open'
+  return acceptedBallot > lastProposedBallot && value !== null ? 'not-applied' : 'undecided'
 }

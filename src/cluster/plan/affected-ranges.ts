@@ -116,11 +116,11 @@ function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplic
     const refillsRemaining = needsRefill(record, before, after)
     const quorumGroupsChange = changesQuorumGroups(record, before, after)
     // Many ranges have the same replicas.
-    for (const parties of new Set(
+    for (const replicas of new Set(
       diffPlacements(before, after, quorumGroupsChange).map((each) => each.replicas),
     )) {
-      const remaining = getRemainingReplicas(parties)
-      for (const member of parties.newReplicas)
+      const remaining = getRemainingReplicas(replicas)
+      for (const member of replicas.newReplicas)
         if (refillsRemaining || !remaining.includes(member)) targets.add(member.id)
       if (
         remaining.length === before.width &&
@@ -128,8 +128,8 @@ function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplic
         !quorumGroupsChange
       )
         continue
-      addGroups(oldGroups, parties.oldReplicas, before)
-      addGroups(newGroups, parties.newReplicas, after)
+      addGroups(oldGroups, replicas.oldReplicas, before)
+      addGroups(newGroups, replicas.newReplicas, after)
     }
   }
   let share: number | undefined
@@ -163,11 +163,11 @@ function addGroups(
 }
 
 function computeStreamedFraction(record: RingRecord, move: Move): number {
-  const copies = record.keyspaces.flatMap((keyspace) => [
+  const transfers = record.keyspaces.flatMap((keyspace) => [
     ...computeMoveTransfers(record, move, keyspace),
     ...computeMoveRefills(record, move, keyspace),
   ])
-  return copies.reduce((sum, { share }) => sum + share, 0)
+  return transfers.reduce((sum, { share }) => sum + share, 0)
 }
 
 /**
@@ -194,9 +194,9 @@ function listChangedTokens(ring: Ring, changes: readonly PendingChange[]): Token
 }
 
 function symmetricDifference(before: readonly Token[], after: readonly Token[]): Token[] {
-  const missing = (from: readonly Token[], of: readonly Token[]): Token[] => {
+  const missing = (from: readonly Token[], tokens: readonly Token[]): Token[] => {
     const existing = new Set(from.map(tokenMapKey))
-    return of.filter((token) => !existing.has(tokenMapKey(token)))
+    return tokens.filter((token) => !existing.has(tokenMapKey(token)))
   }
   return [...missing(after, before), ...missing(before, after)]
 }
@@ -221,11 +221,15 @@ export function findConflictingMoves(
   const joins = moves.flat().flatMap((change) => (change.kind === 'join' ? [change.claim] : []))
   const dense = joins.reduce((accumulated, claim) => accumulated.with(claim), ring)
   for (const replication of replications) {
-    const [few, many] = [getPlacement(sparse, replication), getPlacement(dense, replication)]
+    const [sparsePlacement, densePlacement] = [
+      getPlacement(sparse, replication),
+      getPlacement(dense, replication),
+    ]
     // The number of nodes or racks determines the length of a walk, so if it changes, any range may
     // depend on any movement.
-    if (JSON.stringify(few.quotas) !== JSON.stringify(many.quotas)) return [0, 1]
-    const found = findOverlap(few, tokens)
+    if (JSON.stringify(sparsePlacement.quotas) !== JSON.stringify(densePlacement.quotas))
+      return [0, 1]
+    const found = findOverlap(sparsePlacement, tokens)
     if (found !== undefined) return found
   }
   return undefined

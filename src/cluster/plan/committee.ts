@@ -160,11 +160,13 @@ function selectAcrossRacks(
   const racks = new Map<string, number>()
   for (const member of kept) racks.set(getRackKey(member), (racks.get(getRackKey(member)) ?? 0) + 1)
   while (selected.length < size && waiting.length > 0) {
-    const taken = ({ rack }: { readonly rack: string }): number => racks.get(rack) ?? 0
-    const least = waiting.reduce((best, each) => (taken(each) < taken(best) ? each : best))
-    waiting.splice(waiting.indexOf(least), 1)
-    racks.set(least.rack, taken(least) + 1)
-    selected.push(least.member)
+    const countInRack = ({ rack }: { readonly rack: string }): number => racks.get(rack) ?? 0
+    const best = waiting.reduce((best, each) =>
+      countInRack(each) < countInRack(best) ? each : best,
+    )
+    waiting.splice(waiting.indexOf(best), 1)
+    racks.set(best.rack, countInRack(best) + 1)
+    selected.push(best.member)
   }
   return selected.map(({ hostId }) => hostId)
 }
@@ -297,8 +299,8 @@ export function findLostLockQuorum(
   isUnusable: (hostId: HostId) => boolean,
 ): readonly HostId[] | undefined {
   return [voters, before].find((voterSet) => {
-    const left = voterSet.filter((hostId) => !isUnusable(hostId))
-    return voterSet.length > 0 && left.length < majority(voterSet.length)
+    const usable = voterSet.filter((hostId) => !isUnusable(hostId))
+    return voterSet.length > 0 && usable.length < majority(voterSet.length)
   })
 }
 
@@ -331,9 +333,9 @@ function selectLockVoters(
   const size = hostIds.length < 3 ? 1 : hostIds.length < 5 ? 3 : MAX_LOCK_VOTERS
   const kept = candidates.filter(({ hostId }) => incumbents.includes(hostId))
   const others = candidates.filter((member) => !kept.includes(member))
-  const taken =
+  const selected =
     kept.length > size
       ? selectAcrossRacks([], kept, size, seed)
       : selectAcrossRacks(kept, others, size, seed)
-  return taken.sort()
+  return selected.sort()
 }

@@ -125,11 +125,11 @@ export function getAllocationReplication(record: RingRecord, dcs: readonly strin
   if (isSimple && hasFeature(record.features, 'simpleStrategyIgnoresRacks'))
     return simpleStrategy(findMaxReplicationFactor(replications, ''))
   const all = [...new Set([...record.members.map(({ dc }) => dc), ...dcs])].sort()
-  const most = (dc: string): ReplicationFactor => ({
+  const maxFactor = (dc: string): ReplicationFactor => ({
     all: findMaxReplicationFactor(replications, dc),
     transient: 0,
   })
-  return { kind: 'network', factors: new Map(all.map((dc) => [dc, most(dc)])) }
+  return { kind: 'network', factors: new Map(all.map((dc) => [dc, maxFactor(dc)])) }
 }
 
 function findMaxReplicationFactor(replications: readonly Replication[], dc: string): number {
@@ -137,6 +137,7 @@ function findMaxReplicationFactor(replications: readonly Replication[], dc: stri
     .flatMap(listReplicaCounts)
     .filter(([factorDc]) => factorDc === '' || factorDc === dc)
   return (
-    factors.reduce((most, [, copies]) => Math.max(most, copies), 0) || DEFAULT_REPLICATION_FACTOR
+    factors.reduce((maxFactor, [, replicas]) => Math.max(maxFactor, replicas), 0) ||
+    DEFAULT_REPLICATION_FACTOR
   )
 }

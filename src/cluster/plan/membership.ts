@@ -62,8 +62,8 @@ export function planJoin(
   const member = createJoiningMember(joiner)
   const withJoiner = withMember(record, member)
   const tokens = allocateJoinTokens(record, member, joiner.tokens, seed)
-  const holding = { hostId: joiner.hostId, tokens }
-  const move = { ...createMove(record, id, 'join', [joiner.hostId]), tokens: [holding] }
+  const memberTokens = { hostId: joiner.hostId, tokens }
+  const move = { ...createMove(record, id, 'join', [joiner.hostId]), tokens: [memberTokens] }
   return startMove(withJoiner, move, (start) => ({
     code: 'join.started',
     node: joiner.name,
@@ -101,7 +101,7 @@ export function planDecommission(
       shortage.code === 'leave.too-few-racks'
         ? [`Add another node to rack ${member.rack} first`, 'several replicas in one rack']
         : ['Add a node first', 'fewer replicas']
-    const anyway = createCommandStep(
+    const forceStep = createCommandStep(
       `or, to accept ${cost}`,
       'decommission',
       getCommandLineName(record, member),
@@ -109,7 +109,7 @@ export function planDecommission(
     )
     return rejectWithReason(
       shortage,
-      ...(checkLastReplica(record, move)?.steps ?? [remedy, anyway]),
+      ...(checkLastReplica(record, move)?.steps ?? [remedy, forceStep]),
     )
   }
   const leaving = withMemberState(record, [hostId], 'leaving')
@@ -147,12 +147,16 @@ export function planRemoval(
     return rejectWithReason({ code: 'remove.all-members' }, 'Keep at least one node.')
   // A recovery may be stuck waiting for these nodes. Until its new replicas serve reads, it can
   // restart without them.
-  const stuck = record.moves.find((move) => move.stage === 'prepare' && isIrrevocable(record, move))
+  const stuckRecovery = record.moves.find(
+    (move) => move.stage === 'prepare' && isIrrevocable(record, move),
+  )
   const restartsRecovery =
-    stuck !== undefined && loseData && memberIds.some((it) => !stuck.nodes.includes(it))
-  const nodes = restartsRecovery ? sortUnique([...stuck.nodes, ...memberIds]) : memberIds
+    stuckRecovery !== undefined &&
+    loseData &&
+    memberIds.some((it) => !stuckRecovery.nodes.includes(it))
+  const nodes = restartsRecovery ? sortUnique([...stuckRecovery.nodes, ...memberIds]) : memberIds
   const move = { ...createMove(record, id, 'remove', nodes), loseData }
-  const from = restartsRecovery ? withoutMove(record, stuck) : record
+  const from = restartsRecovery ? withoutMove(record, stuckRecovery) : record
   return startMove(from, move, (start) => ({
     code: 'remove.started',
     nodes: listNodeNames(record, nodes),

@@ -30,7 +30,7 @@ export function planRebalanceMove(
     return noEffect({ code: 'rebalance.within-target', imbalance: from, target })
   const values = { moves: pass.moves.length, from, to, isTargetMet: pass.after <= target + 1e-6 }
   if (values.moves === 0) return noEffect({ code: 'rebalance.no-moves', ...values })
-  const tokens = listChangedHoldings(pass)
+  const tokens = listChangedMemberTokens(pass)
   const move = { ...createMove(record, id, 'rebalance', []), tokens }
   return (
     checkRebalanceFits(record, tokens) ??
@@ -47,7 +47,7 @@ function roundRatio(ratio: number): number {
  * The last pass computed for each ring. The autoRebalance rule evaluates it first, and the planner
  * then reuses it.
  */
-const lastPassCache = new WeakMap<Ring, { readonly of: string; readonly pass: Rebalance }>()
+const lastPassCache = new WeakMap<Ring, { readonly cacheKey: string; readonly pass: Rebalance }>()
 
 /**
  * @param maxImbalance the highest ownership allowed for a node, in thousandths of its rack's mean
@@ -57,9 +57,9 @@ export function computeRebalancePass(record: RingRecord, maxImbalance: number): 
   const replication = getAllocationReplication(record, [])
   const cacheKey = `${maxImbalance} ${describeReplication(replication)}`
   const last = lastPassCache.get(ring)
-  if (last?.of === cacheKey) return last.pass
+  if (last?.cacheKey === cacheKey) return last.pass
   const pass = searchMoves(ring, replication, toImbalanceRatio(maxImbalance))
-  lastPassCache.set(ring, { of: cacheKey, pass })
+  lastPassCache.set(ring, { cacheKey, pass })
   return pass
 }
 
@@ -72,8 +72,11 @@ function toImbalanceRatio(maxImbalance: number): number {
 }
 
 /** Returns the members whose tokens a pass changes, each with its complete new token list. */
-function listChangedHoldings({ ring, moves }: Rebalance): MemberTokens[] {
+function listChangedMemberTokens({ ring, moves }: Rebalance): MemberTokens[] {
   const changed = new Set(moves.map(({ id }) => id))
-  const holdings = ring.claims().filter(({ id }) => changed.has(id))
-  return holdings.map(({ id, tokens }) => ({ hostId: id, tokens: [...tokens].sort(compareTokens) }))
+  const assignments = ring.claims().filter(({ id }) => changed.has(id))
+  return assignments.map(({ id, tokens }) => ({
+    hostId: id,
+    tokens: [...tokens].sort(compareTokens),
+  }))
 }

@@ -27,8 +27,8 @@ const PROPOSAL_OVERHEAD_BYTES = 1024
  * Returns the bytes that a proposal needs besides the record, given the number of epoch and
  * streaming acknowledgements.
  */
-export function estimateProposalOverhead(applied: number, copied: number): number {
-  return applied * EPOCH_ACK_BYTES + copied * STREAM_ACK_BYTES + PROPOSAL_OVERHEAD_BYTES
+export function estimateProposalOverhead(epochAcks: number, streamAcks: number): number {
+  return epochAcks * EPOCH_ACK_BYTES + streamAcks * STREAM_ACK_BYTES + PROPOSAL_OVERHEAD_BYTES
 }
 
 const FEWER_TOKENS_ADVICE = msg`Start new nodes with a lower ${setting('tokens')}; the default is ${DEFAULT_TOKENS}.`
@@ -58,14 +58,14 @@ export function checkTokensFit(
  */
 export function checkRebalanceFits(
   record: RingRecord,
-  changedHoldings: readonly MemberTokens[],
+  changedTokens: readonly MemberTokens[],
 ): PlannerRejection | undefined {
   // Without keyspaces no data moves, so the new tokens replace the old ones immediately.
   if (record.keyspaces.length === 0) return undefined
-  const tokens = changedHoldings.reduce((sum, holding) => sum + holding.tokens.length, 0)
+  const tokens = changedTokens.reduce((sum, member) => sum + member.tokens.length, 0)
   if (hasSpaceInRecord(record, tokens * TOKEN_BYTES)) return undefined
   return rejectWithReason(
-    { code: 'record.full-for-rebalance', nodes: changedHoldings.length, tokens },
+    { code: 'record.full-for-rebalance', nodes: changedTokens.length, tokens },
     FEWER_TOKENS_ADVICE,
   )
 }

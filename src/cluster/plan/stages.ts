@@ -88,12 +88,12 @@ export function startMove(
   if (lost.length > 0) {
     const [first = []] = lost.sort((a, b) => (a.join() < b.join() ? -1 : 1))
     // With one or two replicas, the lost node may have held the only replica of a row.
-    const isLast = lost.some((group) => group.length <= 2)
+    const mayLoseLastReplica = lost.some((group) => group.length <= 2)
     return rejectWithReason(
       { code: 'move.no-quorum', replicas: listNodeNames(record, first) },
       ...(move.kind === 'replace'
         ? listStepsForBlockedReplacement(record, move)
-        : listRecoverySteps(record, move.nodes, isLast ? 'last copies' : 'majority')),
+        : listRecoverySteps(record, move.nodes, mayLoseLastReplica ? 'last copies' : 'majority')),
     )
   }
   if (targets.length === 0 && oldGroups.length === 0) {
@@ -314,8 +314,11 @@ export function checkBarrier(
     const missing = sortUnique([...behind(oldSurvivors), ...behind(newGroups)])
     return missing.length === 0 ? undefined : createEpochWait(record, move, missing)
   }
-  const late = sortUnique([...behind(oldSurvivors), ...targets.filter((id) => lagging.has(id))])
-  if (late.length > 0) return createEpochWait(record, move, late)
+  const laggingReplicas = sortUnique([
+    ...behind(oldSurvivors),
+    ...targets.filter((id) => lagging.has(id)),
+  ])
+  if (laggingReplicas.length > 0) return createEpochWait(record, move, laggingReplicas)
   const streaming = targets.filter((hostId) => !acks.hasStreamed(move.id, hostId))
   if (streaming.length === 0) return undefined
   return {
@@ -362,8 +365,8 @@ function findBlockingReplicas(
 ): HostId[] {
   if (lagging.size === 0) return []
   return groups.flatMap((group) => {
-    const late = group.filter((hostId) => lagging.has(hostId))
-    return group.length - late.length >= majority(group.length) ? [] : late
+    const laggingReplicas = group.filter((hostId) => lagging.has(hostId))
+    return group.length - laggingReplicas.length >= majority(group.length) ? [] : laggingReplicas
   })
 }
 
@@ -391,12 +394,12 @@ export const MAX_BANNED_NODES = 1000
  * departed nodes are banned.
  */
 export function completeMove(record: RingRecord, move: Move): RingRecord {
-  const touched = getNewTokens(record, move)
+  const newTokens = getNewTokens(record, move)
   const as = BAN_REASON_BY_MOVE_KIND[move.kind]
   const departing = as === undefined ? [] : move.nodes
   const members = record.members.flatMap((member): RecordMember[] => {
     if (departing.includes(member.hostId)) return []
-    const tokens = touched.get(member.hostId)
+    const tokens = newTokens.get(member.hostId)
     const state = getJoiningHosts(move).includes(member.hostId) ? 'normal' : member.state
     return [tokens === undefined ? member : { ...member, state, tokens }]
   })
@@ -409,9 +412,9 @@ export function completeMove(record: RingRecord, move: Move): RingRecord {
 
 /** Returns the new tokens of each member whose tokens the movement changes. */
 function getNewTokens(record: RingRecord, move: Move): Map<HostId, readonly Token[]> {
-  const touched = new Map(move.tokens.map(({ hostId, tokens }) => [hostId, tokens]))
-  if (move.by !== '') touched.set(move.by, ringAfterMove(record, move).tokensOf(move.by))
-  return touched
+  const newTokens = new Map(move.tokens.map(({ hostId, tokens }) => [hostId, tokens]))
+  if (move.by !== '') newTokens.set(move.by, ringAfterMove(record, move).tokensOf(move.by))
+  return newTokens
 }
 
 const BAN_REASON_BY_MOVE_KIND: Partial<Record<Move['kind'], BannedNode['as']>> = {
@@ -510,10 +513,12 @@ export function cannotCompleteWithout(
   const isGone = (hostId: HostId): boolean => gone.has(hostId)
   if (move.stage === 'prepare')
     return findRequiredAbsentNodes(record, move, isGone, acks).length > 0
-  const late = new Set([...gone].filter((hostId) => acks.getAppliedEpoch(hostId) < move.since))
+  const laggingReplicas = new Set(
+    [...gone].filter((hostId) => acks.getAppliedEpoch(hostId) < move.since),
+  )
   const { newGroups } = getAffectedReplicas(record, move)
   return (
-    findBlockingReplicas(newGroups, late).length > 0 ||
+    findBlockingReplicas(newGroups, laggingReplicas).length > 0 ||
     findRequiredAbsentLockVoters(record, move, isGone, acks).length > 0
   )
 }

@@ -12,6 +12,8 @@
  *
  * Timestamps only order concurrent requests: a request made after its agent saw a decision is never
  * superseded by that decision.
+ *
+ * A request's `wish` is the change that it asks for, and its `stamp` is its timestamp.
  */
 import { encodeUtf8 } from '../../base/utf8.js'
 import { describeReplication } from '../../ring/replication.js'

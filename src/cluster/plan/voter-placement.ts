@@ -4,7 +4,8 @@
  *
  * With three or more datacenters, the voters are few enough that the loss of any one datacenter
  * leaves a majority. For example, datacenters of 3, 2 and 2 members get 2, 2 and 1 of five voters.
- * Datacenters of 5, 1 and 1 members get one voter each, because three of five would be in the first.
+ * Datacenters of 5, 1 and 1 members get one voter each, because three of five would be in the
+ * first.
  *
  * Only a member that is up becomes a voter. A voter that is down keeps its vote, and voters change
  * only if that strictly improves the spread, so members that restart cause no reconfiguration.
@@ -64,8 +65,8 @@ function selectVoters(pool: readonly RecordMember[], request: PlacementRequest):
 }
 
 /**
- * Picks up to `maxVoters` members, each from the datacenter and then the rack with the fewest
- * picks so far. Every prefix of the result is therefore spread as evenly as possible too. Ties go to
+ * Picks up to `maxVoters` members, each from the datacenter and then the rack with the fewest picks
+ * so far. Every prefix of the result is therefore spread as evenly as possible too. Ties go to
  * members that are up, then to incumbents.
  */
 function pickEvenly(
@@ -90,8 +91,8 @@ function pickEvenly(
 }
 
 /**
- * Compares by survival of a datacenter's loss, then by the number of voters, then by the spread over
- * datacenters and over racks. This is a strict order, so repeated placement cannot oscillate.
+ * Compares by survival of a datacenter's loss, then by the number of voters, then by the spread
+ * over datacenters and over racks. This is a strict order, so repeated placement cannot oscillate.
  */
 function isBetterSpread(a: readonly RecordMember[], b: readonly RecordMember[]): boolean {
   const sumOfSquares = (counts: readonly number[]): number =>

@@ -112,7 +112,7 @@ function isCanonical(record: RingRecord): boolean {
       ({ nodes, tokens }) =>
         isStrictlyAscending(nodes, (hostId) => hostId) &&
         isStrictlyAscending(tokens, ({ hostId }) => hostId) &&
-        tokens.every((holding) => areTokensSorted(holding.tokens)),
+        tokens.every((member) => areTokensSorted(member.tokens)),
     )
   )
 }

@@ -38,7 +38,10 @@ export const FINDINGS: Readonly<Record<string, string>> = Object.fromEntries(
   Object.entries(DECLARED_FINDINGS).map(([code, { summary }]) => [code, summary]),
 )
 
-/** A finding that another agent gossips may have a code that this version does not know. */
+/**
+ * A finding as the API returns it, so the field names are frozen. A finding that another agent
+ * gossips may have a code that this version does not know.
+ */
 export interface Finding<Code extends string = FindingCode> extends Advice {
   readonly code: Code
   /** The name of the affected node; absent if the finding is about the whole ring. */

@@ -1,6 +1,9 @@
 /**
  * The findings that a node reports about itself. No other node can see its disk, its certificate or
  * its rows, so it gossips them for the doctor of every agent.
+ *
+ * In a finding, `grave` means critical, `what` is the cause, and `next` is the advice as text. A
+ * member's `facts` are its gossiped metadata entries.
  */
 import { isLiveMember } from '../../gossip/member-status.js'
 import { FINDINGS_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'

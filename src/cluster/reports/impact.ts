@@ -2,6 +2,7 @@
 
 interface WithImpact {
   readonly code?: string | undefined
+  /** Whether the finding is critical. */
   readonly grave: boolean
   readonly impact?: string | undefined
 }

@@ -17,7 +17,7 @@ import { decodeInitialTokens } from '../initial-tokens.js'
 
 export interface KnownRing {
   /** The record that defines the ring, or undefined while the ring is provisional. */
-  readonly held: EncodedRecord | undefined
+  readonly current: EncodedRecord | undefined
   /** The member IDs of this ring are host IDs. */
   readonly ring: Ring
   /** Present members whose tokens are not known here; bounded by the members. */
@@ -27,24 +27,25 @@ export interface KnownRing {
 export function resolveKnownRing(view: GossipView, current?: EncodedRecord): KnownRing {
   return current === undefined
     ? buildProvisionalRing(view)
-    : { held: current, ring: getTokenRing(current.record), missingTokens: [] }
+    : { current, ring: getTokenRing(current.record), missingTokens: [] }
 }
 
 function buildProvisionalRing(view: GossipView): KnownRing {
-  const claims: TokenAssignment[] = []
+  const assignments: TokenAssignment[] = []
   const missingTokens: HostId[] = []
   let tokens = 0
   for (const member of withoutGossipOnly(view).members) {
     if (member.gone !== null) continue
-    const claim = decodePublishedTokens(member)
-    const fits = claims.length < MAX_RING_MEMBERS && tokens + member.tokenCount <= MAX_RING_TOKENS
-    if (claim === undefined || !fits) missingTokens.push(member.hostId)
+    const assignment = decodePublishedTokens(member)
+    const fits =
+      assignments.length < MAX_RING_MEMBERS && tokens + member.tokenCount <= MAX_RING_TOKENS
+    if (assignment === undefined || !fits) missingTokens.push(member.hostId)
     else {
-      claims.push(claim)
-      tokens += claim.tokens.length
+      assignments.push(assignment)
+      tokens += assignment.tokens.length
     }
   }
-  return { held: undefined, ring: Ring.of(claims), missingTokens }
+  return { current: undefined, ring: Ring.of(assignments), missingTokens }
 }
 
 /**

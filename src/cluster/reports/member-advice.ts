@@ -38,7 +38,7 @@ export function adviseRestart(
   const member = findRingMember(record, hostId)
   const node =
     member === undefined ? getNodeName(record, hostId) : getCommandLineName(record, member)
-  if (outage.lacking === 'voters')
+  if (outage.quorumLoss === 'voters')
     return [createKeepRunningStep(record, [hostId]), ...advisePrerequisites(outage)]
   const halts = computeBestCaseQuorumLoss(record, hostId) !== 'nothing'
   return [{ do: 'restart', node, ...(flags && { flags }), ...(halts && { halts }) }]

@@ -18,7 +18,10 @@ import type { GossipView } from '../../gossip/view.js'
 import { hostId } from '../record/fields.js'
 import { findRingMember, type RingRecord } from '../record/record.js'
 
-/** The writes to one keyspace that one replica may have missed. Times are epoch milliseconds. */
+/**
+ * The writes to one keyspace that one replica may have missed. Times are epoch milliseconds. The
+ * API returns these fields, so their names are frozen.
+ */
 export interface MissedWrites {
   readonly hostId: HostId
   readonly keyspace: string

@@ -1,4 +1,9 @@
-/** Findings that explain why an agent belongs to no ring, including problems with its seeds. */
+/**
+ * Findings that explain why an agent belongs to no ring, including problems with its seeds.
+ *
+ * An advice step's `do` is its action ('mend' is a manual fix), and `when` is the condition under
+ * which it applies. See `AdvisedStep`.
+ */
 import { isLiveMember } from '../../gossip/member-status.js'
 import { EPHEMERAL_METADATA_KEY } from '../../base/metadata-keys.js'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
@@ -45,7 +50,7 @@ export function checkForeignSeeds(
   // kept, so its other seeds cannot be distinguished from seeds of another cluster.
   const hasSameNameRing =
     ring.current !== null && findActivePeersInOtherRings({ members }, ring).length > 0
-  if (hasSameNameRing || ring.foreigners.length > 0) return []
+  if (hasSameNameRing || ring.foreignRings.length > 0) return []
   // A ring member cannot switch clusters, because its data belongs to the current one.
   const canSwitch = ring.current === null
   return seeds
@@ -68,7 +73,7 @@ export function checkMissingRing(view: GossipView, ring: RingView): Finding[] {
     return []
   // After a recovery, the survivors continue in a new ring, which this agent considers foreign to
   // the ring that it saw first.
-  const [successorRing] = ring.foreigners
+  const [successorRing] = ring.foreignRings
   if (
     successorRing !== undefined &&
     ring.peers.length > 0 &&
@@ -80,12 +85,12 @@ export function checkMissingRing(view: GossipView, ring: RingView): Finding[] {
   const clusterIds = [
     ...new Set([
       ...ring.peers.map(({ clusterId }) => clusterId),
-      ...ring.foreigners.map(({ id }) => id),
+      ...ring.foreignRings.map(({ id }) => id),
     ]),
   ]
   if (clusterIds.length > 1)
     return [createFinding('ring.several', { cluster: view.cluster, clusterIds })]
-  if (ring.pledged !== '') return [createPendingBootstrapFinding(view, ring)]
+  if (ring.votedDigest !== '') return [createPendingBootstrapFinding(view, ring)]
   const outside = checkNotJoined(view, ring)
   if (outside !== undefined) return [outside]
   if (ring.obstacle !== null) {
@@ -166,12 +171,15 @@ function adviseCheckPendingBootstrap({ members }: Pick<GossipView, 'members'>): 
  */
 export function createPendingBootstrapFinding(
   { members }: GossipView,
-  { pledged, founders }: RingView,
+  { votedDigest, founders }: RingView,
 ): Finding {
   const up = new Set(members.filter(isLiveMember).map((each) => each.hostId))
   const down = founders.filter(({ hostId }) => !up.has(hostId))
   const names = down.map(({ name }) => name)
-  const evidence = { clusterId: pledged, down: down.map(({ name, hostId }) => ({ name, hostId })) }
+  const evidence = {
+    clusterId: votedDigest,
+    down: down.map(({ name, hostId }) => ({ name, hostId })),
+  }
   if (down.length === 0)
     return createFinding('ring.founding', evidence, [
       { do: 'wait', for: 'the ring exists once all of them have responded' },
@@ -204,7 +212,11 @@ export function createPendingBootstrapFinding(
  */
 export function checkNotJoined(
   { members }: Pick<GossipView, 'members'>,
-  { current, peers, doubts }: Pick<RingView, 'current' | 'peers' | 'doubts'>,
+  {
+    current,
+    peers,
+    unconfirmedRecords,
+  }: Pick<RingView, 'current' | 'peers' | 'unconfirmedRecords'>,
 ): Finding | undefined {
   if (current !== null) return undefined
   const ringMembers = peers
@@ -213,8 +225,8 @@ export function checkNotJoined(
   const names = ringMembers.map(({ hostId, name }) => name ?? hostId)
   const [first] = names
   if (first === undefined) return undefined
-  const [doubt] = [...doubts].sort((a, b) => b.epoch - a.epoch)
-  if (doubt === undefined)
+  const [unconfirmed] = [...unconfirmedRecords].sort((a, b) => b.epoch - a.epoch)
+  if (unconfirmed === undefined)
     return createFinding('node.outside', { reason: 'joining', members: names }, [
       JOINS_AUTOMATICALLY,
     ])
@@ -224,7 +236,7 @@ export function checkNotJoined(
   const start = areAllEphemeral
     ? 'Start the other voters. If they were ephemeral, the new agents bootstrap a new ring once the old ones have been gone for 10 s'
     : 'Start the other voters. This agent then joins automatically'
-  const { confirmed, needed } = doubt
+  const { confirmed, needed } = unconfirmed
   return createFinding('ring.frozen', { members: names, confirmed, needed }, [
     manualStep(start),
     { do: 'run', argv: ['murmur', 'doctor'], on: first, why: 'to see which voters are missing' },

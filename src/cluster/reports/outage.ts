@@ -1,6 +1,9 @@
 /**
  * Determines which ring members are down, which quorums are lost without them, and what the
  * operator should do.
+ *
+ * An advice step's `do` is its action ('mend' is a manual fix), and `when` is the condition under
+ * which it applies. See `AdvisedStep`.
  */
 import { isLiveMember } from '../../gossip/member-status.js'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
@@ -49,7 +52,7 @@ export interface Outage extends ImpairedMembers {
   /** Number of ring voters that are able to vote. */
   readonly availableVoters: number
   /** Which quorum is lost without the members that are down. */
-  readonly lacking: QuorumLoss
+  readonly quorumLoss: QuorumLoss
   /** Steps to recover the members that are down. Empty if none has to come back. */
   readonly steps: readonly AdvisedStep[]
 }
@@ -63,42 +66,42 @@ export function adviseOnDownMembers(view: GossipView, ring: RingView): readonly 
 }
 
 export function assessOutage(record: RingRecord, view: GossipView, ring: RingView): Outage {
-  const seen = new Map(view.members.map(({ hostId, liveness }) => [hostId, liveness]))
+  const livenessByHost = new Map(view.members.map(({ hostId, liveness }) => [hostId, liveness]))
   const ids = record.members.map(({ hostId }) => hostId)
-  const down = new Set(ids.filter((hostId) => (seen.get(hostId) ?? 'down') === 'down'))
-  const mute = findNonVotingMembers(ring)
-  const unfit = {
-    nonVoting: mute,
-    rejectingWrites: new Set([...findWriteRejectingNodes(view), ...mute]),
+  const down = new Set(ids.filter((hostId) => (livenessByHost.get(hostId) ?? 'down') === 'down'))
+  const nonVoting = findNonVotingMembers(ring)
+  const impaired = {
+    nonVoting,
+    rejectingWrites: new Set([...findWriteRejectingNodes(view), ...nonVoting]),
   }
   const failing = view.members.filter((each) =>
     decodeMemberFindings(each).some(({ code }) => code === 'disk.failing'),
   )
-  const outdated = new Set(mute)
+  const staleDisks = new Set(nonVoting)
   for (const { hostId } of [...failing, ...record.members.filter((each) => down.has(each.hostId))])
-    outdated.delete(hostId)
-  const lacking = computeQuorumLoss(record, down, unfit)
-  const able = countAvailableVoters(record, down, unfit)
+    staleDisks.delete(hostId)
+  const quorumLoss = computeQuorumLoss(record, down, impaired)
+  const availableVoters = countAvailableVoters(record, down, impaired)
   const steps =
     down.size === 0
       ? []
-      : (adviseOnKeyMismatch(record, view.members, down, able) ??
+      : (adviseOnKeyMismatch(record, view.members, down, availableVoters) ??
         adviseOnOtherRing(record, view.members, ring, down) ??
-        adviseFullRecovery(record, view, ring, { ...unfit, down, lacking }))
+        adviseFullRecovery(record, view, ring, { ...impaired, down, quorumLoss }))
   // Fix disks first: a quorum that is lost only to a full disk returns without loss of the ring or
   // of rows.
-  const failingHosts = [...unfit.rejectingWrites].filter(
-    (each) => !down.has(each) && !outdated.has(each),
+  const failingHosts = [...impaired.rejectingWrites].filter(
+    (each) => !down.has(each) && !staleDisks.has(each),
   )
-  const first =
-    lacking === 'nothing' || steps.length === 0 ? [] : adviseDiskRepair(record, failingHosts)
+  const diskSteps =
+    quorumLoss === 'nothing' || steps.length === 0 ? [] : adviseDiskRepair(record, failingHosts)
   return {
-    ...unfit,
+    ...impaired,
     down,
-    staleDisks: outdated,
-    availableVoters: able,
-    lacking,
-    steps: [...first, ...steps],
+    staleDisks,
+    availableVoters,
+    quorumLoss,
+    steps: [...diskSteps, ...steps],
   }
 }
 
@@ -118,34 +121,38 @@ function adviseFullRecovery(
   record: RingRecord,
   { members }: GossipView,
   ring: RingView,
-  seen: ImpairedMembers & Pick<Outage, 'down' | 'lacking'>,
+  outage: ImpairedMembers & Pick<Outage, 'down' | 'quorumLoss'>,
 ): readonly AdvisedStep[] {
-  const lost = record.members.filter(({ hostId }) => seen.down.has(hostId))
+  const lost = record.members.filter(({ hostId }) => outage.down.has(hostId))
   const reported = new Map(
     members.map((each) => [each.hostId, decodeMemberFindings(each).map(({ code }) => code)]),
   )
   const hasReported = ({ hostId }: RecordMember, codes: readonly string[]): boolean =>
     reported.get(hostId)?.some((code) => codes.includes(code)) === true
   const failing = lost.filter((each) => hasReported(each, ['disk.failing']))
-  const old = lost.filter(
+  const withStaleDisk = lost.filter(
     (each) =>
       !failing.includes(each) &&
       findReplacementName(record, each) === undefined &&
-      (seen.nonVoting.has(each.hostId) || hasReported(each, STALE_DISK_CODES)),
+      (outage.nonVoting.has(each.hostId) || hasReported(each, STALE_DISK_CODES)),
   )
-  const others = new Set(lost.filter((each) => !old.includes(each)).map(({ hostId }) => hostId))
+  const others = new Set(
+    lost.filter((each) => !withStaleDisk.includes(each)).map(({ hostId }) => hostId),
+  )
   const restartSteps = [
     ...adviseOnOutdatedKeyrings(members, record, others),
     ...failing.map(({ name }) => manualStep(`First fix the disk of ${name}: writes to it failed`)),
-    ...adviseRestartOrReplace(record, members, ring, others, seen.lacking),
+    ...adviseRestartOrReplace(record, members, ring, others, outage.quorumLoss),
   ]
-  const replacementSteps = old.flatMap((each) => {
+  const replacementSteps = withStaleDisk.flatMap((each) => {
     const why = `since the disk of ${each.name} is stale`
-    const [first, ...more] = adviseReplacement(record, seen, each) ?? []
+    const [first, ...more] = adviseReplacement(record, outage, each) ?? []
     return first === undefined ? [] : [{ ...first, why }, ...more]
   })
   const steps = [...replacementSteps, ...restartSteps]
-  return steps.length > 0 || old.length === 0 ? steps : [{ do: 'read', section: 'voter.mute' }]
+  return steps.length > 0 || withStaleDisk.length === 0
+    ? steps
+    : [{ do: 'read', section: 'voter.mute' }]
 }
 
 /**
@@ -163,7 +170,7 @@ export function adviseOnBlockedChange(
   const isGenericRecovery =
     JSON.stringify(steps) === JSON.stringify(listRecoverySteps(record, [...outage.down]))
   const prefersOutageSteps =
-    (outage.lacking === 'voters' || isGenericRecovery) && outage.steps.length > 0
+    (outage.quorumLoss === 'voters' || isGenericRecovery) && outage.steps.length > 0
   return addClusterFlags(prefersOutageSteps ? outage.steps : steps, view)
 }
 
@@ -178,7 +185,7 @@ function adviseOnKeyMismatch(
   record: RingRecord,
   members: readonly MemberView[],
   down: ReadonlySet<HostId>,
-  able: number,
+  availableVoters: number,
 ): AdvisedStep[] | undefined {
   const reported = members
     .filter(isLiveMember)
@@ -192,7 +199,7 @@ function adviseOnKeyMismatch(
   const live = record.members.filter(({ hostId }) => !down.has(hostId))
   const [theirs, ours] = [mismatched[0], live[0]]
   if (theirs === undefined || ours === undefined) return undefined
-  const hasMajorityHere = able >= majority(getRingVoters(record).length)
+  const hasMajorityHere = availableVoters >= majority(getRingVoters(record).length)
   const [from, to] = hasMajorityHere ? [ours, mismatched] : [theirs, live]
   const isFirst = to.every(({ hostId }) => {
     const known = members.find((each) => each.hostId === hostId)
@@ -221,12 +228,12 @@ function adviseOnOtherRing(
   ring: RingView,
   down: ReadonlySet<HostId>,
 ): AdvisedStep[] | undefined {
-  const addresses = ring.foreigners.map(({ from }) => from)
+  const addresses = ring.foreignRings.map(({ from }) => from)
   const elsewhere = findHostsInOtherRings(ring)
   const found = record.members.find(({ hostId, address, state }) => {
     if (!down.has(hostId) || state === 'lost') return false
-    const now = members.find((each) => each.hostId === hostId)?.address ?? address
-    return elsewhere.has(hostId) || addresses.includes(now)
+    const currentAddress = members.find((each) => each.hostId === hostId)?.address ?? address
+    return elsewhere.has(hostId) || addresses.includes(currentAddress)
   })
   return found && adviseRemoteDoctor(found.name)
 }
@@ -279,7 +286,7 @@ function adviseRestartOrReplace(
   members: readonly MemberView[],
   ring: RingView,
   down: ReadonlySet<HostId>,
-  lacking: QuorumLoss,
+  quorumLoss: QuorumLoss,
 ): AdvisedStep[] {
   const lost = record.members.filter(({ hostId }) => down.has(hostId))
   const successors = new Map<HostId, MemberView>()
@@ -292,7 +299,7 @@ function adviseRestartOrReplace(
     nonVoting: findNonVotingMembers(ring),
   })
   if (
-    lacking === 'voters' &&
+    quorumLoss === 'voters' &&
     successors.size > 0 &&
     availableAfterRestart >= majority(getRingVoters(record).length)
   ) {
@@ -303,13 +310,13 @@ function adviseRestartOrReplace(
       do: 'wait',
       for: `${formatList(names)} can then join the ring as a new node`,
     }
-    return [...listRecoverySteps(record, others, lacking), joining]
+    return [...listRecoverySteps(record, others, quorumLoss), joining]
   }
   return [
     ...lost.flatMap((each) => {
       const other = successors.get(each.hostId)
       if (other === undefined) return []
-      const isRequested = ring.intents.some(({ wish }) => {
+      const isRequested = ring.pendingRequests.some(({ wish }) => {
         return (
           wish.kind === 'replace' && wish.hostId === each.hostId && wish.by.hostId === other.hostId
         )
@@ -322,10 +329,10 @@ function adviseRestartOrReplace(
         const what = `${formatSuccessorName(other, each)} replaces ${each.name} as soon as it can join`
         return [{ do: 'wait' as const, for: what }]
       }
-      return adviseOnLostDisk(record, each, other, lacking)
+      return adviseOnLostDisk(record, each, other, quorumLoss)
     }),
-    ...(lacking === 'voters' && successors.size > 0 ? [READ_QUORUM_LOSS_RUNBOOK] : []),
-    ...listRecoverySteps(record, others, lacking),
+    ...(quorumLoss === 'voters' && successors.size > 0 ? [READ_QUORUM_LOSS_RUNBOOK] : []),
+    ...listRecoverySteps(record, others, quorumLoss),
   ]
 }
 
@@ -380,29 +387,29 @@ function isReplaceStep(step: AdvisedStep, { name, hostId }: RecordMember): boole
 function adviseOnLostDisk(
   record: RingRecord,
   old: RecordMember,
-  now: MemberView,
-  lacking: QuorumLoss,
+  successor: MemberView,
+  quorumLoss: QuorumLoss,
 ): AdvisedStep[] {
   const { name } = old
-  const restart: AdvisedStep = { do: 'start', nodes: [name], at: now.address }
-  if (lacking === 'voters') return [restart]
+  const restart: AdvisedStep = { do: 'start', nodes: [name], at: successor.address }
+  if (quorumLoss === 'voters') return [restart]
   // Only a full member can be replaced. An unfinished join is cancelled instead.
   if (old.state === 'joining') return [restart, ...listStepsToAbandonJoin(record, old, 'disk gone')]
-  if (findRingMember(record, now.hostId) === undefined) {
-    const losing = lacking === 'nothing' ? [] : ['--accept-data-loss']
+  if (findRingMember(record, successor.hostId) === undefined) {
+    const dataLossFlag = quorumLoss === 'nothing' ? [] : ['--accept-data-loss']
     const argv = [
       'murmur',
       'replace',
       getCommandLineName(record, old),
       '--by',
-      now.hostId,
-      ...losing,
+      successor.hostId,
+      ...dataLossFlag,
     ]
-    const loses = losing.length > 0 && { loses: [name] }
+    const loses = dataLossFlag.length > 0 && { loses: [name] }
     return [restart, { do: 'run', argv, when: 'disk gone', ...loses }]
   }
-  const remove: AdvisedStep = { do: 'run', argv: buildRemoveCommand(record, [old], lacking) }
-  return lacking === 'nothing'
+  const remove: AdvisedStep = { do: 'run', argv: buildRemoveCommand(record, [old], quorumLoss) }
+  return quorumLoss === 'nothing'
     ? [
         {
           ...remove,

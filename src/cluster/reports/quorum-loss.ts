@@ -58,8 +58,8 @@ export function computeQuorumLoss(
 ): QuorumLoss {
   if (countAvailableVoters(record, lost, impaired) < majority(getRingVoters(record).length))
     return 'voters'
-  let lacking: QuorumLoss = 'nothing'
-  if (lost.size === 0) return lacking
+  let quorumLoss: QuorumLoss = 'nothing'
+  if (lost.size === 0) return quorumLoss
   const group: number[] = []
   for (const { replication } of record.keyspaces) {
     const placement = getPlacement(getTokenRing(record), replication)
@@ -72,12 +72,12 @@ export function computeQuorumLoss(
         if (!group.some((member) => isLost[member])) return
         const available = group.filter((member) => isAvailable[member]).length
         if (available >= majority(group.length)) return
-        if (group.length - 1 < majority(group.length)) lacking = 'last copies'
-        else if (lacking === 'nothing') lacking = 'majority'
+        if (group.length - 1 < majority(group.length)) quorumLoss = 'last copies'
+        else if (quorumLoss === 'nothing') quorumLoss = 'majority'
       })
     })
   }
-  return lacking
+  return quorumLoss
 }
 
 /** Returns the loss without one member, assuming that all others are healthy. */

@@ -61,35 +61,43 @@ const watermarkCodec: Codec<Pick<RepairProgress, 'upTo' | 'since'>> = {
 }
 const KeyspaceProgress = struct({
   keyspace: text(MAX_LABEL_BYTES),
-  extent: watermarkCodec,
+  watermark: watermarkCodec,
+  /** The number of tombstones that are still stored. */
   marks: varint,
+  /** The members that hold back the watermark. */
   waitsFor: truncatedList(hostId, MAX_AWAITED_MEMBERS),
 })
 
 const RepairMetadata = struct({
-  proofs: truncatedList(
+  keyspaces: truncatedList(
     mapCodec(
       KeyspaceProgress,
-      ({ upTo, since, ...proof }: RepairProgress) => ({ ...proof, extent: { upTo, since } }),
-      ({ extent: times, ...proof }) => ({ ...proof, ...times }),
+      ({ upTo, since, ...progress }: RepairProgress) => ({
+        ...progress,
+        watermark: { upTo, since },
+      }),
+      ({ watermark: times, ...progress }) => ({ ...progress, ...times }),
     ),
     MAX_REPORTED_KEYSPACES,
   ),
   /**
-   * The number of hints stored for each member. `more` is when the member last missed a row for
-   * which there was no space for a hint.
+   * The number of hints stored for each member. `lastUnhintedMissAt` is when the member last missed
+   * a row for which there was no space for a hint.
    */
-  hints: truncatedList(struct({ hostId, count: varint, more: minutes }), MAX_HINTED_MEMBERS),
+  hints: truncatedList(
+    struct({ hostId, count: varint, lastUnhintedMissAt: minutes }),
+    MAX_HINTED_MEMBERS,
+  ),
 })
 export type RepairMetadata = Infer<typeof RepairMetadata>
 
 /** Returns null if there is nothing to report. */
-export function encodeRepairMetadata({ proofs, hints }: RepairMetadata): Uint8Array | null {
-  if (proofs.length + hints.length === 0) return null
-  const oldestFirst = [...proofs].sort((a, b) => (a.upTo ?? 0) - (b.upTo ?? 0))
-  return encodeToBytes(RepairMetadata, { proofs: oldestFirst, hints }, MAX_ENTRY_BYTES)
+export function encodeRepairMetadata({ keyspaces, hints }: RepairMetadata): Uint8Array | null {
+  if (keyspaces.length + hints.length === 0) return null
+  const oldestFirst = [...keyspaces].sort((a, b) => (a.upTo ?? 0) - (b.upTo ?? 0))
+  return encodeToBytes(RepairMetadata, { keyspaces: oldestFirst, hints }, MAX_ENTRY_BYTES)
 }
 
 export function decodeRepairMetadata(bytes: Uint8Array): RepairMetadata {
-  return decodePrefix(RepairMetadata, bytes) ?? { proofs: [], hints: [] }
+  return decodePrefix(RepairMetadata, bytes) ?? { keyspaces: [], hints: [] }
 }

@@ -1,6 +1,8 @@
 /**
  * The time up to which repair has found the replicas of a keyspace equal, for the ranges of one
  * node. Shown in status and metrics; an operator can trigger a repair to advance it.
+ *
+ * The field names are part of the public API, so they cannot be renamed.
  */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'

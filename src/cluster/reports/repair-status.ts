@@ -45,8 +45,10 @@ export interface LaggingNode {
   readonly more: boolean
 }
 
+/** The repair status as the API returns it. The field names of all three types here are frozen. */
 export interface RepairStatus {
   readonly keyspaces: readonly KeyspaceRepairStatus[]
+  /** The nodes that lack writes, or have not caught up since they started. */
   readonly behind: readonly LaggingNode[]
 }
 
@@ -55,7 +57,7 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
     .filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
     .map((member) => {
       const entry = findMetadataValue(member.facts, REPAIR_METADATA_KEY) ?? null
-      return entry === null ? { proofs: [], hints: [] } : decodeRepairMetadata(entry)
+      return entry === null ? { keyspaces: [], hints: [] } : decodeRepairMetadata(entry)
     })
   const hints = reports.flatMap((each) => each.hints)
   const membersById = new Map(members.map((member) => [member.hostId, member]))
@@ -63,13 +65,13 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
   return {
     keyspaces: labels.flatMap((label) => {
       const keyspace = findKeyspaceByLabel(record, label)?.name
-      const progress = reports.flatMap((each) => findKeyspaceProgress(label, each.proofs))
+      const progress = reports.flatMap((each) => findKeyspaceProgress(label, each.keyspaces))
       const [oldest] = [...progress].sort(
         (a, b) => (a.upTo ?? 0) - (b.upTo ?? 0) || a.since - b.since,
       )
       if (keyspace === undefined || oldest === undefined) return []
       const waitsFor = oldest.waitsFor.map((hostId) => getNodeName(record, hostId))
-      const marks = progress.reduce((sum, proof) => sum + proof.marks, 0)
+      const marks = progress.reduce((sum, each) => sum + each.marks, 0)
       return [{ keyspace, provedTo: oldest.upTo, since: oldest.since, marks, waitsFor }]
     }),
     behind: record.members.flatMap(({ hostId, name: joinedAs }) => {
@@ -79,7 +81,15 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
       const missed = hints.filter((each) => each.hostId === hostId)
       if (missed.length === 0 && !(member && isCatchingUp(member, record))) return []
       const rows = missed.reduce((sum, { count }) => sum + count, 0)
-      return [{ name, hostId, liveness, rows, more: missed.some(({ more }) => more > 0) }]
+      return [
+        {
+          name,
+          hostId,
+          liveness,
+          rows,
+          more: missed.some(({ lastUnhintedMissAt }) => lastUnhintedMissAt > 0),
+        },
+      ]
     }),
   }
 }
@@ -90,10 +100,10 @@ export function createRepairStatus({ members }: GossipView, record: RingRecord):
  */
 function findKeyspaceProgress(
   keyspace: string,
-  proofs: readonly RepairProgress[],
+  reported: readonly RepairProgress[],
 ): RepairProgress | readonly [] {
-  const named = proofs.find((proof) => proof.keyspace === keyspace)
-  const last = proofs.length < MAX_REPORTED_KEYSPACES ? undefined : proofs.at(-1)
+  const named = reported.find((progress) => progress.keyspace === keyspace)
+  const last = reported.length < MAX_REPORTED_KEYSPACES ? undefined : reported.at(-1)
   return named ?? (last && { ...last, keyspace, marks: 0, waitsFor: [] }) ?? []
 }
 

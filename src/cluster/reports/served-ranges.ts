@@ -7,7 +7,7 @@ import type { HostId } from '../../gossip/identity.js'
 import type { Ring } from '../../ring/ring.js'
 import { compareTokens, formatToken, type Token } from '../../ring/token.js'
 import {
-  getReplicaPlan as placesOf,
+  getReplicaPlan,
   getKeyspaceRings,
   isSameReplicaPlan,
   type ReplicaPlan,
@@ -54,7 +54,7 @@ export function computeServedRanges(
   if (newest === undefined || getKeyspaceRings(newest, keyspace).length === 0) return []
   // Include the boundaries of earlier rings, because only part of a current range may have changed.
   const tokens = collectBoundaries(recent.flatMap((record) => getKeyspaceRings(record, keyspace)))
-  const plans = tokens.map((token) => getReplicaPlan(newest, keyspace, token))
+  const plans = tokens.map((token) => requireReplicaPlan(newest, keyspace, token))
   const since = findLastChangeEpochs(recent, keyspace, tokens, plans)
   return mergeAdjacentRanges(
     tokens,
@@ -72,7 +72,7 @@ export function computeKeyReplicaSets(
 ): ReplicaSets | undefined {
   const recent = history.slice(-1 - LOOK_BACK_RECORDS)
   const newest = recent.at(-1)
-  const plans = newest && placesOf(newest, { keyspace, token })
+  const plans = newest && getReplicaPlan(newest, { keyspace, token })
   if (plans === undefined) return undefined
   const [since] = findLastChangeEpochs(recent, keyspace, [token], [plans])
   return toReplicaSets(plans, since)
@@ -131,8 +131,8 @@ function toReplicaSets({ writes, reads }: ReplicaPlan, since: number | undefined
   }
 }
 
-function getReplicaPlan(record: RingRecord, keyspace: string, token: Token): ReplicaPlan {
-  return assertDefined(placesOf(record, { keyspace, token }), 'a keyspace of the record')
+function requireReplicaPlan(record: RingRecord, keyspace: string, token: Token): ReplicaPlan {
+  return assertDefined(getReplicaPlan(record, { keyspace, token }), 'a keyspace of the record')
 }
 
 /** Returns, for each token, the earliest recent epoch since which its replicas have not changed. */
@@ -147,7 +147,7 @@ function findLastChangeEpochs(
   for (const record of recent.slice(0, -1).reverse()) {
     unchanged = unchanged.filter((i) => {
       const token = assertDefined(tokens[i], 'a token')
-      return isSameReplicaPlan(placesOf(record, { keyspace, token }), plans[i])
+      return isSameReplicaPlan(getReplicaPlan(record, { keyspace, token }), plans[i])
     })
     for (const i of unchanged) since[i] = record.epoch
   }

@@ -5,6 +5,9 @@
  *
  * Each entry is a base part followed by an optional extension. Older agents read only the base
  * part, and discard all of it if one value exceeds their limits, so those limits must not change.
+ *
+ * `texts` holds a service's key-value metadata, and `words` the output of its health check. Both
+ * names are public, and so frozen.
  */
 import {
   SERVICES_METADATA_KEY,

@@ -153,7 +153,9 @@ interface ReportedFailure extends Pick<SingleFailure, 'name' | 'stopsRingChanges
   readonly keyspaces: readonly { readonly name: string; readonly levels: readonly string[] }[]
 }
 
-/** Returns one sentence for each group of failures that are of one kind and have the same effect. */
+/**
+ * Returns one sentence for each group of failures that are of one kind and have the same effect.
+ */
 export function describeFailures(failures: readonly ReportedFailure[]): string[] {
   const described = failures.map((failure) => ({ ...failure, effect: describeEffect(failure) }))
   return [...groupBy(described, ({ kind, effect }) => `${kind} ${effect}`).values()].flatMap(

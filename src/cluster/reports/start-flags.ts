@@ -40,8 +40,8 @@ export function isStartAgentStep(step: AdvisedStep): step is StartAgentStep {
 }
 
 /**
- * Adds this cluster's flags to the steps that start a new agent, and seeds if there is no join
- * token.
+ * Adds this cluster's flags to the steps that start a new agent (in the field `more`), and seeds if
+ * there is no join token.
  */
 export function addClusterFlags(
   steps: readonly AdvisedStep[],
@@ -52,7 +52,7 @@ export function addClusterFlags(
   const self = live.find((member) => member.self)
   const known = [...(self ? [self] : []), ...live.filter((member) => !member.self)]
   const hasKeys = self !== undefined && findEncryptionState(self.facts).keys.length > 0
-  const data = FLAG_BY_STORE_KIND[getStoreKinds(view).get(view.self) ?? '']
+  const storeFlag = FLAG_BY_STORE_KIND[getStoreKinds(view).get(view.self) ?? '']
   // An agent that is to be stopped or replaced cannot serve as a seed.
   const stopped = steps.flatMap((step) =>
     step.do === 'stop' || step.do === 'replace' ? [step.node] : [],
@@ -70,7 +70,7 @@ export function addClusterFlags(
   const modes = live.map(({ facts }) => findEncryptionState(facts).mode)
   const more = [
     ...(hasKeys ? getEncryptionRolloutFlags(modes) : getTokenlessJoinFlags(view.cluster, seeds)),
-    ...(data === undefined ? [] : [data]),
+    ...(storeFlag === undefined ? [] : [storeFlag]),
   ]
   return steps.map((step) => {
     if (!isStartAgentStep(step)) return step

@@ -130,7 +130,7 @@ function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
 /** Returns the status of every agent, including its ownership fraction. */
 export function listNodeStatuses(
   view: GossipView,
-  { ring, held: current }: KnownRing,
+  { ring, current }: KnownRing,
   keyspace?: Keyspace,
 ): readonly NodeStatus[] {
   const placement =
@@ -155,20 +155,20 @@ function createNodeStatus(
   owns: ReadonlyMap<HostId, number>,
   record: RingRecord | undefined,
 ): NodeStatus {
-  const placed = record && findRingMember(record, member.hostId)
+  const ringMember = record && findRingMember(record, member.hostId)
   return {
     hostId: member.hostId,
     name: member.name,
     address: member.address,
-    dc: placed?.dc ?? member.dc,
-    rack: placed?.rack ?? member.rack,
+    dc: ringMember?.dc ?? member.dc,
+    rack: ringMember?.rack ?? member.rack,
     liveness: member.liveness,
-    state: computeNodeState(member, record, placed),
+    state: computeNodeState(member, record, ringMember),
     generation: member.generation,
     incarnation: member.incarnation,
     phi: member.phi,
     load: member.gone === null ? getMemberLoad(member) : null,
-    tokens: record === undefined ? member.tokenCount : (placed?.tokens.length ?? 0),
+    tokens: record === undefined ? member.tokenCount : (ringMember?.tokens.length ?? 0),
     owns: owns.get(member.hostId) ?? (record === undefined ? null : 0),
     tags: decodeTags(member.facts),
     build: findBuild(member),
@@ -184,20 +184,20 @@ function summarizeServices(member: StatusMember): Pick<NodeStatus, 'services'> {
 function computeNodeState(
   { hostId, gone }: StatusMember,
   record: RingRecord | undefined,
-  placed: RecordMember | undefined,
+  ringMember: RecordMember | undefined,
 ): NodeState {
   if (record === undefined) return gone === null ? 'normal' : 'left'
-  if (placed === undefined) {
+  if (ringMember === undefined) {
     const hasLeft = gone !== null || findBannedNode(record, hostId) !== undefined
     return hasLeft ? 'left' : 'joining'
   }
-  const moves = record.moves.some(
+  const isRebalancing = record.moves.some(
     ({ kind, tokens }) =>
-      kind === 'rebalance' && tokens.some(({ hostId }) => hostId === placed.hostId),
+      kind === 'rebalance' && tokens.some(({ hostId }) => hostId === ringMember.hostId),
   )
-  if (placed.state === 'normal' && moves) return 'moving'
+  if (ringMember.state === 'normal' && isRebalancing) return 'moving'
   // The ranges of a member that a recovery removed are being streamed to other nodes.
-  return placed.state === 'lost' ? 'leaving' : placed.state
+  return ringMember.state === 'lost' ? 'leaving' : ringMember.state
 }
 
 /** The values reported for a ring member that gossip has not seen since this agent started. */

@@ -30,6 +30,7 @@ import { findNonVotingMembers } from './quorum-loss.js'
 import type { RingView } from './ring-view.js'
 import { listClusterServices, type ServiceInstance } from './service-metadata.js'
 
+/** A reason why a node should not stop. `what` describes the consequence. */
 export interface StopObjection {
   readonly code:
     | 'service.last'
@@ -133,9 +134,9 @@ export function computeFailureTolerance(
  * ring's data is held by those services.
  */
 function findUnhealthyStoreServices(view: GossipView): readonly ServiceInstance[] {
-  const kept = getStoreKinds(view)
+  const storeKinds = getStoreKinds(view)
   return listClusterServices(view).filter(
-    ({ state, hostId }) => state !== 'up' && state !== 'down' && kept.get(hostId) !== 'kv',
+    ({ state, hostId }) => state !== 'up' && state !== 'down' && storeKinds.get(hostId) !== 'kv',
   )
 }
 
@@ -147,8 +148,8 @@ function hasNoRecentSuspicion(hostId: HostId, recent: RecentObservations | undef
   )
 }
 
-function checkPendingBootstrap({ pledged }: RingView): StopObjection[] {
-  if (pledged === '') return []
+function checkPendingBootstrap({ votedDigest }: RingView): StopObjection[] {
+  if (votedDigest === '') return []
   return [{ code: 'ring.founding', what: 'the bootstrap of the ring would have to wait for it' }]
 }
 
@@ -173,11 +174,12 @@ function assessKeyspace(
     const criticalRanges = new Uint32Array(members.length)
     for (let i = 0; i < size; i++) {
       group.length = placement.groupInto(group, i, quota)
-      let spare = -majority(group.length)
-      for (const member of group) spare += at(isAvailable, member)
-      mayFail = Math.min(mayFail, spare)
+      let surplus = -majority(group.length)
+      for (const member of group) surplus += at(isAvailable, member)
+      mayFail = Math.min(mayFail, surplus)
       for (const member of group)
-        if (spare < at(isAvailable, member)) criticalRanges[member] = at(criticalRanges, member) + 1
+        if (surplus < at(isAvailable, member))
+          criticalRanges[member] = at(criticalRanges, member) + 1
     }
     members.forEach(({ id }, member) => {
       const count = at(criticalRanges, member)

@@ -26,20 +26,20 @@ export function listRingWaits(
   ring: RingView,
   { record, digest }: EncodedRecord,
 ): Waiting[] {
-  const wait = (hostId: HostId, reason: string): Waiting => {
+  const createWait = (hostId: HostId, reason: string): Waiting => {
     return { name: getNodeName(record, hostId), hostId, for: reason }
   }
   const differing = ring.peers.filter((peer) => peer.present && peer.digest !== digest)
   const others = differing.filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
   const behind = others.filter(({ epoch }) => epoch <= record.epoch)
   const newest = Math.max(record.epoch, ...others.map(({ epoch }) => epoch))
-  const frozen = `a quorum of the ring voters at epoch ${record.epoch}`
+  const quorumReason = `a quorum of the ring voters at epoch ${record.epoch}`
   return [
-    ...behind.map(({ hostId }) => wait(hostId, `epoch ${record.epoch}`)),
-    ...(newest > record.epoch ? [wait(self, `epoch ${newest}`)] : []),
-    ...(ring.frozen ? [wait(self, frozen)] : []),
-    ...ring.holds.flatMap(({ why, missing }) =>
-      (missing.length === 0 ? [self] : missing).map((hostId) => wait(hostId, why)),
+    ...behind.map(({ hostId }) => createWait(hostId, `epoch ${record.epoch}`)),
+    ...(newest > record.epoch ? [createWait(self, `epoch ${newest}`)] : []),
+    ...(ring.frozen ? [createWait(self, quorumReason)] : []),
+    ...ring.blockedChanges.flatMap(({ why, missing }) =>
+      (missing.length === 0 ? [self] : missing).map((hostId) => createWait(hostId, why)),
     ),
   ]
 }
@@ -67,12 +67,15 @@ export function listJoiningNodes({ self, members }: GossipView, ring: RingView):
  * Lists the changes that have not finished. A change is not blocked while the voters are deciding
  * on it or on its next stage, so it would not be listed otherwise.
  */
-export function listChangesInFlight(self: HostId, { current, intents }: RingView): Waiting[] {
+export function listChangesInFlight(
+  self: HostId,
+  { current, pendingRequests }: RingView,
+): Waiting[] {
   if (current === null) return []
   const { record } = current
   return [
     ...record.moves.map((move) => formatMoveLabel(record, move)),
-    ...intents.map(({ wish }) => formatChangeLabel(wish, record)),
+    ...pendingRequests.map(({ wish }) => formatChangeLabel(wish, record)),
   ].map((change) => {
     return { name: getNodeName(record, self), hostId: self, for: `waits for a vote on ${change}` }
   })

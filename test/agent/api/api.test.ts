@@ -96,25 +96,25 @@ const noRing: RingView = {
   current: null,
   clusterId: '',
   history: [],
-  recalls: false,
-  holds: [],
+  isFetchingHistory: false,
+  blockedChanges: [],
   frozen: false,
   votes: true,
-  own: [],
-  intents: [],
-  standings: [],
+  localRequests: [],
+  pendingRequests: [],
+  requestStatuses: [],
   ended: [],
   peers: [],
-  foreigners: [],
-  doubts: [],
-  outgrown: null,
-  pledged: '',
+  foreignRings: [],
+  unconfirmedRecords: [],
+  unsupportedRecord: null,
+  votedDigest: '',
   founders: [],
   obstacle: null,
   bootstrap: null,
   copies: [],
   drop: null,
-  dropWaits: null,
+  cleanupWaitsFor: null,
   served: null,
 }
 
@@ -761,13 +761,16 @@ describe('API for an external data plane', () => {
 
   test('/v1/moves lists a change request that is not decided yet', async () => {
     const wish = { kind: 'rebalance', bar: 0.1 } as const
-    ring = { ...noRing, intents: [{ id: 'c0ffee', author: view.self, base: 1, stamp: 1, wish }] }
+    ring = {
+      ...noRing,
+      pendingRequests: [{ id: 'c0ffee', author: view.self, base: 1, stamp: 1, wish }],
+    }
     const since = monotonic() - 5000
     const standings = [{ id: 'c0ffee', state: 'asked', since }] as const
     expect((await sendRequest('/v1/moves')).body).toMatchObject({ intents: [{ id: 'c0ffee' }] })
     ring = {
       ...ring,
-      standings,
+      requestStatuses: standings,
       ended: [{ id: 'f00d', code: 'cancelled', why: 'it was cancelled', at: since }],
     }
     const { intents, ended } = (await sendRequest('/v1/moves')).body as MovesResponse

@@ -25,7 +25,7 @@ const second = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
 const third = withNewKeyspace(second, 'a')
 const recovery = recoverRing(third, ['n1', 'n2'].map(hostIdFor))
 const fourth = assertDefined(
-  recovery.kind === 'recovered' ? recovery.sealed : undefined,
+  recovery.kind === 'recovered' ? recovery.encoded : undefined,
   'a recovered record',
 )
 const lostHistory = [
@@ -38,7 +38,7 @@ const lostHistory = [
 let history: readonly EncodedRecord[] = []
 let recalls = false
 const journal = new Journal({ name: 'n1', hostId: hostIdFor('n1') }, () => 0)
-const stream = new RecordStream(journal, () => ({ history, recalls }))
+const stream = new RecordStream(journal, () => ({ history, isFetchingHistory: recalls }))
 let server: Server
 let url = ''
 

@@ -176,10 +176,13 @@ test('a state log that da68b56 continued after a partial record opens with all i
   const opened = await openDataDirectory(directory, tornState.cluster, (text) => output.push(text))
   await opened.database.close()
   expect(opened.restored?.hostId).toBe(tornState.hostId)
-  expect(opened.restoredRing).toMatchObject({ muted: false, record: { record: { epoch: 1 } } })
+  expect(opened.restoredRing).toMatchObject({
+    hasStaleDisk: false,
+    record: { record: { epoch: 1 } },
+  })
   // The disk rejected two of the four change requests. The last write, made when space was free
   // again, contains all four.
-  expect(opened.restoredRing.intents).toHaveLength(4)
+  expect(opened.restoredRing.requests).toHaveLength(4)
   expect(output).toEqual([expect.stringContaining('state/000003.log')])
   const again = await openDataDirectory(directory, tornState.cluster, (text) => output.push(text))
   await again.database.close()

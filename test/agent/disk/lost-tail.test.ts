@@ -108,7 +108,7 @@ async function reopen() {
   return {
     warnings,
     isReported: opened.hasLostWrites || opened.hasZeroedTail,
-    isVoting: !opened.restoredRing.muted,
+    isVoting: !opened.restoredRing.hasStaleDisk,
     generation: opened.restored?.generation,
   }
 }

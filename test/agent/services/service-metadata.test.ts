@@ -90,3 +90,16 @@ test('the worst health of any accepted services fits in an entry of the same siz
   })
   fc.assert(property, { seed: 1, numRuns: 40 })
 })
+
+test('the health metadata fits even if the maximum number of services fail with long IDs and messages', () => {
+  const services = Array.from({ length: 104 }, (_, i) => {
+    const id = String(i).padEnd(i === 0 ? 158 : 255, 'x')
+    return { id, name: 'a', host: '', port: 1, tags: [], texts: [] }
+  })
+  expect(canPublishServices(services)).toBe(true)
+  const words = 'w'.repeat(200)
+  const metadata = encodeServiceHealth({
+    unhealthy: services.map(({ id }) => ({ id, state: 'failing', words })),
+  })
+  expect(decodeServiceHealth(metadata ?? new Uint8Array()).unhealthy).toHaveLength(104)
+})

@@ -64,7 +64,7 @@ export function explore(scenario: Scenario, featureLevel: number): Exploration {
     if (violation !== undefined) return { violation, canSucceed }
     for (const next of model.successors(state)) {
       const progress = next.progress.map((each) => (typeof each === 'string' ? each[0] : each.id))
-      const name = `${next.phase} ${next.hasCorrupted} ${nameDisks(next.disks)} ${progress.join()}`
+      const name = `${next.phase} ${next.hasCorrupted} ${formatDisks(next.disks)} ${progress.join()}`
       if (seen.has(name)) continue
       seen.add(name)
       pending.push(next)
@@ -159,7 +159,7 @@ class Model {
     operation: ReplicaOperation,
     dc: string,
   ): readonly RoundTrip[] {
-    const name = `${state.phase} ${nameDisks(state.disks)} ${dc} ${this.nameOperation(operation)}`
+    const name = `${state.phase} ${formatDisks(state.disks)} ${dc} ${this.formatOperation(operation)}`
     let roundTrips = this.roundTrips.get(name)
     if (roundTrips === undefined) {
       roundTrips = this.listReplicas(state).map((replicas) => {
@@ -171,7 +171,7 @@ class Model {
     return roundTrips
   }
 
-  private nameOperation(operation: ReplicaOperation): string {
+  private formatOperation(operation: ReplicaOperation): string {
     let name = this.operationNames.get(operation)
     if (name === undefined) {
       name = JSON.stringify(operation, (field, value: unknown) => {
@@ -239,7 +239,7 @@ function findWinningValue(disks: readonly Disk[]): string | null | undefined {
   return value && readUtf8(value)
 }
 
-function nameDisks(disks: readonly Disk[]): string {
+function formatDisks(disks: readonly Disk[]): string {
   let name = ''
   for (const { version, isCorrupt, knowsGuards } of disks)
     name += `${4 * internVersion(version) + 2 * Number(isCorrupt) + Number(knowsGuards)},`

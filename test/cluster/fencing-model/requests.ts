@@ -89,7 +89,7 @@ function replay(
   const guard = fence && { ...fence, own: true, free: value === null }
   let clock = { millis: index + 1, counter: 0, hostId: hostIdFor(`n${index}`) }
   const next = () => (clock = { ...clock, counter: clock.counter + 1 })
-  const stamped = ({ millis, counter }: HlcTime) => {
+  const timestampWrite = ({ millis, counter }: HlcTime) => {
     if (millis >= clock.millis) clock = { ...clock, millis, counter }
     return { key, value: encodeRowVersion({ stamp: next(), value, ...(guard && { guard }) }) }
   }
@@ -97,7 +97,7 @@ function replay(
   const steps =
     request.kind === 'read'
       ? readRowSteps(target, { next })
-      : writeRowSteps(target, { timestampWrite: stamped, next }, true)
+      : writeRowSteps(target, { timestampWrite, next }, true)
   let result = steps.next()
   for (const reply of replies) {
     ring.record = reply.record

@@ -27,58 +27,93 @@ const voterReport = fc.record({
 })
 
 const request = fc.oneof(
-  fc.record({ kind: fc.constant('prepare' as const), name, ballot: count, insists: flag }),
+  fc.record({ kind: fc.constant('prepare' as const), name, ballot: count, force: flag }),
   fc.record({ kind: fc.constant('accept' as const), name, ballot: count, value }),
   fc.record({ kind: fc.constant('wait' as const), name, token: count, session }),
   fc.record({ kind: fc.constant('leave' as const), name }),
 )
-const state = { name, ballot: count, promised: flag, top: count, at: count, value, closed: flag }
+const state = {
+  name,
+  ballot: count,
+  promised: flag,
+  highestPromised: count,
+  acceptedBallot: count,
+  value,
+  isHolderRevoked: flag,
+}
 const reply = fc.oneof(
   fc.record({ kind: fc.constant('promise' as const), ...state }),
-  fc.record({ kind: fc.constant('accepted' as const), name, ballot: count, wanted: flag }),
-  fc.record({ kind: fc.constant('nack' as const), name, ballot: count, top: count }),
+  fc.record({ kind: fc.constant('accepted' as const), name, ballot: count, hasWaiters: flag }),
+  fc.record({ kind: fc.constant('nack' as const), name, ballot: count, highestPromised: count }),
 )
 
 /** One generator per message kind. The type makes a missing kind a compile error. */
 const bodies: Readonly<Record<LockBody['kind'], fc.Arbitrary<LockBody>>> = {
-  renew: fc.record({ kind: fc.constant('renew'), session, sent: time }),
+  renew: fc.record({ kind: fc.constant('renew'), session, sentAt: time }),
   renewed: fc.record({
-    ...{ kind: fc.constant('renewed'), session, sent: time },
-    wanted: fc.array(fc.record({ name, token: count })),
+    ...{ kind: fc.constant('renewed'), session, sentAt: time },
+    wantedGrants: fc.array(fc.record({ name, token: count })),
   }),
   end: fc.record({ kind: fc.constant('end'), session }),
-  asks: fc.record({ kind: fc.constant('asks'), life: count, asks: fc.array(request) }),
-  answers: fc.record({ kind: fc.constant('answers'), life: count, answers: fc.array(reply) }),
-  silent: fc.record({ kind: fc.constant('silent'), session, close: flag }),
-  silence: fc.record({ kind: fc.constant('silence'), session, close: flag, left: count }),
-  free: fc.record({
-    ...{ kind: fc.constant('free'), names: fc.array(fc.record({ name, place: count })) },
+  requests: fc.record({
+    kind: fc.constant('requests'),
+    generation: count,
+    requests: fc.array(request),
   }),
-  newer: fc.constant({ kind: 'newer' }),
-  copy: fc.record({ kind: fc.constant('copy'), after: name }),
-  copied: fc.record({
-    ...{ kind: fc.constant('copied'), after: name, votes: flag, floor: count, more: flag },
-    registers: fc.array(fc.record({ name, promised: count, at: count, value })),
+  replies: fc.record({ kind: fc.constant('replies'), generation: count, replies: fc.array(reply) }),
+  leaseQuery: fc.record({ kind: fc.constant('leaseQuery'), session, revoke: flag }),
+  leaseStatus: fc.record({
+    kind: fc.constant('leaseStatus'),
+    session,
+    revoke: flag,
+    remainingMs: count,
+  }),
+  free: fc.record({
+    ...{ kind: fc.constant('free'), locks: fc.array(fc.record({ name, position: count })) },
+  }),
+  newerConfiguration: fc.constant({ kind: 'newerConfiguration' }),
+  fetchRegisters: fc.record({ kind: fc.constant('fetchRegisters'), after: name }),
+  registerPage: fc.record({
+    ...{
+      kind: fc.constant('registerPage'),
+      after: name,
+      isVoting: flag,
+      minPromised: count,
+      hasMore: flag,
+    },
+    registers: fc.array(fc.record({ name, promised: count, acceptedBallot: count, value })),
   }),
   list: fc.record({
-    ...{ kind: fc.constant('list'), query: count, after: name, prefix: name, most: count },
+    ...{ kind: fc.constant('list'), query: count, after: name, prefix: name, limit: count },
   }),
   listed: fc.record({
-    ...{ kind: fc.constant('listed'), query: count, more: flag },
+    ...{ kind: fc.constant('listed'), query: count, hasMore: flag },
     locks: fc.array(fc.record({ name, token: count, holder, waiting: count })),
   }),
-  look: fc.record({ kind: fc.constant('look'), query: count, name }),
-  looked: fc.record({ kind: fc.constant('looked'), query: count, sight: voterReport }),
+  inspect: fc.record({ kind: fc.constant('inspect'), query: count, name }),
+  inspected: fc.record({ kind: fc.constant('inspected'), query: count, report: voterReport }),
   read: fc.record({
-    ...{ kind: fc.constant('read'), life: count, query: count, name, seen: count, waits: flag },
+    ...{
+      kind: fc.constant('read'),
+      generation: count,
+      query: count,
+      name,
+      knownToken: count,
+      longPoll: flag,
+    },
   }),
-  text: fc.record({
-    ...{ kind: fc.constant('text'), life: count, query: count, at: count },
+  readResult: fc.record({
+    ...{ kind: fc.constant('readResult'), generation: count, query: count, acceptedBallot: count },
     value: fc.option<LockValue>(value),
   }),
 }
 
-const head = fc.record({ sender: hostId, cluster: count, since: count, writes: count })
+const head = fc.record({
+  sender: hostId,
+  cluster: count,
+  configurationEpoch: count,
+  writeCount: count,
+})
 
 export const lockMessage: fc.Arbitrary<LockMessage> = fc.record({
   head,

@@ -10,17 +10,18 @@ import { lockMessage } from './arbitrary.js'
 import { LockCluster } from './lock-cluster.js'
 
 const AGENTS = ['n1', 'n2', 'n3', 'n4']
-const TEXT = `${VALUE_REGISTER_PREFIX}doc`
+const VALUE_REGISTER = `${VALUE_REGISTER_PREFIX}doc`
 const MESSAGES = fc.sample(lockMessage, { seed: 1, numRuns: 300 })
 
 /** Replaces the fields of an arbitrary message with values that the cluster is likely to use. */
-function makePlausible(message: LockMessage, stage: LockCluster, random: Random): LockMessage {
+function makePlausible(message: LockMessage, cluster: LockCluster, random: Random): LockMessage {
   const replace = (key: string, value: unknown): unknown => {
-    if (key === 'cluster' || key === 'writes') return 0
-    if (key === 'since') return stage.world.configurations.newest.since
-    if (key === 'life' || key === 'generation') return 1000
-    if (key === 'name') return random.pick(['doc', TEXT])
-    if (key === 'sender' || key === 'host') return stage.host(random.pick(AGENTS)).hostId
+    if (key === 'cluster' || key === 'writeCount') return 0
+    if (key === 'configurationEpoch' || key === 'since')
+      return cluster.world.configurations.newest.since
+    if (key === 'generation') return 1000
+    if (key === 'name') return random.pick(['doc', VALUE_REGISTER])
+    if (key === 'sender' || key === 'host') return cluster.host(random.pick(AGENTS)).hostId
     return typeof value === 'number' ? random.int(8) : value
   }
   return JSON.parse(JSON.stringify(message), replace) as LockMessage
@@ -30,20 +31,26 @@ test('well-formed but false messages and stale disks trigger no assertion', () =
   let grants = 0
   for (let seed = 1; seed <= sample(2000, 15); seed++) {
     const random = Random.from(seed)
-    const stage = new LockCluster(4, 3, { seed, ttl: 2000 })
-    const { world } = stage
-    const backups = new Map(AGENTS.map((name) => [name, stage.backUp(name)]))
+    const cluster = new LockCluster(4, 3, { seed, ttl: 2000 })
+    const { world } = cluster
+    const backups = new Map(AGENTS.map((name) => [name, cluster.backUp(name)]))
     for (let step = 1; step <= 150; step++) {
       const name = random.pick(AGENTS)
-      const host = stage.host(name)
-      const bytes = encodeLockMessage(makePlausible(random.pick(MESSAGES), stage, random))
+      const host = cluster.host(name)
+      const bytes = encodeLockMessage(makePlausible(random.pick(MESSAGES), cluster, random))
       if (bytes !== undefined) world.inject(host.address, host.address, bytes)
       const action = random.int(100)
-      if (action < 10) stage.acquire(name, 'doc')
-      else if (action < 20) stage.release(name, random.int(10))
+      if (action < 10) cluster.acquire(name, 'doc')
+      else if (action < 20) cluster.release(name, random.int(10))
       else if (action < 30)
-        world.tell(host, { kind: 'lock.write', query: step, name: TEXT, after: 0, text: name })
-      else if (action < 31) stage.restart(name, backups.get(name))
+        world.tell(host, {
+          kind: 'lock.write',
+          query: step,
+          name: VALUE_REGISTER,
+          after: 0,
+          text: name,
+        })
+      else if (action < 31) cluster.restart(name, backups.get(name))
       else if (
         action < 32 &&
         world.configurations.reconfigure(world.getHostIds(random.sample(AGENTS, 3)))

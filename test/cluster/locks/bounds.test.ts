@@ -25,57 +25,66 @@ function sumEntries(values: readonly unknown[], seen: Set<unknown>): number {
 }
 
 /** Counts only the lock state of a node, excluding the simulator's own state. */
-function countLockEntries(stage: LockCluster, name: string): number {
-  return countEntries(stage.host(name).node?.locks)
+function countLockEntries(cluster: LockCluster, name: string): number {
+  return countEntries(cluster.host(name).node?.locks)
 }
 
 test('lock names that are used once do not accumulate in memory or on disk', () => {
   const locksPerRound = 1000
   const rounds = sample(1000, 15)
-  const stage = new LockCluster(2, 1)
-  const { world } = stage
+  const cluster = new LockCluster(2, 1)
+  const { world } = cluster
   const entryCounts: number[] = []
-  let free = 0
+  let releasedCount = 0
   world.onTold = ({ event }) => {
-    if (event.kind === 'lock.released') free++
+    if (event.kind === 'lock.released') releasedCount++
   }
   for (let round = 0; round < rounds; round++) {
     const claims = Array.from({ length: locksPerRound }, (_, i) => {
       const claim = round * locksPerRound + i + 1
       return { claim, name: `job ${claim}`, note: '' }
     })
-    world.tell(stage.host('n2'), { kind: 'lock.acquire', claims })
+    world.tell(cluster.host('n2'), { kind: 'lock.acquire', claims })
     world.run(50)
-    world.tell(stage.host('n2'), { kind: 'lock.release', claims: claims.map(({ claim }) => claim) })
+    world.tell(cluster.host('n2'), {
+      kind: 'lock.release',
+      claims: claims.map(({ claim }) => claim),
+    })
     world.run(50)
     if (round % 5 === 4)
-      entryCounts.push(countLockEntries(stage, 'n1') + countLockEntries(stage, 'n2'))
+      entryCounts.push(countLockEntries(cluster, 'n1') + countLockEntries(cluster, 'n2'))
   }
-  expect(free).toBe(rounds * locksPerRound)
+  expect(releasedCount).toBe(rounds * locksPerRound)
   // The last registers are deleted with the next write, or after a second.
   world.run(2000)
-  expect(stage.host('n1').disk.size).toBeLessThan(10)
+  expect(cluster.host('n1').disk.size).toBeLessThan(10)
   // Memory grows at first, because up to a few thousand free registers are cached.
   expect(entryCounts.at(-1)).toBeLessThan(1.1 * (entryCounts[1] ?? 0))
   expect(entryCounts.at(-1)).toBeLessThan(20_000)
 })
 
 test('lock requests above the per-agent limit are rejected, and leaked locks are freed when the agent crashes', () => {
-  const stage = new LockCluster(4, 3)
-  const { world } = stage
-  const taken = Array.from({ length: sample(5000, 1000) }, (_, i) =>
-    stage.acquire('n4', `leak ${i}`),
+  const cluster = new LockCluster(4, 3)
+  const { world } = cluster
+  const leakedClaims = Array.from({ length: sample(5000, 1000) }, (_, i) =>
+    cluster.acquire('n4', `leak ${i}`),
   )
   world.run(5000)
   const granted = world.told.filter(({ event }) => event.kind === 'lock.granted')
-  expect(granted).toHaveLength(taken.length)
-  const more = Array.from({ length: 200_000 }, (_, i) => ({ claim: -i, name: 'more', note: '' }))
-  const why = stage.host('n4').node?.locks.command({ kind: 'lock.acquire', claims: more }, 0)
+  expect(granted).toHaveLength(leakedClaims.length)
+  const excessClaims = Array.from({ length: 200_000 }, (_, i) => ({
+    claim: -i,
+    name: 'more',
+    note: '',
+  }))
+  const why = cluster
+    .host('n4')
+    .node?.locks.command({ kind: 'lock.acquire', claims: excessClaims }, 0)
   expect(why).toMatch(/200000/)
-  const waits = stage.acquire('n2', 'leak 0')
+  const waitingClaim = cluster.acquire('n2', 'leak 0')
   world.run(3 * LEASE_TTL_MS)
-  expect(stage.eventsFor('lock.granted', waits)).toEqual([])
-  world.crash(stage.host('n4'))
-  stage.waitForGrant(waits, 2 * LEASE_TTL_MS)
-  stage.waitForGrant(stage.acquire('n1', 'leak 1'), LEASE_TTL_MS)
+  expect(cluster.eventsFor('lock.granted', waitingClaim)).toEqual([])
+  world.crash(cluster.host('n4'))
+  cluster.waitForGrant(waitingClaim, 2 * LEASE_TTL_MS)
+  cluster.waitForGrant(cluster.acquire('n1', 'leak 1'), LEASE_TTL_MS)
 })

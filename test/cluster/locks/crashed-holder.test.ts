@@ -9,18 +9,18 @@ import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
  * Returns the kind of the first event for a request, which is all that a single-attempt caller
  * sees.
  */
-function waitForFirstEvent(stage: LockCluster, claim: number): string | undefined {
+function waitForFirstEvent(cluster: LockCluster, claim: number): string | undefined {
   const find = () =>
-    stage.world.told.find(({ event }) => 'claim' in event && event.claim === claim)?.event.kind
-  stage.world.until(() => find() !== undefined, 1000, 1)
+    cluster.world.told.find(({ event }) => 'claim' in event && event.claim === claim)?.event.kind
+  cluster.world.until(() => find() !== undefined, 1000, 1)
   return find()
 }
 
 /** Requests the lock, and withdraws the request unless the first event is a grant. */
-function tryOnce(stage: LockCluster, by: string): string | undefined {
-  const claim = stage.acquire(by, 'nightly')
-  const eventKind = waitForFirstEvent(stage, claim)
-  if (eventKind !== 'lock.granted') stage.release(by, claim)
+function tryOnce(cluster: LockCluster, by: string): string | undefined {
+  const claim = cluster.acquire(by, 'nightly')
+  const eventKind = waitForFirstEvent(cluster, claim)
+  if (eventKind !== 'lock.granted') cluster.release(by, claim)
   return eventKind
 }
 
@@ -28,31 +28,31 @@ test.each([
   ['every agent', ['n1', 'n2', 'n3'], true],
   ['the agent of the holder', ['n3'], true],
   ['the agent of the holder, without a restart,', ['n3'], false],
-])('one TTL after a crash of %s a single attempt acquires the lock', (_, crashed, isBack) => {
-  const stage = new LockCluster(3, 3)
-  const { world } = stage
-  const { token } = stage.waitForGrant(stage.acquire('n3', 'nightly'))
-  for (const name of crashed) world.crash(stage.host(name))
-  if (isBack) for (const name of crashed) world.start(stage.host(name))
+])('one TTL after a crash of %s a single attempt acquires the lock', (_, crashed, restarts) => {
+  const cluster = new LockCluster(3, 3)
+  const { world } = cluster
+  const { token } = cluster.waitForGrant(cluster.acquire('n3', 'nightly'))
+  for (const name of crashed) world.crash(cluster.host(name))
+  if (restarts) for (const name of crashed) world.start(cluster.host(name))
   world.run(LEASE_TTL_MS / 2)
-  expect(tryOnce(stage, 'n1')).toBe('lock.waiting')
+  expect(tryOnce(cluster, 'n1')).toBe('lock.waiting')
   world.run(LEASE_TTL_MS)
-  const claim = stage.acquire('n1', 'nightly')
-  expect(waitForFirstEvent(stage, claim)).toBe('lock.granted')
-  expect(stage.waitForGrant(claim).token).toBeGreaterThan(token)
+  const claim = cluster.acquire('n1', 'nightly')
+  expect(waitForFirstEvent(cluster, claim)).toBe('lock.granted')
+  expect(cluster.waitForGrant(claim).token).toBeGreaterThan(token)
 })
 
 test('a single attempt on a lock with a live holder gets lock.waiting at once, even behind other waiters', () => {
-  const stage = new LockCluster(3, 3)
-  const { world } = stage
-  const held = stage.acquire('n3', 'nightly')
-  stage.waitForGrant(held)
-  stage.acquire('n1', 'nightly')
+  const cluster = new LockCluster(3, 3)
+  const { world } = cluster
+  const held = cluster.acquire('n3', 'nightly')
+  cluster.waitForGrant(held)
+  cluster.acquire('n1', 'nightly')
   world.run(3 * LEASE_TTL_MS)
   for (const by of ['n1', 'n2']) {
     const requestedAt = world.now
-    expect(tryOnce(stage, by)).toBe('lock.waiting')
+    expect(tryOnce(cluster, by)).toBe('lock.waiting')
     expect(world.now - requestedAt).toBeLessThan(50)
   }
-  expect(stage.eventsFor('lock.lost', held)).toEqual([])
+  expect(cluster.eventsFor('lock.lost', held)).toEqual([])
 })

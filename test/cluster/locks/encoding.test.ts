@@ -25,12 +25,15 @@ test('a list of 5,000 waiters is truncated to the first 4,096 when encoded', () 
     (_, i) => `00000000-0000-4000-8000-${String(i).padStart(12, '0')}`,
   )
   const value = { token: 7, holder: null }
-  const sight = { voter: assertDefined(waiting[0], 'an agent'), value, silence: null, waiting }
-  const body = { kind: 'looked', query: 1, sight } as const
+  const report = { voter: assertDefined(waiting[0], 'an agent'), value, silence: null, waiting }
+  const body = { kind: 'inspected', query: 1, report } as const
   const bytes = assertDefined(
-    encodeLockMessage({ head: { cluster: 1, since: 1, sender: sight.voter, writes: 0 }, body }),
+    encodeLockMessage({
+      head: { cluster: 1, configurationEpoch: 1, sender: report.voter, writeCount: 0 },
+      body,
+    }),
     'a message that fits',
   )
   const read = decodeLockMessage(bytes)?.body
-  expect(read).toMatchObject({ sight: { waiting: waiting.slice(0, 4096) } })
+  expect(read).toMatchObject({ report: { waiting: waiting.slice(0, 4096) } })
 })

@@ -11,21 +11,21 @@ import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 const MAX_TAKEOVER_MS = LEASE_TTL_MS * 1.02 + 1000
 
 test('a holder paused for longer than its TTL gets lock.lost on resuming, and its fencing token is rejected', () => {
-  const stage = new LockCluster(4, 3)
-  const { world } = stage
+  const cluster = new LockCluster(4, 3)
+  const { world } = cluster
   const counter = new FencedCounter()
-  const first = stage.acquire('n4', 'report')
-  const old = stage.waitForGrant(first)
+  const first = cluster.acquire('n4', 'report')
+  const old = cluster.waitForGrant(first)
   const read = counter.read(old.token)
   const resumesAt = world.now + 3 * LEASE_TTL_MS
-  world.stall(stage.host('n4'), 3 * LEASE_TTL_MS)
-  const second = stage.acquire('n1', 'report')
-  const next = stage.waitForGrant(second, MAX_TAKEOVER_MS)
+  world.stall(cluster.host('n4'), 3 * LEASE_TTL_MS)
+  const second = cluster.acquire('n1', 'report')
+  const next = cluster.waitForGrant(second, MAX_TAKEOVER_MS)
   expect(next.token).toBeGreaterThan(old.token)
   expect(counter.write(next.token, counter.read(next.token) ?? -1)).toBe('written')
-  expect(stage.eventsFor('lock.lost', first)).toEqual([])
+  expect(cluster.eventsFor('lock.lost', first)).toEqual([])
   world.run(resumesAt - world.now)
-  expect(stage.eventsFor('lock.lost', first)).toHaveLength(1)
+  expect(cluster.eventsFor('lock.lost', first)).toHaveLength(1)
   expect(counter.write(old.token, read ?? -1)).toBe('refused')
 })
 
@@ -35,17 +35,17 @@ describe('lock takeover with clock drift', () => {
    * time of lock.lost.
    */
   function runTakeover(slow: number, fast: number) {
-    const stage = new LockCluster(5, 3)
-    const { world } = stage
-    world.drift(stage.host('n4'), slow)
-    for (const name of ['n1', 'n2', 'n3']) world.drift(stage.host(name), fast)
-    const first = stage.acquire('n4', 'report')
-    const old = stage.waitForGrant(first)
+    const cluster = new LockCluster(5, 3)
+    const { world } = cluster
+    world.drift(cluster.host('n4'), slow)
+    for (const name of ['n1', 'n2', 'n3']) world.drift(cluster.host(name), fast)
+    const first = cluster.acquire('n4', 'report')
+    const old = cluster.waitForGrant(first)
     world.run(2 * LEASE_TTL_MS)
     world.network.passes = (from, to) => from.name !== 'n4' && to.name !== 'n4'
-    const next = stage.waitForGrant(stage.acquire('n5', 'report'), 3 * LEASE_TTL_MS)
+    const next = cluster.waitForGrant(cluster.acquire('n5', 'report'), 3 * LEASE_TTL_MS)
     world.run(3 * LEASE_TTL_MS)
-    return { old, next, lost: stage.eventsFor('lock.lost', first)[0]?.at ?? NaN }
+    return { old, next, lost: cluster.eventsFor('lock.lost', first)[0]?.at ?? NaN }
   }
 
   test('at 2% drift, the old holder loses the lock before the new one is granted it', () => {
@@ -70,12 +70,12 @@ test.each([
   [5, 10_000],
 ])('no lock is lost in a rolling restart of %i voters, %i ms apart', (voters, intervalMs) => {
   for (let seed = 1; seed <= sample(200, 5); seed++) {
-    const stage = new LockCluster(voters + 2, voters, { seed })
-    const { world } = stage
+    const cluster = new LockCluster(voters + 2, voters, { seed })
+    const { world } = cluster
     const [holder, rival] = [`n${voters + 1}`, `n${voters + 2}`]
-    const held = stage.acquire(holder, 'report')
-    stage.waitForGrant(held)
-    const waitingClaim = stage.acquire(rival, 'report')
+    const held = cluster.acquire(holder, 'report')
+    cluster.waitForGrant(held)
+    const waitingClaim = cluster.acquire(rival, 'report')
     for (const voter of world.hosts.slice(0, voters)) {
       world.crash(voter)
       world.run(Math.min(500, intervalMs / 4))
@@ -85,47 +85,47 @@ test.each([
     world.run(2 * LEASE_TTL_MS)
     expect([
       seed,
-      stage.eventsFor('lock.lost', held),
-      stage.eventsFor('lock.granted', waitingClaim),
+      cluster.eventsFor('lock.lost', held),
+      cluster.eventsFor('lock.granted', waitingClaim),
     ]).toEqual([...[seed, [], []]])
-    stage.release(holder, held)
-    stage.waitForGrant(waitingClaim)
+    cluster.release(holder, held)
+    cluster.waitForGrant(waitingClaim)
   }
 })
 
 test('without a voter majority, held locks are lost and new requests wait with the reason "majority"', () => {
-  const stage = new LockCluster(4, 3)
-  const { world } = stage
-  const held = stage.acquire('n1', 'report')
-  stage.waitForGrant(held)
-  world.crash(stage.host('n2'))
-  world.crash(stage.host('n3'))
-  const request = stage.acquire('n4', 'another')
+  const cluster = new LockCluster(4, 3)
+  const { world } = cluster
+  const held = cluster.acquire('n1', 'report')
+  cluster.waitForGrant(held)
+  world.crash(cluster.host('n2'))
+  world.crash(cluster.host('n3'))
+  const request = cluster.acquire('n4', 'another')
   world.run(2 * LEASE_TTL_MS)
-  expect(stage.eventsFor('lock.lost', held)).toHaveLength(1)
-  expect(stage.eventsFor('lock.waiting', request).map(({ why }) => why)).toContain('majority')
-  expect(stage.eventsFor('lock.granted', request)).toEqual([])
-  for (const name of ['n2', 'n3']) world.start(stage.host(name))
-  stage.waitForGrant(request, LEASE_TTL_MS)
+  expect(cluster.eventsFor('lock.lost', held)).toHaveLength(1)
+  expect(cluster.eventsFor('lock.waiting', request).map(({ why }) => why)).toContain('majority')
+  expect(cluster.eventsFor('lock.granted', request)).toEqual([])
+  for (const name of ['n2', 'n3']) world.start(cluster.host(name))
+  cluster.waitForGrant(request, LEASE_TTL_MS)
 })
 
 test('tokens keep increasing and a held lock stays exclusive while the voter set changes', () => {
-  const stage = new LockCluster(6, 1)
-  const { world } = stage
-  const held = stage.acquire('n6', 'kept')
-  stage.waitForGrant(held)
-  const committees = [['n1', 'n2', 'n3'], ['n4'], ['n2', 'n4', 'n5'], ['n1', 'n3', 'n6'], ['n2']]
+  const cluster = new LockCluster(6, 1)
+  const { world } = cluster
+  const held = cluster.acquire('n6', 'kept')
+  cluster.waitForGrant(held)
+  const voterSets = [['n1', 'n2', 'n3'], ['n4'], ['n2', 'n4', 'n5'], ['n1', 'n3', 'n6'], ['n2']]
   let last = 0
-  for (const names of committees) {
+  for (const names of voterSets) {
     world.configurations.reconfigure(world.getHostIds(names))
     world.broadcastRecord()
     for (let i = 0; i < 20; i++) {
       const by = `n${1 + (i % 5)}`
-      const claim = stage.acquire(by, 'passed on')
-      const { token } = stage.waitForGrant(claim, LEASE_TTL_MS)
+      const claim = cluster.acquire(by, 'passed on')
+      const { token } = cluster.waitForGrant(claim, LEASE_TTL_MS)
       expect(token).toBeGreaterThan(last)
       last = token
-      stage.release(by, claim)
+      cluster.release(by, claim)
       for (const { hostId, node } of world.hosts)
         if (world.configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0))
           world.broadcastRecord()
@@ -133,12 +133,12 @@ test('tokens keep increasing and a held lock stays exclusive while the voter set
     expect(world.configurations.newest.before).toEqual([])
   }
   world.run(3 * LEASE_TTL_MS)
-  expect(stage.eventsFor('lock.lost', held)).toEqual([])
-  const waitingClaim = stage.acquire('n1', 'kept')
+  expect(cluster.eventsFor('lock.lost', held)).toEqual([])
+  const waitingClaim = cluster.acquire('n1', 'kept')
   world.run(2 * LEASE_TTL_MS)
-  expect(stage.eventsFor('lock.granted', waitingClaim)).toEqual([])
-  stage.release('n6', held)
-  stage.waitForGrant(waitingClaim)
+  expect(cluster.eventsFor('lock.granted', waitingClaim)).toEqual([])
+  cluster.release('n6', held)
+  cluster.waitForGrant(waitingClaim)
 })
 
 test.each([
@@ -150,11 +150,11 @@ test.each([
   ['a NUL character', 'a\u0000', 'control'],
   ['a lone surrogate', '\ud800', 'surrogate'],
 ])('an invalid lock name is rejected without affecting later requests: %s', (_, name, rule) => {
-  const stage = new LockCluster(1, 1)
+  const cluster = new LockCluster(1, 1)
   const claims = [{ claim: 1, name, note: '' }]
-  const why = stage.host('n1').node?.locks.command({ kind: 'lock.acquire', claims }, 0)
+  const why = cluster.host('n1').node?.locks.command({ kind: 'lock.acquire', claims }, 0)
   expect(why).toContain(rule)
-  stage.waitForGrant(stage.acquire('n1', 'fine'))
+  cluster.waitForGrant(cluster.acquire('n1', 'fine'))
 })
 
 test.each([
@@ -162,27 +162,29 @@ test.each([
   ['letters of two bytes', 'é'.repeat(127)],
   ...['a b/c:d%', '🦜', '__proto__', 'constructor', '..'].map((name) => [name, name] as const),
 ])('a lock with an unusual but valid name survives voter restarts: %s', (_, name) => {
-  const stage = new LockCluster(4, 3)
-  const claim = stage.acquire('n4', name)
-  stage.waitForGrant(claim)
-  const waitingClaim = stage.acquire('n1', name)
+  const cluster = new LockCluster(4, 3)
+  const claim = cluster.acquire('n4', name)
+  cluster.waitForGrant(claim)
+  const waitingClaim = cluster.acquire('n1', name)
   for (const voter of ['n1', 'n2', 'n3']) {
-    stage.world.crash(stage.host(voter))
-    stage.world.start(stage.host(voter))
-    stage.world.run(LEASE_TTL_MS / 2)
+    cluster.world.crash(cluster.host(voter))
+    cluster.world.start(cluster.host(voter))
+    cluster.world.run(LEASE_TTL_MS / 2)
   }
-  const again = stage.acquire('n1', name)
-  stage.world.run(LEASE_TTL_MS)
-  expect([waitingClaim, again].flatMap((each) => stage.eventsFor('lock.granted', each))).toEqual([])
-  stage.release('n4', claim)
-  stage.waitForGrant(again, 2 * LEASE_TTL_MS)
+  const again = cluster.acquire('n1', name)
+  cluster.world.run(LEASE_TTL_MS)
+  expect([waitingClaim, again].flatMap((each) => cluster.eventsFor('lock.granted', each))).toEqual(
+    [],
+  )
+  cluster.release('n4', claim)
+  cluster.waitForGrant(again, 2 * LEASE_TTL_MS)
 })
 
 test('a new voter that reached too few previous voters finishes its state transfer from an active voter', () => {
-  const stage = new LockCluster(5, 5, { news: 0 })
-  const { world } = stage
-  const late = stage.host('n3')
-  const reachable = ['n1', 'n3'].map((name) => stage.host(name))
+  const cluster = new LockCluster(5, 5, { news: 0 })
+  const { world } = cluster
+  const late = cluster.host('n3')
+  const reachable = ['n1', 'n3'].map((name) => cluster.host(name))
   // n3 reaches only n1, and two of the five previous voters are not a majority.
   world.network.passes = (from, to) =>
     ![from, to].includes(late) || (reachable.includes(from) && reachable.includes(to))
@@ -194,30 +196,31 @@ test('a new voter that reached too few previous voters finishes its state transf
       world.broadcastRecord()
   expect(late.node?.locks.voterStatus.votes).toBe(false)
   // The only active voter left is n1, which n3 has already read.
-  world.crash(stage.host('n2'))
+  world.crash(cluster.host('n2'))
   world.network.passes = () => true
   world.run(1000)
   expect(late.node?.locks.voterStatus.votes).toBe(true)
 })
 
 test('voters that take over from a reset voter set also wait for old sessions to expire', () => {
-  const stage = new LockCluster(7, 3)
-  const { world } = stage
-  const holder = stage.host('n7')
-  const old = stage.acquire('n7', 'report')
-  stage.waitForGrant(old)
-  for (const name of ['n1', 'n2']) world.crash(stage.host(name))
+  const cluster = new LockCluster(7, 3)
+  const { world } = cluster
+  const holder = cluster.host('n7')
+  const old = cluster.acquire('n7', 'report')
+  cluster.waitForGrant(old)
+  for (const name of ['n1', 'n2']) world.crash(cluster.host(name))
   // The holder is partitioned and does not learn of the new voters.
   world.network.passes = (from, to) => ![from, to].includes(holder)
   const announceToOthers = (): void => {
-    const seats = world.configurations.newest
-    for (const host of world.live) if (host !== holder) world.tell(host, { kind: 'seat', seats })
+    const configuration = world.configurations.newest
+    for (const host of world.live)
+      if (host !== holder) world.tell(host, { kind: 'seat', configuration })
     world.run(100)
   }
   world.configurations.reset(world.getHostIds(['n3', 'n4', 'n5']))
   announceToOthers()
   world.configurations.reconfigure(world.getHostIds(['n4', 'n5', 'n6']))
   announceToOthers()
-  const next = stage.waitForGrant(stage.acquire('n4', 'report'), 100_000)
-  expect(stage.eventsFor('lock.lost', old)[0]?.at).toBeLessThan(next.at)
+  const next = cluster.waitForGrant(cluster.acquire('n4', 'report'), 100_000)
+  expect(cluster.eventsFor('lock.lost', old)[0]?.at).toBeLessThan(next.at)
 })

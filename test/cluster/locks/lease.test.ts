@@ -27,21 +27,24 @@ test('after a lost lease, the next session is not renewed until the holder has h
 
 test('a session that replaces one from a clock far ahead stays valid when real time reaches that clock', () => {
   const year = 366 * 86_400_000
-  const begun = 1_700_000_000_000
-  const sessions = new SessionTable({ time: (now) => begun + now }, 0, [])
+  const startTime = 1_700_000_000_000
+  const sessions = new SessionTable({ time: (now) => startTime + now }, 0, [])
   const sessionStartedAt = (time: number) => ({
     host: hostIdFor('n1'),
     generation: Math.floor(time / 1000),
     number: 1,
     ttl: LEASE_TTL_MS,
   })
-  const [early, next] = [sessionStartedAt(begun + 2 * year), sessionStartedAt(begun)]
-  sessions.renew(early, 0)
-  sessions.rejectRenewals(early, LEASE_TTL_MS)
-  sessions.markRevoked(early, LEASE_TTL_MS)
+  const [fromFutureClock, next] = [
+    sessionStartedAt(startTime + 2 * year),
+    sessionStartedAt(startTime),
+  ]
+  sessions.renew(fromFutureClock, 0)
+  sessions.rejectRenewals(fromFutureClock, LEASE_TTL_MS)
+  sessions.markRevoked(fromFutureClock, LEASE_TTL_MS)
   expect(sessions.renew(next, 2 * LEASE_TTL_MS)).toBe(true)
   expect(sessions.clearSupersededRevocation(next, 2 * LEASE_TTL_MS)).toBe(true)
-  expect([early, next].map((each) => sessions.isOver(each, 2 * LEASE_TTL_MS))).toEqual([
+  expect([fromFutureClock, next].map((each) => sessions.isOver(each, 2 * LEASE_TTL_MS))).toEqual([
     true,
     false,
   ])

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { LockCluster, LEASE_TTL_MS, type LockEventOfKind } from './lock-cluster.js'
 
-class QueryStage extends LockCluster {
+class QueryCluster extends LockCluster {
   private queries = 0
 
   /** Pages through the held locks on agent `by` and returns their names. */
@@ -47,77 +47,77 @@ class QueryStage extends LockCluster {
         event.kind === kind && event.query === query ? [event as LockEventOfKind<K>] : [],
       )[0]
     this.world.until(() => find() !== undefined, 2000, 1)
-    return assertDefined(find(), `an answer of the kind ${kind}`)
+    return assertDefined(find(), `a response of kind ${kind}`)
   }
 }
 
 test('a released lock is not listed, even if one voter missed the release', () => {
-  const stage = new QueryStage(4, 3)
-  stage.releaseWhileN3IsPartitioned(['a', 'b', 'c'])
-  stage.waitForGrant(stage.acquire('n1', 'd'))
+  const cluster = new QueryCluster(4, 3)
+  cluster.releaseWhileN3IsPartitioned(['a', 'b', 'c'])
+  cluster.waitForGrant(cluster.acquire('n1', 'd'))
   // The agent on n3 gets the reply of its own outdated voter first.
   for (const by of ['n1', 'n2', 'n3', 'n4'])
     for (const most of [1, 2, 1000])
-      expect([by, most, stage.list(by, most)]).toEqual([by, most, ['d']])
+      expect([by, most, cluster.list(by, most)]).toEqual([by, most, ['d']])
 })
 
 test('a released lock is not listed if a voter restarted before deleting the holder from disk', () => {
-  const stage = new QueryStage(4, 3)
-  const { world } = stage
-  const claim = stage.acquire('n4', 'a')
-  stage.waitForGrant(claim)
+  const cluster = new QueryCluster(4, 3)
+  const { world } = cluster
+  const claim = cluster.acquire('n4', 'a')
+  cluster.waitForGrant(claim)
   world.run(5000)
-  stage.release('n4', claim)
+  cluster.release('n4', claim)
   world.run(100)
-  world.crash(stage.host('n3'))
-  world.start(stage.host('n3'))
+  world.crash(cluster.host('n3'))
+  world.start(cluster.host('n3'))
   world.run(5000)
-  expect(stage.inspect('n3', 'a').sights.filter(({ value }) => value.holder !== null)).toHaveLength(
-    1,
-  )
-  expect(stage.list('n3')).toEqual([])
+  expect(
+    cluster.inspect('n3', 'a').sights.filter(({ value }) => value.holder !== null),
+  ).toHaveLength(1)
+  expect(cluster.list('n3')).toEqual([])
 })
 
 test('a released lock is reported free if one voter missed the release and the others have restarted since', () => {
-  const stage = new QueryStage(4, 3)
-  const { world } = stage
-  stage.releaseWhileN3IsPartitioned(['a'])
-  expect(stage.inspect('n3', 'a').value.holder).toBeNull()
+  const cluster = new QueryCluster(4, 3)
+  const { world } = cluster
+  cluster.releaseWhileN3IsPartitioned(['a'])
+  expect(cluster.inspect('n3', 'a').value.holder).toBeNull()
   for (const name of ['n1', 'n2']) {
-    world.crash(stage.host(name))
-    world.start(stage.host(name))
+    world.crash(cluster.host(name))
+    world.start(cluster.host(name))
   }
   world.run(5000)
-  const { value, sights } = stage.inspect('n3', 'a')
-  expect(sights.map((sight) => sight.value.holder !== null).sort()).toEqual([false, false, true])
+  const { value, sights } = cluster.inspect('n3', 'a')
+  expect(sights.map((report) => report.value.holder !== null).sort()).toEqual([false, false, true])
   expect(value.holder).toBeNull()
 })
 
 test('a held lock is listed while one voter is down', () => {
-  const stage = new QueryStage(4, 3)
-  stage.waitForGrant(stage.acquire('n4', 'a'))
-  stage.world.run(100)
-  stage.world.crash(stage.host('n3'))
-  expect(stage.list('n1')).toEqual(['a'])
-  expect(stage.inspect('n1', 'a').value.holder).not.toBeNull()
+  const cluster = new QueryCluster(4, 3)
+  cluster.waitForGrant(cluster.acquire('n4', 'a'))
+  cluster.world.run(100)
+  cluster.world.crash(cluster.host('n3'))
+  expect(cluster.list('n1')).toEqual(['a'])
+  expect(cluster.inspect('n1', 'a').value.holder).not.toBeNull()
 })
 
 test('the locks of an agent that has been dead for one TTL are reported free, even without waiters', () => {
-  const stage = new QueryStage(4, 3)
-  const { world } = stage
-  for (const name of ['a', 'c']) stage.waitForGrant(stage.acquire('n4', name))
-  stage.waitForGrant(stage.acquire('n1', 'b'))
-  world.crash(stage.host('n4'))
+  const cluster = new QueryCluster(4, 3)
+  const { world } = cluster
+  for (const name of ['a', 'c']) cluster.waitForGrant(cluster.acquire('n4', name))
+  cluster.waitForGrant(cluster.acquire('n1', 'b'))
+  world.crash(cluster.host('n4'))
   world.run(LEASE_TTL_MS / 2)
-  expect(stage.list('n1')).toEqual(['a', 'b', 'c'])
-  expect(stage.inspect('n1', 'a').value.holder).not.toBeNull()
+  expect(cluster.list('n1')).toEqual(['a', 'b', 'c'])
+  expect(cluster.inspect('n1', 'a').value.holder).not.toBeNull()
   world.run(LEASE_TTL_MS)
-  for (const most of [1, 2, 1000]) expect(stage.list('n1', most)).toEqual(['b'])
-  expect(stage.inspect('n1', 'a').value.holder).toBeNull()
+  for (const most of [1, 2, 1000]) expect(cluster.list('n1', most)).toEqual(['b'])
+  expect(cluster.inspect('n1', 'a').value.holder).toBeNull()
 })
 
 test.each([255, 256])('listing with a prefix of %i characters returns an empty page', (size) => {
-  const { world } = new QueryStage(4, 3)
+  const { world } = new QueryCluster(4, 3)
   const request = { kind: 'lock.list', query: 9, after: '', most: 10 } as const
   world.tell(world.host('n4'), { ...request, prefix: 'x'.repeat(size) })
   world.run(3000)

@@ -16,6 +16,7 @@ export type LockEventOfKind<K extends LockEventKind> = Extract<LockEvent, { kind
 
 export const LEASE_TTL_MS: Millis = 10_000
 
+/** A snapshot of an agent's disk, with the index of the ring record that the agent had. */
 interface Backup {
   readonly disk: ReadonlyMap<string, Uint8Array>
   readonly record: number

@@ -8,15 +8,15 @@ import { LockCluster } from './lock-cluster.js'
  * each of four handovers.
  */
 function countEventsPerHandover(waiting: number): number[] {
-  const stage = new LockCluster(1, 1)
-  const { world } = stage
+  const cluster = new LockCluster(1, 1)
+  const { world } = cluster
   const claims = Array.from({ length: waiting }, (_, i) => ({ claim: i + 1, name: 'a', note: '' }))
-  world.tell(stage.host('n1'), { kind: 'lock.acquire', claims })
-  let last = stage.waitForGrant(1)
+  world.tell(cluster.host('n1'), { kind: 'lock.acquire', claims })
+  let last = cluster.waitForGrant(1)
   return [2, 3, 4, 5].map((claim) => {
     const before = world.told.length
-    stage.release('n1', claim - 1)
-    const next = stage.waitForGrant(claim)
+    cluster.release('n1', claim - 1)
+    const next = cluster.waitForGrant(claim)
     expect(next.token).toBeGreaterThan(last.token)
     last = next
     world.run(100)
@@ -32,27 +32,27 @@ test('a handover goes to the next waiter, and emits as many events with 1,000 wa
 })
 
 test('a waiter gets lock.waiting when it queues, and again only when it nears the head of the queue', () => {
-  const stage = new LockCluster(1, 1)
+  const cluster = new LockCluster(1, 1)
   const claims = Array.from({ length: 3 * NOTIFIED_QUEUE_HEAD_LENGTH }, () =>
-    stage.acquire('n1', 'a'),
+    cluster.acquire('n1', 'a'),
   )
   const [first = 0, second = 0] = claims
   const last = claims.at(-1) ?? 0
-  const held = stage.waitForGrant(first)
-  expect(stage.eventsFor('lock.waiting', last)).toMatchObject([{ value: { token: held.token } }])
-  stage.release('n1', first)
-  const next = stage.waitForGrant(second)
-  expect(stage.eventsFor('lock.waiting', claims[2] ?? 0)).toMatchObject([
+  const held = cluster.waitForGrant(first)
+  expect(cluster.eventsFor('lock.waiting', last)).toMatchObject([{ value: { token: held.token } }])
+  cluster.release('n1', first)
+  const next = cluster.waitForGrant(second)
+  expect(cluster.eventsFor('lock.waiting', claims[2] ?? 0)).toMatchObject([
     { value: { token: held.token } },
     { value: { token: next.token } },
   ])
-  expect(stage.eventsFor('lock.waiting', last)).toHaveLength(1)
+  expect(cluster.eventsFor('lock.waiting', last)).toHaveLength(1)
   for (const claim of claims.slice(1, -2)) {
-    stage.waitForGrant(claim)
-    stage.release('n1', claim)
+    cluster.waitForGrant(claim)
+    cluster.release('n1', claim)
   }
-  const before = stage.waitForGrant(claims.at(-2) ?? 0)
-  expect(stage.eventsFor('lock.waiting', last).at(-1)).toMatchObject({
+  const before = cluster.waitForGrant(claims.at(-2) ?? 0)
+  expect(cluster.eventsFor('lock.waiting', last).at(-1)).toMatchObject({
     value: { token: before.token },
   })
 })

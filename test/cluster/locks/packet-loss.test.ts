@@ -13,9 +13,9 @@ import { LockCluster } from './lock-cluster.js'
 const NAME = `${VALUE_REGISTER_PREFIX}shop`
 
 interface ContentionResult {
-  readonly changes: number
+  readonly successfulWrites: number
   /** The longest time between two successful writes. */
-  readonly gap: Millis
+  readonly longestGap: Millis
   /** The number of writes that failed because too few voters responded. */
   readonly unanswered: number
 }
@@ -26,7 +26,7 @@ interface ContentionResult {
 function runContendingWriters(link: Partial<Link>, durationMs: Millis): ContentionResult {
   const { world } = new LockCluster(5, 5, { link })
   const writerByQuery = new Map<number, string>()
-  let [queries, changes, unanswered, gap, last] = [0, 0, 0, 0, world.now]
+  let [queries, successfulWrites, unanswered, longestGap, lastSuccessAt] = [0, 0, 0, 0, world.now]
   const write = (by: string, after: number): void => {
     const query = ++queries
     writerByQuery.set(query, by)
@@ -35,33 +35,37 @@ function runContendingWriters(link: Partial<Link>, durationMs: Millis): Contenti
   }
   world.onTold = ({ event }) => {
     if (event.kind !== 'lock.text' && event.kind !== 'lock.unanswered') return
-    const by = assertDefined(writerByQuery.get(event.query), 'a question that has no answer yet')
+    const by = assertDefined(writerByQuery.get(event.query), 'a pending write')
     writerByQuery.delete(event.query)
     if (event.kind === 'lock.unanswered') unanswered++
     else if (event.made) {
-      changes++
-      gap = Math.max(gap, world.now - last)
-      last = world.now
+      successfulWrites++
+      longestGap = Math.max(longestGap, world.now - lastSuccessAt)
+      lastSuccessAt = world.now
     }
     const token = event.kind === 'lock.text' ? event.token : 0
     world.after(100, () => write(by, token))
   }
   for (const { name } of world.hosts) write(name, 0)
   world.run(durationMs)
-  return { changes, unanswered, gap: Math.max(gap, world.now - last) }
+  return {
+    successfulWrites,
+    unanswered,
+    longestGap: Math.max(longestGap, world.now - lastSuccessAt),
+  }
 }
 
 test('writes of 5 kB to a value register keep succeeding at 37% packet loss', () => {
-  const { changes, unanswered, gap } = runContendingWriters({ loss: 0.37 }, 10_000)
-  expect(changes).toBeGreaterThan(40)
-  expect(gap).toBeLessThan(1000)
+  const { successfulWrites, unanswered, longestGap } = runContendingWriters({ loss: 0.37 }, 10_000)
+  expect(successfulWrites).toBeGreaterThan(40)
+  expect(longestGap).toBeLessThan(1000)
   expect(unanswered).toBe(0)
 })
 
 test('contending writers make progress over links with 60 to 140 ms of delay', () => {
   const link = { delay: { kind: 'uniform', from: 60, to: 140 } } as const
-  const { changes, unanswered } = runContendingWriters(link, 20_000)
-  expect(changes).toBeGreaterThan(15)
+  const { successfulWrites, unanswered } = runContendingWriters(link, 20_000)
+  expect(successfulWrites).toBeGreaterThan(15)
   expect(unanswered).toBe(0)
 })
 
@@ -106,27 +110,38 @@ function getSentBytes(effect: Effect<LockEvent>): Uint8Array[] {
 test('if two partial messages exceed the reassembly limit, one is dropped and the other completes', () => {
   const fragments = new FragmentTransport(new LockOutbox(), 1400, Random.from(1))
   const bytes = new Uint8Array(1200)
-  const of = 4000
-  const receive = (message: number, place: number): Uint8Array | undefined =>
-    fragments.handleDatagram('peer', { message, sending: place + 1, place, of, bytes }, 0)
-  for (let place = 0; place < of - 1; place++) for (const message of [1, 2]) receive(message, place)
-  const reassembled = [1, 2].flatMap((message) => receive(message, of - 1) ?? [])
-  expect(reassembled.map(({ length }) => length)).toEqual([of * bytes.length])
+  const fragmentCount = 4000
+  const receive = (message: number, index: number): Uint8Array | undefined =>
+    fragments.handleDatagram(
+      'peer',
+      { messageId: message, packetNumber: index + 1, index, fragmentCount, bytes },
+      0,
+    )
+  for (let index = 0; index < fragmentCount - 1; index++)
+    for (const message of [1, 2]) receive(message, index)
+  const reassembled = [1, 2].flatMap((message) => receive(message, fragmentCount - 1) ?? [])
+  expect(reassembled.map(({ length }) => length)).toEqual([fragmentCount * bytes.length])
 })
 
 test('retransmission adapts to a slow lossless link, so short messages are sent only once', () => {
   const [near, far] = [1, 75].map((delay) => {
-    const stage = new LockCluster(4, 3, {
+    const cluster = new LockCluster(4, 3, {
       link: { delay: { kind: 'uniform', from: delay, to: delay } },
     })
-    const { world } = stage
+    const { world } = cluster
     let sent = 0
     world.network.onSent = () => {
       sent++
     }
     for (const query of [1, 2]) {
       sent = 0
-      world.tell(stage.host('n4'), { kind: 'lock.read', query, name: NAME, seen: 0, waits: false })
+      world.tell(cluster.host('n4'), {
+        kind: 'lock.read',
+        query,
+        name: NAME,
+        seen: 0,
+        waits: false,
+      })
       world.run(1000)
     }
     return sent

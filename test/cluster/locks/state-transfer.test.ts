@@ -20,10 +20,17 @@ function createStateWithLocks(): RestoredLocks {
   const session = { host: A, generation: 5, number: 1, ttl: 10_000 }
   const value = { token: 5, holder: { session, since: 1, note: '' } }
   const held = Array.from({ length: LOCK_COUNT }, (_, i) => {
-    return { name: `lock ${String(i).padStart(6, '0')}`, promised: 5, at: 5, value }
+    return { name: `lock ${String(i).padStart(6, '0')}`, promised: 5, acceptedBallot: 5, value }
   })
-  const status = { since: 1, resets: 0, ceiling: 2 ** 20, writes: 9, votes: true, muted: false }
-  return { status, held, refused: [] }
+  const status = {
+    configurationEpoch: 1,
+    resets: 0,
+    ceiling: 2 ** 20,
+    writeCount: 9,
+    hasCompleteState: true,
+    hasStaleDisk: false,
+  }
+  return { status, registers: held, revokedSessions: [] }
 }
 
 test.each([20, 100, 700])(
@@ -65,17 +72,17 @@ test.each([20, 100, 700])(
           step(self)
         })
       for (const { to, body } of envelopes) {
-        if (body.kind === 'copied') sentPages.push(`${self} after ${body.after}`)
-        const head = { sender: self, cluster: 0, since: 2, writes: 0 }
+        if (body.kind === 'registerPage') sentPages.push(`${self} after ${body.after}`)
+        const head = { sender: self, cluster: 0, configurationEpoch: 2, writeCount: 0 }
         schedule(1, () => {
           voters.get(to)?.voter.handleMessage({ head, body }, 'stream', now)
           step(to)
         })
       }
     }
-    const seats = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
+    const configuration = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
     for (const [self, { voter }] of voters) {
-      voter.reconfigure(seats, MAX_FEATURE_LEVEL, 0)
+      voter.reconfigure(configuration, MAX_FEATURE_LEVEL, 0)
       step(self)
     }
     while (!newVoter.isVoting) {
@@ -84,7 +91,7 @@ test.each([20, 100, 700])(
         now = Math.max(now, newVoter.wakeAt)
         step(D)
       } else {
-        const next = assertDefined(tasks.shift(), 'something to come')
+        const next = assertDefined(tasks.shift(), 'a scheduled task')
         now = next.at
         next.act()
       }
@@ -95,40 +102,40 @@ test.each([20, 100, 700])(
 )
 
 test('fencing tokens keep rising if a voter evicted a free lock and then copies it from a voter that missed its grants', () => {
-  const stage = new LockCluster(5, 3)
-  const { world } = stage
+  const cluster = new LockCluster(5, 3)
+  const { world } = cluster
   const { network } = world
-  const first = stage.acquire('n4', 'doc')
-  stage.waitForGrant(first)
+  const first = cluster.acquire('n4', 'doc')
+  cluster.waitForGrant(first)
   world.run(100)
   network.passes = (from, to) => from.name !== 'n3' && to.name !== 'n3'
-  stage.release('n4', first)
+  cluster.release('n4', first)
   let token = 0
   for (let i = 0; i < 20; i++) {
-    const claim = stage.acquire('n4', 'doc')
-    token = stage.waitForGrant(claim).token
-    stage.release('n4', claim)
+    const claim = cluster.acquire('n4', 'doc')
+    token = cluster.waitForGrant(claim).token
+    cluster.release('n4', claim)
   }
   world.run(100)
   // Request enough other locks to evict this one from the memory of n1.
-  const { hostId: sender, address } = stage.host('n4')
-  const asks = Array.from({ length: MAX_IDLE_REGISTERS }, (_, i) => {
-    return { kind: 'prepare', name: `other ${i}`, ballot: token + 3, insists: false } as const
+  const { hostId: sender, address } = cluster.host('n4')
+  const requests = Array.from({ length: MAX_IDLE_REGISTERS }, (_, i) => {
+    return { kind: 'prepare', name: `other ${i}`, ballot: token + 3, force: false } as const
   })
-  const head = { sender, cluster: 0, since: 1, writes: 0 }
+  const head = { sender, cluster: 0, configurationEpoch: 1, writeCount: 0 }
   const bytes = assertDefined(
-    encodeLockMessage({ head, body: { kind: 'asks', life: 0, asks } }),
+    encodeLockMessage({ head, body: { kind: 'requests', generation: 0, requests } }),
     'a message',
   )
-  world.inject(stage.host('n1').address, address, bytes, 'stream')
+  world.inject(cluster.host('n1').address, address, bytes, 'stream')
   world.run(100)
-  world.crash(stage.host('n4'))
-  world.crash(stage.host('n2'))
+  world.crash(cluster.host('n4'))
+  world.crash(cluster.host('n2'))
   network.passes = () => true
   world.configurations.reconfigure(world.getHostIds(['n1']))
   world.broadcastRecord()
   world.run(1000)
-  expect(stage.waitForGrant(stage.acquire('n5', 'doc'), 2 * LEASE_TTL_MS).token).toBeGreaterThan(
-    token,
-  )
+  expect(
+    cluster.waitForGrant(cluster.acquire('n5', 'doc'), 2 * LEASE_TTL_MS).token,
+  ).toBeGreaterThan(token)
 })

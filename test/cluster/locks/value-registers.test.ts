@@ -25,9 +25,9 @@ type RegisterRequest =
 class RegisterCluster extends LockCluster {
   private queries = 0
 
-  submit(by: string, asked: RegisterRequest, name = NAME): number {
+  submit(by: string, request: RegisterRequest, name = NAME): number {
     const query = ++this.queries
-    this.world.tell(this.host(by), { ...asked, query, name })
+    this.world.tell(this.host(by), { ...request, query, name })
     return query
   }
 
@@ -39,12 +39,13 @@ class RegisterCluster extends LockCluster {
   }
 
   /** Submits a request and advances time until it succeeds. */
-  submitAndWait(by: string, asked: RegisterRequest, name = NAME): LockEventOfKind<'lock.text'> {
-    const query = this.submit(by, asked, name)
+  submitAndWait(by: string, request: RegisterRequest, name = NAME): LockEventOfKind<'lock.text'> {
+    const query = this.submit(by, request, name)
     this.world.until(() => this.findResponse(query) !== undefined, 5000, 1)
-    const answer = assertDefined(this.findResponse(query), 'an answer')
-    if (answer.kind === 'lock.unanswered') throw new Error(`too few answer (${answer.why})`)
-    return answer
+    const response = assertDefined(this.findResponse(query), 'a response')
+    if (response.kind === 'lock.unanswered')
+      throw new Error(`too few voters responded (${response.why})`)
+    return response
   }
 
   /**
@@ -66,22 +67,22 @@ class RegisterCluster extends LockCluster {
 }
 
 test('a register write succeeds only with the token of the current value', () => {
-  const stage = new RegisterCluster(5, 3)
-  expect(stage.read('n5')).toMatchObject({ token: 0, text: null })
-  const first = stage.write('n4', 0, 'one')
+  const cluster = new RegisterCluster(5, 3)
+  expect(cluster.read('n5')).toMatchObject({ token: 0, text: null })
+  const first = cluster.write('n4', 0, 'one')
   expect(first).toMatchObject({ made: true, text: 'one' })
-  expect(stage.write('n1', 0, 'other')).toMatchObject({ made: false, text: 'one' })
-  const second = stage.write('n1', first.token, 'two')
+  expect(cluster.write('n1', 0, 'other')).toMatchObject({ made: false, text: 'one' })
+  const second = cluster.write('n1', first.token, 'two')
   expect(second.token).toBeGreaterThan(first.token)
   for (const by of ['n1', 'n2', 'n4', 'n5'])
-    expect(stage.read(by)).toMatchObject({ token: second.token, text: 'two' })
+    expect(cluster.read(by)).toMatchObject({ token: second.token, text: 'two' })
 })
 
 test('a register survives a restart of all voters and voter changes, and is not listed as a lock', () => {
-  const stage = new RegisterCluster(6, 3)
-  const { world } = stage
+  const cluster = new RegisterCluster(6, 3)
+  const { world } = cluster
   const long = 'é'.repeat(MAX_REGISTER_VALUE_BYTES / 2)
-  const { token } = stage.write('n1', 0, long)
+  const { token } = cluster.write('n1', 0, long)
   for (const host of world.hosts) world.crash(host)
   for (const host of world.hosts) world.start(host)
   world.run(5000)
@@ -94,83 +95,83 @@ test('a register survives a restart of all voters and voter changes, and is not 
         world.broadcastRecord()
     expect(world.configurations.newest.before).toEqual([])
   }
-  expect(stage.read('n1')).toMatchObject({ token, text: long })
-  const lock = stage.acquire('n1', 'a lock')
-  stage.waitForGrant(lock)
-  world.tell(stage.host('n1'), { kind: 'lock.list', query: 1000, after: '', prefix: '', most: 1 })
+  expect(cluster.read('n1')).toMatchObject({ token, text: long })
+  const lock = cluster.acquire('n1', 'a lock')
+  cluster.waitForGrant(lock)
+  world.tell(cluster.host('n1'), { kind: 'lock.list', query: 1000, after: '', prefix: '', most: 1 })
   world.run(1000)
   const listed = world.told.flatMap(({ event }) => (event.kind === 'lock.listed' ? [event] : []))
   expect(listed.flatMap(({ locks }) => locks.map(({ name }) => name))).toEqual(['a lock'])
 })
 
 test('a blocking read returns as soon as a write commits, even with one voter down', () => {
-  const stage = new RegisterCluster(4, 3)
-  const { world } = stage
-  const { token } = stage.write('n4', 0, 'one')
-  const blockingRead = stage.submit('n1', { kind: 'lock.read', seen: token, waits: true })
+  const cluster = new RegisterCluster(4, 3)
+  const { world } = cluster
+  const { token } = cluster.write('n4', 0, 'one')
+  const blockingRead = cluster.submit('n1', { kind: 'lock.read', seen: token, waits: true })
   world.run(3000)
-  expect(stage.findResponse(blockingRead)).toBeUndefined()
-  world.crash(stage.host('n3'))
-  const asked = world.now
-  stage.write('n2', token, 'two')
-  world.until(() => stage.findResponse(blockingRead) !== undefined, 1000, 1)
-  expect(stage.findResponse(blockingRead)).toMatchObject({ text: 'two' })
-  expect(world.now - asked).toBeLessThan(100)
+  expect(cluster.findResponse(blockingRead)).toBeUndefined()
+  world.crash(cluster.host('n3'))
+  const writtenAt = world.now
+  cluster.write('n2', token, 'two')
+  world.until(() => cluster.findResponse(blockingRead) !== undefined, 1000, 1)
+  expect(cluster.findResponse(blockingRead)).toMatchObject({ text: 'two' })
+  expect(world.now - writtenAt).toBeLessThan(100)
 })
 
 test('a write whose replies were lost is reported as successful, even after later writes', () => {
-  const stage = new RegisterCluster(5, 3, { ttl: 300, usualTtl: 300 })
-  const { world } = stage
-  const { token } = stage.write('n4', 0, 'one')
+  const cluster = new RegisterCluster(5, 3, { ttl: 300, usualTtl: 300 })
+  const { world } = cluster
+  const { token } = cluster.write('n4', 0, 'one')
   // Messages from n4 arrive, but n4 receives none.
-  world.network.passes = (_, to) => to !== stage.host('n4')
-  const lost = stage.submit('n4', { kind: 'lock.write', after: token, text: 'two' })
+  world.network.passes = (_, to) => to !== cluster.host('n4')
+  const lost = cluster.submit('n4', { kind: 'lock.write', after: token, text: 'two' })
   world.run(100)
-  const second = stage.read('n5')
+  const second = cluster.read('n5')
   expect(second.text).toBe('two')
-  stage.write('n5', second.token, 'three')
-  expect(stage.findResponse(lost)).toBeUndefined()
+  cluster.write('n5', second.token, 'three')
+  expect(cluster.findResponse(lost)).toBeUndefined()
   // Restart the voters so that they do not retransmit their earlier replies.
-  for (const voter of ['n1', 'n2', 'n3'].map((name) => stage.host(name))) {
+  for (const voter of ['n1', 'n2', 'n3'].map((name) => cluster.host(name))) {
     world.crash(voter)
     world.start(voter)
   }
   world.network.passes = () => true
   world.run(2000)
-  expect(stage.findResponse(lost)).toMatchObject({ made: true, text: 'three' })
+  expect(cluster.findResponse(lost)).toMatchObject({ made: true, text: 'three' })
 })
 
 test('a value that a majority has not yet persisted is never returned by a read', () => {
-  const stage = new RegisterCluster(4, 3)
-  for (const name of ['n1', 'n2']) stage.host(name).storing = 'hangs'
-  const writes = stage.submit('n3', { kind: 'lock.write', after: 0, text: 'one' })
-  stage.world.run(50)
-  const reads = stage.submit('n4', { kind: 'lock.read', seen: 0, waits: false })
-  stage.world.run(4000)
-  for (const query of [writes, reads])
-    expect(stage.findResponse(query)).toMatchObject({ kind: 'lock.unanswered' })
+  const cluster = new RegisterCluster(4, 3)
+  for (const name of ['n1', 'n2']) cluster.host(name).storing = 'hangs'
+  const writeQuery = cluster.submit('n3', { kind: 'lock.write', after: 0, text: 'one' })
+  cluster.world.run(50)
+  const readQuery = cluster.submit('n4', { kind: 'lock.read', seen: 0, waits: false })
+  cluster.world.run(4000)
+  for (const query of [writeQuery, readQuery])
+    expect(cluster.findResponse(query)).toMatchObject({ kind: 'lock.unanswered' })
 })
 
 test('a value whose disk writes failed is written again by the next read', () => {
-  const stage = new RegisterCluster(4, 3)
-  for (const name of ['n1', 'n2']) stage.host(name).storing = 'fails'
-  const refused = stage.submit('n3', { kind: 'lock.write', after: 0, text: 'one' })
-  stage.world.run(4000)
-  expect(stage.findResponse(refused)).toMatchObject({ kind: 'lock.unanswered' })
-  for (const name of ['n1', 'n2']) stage.host(name).storing = 'works'
-  expect(stage.read('n4')).toMatchObject({ text: 'one' })
+  const cluster = new RegisterCluster(4, 3)
+  for (const name of ['n1', 'n2']) cluster.host(name).storing = 'fails'
+  const failedWrite = cluster.submit('n3', { kind: 'lock.write', after: 0, text: 'one' })
+  cluster.world.run(4000)
+  expect(cluster.findResponse(failedWrite)).toMatchObject({ kind: 'lock.unanswered' })
+  for (const name of ['n1', 'n2']) cluster.host(name).storing = 'works'
+  expect(cluster.read('n4')).toMatchObject({ text: 'one' })
 })
 
 test('without a majority, reads and writes fail with the reason "majority"', () => {
-  const stage = new RegisterCluster(4, 3)
-  for (const name of ['n1', 'n2']) stage.world.crash(stage.host(name))
+  const cluster = new RegisterCluster(4, 3)
+  for (const name of ['n1', 'n2']) cluster.world.crash(cluster.host(name))
   const queries = [
-    stage.submit('n4', { kind: 'lock.read', seen: 0, waits: false }),
-    stage.submit('n4', { kind: 'lock.write', after: 0, text: 'one' }),
+    cluster.submit('n4', { kind: 'lock.read', seen: 0, waits: false }),
+    cluster.submit('n4', { kind: 'lock.write', after: 0, text: 'one' }),
   ]
-  stage.world.run(4000)
+  cluster.world.run(4000)
   for (const query of queries)
-    expect(stage.findResponse(query)).toMatchObject({ kind: 'lock.unanswered', why: 'majority' })
+    expect(cluster.findResponse(query)).toMatchObject({ kind: 'lock.unanswered', why: 'majority' })
 })
 
 test('a register write fails at once, with no other effect, below the required feature level', () => {
@@ -198,102 +199,104 @@ test('a register write fails at once, with no other effect, below the required f
 
 test("every concurrent writer learns its outcome, even with more writers than the register's history holds", () => {
   const agents = MAX_TRACKED_WRITERS + 16
-  const stage = new RegisterCluster(agents, 5)
-  const { world } = stage
+  const cluster = new RegisterCluster(agents, 5)
+  const { world } = cluster
   const names = world.hosts.map(({ name }) => name)
   let after = 0
-  for (const by of names) after = stage.write(by, after, by).token
-  const asked = names.map((by) => stage.submit(by, { kind: 'lock.write', after, text: by }))
-  const answers = (): ReturnType<typeof stage.findResponse>[] =>
-    asked.map((each) => stage.findResponse(each))
-  world.until(() => !answers().includes(undefined), 10_000, 10)
-  const results = answers().map((each) => (each?.kind === 'lock.text' ? each.made : each?.why))
+  for (const by of names) after = cluster.write(by, after, by).token
+  const queries = names.map((by) => cluster.submit(by, { kind: 'lock.write', after, text: by }))
+  const getResponses = (): ReturnType<typeof cluster.findResponse>[] =>
+    queries.map((each) => cluster.findResponse(each))
+  world.until(() => !getResponses().includes(undefined), 10_000, 10)
+  const results = getResponses().map((each) => (each?.kind === 'lock.text' ? each.made : each?.why))
   expect(results.sort()).toEqual([...names.slice(1).map(() => false), true])
 })
 
 test('a read stays valid if most new voters copied an uncommitted write from a single previous voter', () => {
-  const stage = new RegisterCluster(8, 3)
-  const { world } = stage
-  const { token } = stage.write('n7', 0, 'one')
+  const cluster = new RegisterCluster(8, 3)
+  const { world } = cluster
+  const { token } = cluster.write('n7', 0, 'one')
   world.run(100)
   // Two writes each reach one voter and time out.
-  stage.connectOnly('n7 n1')
-  stage.submit('n7', { kind: 'lock.write', after: token, text: 'lower' })
+  cluster.connectOnly('n7 n1')
+  cluster.submit('n7', { kind: 'lock.write', after: token, text: 'lower' })
   world.run(7000)
-  stage.connectOnly('n8 n2 n3')
+  cluster.connectOnly('n8 n2 n3')
   world.network.onSent = ({ bytes }) => {
-    if (Buffer.from(bytes).includes('higher')) stage.connectOnly('n8 n2')
+    if (Buffer.from(bytes).includes('higher')) cluster.connectOnly('n8 n2')
   }
-  stage.submit('n8', { kind: 'lock.write', after: token, text: 'higher' })
+  cluster.submit('n8', { kind: 'lock.write', after: token, text: 'higher' })
   world.run(7000)
   world.network.onSent = undefined
-  stage.connectOnly('n4 n5 n1 n3', 'n6 n2 n3')
+  cluster.connectOnly('n4 n5 n1 n3', 'n6 n2 n3')
   world.configurations.reconfigure(world.getHostIds(['n4', 'n5', 'n6']))
   world.broadcastRecord()
   world.run(2000)
-  stage.connectOnly('n7 n4 n5')
-  const seen = stage.read('n7')
-  stage.connectOnly('n8 n5 n6')
-  expect(stage.read('n8')).toMatchObject({ token: seen.token, text: seen.text })
+  cluster.connectOnly('n7 n4 n5')
+  const seen = cluster.read('n7')
+  cluster.connectOnly('n8 n5 n6')
+  expect(cluster.read('n8')).toMatchObject({ token: seen.token, text: seen.text })
 })
 
 test('a blocking read returns the new value even if a write on the same agent lost the race', () => {
-  const stage = new RegisterCluster(5, 3)
-  const { world } = stage
-  const { token } = stage.write('n1', 0, 'one')
+  const cluster = new RegisterCluster(5, 3)
+  const { world } = cluster
+  const { token } = cluster.write('n1', 0, 'one')
   world.run(100)
-  const blockingRead = stage.submit('n5', { kind: 'lock.read', seen: token, waits: true })
+  const blockingRead = cluster.submit('n5', { kind: 'lock.read', seen: token, waits: true })
   world.run(100)
-  const first = stage.submit('n4', { kind: 'lock.write', after: token, text: 'two' })
+  const first = cluster.submit('n4', { kind: 'lock.write', after: token, text: 'two' })
   world.run(0.5)
-  const second = stage.submit('n5', { kind: 'lock.write', after: token, text: 'other' })
+  const second = cluster.submit('n5', { kind: 'lock.write', after: token, text: 'other' })
   world.run(1000)
-  expect([first, second].map((query) => stage.findResponse(query))).toMatchObject([
+  expect([first, second].map((query) => cluster.findResponse(query))).toMatchObject([
     { made: true },
     { made: false },
   ])
-  expect(stage.findResponse(blockingRead)).toMatchObject({ text: 'two' })
+  expect(cluster.findResponse(blockingRead)).toMatchObject({ text: 'two' })
 })
 
 test('a first write accepted by one voter is not reported as failed if it can still be read after the other voters restart', () => {
-  const stage = new RegisterCluster(5, 3, { ttl: 300, usualTtl: 300 })
-  const { world } = stage
+  const cluster = new RegisterCluster(5, 3, { ttl: 300, usualTtl: 300 })
+  const { world } = cluster
   const [first, ...others] = world.configurations.newest.voters.map((id) =>
     assertDefined(
       world.hosts.find(({ hostId }) => hostId === id),
       'a voter',
     ),
   )
-  const [writer, rival] = [stage.host('n4'), stage.host('n5')]
+  const [writer, rival] = [cluster.host('n4'), cluster.host('n5')]
   world.network.onSent = ({ bytes }) => {
     if (Buffer.from(bytes).includes('first text'))
       world.network.passes = (from, to) => from !== writer || to === first
   }
-  const writes = stage.submit('n4', { kind: 'lock.write', after: 0, text: 'first text' })
+  const writeQuery = cluster.submit('n4', { kind: 'lock.write', after: 0, text: 'first text' })
   world.run(1100)
   world.network.onSent = undefined
   // The rival takes the writer's turn at the first voter, misses its reply, and finds no value at
   // the other voters.
   world.network.passes = (from, to) => from !== writer && (from !== first || to !== rival)
-  const rivalWrite = stage.submit('n5', { kind: 'lock.write', after: 1000, text: 'other' })
+  const rivalWrite = cluster.submit('n5', { kind: 'lock.write', after: 1000, text: 'other' })
   world.run(20)
   world.network.passes = (from, to) => from !== writer && from !== first && to !== first
-  world.until(() => stage.findResponse(rivalWrite) !== undefined, 1000, 1)
+  world.until(() => cluster.findResponse(rivalWrite) !== undefined, 1000, 1)
   world.crash(rival)
   world.network.passes = () => true
-  world.until(() => stage.findResponse(writes) !== undefined, 3000, 1)
+  world.until(() => cluster.findResponse(writeQuery) !== undefined, 3000, 1)
   for (const voter of others) {
     world.crash(voter)
     world.start(voter)
   }
   world.run(500)
   world.network.passes = (from) => from !== others[0]
-  expect(stage.findResponse(writes)).toMatchObject({ made: stage.read('n4').text === 'first text' })
+  expect(cluster.findResponse(writeQuery)).toMatchObject({
+    made: cluster.read('n4').text === 'first text',
+  })
 })
 
 test('a ballot promised to one agent before a voter change is not promised to another after it', () => {
-  const stage = new RegisterCluster(6, 3)
-  const { world } = stage
+  const cluster = new RegisterCluster(6, 3)
+  const { world } = cluster
   const reconfigure = (...names: readonly string[]): void => {
     world.configurations.reconfigure(world.getHostIds(names))
     world.broadcastRecord()
@@ -303,54 +306,54 @@ test('a ballot promised to one agent before a voter change is not promised to an
         world.broadcastRecord()
   }
   const writeUntilTimeout = (by: string, text: string): void => {
-    stage.submit(by, { kind: 'lock.write', after: token, text })
+    cluster.submit(by, { kind: 'lock.write', after: token, text })
     world.run(7000)
   }
-  const { token } = stage.write('n6', 0, 'one')
-  for (const by of ['n4', 'n5']) stage.read(by)
-  stage.connectOnly('n4 n1', 'n5 n2')
-  for (const by of ['n4', 'n5']) writeUntilTimeout(by, 'unheard')
-  stage.connectOnly('n5 n2 n3')
+  const { token } = cluster.write('n6', 0, 'one')
+  for (const by of ['n4', 'n5']) cluster.read(by)
+  cluster.connectOnly('n4 n1', 'n5 n2')
+  for (const by of ['n4', 'n5']) writeUntilTimeout(by, 'never chosen')
+  cluster.connectOnly('n5 n2 n3')
   world.network.onSent = ({ bytes }) => {
-    if (Buffer.from(bytes).includes('given up')) stage.connectOnly('n5 n3')
+    if (Buffer.from(bytes).includes('given up')) cluster.connectOnly('n5 n3')
   }
   writeUntilTimeout('n5', 'given up')
   world.network.onSent = undefined
-  world.crash(stage.host('n3'))
-  stage.connectOnly('n1 n2 n3 n4')
+  world.crash(cluster.host('n3'))
+  cluster.connectOnly('n1 n2 n3 n4')
   reconfigure('n1')
-  expect(stage.write('n4', token, 'two')).toMatchObject({ made: true })
+  expect(cluster.write('n4', token, 'two')).toMatchObject({ made: true })
   reconfigure('n1', 'n2', 'n3')
-  world.start(stage.host('n3'))
+  world.start(cluster.host('n3'))
   world.run(5000)
-  expect(stage.read('n3').text).toBe('two')
+  expect(cluster.read('n3').text).toBe('two')
 })
 
 test('a voter with an uncommitted write wakes a blocking read only once', () => {
-  const stage = new RegisterCluster(5, 3)
-  const { world } = stage
-  const { token } = stage.write('n4', 0, 'one')
+  const cluster = new RegisterCluster(5, 3)
+  const { world } = cluster
+  const { token } = cluster.write('n4', 0, 'one')
   world.run(100)
   // n2 misses the second write, and only n3 receives the third.
-  stage.connectOnly('n4 n1 n3')
-  const seen = stage.write('n4', token, 'two').token
+  cluster.connectOnly('n4 n1 n3')
+  const seen = cluster.write('n4', token, 'two').token
   world.run(4000)
-  stage.connectOnly('n4 n3')
-  stage.submit('n4', { kind: 'lock.write', after: seen, text: 'given up' })
+  cluster.connectOnly('n4 n3')
+  cluster.submit('n4', { kind: 'lock.write', after: seen, text: 'given up' })
   world.run(7000)
   // This read runs a ballot that brings n1 and n2 into agreement.
-  stage.connectOnly('n5 n1 n2')
-  expect(stage.read('n5').text).toBe('two')
+  cluster.connectOnly('n5 n1 n2')
+  expect(cluster.read('n5').text).toBe('two')
   world.run(4000)
   world.network.passes = () => true
-  expect(stage.submitAndWait('n5', { kind: 'lock.read', seen, waits: true }).token).toBe(seen)
-  const blockingRead = stage.submit('n5', { kind: 'lock.read', seen, waits: true })
+  expect(cluster.submitAndWait('n5', { kind: 'lock.read', seen, waits: true }).token).toBe(seen)
+  const blockingRead = cluster.submit('n5', { kind: 'lock.read', seen, waits: true })
   world.run(3000)
-  expect(stage.findResponse(blockingRead)).toBeUndefined()
+  expect(cluster.findResponse(blockingRead)).toBeUndefined()
 })
 
 test('a write with a token from before a recovery fails and returns the empty value', () => {
-  const stage = new RegisterCluster(5, 3)
+  const cluster = new RegisterCluster(5, 3)
   for (const by of ['n4', 'n5'])
-    expect(stage.write(by, 7, 'late')).toMatchObject({ made: false, token: 0, text: '' })
+    expect(cluster.write(by, 7, 'late')).toMatchObject({ made: false, token: 0, text: '' })
 })

@@ -28,7 +28,7 @@ export function createDoctorReport(sources: AgentSources) {
     findings,
     mayFail: reserve?.mayFail ?? null,
     singleFailures: record === undefined ? [] : findHarmfulFailures(toClusterLayout(record)),
-    removalLoses: away !== undefined && away.lacking !== 'nothing',
+    removalLoses: away !== undefined && away.quorumLoss !== 'nothing',
     needed: view.members.filter(isLiveMember).flatMap(({ name, hostId }) => {
       const reasons = reserve?.needed.get(hostId)
       return reasons === undefined ? [] : [{ name, hostId, reasons }]

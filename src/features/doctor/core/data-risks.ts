@@ -134,7 +134,7 @@ function checkPendingAutoReplace(
   downSince: RingView['downSince'],
 ): Finding[] {
   const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
-  if (!autoReplace || outage.lacking === 'voters') return []
+  if (!autoReplace || outage.quorumLoss === 'voters') return []
   // A node named by a range movement is either joining or already being removed.
   const moved = record.moves.flatMap(({ nodes, by }) => [...nodes, by])
   const replaceable = findSafelyRemovable(record, [...outage.down], outage.down).filter(

@@ -87,7 +87,8 @@ function localizeAdvice({ next, steps }: Finding<string>, view: GossipView): Adv
 }
 
 function checkWithoutRing(view: GossipView, ring: RingView): Finding[] {
-  const missing = ring.outgrown === null ? checkMissingRing(view, ring) : checkVersionTooOld(ring)
+  const missing =
+    ring.unsupportedRecord === null ? checkMissingRing(view, ring) : checkVersionTooOld(ring)
   return [...checkForeignSeeds(view, ring), ...missing]
 }
 
@@ -114,7 +115,7 @@ function checkRing(
 ): HostFinding[] {
   const { current } = ring
   // Every other check would be based on an outdated ring record.
-  if (current === null || ring.outgrown !== null) return checkVersionTooOld(ring)
+  if (current === null || ring.unsupportedRecord !== null) return checkVersionTooOld(ring)
   return [
     ...checkForeignSeeds(view, ring),
     ...checkUnusedFeatures(record),
@@ -141,9 +142,9 @@ function checkRing(
  * Reports that the ring uses features that this version does not support, and has moved on without
  * this node.
  */
-function checkVersionTooOld({ current, outgrown }: RingView): Finding[] {
-  if (outgrown === null) return []
-  const { epoch, features, understood } = outgrown
+function checkVersionTooOld({ current, unsupportedRecord }: RingView): Finding[] {
+  if (unsupportedRecord === null) return []
+  const { epoch, features, understood } = unsupportedRecord
   return [
     createFinding('program.too-old', {
       requiredLevel: features,
@@ -215,15 +216,15 @@ function checkUnconfirmedRecords(
   view: GossipView,
   record: RingRecord,
   outage: Outage,
-  { doubts, peers, current }: RingView,
+  { unconfirmedRecords, peers, current }: RingView,
 ): Finding[] {
-  return doubts.map(({ epoch, digest, by, confirmed, needed }) => {
+  return unconfirmedRecords.map(({ epoch, digest, by, confirmed, needed }) => {
     const name = view.members.find(({ hostId }) => hostId === by)?.name ?? by
     const start = manualStep(
       `Start the other voters of epoch ${epoch}: they decide which record is valid`,
     )
     // Without a majority, this node cannot know whether its own disk is the stale one.
-    const hasQuorum = outage.lacking !== 'voters'
+    const hasQuorum = outage.quorumLoss !== 'voters'
     const replacementSteps = hasQuorum ? adviseDiskReplacement(record, outage, by) : []
     // Ignore non-members: the last state of a node that left is remembered for days.
     const others = peers.filter(({ hostId }) => hostId !== by && findRingMember(record, hostId))
@@ -283,7 +284,7 @@ function checkSettingMismatches(
     const flags = mismatches.flatMap(({ setting, inRing }) => [`--${setting}`, String(inRing)])
     const other = members.find((each) => isSwapped(record, member, each))
     const steps =
-      other === undefined || outage.lacking === 'voters'
+      other === undefined || outage.quorumLoss === 'voters'
         ? adviseRestart(record, outage, hostId, flags)
         : [adviseSwapBack([name, other.name].sort())]
     const evidence = { node: name, mismatches, ...(other && { swappedWith: other.name }) }
@@ -316,16 +317,16 @@ function checkBlockedChanges(
   current: EncodedRecord,
   view: GossipView,
   ring: RingView,
-  { down, steps, lacking }: Outage,
+  { down, steps, quorumLoss }: Outage,
 ): Finding[] {
   const { record } = current
   // Members that are running again without their disks cannot be brought back by a start.
   const startable = steps.flatMap((step) =>
     step.do === 'start' && step.at === undefined ? step.nodes : [],
   )
-  return ring.holds.map(({ id, why, missing, next, behind, steps: own = [] }) => {
+  return ring.blockedChanges.map(({ id, why, missing, next, behind, steps: own = [] }) => {
     const move = record.moves.find((other) => other.id === id)
-    const intent = ring.intents.find((other) => other.id === id)
+    const intent = ring.pendingRequests.find((other) => other.id === id)
     const change = move
       ? formatMoveLabel(record, move)
       : intent
@@ -354,7 +355,8 @@ function checkBlockedChanges(
     if (missing.length === 0 && own.length > 0) return report(own)
     if (isRollingBack) return report([next])
     // Without a quorum, a cancel would wait too.
-    const needsRecovery = lacking === 'voters' || !names.every((name) => startable.includes(name))
+    const needsRecovery =
+      quorumLoss === 'voters' || !names.every((name) => startable.includes(name))
     if (steps.length > 0 && needsRecovery) return report(steps)
     return report([resumeStep, ...(mayCancel ? [createCancelStep(id)] : [])])
   })
@@ -365,9 +367,9 @@ function createCancelStep(id: string): AdvisedStep {
 }
 
 /** Reports streaming that is blocked, with the reason given by the waiting node. */
-function checkBlockedStreams(view: GossipView, { holds }: RingView): Finding[] {
+function checkBlockedStreams(view: GossipView, { blockedChanges }: RingView): Finding[] {
   return listStreamProgress(view).flatMap(({ name, move, waitsFor, causes = [] }) => {
-    const offersCancel = holds.every(({ id }) => id !== move)
+    const offersCancel = blockedChanges.every(({ id }) => id !== move)
     return waitsFor.map((reason, i) =>
       createFinding('copy.waits', {
         node: name,

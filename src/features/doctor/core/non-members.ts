@@ -50,7 +50,7 @@ export function checkForeignRings(
       return { hostId, node, isAddressOnly: false, id: clusterId, from }
     }),
     // If an agent of this ring is now up at that address, the foreign agent has stopped.
-    ...ring.foreigners
+    ...ring.foreignRings
       .filter(({ from }) => !hasLiveMemberAt(from))
       .map(({ id, from }) => {
         // A member may have been started with the data directory of another cluster.

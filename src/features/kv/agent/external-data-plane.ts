@@ -76,7 +76,10 @@ export function openExternalDataPlane(
     serve: (prefix, service) => services.add(prefix, service),
     connect: (nodeCommand) => {
       sendCommand = nodeCommand
-      stopReport = startRepairReports(() => ({ proofs: repairer.progress, hints: [] }), sendCommand)
+      stopReport = startRepairReports(
+        () => ({ keyspaces: repairer.progress, hints: [] }),
+        sendCommand,
+      )
       repairer.start()
     },
     handleEvent: (event) => store.handleEvent(event),

@@ -165,7 +165,7 @@ export async function openEmbeddedDataPlane(
       stopReports = [
         startStreamingReports(() => streamer.progress(), nodeCommand, onWait),
         startRepairReports(
-          () => ({ proofs: repairer.progress, hints: hints.all.map(toHintReport) }),
+          () => ({ keyspaces: repairer.progress, hints: hints.all.map(toHintReport) }),
           nodeCommand,
         ),
       ]
@@ -238,7 +238,7 @@ async function openPersistentState(
 }
 
 function toHintReport({ hostId, count, lastUnhintedMissAt }: HintTotals): HintReport {
-  return { hostId, count, more: lastUnhintedMissAt }
+  return { hostId, count, lastUnhintedMissAt }
 }
 
 function collectCounters(

@@ -240,7 +240,9 @@ export class CatchUp implements Pick<Service, 'answer'> {
     const { hints } = decodeRepairMetadata(
       cluster.getMetadata(REPAIR_METADATA_KEY).get(member) ?? new Uint8Array(),
     )
-    return hints.some(({ hostId, more }) => hostId === cluster.self && more > 0)
+    return hints.some(
+      ({ hostId, lastUnhintedMissAt }) => hostId === cluster.self && lastUnhintedMissAt > 0,
+    )
   }
 
   /**
