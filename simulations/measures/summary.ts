@@ -5,7 +5,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { getFaultPhaseEnd, type Scenario } from '../scenario.js'
 import { sortAscending, mean, maximum, quantile } from './statistics.js'
-import type { RunRecording } from './recorder.js'
+import { SAMPLE_INTERVAL_MS, type RunRecording } from './recorder.js'
 import type { UpdateKind } from './propagation.js'
 
 /** A measure is null if the run had nothing to measure. */
@@ -95,6 +95,8 @@ function computeConvergenceTime(
   { tables, spreads }: RunRecording,
   faultsEndAt: Millis,
 ): Millis | null {
+  const endedBeforeLastFault = (tables.at(-1)?.at ?? 0) + SAMPLE_INTERVAL_MS <= faultsEndAt
+  if (endedBeforeLastFault) return null
   const lastDiffering = tables.findLastIndex(({ value }) => value > 1)
   const agreed = tables[lastDiffering + 1]
   const kind = spreads.filter((each) => MEMBERSHIP_UPDATES.has(each.kind))

@@ -128,6 +128,8 @@ test('Ctrl-C prints the measurements so far, marked as incomplete', async () => 
   const { passed, measures } = v.parse(Outcome, JSON.parse(context.out.text))
   expect(passed).toBe(false)
   expect(measures.complete).toBe(false)
+  // The run ended before its last fault.
+  expect(measures['agreedMs']).toBeNull()
   expect(context.err.text).toContain('interrupted')
 })
 
