@@ -23,6 +23,8 @@ export class SweepCollector {
   /** Runs that finished early, by number; bounded by what finishes during one long run. */
   private readonly ahead = new Map<number, RunRecord>()
   private folder: DataFolder | undefined
+  /** Whether the folder is only a backup, whose failure must not end the sweep. */
+  private isBackup = false
   /** The last write to the folder. Each write waits for the one before it. */
   private writing: Promise<void> = Promise.resolve()
 
@@ -47,6 +49,11 @@ export class SweepCollector {
     return this.next + this.ahead.size
   }
 
+  /** Whether the finished runs are stored in a folder. */
+  get isSaving(): boolean {
+    return this.folder !== undefined
+  }
+
   /** Yields the zero-based numbers of the runs that have no result yet. */
   *listMissing(): Generator<number> {
     for (let run = this.next; run < this.planned; run++)
@@ -68,6 +75,12 @@ export class SweepCollector {
     return folder
   }
 
+  /** Stores all runs in an empty folder, and stops doing so if a write fails. */
+  backUpTo(folder: DataFolder): void {
+    this.folder = folder
+    this.isBackup = true
+  }
+
   /** Adds a finished run. Resolves once the runs that are due have been stored. */
   add(run: number, record: RunRecord): Promise<void> {
     this.ahead.set(run, record)
@@ -75,7 +88,7 @@ export class SweepCollector {
       const { row, series } = due
       this.ahead.delete(this.next)
       this.tally(this.next++, due)
-      this.writing = this.writing.then(() => this.folder?.add(row, series))
+      this.writing = this.writing.then(() => this.write((folder) => folder.add(row, series)))
     }
     return this.writing
   }
@@ -84,11 +97,21 @@ export class SweepCollector {
   async finish(): Promise<SweepOutcome> {
     await this.writing
     const ahead = [...this.ahead].sort(([one], [other]) => one - other)
-    await this.folder?.writeAhead(ahead.map(([, record]) => record))
+    await this.write((folder) => folder.writeAhead(ahead.map(([, record]) => record)))
     for (const [run, record] of ahead) this.tally(run, record)
     const groups = this.tallies.map(({ group }) => group)
-    await this.folder?.summarize(groups)
+    await this.write((folder) => folder.summarize(groups))
     return { groups, runs: this.finished, planned: this.planned, failures: this.failures }
+  }
+
+  private async write(operation: (folder: DataFolder) => Promise<void>): Promise<void> {
+    if (this.folder === undefined) return
+    try {
+      await operation(this.folder)
+    } catch (error) {
+      if (!this.isBackup) throw error
+      this.folder = undefined
+    }
   }
 
   private getTally(run: number): GroupTally | undefined {

@@ -1,7 +1,8 @@
 /** Runs a sweep on all cores, and writes its outcome as text, data and plots. */
 import { createHash } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
 import { getVersion } from '../../../src/agent/system/release.js'
 import { at } from '../../../src/base/assert.js'
 import { measureLabels } from '../../measures/labels.js'
@@ -41,6 +42,7 @@ async function computeInputDigest(
 
 /**
  * Runs a sweep and writes its outcome. With `--data`, skips the runs that the folder already has.
+ * Without it, the runs go to a temporary folder, which remains only if the sweep is interrupted.
  *
  * @throws {CommandFailure} if a run fails or the sweep is interrupted
  */
@@ -58,14 +60,12 @@ export async function runSweep(
   const first = at(plans, 0)
   const columns = listColumns(first)
   const collector = new SweepCollector(sweep, createRowPrinter(columns, options, context))
+  const digest = await computeInputDigest(sweep, plans)
+  const openFolder = (path: string, onRow: (row: RunRow) => void): Promise<DataFolder> =>
+    DataFolder.open(path, sweep.command, digest, columns, onRow)
   if (options.data !== undefined) {
-    const [path, digest] = [
-      resolve(context.cwd, options.data),
-      await computeInputDigest(sweep, plans),
-    ]
-    const folder = await collector.resume((onRow) =>
-      DataFolder.open(path, sweep.command, digest, columns, onRow),
-    )
+    const path = resolve(context.cwd, options.data)
+    const folder = await collector.resume((onRow) => openFolder(path, onRow))
     if (folder.isOutdated)
       context.err.write(
         `${options.data} holds runs from another version of the protocol, the scenario or ` +
@@ -88,19 +88,61 @@ export async function runSweep(
       await collector.add(run, { row, series: toSeriesLines(result.recorded) })
     },
   }
-  await runBatch(batch, () => `${collector.finished} of ${collector.planned} runs`, context)
+  const backupPath =
+    options.data === undefined ? await startBackup(collector, openFolder) : undefined
+  let keptBackup: string | undefined
+  let outcome: SweepOutcome
+  try {
+    await runBatch(batch, () => `${collector.finished} of ${collector.planned} runs`, context)
+    outcome = await collector.finish()
+    if (collector.isSaving && outcome.runs > 0 && outcome.runs < outcome.planned)
+      keptBackup = backupPath
+  } finally {
+    if (backupPath !== undefined && keptBackup === undefined) await removeFolder(backupPath)
+  }
 
-  const outcome = await collector.finish()
   const { runs, planned, failures } = outcome
   await writeOutcome(first, sweep, outcome, options, context)
-  if (runs < planned)
-    throw new CommandFailure(
-      options.data === undefined
-        ? 'interrupted. With --data FOLDER, a sweep saves each run and can resume.'
-        : `interrupted. ${options.data} holds the finished runs; the same command resumes.`,
-    )
+  if (runs < planned) throw createInterruptedError(options.data, keptBackup)
   if (failures.length > 0)
     throw new CommandFailure('some runs failed: see the commands that reproduce them.')
+}
+
+/**
+ * Makes the collector store its runs in a new temporary folder, in case of an interruption.
+ * @returns the folder's path, or undefined if it cannot be created
+ */
+async function startBackup(
+  collector: SweepCollector,
+  openFolder: (path: string, onRow: () => void) => Promise<DataFolder>,
+): Promise<string | undefined> {
+  let path: string | undefined
+  try {
+    path = await mkdtemp(join(tmpdir(), 'murmur-sweep-'))
+    collector.backUpTo(await openFolder(path, () => undefined))
+  } catch {
+    // The sweep itself needs no writable temporary directory.
+  }
+  return path
+}
+
+/** Retries, because a write of a failed sweep may still be in flight. */
+function removeFolder(path: string): Promise<void> {
+  return rm(path, { recursive: true, force: true, maxRetries: 3 })
+}
+
+function createInterruptedError(
+  dataPath: string | undefined,
+  backupPath: string | undefined,
+): CommandFailure {
+  if (dataPath !== undefined)
+    return new CommandFailure(
+      `interrupted. ${dataPath} holds the finished runs; the same command resumes.`,
+    )
+  if (backupPath === undefined) return new CommandFailure('interrupted. No runs were saved.')
+  return new CommandFailure(
+    `interrupted. The finished runs are saved; to resume, add --data ${backupPath}`,
+  )
 }
 
 /** Returns a function that prints a run for `--csv`. */

@@ -71,3 +71,14 @@ test('a folder from a release with fewer measures keeps its columns', async () =
   await continueSweep(path, [1])
   expect(await readFile(join(path, 'runs.csv'), 'utf8')).toBe('run,violation\n1,\n2,\n')
 })
+
+test('a sweep continues if its backup folder cannot be written', async () => {
+  const path = join(root, 'backup')
+  const collector = new SweepCollector(SWEEP, () => undefined)
+  collector.backUpTo(await DataFolder.open(path, 'command', 'basis', ['run'], () => undefined))
+  expect(collector.isSaving).toBe(true)
+  await rm(path, { recursive: true })
+  for (const run of RUNS) await collector.add(run, createRecord(run))
+  expect((await collector.finish()).runs).toBe(RUNS.length)
+  expect(collector.isSaving).toBe(false)
+})
