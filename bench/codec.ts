@@ -69,12 +69,12 @@ function benchCodec(): CodecFigures {
 
 function createSampleMessage() {
   const head = {
-    cluster: 0x1234abcd,
+    clusterFingerprint: 0x1234abcd,
     sender: 0x1234567890ab,
     incarnation: 3,
     digest: 7,
-    whoAreYou: false,
-    settled: true,
+    requestsIntroduction: false,
+    acknowledgesTombstones: true,
   }
   const body: MessageBody = { kind: 'ping', seq: 123456, target: 0xabcdef012345 }
   const updates: MemberUpdate[] = Array.from({ length: 6 }, (_, i) =>

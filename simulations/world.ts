@@ -74,7 +74,11 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     this.run(GENERATION_PERSIST_MS)
     const members = hosts.map((host): PresetMember => {
       const table = assertDefined(host.node, `running node of ${host.name}`).table
-      return { identity: table.identity(0), facts: table.facts(0), version: table.version(0) }
+      return {
+        identity: table.identity(0),
+        facts: table.metadata(0),
+        version: table.metadataVersion(0),
+      }
     })
     const first = hosts[0]?.node
     for (const host of hosts) {

@@ -192,9 +192,9 @@ export class EmulatedCluster {
     }, GOSSIP_DELAY_MS)
     setTimeout(() => {
       const next = createIdentity({ ...identity, generation: Math.floor(Date.now() / 1000) })
-      members.renew(index, { identity: next, state: 'alive', incarnation: 0 }, 0)
+      members.replaceGeneration(index, { identity: next, state: 'alive', incarnation: 0 }, 0)
       this.publishMetadata(index)
-      this.sendAs(index, this.createPing(), [], { introduce: true, whoAreYou: true })
+      this.sendAs(index, this.createPing(), [], { introduce: true, requestsIntroduction: true })
     }, RESTART_DOWNTIME_MS)
   }
 
@@ -212,7 +212,7 @@ export class EmulatedCluster {
     this.respond(index, message, reply)
     this.impersonate(index, false)
     const via: Channel = reply === undefined ? 'datagram' : 'stream'
-    const peer = { to: AGENT_ADDRESS, via, row: this.agent }
+    const peer = { to: AGENT_ADDRESS, via, index: this.agent }
     if (message.buckets.length > 0) this.sync.handleBucketHashes(message.buckets, peer)
     if (message.memberDigests !== null) this.sync.handleMemberDigests(message.memberDigests, peer)
     if (message.fetchRequests.length > 0) this.sync.handleFetchRequests(message.fetchRequests, peer)
@@ -220,15 +220,15 @@ export class EmulatedCluster {
   }
 
   private respond(index: MemberIndex, message: Message, reply?: Reply): void {
-    const { body, whoAreYou, rumors } = message
+    const { body, requestsIntroduction, rumors } = message
     const first = rumors[0]
     const greets = first?.kind === 'introduction' && first.identity.tag === message.sender
     const isMirrored = reply === undefined && !greets
     switch (body.kind) {
       case 'ping': {
-        const isOther = body.target !== 0 && body.target !== this.members.tag(index)
-        const answer = { kind: isOther ? 'mistaken' : 'ack', seq: body.seq } as const
-        const introduce = whoAreYou || isOther
+        const isOther = body.target !== 0 && body.target !== this.members.instanceId(index)
+        const answer = { kind: isOther ? 'wrong-instance' : 'ack', seq: body.seq } as const
+        const introduce = requestsIntroduction || isOther
         this.sendAs(index, answer, introduce ? [] : this.ackRumors, { introduce }, reply)
         this.ackRumors = []
         if (isMirrored) this.sendAs(this.pickRandomMember(), this.createPing(), rumors)
@@ -242,7 +242,7 @@ export class EmulatedCluster {
         return
       case 'ping-req': {
         const { seq, target } = body
-        const targetIndex = this.members.rowOfTag(target)
+        const targetIndex = this.members.indexOfInstance(target)
         if (targetIndex === NO_MEMBER || !this.members.isPresent(targetIndex))
           return this.sendAs(index, { kind: 'nack', seq }, [])
         const incarnation = this.members.incarnation(targetIndex)
@@ -260,11 +260,11 @@ export class EmulatedCluster {
   /** Stores the agent's identity and metadata, and refutes its suspicions of running members. */
   private handleRumor(rumor: Rumor): void {
     const { members } = this
-    if (rumor.kind === 'fact') return this.facts.handleEntry(rumor, NO_MEMBER, true, 0)
+    if (rumor.kind === 'metadata') return this.facts.handleEntry(rumor, NO_MEMBER, true, 0)
     if (rumor.kind === 'introduction' && this.agent === NO_MEMBER)
       return this.registerAgent(rumor.identity)
-    if (rumor.kind !== 'claim' || rumor.state === 'alive') return
-    const index = members.rowOfTag(rumor.about)
+    if (rumor.kind !== 'member-update' || rumor.state === 'alive') return
+    const index = members.indexOfInstance(rumor.about)
     if (
       index === NO_MEMBER ||
       !members.isPresent(index) ||
@@ -316,7 +316,7 @@ export class EmulatedCluster {
       : []
     const entries = [...services, { key: TOKENS_METADATA_KEY, value: tokens }, ring]
     const facts = entries.map((fact, i) => ({ ...fact, version: i + 1 }))
-    this.members.setFacts(index, facts, facts.length)
+    this.members.setMetadata(index, facts, facts.length)
   }
 
   private createRingHeader(index: MemberIndex) {
@@ -342,7 +342,7 @@ export class EmulatedCluster {
   }
 
   private createPing(): MessageBody {
-    return { kind: 'ping', seq: this.random.bits(), target: this.members.tag(this.agent) }
+    return { kind: 'ping', seq: this.random.bits(), target: this.members.instanceId(this.agent) }
   }
 
   private pickRandomMember(): MemberIndex {
@@ -377,7 +377,7 @@ export class EmulatedCluster {
     this.clocks.setTime(performance.now())
     this.rumorWriter.sender = index
     this.rumorWriter.substitutesSender = greets
-    this.members.ownTag = this.members.tag(index)
+    this.members.ownInstanceId = this.members.instanceId(index)
     this.members.ownIncarnation = this.members.incarnation(index)
   }
 

@@ -46,7 +46,14 @@ async function murmur(args: readonly string[]): Promise<string> {
     onResize: () => () => undefined,
   }
   const never = (): (() => void) => () => undefined
-  const world = { typed: false, env: {}, cwd: root, wall: () => 0, onStop: never, onKey: never }
+  const world = {
+    isInputTerminal: false,
+    env: {},
+    cwd: root,
+    wallTime: () => 0,
+    onStop: never,
+    onKey: never,
+  }
   const code = await runCli(args, { out, err: out, ...world })
   if (code !== 0) throw new Error(`murmur ${args.join(' ')} ended with ${code}: ${text}`)
   return text

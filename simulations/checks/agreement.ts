@@ -129,8 +129,8 @@ function hasSameMetadata(
   index: MemberIndex,
   own: ReadonlyMemberTable,
 ): boolean {
-  if (table.version(index) !== own.version(SELF)) return false
-  const [actual, expected] = [table.facts(index), own.facts(SELF)]
+  if (table.metadataVersion(index) !== own.metadataVersion(SELF)) return false
+  const [actual, expected] = [table.metadata(index), own.metadata(SELF)]
   return (
     actual.length === expected.length &&
     actual.every((fact, i) => fact.version === expected[i]?.version)

@@ -88,7 +88,7 @@ export class TableAuditCheck implements Check {
       if (!table.has(row)) continue
       const { hostId, name } = table.identity(row)
       if (ids.has(hostId)) this.context.report(host, `two rows of ${name}`)
-      if (table.rowOfHost(hostId) !== row) this.context.report(host, `${name} is not found`)
+      if (table.indexOfHost(hostId) !== row) this.context.report(host, `${name} is not found`)
       ids.add(hostId)
       size++
       if (isPresent(table.state(row))) present++

@@ -53,7 +53,7 @@ export class ProvenanceCheck implements Check {
     after: MemberSnapshot,
     instance: NodeInstance,
   ): void {
-    const stored = host.node?.table.facts(row) ?? []
+    const stored = host.node?.table.metadata(row) ?? []
     for (const fact of stored) {
       if (!isSameEntry(instance.published.get(fact.version), fact))
         this.context.report(

@@ -75,10 +75,10 @@ export class GroundTruth implements Check {
     this.latest[host.index] = instance
     instance.lastAt = now
     instance.incarnation = Math.max(instance.incarnation, table.incarnation(SELF))
-    const facts = table.facts(SELF)
+    const facts = table.metadata(SELF)
     if (facts === instance.facts) return
     instance.facts = facts
-    instance.version = Math.max(instance.version, table.version(SELF))
+    instance.version = Math.max(instance.version, table.metadataVersion(SELF))
     for (const fact of facts) instance.published.set(fact.version, fact)
   }
 

@@ -45,6 +45,6 @@ export class TombstoneCollectionCheck implements Check {
 }
 
 function hasNonTombstoneEntry(table: ReadonlyMemberTable, tag: InstanceId): boolean {
-  const row = table.rowOfTag(tag)
+  const row = table.indexOfInstance(tag)
   return row > SELF && !isGone(table.state(row))
 }

@@ -36,7 +36,7 @@ export class TombstoneDurabilityCheck implements Check {
     const found = restoreGossipState(host.disk, host.cluster ?? this.context.cluster)
     if (found.kind !== 'restored') return
     for (const { identity, state } of found.restored.members) {
-      const row = table.rowOfHost(identity.hostId)
+      const row = table.indexOfHost(identity.hostId)
       if (!isBanned(state) || identity.hostId === table.identity(SELF).hostId) continue
       if (row >= 0 && isBanned(table.state(row))) continue
       this.context.report(host, `starts without knowing that ${identity.name} was ${state}`)
@@ -62,7 +62,7 @@ export class TombstoneDurabilityCheck implements Check {
     else this.pending.delete(host)
     for (const { life, key, name } of due) {
       if (life !== host.life || host.storing !== 'works') continue
-      const row = node.table.rowOfHost(key.slice('member/'.length))
+      const row = node.table.indexOfHost(key.slice('member/'.length))
       if (row < 0 || !isGone(node.table.state(row)) || this.hasStoredTombstone(host, key)) continue
       this.context.report(host, `has a tombstone of ${name} that it did not persist`)
     }

@@ -60,7 +60,7 @@ function writeEntries(entries: readonly Entry[]): void {
 /** Reads entries up to the end of the message. */
 function readEntries(reader: Reader): readonly Entry[] {
   const entries: Entry[] = []
-  while (reader.left > 0)
+  while (reader.remaining > 0)
     entries.push({ key: reader.blob(MAX_FRAME_BYTES), value: reader.blob(MAX_FRAME_BYTES) })
   return entries
 }
@@ -95,6 +95,6 @@ function readBody(reader: Reader, kind: StoreFrame['kind'], id: number): StoreFr
       return { kind, id, response: { ...watermarks, entries: readEntries(reader) } }
     }
     case 'rpc':
-      return { kind, id, bytes: reader.raw(reader.left) }
+      return { kind, id, bytes: reader.raw(reader.remaining) }
   }
 }

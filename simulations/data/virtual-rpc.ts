@@ -390,6 +390,6 @@ export function decodeRpcMessage(bytes: Uint8Array): RpcMessage {
     ...sequence,
     method: from.text(MAX_FIELD_BYTES),
     position: from.blob(MAX_FIELD_BYTES),
-    body: from.raw(from.left),
+    body: from.raw(from.remaining),
   }
 }

@@ -25,11 +25,11 @@ export function withProgress<T>(
 }
 
 function createLineProgress(context: CommandContext): Progress {
-  const startedAt = context.wall()
+  const startedAt = context.wallTime()
   let printedAt = startedAt
   return {
     update: (share = 0, name) => {
-      const now = context.wall()
+      const now = context.wallTime()
       if (now - printedAt < LOG_INTERVAL_MS) return
       printedAt = now
       const seconds = Math.round((now - startedAt) / 1000)

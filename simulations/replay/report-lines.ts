@@ -18,7 +18,7 @@ export function formatReplayReport(report: ReplayReport, colours: Colours): stri
     formatVerdict(report, colours),
     ...(report.difference === null ? [] : ['', ...formatDifference(report.difference, colours)]),
     '',
-    ...formatStatus(report.status, { names: true, colours }),
+    ...formatStatus(report.status, { showNames: true, colours }),
     '',
     ...formatEvidence(report, colours),
     '',

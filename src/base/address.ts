@@ -15,7 +15,7 @@ const IPV6 = 6
  */
 export const address: Codec<Address> = {
   write: (out, value) =>
-    value === '' || isNumericAddress(value) ? writeAddress(out, value) : out.refuse(),
+    value === '' || isNumericAddress(value) ? writeAddress(out, value) : out.reject(),
   read: readAddress,
 }
 

@@ -18,17 +18,21 @@ interface Waiter {
 export class ByteSemaphore {
   private readonly capacity: number
   private readonly acquireTimeout: Millis
-  private readonly after: ScheduleTimer
+  private readonly scheduleTimer: ScheduleTimer
   /** Bytes currently acquired. */
   private usedBytes = 0
   /** In arrival order; bounded by `MAX_QUEUE_FACTOR`. */
   private readonly waiters = new Set<Waiter>()
   private waitingBytes = 0
 
-  constructor(capacity: number, after: ScheduleTimer, acquireTimeout = DEFAULT_ACQUIRE_TIMEOUT_MS) {
+  constructor(
+    capacity: number,
+    scheduleTimer: ScheduleTimer,
+    acquireTimeout = DEFAULT_ACQUIRE_TIMEOUT_MS,
+  ) {
     this.capacity = capacity
     this.acquireTimeout = acquireTimeout
-    this.after = after
+    this.scheduleTimer = scheduleTimer
   }
 
   /**
@@ -78,7 +82,7 @@ export class ByteSemaphore {
           resolve(acquired)
         },
       }
-      const cancelTimer = this.after(this.acquireTimeout, () => {
+      const cancelTimer = this.scheduleTimer(this.acquireTimeout, () => {
         waiter.resolve(false)
         // A large waiter that timed out may have been blocking smaller ones behind it.
         this.grantWaiters()
@@ -100,7 +104,7 @@ export class ByteSemaphore {
 /** The two memory limits for row requests. */
 export interface RowSemaphores {
   /** Rows that are being read or written. */
-  readonly work: ByteSemaphore
+  readonly inProgress: ByteSemaphore
   /** Rows that have been read but not yet consumed by the client. */
-  readonly untaken: ByteSemaphore
+  readonly unconsumed: ByteSemaphore
 }

@@ -40,7 +40,7 @@ export class Writer {
   private messageLimit: number
   private readonly capacity: number
   /** Whether the message contains a value that a reader would reject. */
-  refused = false
+  rejected = false
   /** Whether the rest of the slab may be too small for the next message. */
   private needsNewSlab = false
 
@@ -71,7 +71,7 @@ export class Writer {
     this.end = this.start
     this.messageLimit = this.start + limit
     this.limit = this.messageLimit
-    this.refused = false
+    this.rejected = false
     return this
   }
 
@@ -79,7 +79,7 @@ export class Writer {
   rewind(offset: number): void {
     this.end = this.start + offset
     this.limit = this.messageLimit
-    this.refused = false
+    this.rejected = false
   }
 
   u8(value: number): void {
@@ -139,7 +139,7 @@ export class Writer {
    * @param maxBytes the maximum length that the reader accepts
    */
   blob(bytes: Uint8Array, maxBytes = Infinity): void {
-    if (bytes.length > maxBytes) return this.refuse()
+    if (bytes.length > maxBytes) return this.reject()
     this.varint(bytes.length)
     this.raw(bytes)
   }
@@ -150,7 +150,7 @@ export class Writer {
    */
   text(value: string, maxBytes = Infinity): void {
     const size = utf8Length(value)
-    if (size > maxBytes) return this.refuse()
+    if (size > maxBytes) return this.reject()
     this.varint(size)
     if (!this.ensureSpace(size)) return
     writeUtf8(value, this.buffer, this.end)
@@ -158,17 +158,17 @@ export class Writer {
   }
 
   /** Marks the message as invalid because a reader would reject it. Also sets `full`. */
-  refuse(): void {
+  reject(): void {
     if (this.needsNewSlab) this.reset()
     this.limit = -1
-    this.refused = true
+    this.rejected = true
   }
 
   /**
    * Returns a view of the message from the given offset to the write position. Valid until the next
    * write.
    */
-  since(offset: number): Uint8Array {
+  viewFrom(offset: number): Uint8Array {
     return this.buffer.subarray(this.start + offset, this.end)
   }
 
@@ -243,7 +243,7 @@ export class Writer {
 export class Reader {
   failed = false
   /** Whether a length or count exceeded its limit. */
-  exceeded = false
+  limitExceeded = false
   private bytes: Uint8Array
   private offset = 0
   private end: number
@@ -259,7 +259,7 @@ export class Reader {
     this.lenient = lenient
   }
 
-  get left(): number {
+  get remaining(): number {
     return this.end - this.offset
   }
 
@@ -308,22 +308,22 @@ export class Reader {
   }
 
   raw(size: number): Uint8Array {
-    if (size > this.left) {
+    if (size > this.remaining) {
       this.fail()
       return new Uint8Array(0)
     }
     this.offset += size
-    return this.last(size)
+    return this.copyLastRead(size)
   }
 
   /** A copy of the last `size` bytes that were read. */
-  last(size: number): Uint8Array {
+  copyLastRead(size: number): Uint8Array {
     // `Buffer.slice` does not copy, so it would keep the entire packet in memory.
     return new Uint8Array(this.bytes.subarray(this.offset - size, this.offset))
   }
 
   skip(size: number): void {
-    if (size > this.left) this.fail()
+    if (size > this.remaining) this.fail()
     else this.offset += size
   }
 
@@ -331,7 +331,7 @@ export class Reader {
    * Hashes the four bytes at `offset` from the read position without consuming them. Returns 0 if
    * the input is too short.
    */
-  glance(offset: number): number {
+  peekHash(offset: number): number {
     const from = this.offset + offset
     if (from + 4 > this.end) return 0
     const bytes = this.bytes
@@ -343,8 +343,8 @@ export class Reader {
    * Consumes the given bytes if the input continues with them.
    * @returns whether they matched
    */
-  skipSame(bytes: Uint8Array): boolean {
-    if (bytes.length > this.left) return false
+  skipIfEqual(bytes: Uint8Array): boolean {
+    if (bytes.length > this.remaining) return false
     for (let i = 0; i < bytes.length; i++)
       if (this.bytes[this.offset + i] !== bytes[i]) return false
     this.offset += bytes.length
@@ -359,8 +359,8 @@ export class Reader {
   /** Like `blob`, but returns a view of the input instead of a copy. */
   view(maxBytes: number): Uint8Array {
     const size = this.varint()
-    if (size > maxBytes) this.exceed()
-    if (size > this.left) this.fail()
+    if (size > maxBytes) this.markLimitExceeded()
+    if (size > this.remaining) this.fail()
     if (this.failed) return new Uint8Array(0)
     this.offset += size
     return this.bytes.subarray(this.offset - size, this.offset)
@@ -369,8 +369,8 @@ export class Reader {
   /** Reads a length-prefixed UTF-8 string. */
   text(maxBytes: number): string {
     const size = this.varint()
-    if (size > maxBytes) this.exceed()
-    if (size > this.left) this.fail()
+    if (size > maxBytes) this.markLimitExceeded()
+    if (size > this.remaining) this.fail()
     if (this.failed) return ''
     const value = readUtf8(this.bytes, this.offset, this.offset + size)
     this.offset += size
@@ -379,26 +379,26 @@ export class Reader {
   }
 
   /**
-   * Limits reading to the next `size` bytes, until `resume`.
-   * @returns the previous end, to pass to `resume`
+   * Limits reading to the next `size` bytes, until `popLimit`.
+   * @returns the previous end, to pass to `popLimit`
    */
-  confine(size: number): number {
+  pushLimit(size: number): number {
     const previousEnd = this.end
-    if (size > this.left) this.fail()
+    if (size > this.remaining) this.fail()
     else this.end = this.offset + size
     return previousEnd
   }
 
-  /** Ends the limit that `confine` set, and skips the bytes within it that were not read. */
-  resume(previousEnd: number): void {
+  /** Ends the limit that `pushLimit` set, and skips the bytes within it that were not read. */
+  popLimit(previousEnd: number): void {
     if (this.failed) return
     this.offset = this.end
     this.end = previousEnd
   }
 
   /** Records that a length or count exceeded its limit. Fails the reader unless it is lenient. */
-  exceed(): void {
-    this.exceeded = true
+  markLimitExceeded(): void {
+    this.limitExceeded = true
     if (!this.lenient) this.fail()
   }
 

@@ -6,8 +6,8 @@
 
 interface QueueNode<Key, T> {
   readonly item: T
-  before: Key | undefined
-  behind: Key | undefined
+  previous: Key | undefined
+  next: Key | undefined
 }
 
 export class LinkedQueue<Key, T> {
@@ -31,7 +31,7 @@ export class LinkedQueue<Key, T> {
   /** Appends an item. The key must not already be in the queue. */
   add(key: Key, item: T): void {
     const previous = this.tail
-    this.nodes.set(key, { item, before: previous, behind: undefined })
+    this.nodes.set(key, { item, previous, next: undefined })
     this.link(previous, key)
     this.tail = key
   }
@@ -42,7 +42,7 @@ export class LinkedQueue<Key, T> {
    */
   remove(key: Key): boolean {
     const node = this.nodes.get(key)
-    if (node !== undefined) this.link(node.before, node.behind)
+    if (node !== undefined) this.link(node.previous, node.next)
     return this.nodes.delete(key)
   }
 
@@ -59,7 +59,7 @@ export class LinkedQueue<Key, T> {
   /** Iterates from front to back. The current item may be removed during iteration. */
   *[Symbol.iterator](): Generator<readonly [Key, T], void, undefined> {
     let key = this.head
-    for (let node; key !== undefined && (node = this.nodes.get(key)); key = node.behind)
+    for (let node; key !== undefined && (node = this.nodes.get(key)); key = node.next)
       yield [key, node.item]
   }
 
@@ -67,8 +67,8 @@ export class LinkedQueue<Key, T> {
   private link(previous: Key | undefined, next: Key | undefined): void {
     const [left, right] = [this.nodes.get(previous), this.nodes.get(next)]
     if (left === undefined) this.head = next
-    else left.behind = next
+    else left.next = next
     if (right === undefined) this.tail = previous
-    else right.before = previous
+    else right.previous = previous
   }
 }

@@ -15,17 +15,17 @@ const MAX_BACKOFF_MS: Millis = 1000
  * @param timeout connection errors are rethrown once no chunk has arrived for this long
  */
 export async function* openResumableStream(
-  open: (from: Uint8Array) => AsyncIterable<StreamChunk>,
+  open: (position: Uint8Array) => AsyncIterable<StreamChunk>,
   timeout: Millis,
   clock: WorkerClock,
 ): AsyncGenerator<StreamChunk, void, undefined> {
-  let from: Uint8Array = new Uint8Array()
+  let position: Uint8Array = new Uint8Array()
   let lastProgressAt = clock.now()
   for (let backoff = INITIAL_BACKOFF_MS; ; backoff = Math.min(backoff * 2, MAX_BACKOFF_MS)) {
     try {
-      for await (const chunk of open(from)) {
+      for await (const chunk of open(position)) {
         yield chunk
-        from = chunk.position
+        position = chunk.position
         lastProgressAt = clock.now()
         backoff = INITIAL_BACKOFF_MS
       }

@@ -17,7 +17,7 @@ export const STREAM_WINDOW_BYTES = 2 * 1024 * 1024
 
 /** One chunk of a stream. */
 export interface StreamChunk {
-  /** Resume position: passed as `from` to reopen the stream after this chunk. */
+  /** Resume position: passed as `resumePosition` to reopen the stream after this chunk. */
   readonly position: Uint8Array
   readonly bytes: Uint8Array
 }
@@ -28,19 +28,19 @@ export interface Service {
    * Handles a request. A rejection reaches the caller as an RpcError of kind `refused`, with the
    * same message.
    */
-  answer(method: string, body: Uint8Array, by: Address): Promise<Uint8Array>
+  answer(method: string, body: Uint8Array, caller: Address): Promise<Uint8Array>
   /**
    * Serves a stream. The transport pulls the next chunk only while the flow control window is open,
    * and ends the iteration early if the caller cancels.
    *
-   * @param from the position of the last chunk that the caller consumed, or empty to start from the
-   *   beginning
+   * @param resumePosition the position of the last chunk that the caller has consumed, or empty to
+   *   start from the beginning
    */
   stream(
     method: string,
     body: Uint8Array,
-    from: Uint8Array,
-    by: Address,
+    resumePosition: Uint8Array,
+    caller: Address,
   ): AsyncIterable<StreamChunk>
 }
 
@@ -106,9 +106,9 @@ export class RpcError extends Error {
   /** The code of the peer's `ServiceRejection`, or '' if there is none. */
   readonly code: string
 
-  constructor(trouble: RpcErrorKind, message: string, cause?: unknown, code = '') {
+  constructor(kind: RpcErrorKind, message: string, cause?: unknown, code = '') {
     super(message, { cause })
-    this.trouble = trouble
+    this.trouble = kind
     this.code = code
   }
 }

@@ -21,22 +21,22 @@ export class ServiceRouter implements Service {
     this.services.set(prefix, service)
   }
 
-  answer(method: string, body: Uint8Array, by: Address): Promise<Uint8Array> {
+  answer(method: string, body: Uint8Array, caller: Address): Promise<Uint8Array> {
     const service = this.findService(method)
     if (service === undefined) return Promise.reject(unknownServiceError(method))
-    return service.answer?.(method, body, by) ?? Promise.reject(unknownMethodError(method))
+    return service.answer?.(method, body, caller) ?? Promise.reject(unknownMethodError(method))
   }
 
   stream(
     method: string,
     body: Uint8Array,
-    from: Uint8Array,
-    by: Address,
+    resumePosition: Uint8Array,
+    caller: Address,
   ): AsyncIterable<StreamChunk> {
     const service = this.findService(method)
     if (service === undefined) throw unknownServiceError(method)
     if (service.stream === undefined) throw unknownStreamError(method)
-    return service.stream(method, body, from, by)
+    return service.stream(method, body, resumePosition, caller)
   }
 
   private findService(method: string): Partial<Service> | undefined {

@@ -12,14 +12,14 @@ import {
 } from './snapshot.js'
 
 export type SnapshotReadResult =
-  | { readonly kind: 'revived'; readonly root: unknown }
+  | { readonly kind: 'decoded'; readonly root: unknown }
   /** The snapshot is truncated or malformed, or names a class that the caller did not supply. */
   | { readonly kind: 'unreadable' }
 
 export function readSnapshot(bytes: Uint8Array, classes: SnapshotClasses = {}): SnapshotReadResult {
   const reader = new Reader(bytes)
   const root = new SnapshotReader(reader, classes).readValue(0)
-  return reader.failed || reader.left > 0 ? { kind: 'unreadable' } : { kind: 'revived', root }
+  return reader.failed || reader.remaining > 0 ? { kind: 'unreadable' } : { kind: 'decoded', root }
 }
 
 interface Shape {
@@ -61,17 +61,17 @@ class SnapshotReader {
         return false
       case SNAPSHOT_TAG.true:
         return true
-      case SNAPSHOT_TAG.whole:
+      case SNAPSHOT_TAG.integer:
         return reader.varint()
-      case SNAPSHOT_TAG.negative:
+      case SNAPSHOT_TAG.negativeInteger:
         return -reader.varint()
       case SNAPSHOT_TAG.double:
         return this.readDouble()
-      case SNAPSHOT_TAG.text:
-        return this.internString(reader.text(reader.left))
-      case SNAPSHOT_TAG.units:
+      case SNAPSHOT_TAG.string:
+        return this.internString(reader.text(reader.remaining))
+      case SNAPSHOT_TAG.utf16String:
         return this.internString(this.readUtf16String())
-      case SNAPSHOT_TAG.sameText:
+      case SNAPSHOT_TAG.stringReference:
         return this.strings[reader.varint()] ?? this.fail()
       default:
         return this.readObject(tag, depth)
@@ -80,17 +80,17 @@ class SnapshotReader {
 
   private readObject(tag: number, depth: number): unknown {
     switch (this.reader.failed ? -1 : tag) {
-      case SNAPSHOT_TAG.same:
+      case SNAPSHOT_TAG.objectReference:
         return this.objects[this.reader.varint()] ?? this.fail()
-      case SNAPSHOT_TAG.list:
+      case SNAPSHOT_TAG.array:
         return this.readArray(depth)
       case SNAPSHOT_TAG.map:
         return this.readMap(depth)
       case SNAPSHOT_TAG.set:
         return this.readSet(depth)
-      case SNAPSHOT_TAG.numbers:
+      case SNAPSHOT_TAG.typedArray:
         return this.readTypedArray()
-      case SNAPSHOT_TAG.record:
+      case SNAPSHOT_TAG.instance:
         return this.readInstance(depth)
       default:
         return this.fail()
@@ -131,7 +131,7 @@ class SnapshotReader {
   private readTypedArray(): unknown {
     const View = TYPED_ARRAY_CLASSES[this.reader.u8()]
     // Copy the bytes so that the typed array gets a buffer of its own.
-    const { buffer } = Uint8Array.from(this.reader.blob(this.reader.left))
+    const { buffer } = Uint8Array.from(this.reader.blob(this.reader.remaining))
     if (View === undefined || buffer.byteLength % View.BYTES_PER_ELEMENT > 0) return this.fail()
     const view = new View(buffer)
     this.objects.push(view)
@@ -162,7 +162,7 @@ class SnapshotReader {
   private readShape(): Shape | undefined {
     const name = this.reader.text(MAX_CLASS_NAME_BYTES)
     const count = this.readCount()
-    const keys = Array.from({ length: count }, () => this.reader.text(this.reader.left))
+    const keys = Array.from({ length: count }, () => this.reader.text(this.reader.remaining))
     const classPrototype = Object.hasOwn(this.classes, name)
       ? this.classes[name]?.prototype
       : undefined
@@ -196,7 +196,7 @@ class SnapshotReader {
    */
   private readCount(): number {
     const count = this.reader.varint()
-    return count <= this.reader.left ? count : this.reader.fail()
+    return count <= this.reader.remaining ? count : this.reader.fail()
   }
 
   private fail(): unknown {

@@ -16,23 +16,23 @@ export const SNAPSHOT_TAG = {
   null: 1,
   false: 2,
   true: 3,
-  whole: 4,
-  negative: 5,
+  integer: 4,
+  negativeInteger: 5,
   double: 6,
-  text: 7,
+  string: 7,
   /** A string with lone surrogates, which UTF-8 cannot encode. Written as UTF-16 code units. */
-  units: 8,
+  utf16String: 8,
   /** A back-reference to an earlier string. */
-  sameText: 9,
+  stringReference: 9,
   /** A back-reference to an earlier object. */
-  same: 10,
-  list: 11,
+  objectReference: 10,
+  array: 11,
   /** A hole in a sparse array, which is distinct from undefined. */
   hole: 12,
   map: 13,
   set: 14,
-  numbers: 15,
-  record: 16,
+  typedArray: 15,
+  instance: 16,
 } as const
 
 /** The supported typed arrays. A type is serialized as its index in this list. */
@@ -106,7 +106,7 @@ class SnapshotWriter {
   private writeNumber(value: number): void {
     const isInteger = Number.isSafeInteger(value) && !Object.is(value, -0)
     if (isInteger) {
-      this.out.u8(value < 0 ? SNAPSHOT_TAG.negative : SNAPSHOT_TAG.whole)
+      this.out.u8(value < 0 ? SNAPSHOT_TAG.negativeInteger : SNAPSHOT_TAG.integer)
       return this.out.varint(Math.abs(value))
     }
     this.out.u8(SNAPSHOT_TAG.double)
@@ -118,12 +118,12 @@ class SnapshotWriter {
   private writeString(value: string): void {
     const existingIndex = this.strings.get(value)
     if (existingIndex !== undefined) {
-      this.out.u8(SNAPSHOT_TAG.sameText)
+      this.out.u8(SNAPSHOT_TAG.stringReference)
       return this.out.varint(existingIndex)
     }
     this.strings.set(value, this.strings.size)
     const unpaired = /\p{Surrogate}/u.test(value)
-    this.out.u8(unpaired ? SNAPSHOT_TAG.units : SNAPSHOT_TAG.text)
+    this.out.u8(unpaired ? SNAPSHOT_TAG.utf16String : SNAPSHOT_TAG.string)
     if (!unpaired) return this.out.text(value)
     this.out.varint(value.length)
     for (let i = 0; i < value.length; i++) this.out.u16(value.charCodeAt(i))
@@ -133,7 +133,7 @@ class SnapshotWriter {
     assert(depth < MAX_SNAPSHOT_DEPTH, `a state nests less than ${MAX_SNAPSHOT_DEPTH} deep`)
     const existingIndex = this.objects.get(value)
     if (existingIndex !== undefined) {
-      this.out.u8(SNAPSHOT_TAG.same)
+      this.out.u8(SNAPSHOT_TAG.objectReference)
       return this.out.varint(existingIndex)
     }
     this.objects.set(value, this.objects.size)
@@ -146,7 +146,7 @@ class SnapshotWriter {
 
   private writeArray(list: readonly unknown[], depth: number): void {
     this.assertNotSubclass(list, Array.prototype)
-    this.out.u8(SNAPSHOT_TAG.list)
+    this.out.u8(SNAPSHOT_TAG.array)
     this.out.varint(list.length)
     for (let i = 0; i < list.length; i++) {
       if (Object.hasOwn(list, i)) this.writeValue(list[i], depth + 1)
@@ -181,7 +181,7 @@ class SnapshotWriter {
       ({ name }) => name === Reflect.get(view, Symbol.toStringTag),
     )
     assert(kind >= 0, 'a view of bytes is of a kind that is kept')
-    this.out.u8(SNAPSHOT_TAG.numbers)
+    this.out.u8(SNAPSHOT_TAG.typedArray)
     this.out.u8(kind)
     this.out.blob(new Uint8Array(view.buffer, view.byteOffset, view.byteLength))
   }
@@ -195,7 +195,7 @@ class SnapshotWriter {
     const name = prototype === null ? undefined : this.classNames.get(prototype)
     assert(name !== undefined, `the class ${getClassName(value)} is one that may be kept`)
     const keys = Object.keys(value)
-    this.out.u8(SNAPSHOT_TAG.record)
+    this.out.u8(SNAPSHOT_TAG.instance)
     this.writeShape(value, name, keys)
     for (const key of keys) {
       this.currentClass = name

@@ -54,11 +54,11 @@ export interface ServiceClock extends WorkerClock {
 export async function withTimeout<T>(
   promise: Promise<T>,
   millis: Millis,
-  after: ScheduleTimer,
+  scheduleTimer: ScheduleTimer,
 ): Promise<T | undefined> {
   let cancelTimer = (): void => undefined
   const timedOut = new Promise<undefined>((resolve) => {
-    cancelTimer = after(millis, () => resolve(undefined))
+    cancelTimer = scheduleTimer(millis, () => resolve(undefined))
   })
   try {
     return await Promise.race([promise, timedOut])

@@ -36,11 +36,11 @@ export interface CommandContext {
    * Whether standard input is a terminal, on which a program run by `murmur lock` may prompt for a
    * password.
    */
-  readonly typed: boolean
+  readonly isInputTerminal: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly cwd: string
   /** Returns the current time in milliseconds since the Unix epoch. */
-  wall(): number
+  wallTime(): number
   /**
    * Subscribes to SIGINT, SIGTERM and SIGHUP, which then no longer terminate the process.
    * @returns a function that unsubscribes
@@ -96,7 +96,7 @@ export function createProcessContext(): CommandContext {
     get input() {
       return process.stdin
     },
-    typed: isatty(0),
+    isInputTerminal: isatty(0),
     env: process.env,
     get cwd() {
       try {
@@ -107,7 +107,7 @@ export function createProcessContext(): CommandContext {
         )
       }
     },
-    wall: () => Date.now(),
+    wallTime: () => Date.now(),
     onStop(listener) {
       for (const signal of STOP_SIGNALS) process.on(signal, listener)
       return () => {
@@ -115,14 +115,14 @@ export function createProcessContext(): CommandContext {
       }
     },
     onSuspend(listener) {
-      const halt = (): void => {
+      const onSuspendSignal = (): void => {
         listener(true)
         // SIGTSTP does not suspend a process that has a handler for it.
         process.kill(process.pid, 'SIGSTOP')
       }
       const onResume = (): void => listener(false)
-      process.on('SIGTSTP', halt).on('SIGCONT', onResume)
-      return () => void process.off('SIGTSTP', halt).off('SIGCONT', onResume)
+      process.on('SIGTSTP', onSuspendSignal).on('SIGCONT', onResume)
+      return () => void process.off('SIGTSTP', onSuspendSignal).off('SIGCONT', onResume)
     },
     onKey(listener) {
       const { stdin } = process

@@ -110,7 +110,7 @@ async function fetchLockNames(
     const url = resolveTargetUrl(api, context)
     const input = { prefix: line.at(-1) }
     const { locks } = await callAgent(url, 'GET /v1/locks', input, {
-      patience: COMPLETION_TIMEOUT_MS,
+      timeoutMs: COMPLETION_TIMEOUT_MS,
     })
     return locks.map(({ name }) => name).filter((name) => SHELL_SAFE_NAME.test(name))
   } catch {

@@ -16,9 +16,9 @@ export async function runToExitCode(
   try {
     await call()
     return 0
-  } catch (thrown) {
-    const { sentence, exitCode } = classifyError(await addRestartAdvice(thrown, context))
-    if (sentence !== '') printLine(context.err, msg`murmur: ${sentence}`)
+  } catch (error) {
+    const { message, exitCode } = classifyError(await addRestartAdvice(error, context))
+    if (message !== '') printLine(context.err, msg`murmur: ${message}`)
     return exitCode
   }
 }
@@ -27,34 +27,34 @@ export async function runToExitCode(
  * If an agent of the local cluster is unreachable, suggests the command that restarts it. The
  * default advice, `murmur local up`, would fail.
  */
-async function addRestartAdvice(thrown: unknown, context: CommandContext): Promise<unknown> {
-  if (!(thrown instanceof AgentUnreachable)) return thrown
+async function addRestartAdvice(error: unknown, context: CommandContext): Promise<unknown> {
+  if (!(error instanceof AgentUnreachable)) return error
   const { findRestartCommand } = await import('./client/target.js')
   try {
-    const restart = findRestartCommand(thrown.url, context)
-    return restart === undefined ? thrown : thrown.withRestartAdvice(restart)
+    const restart = findRestartCommand(error.url, context)
+    return restart === undefined ? error : error.withRestartAdvice(restart)
   } catch {
     // The local cluster's state is unreadable, and the command may not concern a local agent
     // anyway.
-    return thrown
+    return error
   }
 }
 
 interface Failure {
-  readonly sentence: MessageText
+  readonly message: MessageText
   readonly exitCode: number
 }
 
 /** @throws the error itself if it is not an expected kind, which indicates a bug */
-function classifyError(thrown: unknown): Failure {
-  if (thrown instanceof CommandFailure)
-    return { sentence: thrown.unrendered, exitCode: thrown.exitCode }
-  if (thrown instanceof OperatorError) {
-    const { message, next } = thrown.unrendered
-    return { sentence: joinMessages([message, next]), exitCode: EXIT_FAILURE }
+function classifyError(error: unknown): Failure {
+  if (error instanceof CommandFailure)
+    return { message: error.unrendered, exitCode: error.exitCode }
+  if (error instanceof OperatorError) {
+    const { message, next } = error.unrendered
+    return { message: joinMessages([message, next]), exitCode: EXIT_FAILURE }
   }
-  if (thrown instanceof CommanderError) return convertCommanderError(thrown)
-  throw thrown
+  if (error instanceof CommanderError) return convertCommanderError(error)
+  throw error
 }
 
 /** Commander throws these after it has printed the requested help or version. */
@@ -62,11 +62,11 @@ const HELP_OR_VERSION_CODES = new Set(['commander.helpDisplayed', 'commander.ver
 
 /** Rewrites a Commander error as one sentence with a next step. */
 function convertCommanderError(error: CommanderError): Failure {
-  if (HELP_OR_VERSION_CODES.has(error.code)) return { sentence: '', exitCode: 0 }
+  if (HELP_OR_VERSION_CODES.has(error.code)) return { message: '', exitCode: 0 }
   // Help was either requested (`help status`, code 0) or shown because a subcommand is missing
   // (`murmur local`, code 1).
   if (error.code === 'commander.help')
-    return { sentence: '', exitCode: error.exitCode === 0 ? 0 : EXIT_USAGE }
+    return { message: '', exitCode: error.exitCode === 0 ? 0 : EXIT_USAGE }
   const message = error.message.replace(/^error: (command-argument )?/, '').replaceAll('\n', ' ')
   const suggestion = /\(Did you mean (.*)\?\)/.exec(message)
   const problem = message.replace(/ *\(Did you mean .*\?\)/, '').replace(/\.$/, '')
@@ -75,7 +75,7 @@ function convertCommanderError(error: CommanderError): Failure {
       ? msg`See ${command('--help')}, or add --help after the command.`
       : `did you mean ${suggestion[1] ?? ''}?`
   return {
-    sentence: msg`${problem}${suggestion === null ? '. ' : ', '}${next}`,
+    message: msg`${problem}${suggestion === null ? '. ' : ', '}${next}`,
     exitCode: EXIT_USAGE,
   }
 }

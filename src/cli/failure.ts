@@ -19,9 +19,9 @@ export class CommandFailure extends Error {
   /** `message` before rendering. Use it to include this failure in another message. */
   readonly unrendered: MessageText
 
-  constructor(sentence: MessageText, exitCode = EXIT_FAILURE, code = '') {
-    super(String(sentence))
-    this.unrendered = sentence
+  constructor(message: MessageText, exitCode = EXIT_FAILURE, code = '') {
+    super(String(message))
+    this.unrendered = message
     this.exitCode = exitCode
     this.code = code
   }
@@ -36,9 +36,9 @@ export class AgentUnreachable extends CommandFailure {
   constructor(
     url: string,
     problem: string,
-    start: MessageText = msg`Start one with ${command('agent')} or ${command('local up')}`,
+    startAdvice: MessageText = msg`Start one with ${command('agent')} or ${command('local up')}`,
   ) {
-    super(msg`${problem}. ${start}, or use another agent with --api HOST:PORT.`)
+    super(msg`${problem}. ${startAdvice}, or use another agent with --api HOST:PORT.`)
     this.url = url
     this.problem = problem
   }
@@ -53,15 +53,15 @@ export class AgentUnreachable extends CommandFailure {
 export class ReservedPortFailure extends CommandFailure {}
 
 /** Creates the failure for a command that was invoked incorrectly and has had no effect. */
-export function usageError(sentence: MessageText): CommandFailure {
-  return new CommandFailure(sentence, EXIT_USAGE)
+export function usageError(message: MessageText): CommandFailure {
+  return new CommandFailure(message, EXIT_USAGE)
 }
 
 /**
  * What to print when a bug ends the process. Node's own report would begin with the source line,
  * and in a bundle that line is the whole file.
  */
-export function formatBugReport(thrown: unknown): string {
-  const problem = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown)
+export function formatBugReport(error: unknown): string {
+  const problem = error instanceof Error ? (error.stack ?? error.message) : String(error)
   return `murmur: internal error. Please report it with the following lines.\n${problem}\n`
 }

@@ -9,19 +9,19 @@ import { usageError } from './failure.js'
 
 interface Equivalent {
   /** What to type after `murmur`. Words in capitals are placeholders. */
-  readonly type: string
+  readonly commandLine: string
   readonly note?: MessageText
 }
 
 const REMOVE: Equivalent = {
-  type: 'remove NODE',
+  commandLine: 'remove NODE',
   note: msg`other nodes then stream its ranges; without a ring, use
       ${commandPart('forget NODE')}`,
 }
 
-const TAG_SET: Equivalent = { type: 'tag set KEY=VALUE' }
-const NODES: Equivalent = { type: 'status -r' }
-const NO_EQUIVALENT: Equivalent = { type: '' }
+const TAG_SET: Equivalent = { commandLine: 'tag set KEY=VALUE' }
+const NODES: Equivalent = { commandLine: 'status -r' }
+const NO_EQUIVALENT: Equivalent = { commandLine: '' }
 
 /**
  * Equivalents by foreign command, explained more fully in docs/coming-from.md. A two-word entry
@@ -31,59 +31,65 @@ const EQUIVALENT_TABLE: Readonly<Record<string, Equivalent>> = {
   // nodetool
   removenode: REMOVE,
   assassinate: REMOVE,
-  stopdaemon: { type: 'drain NODE', note: 'the agent stops, and keeps its identity for a restart' },
-  move: { type: 'rebalance', note: 'tokens are chosen automatically' },
-  netstats: { type: 'moves' },
-  compactionstats: { type: 'moves', note: 'it shows streaming progress' },
-  tpstats: { type: 'info', note: 'there are no thread pools; the health command reports overload' },
-  getseeds: { type: 'gossipinfo --json', note: 'see the field `seeds`' },
-  getendpoints: { type: 'endpoints KEYSPACE KEY' },
-  tablestats: { type: 'status', note: "Load is the size of a node's rows" },
-  statusgossip: { type: 'info' },
-  listsnapshots: { type: 'snapshot list FILE' },
-  setlogginglevels: { type: 'config set --node NODE logLevel LEVEL' },
-  getlogginglevels: { type: 'config get --node NODE logLevel' },
+  stopdaemon: {
+    commandLine: 'drain NODE',
+    note: 'the agent stops, and keeps its identity for a restart',
+  },
+  move: { commandLine: 'rebalance', note: 'tokens are chosen automatically' },
+  netstats: { commandLine: 'moves' },
+  compactionstats: { commandLine: 'moves', note: 'it shows streaming progress' },
+  tpstats: {
+    commandLine: 'info',
+    note: 'there are no thread pools; the health command reports overload',
+  },
+  getseeds: { commandLine: 'gossipinfo --json', note: 'see the field `seeds`' },
+  getendpoints: { commandLine: 'endpoints KEYSPACE KEY' },
+  tablestats: { commandLine: 'status', note: "Load is the size of a node's rows" },
+  statusgossip: { commandLine: 'info' },
+  listsnapshots: { commandLine: 'snapshot list FILE' },
+  setlogginglevels: { commandLine: 'config set --node NODE logLevel LEVEL' },
+  getlogginglevels: { commandLine: 'config get --node NODE logLevel' },
   setstreamthroughput: {
-    type: 'config set --node NODE streamThroughput MIB',
+    commandLine: 'config set --node NODE streamThroughput MIB',
     note: 'in MiB/s, not in megabits as in nodetool',
   },
-  getstreamthroughput: { type: 'config get --node NODE streamThroughput' },
+  getstreamthroughput: { commandLine: 'config get --node NODE streamThroughput' },
   // serf
   members: NODES,
-  monitor: { type: 'events' },
+  monitor: { commandLine: 'events' },
   'force-leave': {
-    type: 'forget NODE',
+    commandLine: 'forget NODE',
     note: msg`for a ring member, use ${commandPart('remove NODE')}`,
   },
   tags: TAG_SET,
   'tags -set': TAG_SET,
-  'tags -delete': { type: 'tag delete KEY' },
-  rtt: { type: 'gossipinfo --json', note: 'see the field `rtt`' },
+  'tags -delete': { commandLine: 'tag delete KEY' },
+  rtt: { commandLine: 'gossipinfo --json', note: 'see the field `rtt`' },
   event: NO_EQUIVALENT,
   query: NO_EQUIVALENT,
-  keygen: { type: 'key new FILE' },
-  keys: { type: 'key status', note: 'to change keys, edit the keyring on each host' },
-  reachability: { type: 'health --all' },
+  keygen: { commandLine: 'key new FILE' },
+  keys: { commandLine: 'key status', note: 'to change keys, edit the keyring on each host' },
+  reachability: { commandLine: 'health --all' },
   // etcdctl, and common guesses for listing nodes
   nodes: NODES,
   member: NODES,
   'member add': {
-    type: 'cluster join-token',
+    commandLine: 'cluster join-token',
     note: 'it prints the command that starts and joins the new agent',
   },
   'member remove': {
-    type: 'remove NODE',
+    commandLine: 'remove NODE',
     note: msg`if the node is up, use ${commandPart('decommission NODE')}`,
   },
-  endpoint: { type: 'health --all' },
-  'endpoint status': { type: 'describecluster' },
-  elect: { type: 'lock NAME -- COMMAND' },
+  endpoint: { commandLine: 'health --all' },
+  'endpoint status': { commandLine: 'describecluster' },
+  elect: { commandLine: 'lock NAME -- COMMAND' },
   lease: NO_EQUIVALENT,
   txn: NO_EQUIVALENT,
-  'snapshot status': { type: 'snapshot list FILE' },
-  get: { type: 'kv get KEYSPACE KEY' },
-  put: { type: 'kv put KEYSPACE KEY VALUE' },
-  del: { type: 'kv delete KEYSPACE KEY' },
+  'snapshot status': { commandLine: 'snapshot list FILE' },
+  get: { commandLine: 'kv get KEYSPACE KEY' },
+  put: { commandLine: 'kv put KEYSPACE KEY VALUE' },
+  del: { commandLine: 'kv delete KEYSPACE KEY' },
 }
 
 export const FOREIGN_COMMANDS: ReadonlyMap<string, Equivalent> = new Map(
@@ -116,22 +122,22 @@ function commandLine(words: readonly string[]): MessageText {
   return remoteCommand('', ...words)
 }
 
-function suggestEquivalent(typed: readonly string[]): MessageText {
-  const { name, here, words } = findEquivalent(typed) ?? {
-    name: typed[0] ?? '',
-    here: NO_EQUIVALENT,
+function suggestEquivalent(args: readonly string[]): MessageText {
+  const { name, equivalent, words } = findEquivalent(args) ?? {
+    name: args[0] ?? '',
+    equivalent: NO_EQUIVALENT,
     words: '',
   }
   if (words === '')
     return msg`murmur has no equivalent of \`${name}\`. See ${commandPart('--help')} for all
       commands.`
-  const note = here.note === undefined ? '' : msg` (${here.note})`
+  const note = equivalent.note === undefined ? '' : msg` (${equivalent.note})`
   return msg`Instead of \`${name}\`, use ${commandPart(words)}${note}.`
 }
 
 interface EquivalentMatch {
   readonly name: string
-  readonly here: Equivalent
+  readonly equivalent: Equivalent
   /** What to type after `murmur`. Empty if there is no equivalent. */
   readonly words: string
 }
@@ -140,22 +146,22 @@ interface EquivalentMatch {
  * Looks up the equivalent of a foreign command line. Returns undefined if its first words are not a
  * known foreign command.
  */
-function findEquivalent(typed: readonly string[]): EquivalentMatch | undefined {
+function findEquivalent(args: readonly string[]): EquivalentMatch | undefined {
   for (const length of [2, 1]) {
-    const name = typed.slice(0, length).join(' ')
-    const here = FOREIGN_COMMANDS.get(name)
-    if (here !== undefined)
-      return { name, here, words: fillNodePlaceholder(here, typed.slice(length)) }
+    const name = args.slice(0, length).join(' ')
+    const equivalent = FOREIGN_COMMANDS.get(name)
+    if (equivalent !== undefined)
+      return { name, equivalent, words: fillNodePlaceholder(equivalent, args.slice(length)) }
   }
   return undefined
 }
 
 /** The command to type, with the node that the user named in place of NODE. */
-function fillNodePlaceholder({ type }: Equivalent, values: readonly string[]): string {
+function fillNodePlaceholder({ commandLine }: Equivalent, values: readonly string[]): string {
   const [node = '', ...more] = values
   // `removenode status` and `removenode force` name no node.
-  const named = /^(?!(status|force)$)\w[\w.:-]*$/.test(node) && more.length === 0
-  return named ? type.replace(/\bNODE$/, node) : type
+  const namesNode = /^(?!(status|force)$)\w[\w.:-]*$/.test(node) && more.length === 0
+  return namesNode ? commandLine.replace(/\bNODE$/, node) : commandLine
 }
 
 /**
@@ -200,9 +206,9 @@ function checkLeadingHostFlags(args: readonly string[], program: Command): Messa
   let next = 0
   for (;;) {
     const [, flag = '', joined] = /^(-[^=]+)(?:=(.*))?$/.exec(args[next] ?? '') ?? []
-    const what = CONNECTION_FLAGS.get(flag)
-    if (what === undefined) break
-    values.set(what, joined ?? args[next + 1] ?? '')
+    const flagKind = CONNECTION_FLAGS.get(flag)
+    if (flagKind === undefined) break
+    values.set(flagKind, joined ?? args[next + 1] ?? '')
     next += joined === undefined ? 2 : 1
   }
   // etcdctl takes several endpoints.
@@ -222,9 +228,9 @@ function checkLeadingFlags(args: readonly string[], program: Command): MessageTe
   const at = args.findIndex((word) => !word.startsWith('-'))
   const command = findCommand(program, args.slice(Math.max(at, 0)))
   const flags = args.slice(0, Math.max(at, 0))
-  const knows = (flag: string): boolean =>
+  const isKnownFlag = (flag: string): boolean =>
     command.options.some(({ long, short }) => flag === long || flag === short)
-  if (command === program || flags.length === 0 || !flags.every(knows)) return undefined
+  if (command === program || flags.length === 0 || !flags.every(isKnownFlag)) return undefined
   const words = withFlags(args.slice(at), flags)
   return msg`Put flags after the command: ${commandLine(words)}.`
 }

@@ -79,12 +79,12 @@ export async function writeFileAtomically(
 /**
  * Returns an error's message on one line. Some parsers quote the input in it, line breaks included.
  */
-export function errorAsOneLine(thrown: unknown): string {
-  return errorMessage(thrown).replace(/\s+/g, ' ')
+export function errorAsOneLine(error: unknown): string {
+  return errorMessage(error).replace(/\s+/g, ' ')
 }
 
 /** Returns an error's message, ending in a full stop. */
-export function errorAsSentence(thrown: unknown): string {
-  const message = errorMessage(thrown)
+export function errorAsSentence(error: unknown): string {
+  const message = errorMessage(error)
   return message.endsWith('.') ? message : `${message}.`
 }

@@ -48,7 +48,7 @@ export interface AgentPoolOptions {
   readonly token: () => string | undefined
   readonly fetch?: typeof fetch | undefined
   /** A transport to use instead of `fetch`, for callers that need access to the connection. */
-  readonly via?: HttpTransport
+  readonly transport?: HttpTransport
 }
 
 export class AgentPool {
@@ -79,23 +79,23 @@ export class AgentPool {
    * Sends a request to one agent after another until one responds.
    *
    * @param isIdempotent whether to retry elsewhere even if an agent may have executed the request
-   * @param first the agent to try first
+   * @param preferredUrl the agent to try first
    * @throws {ClientError} if no agent serves the request
    */
   async requestAny(
     path: string,
     requestOptions: RequestFactory,
     isIdempotent: boolean,
-    first?: string,
+    preferredUrl?: string,
   ): Promise<AgentResponse> {
-    const end = performance.now() + RETRY_WINDOW_MS
+    const deadline = performance.now() + RETRY_WINDOW_MS
     const tried = new Set<string>()
     /**
      * The last agent-local error, which is more informative than another agent being unreachable.
      */
     let localError: ClientError | undefined
     for (;;) {
-      const url = this.pickNext(tried, first)
+      const url = this.pickNext(tried, preferredUrl)
       if (url === undefined) {
         await sleep(RETRY_DELAY_MS)
         tried.clear()
@@ -119,8 +119,8 @@ export class AgentPool {
         if (isLocalError) localError = error
         else if (!canFailOver(error, isIdempotent)) throw error
         const shouldKeepRetrying =
-          !isLocalError && this.lastResponder !== undefined && performance.now() < end
-        if (!shouldKeepRetrying && this.pickNext(tried, first) === undefined)
+          !isLocalError && this.lastResponder !== undefined && performance.now() < deadline
+        if (!shouldKeepRetrying && this.pickNext(tried, preferredUrl) === undefined)
           throw localError ?? error
         this.lastDiscoveryAt = -Infinity
       }
@@ -128,14 +128,15 @@ export class AgentPool {
   }
 
   /** Returns the next agent to try, or undefined if none is left. */
-  pickNext(tried: ReadonlySet<string>, first?: string): string | undefined {
+  pickNext(tried: ReadonlySet<string>, preferredUrl?: string): string | undefined {
     const since = performance.now() - STOPPING_BACKOFF_MS
-    const silentAt = (url = ''): number => this.unresponsiveSince.get(url) ?? -1
+    const getUnresponsiveSince = (url = ''): number => this.unresponsiveSince.get(url) ?? -1
     const isKnown = (url: string): boolean =>
       this.options.urls.includes(url) || this.discovered.has(url)
     const all = [this.lastResponder, ...this.options.urls, ...this.discovered.keys()]
-    if (this.unresponsiveSince.size > 0) all.sort((a, b) => silentAt(a) - silentAt(b))
-    return [first, ...all].find(
+    if (this.unresponsiveSince.size > 0)
+      all.sort((a, b) => getUnresponsiveSince(a) - getUnresponsiveSince(b))
+    return [preferredUrl, ...all].find(
       (url) =>
         url !== undefined &&
         isKnown(url) &&
@@ -159,16 +160,16 @@ export class AgentPool {
     const hostId = this.options.urls.includes(url) ? undefined : this.discovered.get(url)
     const hostIdHeader = hostId === undefined ? {} : { [HOST_ID_HEADER]: hostId }
     const headers = { ...authHeader, ...hostIdHeader, ...requestOptions.headers }
-    const via = this.options.via ?? createTransport(url, this.options.fetch)
+    const transport = this.options.transport ?? createTransport(url, this.options.fetch)
     if (
       token !== undefined &&
       hostId !== undefined &&
       url !== this.lastResponder &&
       isPlainHttp(url)
     )
-      await probeAgent(url, via, requestOptions)
+      await probeAgent(url, transport, requestOptions)
     try {
-      return await sendHttpRequest(url, via, path, { ...requestOptions, headers })
+      return await sendHttpRequest(url, transport, path, { ...requestOptions, headers })
     } catch (error) {
       if (!(error instanceof ClientError) || error.code !== 'agent.other') throw error
       const message = `The agent at ${url} is gone; a different agent now uses that address.`
@@ -182,7 +183,7 @@ export class AgentPool {
     if (now - this.lastDiscoveryAt < DISCOVERY_INTERVAL_MS) return
     this.lastDiscoveryAt = now
     try {
-      const response = await this.requestFrom(url, '/v1/gossip', { patience: 5000 })
+      const response = await this.requestFrom(url, '/v1/gossip', { timeoutMs: 5000 })
       const table = v.parse(responseSchemas.gossip, await readJsonBody(response))
       const knowsRing = table.members.some(({ ring }) => ring !== null)
       // An agent that was reset has not met the cluster yet. Keep the known agents, which are
@@ -202,11 +203,11 @@ export class AgentPool {
  */
 async function probeAgent(
   url: string,
-  via: HttpTransport,
-  { signal, patience = PROBE_TIMEOUT_MS }: RequestOptions,
+  transport: HttpTransport,
+  { signal, timeoutMs = PROBE_TIMEOUT_MS }: RequestOptions,
 ): Promise<void> {
   try {
-    await sendHttpRequest(url, via, '/livez', { signal, patience, whole: true })
+    await sendHttpRequest(url, transport, '/livez', { signal, timeoutMs, readWholeBody: true })
   } catch (error) {
     if (!(error instanceof ClientError) || error.code !== 'agent.silent') throw error
     signal?.throwIfAborted()

@@ -58,21 +58,21 @@ export class AgentRequests {
     const isIdempotent = 'get' in input.body
     /** Bounded by the known agents. */
     const tried = new Set<string>()
-    for (let first: string | undefined; ;) {
+    for (let preferredUrl: string | undefined; ;) {
       const { url, response } = await this.agents.requestAny(
         path,
         () => options,
         isIdempotent,
-        first,
+        preferredUrl,
       )
       const result = assertResponse(
         getResponseSchema(BATCH_ROUTE),
         await readJsonBody(response),
         path,
       )
-      first = isBatchUnexecuted(result) ? this.agents.pickNext(tried.add(url)) : undefined
-      if (first === undefined) return result
-      tried.add(first)
+      preferredUrl = isBatchUnexecuted(result) ? this.agents.pickNext(tried.add(url)) : undefined
+      if (preferredUrl === undefined) return result
+      tried.add(preferredUrl)
     }
   }
 
@@ -96,8 +96,8 @@ export class AgentRequests {
   private buildRequest<R extends Route>(route: R, input: RouteInput<R>) {
     validatePathParams(route, input)
     const replicaTimeoutMs = ('timeout' in input && Number(input.timeout)) || 0
-    const patience = Math.min(this.timeout ?? DEFAULT_TIMEOUT_MS + replicaTimeoutMs, MAX_TIMER_MS)
-    return { patience, whole: true, ...buildHttpRequest(route, input) } as const
+    const timeoutMs = Math.min(this.timeout ?? DEFAULT_TIMEOUT_MS + replicaTimeoutMs, MAX_TIMER_MS)
+    return { timeoutMs, readWholeBody: true, ...buildHttpRequest(route, input) } as const
   }
 }
 
@@ -122,9 +122,9 @@ export function assertResponse<S extends Schema>(
   path: string,
 ): WireType<S>
 export function assertResponse(schema: Schema, body: unknown, path: string): unknown {
-  const read = v.safeParse(schema, body, { abortEarly: true })
-  if (read.success) return body
-  const where = v.getDotPath(read.issues[0]) ?? 'response body'
+  const parsed = v.safeParse(schema, body, { abortEarly: true })
+  if (parsed.success) return body
+  const where = v.getDotPath(parsed.issues[0]) ?? 'response body'
   const message = `Unexpected response to ${path}: ${where} does not match the API schema.`
   throw new ClientError({ code: 'answer.strange', message })
 }

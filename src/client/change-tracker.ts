@@ -92,27 +92,29 @@ export class ChangeTracker {
   }
 
   handlePoll(response: MovesResponse): void {
-    const known = [...this.initial.moves, ...this.initial.intents].map(({ id }) => id)
-    const hasHeard = this.isHistoryTrimmed || this.lastSeenEpoch >= (response.epoch ?? 0)
+    const preexistingIds = [...this.initial.moves, ...this.initial.intents].map(({ id }) => id)
+    const isCaughtUp = this.isHistoryTrimmed || this.lastSeenEpoch >= (response.epoch ?? 0)
     for (const change of this.changes)
-      change.handlePoll(response, { known, hasHeard, ends: this.results })
+      change.handlePoll(response, { preexistingIds, isCaughtUp, results: this.results })
   }
 
   /** The result of the first change that had an unexpected outcome. */
   get failure(): ChangeResult | undefined {
     return this.changes
       .flatMap((change) => {
-        const end = this.getResult(change)
-        return end === undefined || isExpectedResult(change, end) ? [] : [end]
+        const result = this.getResult(change)
+        return result === undefined || isExpectedResult(change, result) ? [] : [result]
       })
       .at(0)
   }
 
   /** The result with the highest epoch, once all changes have ended as expected. */
   get success(): ChangeResult | undefined {
-    const ends = this.changes.map((change) => this.getResult(change))
-    if (ends.includes(undefined) || this.failure !== undefined) return undefined
-    return ends.reduce((last, end) => ((end?.epoch ?? 0) > (last?.epoch ?? 0) ? end : last))
+    const results = this.changes.map((change) => this.getResult(change))
+    if (results.includes(undefined) || this.failure !== undefined) return undefined
+    return results.reduce((last, result) =>
+      (result?.epoch ?? 0) > (last?.epoch ?? 0) ? result : last,
+    )
   }
 
   private getResult(change: TrackedChange): ChangeResult | undefined {
@@ -138,10 +140,10 @@ export class ChangeTracker {
 
 interface PollContext {
   /** The IDs of the movements and requests that were pending before. */
-  readonly known: readonly string[]
+  readonly preexistingIds: readonly string[]
   /** Whether the ring records have been received up to the epoch of the polled response. */
-  readonly hasHeard: boolean
-  readonly ends: ReadonlyMap<string, ChangeResult>
+  readonly isCaughtUp: boolean
+  readonly results: ReadonlyMap<string, ChangeResult>
 }
 
 class TrackedChange {
@@ -173,13 +175,13 @@ class TrackedChange {
     this.ids = change.kind === 'cancel' ? [change.id] : ids
   }
 
-  handlePoll(response: MovesResponse, { known, hasHeard, ends }: PollContext): void {
+  handlePoll(response: MovesResponse, { preexistingIds, isCaughtUp, results }: PollContext): void {
     const { moves, intents } = response
     const all = [...moves, ...intents]
     const isPending = (id: string): boolean => all.some((each) => each.id === id)
     if (this.ids === undefined) {
       const candidates = all.filter(({ id, what }) => {
-        return !known.includes(id) && what.startsWith(this.change.kind)
+        return !preexistingIds.includes(id) && what.startsWith(this.change.kind)
       })
       this.ids = candidates.length === 1 ? candidates.map(({ id }) => id) : []
     }
@@ -189,26 +191,26 @@ class TrackedChange {
       this.descriptions.add(what)
       if (stamp !== undefined) this.timestamps.add(stamp)
     }
-    const lost = this.ids.filter((id) => !isPending(id) && ends.get(id)?.outcome !== 'done')
-    const isVoid = lost.some((id) => ends.get(id)?.outcome === 'void')
+    const endedIds = this.ids.filter((id) => !isPending(id) && results.get(id)?.outcome !== 'done')
+    const isVoid = endedIds.some((id) => results.get(id)?.outcome === 'void')
     const successors = [
       ...intents.filter(({ stamp }) => stamp !== undefined && this.timestamps.has(stamp)),
       // Another client's movement does the same thing and may still be cancelled, so track that
       // instead.
       ...moves.filter(({ what }) => isVoid && this.descriptions.has(what)),
     ].flatMap(({ id }) => (ids.has(id) ? [] : [id]))
-    if (lost.length > 0 && successors.length > 0)
-      this.ids = [...this.ids.filter((id) => !lost.includes(id)), ...successors]
-    this.missingPolls = hasHeard && !this.ids.some(isPending) ? this.missingPolls + 1 : 0
+    if (endedIds.length > 0 && successors.length > 0)
+      this.ids = [...this.ids.filter((id) => !endedIds.includes(id)), ...successors]
+    this.missingPolls = isCaughtUp && !this.ids.some(isPending) ? this.missingPolls + 1 : 0
     this.epoch = response.epoch ?? 0
   }
 
   /**
    * Returns this change's result according to the ring records, or undefined if it has none yet.
    */
-  findResult(ends: ReadonlyMap<string, ChangeResult>): ChangeResult | undefined {
-    const found = (this.ids ?? []).map((id) => ends.get(id))
-    const failed = found.find((end) => end !== undefined && !isApplied(end))
+  findResult(results: ReadonlyMap<string, ChangeResult>): ChangeResult | undefined {
+    const found = (this.ids ?? []).map((id) => results.get(id))
+    const failed = found.find((result) => result !== undefined && !isApplied(result))
     // If the voters rolled a movement back, the agent may request it again, which only the next
     // poll reveals.
     if (failed !== undefined) return failed.epoch <= this.epoch ? failed : undefined
@@ -216,8 +218,10 @@ class TrackedChange {
   }
 }
 
-function isExpectedResult({ change }: TrackedChange, end: ChangeResult): boolean {
-  return change.kind === 'cancel' ? !['done', 'unknown'].includes(end.outcome) : isApplied(end)
+function isExpectedResult({ change }: TrackedChange, result: ChangeResult): boolean {
+  return change.kind === 'cancel'
+    ? !['done', 'unknown'].includes(result.outcome)
+    : isApplied(result)
 }
 
 /** Whether the ring is in the requested state. */

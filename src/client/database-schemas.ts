@@ -32,7 +32,7 @@ export type DatabaseHistoryResponse = v.InferOutput<typeof history>
 
 const list = v.looseObject({ databases: v.array(history) })
 
-export const databaseSchemas = { story: history, list }
+export const databaseSchemas = { history, list }
 
 /**
  * Returns a database's display name: its Patroni scope, prefixed with the namespace unless that is

@@ -5,9 +5,9 @@ import { parseAgentUrl, parseSocketPath } from './address.js'
 import type { GossipMember, GossipTable } from './response-schemas.js'
 
 /**
- * The URL at which an agent is reachable from this host, or in `closed` the reason why it is not.
+ * The URL at which an agent is reachable from this host, or in `unreachableReason` the reason why it is not.
  */
-type ApiEndpoint = { readonly url: string } | { readonly closed: string }
+type ApiEndpoint = { readonly url: string } | { readonly unreachableReason: string }
 
 /** @param sourceUrl the URL of the agent that returned the gossip table */
 export function findApiEndpoint(
@@ -18,12 +18,12 @@ export function findApiEndpoint(
   if (member.self) return { url: sourceUrl }
   const advertised = member.facts.find(({ key }) => key === API_METADATA_KEY)?.text ?? ''
   const api = splitAddress(advertised)
-  if (api === undefined) return { closed: 'it does not advertise an API address' }
+  if (api === undefined) return { unreachableReason: 'it does not advertise an API address' }
   const self = members.find((each) => each.self)
   const sameHost = self !== undefined && isSameHost(self.address, member.address)
   const isLoopbackReachable = sameHost && isOnThisHost(sourceUrl)
   if (isLoopback(api.host) && !isLoopbackReachable)
-    return { closed: `its API listens only on loopback, at ${advertised}` }
+    return { unreachableReason: `its API listens only on loopback, at ${advertised}` }
   // Never downgrade: a client that started with HTTPS keeps using it.
   const isSecure =
     sourceUrl.startsWith('https:') || member.facts.some(({ key }) => key === SCHEME_METADATA_KEY)

@@ -17,21 +17,21 @@ export interface FollowOptions {
    * Whether event IDs are valid on all agents. Otherwise only the agent that issued an ID can
    * resume from it.
    */
-  readonly shared: boolean
+  readonly hasClusterWideIds: boolean
   /** Use only the first configured agent, because the stream is about that agent. */
-  readonly own?: true
+  readonly firstAgentOnly?: true
   /** Also yield events without data, whose IDs serve as resume points. */
-  readonly all?: boolean | undefined
+  readonly includeEmptyEvents?: boolean | undefined
   /**
    * Fail on a lost connection instead of reconnecting, so that the caller can choose another agent.
    */
-  readonly once?: true
+  readonly noReconnect?: true
   /** Called whenever the connection is lost, before reconnecting. */
   readonly onDisconnect?: ((why: ClientError) => void) | undefined
   /** Milliseconds between connection attempts. */
-  readonly pause?: number | undefined
+  readonly reconnectDelayMs?: number | undefined
   /** Milliseconds without data after which the agent is considered gone. */
-  readonly silence?: number | undefined
+  readonly idleTimeoutMs?: number | undefined
 }
 
 /** An agent is considered gone after this long without data. It sends a keepalive every 15 s. */
@@ -50,34 +50,39 @@ export async function* followEventStream(
   agents: AgentPool,
   options: FollowOptions,
 ): AsyncGenerator<StreamedEvent> {
-  const { path, signal, shared, own, all, onDisconnect } = options
-  let last = options.after
+  const { path, signal, hasClusterWideIds, firstAgentOnly, includeEmptyEvents, onDisconnect } =
+    options
+  let lastEventId = options.after
   let currentUrl: string | undefined
   while (signal?.aborted !== true) {
     let body: Response['body'] | undefined
     try {
-      const [from, before] = [last, currentUrl]
+      const [resumeAfter, previousUrl] = [lastEventId, currentUrl]
       const buildRequest: RequestFactory = (url) => {
         const headers: Record<string, string> = { accept: 'text/event-stream' }
-        if (from !== undefined && (shared || before === undefined || before === url))
-          headers['last-event-id'] = from
-        return { headers, signal, patience: RESPONSE_TIMEOUT_MS }
+        if (
+          resumeAfter !== undefined &&
+          (hasClusterWideIds || previousUrl === undefined || previousUrl === url)
+        )
+          headers['last-event-id'] = resumeAfter
+        return { headers, signal, timeoutMs: RESPONSE_TIMEOUT_MS }
       }
-      const { url, response } = await (own === true
+      const { url, response } = await (firstAgentOnly === true
         ? agents.requestFirst(path, buildRequest)
         : agents.requestAny(path, buildRequest, true, currentUrl))
       body = response.body
-      if (!shared && currentUrl !== undefined && currentUrl !== url) yield createGapEvent(last)
+      if (!hasClusterWideIds && currentUrl !== undefined && currentUrl !== url)
+        yield createGapEvent(lastEventId)
       currentUrl = url
       const parser = new EventParser()
-      for await (const text of streamText(response, options.silence ?? IDLE_TIMEOUT_MS)) {
+      for await (const text of streamText(response, options.idleTimeoutMs ?? IDLE_TIMEOUT_MS)) {
         // Keep discovering, because a stream may outlive all agents that were known when it began.
-        if (own !== true) void agents.discoverPeers(url)
+        if (firstAgentOnly !== true) void agents.discoverPeers(url)
         for (const event of parser.feed(text)) {
           // One chunk may hold hundreds of events, and the consumer may be slow on each.
           if (isAborted(signal)) return
-          if (event.id !== '') last = event.id
-          if (event.data !== '' || all === true) yield event
+          if (event.id !== '') lastEventId = event.id
+          if (event.data !== '' || includeEmptyEvents === true) yield event
         }
       }
       const message = `${url} closed the event stream.`
@@ -85,13 +90,13 @@ export async function* followEventStream(
     } catch (error) {
       if (isAborted(signal)) return
       const canRetry = error instanceof ClientError && isTransient(error)
-      if (!canRetry || currentUrl === undefined || options.once === true) throw error
+      if (!canRetry || currentUrl === undefined || options.noReconnect === true) throw error
       onDisconnect?.(error)
     } finally {
       // A consumer that stops at a `gap` event leaves the body unread.
       if (body?.locked === false) body.cancel().catch(() => undefined)
     }
-    await abortableSleep(options.pause ?? RECONNECT_DELAY_MS, signal)
+    await abortableSleep(options.reconnectDelayMs ?? RECONNECT_DELAY_MS, signal)
   }
 }
 // ANCHOR_END: follow
@@ -113,7 +118,7 @@ function isAborted(signal: AbortSignal | undefined): boolean {
   return signal?.aborted === true
 }
 
-function createGapEvent(last: string | undefined): StreamedEvent {
-  const data = JSON.stringify({ event: 'gap', after: last ?? null, from: null })
+function createGapEvent(lastEventId: string | undefined): StreamedEvent {
+  const data = JSON.stringify({ event: 'gap', after: lastEventId ?? null, from: null })
   return { id: '', kind: 'gap', data }
 }

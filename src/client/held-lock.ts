@@ -42,11 +42,11 @@ export interface ClientLockOptions {
 }
 
 /** Routing options and progress callbacks for one lock request. */
-export interface WaitListener {
+export interface LockRequestHooks {
   /** Allow any agent, rather than only the first configured one. */
-  readonly anywhere?: true
+  readonly allowsFailover?: true
   /** The agent to try first. */
-  readonly first?: string | undefined
+  readonly preferredUrl?: string | undefined
   /** Milliseconds within which the agent must accept the request, if shorter than the default. */
   readonly timeout?: number | undefined
   /** Called once an agent has accepted the request and is waiting for the lock. */
@@ -110,9 +110,9 @@ export async function waitForLock(
    * that inside its stream, so failover has to happen here.
    */
   const tried = new Set<string>()
-  let first: string | undefined
+  let preferredUrl: string | undefined
   for (;;) {
-    const left = wait === undefined ? undefined : wait - (performance.now() - start)
+    const remainingMs = wait === undefined ? undefined : wait - (performance.now() - start)
     const progress = { hasWaited: false }
     const onAccepted = (url: string): void => void tried.add(url)
     const onWaiting = ({ why }: LockWaitReason): void => {
@@ -121,13 +121,13 @@ export async function waitForLock(
         throw new Error('its agent is not a member of a ring.')
     }
     try {
-      const listener = { anywhere: true, first, timeout, onAccepted, onWaiting } as const
-      return await requestLock(agents, name, { ...options, wait: left }, listener)
+      const hooks = { allowsFailover: true, preferredUrl, timeout, onAccepted, onWaiting } as const
+      return await requestLock(agents, name, { ...options, wait: remainingMs }, hooks)
     } catch (error) {
       signal?.throwIfAborted()
       if (!isAgentFailure(error)) throw error
-      first = agents.pickNext(tried)
-      if (first !== undefined) tried.add(first)
+      preferredUrl = agents.pickNext(tried)
+      if (preferredUrl !== undefined) tried.add(preferredUrl)
       else if (!isWorthRetrying(error, progress.hasWaited)) throw error
     }
     await abortableSleep(RETRY_DELAY_MS, signal)
@@ -160,31 +160,29 @@ export async function requestLock(
   agents: AgentPool,
   name: string,
   options: ClientLockOptions,
-  listener: WaitListener,
+  hooks: LockRequestHooks,
 ): Promise<HeldLock> {
   const { wait, signal } = options
   const note =
     typeof options.note === 'string' ? options.note.slice(0, MAX_NOTE_BYTES) : options.note
-  const millis =
+  const waitMs =
     wait === undefined || wait >= UNLIMITED_WAIT_MS ? undefined : Math.max(0, Math.round(wait))
   validatePathParams('POST /v1/locks/:name', { name })
-  const { path, method } = buildHttpRequest('POST /v1/locks/:name', { name, wait: millis, note })
+  const { path, method } = buildHttpRequest('POST /v1/locks/:name', { name, wait: waitMs, note })
   const stream = new AbortController()
   const abortRequest = (): void => stream.abort(signal?.reason)
   signal?.throwIfAborted()
   const unsubscribe = signal && onAbort(signal, abortRequest)
   try {
-    const patience =
-      millis === 0
-        ? RESPONSE_TIMEOUT_MS
-        : Math.min(listener.timeout ?? Infinity, RESPONSE_TIMEOUT_MS)
-    const requestOptions = { method, signal: stream.signal, patience }
-    const { url, response } = await (listener.anywhere === true
-      ? agents.requestAny(path, () => requestOptions, true, listener.first)
+    const timeoutMs =
+      waitMs === 0 ? RESPONSE_TIMEOUT_MS : Math.min(hooks.timeout ?? Infinity, RESPONSE_TIMEOUT_MS)
+    const requestOptions = { method, signal: stream.signal, timeoutMs }
+    const { url, response } = await (hooks.allowsFailover === true
+      ? agents.requestAny(path, () => requestOptions, true, hooks.preferredUrl)
       : agents.requestFirst(path, () => requestOptions))
-    listener.onAccepted(url)
+    hooks.onAccepted(url)
     const [lost, released] = [new AbortController(), new AbortController()]
-    const token = await waitForGrant(response, name, lost, released.signal, listener)
+    const token = await waitForGrant(response, name, lost, released.signal, hooks)
     const doRelease = async (): Promise<void> => {
       released.abort()
       const releaseRequest = buildHttpRequest('DELETE /v1/locks/:name', { name, token })
@@ -193,7 +191,7 @@ export async function requestLock(
         await agents
           .requestFrom(url, releaseRequest.path, {
             method: releaseRequest.method,
-            patience: RELEASE_TIMEOUT_MS,
+            timeoutMs: RELEASE_TIMEOUT_MS,
           })
           .catch(() => undefined)
       stream.abort()
@@ -216,10 +214,10 @@ function waitForGrant(
   name: string,
   lost: AbortController,
   released: AbortSignal,
-  listener: WaitListener,
+  hooks: LockRequestHooks,
 ): Promise<number> {
   return new Promise((resolve, reject) => {
-    const lose = (message: string): void => {
+    const handleLoss = (message: string): void => {
       const error = new ClientError({ code: 'lock.lost', message })
       reject(error)
       // Do not signal a loss after the caller has released the lock.
@@ -227,20 +225,23 @@ function waitForGrant(
     }
     const readStream = async (): Promise<void> => {
       for await (const line of streamLines(response, HEARTBEAT_TIMEOUT_MS)) {
-        const { success, output: update } = v.safeParse(lockSchemas.line, tryParseJson(line))
+        const { success, output: update } = v.safeParse(
+          lockSchemas.streamMessage,
+          tryParseJson(line),
+        )
         if (!success) continue
-        if (update.event === 'waiting') listener.onWaiting(update)
+        if (update.event === 'waiting') hooks.onWaiting(update)
         if (update.event === 'granted') resolve(update.token)
         if (update.event === 'refused') reject(toClientError(update))
         // Keep the stream open: closing it would tell the agent that the protected work has
         // stopped.
-        if (update.event === 'lost') lose(update.why)
+        if (update.event === 'lost') handleLoss(update.why)
       }
-      lose(`The lock ${name} was lost: the agent closed the connection.`)
+      handleLoss(`The lock ${name} was lost: the agent closed the connection.`)
     }
     readStream().catch((error: unknown) => {
       const why = error instanceof Error ? error.message : String(error)
-      lose(`The lock ${name} was lost: ${why}`)
+      handleLoss(`The lock ${name} was lost: ${why}`)
     })
   })
 }

@@ -85,13 +85,13 @@ const lockReport = v.looseObject({
 })
 
 export const lockSchemas = {
-  beat: heartbeat,
-  line: lockStreamMessage,
+  heartbeat,
+  streamMessage: lockStreamMessage,
   granted,
   session,
   list,
   change,
-  story: lockReport,
+  report: lockReport,
 } as const
 
 export type HeldLockEntry = v.InferOutput<typeof held>

@@ -167,7 +167,7 @@ const health = v.strictObject({
 const emptyBody = v.nullish(v.strictObject({}))
 
 export const requestSchemas = {
-  ...{ change, join, repair, comparison, serving, batch, nothing: emptyBody },
+  ...{ change, join, repair, comparison, serving, batch, emptyBody },
   ...{ service, health },
 } as const
 

@@ -22,14 +22,14 @@ export interface RequestOptions {
   readonly body?: string | Uint8Array
   readonly signal?: AbortSignal | undefined
   /** Milliseconds within which the response must begin. */
-  readonly patience?: number
+  readonly timeoutMs?: number
   /** HTTP statuses that are regular responses rather than errors, even if above 299. */
-  readonly answers?: readonly number[]
+  readonly acceptedStatuses?: readonly number[]
   /**
    * Read the whole body before returning, so that the caller can fail over if the agent dies
    * mid-response.
    */
-  readonly whole?: true
+  readonly readWholeBody?: true
 }
 
 /**
@@ -59,10 +59,10 @@ export async function sendHttpRequest(
   url: string,
   transport: HttpTransport,
   path: string,
-  { signal, patience, answers: acceptedStatuses = [], whole, ...init }: RequestOptions,
+  { signal, timeoutMs, acceptedStatuses = [], readWholeBody, ...init }: RequestOptions,
 ): Promise<Response> {
   const stop = new AbortController()
-  const timer = patience === undefined ? undefined : setTimeout(() => stop.abort(), patience)
+  const timer = timeoutMs === undefined ? undefined : setTimeout(() => stop.abort(), timeoutMs)
   const combinedSignal = anySignal(signal === undefined ? [stop.signal] : [stop.signal, signal])
   try {
     const response = await transport(path, { ...init, signal: combinedSignal }).finally(() =>
@@ -71,7 +71,7 @@ export async function sendHttpRequest(
     const { ok, status } = response
     if (!ok && !acceptedStatuses.includes(status))
       throw errorFromResponse(url, status, await readJsonBody(response).catch(() => undefined))
-    if (ok && whole !== true) return response
+    if (ok && readWholeBody !== true) return response
     const text = await readTextBody(response)
     // An overloaded agent rejects with 503, even on routes where 503 is also a regular response.
     if (!ok && v.is(responseSchemas.error, tryParseJson(text)))
@@ -103,12 +103,12 @@ async function readTextBody(response: Response): Promise<string> {
 
 /** Converts an error response to a `ClientError`. */
 export function errorFromResponse(url: string, status: number, body: unknown): ClientError {
-  const read = v.safeParse(responseSchemas.error, body)
-  if (!read.success) {
+  const parsed = v.safeParse(responseSchemas.error, body)
+  if (!parsed.success) {
     const message = `${url} responded with HTTP status ${status}. Check that it is a murmur agent.`
     return new ClientError({ code: 'answer.strange', message }, status)
   }
-  return toClientError(read.output, status)
+  return toClientError(parsed.output, status)
 }
 
 /**

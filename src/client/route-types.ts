@@ -60,7 +60,7 @@ export interface HttpRequestSpec {
   readonly path: string
   readonly body?: string | Uint8Array
   /** The HTTP statuses that are regular responses rather than errors. */
-  readonly answers: readonly number[]
+  readonly acceptedStatuses: readonly number[]
 }
 
 /**
@@ -84,7 +84,7 @@ export function buildHttpRequest(
   const spec = {
     method,
     path: query.size === 0 ? path : `${path}?${query.toString()}`,
-    answers: Object.keys(routes[route].answers).map(Number),
+    acceptedStatuses: Object.keys(routes[route].responses).map(Number),
   }
   if (body === undefined) return spec
   const isRaw = typeof body === 'string' || body instanceof Uint8Array
@@ -97,8 +97,8 @@ export function buildHttpRequest(
  */
 export function getResponseSchema<R extends Route>(route: R, status?: number): ResponseSchema<R>
 export function getResponseSchema(route: Route, status?: number): Schema {
-  const { answers }: RouteDeclaration = routes[route]
-  const declared = status === undefined ? (answers[200] ?? answers[202]) : answers[status]
+  const { responses }: RouteDeclaration = routes[route]
+  const declared = status === undefined ? (responses[200] ?? responses[202]) : responses[status]
   for (const each of [declared ?? []].flat()) if (!('media' in each)) return each
   return v.unknown()
 }
@@ -106,7 +106,7 @@ export function getResponseSchema(route: Route, status?: number): Schema {
 /** Returns the schema of each event or line of a streaming route. */
 export function getStreamItemSchema<R extends Route>(route: R): StreamItemSchema<R>
 export function getStreamItemSchema(route: Route): Schema {
-  const { answers }: RouteDeclaration = routes[route]
-  const streams: (Schema | MediaBody)[] = [answers[200] ?? []].flat()
+  const { responses }: RouteDeclaration = routes[route]
+  const streams: (Schema | MediaBody)[] = [responses[200] ?? []].flat()
   return streams.flatMap((each) => ('media' in each && each.of ? [each.of] : []))[0] ?? v.unknown()
 }

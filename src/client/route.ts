@@ -32,34 +32,34 @@ type Body = Schema | MediaBody
 export interface RouteDeclaration {
   /** The name of the client method that calls this route. */
   readonly name: string
-  readonly does: string
+  readonly summary: string
   /**
    * The required role; see `getRequiredRole` for the default. `anyone` needs no token, and is for
    * routes that reveal nothing sensitive.
    */
-  readonly whom?: Role | 'anyone'
+  readonly role?: Role | 'anyone'
   /** The query parameters. */
   readonly query?: Readonly<Record<string, Schema>>
   /** Query parameters that are accepted but have no effect. */
-  readonly ignores?: readonly string[]
+  readonly ignoredQuery?: readonly string[]
   /** Reject unknown query parameters, as every mutating route does. */
-  readonly exact?: true
+  readonly rejectsUnknownQuery?: true
   /** A path parameter may be empty, so that the handler can explain which names are valid. */
   readonly takesEmptyName?: true
   readonly body?: Body
   /** The error for an invalid body: its code, what could not be parsed, and advice. */
-  readonly malformed?: readonly [code: string, what: string, next: string]
+  readonly malformedBodyError?: readonly [code: string, what: string, next: string]
   /**
    * The response bodies by HTTP status; an empty array means no body. Error responses have the same
    * schema on all routes.
    */
-  readonly answers: Readonly<Record<number, Body | readonly Body[]>>
+  readonly responses: Readonly<Record<number, Body | readonly Body[]>>
 }
 
 /**
  * Returns the role that a route requires. Unless declared, it is `read` for GET and `operate`
  * otherwise.
  */
-export function getRequiredRole(route: string, { whom }: RouteDeclaration): Role | 'anyone' {
-  return whom ?? (route.startsWith('GET ') ? 'read' : 'operate')
+export function getRequiredRole(route: string, { role }: RouteDeclaration): Role | 'anyone' {
+  return role ?? (route.startsWith('GET ') ? 'read' : 'operate')
 }

@@ -43,8 +43,8 @@ const row = v.union([
 ])
 
 export const snapshotLines = {
-  head: header,
+  header,
   row,
-  end: trailer,
-  short: incompleteKeyspaces,
+  trailer,
+  incompleteKeyspaces,
 } as const

@@ -31,7 +31,7 @@ export function detectEncoding(start: Uint8Array): Encoding {
 export function decodeTextFile(bytes: Uint8Array, maxBytes = Infinity): string {
   if (bytes.length > maxBytes) throw new TypeError(`it is larger than ${maxBytes} bytes.`)
   let text = ''
-  for (const { encoding, part } of splitByEncoding(bytes)) {
+  for (const { encoding, bytes: part } of splitByEncoding(bytes)) {
     try {
       text += new TextDecoder(encoding, { fatal: true }).decode(part)
     } catch {
@@ -83,18 +83,18 @@ const LINE_END = /\r\n?|\n/
 /** Consecutive lines in one encoding. */
 interface Segment {
   readonly encoding: Encoding
-  readonly part: Uint8Array
+  readonly bytes: Uint8Array
 }
 
 function splitByEncoding(bytes: Uint8Array): readonly Segment[] {
-  const found: Segment[] = []
+  const segments: Segment[] = []
   for (let rest = bytes; rest.length > 0;) {
     const encoding = detectEncoding(rest)
     const end = encoding === 'utf-8' ? findUtf8End(rest) : findUtf16End(rest, encoding)
-    found.push({ encoding, part: rest.subarray(0, end) })
+    segments.push({ encoding, bytes: rest.subarray(0, end) })
     rest = rest.subarray(end)
   }
-  return found
+  return segments
 }
 
 /**

@@ -6,7 +6,7 @@
 
 /** The subscribers of one signal. Bounded by the calls in flight. */
 interface Listeners {
-  readonly calls: Set<() => void>
+  readonly callbacks: Set<() => void>
   readonly dispatch: () => void
 }
 
@@ -18,7 +18,7 @@ const listenersBySignal = new WeakMap<AbortSignal, Listeners>()
  * @returns a function that unsubscribes. The shared listener is removed with the last subscriber.
  */
 export function onAbort(signal: AbortSignal, callback: () => void): () => void {
-  const { calls: callbacks, dispatch } = listenersBySignal.get(signal) ?? listenTo(signal)
+  const { callbacks, dispatch } = listenersBySignal.get(signal) ?? listenTo(signal)
   const call = (): void => callback()
   callbacks.add(call)
   return () => {
@@ -33,7 +33,7 @@ function listenTo(signal: AbortSignal): Listeners {
   const dispatch = (): void => {
     for (const call of callbacks) call()
   }
-  const listeners = { calls: callbacks, dispatch }
+  const listeners = { callbacks, dispatch }
   listenersBySignal.set(signal, listeners)
   signal.addEventListener('abort', dispatch)
   return listeners

@@ -32,7 +32,7 @@ interface ViewDeps {
   readonly counters: Counters
   readonly clocks: ClusterClock
   readonly rejectedMembers: RejectedMembers
-  readonly wall: WallTime
+  readonly wallTime: WallTime
   readonly monitoredPeers: MonitoredPeers
   readonly rtt: RttEstimator
 }
@@ -67,7 +67,7 @@ function buildClockViews({ members, clocks, rejectedMembers }: ViewDeps): ClockV
   // Skip departed members. They send no more samples, so they would be reported even after their
   // clock was fixed.
   const shouldReport = ({ hostId }: ClockView): boolean => {
-    const index = members.rowOfHost(hostId)
+    const index = members.indexOfHost(hostId)
     return !rejectedMembers.has(hostId) && (index === NO_MEMBER || !isGone(members.state(index)))
   }
   const views = differing.filter(shouldReport)
@@ -84,7 +84,7 @@ function buildMemberView(
   observers: readonly MemberIndex[],
   now: Millis,
 ): MemberView {
-  const { members, monitoredPeers, rtt, wall } = deps
+  const { members, monitoredPeers, rtt, wallTime } = deps
   const { hostId, name, address, dc, rack, generation, tokenCount } = members.identity(index)
   const { liveness, gone, facts } = buildHostView(members, index)
   return {
@@ -100,8 +100,8 @@ function buildMemberView(
     tokenCount,
     phi: monitoredPeers.getAccrual(index)?.phi(now) ?? null,
     rtt: rtt.getMean(index),
-    since: wall.at(members.since(index)),
-    version: members.version(index),
+    since: wallTime.at(members.since(index)),
+    version: members.metadataVersion(index),
     facts,
     observers: observers.map((other) => members.identity(other).hostId),
     self: index === SELF,
@@ -114,7 +114,7 @@ export function buildHostView(table: ReadonlyMemberTable, index: MemberIndex) {
   const state = table.state(index)
   const gone = isGone(state) ? state : null
   const facts = table
-    .facts(index)
+    .metadata(index)
     .flatMap(({ key, version, value }) => (value === null ? [] : [{ key, version, value }]))
   return { hostId, name, address, dc, rack, liveness: toLiveness(state), gone, facts }
 }

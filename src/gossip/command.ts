@@ -56,7 +56,7 @@ export function banMember(
   const missingMember = missing.find(hostId)
   if (missingMember !== undefined)
     return void transitions.recordInactive({ ...missingMember, state: as }, now, now)
-  const index = members.rowOfHost(hostId)
+  const index = members.indexOfHost(hostId)
   const problem = validateBan(members, index, as)
   return problem === undefined
     ? detector.markGone(index, as, now)

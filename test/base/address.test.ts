@@ -20,7 +20,7 @@ function roundTrip(address: string): string {
   writeAddress(out, address)
   const from = new Reader(out.take())
   const back = readAddress(from)
-  expect([from.failed, from.left]).toEqual([false, 0])
+  expect([from.failed, from.remaining]).toEqual([false, 0])
   return back
 }
 
@@ -125,7 +125,7 @@ describe('address encoding', () => {
         const from = new Reader(Uint8Array.from([family, ...junk]))
         const address = readAddress(from)
         if (!from.failed) expect(roundTrip(address)).toBe(address)
-        else expect(from.left).toBe(0)
+        else expect(from.remaining).toBe(0)
       }),
     )
     const strange = new Reader(Uint8Array.from([5, 1, 2, 3, 4, 5, 6]))

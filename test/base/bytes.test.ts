@@ -69,7 +69,7 @@ test('any sequence of fields round-trips and consumes all bytes', () => {
     fc.property(fc.array(field, { maxLength: 20 }), (fields) => {
       const from = new Reader(encodeFields(...fields))
       expect(fields.map((one) => readField(from, one))).toEqual(fields.map(({ value }) => value))
-      expect([from.failed, from.left]).toEqual([false, 0])
+      expect([from.failed, from.remaining]).toEqual([false, 0])
     }),
   )
 })
@@ -207,7 +207,7 @@ describe('a reader', () => {
         for (const like of fields) {
           const broken = from.failed
           const value = readField(from, like)
-          expect(from.left).toBeGreaterThanOrEqual(0)
+          expect(from.remaining).toBeGreaterThanOrEqual(0)
           if (broken) expect([0, '', new Uint8Array(0)]).toContainEqual(value)
         }
       }),
@@ -240,29 +240,29 @@ test('bytes returned by a reader do not alias its input, whether Buffer or Uint8
 describe('a length-limited section of a reader', () => {
   test('ends at the given length, and its unread bytes are skipped', () => {
     const from = new Reader(Uint8Array.from([1, 2, 3, 4, 5]))
-    const outer = from.confine(3)
-    expect([from.u8(), from.left]).toEqual([1, 2])
-    from.resume(outer)
-    expect([from.u8(), from.left, from.failed]).toEqual([4, 1, false])
+    const outer = from.pushLimit(3)
+    expect([from.u8(), from.remaining]).toEqual([1, 2])
+    from.popLimit(outer)
+    expect([from.u8(), from.remaining, from.failed]).toEqual([4, 1, false])
   })
 
   test('can contain nested sections', () => {
     const from = new Reader(Uint8Array.from([1, 2, 3, 4]))
-    const outer = from.confine(3)
-    from.resume(from.confine(1))
-    expect([from.u8(), from.left]).toEqual([2, 1])
-    from.resume(outer)
-    expect([from.u8(), from.left]).toEqual([4, 0])
+    const outer = from.pushLimit(3)
+    from.popLimit(from.pushLimit(1))
+    expect([from.u8(), from.remaining]).toEqual([2, 1])
+    from.popLimit(outer)
+    expect([from.u8(), from.remaining]).toEqual([4, 0])
   })
 
   test('fails if it exceeds the remaining input, and propagates a failure to the outer reader', () => {
     const short = new Reader(Uint8Array.from([1]))
-    short.resume(short.confine(2))
-    expect([short.failed, short.left]).toEqual([true, 0])
+    short.popLimit(short.pushLimit(2))
+    expect([short.failed, short.remaining]).toEqual([true, 0])
     const inside = new Reader(Uint8Array.from([1, 2, 3]))
-    const outer = inside.confine(1)
+    const outer = inside.pushLimit(1)
     inside.u16()
-    inside.resume(outer)
-    expect([inside.failed, inside.left, inside.u8()]).toEqual([true, 0, 0])
+    inside.popLimit(outer)
+    expect([inside.failed, inside.remaining, inside.u8()]).toEqual([true, 0, 0])
   })
 })

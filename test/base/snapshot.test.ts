@@ -31,9 +31,9 @@ class Outer {
 const classes: SnapshotClasses = { Inner, Outer, Random }
 
 function roundTrip(value: unknown): unknown {
-  const revived = readSnapshot(writeSnapshot(value, classes), classes)
-  if (revived.kind === 'unreadable') throw new Error('unreadable')
-  return revived.root
+  const decoded = readSnapshot(writeSnapshot(value, classes), classes)
+  if (decoded.kind === 'unreadable') throw new Error('unreadable')
+  return decoded.root
 }
 
 function roundTripOuter(value: unknown): Outer {
@@ -53,9 +53,9 @@ describe('a snapshot', () => {
     fc.assert(
       fc.property(values, (value) => {
         const bytes = writeSnapshot(value)
-        const revived = readSnapshot(bytes)
-        expect(revived).toEqual({ kind: 'revived', root: value })
-        expect(revived.kind === 'revived' && writeSnapshot(revived.root)).toEqual(bytes)
+        const decoded = readSnapshot(bytes)
+        expect(decoded).toEqual({ kind: 'decoded', root: value })
+        expect(decoded.kind === 'decoded' && writeSnapshot(decoded.root)).toEqual(bytes)
       }),
     )
   })
@@ -144,12 +144,12 @@ describe('an invalid snapshot', () => {
       fc.property(place, fc.nat(255), (at, byte) => {
         const changed = Uint8Array.from(bytes)
         changed[at] = byte
-        expect(['revived', 'unreadable']).toContain(readSnapshot(changed, classes).kind)
+        expect(['decoded', 'unreadable']).toContain(readSnapshot(changed, classes).kind)
       }),
     )
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (junk) => {
-        expect(['revived', 'unreadable']).toContain(readSnapshot(junk, classes).kind)
+        expect(['decoded', 'unreadable']).toContain(readSnapshot(junk, classes).kind)
       }),
     )
   })

@@ -87,7 +87,7 @@ describe('dashboard headline', () => {
     ['a critical finding before others', [thin, n3, frozen], 'ring frozen at epoch 3.'],
   ])('summarizes %s', (_, findings, says) => {
     const given = findings.filter((each) => each !== undefined)
-    expect(createHeadline(doctor({ findings: given }), { moves: [] }).says).toBe(says)
+    expect(createHeadline(doctor({ findings: given }), { moves: [] }).cause).toBe(says)
   })
 
   test('does not advise restarting a node that is being replaced', () => {
@@ -111,10 +111,12 @@ describe('dashboard headline', () => {
         moves: under,
       })
     expect(headlineFor([thin, n3])).toMatchObject({
-      says: 'n3 is down, and n8 is replacing it.',
-      next: expect.stringContaining('No action is needed'),
+      cause: 'n3 is down, and n8 is replacing it.',
+      advice: expect.stringContaining('No action is needed'),
     })
-    expect(headlineFor([n2, n3]).says).toBe('n2 and n3 are down, and n7 and n8 are replacing them.')
+    expect(headlineFor([n2, n3]).cause).toBe(
+      'n2 and n3 are down, and n7 and n8 are replacing them.',
+    )
     // The usual advice returns if a down node has no replacement, streaming is stalled, or the move
     // is rolled back.
     const copy = finding('copy.waits', 'n8 copies rows, and waits')
@@ -124,7 +126,7 @@ describe('dashboard headline', () => {
       headlineFor([n2, n3, copy]),
       headlineFor([n2, n3], back),
     ])
-      expect(said).toMatchObject({ says: 'n2 and n3 are down.', next: 'Do it.' })
+      expect(said).toMatchObject({ cause: 'n2 and n3 are down.', advice: 'Do it.' })
   })
 
   test('is followed by the failure tolerance and the nodes that must not be stopped', () => {
@@ -237,7 +239,7 @@ test('the history records epoch and liveness per event, and merges repeated even
   ])
   // The page selects a history entry by ID, so merging a repeated event must keep the first ID.
   expect(moments[2]?.id).toBe('first')
-  expect(moments.map(({ event, times, epoch }) => [event, times, epoch])).toEqual([
+  expect(moments.map(({ event, repeatCount, epoch }) => [event, repeatCount, epoch])).toEqual([
     ['ring.changed', 1, 4],
     ['member.down', 1, 4],
     ['node.stalled', 2, 4],
@@ -280,8 +282,8 @@ test('an absence lasts from the first down event until the node is up again', ()
   const line = (time: number, kind: string) => ({ time, kind, by: 'n1', phi: null, detail: kind })
   const kinds = ['up', 'suspect', 'down', 'down', 'up', 'suspect', 'refuted', 'left']
   expect(findOutages(kinds.map((kind, time) => line(time, kind)))).toEqual([
-    { from: 2, to: 4, why: 'down' },
-    { from: 7, to: null, why: 'left' },
+    { from: 2, to: 4, cause: 'down' },
+    { from: 7, to: null, cause: 'left' },
   ])
 })
 
@@ -329,7 +331,7 @@ describe('cancel button for a blocked change', () => {
 
 test('a generated command uses the host ID if two nodes share a name', () => {
   const old = { hostId: 'f00', name: 'n3', hasDuplicateName: true }
-  const input = { values: { by: 'n9' }, isRisked: false }
+  const input = { values: { by: 'n9' }, isRiskAccepted: false }
   const all = [
     drafts.decommissionDraft(old),
     drafts.removeDraft([old]),
@@ -345,7 +347,7 @@ describe('a dashboard form sends the same request as its CLI command', () => {
     draft: drafts.ChangeDraft,
     values: Record<string, string>,
     isRisked = false,
-  ) => draft.request({ values, isRisked })
+  ) => draft.request({ values, isRiskAccepted: isRisked })
   test.each([
     buildRequest(drafts.bootstrapDraft, {}),
     buildRequest(drafts.decommissionDraft(n3), {}),
@@ -395,7 +397,7 @@ describe('a dashboard form sends the same request as its CLI command', () => {
         drafts.toReplicationFlag(describeReplication(replication)),
       )
       const values = Object.fromEntries(fields.map(({ name, value }) => [name, value]))
-      const { body } = request({ values, isRisked: false }).build(false)
+      const { body } = request({ values, isRiskAccepted: false }).build(false)
       const strategy = replication.kind === 'simple' ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
       const sent = (JSON.parse(String(body)) as { replication: Record<string, string> }).replication
       expect(parseReplication(strategy, sent)).toEqual({ kind: 'replication', replication })
@@ -428,8 +430,9 @@ describe('a dashboard form sends the same request as its CLI command', () => {
 
 test("the keyspace form rejects invalid replication with the CLI's error message", () => {
   const problemOf = (replication: string): string | undefined =>
-    drafts.keyspaceDraft('alter', 'shop', '').request({ values: { replication }, isRisked: false })
-      .problem
+    drafts
+      .keyspaceDraft('alter', 'shop', '')
+      .request({ values: { replication }, isRiskAccepted: false }).problem
   for (const wrong of ['3', 'dc1=3=4', '']) expect(problemOf(wrong)).toMatch(/dc1=3,dc2=2/)
   for (const right of ['SIMPLE:3', ' dc1 = 3, dc2=2']) expect(problemOf(right)).toBeUndefined()
 })

@@ -73,10 +73,10 @@ describe.each(PAGES)('%s', (page) => {
 
 test('docs/coming-from.md lists every foreign command that the CLI recognizes, with the same equivalent', () => {
   const page = read('docs/coming-from.md')
-  for (const [name, { type }] of FOREIGN_COMMANDS) {
+  for (const [name, { commandLine }] of FOREIGN_COMMANDS) {
     const rows = page.split('\n').filter((row) => row.startsWith('| '))
     const row = rows.find((each) => each.split(' | ')[0]?.match(`\`${name}\\b`))
-    const words = type === '' ? '| none |' : type.split(' ')[0]
+    const words = commandLine === '' ? '| none |' : commandLine.split(' ')[0]
     expect([name, row]).toEqual([name, expect.stringContaining(words ?? '')])
   }
 })

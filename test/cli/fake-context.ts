@@ -40,7 +40,7 @@ export class FakeContext implements CommandContext {
   readonly out = new FakeOutput()
   readonly err = new FakeOutput()
   input: AsyncIterable<Uint8Array> = Readable.from([])
-  typed = false
+  isInputTerminal = false
   env: Record<string, string> = {}
   cwd = '/nowhere/at/all'
   time = Date.UTC(2026, 2, 1, 12, 0, 0)
@@ -50,7 +50,7 @@ export class FakeContext implements CommandContext {
   /** Called on suspend (Ctrl-Z) and resume; bounded by what one test registers. */
   private readonly suspendListeners = new Set<(isHalted: boolean) => void>()
 
-  wall(): number {
+  wallTime(): number {
     return this.time
   }
 

@@ -52,7 +52,7 @@ describe('following an event stream', () => {
           url: `http://${address}`,
           path: '/v1/events',
           stop: stop.signal,
-          pause: 1,
+          reconnectDelayMs: 1,
           onDisconnect: (why: Error) => void lost.push(why.message),
         }
         for await (const { data } of followAgent(following)) {
@@ -78,7 +78,7 @@ describe('following an event stream', () => {
       async (address) => {
         const stop = new AbortController()
         const lost: string[] = []
-        const options = { stop: stop.signal, pause: 1, silence: 100 }
+        const options = { stop: stop.signal, reconnectDelayMs: 1, idleTimeoutMs: 100 }
         const onLost = (why: Error): void => void lost.push(why.message)
         const received: string[] = []
         const following = {
@@ -122,7 +122,7 @@ describe('following an event stream', () => {
         const lost: string[] = []
         const options = {
           stop,
-          pause: 1,
+          reconnectDelayMs: 1,
           onDisconnect: (why: Error) => void lost.push(why.message),
         }
         const read = async (): Promise<void> => {

@@ -64,7 +64,7 @@ export class LiveCluster {
 
   /** Fetches the cluster status from the named agent. */
   async status(name: string): Promise<ClusterStatus> {
-    return callAgent(this.url(name), 'GET /v1/status', {}, { patience: this.timeoutMs })
+    return callAgent(this.url(name), 'GET /v1/status', {}, { timeoutMs: this.timeoutMs })
   }
 
   /** Returns the PID of the named agent, or 0 if it is not running. */
@@ -117,9 +117,9 @@ export class EventRecorder {
       url,
       path: '/v1/events',
       stop,
-      all: true,
+      includeEmptyEvents: true,
       onDisconnect: lost,
-      pause: 50,
+      reconnectDelayMs: 50,
     })) {
       open()
       const event = parseDisplayEvent(data)

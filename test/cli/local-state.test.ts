@@ -501,7 +501,7 @@ test('the advice for a rejected new agent includes the API address of its cluste
     async (api) => {
       const added = { ...agent(1, spawnFakeAgent()), api }
       writeLocalState(dir, stateWith(added))
-      const options = { stop: new AbortController().signal, say: () => undefined }
+      const options = { stop: new AbortController().signal, print: () => undefined }
       await expect(waitForOwnership(dir, added, 1, options)).rejects.toThrow(
         `murmur status --api ${api}`,
       )

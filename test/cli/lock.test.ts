@@ -90,7 +90,7 @@ describe('a command run under murmur lock', () => {
     ['SIGTERM', process.platform === 'linux'],
   ])('receives %s together with its children (on a terminal: %s)', async (signal, typed) => {
     const world = createContext()
-    world.typed = typed
+    world.isInputTerminal = typed
     const [name, short] = [`${signal}-${++signalled}`, signal.slice(3)]
     const inner = `trap "echo inner >>${name}; exit" ${short}; echo on >>${name}; sleep 60 & wait`
     const script = `trap "wait; exit 3" ${short}; sh -c '${inner}' & wait`
@@ -196,7 +196,7 @@ describe('losing the lock', () => {
     ['in a process group of its own', false, 'setsid'],
   ])('also terminates the running child of a script, %s', async (_, typed, prefix) => {
     const world = createContext()
-    world.typed = typed
+    world.isInputTerminal = typed
     const name = `step-${typed}`
     const step = `trap "echo told >>${name}; exit" TERM; echo on >${name}; sleep 20 & wait`
     const ended = runLock('a', `${prefix} sh -c '${step}'; true`, world)

@@ -26,7 +26,7 @@ afterAll(() => {
 
 test('a request with an abort signal still times out', async () => {
   const stop = new AbortController()
-  const request = callAgent(url, 'GET /v1/status', {}, { patience: 200, signal: stop.signal })
+  const request = callAgent(url, 'GET /v1/status', {}, { timeoutMs: 200, signal: stop.signal })
   await expect(request).rejects.toThrow('timed out')
   expect(stop.signal.aborted).toBe(false)
 })

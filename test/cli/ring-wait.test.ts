@@ -123,7 +123,7 @@ async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
       const changes = new ChangeTracker(createMovesResponse(first))
       changes.add(change, ids)
       const waiting = waitForRing(`http://${address}`, changes, world, {
-        pauseMs: 1,
+        pollIntervalMs: 1,
         until: options.until ?? 'settled',
       })
       text = await waiting.then(({ why }) => why.join(), String)

@@ -15,7 +15,7 @@ describe('status', () => {
       nodeStatus(2, { liveness: 'down', load: 103546.88, owns: 1 / 3 }),
       nodeStatus(1, { load: 512, owns: 2 / 3 }),
     ])
-    expect(formatStatus(status, { effective: true })).toEqual([
+    expect(formatStatus(status, { isEffectiveOwnership: true })).toEqual([
       'Datacenter: dc1',
       '===============',
       'Status=Up/Down',
@@ -75,8 +75,8 @@ describe('status', () => {
 
   test('can print names instead of addresses, and short host IDs', () => {
     const lines = formatStatus(clusterStatus([nodeStatus(10), nodeStatus(2)]), {
-      names: true,
-      short: true,
+      showNames: true,
+      shortHostIds: true,
     })
     expect(lines.slice(4, 7)).toEqual([
       '--  Address  Load  Tokens  Owns  Host ID   Rack ',
@@ -137,7 +137,7 @@ describe('status on a terminal', () => {
           waitingFor: [{ name: 'n18', hostId: makeHostId('1'), for: 'the same view' }],
         },
       )
-      const options = { effective: true, tags: true }
+      const options = { isEffectiveOwnership: true, showTags: true }
       const lines = formatFittedStatus(many, options, 80)
       expect(lines.filter((line) => line.length > 80)).toEqual([])
       expect(lines.filter((line) => /^[UD]N /.test(line))).toHaveLength(100)
@@ -159,8 +159,13 @@ describe('status on a terminal', () => {
     ['five', (i: number) => ({ dc: `dc${i % 5}` })],
   ])('shows the down nodes and the summary in 24 rows for 100 nodes in %s', (_, overrides) => {
     const status = clusterStatus(nodes.map((node, i) => ({ ...node, ...overrides(i) })))
-    const seen = { status, from: 'a:1', events: [], error: undefined }
-    const picture = { title: 'T', seen, names: true, footer: ['Advice', 'Ctrl-C ends.'] }
+    const seen = { status, agentAddress: 'a:1', events: [], error: undefined }
+    const picture = {
+      title: 'T',
+      cluster: seen,
+      showNames: true,
+      footer: ['Advice', 'Ctrl-C ends.'],
+    }
     const lines = renderLiveView(picture, 80, 24, NO_COLOURS)
     expect(lines.length).toBeLessThanOrEqual(24)
     const dead = lines.filter((line) => line.startsWith('DN')).map((line) => line.split(/ +/)[1])
@@ -174,7 +179,7 @@ describe('status on a terminal', () => {
 test('--versions adds a column, with ? for an agent that reports no version', () => {
   const build = { version: '0.2.0', commit: '3f9a1c2d77', featureLevel: 5 }
   const status = clusterStatus([nodeStatus(1, { build }), nodeStatus(2)])
-  const rows = formatStatus(status, { versions: true }).slice(4, 7)
+  const rows = formatStatus(status, { showVersions: true }).slice(4, 7)
   expect(rows.map((row) => row.trim().split(/ +/).at(-1))).toEqual([
     'Version',
     '0.2.0+3f9a1c2d',

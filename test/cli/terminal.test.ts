@@ -139,8 +139,13 @@ describe('the live status view', () => {
   const status = clusterStatus([nodeStatus(1), nodeStatus(2)])
   const time = new Date(2026, 2, 1, 12).toISOString()
   const events = Array.from({ length: 40 }, (_, i) => ({ time, event: `e${i + 1}` }))
-  const seen = { status, from: 'a:1', events, error: undefined }
-  const picture = { title: 'T', seen, names: true, footer: ['Try this:', 'one', 'Ctrl-C ends.'] }
+  const seen = { status, agentAddress: 'a:1', events, error: undefined }
+  const picture = {
+    title: 'T',
+    cluster: seen,
+    showNames: true,
+    footer: ['Try this:', 'one', 'Ctrl-C ends.'],
+  }
 
   test('fills the spare rows with the newest events and keeps the footer', () => {
     const lines = renderLiveView(picture, 100, 30, NO_COLOURS)
@@ -160,9 +165,13 @@ describe('the live status view', () => {
   })
 
   test('shows if it is out of date, and a waiting message before the first response', () => {
-    const late = { ...picture, seen: { ...seen, error: 'no agent is running' } }
+    const late = { ...picture, cluster: { ...seen, error: 'no agent is running' } }
     expect(renderLiveView(late, 100, 40, NO_COLOURS)).toContain('Out of date: no agent is running')
-    const none = { ...picture, waiting: 'Starting n1 ...', seen: { ...seen, status: undefined } }
+    const none = {
+      ...picture,
+      placeholder: 'Starting n1 ...',
+      cluster: { ...seen, status: undefined },
+    }
     expect(renderLiveView(none, 100, 40, NO_COLOURS)).toContain('Starting n1 ...')
   })
 })

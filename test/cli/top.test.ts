@@ -59,7 +59,7 @@ function createLock(number: number): TopDetails['locks'][number] {
 function createView(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}): TopView {
   const seen = {
     status: clusterStatus(nodes, { epoch: 7 }),
-    from: 'a:1',
+    agentAddress: 'a:1',
     events: [],
     error: undefined,
   }
@@ -67,10 +67,17 @@ function createView(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}
     doctor: createDoctorAnswer(),
     moves: { moves: [], intents: [] },
     locks: [],
-    since: [],
+    notUpSince: [],
     ...more,
   }
-  return { seen, answers, now: NOW, order: 's', isReversed: false, scrollOffset: 0 }
+  return {
+    cluster: seen,
+    details: answers,
+    now: NOW,
+    order: 's',
+    isReversed: false,
+    scrollOffset: 0,
+  }
 }
 
 const threeNodes = [nodeStatus(1), nodeStatus(2, { liveness: 'down' }), nodeStatus(3)]
@@ -81,7 +88,7 @@ describe('the top view', () => {
       doctor: createDoctorAnswer(DOWN, FROZEN),
       moves: { moves: [MOVE], intents: [] },
       locks: [createLock(1)],
-      since: [[makeHostId('2'), NOW - 250_000]] as const,
+      notUpSince: [[makeHostId('2'), NOW - 250_000]] as const,
     }
     expect(
       renderTop(createView(threeNodes, input), 80, 24, NO_COLOURS).filter((line) => line !== ''),
@@ -127,7 +134,7 @@ describe('the top view', () => {
     const input = createView(threeNodes)
     const trouble = 'No agent answers at a:1, connection refused'
     const lines = renderTop(
-      { ...input, seen: { ...input.seen, error: trouble } },
+      { ...input, cluster: { ...input.cluster, error: trouble } },
       80,
       24,
       NO_COLOURS,

@@ -38,7 +38,7 @@ test('a voter looks up only a few members when one leaves', () => {
   const forget = (index: number): void =>
     world.tell(voter, { kind: 'ban', hostId: at(others, index).hostId, as: 'left' })
   forget(0)
-  const lookups = jest.spyOn(MemberTable.prototype, 'rowOfHost')
+  const lookups = jest.spyOn(MemberTable.prototype, 'indexOfHost')
   forget(1)
   const count = lookups.mock.calls.length
   expect(assertDefined(voter.node, 'the voter').table.present).toBe(NODES - 2)

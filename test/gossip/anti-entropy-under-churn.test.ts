@@ -24,7 +24,10 @@ function listSyncTimes(isEqual: (second: number) => boolean): number[] {
   const { digest } = assertDefined(hosts[0]?.node, 'a node').table
   const begin = jest.spyOn(sync, 'startSync')
   for (let second = 10; second < 150; second++) {
-    const shown = { digest: isEqual(second) ? digest : digest + second, settled: true }
+    const shown = {
+      digest: isEqual(second) ? digest : digest + second,
+      acknowledgesTombstones: true,
+    }
     sync.handlePeerDigest(1, shown, second * 1000, second * 1000)
   }
   return begin.mock.calls.map(([, , now]) => now / 1000)

@@ -95,9 +95,9 @@ function deliver(side: Peer, message: Message, via: 'datagram' | 'stream', row: 
   for (const rumor of message.rumors) {
     if (rumor.kind !== 'introduction') continue
     const { identity, state, incarnation } = rumor
-    if (members.rowOfHost(identity.hostId) < 0) members.add({ identity, state, incarnation }, 0)
+    if (members.indexOfHost(identity.hostId) < 0) members.add({ identity, state, incarnation }, 0)
   }
-  const peer = { to: members.identity(row).address, via, row }
+  const peer = { to: members.identity(row).address, via, index: row }
   if (message.buckets.length > 0) sync.handleBucketHashes(message.buckets, peer)
   if (message.memberDigests !== null) sync.handleMemberDigests(message.memberDigests, peer)
   if (message.fetchRequests.length > 0) sync.handleFetchRequests(message.fetchRequests, peer)
@@ -144,15 +144,19 @@ test('a reply with maximal incarnations and versions is sent over a stream', () 
   const large = createPeer(createMemberTable(80), 1400)
   for (let row = 1; row < 80; row++) {
     large.members.set(row, 'alive', 2 ** 48 - 1, 0)
-    large.members.setFacts(row, [], 2 ** 48 - 1)
+    large.members.setMetadata(row, [], 2 ** 48 - 1)
   }
-  large.sync.handleBucketHashes([1], { to: createTestIdentity(1).address, via: 'datagram', row: 1 })
+  large.sync.handleBucketHashes([1], {
+    to: createTestIdentity(1).address,
+    via: 'datagram',
+    index: 1,
+  })
   expect(at(drainSent(large), 0).via).toBe('stream')
 })
 
 test('anti-entropy still runs every ten seconds on a node that keeps postponing it', () => {
   const side = createPeer(createMemberTable(3), 1400)
-  const shown = { digest: side.members.digest + 1, settled: true }
+  const shown = { digest: side.members.digest + 1, acknowledgesTombstones: true }
   const begun: number[] = []
   for (let now = 0; now < 60_000; now += 100) {
     side.sync.postponeUntil(now + 150)
@@ -165,7 +169,7 @@ test('anti-entropy still runs every ten seconds on a node that keeps postponing 
 test('a pull request from a suspected member is answered', () => {
   const side = createPeer(createMemberTable(3), 1400)
   side.members.set(1, 'suspect', 0, 0)
-  const asking = { to: createTestIdentity(1).address, via: 'datagram', row: 1 } as const
-  side.sync.handleFetchRequests([{ about: createTestIdentity(2).tag, after: 0 }], asking)
+  const asking = { to: createTestIdentity(1).address, via: 'datagram', index: 1 } as const
+  side.sync.handleFetchRequests([{ about: createTestIdentity(2).tag, afterVersion: 0 }], asking)
   expect(at(drainSent(side), 0).message.rumors).toMatchObject([{ identity: { name: 'n2' } }])
 })

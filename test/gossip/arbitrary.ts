@@ -53,7 +53,7 @@ const accusation = fc.record({ by: tag, phi: fc.nat(255).map((tenths) => tenths 
 
 export const rumor: fc.Arbitrary<Rumor> = fc.oneof(
   fc.record({
-    kind: fc.constant('claim'),
+    kind: fc.constant('member-update'),
     about: tag,
     state,
     incarnation: count,
@@ -70,21 +70,21 @@ export const rumor: fc.Arbitrary<Rumor> = fc.oneof(
     .map((told) => (isGone(told.state) ? told : { ...told, age: 0 })),
   fc
     .record({
-      kind: fc.constant('fact'),
+      kind: fc.constant('metadata'),
       about: tag,
-      after: count,
+      previousVersion: count,
       version: count,
       key: name,
       value: fc.option(fc.uint8Array({ maxLength: 60 })),
     })
-    .filter(({ after, version }) => after < version),
+    .filter(({ previousVersion, version }) => previousVersion < version),
   fc.record({ kind: fc.constant('version'), about: tag, version: count }),
 )
 
 const seq = uint32
 export const body: fc.Arbitrary<MessageBody> = fc.oneof(
   fc.record({ kind: fc.constant('ping'), seq, target: tag }),
-  fc.record({ kind: fc.constantFrom('ack', 'nack', 'mistaken'), seq }),
+  fc.record({ kind: fc.constantFrom('ack', 'nack', 'wrong-instance'), seq }),
   fc.record({ kind: fc.constant('ping-req'), seq, target: tag, address, nackTimeout: count }),
   fc.record({ kind: fc.constant('relayed'), seq, target: tag, incarnation: count }),
   fc.record({ kind: fc.constant('gossip') }),
@@ -97,7 +97,7 @@ const rows: fc.Arbitrary<MemberDigestSection> = fold.chain((size) =>
   fc.record({
     bucketCount: fc.constant(size),
     includedBuckets: fc.uniqueArray(fc.nat(size - 1), { maxLength: 8 }),
-    digests: fc.array(fc.record({ about: tag, stateVersion: count, version: count }), {
+    digests: fc.array(fc.record({ about: tag, stateVersion: count, metadataVersion: count }), {
       maxLength: 8,
     }),
   }),
@@ -105,12 +105,12 @@ const rows: fc.Arbitrary<MemberDigestSection> = fold.chain((size) =>
 
 export const message: fc.Arbitrary<Message> = fc.record({
   body,
-  cluster: uint32,
+  clusterFingerprint: uint32,
   sender: tag,
   incarnation: count,
   digest: uint32,
-  whoAreYou: fc.boolean(),
-  settled: fc.boolean(),
+  requestsIntroduction: fc.boolean(),
+  acknowledgesTombstones: fc.boolean(),
   clusterName: fc.oneof(fc.constant(''), name),
   clusterId: fc.oneof(fc.constant(''), name),
   rumors: fc.array(rumor, { maxLength: 5 }),
@@ -119,9 +119,9 @@ export const message: fc.Arbitrary<Message> = fc.record({
     fold.chain((size) => fc.array(uint32, { minLength: size, maxLength: size })),
   ),
   memberDigests: fc.option(rows),
-  fetchRequests: fc.array(fc.record({ about: tag, after: count }), { maxLength: 4 }),
-  clock: fc.nat(2 ** 48 - 1),
-  time: fc.nat(2 ** 48 - 1),
+  fetchRequests: fc.array(fc.record({ about: tag, afterVersion: count }), { maxLength: 4 }),
+  wallClock: fc.nat(2 ** 48 - 1),
+  clusterTime: fc.nat(2 ** 48 - 1),
 })
 
 /** Encodes a message, with its sections in numeric order. */
@@ -139,15 +139,15 @@ export function encodeMessage(sent: Message): Uint8Array {
   writeSection(out, SECTION.buckets, () => {
     for (const sum of sent.buckets) out.u32(sum)
   })
-  writeSection(out, SECTION.rows, () => {
+  writeSection(out, SECTION.memberDigests, () => {
     if (sent.memberDigests !== null) writeMemberDigests(out, sent.memberDigests)
   })
-  writeSection(out, SECTION.wants, () => {
+  writeSection(out, SECTION.fetchRequests, () => {
     for (const want of sent.fetchRequests) writeFetchRequest(out, want)
   })
   writeSection(out, SECTION.clock, () => {
-    if (sent.clock + sent.time > 0) out.u48(sent.clock)
-    if (sent.time > 0) out.u48(sent.time)
+    if (sent.wallClock + sent.clusterTime > 0) out.u48(sent.wallClock)
+    if (sent.clusterTime > 0) out.u48(sent.clusterTime)
   })
   return out.take()
 }

@@ -14,7 +14,11 @@ test('skewed clocks are tracked longer than correct ones, but do not shift the c
   const times = new Set<number>()
   for (let number = 1; number <= 1000; number++) {
     const clock = number % 10 === 0 ? WALL + HOUR : WALL
-    clocks.recordSample(createTestIdentity(number), { clock, time: 0 }, createTestIdentity(0))
+    clocks.recordSample(
+      createTestIdentity(number),
+      { wallClock: clock, clusterTime: 0 },
+      createTestIdentity(0),
+    )
     times.add(clocks.time - WALL)
   }
   expect([...times]).toEqual([0])
@@ -27,7 +31,11 @@ test('skewed clocks are tracked longer than correct ones, but do not shift the c
 test('a node whose clock jumps after a suspend keeps the new time although one peer still reports the old time', () => {
   const clocks = createClocks(new Outbox(), WALL)
   const receiveClock = (number: number, clock: number): void =>
-    clocks.recordSample(createTestIdentity(number), { clock, time: 0 }, createTestIdentity(0))
+    clocks.recordSample(
+      createTestIdentity(number),
+      { wallClock: clock, clusterTime: 0 },
+      createTestIdentity(0),
+    )
   for (let number = 1; number <= 10; number++) receiveClock(number, WALL)
   clocks.handleClockSet(WALL + HOUR, createTestIdentity(0))
   receiveClock(1, WALL + HOUR)

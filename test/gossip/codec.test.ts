@@ -17,20 +17,20 @@ const MAX_MESSAGE_BYTES = 1048576
 
 const ping: Message = {
   body: { kind: 'ping', seq: 7, target: 9 },
-  cluster: 1,
+  clusterFingerprint: 1,
   sender: 2,
   incarnation: 3,
   digest: 4,
-  whoAreYou: false,
-  settled: true,
+  requestsIntroduction: false,
+  acknowledgesTombstones: true,
   clusterName: '',
   clusterId: '',
   rumors: [],
   buckets: [],
   memberDigests: null,
   fetchRequests: [],
-  clock: 0,
-  time: 0,
+  wallClock: 0,
+  clusterTime: 0,
 }
 
 function isDecodeError(found: Message | DecodeFailure): found is DecodeFailure {
@@ -63,7 +63,7 @@ describe('gossip codec round trip', () => {
         writeRumor(out, told)
         const from = new Reader(out.take())
         expect(readRumor(from)).toEqual(told)
-        expect([from.failed, from.left]).toEqual([false, 0])
+        expect([from.failed, from.remaining]).toEqual([false, 0])
       }),
       { numRuns: sample(300, 100) },
     )
@@ -96,7 +96,7 @@ describe('gossip codec round trip', () => {
   test('phi is encoded in tenths and capped at 25.5', () => {
     const out = new Writer(64)
     const accusers = [8.04, 25.5, 30].map((phi, by) => ({ by: by + 1, phi }))
-    writeRumor(out, { kind: 'claim', about: 1, state: 'suspect', incarnation: 0, accusers })
+    writeRumor(out, { kind: 'member-update', about: 1, state: 'suspect', incarnation: 0, accusers })
     const told = [8, 25.5, 25.5].map((phi, by) => ({ by: by + 1, phi }))
     expect(readRumor(new Reader(out.take()))).toMatchObject({ accusers: told })
   })
@@ -164,19 +164,23 @@ describe('a decode error reports its reason', () => {
     ['a truncated header', validPing.subarray(0, 26), 'truncated'],
     [
       'a truncated section',
-      encodePingWithSection(SECTION.wants, 1, 2, 3).subarray(0, 32),
+      encodePingWithSection(SECTION.fetchRequests, 1, 2, 3).subarray(0, 32),
       'malformed',
     ],
-    ['a truncated pull request', encodePingWithSection(SECTION.wants, 1, 2, 3), 'malformed'],
+    [
+      'a truncated pull request',
+      encodePingWithSection(SECTION.fetchRequests, 1, 2, 3),
+      'malformed',
+    ],
     [
       'three buckets',
       encodePingWithSection(SECTION.buckets, ...new Array<number>(12).fill(1)),
       'malformed',
     ],
-    ['a fold of three', encodePingWithSection(SECTION.rows, 3, 0), 'malformed'],
+    ['a fold of three', encodePingWithSection(SECTION.memberDigests, 3, 0), 'malformed'],
     [
       'more listed buckets than exist',
-      encodePingWithSection(SECTION.rows, 1, 2, 0, 0),
+      encodePingWithSection(SECTION.memberDigests, 1, 2, 0, 0),
       'malformed',
     ],
     [
@@ -232,8 +236,8 @@ describe('wire version compatibility', () => {
           buckets: [],
           memberDigests: null,
           fetchRequests: [],
-          clock: 0,
-          time: 0,
+          wallClock: 0,
+          clusterTime: 0,
         })
         const rest = encodeMessage(sent).subarray(head.length)
         expect(

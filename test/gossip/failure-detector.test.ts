@@ -34,7 +34,14 @@ function createProber(
   for (let i = 1; i < 8; i++) gossip.transitions.admit(createTestIdentity(i), 0, 0)
   gossip.isolation.recordConnectivity(600)
   const { tag } = createTestIdentity(TARGET)
-  const probed = { seq: 1, index: TARGET, tag, isHeartbeat: false, isRetry: false, startedAt: 500 }
+  const probed = {
+    seq: 1,
+    index: TARGET,
+    instanceId: tag,
+    isHeartbeat: false,
+    isRetry: false,
+    startedAt: 500,
+  }
   const outcome = {
     stage: 'indirect',
     deadline: 1000,
@@ -107,9 +114,9 @@ describe('phi above the threshold', () => {
 
   test("confirms another node's suspicion", () => {
     const { gossip, subject } = createObserver()
-    const about = gossip.members.tag(subject)
+    const about = gossip.members.instanceId(subject)
     const accusers = [{ by: createTestIdentity(9).tag, phi: 9 }]
-    const claim = { kind: 'claim', about, state: 'suspect', incarnation: 0, accusers } as const
+    const claim = { kind: 'member-update', about, state: 'suspect', incarnation: 0, accusers } as const
     gossip.detector.handleMemberUpdate(claim, 1000)
     gossip.isolation.recordConnectivity(LONG_SILENCE_MS)
     gossip.detector.checkPhi(LONG_SILENCE_MS)
@@ -153,7 +160,7 @@ test('verifying a down rumor has no effect once the member has been forgotten', 
   const { gossip } = createProber()
   const { tag } = createTestIdentity(TARGET)
   const down = { state: 'down', incarnation: 0, accusers: [] } as const
-  const claim = { kind: 'claim', about: tag, ...down } as const
+  const claim = { kind: 'member-update', about: tag, ...down } as const
   gossip.detector.handleMemberUpdate(claim, 700)
   expect(gossip.suspicions.verifying.get(TARGET)).toBe(claim)
   gossip.detector.markGone(TARGET, 'left', 800)
@@ -187,7 +194,7 @@ test('a down rumor is not confirmed by silence while the local node was restarti
   const accusers = [{ by: createTestIdentity(3).tag, phi: 9 }]
   const { tag } = createTestIdentity(TARGET)
   gossip.detector.handleMemberUpdate(
-    { kind: 'claim', about: tag, state: 'down', incarnation: 0, accusers },
+    { kind: 'member-update', about: tag, state: 'down', incarnation: 0, accusers },
     10,
   )
   // The node ignores all messages until its new generation is persisted.
@@ -205,7 +212,7 @@ test('a down member can be pinged again after a different node responded at its 
   gossip.members.set(TARGET, 'down', 0, 0)
   const { tag, address } = createTestIdentity(TARGET)
   const refuted = {
-    kind: 'claim',
+    kind: 'member-update',
     about: tag,
     state: 'alive',
     incarnation: 1,
@@ -215,7 +222,7 @@ test('a down member can be pinged again after a different node responded at its 
   expect(gossip.suspicions.pendingRevivals.has(TARGET)).toBe(true)
   const out = new Writer(1400)
   const sender = {
-    cluster: computeClusterFingerprint('test'),
+    clusterFingerprint: computeClusterFingerprint('test'),
     sender: createTestIdentity(2).tag,
     incarnation: 0,
     digest: 0,
@@ -223,8 +230,8 @@ test('a down member can be pinged again after a different node responded at its 
   const seq = gossip.pendingPings.nextSeq() - 1
   writeHeaderAndBody(
     out,
-    { ...sender, whoAreYou: false, settled: false },
-    { kind: 'mistaken', seq },
+    { ...sender, requestsIntroduction: false, acknowledgesTombstones: false },
+    { kind: 'wrong-instance', seq },
   )
   gossip.receive(address, out.take(), 'datagram', 2)
   expect(gossip.suspicions.pendingRevivals.has(TARGET)).toBe(false)

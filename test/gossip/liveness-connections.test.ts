@@ -16,7 +16,7 @@ function createConnections(): {
   const members = new MemberTable()
   for (let i = 0; i < 4; i++)
     members.add({ identity: createTestIdentity(i), state: 'alive', incarnation: 0 }, 0)
-  const subjects = [1, 2].map((row) => ({ index: row, tag: members.tag(row) }))
+  const subjects = [1, 2].map((row) => ({ index: row, instanceId: members.instanceId(row) }))
   return {
     lines: new LivenessConnections(members),
     subjects,

@@ -62,7 +62,7 @@ function createRunning(): Fixture {
 }
 
 function updateAboutSelf(state: MemberState, incarnation: number): MemberUpdate {
-  return { kind: 'claim', about: createTestIdentity(0).tag, state, incarnation, accusers: [] }
+  return { kind: 'member-update', about: createTestIdentity(0).tag, state, incarnation, accusers: [] }
 }
 
 function introduction(identity: Identity, state: MemberState = 'alive'): MemberIntroduction {
@@ -158,14 +158,14 @@ describe('an update about the local node', () => {
 describe('a new generation', () => {
   test('starts on a rumor that the node left, is persisted before use, and keeps the metadata', () => {
     const { life, members, drain } = createRunning()
-    members.setFacts(SELF, [{ key: 'a', version: 3, value: null }], 3)
+    members.setMetadata(SELF, [{ key: 'a', version: 3, value: null }], 3)
     expect(life.handleUpdateAboutSelf(updateAboutSelf('left', 0), 10_000)).toBe(false)
     const { tickets, events } = drain()
     expect([life.phase, [...tickets.keys()], events]).toEqual(['starting', ['generation'], []])
     life.handleWriteResult(tickets.get('generation') ?? 0, true, 10_001)
     const next = createTestIdentity(0, { generation: 5010 })
     expect(members.identity(SELF)).toEqual(next)
-    expect([members.version(SELF), members.facts(SELF).length]).toEqual([3, 1])
+    expect([members.metadataVersion(SELF), members.metadata(SELF).length]).toEqual([3, 1])
     expect(drain().events).toMatchObject([
       { kind: 'self.reborn', self: next },
       { kind: 'member.up' },

@@ -38,13 +38,13 @@ test('listDifferences finds every entry that changed in a copied table or in its
       const source = createMemberTable(SIZE)
       const copy = new MemberTable()
       copy.add(source.member(0), 0)
-      copy.copy(source)
+      copy.copyFrom(source)
       for (const edit of all) {
         const table = edit.inCopy ? copy : source
         const identity = createTestIdentity(edit.index, { generation: 2000 })
-        if (edit.change === 'version') table.setFacts(edit.index, [], 1)
+        if (edit.change === 'version') table.setMetadata(edit.index, [], 1)
         else if (edit.change === 'generation')
-          table.renew(edit.index, { identity, state: 'alive', incarnation: 0 }, 0)
+          table.replaceGeneration(edit.index, { identity, state: 'alive', incarnation: 0 }, 0)
         else table.set(edit.index, 'left', 0, 0)
         if (edit.change === 'drop') table.drop(edit.index)
       }

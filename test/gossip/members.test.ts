@@ -32,16 +32,16 @@ const step = fc.oneof(
 type Step = typeof step extends fc.Arbitrary<infer S> ? S : never
 
 function applyStep(members: MemberTable, one: Step): void {
-  const row = members.rowOfHost(createTestIdentity(one.who).hostId)
+  const row = members.indexOfHost(createTestIdentity(one.who).hostId)
   if (one.kind === 'add') {
     const added = members.add({ ...one, identity: createInstance(one) }, 0)
     expect(added === NO_MEMBER).toBe(row !== NO_MEMBER)
     return
   }
   if (row === NO_MEMBER) return
-  if (one.kind === 'renew') members.renew(row, { ...one, identity: createInstance(one) }, 0)
+  if (one.kind === 'renew') members.replaceGeneration(row, { ...one, identity: createInstance(one) }, 0)
   else if (one.kind === 'set') members.set(row, one.state, one.incarnation, 0)
-  else if (one.kind === 'facts') members.setFacts(row, [], one.version)
+  else if (one.kind === 'facts') members.setMetadata(row, [], one.version)
   else if (!isGone(members.state(row))) return
   else if (one.kind === 'drop') members.drop(row)
   else members.retire(row)
@@ -60,7 +60,7 @@ function computeMemberHash(members: MemberTable, row: MemberIndex): number {
   if (members.isRetired(row)) return 0
   const { tag } = members.identity(row)
   const place = scramble(tag % 4294967296, Math.floor(tag / 4294967296))
-  const version = isGone(members.state(row)) ? 0 : members.version(row)
+  const version = isGone(members.state(row)) ? 0 : members.metadataVersion(row)
   return scramble(
     scramble(place, encodeStateVersion(members.state(row), members.incarnation(row))),
     version,
@@ -88,16 +88,16 @@ test('after any operations, all digests, counts and indexes match a recomputatio
       expect(members.digest).toBe(sum(recomputeBuckets(members, 1)))
       expect([...members.buckets]).toEqual(recomputeBuckets(members, 256))
       for (const fold of [1, 4, 64]) {
-        expect(members.folded(fold)).toEqual(recomputeBuckets(members, fold))
-        expect(sum(members.folded(fold))).toBe(members.digest)
+        expect(members.foldBucketHashes(fold)).toEqual(recomputeBuckets(members, fold))
+        expect(sum(members.foldBucketHashes(fold))).toBe(members.digest)
       }
       for (const one of MEMBER_STATES) {
         expect(members.count(one)).toBe(rows.filter((row) => members.state(row) === one).length)
       }
       expect(members.present).toBe(rows.filter((row) => isPresent(members.state(row))).length)
       for (const row of rows) {
-        expect(members.rowOfTag(members.tag(row))).toBe(row)
-        expect(members.rowOfHost(members.identity(row).hostId)).toBe(row)
+        expect(members.indexOfInstance(members.instanceId(row))).toBe(row)
+        expect(members.indexOfHost(members.identity(row).hostId)).toBe(row)
       }
     }),
     { numRuns: sample(200, 80) },
@@ -117,7 +117,7 @@ test('tables with the same members have the same digest and buckets, in any inse
       }
       for (const row of listIndexes(members)) members.set(row, 'alive', 0, 5)
       expect(members.digest).toBe(createMemberTable(10).digest)
-      expect(members.folded(8)).toEqual(createMemberTable(10).folded(8))
+      expect(members.foldBucketHashes(8)).toEqual(createMemberTable(10).foldBucketHashes(8))
     }),
   )
 })
@@ -139,9 +139,9 @@ describe('the table digest', () => {
     digestAfter((members) => members.set(1, 'left', 0, 0))
     digestAfter((members) => members.set(1, 'removed', 0, 0))
     digestAfter((members) => members.set(1, 'replaced', 0, 0))
-    digestAfter((members) => members.setFacts(1, [], 1))
+    digestAfter((members) => members.setMetadata(1, [], 1))
     digestAfter((members) =>
-      members.renew(
+      members.replaceGeneration(
         1,
         { identity: createTestIdentity(1, { generation: 2 }), state: 'alive', incarnation: 0 },
         0,
@@ -152,7 +152,7 @@ describe('the table digest', () => {
 
   test('ignores the incarnation and metadata of departed members', () => {
     const [one, other] = [createMemberTable(3), createMemberTable(3)]
-    one.setFacts(2, [], 7)
+    one.setMetadata(2, [], 7)
     one.set(2, 'left', 5, 0)
     other.set(2, 'left', 0, 0)
     expect(one.digest).toBe(other.digest)
@@ -173,14 +173,18 @@ describe('a member slot', () => {
   test('is reused after a drop, with no state from the previous member', () => {
     const members = createMemberTable(4)
     members.set(2, 'left', 3, 9)
-    members.setFacts(2, [{ key: 'a', version: 1, value: null }], 1)
-    members.agree(2)
+    members.setMetadata(2, [{ key: 'a', version: 1, value: null }], 1)
+    members.recordAgreement(2)
     members.drop(2)
     expect([members.has(2), members.size, members.end]).toEqual([false, 3, 4])
     const row = members.add({ identity: createTestIdentity(7), state: 'alive', incarnation: 0 }, 11)
     expect(row).toBe(2)
-    expect([members.version(2), members.facts(2), members.agreed(2)]).toEqual([0, [], -1])
-    expect([members.since(2), members.rowOfHost(createTestIdentity(2).hostId)]).toEqual([
+    expect([members.metadataVersion(2), members.metadata(2), members.lastAgreedRevision(2)]).toEqual([
+      0,
+      [],
+      -1,
+    ])
+    expect([members.since(2), members.indexOfHost(createTestIdentity(2).hostId)]).toEqual([
       11,
       NO_MEMBER,
     ])
@@ -195,13 +199,13 @@ describe('a member slot', () => {
 
   test('accepts a new generation only for the same host ID, and clears its metadata', () => {
     const members = createMemberTable(2)
-    members.setFacts(1, [{ key: 'a', version: 4, value: null }], 4)
+    members.setMetadata(1, [{ key: 'a', version: 4, value: null }], 4)
     const identity = createTestIdentity(1, { generation: 1001 })
     const next: KnownMember = { identity, state: 'alive', incarnation: 0 }
-    members.renew(1, next, 5)
-    expect([members.version(1), members.facts(1)]).toEqual([0, []])
-    expect(members.rowOfTag(createTestIdentity(1).tag)).toBe(NO_MEMBER)
-    expect(() => members.renew(SELF, next, 5)).toThrow('same host ID')
+    members.replaceGeneration(1, next, 5)
+    expect([members.metadataVersion(1), members.metadata(1)]).toEqual([0, []])
+    expect(members.indexOfInstance(createTestIdentity(1).tag)).toBe(NO_MEMBER)
+    expect(() => members.replaceGeneration(SELF, next, 5)).toThrow('same host ID')
   })
 
   test('records the time of its last state change, which can be backdated', () => {
@@ -217,15 +221,15 @@ describe('a member slot', () => {
 
 test("a peer's acknowledged revision falls behind after any change to the digest", () => {
   const members = createMemberTable(4)
-  members.agree(1)
-  expect(members.agreed(1)).toBe(-1) // not tracked without tombstones
+  members.recordAgreement(1)
+  expect(members.lastAgreedRevision(1)).toBe(-1) // not tracked without tombstones
   members.set(3, 'left', 0, 0)
-  members.agree(1)
-  expect(members.agreed(1)).toBe(members.revision)
+  members.recordAgreement(1)
+  expect(members.lastAgreedRevision(1)).toBe(members.revision)
   members.set(2, 'suspect', 0, 0)
-  expect(members.agreed(1)).toBe(members.revision)
+  expect(members.lastAgreedRevision(1)).toBe(members.revision)
   members.set(2, 'down', 0, 0)
-  expect(members.agreed(1)).toBeLessThan(members.revision)
+  expect(members.lastAgreedRevision(1)).toBeLessThan(members.revision)
 })
 
 test("once enabled, the change log records each member's state before and after", () => {
@@ -249,21 +253,21 @@ test("once enabled, the change log records each member's state before and after"
 })
 
 function snapshotMember(members: MemberTable, row: MemberIndex) {
-  return { ...members.member(row), version: members.version(row) }
+  return { ...members.member(row), version: members.metadataVersion(row) }
 }
 
 test('incarnations and versions above 32 bits are exact, and are cleared when the slot is reused', () => {
   const members = createMemberTable(3)
   for (const large of [2 ** 32 - 2, 2 ** 32 - 1, 2 ** 32, 2 ** 48 - 1]) {
     members.set(1, 'alive', large, 0)
-    members.setFacts(1, [], large)
-    expect([members.incarnation(1), members.version(1)]).toEqual([large, large])
-    expect([members.incarnation(2), members.version(2)]).toEqual([0, 0])
+    members.setMetadata(1, [], large)
+    expect([members.incarnation(1), members.metadataVersion(1)]).toEqual([large, large])
+    expect([members.incarnation(2), members.metadataVersion(2)]).toEqual([0, 0])
   }
   members.set(1, 'left', 0, 0)
   members.drop(1)
   const row = members.add({ identity: createTestIdentity(7), state: 'alive', incarnation: 0 }, 0)
-  expect([row, members.incarnation(row), members.version(row)]).toEqual([1, 0, 0])
+  expect([row, members.incarnation(row), members.metadataVersion(row)]).toEqual([1, 0, 0])
 })
 
 test('a copied table has the same content, with its local node at index 0', () => {
@@ -275,17 +279,17 @@ test('a copied table has the same content, with its local node at index 0', () =
       const own = listIndexes(original).at(-1) ?? SELF
       const copy = new MemberTable()
       copy.add(original.member(own), 0)
-      copy.copy(original)
+      copy.copyFrom(original)
       expect(copy.identity(SELF)).toBe(original.identity(own))
       expect([copy.digest, copy.size, copy.present]).toEqual([
         original.digest,
         original.size,
         original.present,
       ])
-      expect(copy.folded(64)).toEqual(original.folded(64))
+      expect(copy.foldBucketHashes(64)).toEqual(original.foldBucketHashes(64))
       for (const row of listIndexes(original)) {
-        const found = copy.rowOfTag(original.tag(row))
-        expect(copy.rowOfHost(original.identity(row).hostId)).toBe(found)
+        const found = copy.indexOfInstance(original.instanceId(row))
+        expect(copy.indexOfHost(original.identity(row).hostId)).toBe(found)
         expect(snapshotMember(copy, found)).toEqual(snapshotMember(original, row))
         expect(copy.since(found)).toBe(original.since(row))
         expect(copy.isRetired(found)).toBe(original.isRetired(row))
@@ -317,7 +321,7 @@ test('a copied table and its original can be modified independently', () => {
 function cloneTable(original: MemberTable): MemberTable {
   const copy = new MemberTable()
   copy.add(original.member(SELF), 0)
-  copy.copy(original)
+  copy.copyFrom(original)
   return copy
 }
 
@@ -325,10 +329,10 @@ function snapshotTable(members: MemberTable): unknown {
   return {
     digest: members.digest,
     rows: listIndexes(members).map((row) => [
-      members.tag(row),
+      members.instanceId(row),
       snapshotMember(members, row),
       members.since(row),
-      members.rowOfTag(members.tag(row)),
+      members.indexOfInstance(members.instanceId(row)),
     ]),
   }
 }

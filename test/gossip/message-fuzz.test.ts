@@ -44,7 +44,7 @@ const knownInstanceId = knownIdentity.map(({ tag }) => tag)
 /** Rewrites a random rumor so that it concerns a known identity. */
 function retargetRumor(rumor: Rumor, about: Identity): Rumor {
   if (rumor.kind === 'introduction') return { ...rumor, identity: about }
-  if (rumor.kind !== 'claim') return { ...rumor, about: about.tag }
+  if (rumor.kind !== 'member-update') return { ...rumor, about: about.tag }
   const accusers = rumor.accusers.map((accusation) => ({ ...accusation, by: at(known, 2).tag }))
   return { ...rumor, about: about.tag, accusers }
 }
@@ -59,7 +59,7 @@ const fuzzedMessage: fc.Arbitrary<Message> = fc
   })
   .map((parts) => ({
     ...parts.message,
-    cluster: computeClusterFingerprint('test'),
+    clusterFingerprint: computeClusterFingerprint('test'),
     clusterName: '',
     clusterId: '',
     sender: parts.sender,

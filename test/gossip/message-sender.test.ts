@@ -92,15 +92,15 @@ describe('every rumor is eventually sent', () => {
     fc.assert(
       fc.property(sizes, fc.boolean(), (list, introduced) => {
         const sender = createSender(datagram)
-        sender.members.setFacts(SELF, createMetadata(list), list.length)
+        sender.members.setMetadata(SELF, createMetadata(list), list.length)
         sender.rumors.spread(
           SELF,
-          RUMOR_CONTENT.facts | (introduced ? RUMOR_CONTENT.introduction : 0),
+          RUMOR_CONTENT.metadata | (introduced ? RUMOR_CONTENT.introduction : 0),
         )
         sender.rumors.spread(1, RUMOR_CONTENT.state)
         const sent = sendAllRumors(sender)
         const reached = sent.map((rumor) =>
-          rumor.kind === 'fact' || rumor.kind === 'version' ? rumor.version : 0,
+          rumor.kind === 'metadata' || rumor.kind === 'version' ? rumor.version : 0,
         )
         expect(Math.max(...reached)).toBe(list.length)
         if (introduced) expect(sent.some(({ kind }) => kind === 'introduction')).toBe(true)
@@ -110,10 +110,10 @@ describe('every rumor is eventually sent', () => {
 
   test('with small metadata inline, and only the version from the first large entry on', () => {
     const sender = createSender()
-    sender.members.setFacts(SELF, createMetadata([10, 20, MAX_INLINE_BYTES + 1, 30]), 4)
-    sender.rumors.spread(SELF, RUMOR_CONTENT.facts, 1)
+    sender.members.setMetadata(SELF, createMetadata([10, 20, MAX_INLINE_BYTES + 1, 30]), 4)
+    sender.rumors.spread(SELF, RUMOR_CONTENT.metadata, 1)
     expect(sender.send().rumors).toMatchObject([
-      { kind: 'fact', after: 1, version: 2 },
+      { kind: 'metadata', after: 1, version: 2 },
       { kind: 'version', version: 4 },
     ])
   })
@@ -123,30 +123,30 @@ describe('an outgoing message', () => {
   test('notifies a suspected recipient of the suspicion and its confirmations', () => {
     const sender = createSender()
     sender.members.set(2, 'suspect', 5, 0)
-    expect(sender.send({ row: 1 }).rumors).toEqual([])
+    expect(sender.send({ index: 1 }).rumors).toEqual([])
     const accusers = [{ by: createTestIdentity(3).tag, phi: 9 }]
     const claim = {
-      kind: 'claim',
+      kind: 'member-update',
       about: createTestIdentity(2).tag,
       state: 'suspect',
       incarnation: 5,
       accusers,
     }
-    expect(sender.send({ row: 2, skipRumors: true }).rumors).toEqual([claim])
+    expect(sender.send({ index: 2, skipRumors: true }).rumors).toEqual([claim])
   })
 
   test('without the buddy system omits a suspicion of the recipient, but still reports it down', () => {
     const sender = createSender(1400, undefined, false)
     sender.members.set(2, 'suspect', 5, 0)
-    expect(sender.send({ row: 2, skipRumors: true }).rumors).toEqual([])
+    expect(sender.send({ index: 2, skipRumors: true }).rumors).toEqual([])
     sender.members.set(2, 'down', 5, 0)
-    expect(sender.send({ row: 2, skipRumors: true }).rumors).toMatchObject([{ state: 'down' }])
+    expect(sender.send({ index: 2, skipRumors: true }).rumors).toMatchObject([{ state: 'down' }])
   })
 
   test("forwards another node's down rumor unchanged", () => {
     const about = createTestIdentity(2).tag
     const passed: MemberUpdate = {
-      kind: 'claim',
+      kind: 'member-update',
       about,
       state: 'down',
       incarnation: 7,
@@ -159,12 +159,12 @@ describe('an outgoing message', () => {
 
   test('introduces the sender and the cluster name on request', () => {
     const sender = createSender()
-    sender.members.setFacts(SELF, createMetadata([10]), 1)
+    sender.members.setMetadata(SELF, createMetadata([10]), 1)
     const { clusterName, rumors } = sender.send({ introduce: true })
     expect(clusterName).toBe('test')
     expect(rumors).toMatchObject([
       { kind: 'introduction', identity: createTestIdentity(0), state: 'alive' },
-      { kind: 'fact', version: 1 },
+      { kind: 'metadata', version: 1 },
     ])
   })
 })
@@ -172,12 +172,12 @@ describe('an outgoing message', () => {
 test('the message header carries the sender, its incarnation, the cluster and the table digest', () => {
   const sender = createSender()
   sender.members.set(SELF, 'alive', 6, 0)
-  expect(sender.send({ whoAreYou: true })).toMatchObject({
-    cluster: computeClusterFingerprint('test'),
+  expect(sender.send({ requestsIntroduction: true })).toMatchObject({
+    clusterFingerprint: computeClusterFingerprint('test'),
     sender: createTestIdentity(0).tag,
     incarnation: 6,
     digest: sender.members.digest,
-    whoAreYou: true,
+    requestsIntroduction: true,
   })
 })
 

@@ -81,9 +81,12 @@ describe('metadata deltas', () => {
           deliver(receiver, delta.slice(skip, skip + take))
           expectNoGap(receiver, newest)
         }
-        deliver(receiver, metadataUpdatesAfter(about, newest, receiver.members.version(OWNER)))
-        expect(receiver.members.version(OWNER)).toBe(changes.length)
-        expect(receiver.members.facts(OWNER)).toEqual(newest)
+        deliver(
+          receiver,
+          metadataUpdatesAfter(about, newest, receiver.members.metadataVersion(OWNER)),
+        )
+        expect(receiver.members.metadataVersion(OWNER)).toBe(changes.length)
+        expect(receiver.members.metadata(OWNER)).toEqual(newest)
       }),
       { numRuns: sample(500, 100) },
     )
@@ -91,23 +94,25 @@ describe('metadata deltas', () => {
 
   /** Asserts that the receiver has every current entry up to the version it claims. */
   function expectNoGap({ members }: Receiver, newest: MetadataSet): void {
-    const known = members.version(OWNER)
+    const known = members.metadataVersion(OWNER)
     for (const fact of newest) {
       if (fact.version <= known)
-        expect(findMetadataEntry(members.facts(OWNER), fact.key)).toEqual(fact)
+        expect(findMetadataEntry(members.metadata(OWNER), fact.key)).toEqual(fact)
     }
   }
 
   test('name their preceding version, so a receiver that lacks it pulls the missing entries', () => {
     const history = buildHistory(['a', 'b', 'a', 'c'].map((key) => ({ key, value: null })))
     expect(metadataUpdatesAfter(about, history[4] ?? NO_METADATA, 2)).toMatchObject([
-      { key: 'a', after: 2, version: 3 },
+      { key: 'a', previousVersion: 2, version: 3 },
       { key: 'c', after: 3, version: 4 },
     ])
     const receiver = createReceiver()
     deliver(receiver, metadataUpdatesAfter(about, history[4] ?? NO_METADATA, 3))
-    expect(receiver.members.version(OWNER)).toBe(0)
-    expect(receiver.keeper.takeDueFetches(100)).toEqual(new Map([[2, [{ about, after: 0 }]]]))
+    expect(receiver.members.metadataVersion(OWNER)).toBe(0)
+    expect(receiver.keeper.takeDueFetches(100)).toEqual(
+      new Map([[2, [{ about, afterVersion: 0 }]]]),
+    )
   })
 
   test("are accepted even if stale entries temporarily put the receiver over the owner's quota", () => {
@@ -124,16 +129,16 @@ describe('metadata deltas', () => {
     const receiver = createReceiver()
     deliver(receiver, metadataUpdatesAfter(about, history[2] ?? NO_METADATA, 0))
     deliver(receiver, metadataUpdatesAfter(about, newest, 2))
-    expect(receiver.members.facts(OWNER)).toEqual(newest)
+    expect(receiver.members.metadata(OWNER)).toEqual(newest)
   })
 
   test('that far exceed the quota are rejected and counted', () => {
     const receiver = createReceiver()
     for (let version = 1; version <= 100; version++) {
-      const claim = { about, after: version - 1, version, key: `k${version}` }
-      deliver(receiver, [{ kind: 'fact', ...claim, value: new Uint8Array(100) }])
+      const claim = { about, previousVersion: version - 1, version, key: `k${version}` }
+      deliver(receiver, [{ kind: 'metadata', ...claim, value: new Uint8Array(100) }])
     }
-    expect(metadataSize(receiver.members.facts(OWNER))).toBeLessThanOrEqual(4 * QUOTA_BYTES)
+    expect(metadataSize(receiver.members.metadata(OWNER))).toBeLessThanOrEqual(4 * QUOTA_BYTES)
     expect(receiver.counters.get('facts.overquota')).toBeGreaterThan(0)
   })
 })
@@ -142,13 +147,16 @@ describe('received metadata', () => {
   test('is ignored for unknown members, departed members and the local node', () => {
     const receiver = createReceiver()
     receiver.members.set(OWNER, 'left', 0, 0)
-    const claim = { kind: 'fact', after: 0, version: 1, key: 'a', value: null } as const
+    const claim = { kind: 'metadata', previousVersion: 0, version: 1, key: 'a', value: null } as const
     deliver(receiver, [
       { ...claim, about: 99 },
-      { ...claim, about: receiver.members.tag(SELF) },
+      { ...claim, about: receiver.members.instanceId(SELF) },
       { ...claim, about },
     ])
-    expect([receiver.members.version(SELF), receiver.members.version(OWNER)]).toEqual([0, 0])
+    expect([
+      receiver.members.metadataVersion(SELF),
+      receiver.members.metadataVersion(OWNER),
+    ]).toEqual([0, 0])
   })
 
   test('that only announces a newer version is pulled shortly after, in one batch per sender', () => {
@@ -168,7 +176,7 @@ describe('received metadata', () => {
     expect(receiver.keeper.wakeAt).toBe(60)
     expect(receiver.keeper.takeDueFetches(59).size).toBe(0)
     const wants = [
-      { about, after: 0 },
+      { about, afterVersion: 0 },
       { about: createTestIdentity(2).tag, after: 0 },
     ]
     expect(receiver.keeper.takeDueFetches(60)).toEqual(new Map([[2, wants]]))
@@ -187,8 +195,8 @@ describe('publishing metadata', () => {
     keeper.publish('a', null)
     keeper.publish('a', null)
     keeper.publish('c', null)
-    expect(members.version(SELF)).toBe(3)
-    expect(members.facts(SELF).map(({ key, version }) => [key, version])).toEqual([
+    expect(members.metadataVersion(SELF)).toBe(3)
+    expect(members.metadata(SELF).map(({ key, version }) => [key, version])).toEqual([
       ['b', 2],
       ['a', 3],
     ])
@@ -206,13 +214,13 @@ describe('publishing metadata', () => {
     expect(drainEvents(outbox)).toMatchObject([
       { kind: 'command.refused', command: 'publish', reason: expect.stringContaining(reason) },
     ])
-    expect(members.version(SELF)).toBe(0)
+    expect(members.metadataVersion(SELF)).toBe(0)
   })
 
   test('counts an entry as its key and value plus 16 bytes', () => {
     expect(metadataSize([{ key: 'ä', version: 1, value: bytes }])).toBe(20)
     const { keeper, members } = createReceiver()
     keeper.publish('a', new Uint8Array(1007))
-    expect(members.version(SELF)).toBe(1)
+    expect(members.metadataVersion(SELF)).toBe(1)
   })
 })

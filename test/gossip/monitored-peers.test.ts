@@ -216,7 +216,7 @@ describe("a node's monitored peers", () => {
     const edges = createMonitoredPeers(members, 0)
     const later = 10 * settings.edgePeriod
     const identity = createIdentity({ ...members.identity(1), generation: 7 })
-    members.renew(1, { identity, state: 'alive', incarnation: 0 }, later)
+    members.replaceGeneration(1, { identity, state: 'alive', incarnation: 0 }, later)
     expect(edges.checkSilentPeers(later, 8).map(({ index }) => index)).toEqual([2])
   })
 

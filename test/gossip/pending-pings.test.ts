@@ -8,7 +8,7 @@ import { NEVER } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { PendingPings, type PingPurpose } from '../../src/gossip/probes/pending-pings.js'
 
-const purpose: PingPurpose = { kind: 'check', index: 1 }
+const purpose: PingPurpose = { kind: 'final-ping', index: 1 }
 
 function createPendingPings(): PendingPings {
   return new PendingPings(Random.from(1))

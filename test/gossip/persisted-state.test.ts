@@ -24,7 +24,7 @@ function createStore(...entries: [string, Uint8Array][]): Map<string, Uint8Array
   return new Map([
     [GOSSIP_STORAGE_KEYS.node, encodeNodeHeader('test', hostId)],
     [GOSSIP_STORAGE_KEYS.generation, encodeStoredNumber(1_700_000_000)],
-    [GOSSIP_STORAGE_KEYS.seen, encodeStoredNumber(1_700_000_000_123)],
+    [GOSSIP_STORAGE_KEYS.lastSeenAt, encodeStoredNumber(1_700_000_000_123)],
     ...entries,
   ])
 }
@@ -152,7 +152,7 @@ describe('restoring a corrupt store', () => {
 
   test.each([
     [GOSSIP_STORAGE_KEYS.generation, encodeStoredNumber(WIRE_NUMBER_LIMIT)],
-    [GOSSIP_STORAGE_KEYS.seen, encodeStoredNumber(Number.MAX_SAFE_INTEGER)],
+    [GOSSIP_STORAGE_KEYS.lastSeenAt, encodeStoredNumber(Number.MAX_SAFE_INTEGER)],
     [key, encodeStoredMember({ ...one, incarnation: WIRE_NUMBER_LIMIT }, 0)],
   ])('reports %s if its number is out of range', (name, bytes) => {
     const beyond = new Map([...intact, [name, bytes]])

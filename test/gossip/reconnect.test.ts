@@ -85,7 +85,7 @@ describe('reconnect attempts', () => {
           ? `row ${attempt.index}`
           : attempt.kind === 'seed'
             ? attempt.address
-            : attempt.stranger.identity.name
+            : attempt.member.identity.name
       counts.set(target, (counts.get(target) ?? 0) + 1)
     }
     expect([...counts.keys()].sort()).toEqual(['10.9.9.9:1', 'n9', 'row 1', 'row 2'])

@@ -52,7 +52,7 @@ describe('a rumor', () => {
   test('does not leak memory if updates always arrive faster than they can be sent', () => {
     const rumors = new RumorQueue(4)
     for (let sent = 0; sent < 1000; sent++) {
-      for (let row = 1; row <= 10; row++) rumors.spread(row, RUMOR_CONTENT.facts)
+      for (let row = 1; row <= 10; row++) rumors.spread(row, RUMOR_CONTENT.metadata)
       fillDatagram(rumors, 2)
     }
     expect(serialize(rumors).length).toBeLessThan(1500)
@@ -123,12 +123,12 @@ describe('rumor priority', () => {
 describe('updates about one member', () => {
   test('merge into one rumor, with metadata from the oldest version on', () => {
     const rumors = new RumorQueue(4)
-    rumors.spread(1, RUMOR_CONTENT.facts, 7)
+    rumors.spread(1, RUMOR_CONTENT.metadata, 7)
     rumors.spread(1, RUMOR_CONTENT.state)
-    rumors.spread(1, RUMOR_CONTENT.facts, 5)
-    rumors.spread(1, RUMOR_CONTENT.facts, 9)
+    rumors.spread(1, RUMOR_CONTENT.metadata, 5)
+    rumors.spread(1, RUMOR_CONTENT.metadata, 9)
     rumors.spread(1, RUMOR_CONTENT.introduction)
-    const what = RUMOR_CONTENT.facts | RUMOR_CONTENT.state | RUMOR_CONTENT.introduction
+    const what = RUMOR_CONTENT.metadata | RUMOR_CONTENT.state | RUMOR_CONTENT.introduction
     expect(listPendingRumors(rumors)).toEqual([
       { index: 1, content: what, afterVersion: 5, sendCount: 0 },
     ])
@@ -137,15 +137,15 @@ describe('updates about one member', () => {
   test('keep the starting version of metadata that is merged into a state rumor', () => {
     const rumors = new RumorQueue(4)
     rumors.spread(1, RUMOR_CONTENT.state)
-    rumors.spread(1, RUMOR_CONTENT.facts, 7)
+    rumors.spread(1, RUMOR_CONTENT.metadata, 7)
     expect(listPendingRumors(rumors)).toMatchObject([
-      { content: RUMOR_CONTENT.facts | RUMOR_CONTENT.state, afterVersion: 7 },
+      { content: RUMOR_CONTENT.metadata | RUMOR_CONTENT.state, afterVersion: 7 },
     ])
   })
 
   test('occupy one queue entry however often they are queued', () => {
     const rumors = new RumorQueue(4)
-    for (let i = 0; i < 50; i++) rumors.spread(1, RUMOR_CONTENT.facts, i)
+    for (let i = 0; i < 50; i++) rumors.spread(1, RUMOR_CONTENT.metadata, i)
     let encodeCalls = 0
     rumors.fill(new Writer(10).reset(0), 9, (into) => {
       encodeCalls++

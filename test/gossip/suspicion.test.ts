@@ -93,9 +93,9 @@ describe('a suspicion', () => {
   test('ends with two final checks and then marks the member down', () => {
     const least = Math.round(suspicionTimeout(settings, 30, 1))
     expect(collectDueActions(startSuspicion(0))).toEqual([
-      [least - 240, 'check'],
-      [least - 120, 'check'],
-      [least, 'verdict'],
+      [least - 240, 'final-ping'],
+      [least - 120, 'final-ping'],
+      [least, 'timeout'],
     ])
   })
 
@@ -128,7 +128,7 @@ describe('a suspicion', () => {
           suspicions.updateDeadline(MEMBER_INDEX, 30, 1)
         }
         const end = collectDueActions(suspicions).at(-1)
-        expect(end?.[1]).toBe('verdict')
+        expect(end?.[1]).toBe('timeout')
         expect(end?.[0]).toBeLessThanOrEqual(before)
       }),
     )
@@ -146,17 +146,17 @@ describe('a suspicion', () => {
 
   test("is extended by the member's ack lag", () => {
     const least = Math.round(suspicionTimeout(settings, 30, 1))
-    expect(collectDueActions(startSuspicion(0, 30, 7000)).at(-1)).toEqual([least + 7000, 'verdict'])
+    expect(collectDueActions(startSuspicion(0, 30, 7000)).at(-1)).toEqual([least + 7000, 'timeout'])
   })
 
   test('gets a grace period and new checks if a final check is acked', () => {
     const suspicions = startSuspicion(0, 10)
-    expect(suspicions.takeDueActions(8160)).toEqual([{ index: MEMBER_INDEX, action: 'check' }])
+    expect(suspicions.takeDueActions(8160)).toEqual([{ index: MEMBER_INDEX, action: 'final-ping' }])
     suspicions.postpone(MEMBER_INDEX, 8200)
     expect(collectDueActions(suspicions)).toEqual([
-      [8960, 'check'],
-      [9080, 'check'],
-      [9200, 'verdict'],
+      [8960, 'final-ping'],
+      [9080, 'final-ping'],
+      [9200, 'timeout'],
     ])
   })
 
@@ -164,11 +164,11 @@ describe('a suspicion', () => {
     const suspicions = startSuspicion(0, 10)
     suspicions.compensateForPause(20000)
     suspicions.grantGracePeriod(20100)
-    expect(collectDueActions(suspicions).at(-1)).toEqual([28400, 'verdict'])
+    expect(collectDueActions(suspicions).at(-1)).toEqual([28400, 'timeout'])
     const nearly = startSuspicion(0, 10)
     nearly.compensateForPause(1)
     nearly.grantGracePeriod(8390)
-    expect(collectDueActions(nearly).at(-1)).toEqual([9390, 'verdict'])
+    expect(collectDueActions(nearly).at(-1)).toEqual([9390, 'timeout'])
   })
 
   test('that has ended has no pending actions', () => {
@@ -191,6 +191,6 @@ describe('a suspicion', () => {
     suspicions.start(MEMBER_INDEX, 0)
     suspicions.addAccuser(MEMBER_INDEX, { by: 1, phi: 9 })
     suspicions.updateDeadline(MEMBER_INDEX, 2, 1)
-    expect(collectDueActions(suspicions)).toEqual([[1400, 'verdict']])
+    expect(collectDueActions(suspicions)).toEqual([[1400, 'timeout']])
   })
 })

@@ -42,7 +42,7 @@ function collectDrops({ members, tombstones }: Fixture, end: number): [number, M
 }
 
 function acknowledgeByAll(members: MemberTable): void {
-  for (let row = SELF + 1; row < members.end; row++) members.agree(row)
+  for (let row = SELF + 1; row < members.end; row++) members.recordAgreement(row)
 }
 
 describe('a member that has been down for the minimum age', () => {
@@ -76,15 +76,15 @@ describe('a tombstone', () => {
   test('is kept past the minimum age until down members have acknowledged it too', () => {
     const { members, tombstones } = createWithTombstone()
     collectDrops({ members, tombstones }, MIN_AGE_MS / 2)
-    for (const row of [2, 3]) members.agree(row)
+    for (const row of [2, 3]) members.recordAgreement(row)
     members.set(3, 'down', 0, MIN_AGE_MS / 2)
-    members.agree(2)
+    members.recordAgreement(2)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 100)).toEqual([[MIN_AGE_MS, GONE]])
 
     const other = createWithTombstone()
     other.members.set(3, 'down', 0, 0)
     collectDrops(other, MIN_AGE_MS / 2)
-    other.members.agree(2)
+    other.members.recordAgreement(2)
     expect(collectDrops(other, MIN_AGE_MS * 100)).toEqual([])
     other.members.set(3, 'removed', 0, MIN_AGE_MS * 100)
     expect(collectDrops(other, MIN_AGE_MS * 101)).toHaveLength(1)
@@ -97,7 +97,7 @@ describe('a tombstone', () => {
     const identity = createTestIdentity(9)
     const row = members.add({ identity, state: 'alive', incarnation: 0 }, MIN_AGE_MS + 1)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 1.1)).toEqual([])
-    members.agree(row)
+    members.recordAgreement(row)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 1.2)).toHaveLength(1)
   })
 
@@ -129,7 +129,7 @@ describe('a tombstone', () => {
     )
     tombstones.start(0)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 3)).toEqual([])
-    members.agree(2)
+    members.recordAgreement(2)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 4)).toHaveLength(1)
   })
 
@@ -141,11 +141,11 @@ describe('a tombstone', () => {
     // The member rejoins and leaves between two sweeps, while member 3 is down.
     const identity = createTestIdentity(GONE, { generation: 2000 })
     members.set(3, 'down', 0, sweepAt + 1)
-    members.renew(GONE, { identity, state: 'alive', incarnation: 0 }, sweepAt + 2)
+    members.replaceGeneration(GONE, { identity, state: 'alive', incarnation: 0 }, sweepAt + 2)
     members.set(GONE, 'left', 0, sweepAt + 3)
-    members.agree(2)
+    members.recordAgreement(2)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 3)).toEqual([])
-    members.agree(3)
+    members.recordAgreement(3)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 4)).toHaveLength(1)
   })
 })

@@ -24,7 +24,7 @@ describe('unverified members', () => {
       Array.from({ length: 64 }, (_, i) => i),
     )
     expect([unverified.canPing, unverified.size]).toEqual([false, 100])
-    unverified.met(createTestIdentity(5).tag)
+    unverified.remove(createTestIdentity(5).tag)
     expect(unverified.canPing).toBe(true)
     expect(takeInstanceIds(unverified)).toEqual([createTestIdentity(64).tag])
   })
@@ -43,9 +43,9 @@ describe('unverified members', () => {
     unverified.add(createTestIdentity(1), 9)
     unverified.takeNextToPing()
     unverified.add(createTestIdentity(1), 9)
-    unverified.silent(createTestIdentity(1).tag)
+    unverified.handleTimeout(createTestIdentity(1).tag)
     unverified.add(createTestIdentity(1), 9)
-    expect([0, 1, 2].map((number) => unverified.met(createTestIdentity(number).tag))).toEqual([
+    expect([0, 1, 2].map((number) => unverified.remove(createTestIdentity(number).tag))).toEqual([
       1, 4, 0,
     ])
   })
@@ -54,17 +54,17 @@ describe('unverified members', () => {
     const unverified = createUnverified(1)
     for (let tries = 0; tries < 8; tries++) {
       expect(takeInstanceIds(unverified)).toEqual([createTestIdentity(0).tag])
-      unverified.silent(createTestIdentity(0).tag)
+      unverified.handleTimeout(createTestIdentity(0).tag)
     }
     expect([unverified.size, unverified.canPing]).toEqual([0, false])
   })
 
   test('are removed once verified, whether queued or being pinged', () => {
     const unverified = createUnverified(2)
-    unverified.met(createTestIdentity(0).tag)
+    unverified.remove(createTestIdentity(0).tag)
     expect(takeInstanceIds(unverified)).toEqual([createTestIdentity(1).tag])
-    unverified.met(createTestIdentity(1).tag)
-    unverified.silent(createTestIdentity(1).tag)
+    unverified.remove(createTestIdentity(1).tag)
+    unverified.handleTimeout(createTestIdentity(1).tag)
     expect(unverified.size).toBe(0)
   })
 

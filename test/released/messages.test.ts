@@ -15,6 +15,12 @@ const samples = readJsonLines<MessageSample>('messages-c9db32be.jsonl')
 
 /** Message kinds that have been renamed since c9db32be, by format. The wire has only positions. */
 const RENAMED_KINDS: Record<string, Record<string, string>> = {
+  'a message of gossip': {
+    mistaken: 'wrong-instance',
+    claim: 'member-update',
+    fact: 'metadata',
+    junk: 'decode-failure',
+  },
   'a message of the chain': {
     ask: 'fetchRecords',
     bound: 'nack',
@@ -54,6 +60,14 @@ const RENAMED_FIELDS: Record<string, Record<string, string>> = {
     'rows.told': 'includedBuckets',
     'rows.rows': 'digests',
     'rows.stand': 'stateVersion',
+    'rows.version': 'metadataVersion',
+    'wants.after': 'afterVersion',
+    'rumors.after': 'previousVersion',
+    '.cluster': 'clusterFingerprint',
+    whoAreYou: 'requestsIntroduction',
+    settled: 'acknowledgesTombstones',
+    clock: 'wallClock',
+    time: 'clusterTime',
   },
   'a message of the chain': {
     ballots: 'voteCount',

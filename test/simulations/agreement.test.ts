@@ -16,7 +16,7 @@ function listReportedHosts(observer: string, damage: Damage): string[] {
   world.settle(nodes.map(({ name }) => world.add(name)))
   const table = world.host(observer).node?.table
   if (!(table instanceof MemberTable)) throw new TypeError('the node has a member table')
-  damage(table, table.rowOfHost(world.host('n70').hostId))
+  damage(table, table.indexOfHost(world.host('n70').hostId))
   const inspector = new Inspector(world, scenario, 'world', [(it) => new AgreementCheck(it)])
   inspector.end()
   return inspector.violations.map(({ host }) => host)

@@ -55,7 +55,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'each failed probe restarts the suspicion',
     seed: 11,
     file: 'gossip/detector/failure-detector.ts',
-    right: `if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [by], now)`,
+    right: `if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [accusation], now)`,
     wrong: `if (this.members.state(index) === 'suspect') this.deps.suspicions.start(index, now)
     if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [by], now)`,
   },
@@ -64,23 +64,23 @@ export const gossipBugs: readonly PlantedBug[] = [
     seed: 1,
     quick: true,
     file: 'gossip/detector/failure-detector.ts',
-    right: `if (same && current.state === 'suspect')
+    right: `if (isSameState && current.state === 'suspect')
       return`,
     wrong: `if (current.state !== 'alive' && update.state === 'alive') return this.markAlive(index, update.incarnation, now, 'heard')
-    if (same && current.state === 'suspect') return`,
+    if (isSameState && current.state === 'suspect') return`,
   },
   {
     bug: 'strangers are believed at second hand',
     seed: 99,
     file: 'gossip/detector/failure-detector.ts',
-    right: `if (isPresent(state) && firstHand) return this.admit(introduction, now)`,
+    right: `if (isPresent(state) && isFirstHand) return this.admit(introduction, now)`,
     wrong: `if (isPresent(state)) return this.admit(introduction, now)`,
   },
   {
     bug: 'a tombstone is dropped by age, whoever may lack it',
     seed: 73,
     file: 'gossip/table/tombstones.ts',
-    right: `if (this.members.agreed(other) < revision) return false`,
+    right: `if (this.members.lastAgreedRevision(other) < revision) return false`,
     wrong: ``,
   },
   {
@@ -95,8 +95,8 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'a claim of an older generation is accepted',
     seed: 12,
     file: 'gossip/detector/failure-detector.ts',
-    right: `if (earlier) return`,
-    wrong: `if (earlier) return this.handleNewInstance(introduction, firstHand, now)`,
+    right: `if (isOlder) return`,
+    wrong: `if (isOlder) return this.handleNewInstance(introduction, isFirstHand, now)`,
   },
   {
     bug: 'a ban is of one generation, and tables differ for ever',
@@ -121,7 +121,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   {
     bug: 'tables compare equal whatever facts they hold',
     file: 'gossip/table/members.ts',
-    right: `gone ? 0 : this.version(index)`,
+    right: `gone ? 0 : this.metadataVersion(index)`,
     wrong: `0`,
   },
   {
@@ -136,8 +136,8 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'a start in the same second lives the same generation',
     seed: 11,
     file: 'gossip/table/generation.ts',
-    right: `const next = Math.max(stored + 1, seconds)`,
-    wrong: `const next = Math.max(stored, seconds)`,
+    right: `const next = Math.max(previousGeneration + 1, seconds)`,
+    wrong: `const next = Math.max(previousGeneration, seconds)`,
   },
   {
     bug: 'packets do not carry the incarnation of their sender',
@@ -159,8 +159,8 @@ export const gossipBugs: readonly PlantedBug[] = [
     seed: 1,
     quick: true,
     file: 'gossip/detector/suspicions.ts',
-    right: `suspicion.startedAt + span`,
-    wrong: `suspicion.startedAt + span / 4`,
+    right: `suspicion.startedAt + timeout`,
+    wrong: `suspicion.startedAt + timeout / 4`,
   },
   {
     bug: 'a tombstone is not stored when its member was down already',

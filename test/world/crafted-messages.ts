@@ -29,12 +29,12 @@ export function encodeCraftedMessage(fields: CraftedMessage): Uint8Array {
   const out = new Writer(65536)
   const cluster = fields.cluster ?? 'world'
   const head = {
-    cluster: computeClusterFingerprint(fields.marked ?? cluster),
+    clusterFingerprint: computeClusterFingerprint(fields.marked ?? cluster),
     sender: fields.sender,
     incarnation: fields.incarnation ?? 0,
     digest: 0,
-    whoAreYou: false,
-    settled: true,
+    requestsIntroduction: false,
+    acknowledgesTombstones: true,
   }
   writeHeaderAndBody(out, head, fields.body ?? { kind: 'gossip' })
   if (fields.named === true) {

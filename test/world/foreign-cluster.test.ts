@@ -95,7 +95,7 @@ test('a packet with the local cluster tag but another cluster name is rejected (
     findMemberView(world, host, peer.hostId)?.generation ?? 0,
   )
   const left = {
-    kind: 'claim',
+    kind: 'member-update',
     about: sender,
     state: 'left',
     incarnation: 0,

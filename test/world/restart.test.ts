@@ -67,7 +67,7 @@ test('rumors about an earlier generation do not affect the current one (seed 5)'
     computeInstanceId(hostId, findMemberView(world, observer, hostId)?.generation ?? 0)
   for (const state of ['suspect', 'down', 'left', 'alive'] as const) {
     const about = computeInstanceId(host.hostId, old)
-    const claim = { kind: 'claim', about, state, incarnation: 9, accusers: [] } as const
+    const claim = { kind: 'member-update', about, state, incarnation: 9, accusers: [] } as const
     world.inject(
       observer.address,
       liar.address,

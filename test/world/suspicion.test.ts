@@ -80,7 +80,7 @@ function createWithCrashedNode(seed: number): {
   const accuse = (by: readonly VirtualHost[]): void => {
     const accusers = by.map((host) => ({ by: getInstanceId(world, observer, host), phi: 8 }))
     const sender = nth(by, 0)
-    const claim = { kind: 'claim', about, state: 'suspect', incarnation: 0, accusers } as const
+    const claim = { kind: 'member-update', about, state: 'suspect', incarnation: 0, accusers } as const
     const bytes = encodeCraftedMessage({
       sender: getInstanceId(world, observer, sender),
       rumors: [claim],
@@ -132,7 +132,7 @@ test('false suspect and down rumors about a live member are refuted in time (see
   const accusers = [{ by: getInstanceId(world, observer, liar), phi: 20 }]
   for (const state of ['suspect', 'down'] as const) {
     const incarnation = findMemberView(world, observer, victim.hostId)?.incarnation ?? 0
-    const claim = { kind: 'claim', about, state, incarnation, accusers } as const
+    const claim = { kind: 'member-update', about, state, incarnation, accusers } as const
     const bytes = encodeCraftedMessage({
       sender: getInstanceId(world, observer, liar),
       rumors: [claim],

@@ -232,7 +232,7 @@ describe('digests agree while an expired tombstone is kept for a down member', (
     world.crash(behind)
     world.setClock(behind, 0)
     behind.disk.set(
-      GOSSIP_STORAGE_KEYS.seen,
+      GOSSIP_STORAGE_KEYS.lastSeenAt,
       encodeStoredNumber(assertDefined(nth(others, 0).node, 'it runs').time(world.now)),
     )
     world.start(behind)

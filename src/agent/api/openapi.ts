@@ -53,7 +53,7 @@ const API_DESCRIPTION =
 function describeOperation(
   path: string,
   requiredRole: string,
-  { name, does, query = {}, body, answers }: RouteDeclaration,
+  { name, summary, query = {}, body, responses }: RouteDeclaration,
 ) {
   const security = requiredRole === 'anyone' ? [] : [{}, { token: [requiredRole] }]
   const inPath = [...path.matchAll(/:(\w+)/g)].map(([, key]) => ({
@@ -68,11 +68,11 @@ function describeOperation(
   ]
   return {
     operationId: name,
-    summary: `${does}.`,
+    summary: `${summary}.`,
     security,
     ...(parameters.length > 0 && { parameters }),
     ...(body && { requestBody: { content: describeContent([body]) } }),
-    responses: { ...describeResponses(answers), default: ERROR_RESPONSE },
+    responses: { ...describeResponses(responses), default: ERROR_RESPONSE },
   }
 }
 
@@ -87,7 +87,7 @@ function describeQueryParameter(name: string, shape: Schema): object {
   return { name, in: 'query', required, ...(description && { description }), schema }
 }
 
-function describeResponses(answers: RouteDeclaration['answers']): object {
+function describeResponses(answers: RouteDeclaration['responses']): object {
   const all = Object.entries(answers).map(([status, shapes]): [string, object] => {
     const bodies = [shapes].flat()
     const description = STATUS_DESCRIPTIONS[status] ?? 'Answered.'

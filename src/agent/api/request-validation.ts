@@ -59,7 +59,7 @@ export function rejectUnsupportedInput(
   { path, query }: RequestTarget,
 ): HttpResponse | undefined {
   const isRead = method === 'GET' || method === 'HEAD'
-  if (isRead && declared.exact !== true) return undefined
+  if (isRead && declared.rejectsUnknownQuery !== true) return undefined
   if (decodePathSegment(path) === undefined)
     return badRequest(
       `The path ${path} is not valid percent-encoded UTF-8`,
@@ -74,10 +74,10 @@ export function rejectUnsupportedInput(
       'Nothing was changed. Send the request without it.',
     )
   if (query.size === 0) return undefined
-  const { ignores = [] } = declared
+  const { ignoredQuery = [] } = declared
   const known = Object.keys(declared.query ?? {})
   const unknownParameter = [...query.keys()].find(
-    (name) => !known.includes(name) && !ignores.includes(name),
+    (name) => !known.includes(name) && !ignoredQuery.includes(name),
   )
   return unknownParameter === undefined
     ? undefined

@@ -230,8 +230,8 @@ function parseQuery(query: URLSearchParams): Readonly<Record<string, string>> {
   return query.size === 0 ? {} : Object.fromEntries([...query].reverse())
 }
 
-function respondsWithMedia({ answers }: RouteDeclaration, ...media: readonly string[]): boolean {
-  return [answers[200] ?? []].flat().some((each) => 'media' in each && media.includes(each.media))
+function respondsWithMedia({ responses }: RouteDeclaration, ...media: readonly string[]): boolean {
+  return [responses[200] ?? []].flat().some((each) => 'media' in each && media.includes(each.media))
 }
 
 /** False for routes whose handlers read the body themselves. */
@@ -240,12 +240,12 @@ function isBodyReadByRouter({ body }: RouteDeclaration): boolean {
 }
 
 /** Parses the body with the route's schema, or returns a 400 response. */
-function parseBody({ body, malformed }: RouteDeclaration, text: string): unknown {
+function parseBody({ body, malformedBodyError }: RouteDeclaration, text: string): unknown {
   if (body === undefined || 'media' in body) return text
   const read = v.safeParse(body, tryParseJson(text))
   if (read.success) return read.output
   const where = v.getDotPath(read.issues[0])
-  const [code, what, next] = malformed ?? [
+  const [code, what, next] = malformedBodyError ?? [
     'request.malformed',
     'The request body',
     'See docs/api.md.',

@@ -62,7 +62,7 @@ export function decodeJoinToken(text: string): JoinToken | undefined {
   const seeds = Array.from({ length: Math.min(reader.u8(), MAX_SEEDS) }, () =>
     reader.text(MAX_TOKEN_BYTES),
   )
-  const ring = reader.left > 0 ? reader.text(RING_ID_DIGITS) : undefined
+  const ring = reader.remaining > 0 ? reader.text(RING_ID_DIGITS) : undefined
   return reader.failed || id === 0 ? undefined : { cluster, seeds, key: createKey(id, key), ring }
 }
 

@@ -104,12 +104,16 @@ function encodeOutdatedUpdate(cluster: string, { hostId, name, address }: Querie
   })
   const out = new Writer(MAX_DATAGRAM_BYTES)
   const sender = {
-    cluster: computeClusterFingerprint(cluster),
+    clusterFingerprint: computeClusterFingerprint(cluster),
     sender: identity.tag,
     incarnation: 0,
     digest: 0,
   }
-  writeHeaderAndBody(out, { ...sender, whoAreYou: false, settled: false }, { kind: 'gossip' })
+  writeHeaderAndBody(
+    out,
+    { ...sender, requestsIntroduction: false, acknowledgesTombstones: false },
+    { kind: 'gossip' },
+  )
   const sectionStart = openSection(out, SECTION.rumors)
   writeRumor(out, {
     kind: 'introduction',
@@ -195,12 +199,12 @@ export async function routesToSelf(
 function encodeIdentityPing(cluster: string, seq: number): Uint8Array {
   const out = new Writer(MAX_DATAGRAM_BYTES)
   const sender = {
-    cluster: computeClusterFingerprint(cluster),
+    clusterFingerprint: computeClusterFingerprint(cluster),
     sender: NON_MEMBER_INSTANCE_ID,
     incarnation: 0,
     digest: 0,
   }
-  const head = { ...sender, whoAreYou: true, settled: false }
+  const head = { ...sender, requestsIntroduction: true, acknowledgesTombstones: false }
   writeHeaderAndBody(out, head, { kind: 'ping', seq, target: NO_INSTANCE })
   const sectionStart = openSection(out, SECTION.cluster)
   out.text(cluster, MAX_NAME_BYTES)

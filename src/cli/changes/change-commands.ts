@@ -10,7 +10,7 @@ import type { SettingOptions } from './agent-settings.js'
 import type * as Changes from './changes.js'
 import type { RecoverOptions } from './recover.js'
 
-function addQueryCommand<Options extends object>(
+function addApiCommand<Options extends object>(
   parent: Command,
   name: string,
   description: string,
@@ -53,9 +53,9 @@ Examples:
 
 /** Adds a command that changes the ring, with the --dry-run and --wait flags. */
 function addChangeCommand<Options extends object>(
-  ...args: Parameters<typeof addQueryCommand<Changes.ChangeOptions & Options>>
+  ...args: Parameters<typeof addApiCommand<Changes.ChangeOptions & Options>>
 ): Command {
-  return addQueryCommand<Changes.ChangeOptions & Options>(...args)
+  return addApiCommand<Changes.ChangeOptions & Options>(...args)
     .option('--dry-run', 'show the effect without changing anything')
     .addOption(
       new Option('--wait', 'wait until the change is complete, showing progress').conflicts(
@@ -67,7 +67,7 @@ function addChangeCommand<Options extends object>(
 /** Adds the commands that change the ring, its keyspaces and its settings. */
 export function addChangeCommands(program: Command, context: CommandContext): void {
   const cluster = program.command('cluster').description('bootstrap, extend or recover the cluster')
-  addQueryCommand<Pick<Changes.ChangeOptions, 'wait'>>(
+  addApiCommand<Pick<Changes.ChangeOptions, 'wait'>>(
     cluster,
     'bootstrap',
     'create the ring from the agents that are up',
@@ -89,7 +89,7 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
       await recover(options, context)
     })
   addDeprecatedCommands(cluster, { bootstrap: 'found' })
-  addQueryCommand(
+  addApiCommand(
     program,
     'join',
     'make the agent contact seeds, and join their ring if it has none',
@@ -105,19 +105,19 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
 
 /** Adds the commands that report changes in progress and the agreed ring metadata. */
 export function addReportCommands(program: Command, context: CommandContext): void {
-  addQueryCommand(
+  addApiCommand(
     program,
     'moves',
     'list range movements and pending ring changes',
     (changes, options) => changes.printMoves(options, context),
   )
-  addQueryCommand(
+  addApiCommand(
     program,
     'describecluster',
     'show the ring metadata and whether all nodes agree on it',
     (changes, options) => changes.describeCluster(options, context),
   )
-  addQueryCommand<{ from?: string }>(
+  addApiCommand<{ from?: string }>(
     program,
     'watch',
     'stream ring changes, one line per epoch',
@@ -173,7 +173,7 @@ function addMemberCommands(program: Command, context: CommandContext): void {
     .requiredOption('--by <NODE>', 'name or host ID of a running node that has not joined the ring')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REPLACE_NOTES)
-  addQueryCommand(
+  addApiCommand(
     program,
     'forget',
     'remove a dead node that is not a ring member from gossip',
@@ -181,7 +181,7 @@ function addMemberCommands(program: Command, context: CommandContext): void {
   )
     .argument('<node>', 'name, host ID or address')
     .addHelpText('after', FORGET_NOTES)
-  addQueryCommand(
+  addApiCommand(
     program,
     'cleanup',
     'show the status of the automatic cleanup after range movements',
@@ -255,7 +255,7 @@ function addKeyspaceCommands(program: Command, context: CommandContext): void {
     (changes, options, [name = '']) =>
       changes.changeRing({ kind: 'drop', keyspace: name }, options, context),
   ).argument('<name>', 'keyspace name')
-  addQueryCommand(keyspace, 'list', 'list the keyspaces', (changes, options) =>
+  addApiCommand(keyspace, 'list', 'list the keyspaces', (changes, options) =>
     changes.printKeyspaces(options, context),
   )
 }
@@ -268,7 +268,7 @@ function addConfigCommands(program: Command, context: CommandContext): void {
   const config = program
     .command('config')
     .description('view and change cluster-wide and runtime settings')
-  addQueryCommand<SettingOptions>(
+  addApiCommand<SettingOptions>(
     config,
     'get',
     'show one setting, or all',
@@ -288,7 +288,7 @@ function addConfigCommands(program: Command, context: CommandContext): void {
     'set',
     'change a setting cluster-wide, or on one agent',
     (changes, options, [name = '', value = '']) =>
-      configure(changes, name, value, options, context),
+      changeSetting(changes, name, value, options, context),
   )
     .argument('<name>', 'setting name')
     .argument('<value>', "new value; an app. setting takes any text, and '' unsets it")
@@ -298,7 +298,7 @@ function addConfigCommands(program: Command, context: CommandContext): void {
     config,
     'reset',
     'reset a setting to its default',
-    (changes, options, [name = '']) => configure(changes, name, undefined, options, context),
+    (changes, options, [name = '']) => changeSetting(changes, name, undefined, options, context),
   )
     .argument('<name>', 'setting name')
     .addOption(nodeOption())
@@ -321,7 +321,7 @@ function nodeOption(): Option {
  * Changes a cluster-wide or per-agent setting.
  * @param value undefined resets the setting
  */
-async function configure(
+async function changeSetting(
   changes: typeof Changes,
   name: string,
   value: string | undefined,

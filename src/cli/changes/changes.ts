@@ -87,7 +87,7 @@ export async function changeRing(
     ? new ChangeTracker(await callAgent(url, 'GET /v1/moves', {}))
     : undefined
   const request = dry ? { ...change, dry } : change
-  const { body, answer } = await callAgentWithBody(url, 'POST /v1/changes', { body: request })
+  const { body, data } = await callAgentWithBody(url, 'POST /v1/changes', { body: request })
   const { next, steps, ids, waitsFor } = dry
     ? {}
     : escapeDeep(validateResponse(body, acceptedSchema, url, '/v1/changes'))
@@ -112,7 +112,7 @@ export async function changeRing(
     print(joinMessages([line, advice], '\n'), context)
     return
   }
-  const preview = escapeDeep(answer)
+  const preview = escapeDeep(data)
   if (preview.verdict === 'refused')
     throw new CommandFailure(
       joinMessages([
@@ -190,12 +190,12 @@ export async function printClusterSettings(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const answer = await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/config', {})
-  const settings = answer.settings.filter((each) => name === undefined || each.name === name)
-  if (settings.length === 0) throw unknownSettingError(name ?? '', answer)
+  const response = await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/config', {})
+  const settings = response.settings.filter((each) => name === undefined || each.name === name)
+  if (settings.length === 0) throw unknownSettingError(name ?? '', response)
   const text = options.json
-    ? JSON.stringify(name === undefined ? answer : settings[0], null, 2)
-    : formatClusterSettings(escapeDeep({ ...answer, settings })).join('\n')
+    ? JSON.stringify(name === undefined ? response : settings[0], null, 2)
+    : formatClusterSettings(escapeDeep({ ...response, settings })).join('\n')
   context.out.write(`${text}\n`)
 }
 
@@ -203,11 +203,11 @@ export async function printKeyspaces(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const answer = await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/cluster', {})
-  const lines = answer.keyspaces.map(({ name, replication }) =>
+  const response = await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/cluster', {})
+  const lines = response.keyspaces.map(({ name, replication }) =>
     escapeText(`${name}  ${replication}`),
   )
-  if (options.json) print(JSON.stringify(answer.keyspaces, null, 2), context)
+  if (options.json) print(JSON.stringify(response.keyspaces, null, 2), context)
   else print(lines.length === 0 ? 'No keyspaces.' : lines.join('\n'), context)
 }
 
@@ -228,19 +228,19 @@ export async function watchRing(
         `The agent at ${shortUrl(url)} fell behind and skipped epochs (${data}). ` +
           'Watch another agent with --api, and use --from to continue after the last epoch shown.',
       )
-    const answer = validateResponse(
+    const response = validateResponse(
       tryParseJson(data),
       getStreamItemSchema('GET /v1/watch'),
       url,
       path,
     )
-    print(options.json ? data : formatWatchLine(escapeDeep(answer)), context)
+    print(options.json ? data : formatWatchLine(escapeDeep(response)), context)
   }
 }
 
 export async function printMoves(options: QueryOptions, context: CommandContext): Promise<void> {
-  await fetchAndPrint('GET /v1/moves', {}, options, context, (answer, _, format) =>
-    formatMoves(answer, Date.now(), format),
+  await fetchAndPrint('GET /v1/moves', {}, options, context, (response, _, format) =>
+    formatMoves(response, Date.now(), format),
   )
 }
 

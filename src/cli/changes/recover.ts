@@ -95,9 +95,9 @@ async function createRecoveryRecord(
         ? `Nothing was changed. Do not recover while ${formatList(running, 'or')} is running.`
         : 'Nothing was changed. Repeat the command with --yes to accept this loss.',
     )
-  await writeFileAtomically(out, recovery.encoded.bytes).catch((thrown: unknown) => {
+  await writeFileAtomically(out, recovery.encoded.bytes).catch((error: unknown) => {
     throw new CommandFailure(
-      `Cannot write ${out} (${errorMessage(thrown)}). Choose another path for --out.`,
+      `Cannot write ${out} (${errorMessage(error)}). Choose another path for --out.`,
     )
   })
   await node.replace(recovery.encoded)
@@ -131,8 +131,8 @@ async function applyRecoveryFile(
   path: string,
   print: LinePrinter,
 ): Promise<void> {
-  const bytes = await readFile(path).catch((thrown: unknown) => {
-    throw new CommandFailure(`Cannot read ${path} (${errorMessage(thrown)}).`)
+  const bytes = await readFile(path).catch((error: unknown) => {
+    throw new CommandFailure(`Cannot read ${path} (${errorMessage(error)}).`)
   })
   const encoded = decodeRecord(new Uint8Array(bytes))
   if (encoded === undefined)

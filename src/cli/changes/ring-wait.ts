@@ -34,7 +34,7 @@ interface RingWaitOptions {
    * still in progress.
    */
   readonly until?: 'settled' | 'done'
-  readonly pauseMs?: number
+  readonly pollIntervalMs?: number
 }
 
 /**
@@ -48,11 +48,11 @@ export async function waitForRing(
   url: string,
   changes: ChangeTracker | undefined,
   context: CommandContext,
-  { until = 'settled', pauseMs = POLL_INTERVAL_MS }: RingWaitOptions = {},
+  { until = 'settled', pollIntervalMs = POLL_INTERVAL_MS }: RingWaitOptions = {},
 ): Promise<StableRing> {
   const stop = new AbortController()
   const removeStopHandler = context.onStop(() => stop.abort())
-  if (changes !== undefined) void followRingRecords(url, changes, stop.signal, pauseMs)
+  if (changes !== undefined) void followRingRecords(url, changes, stop.signal, pollIntervalMs)
   let lastProgress = ''
   let failedPolls = 0
   let polls = 0
@@ -63,16 +63,16 @@ export async function waitForRing(
       try {
         moves = await callAgent(url, 'GET /v1/moves', {})
         cluster = await callAgent(url, 'GET /v1/cluster', {})
-      } catch (thrown) {
-        if (!isAgentUnavailable(thrown)) throw thrown
+      } catch (error) {
+        if (!isAgentUnavailable(error)) throw error
         if (++failedPolls === MAX_FAILED_POLLS) {
           // The agent of a decommissioned node exits after the ring record that completes the
           // change.
-          const end = changes?.success
-          if (end === undefined) throw thrown
-          return end
+          const result = changes?.success
+          if (result === undefined) throw error
+          return result
         }
-        await abortableSleep(pauseMs, stop.signal)
+        await abortableSleep(pollIntervalMs, stop.signal)
         continue
       }
       failedPolls = 0
@@ -80,19 +80,19 @@ export async function waitForRing(
       const failure = changes?.failure
       if (failure !== undefined) throw changeFailedError(failure, changes?.initialEpoch ?? 0)
       const { epoch, why, agreed } = cluster
-      const end = changes === undefined ? { epoch: epoch ?? 0, why } : changes.success
-      const isDone = until === 'done' && end !== undefined && end.epoch <= (epoch ?? 0)
+      const result = changes === undefined ? { epoch: epoch ?? 0, why } : changes.success
+      const isDone = until === 'done' && result !== undefined && result.epoch <= (epoch ?? 0)
       const progress =
         epoch === null ? undefined : describePendingWork(isDone ? NO_PENDING_WORK : moves, agreed)
       // If the two responses have different epochs, the newer ring record may have started a range
       // movement.
       const isStable = progress === undefined && epoch !== null && epoch === moves.epoch
-      if (isStable && end !== undefined) return end
+      if (isStable && result !== undefined) return result
       if (epoch === null && ++polls >= MAX_BOOTSTRAP_POLLS) throw notBootstrappedError()
       if (progress !== undefined && progress !== lastProgress)
         context.err.write(`${escapeText(progress)}\n`)
       lastProgress = progress ?? lastProgress
-      await abortableSleep(pauseMs, stop.signal)
+      await abortableSleep(pollIntervalMs, stop.signal)
     }
     throw new CommandFailure(
       msg`Stopped waiting. The change continues; follow it with ${command('moves')}.`,
@@ -108,23 +108,23 @@ async function followRingRecords(
   url: string,
   changes: ChangeTracker,
   stop: AbortSignal,
-  pauseMs: number,
+  pollIntervalMs: number,
 ): Promise<void> {
   while (!stop.aborted && !changes.isHistoryTrimmed) {
     const { path } = buildHttpRequest('GET /v1/watch', { from: changes.lastSeenEpoch + 1 })
     try {
-      const records = followAgent({ url, path, stop, pause: pauseMs })
+      const records = followAgent({ url, path, stop, reconnectDelayMs: pollIntervalMs })
       for await (const { kind, data } of records) {
         const record = v.safeParse(getStreamItemSchema('GET /v1/watch'), tryParseJson(data))
         if (kind === 'trimmed' || !record.success) changes.isHistoryTrimmed = true
         else changes.handleRecord(record.output)
       }
-    } catch (thrown) {
+    } catch (error) {
       // Other errors are transient, such as an agent that is restarting or at its stream limit.
-      if (thrown instanceof CommandFailure && thrown.code === 'history.trimmed')
+      if (error instanceof CommandFailure && error.code === 'history.trimmed')
         changes.isHistoryTrimmed = true
     }
-    await abortableSleep(pauseMs, stop)
+    await abortableSleep(pollIntervalMs, stop)
   }
 }
 
@@ -168,9 +168,12 @@ function notBootstrappedError(): CommandFailure {
   )
 }
 
-/** @param before the epoch at which the change was requested */
-function changeFailedError({ outcome, epoch, why }: ChangeResult, before: number): CommandFailure {
-  if (outcome === 'withdrawn' && epoch === before)
+/** @param initialEpoch the epoch at which the change was requested */
+function changeFailedError(
+  { outcome, epoch, why }: ChangeResult,
+  initialEpoch: number,
+): CommandFailure {
+  if (outcome === 'withdrawn' && epoch === initialEpoch)
     return new CommandFailure(
       msg`Nothing changed: the ring is still at epoch ${epoch}. It may already be in the requested
  state; otherwise ${command('doctor')} and --dry-run show what prevents the change.`,

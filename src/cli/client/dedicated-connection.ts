@@ -16,7 +16,7 @@ import { sendNodeRequest, toFetchResponse } from '../../client/socket.js'
 const HTTPS_PORT = 443
 
 export interface DedicatedConnection {
-  readonly via: HttpTransport
+  readonly transport: HttpTransport
   /**
    * Returns the TCP or Unix socket of the last response (beneath TLS, if any), for a child process
    * to inherit.
@@ -25,25 +25,25 @@ export interface DedicatedConnection {
 }
 
 export function createDedicatedConnection(url: string): DedicatedConnection {
-  let last: Socket | undefined
-  const via: HttpTransport = async (path, init) => {
+  let lastSocket: Socket | undefined
+  const transport: HttpTransport = async (path, init) => {
     const socketPath = parseSocketPath(url)
     /** The TCP socket under TLS. */
     let tcpSocket: Socket | undefined
     const response = await sendNodeRequest((options) => {
       if (socketPath !== undefined) return request({ ...options, socketPath, path, agent: false })
       const target = new URL(`${url}${path}`)
-      const all = { ...urlToHttpOptions(target), ...options }
-      if (target.protocol !== 'https:') return request({ ...all, agent: false })
+      const requestOptions = { ...urlToHttpOptions(target), ...options }
+      if (target.protocol !== 'https:') return request({ ...requestOptions, agent: false })
       return secureRequest({
-        ...all,
+        ...requestOptions,
         agent: createTlsAgent(target, (socket) => (tcpSocket = socket)),
       })
     }, init)
-    last = tcpSocket ?? response.socket
+    lastSocket = tcpSocket ?? response.socket
     return toFetchResponse(response)
   }
-  return { via, socket: () => last }
+  return { transport, socket: () => lastSocket }
 }
 
 /** @param onSocket receives the underlying TCP socket, which a `TLSSocket` does not expose */

@@ -11,12 +11,17 @@ import { toCommandFailure } from './api.js'
 
 export interface FollowAgentOptions extends Pick<
   FollowOptions,
-  'path' | 'all' | 'once' | 'onDisconnect' | 'pause' | 'silence'
+  | 'path'
+  | 'includeEmptyEvents'
+  | 'noReconnect'
+  | 'onDisconnect'
+  | 'reconnectDelayMs'
+  | 'idleTimeoutMs'
 > {
   readonly url: string
   readonly stop: AbortSignal
   /** Resume after this event ID. */
-  readonly last?: string | undefined
+  readonly lastEventId?: string | undefined
 }
 
 /** Printed when the agent reports a gap in the event stream. */
@@ -27,14 +32,14 @@ const RECONNECT_DELAY_MS = 1000
 /** Yields events until Ctrl-C, and prints a warning when the connection is lost. */
 export async function* followUntilStopped(
   context: CommandContext,
-  what: Pick<FollowAgentOptions, 'url' | 'path' | 'last' | 'all'>,
+  followOptions: Pick<FollowAgentOptions, 'url' | 'path' | 'lastEventId' | 'includeEmptyEvents'>,
 ): AsyncGenerator<StreamedEvent> {
   const stop = new AbortController()
   const removeStopHandler = context.onStop(() => stop.abort())
-  const lost = ({ message }: Error): void =>
+  const warnOfDisconnect = ({ message }: Error): void =>
     context.err.write(`murmur: ${message} Retrying; press Ctrl-C to stop.\n`)
   try {
-    yield* followAgent({ ...what, stop: stop.signal, onDisconnect: lost })
+    yield* followAgent({ ...followOptions, stop: stop.signal, onDisconnect: warnOfDisconnect })
   } finally {
     removeStopHandler()
   }
@@ -45,12 +50,18 @@ export async function* followUntilStopped(
  *   after the last ID
  */
 export async function* followAgent(options: FollowAgentOptions): AsyncGenerator<StreamedEvent> {
-  const { url, stop, last, pause = RECONNECT_DELAY_MS, ...what } = options
+  const { url, stop, lastEventId, reconnectDelayMs = RECONNECT_DELAY_MS, ...what } = options
   const agents = new AgentPool({ urls: [url], token: () => apiToken() })
-  const streamOptions = { shared: true, own: true, signal: stop, after: last, pause } as const
+  const streamOptions = {
+    hasClusterWideIds: true,
+    firstAgentOnly: true,
+    signal: stop,
+    after: lastEventId,
+    reconnectDelayMs,
+  } as const
   try {
     yield* followAgents(agents, { ...what, ...streamOptions })
-  } catch (thrown) {
-    throw toCommandFailure(url, thrown)
+  } catch (error) {
+    throw toCommandFailure(url, error)
   }
 }

@@ -43,12 +43,10 @@ export function readLocalState(dir: string): LocalState | undefined {
   let text: string
   try {
     text = readFileSync(path, 'utf8')
-  } catch (thrown) {
-    if (errorCodes(thrown).includes('ENOENT') || errorCodes(thrown).includes('ENOTDIR'))
+  } catch (error) {
+    if (errorCodes(error).includes('ENOENT') || errorCodes(error).includes('ENOTDIR'))
       return undefined
-    throw new CommandFailure(
-      `Cannot read ${path} (${errorMessage(thrown)}). Check its permissions.`,
-    )
+    throw new CommandFailure(`Cannot read ${path} (${errorMessage(error)}). Check its permissions.`)
   }
   const state = v.safeParse(stateSchema, tryParseJson(text))
   if (state.success) return state.output
@@ -66,10 +64,10 @@ export function writeLocalState(dir: string, state: LocalState): void {
     mkdirSync(dir, { recursive: true })
     writeFileSync(tempPath, `${JSON.stringify(state, null, 2)}\n`)
     renameSync(tempPath, path)
-  } catch (thrown) {
+  } catch (error) {
     if (existsSync(tempPath)) rmSync(tempPath)
     throw new CommandFailure(
-      `Cannot write ${path} (${errorMessage(thrown)}). Free some disk space, or use another --dir.`,
+      `Cannot write ${path} (${errorMessage(error)}). Free some disk space, or use another --dir.`,
     )
   }
 }

@@ -26,7 +26,7 @@ const INITIAL_EVENTS = 30
 export interface WatchedCluster {
   readonly status: ClusterStatus | undefined
   /** The address of the agent that reported the status. */
-  readonly from: string
+  readonly agentAddress: string
   /** Oldest first, at most `MAX_EVENTS`. */
   readonly events: readonly DisplayEvent[]
   /** Why the view is out of date. Undefined while an agent responds. */
@@ -51,15 +51,18 @@ export async function watchCluster(options: WatchOptions): Promise<void> {
 }
 
 /** A short reason for the status line. The full error would add advice that does not fit there. */
-function describeFailure(url: string, thrown: unknown): string {
-  return isAgentUnavailable(thrown)
-    ? `no valid response from ${shortUrl(url)}`
-    : errorMessage(thrown)
+function describeFailure(url: string, error: unknown): string {
+  return isAgentUnavailable(error) ? `no valid response from ${shortUrl(url)}` : errorMessage(error)
 }
 
 class ClusterWatcher {
   private readonly options: WatchOptions
-  private state: WatchedCluster = { status: undefined, from: '', events: [], error: undefined }
+  private state: WatchedCluster = {
+    status: undefined,
+    agentAddress: '',
+    events: [],
+    error: undefined,
+  }
   /** Aborted to cut the current polling delay short. */
   private pollWakeup = new AbortController()
 
@@ -82,23 +85,23 @@ class ClusterWatcher {
     const { stop, onEvent } = this.options
     try {
       const last = await this.findStartEventId(url)
-      for await (const arrival of followAgent({
+      for await (const streamed of followAgent({
         url,
         path: '/v1/events',
         stop,
-        last,
-        once: true,
+        lastEventId: last,
+        noReconnect: true,
       })) {
-        const event = parseDisplayEvent(arrival.data)
+        const event = parseDisplayEvent(streamed.data)
         if (event === undefined || event.level === 'debug') continue
         onEvent?.(event)
         this.update({ events: [...this.state.events, event].slice(-MAX_EVENTS) })
         this.pollWakeup.abort()
       }
-    } catch (thrown) {
+    } catch (error) {
       // An agent that merely rejects the stream can still be polled.
-      if (!stop.aborted && isAgentUnavailable(thrown))
-        this.update({ error: describeFailure(url, thrown) })
+      if (!stop.aborted && isAgentUnavailable(error))
+        this.update({ error: describeFailure(url, error) })
     }
   }
 
@@ -112,8 +115,8 @@ class ClusterWatcher {
       url,
       path: '/v1/events',
       stop: this.options.stop,
-      once: true,
-      all: true,
+      noReconnect: true,
+      includeEmptyEvents: true,
     })) {
       const [run = '', number = ''] = id.split('-')
       return `${run}-${Math.max(0, Number(number) - INITIAL_EVENTS)}`
@@ -141,13 +144,13 @@ class ClusterWatcher {
       const status = escapeDeep(
         await callAgent(url, 'GET /v1/status', {}, { signal: this.options.stop }),
       )
-      this.update({ status, from: shortUrl(url) })
+      this.update({ status, agentAddress: shortUrl(url) })
       await this.options.fetchDetails?.(url, status)
       // Clear the error only now: if the agent returns the status but no details, the rest of the
       // view is stale.
       if (this.state.error !== undefined) this.update({ error: undefined })
-    } catch (thrown) {
-      this.update({ error: describeFailure(url, thrown) })
+    } catch (error) {
+      this.update({ error: describeFailure(url, error) })
     }
   }
 

@@ -36,9 +36,9 @@ export function formatFittedStatus(
 }
 
 /** Successively narrower layouts. The host ID goes first, as `status -r --json` has it too. */
-const NARROWING_STEPS: readonly Pick<StatusOptions, 'short' | 'hiddenColumns'>[] = [
+const NARROWING_STEPS: readonly Pick<StatusOptions, 'shortHostIds' | 'hiddenColumns'>[] = [
   {},
-  { short: true },
+  { shortHostIds: true },
   { hiddenColumns: ['Host ID'] },
   { hiddenColumns: ['Host ID', 'Tokens'] },
   { hiddenColumns: ['Host ID', 'Tokens', 'Load'] },
@@ -68,7 +68,7 @@ function formatWorstNodesFirst(
   const fit = nodes.length < rows ? nodes.length : Math.max(rows - 2, 0)
   const [shown, hidden] = [nodes.slice(0, fit), nodes.slice(fit)]
   const datacenters = new Set(nodes.map(({ dc }) => dc)).size > 1
-  const table = fitToWidth({ ...options, datacenters }, columns, (each) =>
+  const table = fitToWidth({ ...options, showDatacenters: datacenters }, columns, (each) =>
     formatNodeTable(shown, each),
   )
   return hidden.length === 0

@@ -10,15 +10,15 @@ import { getStepMessages } from '../../client/received-advice.js'
 
 export interface Headline {
   /** The cause, as one sentence. */
-  readonly says: string
+  readonly cause: string
   /** What the findings mean for users. Empty if there are none, or the agent reports no impact. */
   readonly impact: string
   readonly steps: readonly string[]
   /** All steps as one paragraph. */
-  readonly next: string
+  readonly advice: string
   /** The code of the findings that the headline stands for; '' if there are none. */
   readonly code: string
-  readonly grave: boolean
+  readonly isCritical: boolean
   readonly findings: DoctorResponse['findings']
 }
 
@@ -36,29 +36,29 @@ export function createHeadline(
   const first = findings.find(({ grave }) => grave) ?? down[0] ?? findings[0]
   if (first === undefined)
     return {
-      says: 'No problems found.',
+      cause: 'No problems found.',
       impact: '',
       steps: [],
-      next: '',
+      advice: '',
       code: '',
-      grave: false,
+      isCritical: false,
       findings: [],
     }
   const { code = '', grave } = first
   const shown = code === 'node.down' ? down : [first]
   const names = down.map(({ node = '' }) => node)
   const cause = shown.length === 1 ? first.what : `${withVerb(names)} down`
-  const headline = { impact: summarizeImpact(findings), code, grave, findings: shown }
+  const headline = { impact: summarizeImpact(findings), code, isCritical: grave, findings: shown }
 
   const replacements = names.flatMap((name) => findReplacement(name, moves) ?? [])
   const isBlocked = findings.some((each) => each.code === 'copy.waits')
   if (code === 'node.down' && replacements.length === names.length && !isBlocked) {
     const says = `${cause}, and ${withVerb(replacements)} replacing ${names.length === 1 ? 'it' : 'them'}.`
     const next = 'Streaming is in progress. No action is needed.'
-    return { ...headline, says, steps: [next], next }
+    return { ...headline, cause: says, steps: [next], advice: next }
   }
   const steps = getStepMessages(first).map((step) => renderMessage(step, style))
-  return { ...headline, says: `${cause}.`, steps, next: steps.join(' ') }
+  return { ...headline, cause: `${cause}.`, steps, advice: steps.join(' ') }
 }
 
 /** The name of the node that is replacing the given one. */
@@ -102,13 +102,13 @@ export function formatRestartSafety(
       msg`Any one node can be restarted now. Check with ${command('drain --check')} before each restart.`,
       style,
     )
-  const any = findings.some(({ code }) => code === 'node.down') ? 'another node' : 'any node'
-  const who =
+  const anyNode = findings.some(({ code }) => code === 'node.down') ? 'another node' : 'any node'
+  const nodeList =
     needed.length >= up && up > 1
-      ? any
+      ? anyNode
       : formatList(
           needed.map(({ name }) => name),
           'or',
         )
-  return `Do not stop ${who}: ${first.reasons[0]?.what ?? ''}.`
+  return `Do not stop ${nodeList}: ${first.reasons[0]?.what ?? ''}.`
 }

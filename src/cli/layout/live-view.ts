@@ -11,13 +11,13 @@ import type { StatusOptions } from './status.js'
 
 export interface LiveView {
   readonly title: string
-  readonly seen: WatchedCluster
-  readonly names: boolean
+  readonly cluster: WatchedCluster
+  readonly showNames: boolean
   /** Which nodes are shown, if not all. */
-  readonly selection?: Pick<StatusOptions, 'filter' | 'tags' | 'versions'>
+  readonly selection?: Pick<StatusOptions, 'filter' | 'showTags' | 'showVersions'>
   readonly api?: StatusOptions['api']
   /** Shown in place of the table while there is no status. */
-  readonly waiting?: string
+  readonly placeholder?: string
   readonly footer: readonly string[]
 }
 
@@ -47,14 +47,14 @@ function renderStatusTable(
   space: { readonly columns: number; readonly rows: number },
   colours: Colours,
 ): string[] {
-  const { status } = view.seen
-  if (status === undefined) return [view.waiting ?? 'Connecting ...']
-  const options = { ...view.selection, names: view.names, api: view.api, colours }
+  const { status } = view.cluster
+  if (status === undefined) return [view.placeholder ?? 'Connecting ...']
+  const options = { ...view.selection, showNames: view.showNames, api: view.api, colours }
   return formatFittedStatus(status, options, space.columns, space.rows)
 }
 
 function renderStaleWarning(view: LiveView, colours: Colours): string[] {
-  const { error, status } = view.seen
+  const { error, status } = view.cluster
   return error === undefined || status === undefined
     ? []
     : ['', colours.yellow(`Out of date: ${error}`)]
@@ -66,9 +66,9 @@ function renderFooter(view: LiveView, space: number): readonly string[] {
   return fits ? ['', ...view.footer] : view.footer.slice(-1)
 }
 
-function renderRecentEvents({ seen, api }: LiveView, space: number, colours: Colours): string[] {
-  if (seen.events.length === 0) return []
-  const lines = seen.events
+function renderRecentEvents({ cluster, api }: LiveView, space: number, colours: Colours): string[] {
+  if (cluster.events.length === 0) return []
+  const lines = cluster.events
     .slice(-space)
     .map((event) => formatEventLine(renderEventAdvice(event, api), colours))
   return ['', colours.bold('Recent events'), ...lines]

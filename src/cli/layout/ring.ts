@@ -44,8 +44,8 @@ interface TokenRow {
 }
 
 /** @param columns the width of the terminal; nodetool's fixed column widths are used if they fit */
-export function formatRing(ring: RingResponse, names = false, columns = Infinity): string[] {
-  const labelFor = (node: RingNode): string => (names ? node.name : node.address)
+export function formatRing(ring: RingResponse, showNames = false, columns = Infinity): string[] {
+  const labelFor = (node: RingNode): string => (showNames ? node.name : node.address)
   const owning = ring.nodes.filter(({ tokens }) => tokens.length > 0)
   const widest = Math.max('Address'.length, ...owning.map((node) => visibleLength(labelFor(node))))
   const datacenters = [...new Set(owning.map(({ dc }) => dc))].sort(compareNatural)
@@ -70,11 +70,11 @@ export function formatRing(ring: RingResponse, names = false, columns = Infinity
       '',
     ]
   })
-  const many = !isCompact && owning.some(({ tokens }) => tokens.length > 1)
+  const hasVnodes = !isCompact && owning.some(({ tokens }) => tokens.length > 1)
   return [
     '',
     ...tables,
-    ...(many ? [...VNODE_WARNING, ''] : []),
+    ...(hasVnodes ? [...VNODE_WARNING, ''] : []),
     ...wrapParagraph(formatSummary(ring), columns),
     ...formatTokenProblems(ring),
   ]
@@ -117,8 +117,9 @@ function formatSummary({ cluster, epoch, nodes, keyspace, replication }: RingRes
   const count = nodes.reduce((sum, { tokens }) => sum + tokens.length, 0)
   const owners = nodes.filter(({ tokens }) => tokens.length > 0).length
   const epochNote = epoch === null ? 'provisional until the ring is bootstrapped' : `epoch ${epoch}`
-  const of = keyspace === null ? '' : `; effective ownership in ${keyspace}: ${replication ?? ''}`
-  return `Cluster ${cluster}: ${count} tokens of ${owners} nodes, ${epochNote}${of}`
+  const ownershipNote =
+    keyspace === null ? '' : `; effective ownership in ${keyspace}: ${replication ?? ''}`
+  return `Cluster ${cluster}: ${count} tokens of ${owners} nodes, ${epochNote}${ownershipNote}`
 }
 
 function formatTokenProblems({ waitingFor, clashes, nodes }: RingResponse): string[] {
@@ -134,17 +135,17 @@ function formatTokenProblems({ waitingFor, clashes, nodes }: RingResponse): stri
 
 export function drawRingStrip({ nodes }: RingResponse, columns: number): string[] {
   const assignments = nodes.map(({ hostId, dc, rack, tokens }) => {
-    const own = tokens.flatMap((text) => parseToken(text) ?? [])
-    return { id: hostId, dc, rack, tokens: own }
+    const parsedTokens = tokens.flatMap((text) => parseToken(text) ?? [])
+    return { id: hostId, dc, rack, tokens: parsedTokens }
   })
-  const names = new Map(nodes.map(({ hostId, name }) => [hostId, name]))
+  const showNames = new Map(nodes.map(({ hostId, name }) => [hostId, name]))
   const notes = new Map(
     nodes.map(({ hostId, owns, liveness }) => {
       const share = owns === null ? '?' : `${(owns * 100).toFixed(1)}%`
       return [hostId, `${share.padStart(6)}${liveness === 'up' ? '' : ` ${liveness}`}`]
     }),
   )
-  return renderStrip(Ring.of(assignments), columns, names, notes)
+  return renderStrip(Ring.of(assignments), columns, showNames, notes)
 }
 
 export function formatEndpoints({ endpoints }: EndpointsResponse): string[] {
@@ -159,10 +160,10 @@ export function formatEndpoints({ endpoints }: EndpointsResponse): string[] {
 }
 
 /** One line per range, primary replica first, followed by a summary of the keyspace. */
-export function formatRanges(response: RangesResponse, names = false): string[] {
+export function formatRanges(response: RangesResponse, showNames = false): string[] {
   const { keyspace, replication, epoch, nodes, ranges, waitingFor } = response
   const labelFor = new Map(
-    nodes.map(({ hostId, name, address }) => [hostId, names ? name : address]),
+    nodes.map(({ hostId, name, address }) => [hostId, showNames ? name : address]),
   )
   const rows = ranges.map(({ range, replicas }) => [
     ...range,

@@ -14,21 +14,21 @@ import { formatPaddedTable } from './table.js'
 
 export interface StatusOptions {
   /** Names instead of addresses, like nodetool's -r. */
-  readonly names?: boolean
+  readonly showNames?: boolean
   /** Only the first eight digits of host ids, for narrow terminals. */
-  readonly short?: boolean
+  readonly shortHostIds?: boolean
   /** Headings of the columns to omit. */
   readonly hiddenColumns?: readonly string[]
   /** Whether there is a column for the datacenter. */
-  readonly datacenters?: boolean
+  readonly showDatacenters?: boolean
   /** Whether ownership refers to one keyspace and includes replicas. */
-  readonly effective?: boolean
+  readonly isEffectiveOwnership?: boolean
   /** Selects the nodes to list. The default is all nodes that have not left. */
   readonly filter?: ((node: NodeStatus) => boolean) | undefined
   /** Whether to add a column with each node's tags. */
-  readonly tags?: boolean
+  readonly showTags?: boolean
   /** A column with the version of each agent. */
-  readonly versions?: boolean
+  readonly showVersions?: boolean
   /** The value of --api, to include in suggested commands. */
   readonly api?: string | undefined
   readonly colours?: Colours
@@ -58,7 +58,7 @@ export function formatStatus(status: ClusterStatus, options: StatusOptions = {})
  */
 export function formatNodetoolStatus(
   status: ClusterStatus,
-  options: Pick<StatusOptions, 'names' | 'effective'> & { readonly ports: boolean },
+  options: Pick<StatusOptions, 'showNames' | 'isEffectiveOwnership'> & { readonly ports: boolean },
 ): string[] {
   const nodes = status.nodes.map(({ services: _services, ...node }): NodeStatus => {
     const host = splitAddress(node.address)?.host ?? node.address
@@ -87,7 +87,7 @@ function formatDatacenterTables(status: ClusterStatus, options: StatusOptions): 
 
 /** Returns the nodes to list, sorted by address or name. */
 export function selectNodes({ nodes }: ClusterStatus, options: StatusOptions): NodeStatus[] {
-  const key = (node: NodeStatus): string => (options.names === true ? node.name : node.address)
+  const key = (node: NodeStatus): string => (options.showNames === true ? node.name : node.address)
   return nodes
     .filter(options.filter ?? ((node) => node.state !== 'left'))
     .sort((a, b) => compareNatural(key(a), key(b)) || compareNatural(a.hostId, b.hostId))
@@ -112,28 +112,28 @@ export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOpt
 }
 
 function headerCells(options: StatusOptions): string[] {
-  const owns = options.effective === true ? 'Owns (effective)' : 'Owns'
+  const owns = options.isEffectiveOwnership === true ? 'Owns (effective)' : 'Owns'
   return [
     ...['--', 'Address', 'Load', 'Tokens', owns, 'Host ID'],
-    ...(options.datacenters === true ? ['Datacenter'] : []),
+    ...(options.showDatacenters === true ? ['Datacenter'] : []),
     'Rack',
-    ...(options.versions === true ? ['Version'] : []),
-    ...(options.tags === true ? ['Tags'] : []),
+    ...(options.showVersions === true ? ['Version'] : []),
+    ...(options.showTags === true ? ['Tags'] : []),
   ]
 }
 
 function formatNodeCells(node: NodeStatus, options: StatusOptions): string[] {
   return [
     formatStateLetters(node),
-    options.names === true ? node.name : node.address,
+    options.showNames === true ? node.name : node.address,
     formatLoad(node.load),
     String(node.tokens),
     node.owns === null ? '?' : `${(node.owns * 100).toFixed(1)}%`,
-    options.short === true ? node.hostId.slice(0, 8) : node.hostId,
-    ...(options.datacenters === true ? [node.dc] : []),
+    options.shortHostIds === true ? node.hostId.slice(0, 8) : node.hostId,
+    ...(options.showDatacenters === true ? [node.dc] : []),
     node.rack,
-    ...(options.versions === true ? [formatVersion(node)] : []),
-    ...(options.tags === true ? [formatTags(node.tags ?? {})] : []),
+    ...(options.showVersions === true ? [formatVersion(node)] : []),
+    ...(options.showTags === true ? [formatTags(node.tags ?? {})] : []),
   ]
 }
 

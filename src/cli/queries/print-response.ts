@@ -22,16 +22,16 @@ export async function fetchAndPrint<R extends Route>(
   options: QueryOptions,
   context: CommandContext,
   layout: (
-    answer: ValidatedResponse<R>['answer'],
+    response: ValidatedResponse<R>['data'],
     url: string,
     format: TextFormat,
   ) => readonly string[],
-): Promise<ValidatedResponse<R>['answer']> {
+): Promise<ValidatedResponse<R>['data']> {
   const url = resolveTargetUrl(options.api, context)
-  const { body, answer } = await callAgentWithBody(url, route, input)
+  const { body, data } = await callAgentWithBody(url, route, input)
   const text = options.json
     ? JSON.stringify(body, null, 2)
-    : layout(escapeDeep(answer), url, getTextFormat(context.out)).join('\n')
+    : layout(escapeDeep(data), url, getTextFormat(context.out)).join('\n')
   context.out.write(`${text}\n`)
-  return answer
+  return data
 }

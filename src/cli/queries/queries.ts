@@ -44,39 +44,39 @@ export async function printStatus(
   if (options.watch && keyspace !== undefined)
     throw usageError('--watch cannot be combined with KEYSPACE.')
   const { api, replication } = options
-  const names = options.resolveIp === true
+  const showNames = options.resolveIp === true
   // Text output filters a response with invisible characters escaped, so the filter is escaped the
   // same way.
-  const only = createNodeFilter(options.json ? options : escapeDeep(options))
+  const filter = createNodeFilter(options.json ? options : escapeDeep(options))
   const tags = options.tag !== undefined
   const versions = options.versions === true
   if (options.watch && !options.json && context.out.terminal) {
     const { watchStatus } = await import('./status-watch.js')
     return watchStatus(
       createTargetChooser(api, context),
-      { names, api, selection: { filter: only, tags, versions } },
+      { showNames, api, selection: { filter, showTags: tags, showVersions: versions } },
       context,
     )
   }
   const url = resolveTargetUrl(api, context)
-  const { body, answer } = await callAgentWithBody(url, 'GET /v1/status', { keyspace, replication })
+  const { body, data } = await callAgentWithBody(url, 'GET /v1/status', { keyspace, replication })
   if (options.json) {
-    const chosen = only === undefined ? body : { ...answer, nodes: answer.nodes.filter(only) }
+    const chosen = filter === undefined ? body : { ...data, nodes: data.nodes.filter(filter) }
     print(JSON.stringify(chosen, null, 2), context)
     return
   }
   const effective = keyspace !== undefined
   const statusOptions = {
-    names,
-    filter: only,
-    tags,
-    versions,
+    showNames,
+    filter,
+    showTags: tags,
+    showVersions: versions,
     api,
-    effective,
+    isEffectiveOwnership: effective,
     colours: createColours(context),
   }
   context.out.write(
-    `${formatStatusForOutput(context.out, escapeDeep(answer), statusOptions).join('\n')}\n`,
+    `${formatStatusForOutput(context.out, escapeDeep(data), statusOptions).join('\n')}\n`,
   )
 }
 
@@ -87,7 +87,11 @@ export async function printNodetoolStatus(
 ): Promise<void> {
   const { resolveIp = false, ports } = options
   await fetchAndPrint('GET /v1/status', { keyspace }, options, context, (status) =>
-    formatNodetoolStatus(status, { names: resolveIp, ports, effective: keyspace !== undefined }),
+    formatNodetoolStatus(status, {
+      showNames: resolveIp,
+      ports,
+      isEffectiveOwnership: keyspace !== undefined,
+    }),
   )
 }
 
@@ -143,9 +147,9 @@ export async function explain(
   }
   try {
     await explainNode(first, options, context)
-  } catch (thrown) {
-    const isUnknownNode = thrown instanceof CommandFailure && thrown.code === 'node.unknown'
-    if (!isUnknownNode || subject?.explainAll === undefined) throw thrown
+  } catch (error) {
+    const isUnknownNode = error instanceof CommandFailure && error.code === 'node.unknown'
+    if (!isUnknownNode || subject?.explainAll === undefined) throw error
     await subject.explainAll(options, context)
   }
 }
@@ -156,7 +160,7 @@ async function explainNode(
   context: CommandContext,
 ): Promise<void> {
   await fetchAndPrint('GET /v1/explain/:node', { node }, options, context, (report, url, format) =>
-    formatExplanation(report, shortUrl(url), context.wall(), createColours(context), format),
+    formatExplanation(report, shortUrl(url), context.wallTime(), createColours(context), format),
   )
 }
 
@@ -189,7 +193,7 @@ export async function printFailureDetector(
 /** Prints events as they arrive, until Ctrl-C. */
 export async function streamEvents(options: EventOptions, context: CommandContext): Promise<void> {
   const url = resolveTargetUrl(options.api, context)
-  const stream = { url, path: '/v1/events', last: options.since }
+  const stream = { url, path: '/v1/events', lastEventId: options.since }
   for await (const { data } of followUntilStopped(context, stream)) {
     const event = parseDisplayEvent(data)
     if (options.json) print(data, context)

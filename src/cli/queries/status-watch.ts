@@ -15,7 +15,7 @@ import { createColours, type CommandContext } from '../command-context.js'
  */
 export async function watchStatus(
   chooseAgent: () => string,
-  options: Pick<LiveView, 'names' | 'selection' | 'api'>,
+  options: Pick<LiveView, 'showNames' | 'selection' | 'api'>,
   context: CommandContext,
 ): Promise<void> {
   await callAgent(chooseAgent(), 'GET /v1/status', {})
@@ -28,9 +28,9 @@ export async function watchStatus(
       chooseAgent,
       stop: stop.signal,
       includeRecent: true,
-      onChange: (seen: WatchedCluster) => {
-        const title = `Cluster status as seen by ${seen.from}`
-        const view = { ...options, seen, title, footer: ['Press Ctrl-C to quit.'] }
+      onChange: (cluster: WatchedCluster) => {
+        const title = `Cluster status as seen by ${cluster.agentAddress}`
+        const view = { ...options, cluster, title, footer: ['Press Ctrl-C to quit.'] }
         screen.show((columns, rows) => renderLiveView(view, columns, rows, colours))
       },
     })

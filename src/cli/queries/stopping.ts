@@ -37,12 +37,12 @@ export async function stopNode(
   // An old agent would ignore the `safe` parameter and stop anyway. It lacks the route for this
   // check, so the command fails first.
   if (ifSafe) checkSafe(await waitUntilSafe(url, wait, context))
-  const { body, answer } = await callAgentWithBody(
+  const { body, data } = await callAgentWithBody(
     url,
     `POST /v1/${mode}`,
     ifSafe ? { safe: true } : {},
   )
-  const { reasons } = escapeDeep(answer)
+  const { reasons } = escapeDeep(data)
   const verb = mode === 'leave' ? 'leaving' : 'draining'
   const text = [
     `The agent at ${shortUrl(url)} is ${verb} and will exit. The other nodes are notified.`,
@@ -61,11 +61,11 @@ export async function printStopSafety(
   context: CommandContext,
 ): Promise<void> {
   const url = await resolveAgentUrl(node, ['drain', '--check'], options, context)
-  const answer = await waitUntilSafe(url, options.wait ?? 0, context)
-  if (options.json) context.out.write(`${JSON.stringify(answer, null, 2)}\n`)
-  checkSafe(answer)
+  const response = await waitUntilSafe(url, options.wait ?? 0, context)
+  if (options.json) context.out.write(`${JSON.stringify(response, null, 2)}\n`)
+  checkSafe(response)
   if (options.json) return
-  const shown = escapeDeep(answer)
+  const shown = escapeDeep(response)
   context.out.write(`${shown.node} is safe to stop.\n${formatReleasedLocks(shown.locks)}`)
 }
 
@@ -92,10 +92,10 @@ async function resolveAgentUrl(
 }
 
 /** @throws {CommandFailure} with the reasons if the node is not safe to stop */
-function checkSafe(answer: StopSafetyResponse): void {
-  if (answer.safe) return
+function checkSafe(response: StopSafetyResponse): void {
+  if (response.safe) return
   throw new CommandFailure(
-    msg`${escapeDeep(answer).node} is not safe to stop: ${formatReasons(answer)}. Run ${command('doctor')}
+    msg`${escapeDeep(response).node} is not safe to stop: ${formatReasons(response)}. Run ${command('doctor')}
       for details.`,
   )
 }
@@ -112,9 +112,9 @@ async function waitUntilSafe(
   context: CommandContext,
 ): Promise<StopSafetyResponse> {
   const stop = new AbortController()
-  const wait = { isGivenUp: false }
+  const wait = { isInterrupted: false }
   const removeStopHandler = context.onStop(() => {
-    wait.isGivenUp = true
+    wait.isInterrupted = true
     stop.abort()
   })
   const timer = setTimeout(() => stop.abort(), seconds * 1000)
@@ -123,25 +123,25 @@ async function waitUntilSafe(
   try {
     for (;;) {
       const isLast = seconds === 0 || stop.signal.aborted
-      const answer = await fetchStopSafety(url).catch((thrown: unknown) => {
+      const response = await fetchStopSafety(url).catch((error: unknown) => {
         if (
           isLast ||
           lastReasons === '' ||
-          !isAgentUnavailable(thrown) ||
+          !isAgentUnavailable(error) ||
           ++failedPolls === MAX_FAILED_POLLS
         )
-          throw thrown
+          throw error
       })
-      if (answer === undefined) {
+      if (response === undefined) {
         await abortableSleep(POLL_INTERVAL_MS, stop.signal)
         continue
       }
       failedPolls = 0
       // Ctrl-C must not count as consent, since the caller would stop the node next.
-      if (answer.safe && wait.isGivenUp)
+      if (response.safe && wait.isInterrupted)
         throw new CommandFailure('Interrupted. The node was not stopped.')
-      if (answer.safe || isLast) return answer
-      const why = formatReasons(answer)
+      if (response.safe || isLast) return response
+      const why = formatReasons(response)
       if (why !== lastReasons) context.err.write(`Not safe yet: ${why}.\n`)
       lastReasons = why
       await abortableSleep(POLL_INTERVAL_MS, stop.signal)
@@ -152,8 +152,8 @@ async function waitUntilSafe(
   }
 }
 
-function formatReasons(answer: StopSafetyResponse): string {
-  return escapeDeep(answer)
+function formatReasons(response: StopSafetyResponse): string {
+  return escapeDeep(response)
     .reasons.map(({ what }) => what)
     .join('; ')
 }
@@ -161,9 +161,9 @@ function formatReasons(answer: StopSafetyResponse): string {
 async function fetchStopSafety(url: string): Promise<StopSafetyResponse> {
   try {
     return await callAgent(url, 'GET /v1/drain', {})
-  } catch (thrown) {
-    const isOld = thrown instanceof CommandFailure && thrown.code === 'route.unknown'
-    throw isOld ? agentTooOldError(url) : thrown
+  } catch (error) {
+    const isOld = error instanceof CommandFailure && error.code === 'route.unknown'
+    throw isOld ? agentTooOldError(url) : error
   }
 }
 

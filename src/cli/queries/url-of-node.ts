@@ -30,9 +30,9 @@ export async function resolveNodeUrl(
       msg`${name} is not running. Run ${command('explain', name)} for details.`,
     )
   const endpoint = findApiEndpoint(member, table, knownUrl)
-  if ('closed' in endpoint)
+  if ('unreachableReason' in endpoint)
     throw new CommandFailure(
-      msg`Cannot reach ${name} from here: ${endpoint.closed}. Run ${remoteCommand('', ...args)} on its
+      msg`Cannot reach ${name} from here: ${endpoint.unreachableReason}. Run ${remoteCommand('', ...args)} on its
         host, or ${command('', ...args, '--api', 'HOST:PORT')} with the address of its API.`,
     )
   if (!member.self && isPlainHttp(endpoint.url) && apiToken() !== undefined)

@@ -26,8 +26,8 @@ export class Screen {
     this.unsubscribers = [
       this.out.onResize(() => this.repaintFully(CLEAR_SCREEN)),
       // On Ctrl-Z, restore the normal screen for the shell.
-      context.onSuspend?.((isHalted) =>
-        isHalted
+      context.onSuspend?.((isSuspended) =>
+        isSuspended
           ? this.out.write(LEAVE_ALTERNATE_SCREEN)
           : this.repaintFully(ENTER_ALTERNATE_SCREEN),
       ),

@@ -84,7 +84,7 @@ const StreamingMetadataCodec = struct({
     write: (out, value) => {
       if (value.flat().some((cause) => cause !== '')) causes.write(out, value)
     },
-    read: (from) => (from.left === 0 ? [] : causes.read(from)),
+    read: (from) => (from.remaining === 0 ? [] : causes.read(from)),
   } satisfies Codec<Infer<typeof causes>>,
 })
 

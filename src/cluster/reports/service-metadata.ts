@@ -76,7 +76,7 @@ function withExtension<Base, Extension>(
     },
     read: (reader) => {
       const baseValue = base.read(reader)
-      if (reader.failed || reader.left === 0) return [baseValue, undefined]
+      if (reader.failed || reader.remaining === 0) return [baseValue, undefined]
       return [baseValue, decodePrefix(extension, remainingBytes.read(reader))]
     },
   }

@@ -54,7 +54,7 @@ const PINGS_BETWEEN_CONNECTS = 4
 
 /** What was observed about a member since its liveness connection closed. */
 interface CrashEvidence {
-  readonly tag: InstanceId
+  readonly instanceId: InstanceId
   closedAt: Millis
   nextPingAt: Millis
   nextConnectAt: Millis
@@ -153,12 +153,12 @@ export class CrashDetector {
    * Postpones all deadlines after a pause of this process, since packets from that period may still
    * be unread.
    */
-  compensateForPause(by: Millis): void {
+  compensateForPause(duration: Millis): void {
     for (const evidence of this.evidenceByMember.values()) {
-      evidence.closedAt += by
-      evidence.nextPingAt += by
-      evidence.nextConnectAt += by
-      evidence.refusedAt += by
+      evidence.closedAt += duration
+      evidence.nextPingAt += duration
+      evidence.nextConnectAt += duration
+      evidence.refusedAt += duration
     }
   }
 
@@ -180,10 +180,13 @@ export class CrashDetector {
     counters.add('lines.ended')
     const current = this.evidenceByMember.get(index)
     if (current !== undefined && this.isSameActiveInstance(index, current)) return
-    const [tag, nextPingAt] = [members.tag(index), now + this.crashTimeout / PINGS_BETWEEN_CONNECTS]
+    const [instanceId, nextPingAt] = [
+      members.instanceId(index),
+      now + this.crashTimeout / PINGS_BETWEEN_CONNECTS,
+    ]
     const times = { closedAt: now, nextPingAt, nextConnectAt: NEVER, refusedAt: NEVER }
     const flags = { refusedTwice: false, suspected: false, nacked: false }
-    this.evidenceByMember.set(index, { tag, ...times, ...flags })
+    this.evidenceByMember.set(index, { instanceId, ...times, ...flags })
     prober.probe(index, now)
     prober.pingByStream(index, now, 'new')
   }
@@ -195,7 +198,7 @@ export class CrashDetector {
       evidence.nextPingAt = shouldPing
         ? now + this.crashTimeout / PINGS_BETWEEN_CONNECTS
         : evidence.closedAt + this.evidenceTtl + 1
-      if (shouldPing) prober.pingOnce(index, { kind: 'check', index }, now, this.crashTimeout)
+      if (shouldPing) prober.pingOnce(index, { kind: 'final-ping', index }, now, this.crashTimeout)
     }
     if (evidence.nextConnectAt > now) return
     evidence.nextConnectAt = NEVER
@@ -223,7 +226,7 @@ export class CrashDetector {
     for (const observer of monitoredPeers.findObservers(index)) {
       if (observer === SELF) continue
       const to = members.identity(observer).address
-      messageSender.send({ kind: 'gossip' }, { to, via: 'datagram', row: observer })
+      messageSender.send({ kind: 'gossip' }, { to, via: 'datagram', index: observer })
     }
   }
 
@@ -241,9 +244,9 @@ export class CrashDetector {
     )
   }
 
-  private isSameActiveInstance(index: MemberIndex, { tag }: CrashEvidence): boolean {
+  private isSameActiveInstance(index: MemberIndex, { instanceId }: CrashEvidence): boolean {
     const { members } = this.deps
-    return members.has(index) && members.tag(index) === tag && members.isPresent(index)
+    return members.has(index) && members.instanceId(index) === instanceId && members.isPresent(index)
   }
 
   /**
@@ -253,7 +256,7 @@ export class CrashDetector {
   private isCorroborated(index: MemberIndex, evidence: CrashEvidence): boolean {
     const { members, suspicions } = this.deps
     const hasProof = ({ by, phi }: Accusation): boolean =>
-      by !== members.ownTag && phi === PHI_CRASH_PROOF
+      by !== members.ownInstanceId && phi === PHI_CRASH_PROOF
     return evidence.nacked || members.present <= 2 || suspicions.accusers(index).some(hasProof)
   }
 }

@@ -135,8 +135,8 @@ export class FailureDetector {
   }
 
   /** Whether the probed instance is still a present member. */
-  private isSameActiveInstance({ index, tag }: Probe): boolean {
-    return this.members.isPresent(index) && this.members.tag(index) === tag
+  private isSameActiveInstance({ index, instanceId }: Probe): boolean {
+    return this.members.isPresent(index) && this.members.instanceId(index) === instanceId
   }
 
   /**
@@ -167,7 +167,7 @@ export class FailureDetector {
   }
 
   private isSuspectedBySelf(index: MemberIndex): boolean {
-    const ownId = this.members.ownTag
+    const ownId = this.members.ownInstanceId
     return this.suspicions.accusers(index).some(({ by }) => by === ownId)
   }
 
@@ -182,21 +182,21 @@ export class FailureDetector {
   // Starts a suspicion with this node as the accuser, or confirms an existing one.
 
   suspect(index: MemberIndex, phi: number, now: Millis): void {
-    const by = { by: this.members.ownTag, phi }
-    if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [by], now)
-    else this.startSuspicion(index, this.members.incarnation(index), by, now)
+    const accusation = { by: this.members.ownInstanceId, phi }
+    if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [accusation], now)
+    else this.startSuspicion(index, this.members.incarnation(index), accusation, now)
   }
 
   /** Starts a suspicion. Any verification of another node's down report continues. */
   private startSuspicion(
     index: MemberIndex,
     incarnation: Incarnation,
-    by: Accusation,
+    accusation: Accusation,
     now: Millis,
   ): void {
     this.suspicions.start(index, now)
-    this.suspicions.addAccuser(index, by)
-    this.deps.transitions.markSuspect(index, incarnation, by, now)
+    this.suspicions.addAccuser(index, accusation)
+    this.deps.transitions.markSuspect(index, incarnation, accusation, now)
     this.deps.counters.add('suspicions')
     this.updateDeadline(index)
   }
@@ -224,8 +224,8 @@ export class FailureDetector {
   /** Sends the final pings and handles the suspicion timeouts that are due. */
   wake(now: Millis): void {
     for (const { index, action } of this.suspicions.takeDueActions(now)) {
-      if (action === 'check') {
-        this.deps.prober.pingOnce(index, { kind: 'check', index }, now, this.settings.checkGap)
+      if (action === 'final-ping') {
+        this.deps.prober.pingOnce(index, { kind: 'final-ping', index }, now, this.settings.checkGap)
       } else this.handleSuspicionTimeout(index, now)
     }
   }
@@ -301,11 +301,11 @@ export class FailureDetector {
 
   /** Handles a gossiped state of a member. Updates about unknown instances are ignored. */
   handleMemberUpdate(update: MemberUpdate, now: Millis): void {
-    const index = this.members.rowOfTag(update.about)
+    const index = this.members.indexOfInstance(update.about)
     if (index === NO_MEMBER || index === SELF) return this.deps.counters.add('rumors.unknown')
     const current = this.members.member(index)
-    const same = update.state === current.state && update.incarnation === current.incarnation
-    if (same && current.state === 'suspect')
+    const isSameState = update.state === current.state && update.incarnation === current.incarnation
+    if (isSameState && current.state === 'suspect')
       return this.confirmSuspicion(index, update.accusers, now)
     if (supersedes(update, current)) this.applyUpdate(index, update, now)
   }
@@ -378,7 +378,7 @@ export class FailureDetector {
     suspicions.verifying.set(index, update)
     rumors.spreadUrgently(index)
     if (this.settings.checkGap === 0) return this.acceptDownReport(index, update, now)
-    const purpose = { kind: 'verify', index, claim: update } as const
+    const purpose = { kind: 'verify', index, report: update } as const
     const sent = prober.pingOnce(index, purpose, now, this.verificationTimeout(index, update))
     if (!sent) suspicions.verifying.delete(index)
   }
@@ -413,7 +413,8 @@ export class FailureDetector {
     if (!isPresent(current.state) || !supersedes(update, current)) return
     const { transitions } = this.deps
     if (current.state === 'alive')
-      for (const by of update.accusers) transitions.logAccuser(index, by, 'suspect', now)
+      for (const accusation of update.accusers)
+        transitions.logAccuser(index, accusation, 'suspect', now)
     const isAnnounced = this.suspicions.announcedShutdown.has(index)
     const detail = isAnnounced
       ? 'it announced its shutdown'
@@ -449,25 +450,25 @@ export class FailureDetector {
   // Handles a member's full identity and state.
   // @param firstHand whether the member itself sent the message
 
-  handleIntroduction(introduction: MemberIntroduction, firstHand: boolean, now: Millis): void {
+  handleIntroduction(introduction: MemberIntroduction, isFirstHand: boolean, now: Millis): void {
     const { identity, state, incarnation } = introduction
-    const index = this.members.rowOf(identity)
+    const index = this.members.indexOfIdentity(identity)
     if (index === SELF) return
-    if (index === NO_MEMBER) return this.handleNewInstance(introduction, firstHand, now)
+    if (index === NO_MEMBER) return this.handleNewInstance(introduction, isFirstHand, now)
     const current = this.members.identity(index)
     if (isBanned(state)) return this.handleBan(index, introduction, state, now)
     if (isBanned(this.members.state(index))) return
-    const earlier = isOlderGeneration(identity, current, this.deps.clocks.timeAt(now))
+    const isOlder = isOlderGeneration(identity, current, this.deps.clocks.timeAt(now))
     // Anti-entropy skips retired tombstones, so only a rumor can update nodes that still have an
     // older generation.
-    if (earlier && this.members.isRetired(index))
+    if (isOlder && this.members.isRetired(index))
       this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
-    if (earlier) return
+    if (isOlder) return
     if (identity.generation !== current.generation)
-      return this.handleNewInstance(introduction, firstHand, now)
-    if (!firstHand) this.deps.rumors.countDuplicate(index)
-    if (firstHand && isPresent(state)) return this.handleDirectMessage(index, incarnation, now)
-    if (firstHand && state === 'down' && this.members.isPresent(index))
+      return this.handleNewInstance(introduction, isFirstHand, now)
+    if (!isFirstHand) this.deps.rumors.countDuplicate(index)
+    if (isFirstHand && isPresent(state)) return this.handleDirectMessage(index, incarnation, now)
+    if (isFirstHand && state === 'down' && this.members.isPresent(index))
       this.suspicions.announcedShutdown.add(index)
     if (state === 'left' && !isGone(this.members.state(index))) {
       this.markGone(index, state, now, now - introduction.age * 1000)
@@ -476,7 +477,7 @@ export class FailureDetector {
     if (state === 'left' && this.members.isRetired(index))
       return this.reconcileTombstoneAge(index, introduction.age, now)
     this.handleMemberUpdate(
-      { kind: 'claim', about: current.tag, state, incarnation, accusers: [] },
+      { kind: 'member-update', about: current.tag, state, incarnation, accusers: [] },
       now,
     )
   }
@@ -496,11 +497,11 @@ export class FailureDetector {
 
   private handleNewInstance(
     introduction: MemberIntroduction,
-    firstHand: boolean,
+    isFirstHand: boolean,
     now: Millis,
   ): void {
     const { identity, state, incarnation, age } = introduction
-    if (isPresent(state) && firstHand) return this.admit(introduction, now)
+    if (isPresent(state) && isFirstHand) return this.admit(introduction, now)
     if (isPresent(state)) {
       this.deps.missing.addFromRumor(identity, incarnation)
       return this.deps.unverifiedMembers.add(identity, incarnation)
@@ -509,7 +510,7 @@ export class FailureDetector {
     // An expired tombstone still matters if the member is missing or is in the table with an older
     // generation.
     const isKnown =
-      this.members.rowOf(identity) !== NO_MEMBER || this.deps.missing.has(identity.hostId)
+      this.members.indexOfIdentity(identity) !== NO_MEMBER || this.deps.missing.has(identity.hostId)
     if (expired && !isKnown) return this.deps.counters.add('tombstones.expired')
     // Nodes disagree on tombstone ages, so an old tombstone dropped here may come back from a peer.
     // It gets no second event.
@@ -526,7 +527,7 @@ export class FailureDetector {
 
   private admit(introduction: MemberIntroduction, now: Millis): void {
     this.forgetInstance(introduction.identity)
-    const rumorCount = this.deps.unverifiedMembers.met(introduction.identity.tag)
+    const rumorCount = this.deps.unverifiedMembers.remove(introduction.identity.tag)
     const index = this.deps.transitions.admit(introduction.identity, introduction.incarnation, now)
     const isOlder = introduction.identity.generation < this.members.identity(SELF).generation
     const isNew = now - this.members.since(SELF) < NEW_NODE_PERIOD_MS
@@ -548,12 +549,12 @@ export class FailureDetector {
   ): void {
     const { identity, incarnation, age } = introduction
     const current = this.members.member(index)
-    const outranks = supersedes({ state: as, incarnation }, current)
+    const isStrongerBan = supersedes({ state: as, incarnation }, current)
     if (identity.generation <= current.identity.generation) {
-      return outranks ? this.markGone(index, as, now) : undefined
+      return isStrongerBan ? this.markGone(index, as, now) : undefined
     }
     this.forgetInstance(identity)
-    const state = outranks ? as : current.state
+    const state = isStrongerBan ? as : current.state
     this.deps.transitions.recordInactive({ identity, state, incarnation }, now - age * 1000, now)
   }
 
@@ -561,7 +562,7 @@ export class FailureDetector {
    * Drops suspicions and probes of a host's previous generation, which do not apply to the new one.
    */
   private forgetInstance(identity: Identity): void {
-    const index = this.members.rowOf(identity)
+    const index = this.members.indexOfIdentity(identity)
     if (index === NO_MEMBER) return
     this.suspicions.clear(index)
     this.deps.prober.cancelProbe(index)

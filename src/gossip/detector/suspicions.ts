@@ -81,7 +81,7 @@ interface Suspicion {
 
 interface DueAction {
   readonly index: MemberIndex
-  readonly action: 'check' | 'verdict'
+  readonly action: 'final-ping' | 'timeout'
 }
 
 interface SuspicionLimits extends SuspicionSettings {
@@ -97,7 +97,7 @@ export class Suspicions implements AccuserSource {
   private readonly rtt: Pick<RttEstimator, 'slowMemberAllowance'>
   /** Bounded by the present members. */
   private readonly active = new Map<MemberIndex, Suspicion>()
-  private earliest: Millis = NEVER
+  private earliestActionAt: Millis = NEVER
   /**
    * Down reports from other nodes that this node is verifying with a ping; bounded by the present
    * members.
@@ -171,8 +171,8 @@ export class Suspicions implements AccuserSource {
     if (suspicion === undefined) return
     const time =
       suspicionTimeout(this.settings, present, suspicion.accusers.length) * healthMultiplier
-    const span = time + this.rtt.slowMemberAllowance(index)
-    suspicion.deadline = Math.max(suspicion.startedAt + span, suspicion.notBefore)
+    const timeout = time + this.rtt.slowMemberAllowance(index)
+    suspicion.deadline = Math.max(suspicion.startedAt + timeout, suspicion.notBefore)
     if (suspicion.finalPingsSent === 0) this.scheduleFinalPings(suspicion)
   }
 
@@ -185,12 +185,12 @@ export class Suspicions implements AccuserSource {
    * must postpone or end the suspicion.
    */
   takeDueActions(now: Millis): DueAction[] {
-    if (now < this.earliest) return []
+    if (now < this.earliestActionAt) return []
     const due: DueAction[] = []
-    this.earliest = NEVER
+    this.earliestActionAt = NEVER
     for (const [index, suspicion] of this.active) {
       if (suspicion.nextActionAt <= now) due.push({ index, action: this.advance(suspicion, now) })
-      this.earliest = Math.min(this.earliest, suspicion.nextActionAt)
+      this.earliestActionAt = Math.min(this.earliestActionAt, suspicion.nextActionAt)
     }
     return due
   }
@@ -199,12 +199,12 @@ export class Suspicions implements AccuserSource {
    * Extends a suspicion by a grace period, for example after an ack that did not refute it. The
    * final pings are sent again.
    */
-  postpone(index: MemberIndex, now: Millis, by: Millis = GRACE_PERIOD_MS): void {
+  postpone(index: MemberIndex, now: Millis, duration: Millis = GRACE_PERIOD_MS): void {
     const suspicion = this.active.get(index)
     if (suspicion === undefined) return
     suspicion.finalPingsSent = 0
-    suspicion.notBefore = Math.max(suspicion.notBefore, now + by)
-    suspicion.deadline = Math.max(suspicion.deadline, now + by)
+    suspicion.notBefore = Math.max(suspicion.notBefore, now + duration)
+    suspicion.deadline = Math.max(suspicion.deadline, now + duration)
     this.scheduleFinalPings(suspicion)
   }
 
@@ -228,16 +228,16 @@ export class Suspicions implements AccuserSource {
   }
 
   /** Extends every suspicion by the length of a pause of this process. */
-  compensateForPause(by: Millis): void {
+  compensateForPause(duration: Millis): void {
     for (const [index, { startedAt, notBefore, deadline, nextActionAt, ...rest }] of this.active)
       this.active.set(index, {
         ...rest,
-        startedAt: startedAt + by,
-        notBefore: notBefore + by,
-        deadline: deadline + by,
-        nextActionAt: nextActionAt + by,
+        startedAt: startedAt + duration,
+        notBefore: notBefore + duration,
+        deadline: deadline + duration,
+        nextActionAt: nextActionAt + duration,
       })
-    this.earliest += by
+    this.earliestActionAt += duration
   }
 
   /** Postpones all timeouts after a local pause, so that queued packets are read first. */
@@ -246,21 +246,21 @@ export class Suspicions implements AccuserSource {
   }
 
   get wakeAt(): Millis {
-    return this.earliest
+    return this.earliestActionAt
   }
 
   private scheduleFinalPings(suspicion: Suspicion): void {
     suspicion.nextActionAt = suspicion.deadline - 2 * this.settings.checkGap
-    this.earliest = Math.min(this.earliest, suspicion.nextActionAt)
+    this.earliestActionAt = Math.min(this.earliestActionAt, suspicion.nextActionAt)
   }
 
   private advance(suspicion: Suspicion, now: Millis): DueAction['action'] {
     if (this.settings.checkGap === 0 || suspicion.finalPingsSent === 2) {
       suspicion.nextActionAt = NEVER
-      return 'verdict'
+      return 'timeout'
     }
     suspicion.finalPingsSent++
     suspicion.nextActionAt = now + this.settings.checkGap
-    return 'check'
+    return 'final-ping'
   }
 }

@@ -29,7 +29,7 @@ import type { MessageSender, RumorWriter } from './message-sender.js'
 export interface MessageOrigin {
   readonly to: Address
   readonly via: Channel
-  readonly row: MemberIndex
+  readonly index: MemberIndex
 }
 
 /** The data about one member to send to the peer. */
@@ -38,10 +38,10 @@ interface MemberDelta {
   /** Send the full identity instead of only the state. */
   readonly introduce: boolean
   /** Send the metadata entries after this version. */
-  readonly after: number
+  readonly afterVersion: number
 }
 
-type PeerDigest = Pick<Message, 'digest' | 'settled'>
+type PeerDigest = Pick<Message, 'digest' | 'acknowledgesTombstones'>
 
 /**
  * Smaller buckets mean more bucket hashes to send; larger ones mean more member digests per
@@ -92,9 +92,9 @@ export class AntiEntropy {
    */
   private readonly lastCompared = new Map<
     MemberIndex,
-    { readonly pair: number; readonly at: Millis }
+    { readonly digestPairHash: number; readonly at: Millis }
   >()
-  private lastAt: Millis = -Infinity
+  private lastRunAt: Millis = -Infinity
   private notBefore: Millis = -Infinity
   /** Since when every table hash received has differed from the local one. */
   private differsSince: Millis = NEVER
@@ -122,12 +122,12 @@ export class AntiEntropy {
    */
   handlePeerDigest(
     index: MemberIndex,
-    { digest, settled }: PeerDigest,
+    { digest, acknowledgesTombstones }: PeerDigest,
     changedAt: Millis,
     now: Millis,
   ): void {
     if (digest === this.members.digest) {
-      if (settled) this.members.agree(index)
+      if (acknowledgesTombstones) this.members.recordAgreement(index)
       this.differing.delete(index)
       this.differsSince = NEVER
       return
@@ -135,17 +135,17 @@ export class AntiEntropy {
     this.differing.set(index, this.members.revision)
     this.differsSince = Math.min(this.differsSince, now)
     const mayWait =
-      now - Math.max(this.differsSince, this.lastAt) < this.syncDelay + MAX_STABILITY_WAIT_MS
+      now - Math.max(this.differsSince, this.lastRunAt) < this.syncDelay + MAX_STABILITY_WAIT_MS
     if (
       (mayWait && now - changedAt < this.syncDelay) ||
-      now - this.lastAt < MIN_SYNC_INTERVAL_MS ||
+      now - this.lastRunAt < MIN_SYNC_INTERVAL_MS ||
       now < this.notBefore
     )
       return
-    const pair = scramble(digest, this.members.digest)
+    const digestPairHash = scramble(digest, this.members.digest)
     const last = this.lastCompared.get(index)
-    if (last?.pair === pair && now - last.at < SAME_DIGESTS_RETRY_MS) return
-    this.lastCompared.set(index, { pair, at: now })
+    if (last?.digestPairHash === digestPairHash && now - last.at < SAME_DIGESTS_RETRY_MS) return
+    this.lastCompared.set(index, { digestPairHash, at: now })
     this.startSync(index, 'datagram', now)
   }
   // ANCHOR_END: noticed
@@ -155,14 +155,14 @@ export class AntiEntropy {
    * previous run.
    */
   postponeUntil(until: Millis): void {
-    this.notBefore = Math.min(until, this.lastAt + MAX_POSTPONEMENT_MS)
+    this.notBefore = Math.min(until, this.lastRunAt + MAX_POSTPONEMENT_MS)
   }
 
   /** Starts a run immediately, for example with the first member contacted. */
   startSync(index: MemberIndex, via: Channel, now: Millis): void {
-    this.lastAt = now
+    this.lastRunAt = now
     this.counters.add('syncs')
-    this.sendBucketHashes({ to: this.members.identity(index).address, via, row: index })
+    this.sendBucketHashes({ to: this.members.identity(index).address, via, index })
   }
 
   /** Returns the members that reported a different table hash since the last local change. */
@@ -178,15 +178,18 @@ export class AntiEntropy {
    */
   handleBucketHashes(theirs: readonly number[], peer: MessageOrigin): void {
     const bucketCount = theirs.length
-    const ours = this.members.folded(bucketCount)
-    const differ = theirs.flatMap((sum, bucket) => (sum === ours[bucket] ? [] : [bucket]))
-    if (differ.length === 0) return
-    const byBucket = this.groupByBucket(differ, bucketCount)
-    const count = differ.reduce((sum, bucket) => sum + (byBucket.get(bucket)?.length ?? 0), 0)
-    const fits = (via: Channel): number =>
+    const ours = this.members.foldBucketHashes(bucketCount)
+    const differingBuckets = theirs.flatMap((sum, bucket) => (sum === ours[bucket] ? [] : [bucket]))
+    if (differingBuckets.length === 0) return
+    const byBucket = this.groupByBucket(differingBuckets, bucketCount)
+    const count = differingBuckets.reduce(
+      (sum, bucket) => sum + (byBucket.get(bucket)?.length ?? 0),
+      0,
+    )
+    const digestCapacity = (via: Channel): number =>
       Math.floor((this.messageSender.sectionCapacity(via) - bucketCount) / MAX_MEMBER_DIGEST_BYTES)
-    const via = count <= fits('datagram') ? peer.via : 'stream'
-    const includedBuckets = selectBucketsThatFit(differ, byBucket, fits(via))
+    const via = count <= digestCapacity('datagram') ? peer.via : 'stream'
+    const includedBuckets = selectBucketsThatFit(differingBuckets, byBucket, digestCapacity(via))
     if (includedBuckets.length > 0)
       return this.sendMemberDigests(
         bucketCount,
@@ -202,16 +205,17 @@ export class AntiEntropy {
    * Compares the peer's member digests with the local table, sends what the peer lacks, and
    * requests what this node lacks.
    */
-  handleMemberDigests(part: MemberDigestSection, peer: MessageOrigin): void {
+  handleMemberDigests(section: MemberDigestSection, peer: MessageOrigin): void {
     const deltas: MemberDelta[] = []
     const requests: FetchRequest[] = []
-    const seen = new Set<InstanceId>()
-    for (const digest of part.digests) {
-      seen.add(digest.about)
+    const listedInstances = new Set<InstanceId>()
+    for (const digest of section.digests) {
+      listedInstances.add(digest.about)
       this.compareMember(digest, deltas, requests)
     }
-    for (const index of this.listMembersInBuckets(part.includedBuckets, part.bucketCount)) {
-      if (!seen.has(this.members.tag(index))) deltas.push({ index, introduce: true, after: 0 })
+    for (const index of this.listMembersInBuckets(section.includedBuckets, section.bucketCount)) {
+      if (!listedInstances.has(this.members.instanceId(index)))
+        deltas.push({ index, introduce: true, afterVersion: 0 })
     }
     this.sendDeltas(deltas, peer)
     this.sendFetchRequests(requests, peer)
@@ -219,9 +223,9 @@ export class AntiEntropy {
 
   /** Sends the requested members and metadata to the peer. */
   handleFetchRequests(requests: readonly FetchRequest[], peer: MessageOrigin): void {
-    const deltas = requests.flatMap(({ about, after }): MemberDelta[] => {
-      const index = this.members.rowOfTagged(about)
-      return index === NO_MEMBER ? [] : [{ index, introduce: after === 0, after }]
+    const deltas = requests.flatMap(({ about, afterVersion }): MemberDelta[] => {
+      const index = this.members.indexOfInstanceOrHost(about)
+      return index === NO_MEMBER ? [] : [{ index, introduce: afterVersion === 0, afterVersion }]
     })
     this.sendDeltas(deltas, peer)
   }
@@ -243,13 +247,13 @@ export class AntiEntropy {
       this.messageSender.send(
         { kind: 'gossip' },
         { ...this.replyRoute(peer, via), skipRumors: true },
-        [{ section: SECTION.wants, write }],
+        [{ section: SECTION.fetchRequests, write }],
       )
     }
   }
 
   private sendBucketHashes(peer: MessageOrigin): void {
-    const hashes = this.members.folded(this.chooseBucketCount(this.members.size))
+    const hashes = this.members.foldBucketHashes(this.chooseBucketCount(this.members.size))
     const write = (out: Writer): void => {
       for (const sum of hashes) out.u32(sum)
     }
@@ -267,18 +271,18 @@ export class AntiEntropy {
     deltas: MemberDelta[],
     requests: FetchRequest[],
   ): void {
-    const index = this.members.rowOfTag(theirs.about)
+    const index = this.members.indexOfInstance(theirs.about)
     if (index === NO_MEMBER) {
-      requests.push({ about: theirs.about, after: 0 })
+      requests.push({ about: theirs.about, afterVersion: 0 })
       return
     }
-    const version = this.members.version(index)
-    const sameState = this.members.stand(index) === theirs.stateVersion
-    if (!sameState || version > theirs.version) {
-      deltas.push({ index, introduce: false, after: theirs.version })
+    const version = this.members.metadataVersion(index)
+    const sameState = this.members.stateVersion(index) === theirs.stateVersion
+    if (!sameState || version > theirs.metadataVersion) {
+      deltas.push({ index, introduce: false, afterVersion: theirs.metadataVersion })
     }
-    if (!sameState || version < theirs.version)
-      requests.push({ about: theirs.about, after: version })
+    if (!sameState || version < theirs.metadataVersion)
+      requests.push({ about: theirs.about, afterVersion: version })
   }
 
   /**
@@ -288,7 +292,8 @@ export class AntiEntropy {
   private listMembersInBuckets(buckets: readonly number[], bucketCount: number): MemberIndex[] {
     const wanted = new Uint8Array(MAX_HASH_BUCKETS)
     for (const bucket of buckets.filter((each) => each < bucketCount))
-      for (let fine = bucket; fine < MAX_HASH_BUCKETS; fine += bucketCount) wanted[fine] = 1
+      for (let fineBucket = bucket; fineBucket < MAX_HASH_BUCKETS; fineBucket += bucketCount)
+        wanted[fineBucket] = 1
     return this.members.findByBucket(wanted)
   }
 
@@ -319,7 +324,7 @@ export class AntiEntropy {
       writeMemberDigests(out, { bucketCount, includedBuckets, digests })
     }
     this.messageSender.send({ kind: 'gossip' }, { ...peer, skipRumors: true }, [
-      { section: SECTION.rows, write },
+      { section: SECTION.memberDigests, write },
     ])
   }
 
@@ -327,28 +332,28 @@ export class AntiEntropy {
     const { tag } = this.members.identity(index)
     return {
       about: tag,
-      stateVersion: this.members.stand(index),
-      version: this.members.version(index),
+      stateVersion: this.members.stateVersion(index),
+      metadataVersion: this.members.metadataVersion(index),
     }
   }
 
   private sendDeltas(deltas: readonly MemberDelta[], peer: MessageOrigin): void {
-    const heavy = deltas.some(
+    const hasLargeMetadata = deltas.some(
       ({ index }) =>
-        metadataSize(this.members.facts(index)) >
+        metadataSize(this.members.metadata(index)) >
         this.messageSender.sectionCapacity('datagram') / 2,
     )
-    const via = heavy || deltas.length > MAX_DELTAS_PER_DATAGRAM ? 'stream' : peer.via
+    const via = hasLargeMetadata || deltas.length > MAX_DELTAS_PER_DATAGRAM ? 'stream' : peer.via
     // Omit the receiver's index so that the sender adds no rumor section of its own. A receiver
     // reads only the last of two such sections.
-    const options = { ...this.replyRoute(peer, via), row: NO_MEMBER, skipRumors: true }
-    const rest = [...deltas]
-    for (let sent = 0; rest.length > 0 && sent < MAX_MESSAGES_PER_STEP; sent++) {
-      const before = rest.length
-      const first = rest[0]
-      const write = (out: Writer): void => this.writeDeltas(out, rest)
+    const options = { ...this.replyRoute(peer, via), index: NO_MEMBER, skipRumors: true }
+    const remaining = [...deltas]
+    for (let sent = 0; remaining.length > 0 && sent < MAX_MESSAGES_PER_STEP; sent++) {
+      const before = remaining.length
+      const first = remaining[0]
+      const write = (out: Writer): void => this.writeDeltas(out, remaining)
       this.messageSender.send({ kind: 'gossip' }, options, [{ section: SECTION.rumors, write }])
-      if (rest.length === before && rest[0] === first) rest.shift()
+      if (remaining.length === before && remaining[0] === first) remaining.shift()
     }
   }
 
@@ -379,9 +384,11 @@ export class AntiEntropy {
       out.rewind(offset)
       return delta
     }
-    const after = this.rumorWriter.writeMetadata(out, delta.index, delta.after)
-    if (after >= this.members.version(delta.index)) return undefined
-    return after === delta.after ? delta : { index: delta.index, introduce: false, after }
+    const afterVersion = this.rumorWriter.writeMetadata(out, delta.index, delta.afterVersion)
+    if (afterVersion >= this.members.metadataVersion(delta.index)) return undefined
+    return afterVersion === delta.afterVersion
+      ? delta
+      : { index: delta.index, introduce: false, afterVersion }
   }
 
   /**
@@ -389,8 +396,8 @@ export class AntiEntropy {
    * channel changes.
    */
   private replyRoute(peer: MessageOrigin, via: Channel): MessageOrigin {
-    if (via === peer.via || peer.row === NO_MEMBER) return { ...peer, via }
-    return { ...peer, via, to: this.members.identity(peer.row).address }
+    if (via === peer.via || peer.index === NO_MEMBER) return { ...peer, via }
+    return { ...peer, via, to: this.members.identity(peer.index).address }
   }
 
   private chooseBucketCount(size: number): number {

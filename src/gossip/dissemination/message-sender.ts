@@ -55,11 +55,11 @@ export interface GossipSendOptions {
    * The receiver's member index, or `NO_MEMBER` if unknown. If the receiver is suspected or down,
    * that rumor is written first.
    */
-  readonly row?: MemberIndex
+  readonly index?: MemberIndex
   /** Include this node's introduction, for a receiver that may not know it. */
   readonly introduce?: boolean
   /** Request an introduction from the receiver. */
-  readonly whoAreYou?: boolean
+  readonly requestsIntroduction?: boolean
   /** Do not piggyback queued rumors, for example to leave all space for anti-entropy sections. */
   readonly skipRumors?: boolean
   /** Whether the stream stays open after this message. */
@@ -146,12 +146,16 @@ export class MessageSender {
     const out = options.via === 'stream' ? frameWriter.reset() : this.resetDatagramWriter()
     // Requesting an introduction also gets the peer's clock, which is sent with every introduction.
     const requestsTime = body.kind === 'ping' && this.clocks.needsSamples
-    writeHeaderAndBody(out, this.buildHeader(options.whoAreYou === true || requestsTime), body)
+    writeHeaderAndBody(
+      out,
+      this.buildHeader(options.requestsIntroduction === true || requestsTime),
+      body,
+    )
     if (options.introduce === true) this.writeClusterName(out)
     if (this.shouldIncludeClock(body, options)) this.writeClock(out, options)
-    for (const part of sections) {
-      const offset = openSection(out, part.section)
-      part.write(out)
+    for (const section of sections) {
+      const offset = openSection(out, section.section)
+      section.write(out)
       closeSection(out, offset)
     }
     const isMandatory = this.hasMandatoryRumors(options)
@@ -170,8 +174,8 @@ export class MessageSender {
       return out
     }
     if (options.introduce === true) this.introduceSelf(out)
-    if (options.row !== undefined && this.shouldNotifyOfState(options.row)) {
-      this.writeIfFits(out, () => this.rumorWriter.writeState(out, options.row ?? SELF))
+    if (options.index !== undefined && this.shouldNotifyOfState(options.index)) {
+      this.writeIfFits(out, () => this.rumorWriter.writeState(out, options.index ?? SELF))
     }
     if (options.skipRumors !== true) {
       this.rumors.fill(out, this.members.present, (into, rumor) =>
@@ -200,7 +204,7 @@ export class MessageSender {
   private hasMandatoryRumors(options: GossipSendOptions): boolean {
     return (
       options.introduce === true ||
-      (options.row !== undefined && this.shouldNotifyOfState(options.row))
+      (options.index !== undefined && this.shouldNotifyOfState(options.index))
     )
   }
 
@@ -223,9 +227,9 @@ export class MessageSender {
    */
   private shouldIncludeClock(
     body: MessageBody,
-    { introduce, whoAreYou }: GossipSendOptions,
+    { introduce, requestsIntroduction }: GossipSendOptions,
   ): boolean {
-    if (introduce === true || whoAreYou === true) return true
+    if (introduce === true || requestsIntroduction === true) return true
     return body.kind === 'ping' && this.clocks.shouldSendClock(body.seq)
   }
 
@@ -233,22 +237,22 @@ export class MessageSender {
    * Writes this node's wall clock. An unknown receiver has probably sampled few other clocks, so if
    * the local clock is wrong, the cluster's median time is included too.
    */
-  private writeClock(out: Writer, { whoAreYou }: GossipSendOptions): void {
+  private writeClock(out: Writer, { requestsIntroduction }: GossipSendOptions): void {
     const { localTime, time } = this.clocks
     const offset = openSection(out, SECTION.clock)
     out.u48(Math.max(0, localTime))
-    if (whoAreYou === true && time !== Math.round(localTime)) out.u48(Math.max(0, time))
+    if (requestsIntroduction === true && time !== Math.round(localTime)) out.u48(Math.max(0, time))
     closeSection(out, offset)
   }
 
-  private buildHeader(whoAreYou: boolean): PacketHeader {
+  private buildHeader(requestsIntroduction: boolean): PacketHeader {
     return {
-      cluster: this.clusterIdentity.fingerprint,
-      sender: this.members.ownTag,
+      clusterFingerprint: this.clusterIdentity.fingerprint,
+      sender: this.members.ownInstanceId,
       incarnation: this.members.ownIncarnation,
       digest: this.members.digest,
-      whoAreYou,
-      settled: this.tombstones.checkCanAcknowledge(),
+      requestsIntroduction,
+      acknowledgesTombstones: this.tombstones.checkCanAcknowledge(),
     }
   }
 }
@@ -278,13 +282,18 @@ export class RumorWriter {
   private now: Millis = 0
 
   /**
-   * @param inline the largest metadata value to send in a datagram, in bytes
+   * @param maxInlineValueBytes the largest metadata value to send in a datagram, in bytes
    * @param datagram the maximum datagram size in bytes
    */
-  constructor(members: MemberTable, accusers: AccuserSource, inline: number, datagram: number) {
+  constructor(
+    members: MemberTable,
+    accusers: AccuserSource,
+    maxInlineValueBytes: number,
+    datagram: number,
+  ) {
     this.members = members
     this.accusers = accusers
-    this.maxInlineValueBytes = inline
+    this.maxInlineValueBytes = maxInlineValueBytes
     this.maxInlineTotalBytes = datagram - NON_METADATA_BYTES
   }
 
@@ -299,7 +308,7 @@ export class RumorWriter {
     if (!this.members.has(index)) return
     if ((content & RUMOR_CONTENT.introduction) !== 0) this.writeIntroduction(out, index)
     else if ((content & RUMOR_CONTENT.state) !== 0) this.writeState(out, index)
-    if ((content & RUMOR_CONTENT.facts) !== 0)
+    if ((content & RUMOR_CONTENT.metadata) !== 0)
       this.writeInlineMetadata(out, index, rumor.afterVersion)
   }
 
@@ -317,7 +326,7 @@ export class RumorWriter {
     const state = this.members.state(index)
     const disputed = state === 'suspect' || state === 'down'
     writeMemberUpdate(out, {
-      about: this.members.tag(index),
+      about: this.members.instanceId(index),
       state,
       incarnation: this.members.incarnation(index),
       accusers: disputed ? this.accusers.accusers(index) : [],
@@ -329,16 +338,16 @@ export class RumorWriter {
    * that is too large it writes a version notice instead, so that the rumor always fits in a
    * datagram.
    */
-  writeInlineMetadata(out: Writer, index: MemberIndex, after: number): void {
-    const about = this.members.tag(index)
+  writeInlineMetadata(out: Writer, index: MemberIndex, afterVersion: number): void {
+    const about = this.members.instanceId(index)
     let used = 0
-    for (const entry of metadataUpdatesAfter(about, this.members.facts(index), after)) {
+    for (const entry of metadataUpdatesAfter(about, this.members.metadata(index), afterVersion)) {
       used += metadataEntrySize(entry) + ENTRY_OVERHEAD_BYTES
       if (
         (entry.value?.length ?? 0) > this.maxInlineValueBytes ||
         used > this.maxInlineTotalBytes
       ) {
-        const version = this.members.version(index)
+        const version = this.members.metadataVersion(index)
         return writeRumor(out, { kind: 'version', about, version })
       }
       writeRumor(out, entry)
@@ -350,12 +359,12 @@ export class RumorWriter {
    * @returns the version that the receiver will have reached, which is the member's latest if all
    *   entries fit
    */
-  writeMetadata(out: Writer, index: MemberIndex, after: number): number {
-    let reached = after
+  writeMetadata(out: Writer, index: MemberIndex, afterVersion: number): number {
+    let reached = afterVersion
     for (const entry of metadataUpdatesAfter(
-      this.members.tag(index),
-      this.members.facts(index),
-      after,
+      this.members.instanceId(index),
+      this.members.metadata(index),
+      afterVersion,
     )) {
       const offset = out.length
       writeRumor(out, entry)
@@ -365,6 +374,6 @@ export class RumorWriter {
       }
       reached = entry.version
     }
-    return this.members.version(index)
+    return this.members.metadataVersion(index)
   }
 }

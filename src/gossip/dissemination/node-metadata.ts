@@ -57,7 +57,7 @@ export class NodeMetadata {
   /** What to fetch and from which member, by instance ID; bounded by `MAX_PENDING_FETCHES`. */
   private readonly pendingFetches = new Map<
     InstanceId,
-    { readonly from: MemberIndex; readonly want: FetchRequest }
+    { readonly from: MemberIndex; readonly request: FetchRequest }
   >()
   private fetchAt: Millis = NEVER
 
@@ -88,8 +88,8 @@ export class NodeMetadata {
    * `command.refused` instead.
    */
   publish(key: string, value: Uint8Array | null): void {
-    const current = this.members.facts(SELF)
-    const version = this.members.version(SELF) + 1
+    const current = this.members.metadata(SELF)
+    const version = this.members.metadataVersion(SELF) + 1
     // Copy the value, because the caller may reuse its buffer.
     const entry = { key, version, value: value && new Uint8Array(value) }
     const problem = this.validateEntry(key, value)
@@ -99,8 +99,8 @@ export class NodeMetadata {
     if (reason !== undefined) {
       return this.outbox.event({ kind: 'command.refused', command: 'publish', reason })
     }
-    this.members.setFacts(SELF, withMetadataEntry(current, entry), version)
-    this.rumors.spread(SELF, RUMOR_CONTENT.facts, version - 1)
+    this.members.setMetadata(SELF, withMetadataEntry(current, entry), version)
+    this.rumors.spread(SELF, RUMOR_CONTENT.metadata, version - 1)
     this.emitChange(SELF, key)
   }
 
@@ -116,17 +116,18 @@ export class NodeMetadata {
     isSelfIntroduction: boolean,
     now: Millis,
   ): void {
-    const index = this.members.rowOfTag(update.about)
+    const index = this.members.indexOfInstance(update.about)
     if (index === NO_MEMBER || index === SELF || isGone(this.members.state(index))) return
-    const knownVersion = this.members.version(index)
+    const knownVersion = this.members.metadataVersion(index)
     if (update.version <= knownVersion) return
-    if (update.after > knownVersion) return this.queueFetch(update.about, knownVersion, from, now)
+    if (update.previousVersion > knownVersion)
+      return this.queueFetch(update.about, knownVersion, from, now)
     const { key, version, value } = update
-    const entries = withMetadataEntry(this.members.facts(index), { key, version, value })
+    const entries = withMetadataEntry(this.members.metadata(index), { key, version, value })
     if (metadataSize(entries) > this.largestQuota * PEER_QUOTA_FACTOR)
       return this.counters.add('facts.overquota')
-    this.members.setFacts(index, entries, version)
-    if (!isSelfIntroduction) this.rumors.spread(index, RUMOR_CONTENT.facts, knownVersion)
+    this.members.setMetadata(index, entries, version)
+    if (!isSelfIntroduction) this.rumors.spread(index, RUMOR_CONTENT.metadata, knownVersion)
     this.counters.add('facts.heard')
     this.emitChange(index, key)
   }
@@ -136,10 +137,10 @@ export class NodeMetadata {
    * behind.
    */
   handleVersionNotice(update: MetadataVersionNotice, from: MemberIndex, now: Millis): void {
-    const index = this.members.rowOfTag(update.about)
+    const index = this.members.indexOfInstance(update.about)
     if (index === NO_MEMBER || index === SELF || from === NO_MEMBER) return
-    if (update.version > this.members.version(index))
-      this.queueFetch(update.about, this.members.version(index), from, now)
+    if (update.version > this.members.metadataVersion(index))
+      this.queueFetch(update.about, this.members.metadataVersion(index), from, now)
   }
 
   /** Returns the fetches that are due, grouped by the member to fetch from. */
@@ -147,8 +148,8 @@ export class NodeMetadata {
     const batches = new Map<MemberIndex, FetchRequest[]>()
     if (this.fetchAt > now) return batches
     this.fetchAt = NEVER
-    for (const { from, want } of this.pendingFetches.values()) {
-      batches.set(from, [...(batches.get(from) ?? []), want])
+    for (const { from, request } of this.pendingFetches.values()) {
+      batches.set(from, [...(batches.get(from) ?? []), request])
     }
     this.pendingFetches.clear()
     return batches
@@ -158,9 +159,14 @@ export class NodeMetadata {
     return this.fetchAt
   }
 
-  private queueFetch(about: InstanceId, after: number, from: MemberIndex, now: Millis): void {
+  private queueFetch(
+    about: InstanceId,
+    afterVersion: number,
+    from: MemberIndex,
+    now: Millis,
+  ): void {
     if (from === NO_MEMBER || this.pendingFetches.size >= MAX_PENDING_FETCHES) return
-    this.pendingFetches.set(about, { from, want: { about, after } })
+    this.pendingFetches.set(about, { from, request: { about, afterVersion } })
     this.fetchAt = Math.min(this.fetchAt, now + FETCH_BATCH_DELAY_MS)
   }
 

@@ -20,7 +20,7 @@ import {
 } from '../table/members.js'
 
 /** Bit flags for the parts of a member's data that a rumor carries. */
-export const RUMOR_CONTENT = { introduction: 1, state: 2, facts: 4 } as const
+export const RUMOR_CONTENT = { introduction: 1, state: 2, metadata: 4 } as const
 
 export interface PendingRumor {
   readonly index: MemberIndex
@@ -72,17 +72,18 @@ export class RumorQueue {
   /**
    * Queues a rumor about a member, merging it with any pending one and resetting its send count.
    */
-  spread(index: MemberIndex, content: number, after = 0): void {
+  spread(index: MemberIndex, content: number, afterVersion = 0): void {
     const existing = this.byMember.get(index)
-    const pendingMetadata = (existing?.content ?? 0) & RUMOR_CONTENT.facts
-    const from = pendingMetadata === 0 ? after : Math.min(existing?.afterVersion ?? 0, after)
+    const pendingMetadata = (existing?.content ?? 0) & RUMOR_CONTENT.metadata
+    const mergedAfterVersion =
+      pendingMetadata === 0 ? afterVersion : Math.min(existing?.afterVersion ?? 0, afterVersion)
     const merged = {
       index,
       content: content | (existing?.content ?? 0),
-      afterVersion: from,
+      afterVersion: mergedAfterVersion,
       sendCount: 0,
     }
-    if ((content & RUMOR_CONTENT.facts) === 0 && pendingMetadata !== 0)
+    if ((content & RUMOR_CONTENT.metadata) === 0 && pendingMetadata !== 0)
       merged.afterVersion = existing?.afterVersion ?? 0
     this.byMember.set(index, merged)
     if (existing?.sendCount !== 0) this.getBucket(0).push(index)
@@ -106,10 +107,10 @@ export class RumorQueue {
   countDuplicate(index: MemberIndex, times = 1): void {
     const rumor = this.byMember.get(index)
     if (rumor?.content !== RUMOR_CONTENT.introduction) return
-    const sends = Math.min(MAX_SEND_COUNT, rumor.sendCount + times)
-    if (sends === rumor.sendCount) return
-    rumor.sendCount = sends
-    this.getBucket(sends).push(index)
+    const sendCount = Math.min(MAX_SEND_COUNT, rumor.sendCount + times)
+    if (sendCount === rumor.sendCount) return
+    rumor.sendCount = sendCount
+    this.getBucket(sendCount).push(index)
   }
 
   forget(index: MemberIndex): void {
@@ -131,9 +132,13 @@ export class RumorQueue {
   fill(out: Writer, present: number, write: WriteRumor): number {
     const limit = this.retransmits * Math.ceil(log10(present + 1))
     const sent: PendingRumor[] = []
-    let misfits = 0
-    for (let sends = 0; sends < this.buckets.length && misfits < MAX_FIT_FAILURES; sends++) {
-      misfits += this.fillFromBucket(sends, { out, write, sent, misfits, limit })
+    let fitFailures = 0
+    for (
+      let sendCount = 0;
+      sendCount < this.buckets.length && fitFailures < MAX_FIT_FAILURES;
+      sendCount++
+    ) {
+      fitFailures += this.fillFromBucket(sendCount, { out, write, sent, fitFailures, limit })
     }
     for (const rumor of sent) {
       if (rumor.sendCount >= limit) this.byMember.delete(rumor.index)
@@ -144,41 +149,47 @@ export class RumorQueue {
   }
 
   private fillFromBucket(
-    sends: number,
-    into: { out: Writer; write: WriteRumor; sent: PendingRumor[]; misfits: number; limit: number },
+    sendCount: number,
+    batch: {
+      out: Writer
+      write: WriteRumor
+      sent: PendingRumor[]
+      fitFailures: number
+      limit: number
+    },
   ): number {
-    const bucket = this.getBucket(sends)
+    const bucket = this.getBucket(sendCount)
     const skipped: MemberIndex[] = []
-    let misfits = 0
+    let fitFailures = 0
     let next = 0
-    for (; next < bucket.length && into.misfits + misfits < MAX_FIT_FAILURES; next++) {
+    for (; next < bucket.length && batch.fitFailures + fitFailures < MAX_FIT_FAILURES; next++) {
       const index = bucket[next] ?? 0
       const rumor = this.byMember.get(index)
-      if (rumor?.sendCount !== sends) continue
-      if (sends >= into.limit) {
+      if (rumor?.sendCount !== sendCount) continue
+      if (sendCount >= batch.limit) {
         this.byMember.delete(index)
         continue
       }
-      const offset = into.out.length
-      into.write(into.out, rumor)
-      if (into.out.full) {
-        into.out.rewind(offset)
-        misfits++
+      const offset = batch.out.length
+      batch.write(batch.out, rumor)
+      if (batch.out.full) {
+        batch.out.rewind(offset)
+        fitFailures++
         skipped.push(index)
         continue
       }
       rumor.sendCount++
-      into.sent.push(rumor)
+      batch.sent.push(rumor)
     }
-    this.buckets[sends] =
+    this.buckets[sendCount] =
       skipped.length === 0 ? bucket.slice(next) : [...skipped, ...bucket.slice(next)]
-    return misfits
+    return fitFailures
   }
 
-  private getBucket(sends: number): MemberIndex[] {
-    assert(sends >= 0 && sends <= MAX_SEND_COUNT, "a rumor's send count is within its cap")
-    while (this.buckets.length <= sends) this.buckets.push([])
-    return this.buckets[sends] ?? []
+  private getBucket(sendCount: number): MemberIndex[] {
+    assert(sendCount >= 0 && sendCount <= MAX_SEND_COUNT, "a rumor's send count is within its cap")
+    while (this.buckets.length <= sendCount) this.buckets.push([])
+    return this.buckets[sendCount] ?? []
   }
 
   /**
@@ -187,10 +198,10 @@ export class RumorQueue {
    */
   private compactBuckets(): void {
     if (this.byMember.size === 0) this.buckets = []
-    for (const [sends, bucket] of this.buckets.entries()) {
+    for (const [sendCount, bucket] of this.buckets.entries()) {
       if (bucket.length <= 2 * this.byMember.size + MAX_STALE_ENTRIES) continue
-      this.buckets[sends] = [...new Set(bucket)].filter(
-        (index) => this.byMember.get(index)?.sendCount === sends,
+      this.buckets[sendCount] = [...new Set(bucket)].filter(
+        (index) => this.byMember.get(index)?.sendCount === sendCount,
       )
     }
   }
@@ -210,7 +221,7 @@ interface Sender {
   /** @returns the message size in bytes */
   send(
     body: { readonly kind: 'gossip' },
-    to: { readonly to: Address; readonly via: 'datagram'; readonly row: MemberIndex },
+    to: { readonly to: Address; readonly via: 'datagram'; readonly index: MemberIndex },
   ): number
 }
 
@@ -260,8 +271,8 @@ export class GossipRounds {
   private readonly messageSender: Sender
   private readonly rateLimiter: TokenBucket
   private readonly random: Random
-  private lastAt: Millis
-  private nextAt: Millis = NEVER
+  private lastRoundAt: Millis
+  private nextRoundAt: Millis = NEVER
   private notBefore: Millis = -Infinity
 
   constructor(
@@ -280,24 +291,24 @@ export class GossipRounds {
     this.messageSender = deps.messageSender
     this.rateLimiter = new TokenBucket(settings.bandwidth, now)
     this.random = random
-    this.lastAt = now - settings.gossipPeriod
+    this.lastRoundAt = now - settings.gossipPeriod
   }
 
   /** Schedules a round if rumors are pending and there is another member to send them to. */
   scheduleRound(now: Millis): void {
     const urgent = this.rumors.urgentRounds > 0
-    if ((this.nextAt !== NEVER && !urgent) || !this.rumors.hasPending) return
+    if ((this.nextRoundAt !== NEVER && !urgent) || !this.rumors.hasPending) return
     if (this.members.presentOthers === 0) return
     const { gossipPeriod } = this.settings
     const gap = urgent ? Math.min(URGENT_ROUND_INTERVAL_MS, gossipPeriod) : gossipPeriod
-    const soonest = Math.max(now, this.lastAt + gap, this.notBefore)
-    this.nextAt = Math.min(this.nextAt, soonest)
+    const soonest = Math.max(now, this.lastRoundAt + gap, this.notBefore)
+    this.nextRoundAt = Math.min(this.nextRoundAt, soonest)
   }
 
   wake(now: Millis): void {
-    if (now < this.nextAt) return
-    this.nextAt = NEVER
-    this.lastAt = now
+    if (now < this.nextRoundAt) return
+    this.nextRoundAt = NEVER
+    this.lastRoundAt = now
     this.rumors.urgentRounds = Math.max(0, this.rumors.urgentRounds - 1)
     if (!this.rumors.hasPending || !this.rateLimiter.refillAndCheck(now)) return
     const { gossipFanout, skipSuspects } = this.settings
@@ -316,19 +327,19 @@ export class GossipRounds {
    * previous round.
    */
   postponeUntil(until: Millis): void {
-    this.notBefore = Math.min(until, this.lastAt + MAX_POSTPONEMENT_MS)
-    if (this.nextAt !== NEVER) this.nextAt = Math.max(this.nextAt, this.notBefore)
+    this.notBefore = Math.min(until, this.lastRoundAt + MAX_POSTPONEMENT_MS)
+    if (this.nextRoundAt !== NEVER) this.nextRoundAt = Math.max(this.nextRoundAt, this.notBefore)
   }
 
   get wakeAt(): Millis {
-    return this.nextAt
+    return this.nextRoundAt
   }
 
   private gossipTo(index: MemberIndex): void {
     if (!this.rumors.hasPending) return
     const to = this.members.identity(index).address
     this.rateLimiter.spend(
-      this.messageSender.send({ kind: 'gossip' }, { to, via: 'datagram', row: index }),
+      this.messageSender.send({ kind: 'gossip' }, { to, via: 'datagram', index }),
     )
   }
 }

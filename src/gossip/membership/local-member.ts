@@ -234,12 +234,15 @@ export class LocalMember {
   }
 
   /**
-   * Starts a generation above `beyond`, for example after this node left or was reported as having
+   * Starts a generation above `minExclusive`, for example after this node left or was reported as having
    * left.
    */
-  startNewGeneration(now: Millis, beyond = this.deps.members.identity(SELF).generation): boolean {
+  startNewGeneration(
+    now: Millis,
+    minExclusive = this.deps.members.identity(SELF).generation,
+  ): boolean {
     const seconds = Math.floor(this.deps.clocks.timeAt(now) / 1000)
-    return this.switchGeneration(Math.max(beyond + 1, seconds), now)
+    return this.switchGeneration(Math.max(minExclusive + 1, seconds), now)
   }
 
   /**
@@ -269,7 +272,7 @@ export class LocalMember {
    */
   private persistGeneration(): void {
     if (this.abandonedGeneration > 0)
-      this.persistNumber(GOSSIP_STORAGE_KEYS.outrun, this.abandonedGeneration)
+      this.persistNumber(GOSSIP_STORAGE_KEYS.abandonedGeneration, this.abandonedGeneration)
     this.persistNumber(GOSSIP_STORAGE_KEYS.generation, this.nextIdentity.generation)
   }
 
@@ -290,12 +293,12 @@ export class LocalMember {
     const previous = members.identity(SELF)
     this.currentPhase = 'running'
     if (previous.generation !== this.nextIdentity.generation) {
-      const metadata = members.facts(SELF)
-      const version = members.version(SELF)
-      members.renew(SELF, { identity: this.nextIdentity, state: 'alive', incarnation: 0 }, now)
-      members.setFacts(SELF, metadata, version)
+      const metadata = members.metadata(SELF)
+      const version = members.metadataVersion(SELF)
+      members.replaceGeneration(SELF, { identity: this.nextIdentity, state: 'alive', incarnation: 0 }, now)
+      members.setMetadata(SELF, metadata, version)
     }
-    rumors.spread(SELF, RUMOR_CONTENT.introduction | RUMOR_CONTENT.facts)
+    rumors.spread(SELF, RUMOR_CONTENT.introduction | RUMOR_CONTENT.metadata)
     if (previous.generation === this.nextIdentity.generation) {
       outbox.event({ kind: 'gossip.started', self: this.nextIdentity })
     } else {
@@ -316,7 +319,7 @@ export class LocalMember {
     this.nextLastSeenWriteAt = now + LAST_SEEN_INTERVAL_MS
     if (this.isStale) return
     this.deps.outbox.persist(
-      GOSSIP_STORAGE_KEYS.seen,
+      GOSSIP_STORAGE_KEYS.lastSeenAt,
       encodeStoredNumber(Math.max(0, this.deps.clocks.timeAt(now))),
     )
   }

@@ -42,7 +42,7 @@ export interface MemberTransitionsDeps {
   readonly rtt: RttEstimator
   readonly viewDebouncer: ViewDebouncer
   readonly counters: Counters
-  readonly wall: WallTime
+  readonly wallTime: WallTime
   readonly clocks: Pick<ClusterClock, 'handleMemberGone'>
 }
 
@@ -74,7 +74,7 @@ export class MemberTransitions {
    * @returns its index, or `NO_MEMBER` if rejected
    */
   admit(identity: Identity, incarnation: Incarnation, now: Millis): MemberIndex {
-    const current = this.members.rowOf(identity)
+    const current = this.members.indexOfIdentity(identity)
     const wasPresent = current !== NO_MEMBER && this.members.isPresent(current)
     const index = this.storeInstance({ identity, state: 'alive', incarnation }, now)
     if (index === NO_MEMBER) return index
@@ -97,7 +97,7 @@ export class MemberTransitions {
     now: Millis,
     emitTombstoneEvent = true,
   ): MemberIndex {
-    const before = this.members.rowOf(member.identity)
+    const before = this.members.indexOfIdentity(member.identity)
     const wasPresent = before !== NO_MEMBER && this.members.isPresent(before)
     const hadSameState = before !== NO_MEMBER && this.members.state(before) === member.state
     const index = this.storeInstance(member, now)
@@ -241,7 +241,7 @@ export class MemberTransitions {
   }
 
   resolveAccuser(accusation: Accusation): Accuser {
-    const index = this.members.rowOfTag(accusation.by)
+    const index = this.members.indexOfInstance(accusation.by)
     const identity = index === NO_MEMBER ? undefined : this.members.identity(index)
     const name = identity?.name ?? `unknown ${accusation.by.toString(16)}`
     return { name, hostId: identity?.hostId ?? null, phi: accusation.phi }
@@ -271,9 +271,9 @@ export class MemberTransitions {
   }
 
   private upsert(member: KnownMember, now: Millis): MemberIndex {
-    const current = this.members.rowOf(member.identity)
+    const current = this.members.indexOfIdentity(member.identity)
     if (current === NO_MEMBER) return this.add(member, now)
-    this.members.renew(current, member, now)
+    this.members.replaceGeneration(current, member, now)
     return current
   }
 
@@ -322,7 +322,7 @@ export class MemberTransitions {
 
   private persist(index: MemberIndex, now: Millis): void {
     if (index === SELF) return
-    const since = this.deps.wall.at(this.members.since(index))
+    const since = this.deps.wallTime.at(this.members.since(index))
     this.deps.store.save(this.members.member(index), since, now)
     this.changedAt = now
   }

@@ -31,16 +31,16 @@ export function preloadMembers(
   const { members } = deps
   members.reserve(presets.length)
   for (const { identity, facts, version } of presets) {
-    if (members.rowOf(identity) !== NO_MEMBER) continue
+    if (members.indexOfIdentity(identity) !== NO_MEMBER) continue
     const index = members.add({ identity, state: 'alive', incarnation: 0 }, now)
-    if (index !== NO_MEMBER) members.setFacts(index, facts, version)
+    if (index !== NO_MEMBER) members.setMetadata(index, facts, version)
   }
   finishPreload(deps, now)
 }
 
 /** Fills another node's table by copying an already preloaded one. */
 export function preloadFromTable(source: MemberTable, deps: PresetDeps, now: Millis): void {
-  deps.members.copy(source)
+  deps.members.copyFrom(source)
   finishPreload(deps, now)
 }
 

@@ -22,7 +22,7 @@ const MIN_ATTEMPT_INTERVAL_MS: Millis = 250
 export type ReconnectAttempt =
   | { readonly kind: 'member'; readonly index: MemberIndex }
   | { readonly kind: 'seed'; readonly address: Address }
-  | { readonly kind: 'missing'; readonly stranger: UnverifiedMember }
+  | { readonly kind: 'missing'; readonly member: UnverifiedMember }
 
 export class Reconnector {
   private readonly clusterRate: number
@@ -30,7 +30,7 @@ export class Reconnector {
   private readonly seeds: SeedList
   private readonly missing: MissingMembers
   private readonly random: Random
-  private nextAt: Millis = NEVER
+  private nextAttemptAt: Millis = NEVER
 
   /** @param clusterRate attempts per second across the whole cluster */
   constructor(
@@ -48,13 +48,13 @@ export class Reconnector {
   }
 
   start(now: Millis): void {
-    this.nextAt = now + this.random.between(0, this.interval)
+    this.nextAttemptAt = now + this.random.between(0, this.interval)
   }
 
   /** Returns a random target if an attempt is due. */
   takeDueAttempt(now: Millis): ReconnectAttempt | undefined {
-    if (now < this.nextAt) return undefined
-    this.nextAt = now + this.interval * this.random.between(0.5, 1.5)
+    if (now < this.nextAttemptAt) return undefined
+    this.nextAttemptAt = now + this.interval * this.random.between(0.5, 1.5)
     const attempts = this.listCandidates()
     return attempts.length === 0 ? undefined : this.random.pick(attempts)
   }
@@ -67,7 +67,7 @@ export class Reconnector {
   }
 
   get wakeAt(): Millis {
-    return this.nextAt
+    return this.nextAttemptAt
   }
 
   private get interval(): Millis {
@@ -78,8 +78,8 @@ export class Reconnector {
     const attempts: ReconnectAttempt[] = this.seeds
       .listUnjoined()
       .map((address) => ({ kind: 'seed', address }))
-    for (const stranger of this.missing.pruneAndListToPing())
-      attempts.push({ kind: 'missing', stranger })
+    for (const member of this.missing.pruneAndListToPing())
+      attempts.push({ kind: 'missing', member })
     if (this.members.count('down') === 0) return attempts
     for (let index = SELF + 1; index < this.members.end; index++) {
       if (this.members.has(index) && this.members.state(index) === 'down')

@@ -25,7 +25,7 @@ export function restoreMembers(
   restored: RestoredGossipState,
   minTombstoneAge: Millis,
   deps: {
-    readonly wall: WallTime
+    readonly wallTime: WallTime
     readonly transitions: MemberTransitions
     readonly unverifiedMembers: UnverifiedMembers
     readonly seeds: SeedList
@@ -34,7 +34,7 @@ export function restoreMembers(
   now: Millis,
 ): readonly HostId[] {
   const stale: StoredMember[] = []
-  const downtime = deps.wall.at(now) - restored.seen
+  const downtime = deps.wallTime.at(now) - restored.seen
   const isStale = downtime >= minTombstoneAge || downtime < -MAX_CLOCK_SLEW_MS
   for (const member of restored.members) {
     if (member.identity.hostId === restored.hostId) continue
@@ -61,10 +61,10 @@ function compareByLastAlive(one: StoredMember, other: StoredMember): number {
 
 function restoreInactiveMember(
   member: StoredMember,
-  deps: { readonly wall: WallTime; readonly transitions: MemberTransitions },
+  deps: { readonly wallTime: WallTime; readonly transitions: MemberTransitions },
   now: Millis,
 ): void {
-  const since = Math.min(now, deps.wall.toMonotonic(member.since))
+  const since = Math.min(now, deps.wallTime.toMonotonic(member.since))
   const { identity, state, incarnation } = member
   deps.transitions.restore({ identity, state, incarnation }, since)
 }

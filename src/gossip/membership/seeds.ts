@@ -39,7 +39,7 @@ interface Seed {
   readonly hadLeft: boolean
   tries: number
   /** The instance that last responded at this address, or 0. */
-  tag: InstanceId
+  instanceId: InstanceId
   /** The seed counts as belonging to another cluster while `tries` is below this. */
   foreignUntil: number
   /** Whether the last ping was acked by a node that this node does not admit. */
@@ -104,8 +104,8 @@ export class SeedList {
     seed.tries = 0
     seed.foreignUntil = 0
     seed.isRejected = false
-    if (seed.tag === member.tag) return
-    seed.tag = member.tag
+    if (seed.instanceId === member.tag) return
+    seed.instanceId = member.tag
     this.outbox.event({ kind: 'seed.joined', address, member })
     if (this.hasJoined) return
     this.hasJoined = true
@@ -166,7 +166,7 @@ export class SeedList {
 
   /** Whether the instance that last responded at the seed's address is a present member. */
   private isJoined(seed: Seed): boolean {
-    const index = this.members.rowOfTag(seed.tag)
+    const index = this.members.indexOfInstance(seed.instanceId)
     return index !== NO_MEMBER && this.members.isPresent(index)
   }
 
@@ -185,7 +185,7 @@ function createSeed(address: Address): Seed {
     isFallback: false,
     hadLeft: false,
     tries: 0,
-    tag: 0,
+    instanceId: 0,
     foreignUntil: 0,
     isRejected: false,
   }

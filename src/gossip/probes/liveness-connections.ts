@@ -30,7 +30,7 @@ const MAX_RECONNECT_DELAY_MS: Millis = 32 * RECONNECT_DELAY_MS
 
 export interface MonitoredInstance {
   readonly index: MemberIndex
-  readonly tag: InstanceId
+  readonly instanceId: InstanceId
 }
 
 interface LivenessConnection extends MonitoredInstance {
@@ -61,12 +61,12 @@ export class LivenessConnections {
     if (peers === this.peers) return
     const previous = this.connections
     this.peers = peers
-    this.connections = peers.map(({ index, tag }) => {
-      const existing = previous.find((connection) => connection.tag === tag)
+    this.connections = peers.map(({ index, instanceId }) => {
+      const existing = previous.find((connection) => connection.instanceId === instanceId)
       if (existing !== undefined) return existing
       return {
         index,
-        tag,
+        instanceId,
         opened: false,
         nextPingAt: now + CONNECT_DELAY_MS,
         reconnectDelayMs: RECONNECT_DELAY_MS,
@@ -98,8 +98,8 @@ export class LivenessConnections {
    */
   handleClosed(address: Address, now: Millis): MemberIndex {
     for (const connection of this.connections) {
-      const { index, tag } = connection
-      if (!this.members.isPresent(index) || this.members.tag(index) !== tag) continue
+      const { index, instanceId } = connection
+      if (!this.members.isPresent(index) || this.members.instanceId(index) !== instanceId) continue
       if (this.members.identity(index).address !== address || !connection.opened) continue
       if (!connection.isBroken) {
         connection.isBroken = true

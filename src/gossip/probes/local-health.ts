@@ -31,8 +31,8 @@ export class LocalHealth {
     return this.current
   }
 
-  worsen(by: number): void {
-    this.setScore(this.current + by)
+  worsen(amount: number): void {
+    this.setScore(this.current + amount)
   }
 
   /** Called when a probe is acked. */
@@ -116,7 +116,7 @@ export class IsolationGuard {
   }
 
   /** Discounts a pause of this process, during which it could not receive responses. */
-  compensateForPause(by: Millis): void {
-    this.lastConnectivityAt += by
+  compensateForPause(amount: Millis): void {
+    this.lastConnectivityAt += amount
   }
 }

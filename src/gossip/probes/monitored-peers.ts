@@ -28,7 +28,7 @@ const PROBE_SLACK_FRACTION = 1 / 12
 
 interface MonitoredPeer {
   readonly index: MemberIndex
-  readonly tag: InstanceId
+  readonly instanceId: InstanceId
   readonly accrual: PhiAccrual
   /** When the next heartbeat probe is due. */
   nextProbeAt: Millis
@@ -108,7 +108,7 @@ export class MonitoredPeers {
   /**
    * The monitored peers. The array identity stays the same until they are reselected or dropped.
    */
-  get subjects(): readonly { readonly index: MemberIndex; readonly tag: InstanceId }[] {
+  get subjects(): readonly { readonly index: MemberIndex; readonly instanceId: InstanceId }[] {
     return this.peers
   }
 
@@ -162,8 +162,8 @@ export class MonitoredPeers {
       ...this.peers.map(({ accrual }) => this.earliestThresholdTime(accrual)),
     )
     this.scheduleThresholdCheck(now)
-    return this.peers.flatMap(({ index, tag, accrual }) => {
-      if (tag !== this.members.tag(index)) return []
+    return this.peers.flatMap(({ index, instanceId, accrual }) => {
+      if (instanceId !== this.members.instanceId(index)) return []
       const phi = accrual.phi(now)
       return phi >= threshold ? [{ index, phi, since: accrual.expectedAt }] : []
     })
@@ -175,12 +175,12 @@ export class MonitoredPeers {
     this.scheduleThresholdCheck(now)
   }
 
-  compensateForPause(by: Millis): void {
+  compensateForPause(duration: Millis): void {
     for (const peer of this.peers) {
-      peer.accrual.compensateForPause(by)
-      peer.nextProbeAt += by
+      peer.accrual.compensateForPause(duration)
+      peer.nextProbeAt += duration
     }
-    this.nextThresholdAt += by
+    this.nextThresholdAt += duration
     this.updateNextProbe()
   }
 
@@ -221,17 +221,22 @@ export class MonitoredPeers {
     this.reselectAt = NEVER
     const previous = this.peers
     const period = this.settings.edgePeriod
-    const { rows, least } = findNeighbours(this.members, SELF, this.ringCount(), clockwiseDistance)
-    this.selectedForInstance = this.members.ownTag
-    this.nearestDistances = least
-    this.peers = rows.map((index) => {
-      const tag = this.members.tag(index)
-      const existing = previous.find((peer) => peer.tag === tag)
+    const { neighbours, distances } = findNeighbours(
+      this.members,
+      SELF,
+      this.ringCount(),
+      clockwiseDistance,
+    )
+    this.selectedForInstance = this.members.ownInstanceId
+    this.nearestDistances = distances
+    this.peers = neighbours.map((index) => {
+      const instanceId = this.members.instanceId(index)
+      const existing = previous.find((peer) => peer.instanceId === instanceId)
       if (existing !== undefined) return existing
       const accrual = new PhiAccrual(this.settings, period, now, PROBE_SLACK_FRACTION)
       return {
         index,
-        tag,
+        instanceId,
         accrual,
         nextProbeAt: now + this.random.between(0, period),
         hasHeartbeat: false,
@@ -250,12 +255,15 @@ export class MonitoredPeers {
   private affectsSelection(index: MemberIndex): boolean {
     const { members, nearestDistances } = this
     if (this.isMonitored(index)) return true
-    if (nearestDistances.length !== this.ringCount() || this.selectedForInstance !== members.ownTag)
+    if (nearestDistances.length !== this.ringCount() || this.selectedForInstance !== members.ownInstanceId)
       return true
     if (!members.isPresent(index)) return false
-    const tag = members.tag(index)
+    const instanceId = members.instanceId(index)
     const gap = (ring: number): number =>
-      clockwiseDistance(ringPosition(this.selectedForInstance, ring), ringPosition(tag, ring))
+      clockwiseDistance(
+        ringPosition(this.selectedForInstance, ring),
+        ringPosition(instanceId, ring),
+      )
     return nearestDistances.some((nearest, ring) => gap(ring) < nearest)
   }
 
@@ -288,7 +296,7 @@ export function findSubjects(
   index: MemberIndex,
   ringCount: number,
 ): MemberIndex[] {
-  return findNeighbours(members, index, ringCount, clockwiseDistance).rows
+  return findNeighbours(members, index, ringCount, clockwiseDistance).neighbours
 }
 
 /** The distinct predecessors of a member on the hash rings: the peers that monitor it. */
@@ -297,7 +305,7 @@ export function findObservers(
   index: MemberIndex,
   ringCount: number,
 ): MemberIndex[] {
-  return findNeighbours(members, index, ringCount, counterclockwiseDistance).rows
+  return findNeighbours(members, index, ringCount, counterclockwiseDistance).neighbours
 }
 
 /**
@@ -311,21 +319,23 @@ export function findAllObservers(
   const present = listPresentExcept(members, NO_MEMBER)
   if (present.length - 1 <= ringCount)
     return new Map(present.map((index) => [index, listPresentExcept(members, index)]))
-  const found = new Map(present.map((index): [MemberIndex, MemberIndex[]] => [index, []]))
+  const observersByMember = new Map(
+    present.map((index): [MemberIndex, MemberIndex[]] => [index, []]),
+  )
   for (let ring = 0; ring < ringCount; ring++) {
     const positions = present.map((index) => ({
-      row: index,
-      at: ringPosition(members.tag(index), ring),
+      index,
+      at: ringPosition(members.instanceId(index), ring),
     }))
     positions.sort((one, other) => one.at - other.at)
-    let previous = at(positions, positions.length - 1).row
-    for (const { row: index } of positions) {
-      const observers = assertDefined(found.get(index), 'a present member')
+    let previous = at(positions, positions.length - 1).index
+    for (const { index } of positions) {
+      const observers = assertDefined(observersByMember.get(index), 'a present member')
       if (!observers.includes(previous)) observers.push(previous)
       previous = index
     }
   }
-  return found
+  return observersByMember
 }
 
 type Distance = (from: number, to: number) => number
@@ -343,23 +353,30 @@ function findNeighbours(
   index: MemberIndex,
   ringCount: number,
   distance: Distance,
-): { readonly rows: MemberIndex[]; readonly least: readonly number[] } {
+): { readonly neighbours: MemberIndex[]; readonly distances: readonly number[] } {
   if (members.present - 1 <= ringCount)
-    return { rows: listPresentExcept(members, index), least: [] }
+    return { neighbours: listPresentExcept(members, index), distances: [] }
   const nearest = Array.from({ length: ringCount }, () => NO_MEMBER)
-  const least = Array.from({ length: ringCount }, () => Infinity)
-  const own = Array.from({ length: ringCount }, (_, ring) => ringPosition(members.tag(index), ring))
+  const distances = Array.from({ length: ringCount }, () => Infinity)
+  const ownPositions = Array.from({ length: ringCount }, (_, ring) =>
+    ringPosition(members.instanceId(index), ring),
+  )
   for (let other = 0; other < members.end; other++) {
     if (other === index || !members.isPresent(other)) continue
-    const tag = members.tag(other)
+    const instanceId = members.instanceId(other)
     for (let ring = 0; ring < ringCount; ring++) {
-      const gap = distance(at(own, ring), ringPosition(tag, ring))
-      if (gap >= at(least, ring)) continue
-      least[ring] = gap
+      const gap = distance(at(ownPositions, ring), ringPosition(instanceId, ring))
+      if (gap >= at(distances, ring)) continue
+      distances[ring] = gap
       nearest[ring] = other
     }
   }
-  return { rows: [...new Set(nearest)].filter((found) => found !== NO_MEMBER), least }
+  return {
+    neighbours: [...new Set(nearest)].filter(
+      (observersByMember) => observersByMember !== NO_MEMBER,
+    ),
+    distances,
+  }
 }
 
 /** All other present members. In a very small cluster every member monitors all of these. */
@@ -375,6 +392,6 @@ function listPresentExcept(members: MemberTable, index: MemberIndex): MemberInde
  * An instance's position on a hash ring. Collisions are very rare; observer and subject then both
  * prefer the lower member index.
  */
-function ringPosition(tag: InstanceId, ring: number): number {
-  return scramble(scramble(tag | 0, ring + 1), Math.floor(tag / 4294967296))
+function ringPosition(instanceId: InstanceId, ring: number): number {
+  return scramble(scramble(instanceId | 0, ring + 1), Math.floor(instanceId / 4294967296))
 }

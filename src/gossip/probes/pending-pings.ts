@@ -22,14 +22,14 @@ const MAX_TIMED_OUT_PINGS = 256
 
 export type PingPurpose =
   /** A final ping to a suspect, just before this node marks it down. */
-  | { readonly kind: 'check'; readonly index: MemberIndex }
+  | { readonly kind: 'final-ping'; readonly index: MemberIndex }
   /** A ping over TCP, to open or refresh a liveness connection or to test a new connection. */
-  | { readonly kind: 'call'; readonly index: MemberIndex }
+  | { readonly kind: 'tcp'; readonly index: MemberIndex }
   /** Verifies another node's down report before accepting it. */
-  | { readonly kind: 'verify'; readonly index: MemberIndex; readonly claim: MemberUpdate }
+  | { readonly kind: 'verify'; readonly index: MemberIndex; readonly report: MemberUpdate }
   /** Verifies a node known only from gossip before admitting it. */
   | {
-      readonly kind: 'stranger'
+      readonly kind: 'unverified-member'
       readonly identity: Identity
       readonly incarnation: Incarnation
     }
@@ -57,7 +57,7 @@ export class PendingPings {
   private readonly pending = new Map<number, PendingPing>()
   /** Send times by sequence number. */
   private readonly timedOut = new BoundedMap<number, Millis>(MAX_TIMED_OUT_PINGS)
-  private earliest: Millis = NEVER
+  private earliestDeadline: Millis = NEVER
 
   constructor(random: Random) {
     this.lastSeq = random.bits()
@@ -85,7 +85,7 @@ export class PendingPings {
   add(purpose: PingPurpose, now: Millis, timeout: Millis): PendingPing {
     const ping = { seq: this.nextSeq(), purpose, sentAt: now, deadline: now + timeout }
     this.pending.set(ping.seq, ping)
-    this.earliest = Math.min(this.earliest, ping.deadline)
+    this.earliestDeadline = Math.min(this.earliestDeadline, ping.deadline)
     return ping
   }
 
@@ -102,12 +102,12 @@ export class PendingPings {
 
   /** Removes and returns the pings that timed out, oldest first. */
   takeExpired(now: Millis): PendingPing[] {
-    if (now < this.earliest) return []
+    if (now < this.earliestDeadline) return []
     const expired: PendingPing[] = []
-    this.earliest = NEVER
+    this.earliestDeadline = NEVER
     for (const ping of this.pending.values()) {
       if (ping.deadline <= now) expired.push(ping)
-      else this.earliest = Math.min(this.earliest, ping.deadline)
+      else this.earliestDeadline = Math.min(this.earliestDeadline, ping.deadline)
     }
     for (const { seq, sentAt } of expired) {
       this.pending.delete(seq)
@@ -132,14 +132,14 @@ export class PendingPings {
   }
 
   /** Extends every deadline by the length of a pause of this process. */
-  compensateForPause(by: Millis): void {
+  compensateForPause(duration: Millis): void {
     for (const [seq, ping] of this.pending) {
-      this.pending.set(seq, { ...ping, deadline: ping.deadline + by })
+      this.pending.set(seq, { ...ping, deadline: ping.deadline + duration })
     }
-    this.earliest += by
+    this.earliestDeadline += duration
   }
 
   get wakeAt(): Millis {
-    return this.earliest
+    return this.earliestDeadline
   }
 }

@@ -159,8 +159,8 @@ export class PhiAccrual {
   }
 
   /** Discounts a pause of this process, which is not the peer's silence. */
-  compensateForPause(by: Millis): void {
-    this.lastArrival += by
-    this.lastHeartbeat += by
+  compensateForPause(duration: Millis): void {
+    this.lastArrival += duration
+    this.lastHeartbeat += duration
   }
 }

@@ -54,7 +54,7 @@ interface ProbeSettings {
 export interface Probe {
   readonly seq: number
   readonly index: MemberIndex
-  readonly tag: InstanceId
+  readonly instanceId: InstanceId
   /** Whether the ack counts as a heartbeat of a monitored peer. */
   readonly isHeartbeat: boolean
   /**
@@ -113,7 +113,7 @@ export class Prober {
    * the present members, each of which has at most one.
    */
   private probes: Probe[] = []
-  private nextPeriod: Millis
+  private nextPeriodAt: Millis
 
   constructor(settings: ProbeSettings, deps: ProberDeps, random: Random, now: Millis) {
     this.settings = settings
@@ -126,7 +126,7 @@ export class Prober {
     this.probeOrder = deps.probeOrder
     this.monitoredPeers = deps.monitoredPeers
     this.random = random
-    this.nextPeriod = now + random.between(0, settings.probePeriod)
+    this.nextPeriodAt = now + random.between(0, settings.probePeriod)
   }
 
   // Outgoing probes.
@@ -147,11 +147,11 @@ export class Prober {
       this.removeProbe(seq)
       this.pendingPings.recordTimeout(seq, startedAt)
     }
-    const isProbeRound = now >= this.nextPeriod
+    const isProbeRound = now >= this.nextPeriodAt
     for (const index of this.monitoredPeers.takeDueProbes(now, isProbeRound))
       this.startProbe(index, now, true)
     if (!isProbeRound) return failed
-    this.nextPeriod = now + this.settings.probePeriod * this.periodMultiplier(now)
+    this.nextPeriodAt = now + this.settings.probePeriod * this.periodMultiplier(now)
     const index = this.probeOrder.takeNext()
     if (index !== undefined) this.startProbe(index, now, false)
     return failed
@@ -170,11 +170,11 @@ export class Prober {
   private startProbe(index: MemberIndex, now: Millis, isHeartbeat: boolean, isRetry = false): void {
     if (index === SELF || isGone(this.members.state(index)) || this.isProbing(index)) return
     const seq = this.pendingPings.nextSeq()
-    const tag = this.members.tag(index)
+    const instanceId = this.members.instanceId(index)
     this.probes.push({
       seq,
       index,
-      tag,
+      instanceId,
       isHeartbeat,
       isRetry,
       startedAt: now,
@@ -185,14 +185,14 @@ export class Prober {
     })
     const { address } = this.members.identity(index)
     this.messageSender.send(
-      { kind: 'ping', seq, target: tag },
-      { to: address, via: 'datagram', row: index },
+      { kind: 'ping', seq, target: instanceId },
+      { to: address, via: 'datagram', index },
     )
   }
 
   /** Escalates a probe whose direct ack is late to indirect probes and a TCP ping. */
   private sendPingReq(probe: Probe, now: Millis): void {
-    const { seq, index, tag: target } = probe
+    const { seq, index, instanceId: target } = probe
     const { address } = this.members.identity(index)
     const timeout = this.settings.relayWait * this.health.multiplier
     const relays = pickRandomMembers(this.members, this.random, this.settings.relays, index)
@@ -200,10 +200,7 @@ export class Prober {
     probe.deadline = now + timeout + this.rtt.slowMemberAllowance(index)
     probe.pendingRelays = relays
     if (this.settings.streamPing)
-      this.messageSender.send(
-        { kind: 'ping', seq, target },
-        { to: address, via: 'stream', row: index },
-      )
+      this.messageSender.send({ kind: 'ping', seq, target }, { to: address, via: 'stream', index })
     const request = {
       kind: 'ping-req',
       seq,
@@ -213,7 +210,7 @@ export class Prober {
     } as const
     for (const relay of relays) {
       const to = this.members.identity(relay).address
-      this.messageSender.send(request, { to, via: 'datagram', row: relay })
+      this.messageSender.send(request, { to, via: 'datagram', index: relay })
     }
   }
 
@@ -225,14 +222,14 @@ export class Prober {
    */
   handleAck(
     seq: number,
-    { row: index, tag }: { readonly row: MemberIndex; readonly tag: InstanceId },
+    { index, instanceId }: { readonly index: MemberIndex; readonly instanceId: InstanceId },
     via: Channel | 'relay',
     now: Millis,
   ): boolean | undefined {
     const probe = this.removeProbe(seq)
     if (probe === undefined) return undefined
     this.isolation.recordConnectivity(now)
-    if (probe.tag !== tag || index === NO_MEMBER) return false
+    if (probe.instanceId !== instanceId || index === NO_MEMBER) return false
     this.health.improve()
     if (via === 'datagram') this.rtt.recordAck(index, probe.startedAt, now)
     if (probe.isHeartbeat) this.monitoredPeers.recordHeartbeat(index, now)
@@ -285,7 +282,7 @@ export class Prober {
     const { seq } = this.pendingPings.add(purpose, now, timeout)
     const { address, tag } = this.members.identity(index)
     const introduce = purpose.kind === 'revive'
-    const to = { to: address, via: 'datagram', row: index, introduce } as const
+    const to = { to: address, via: 'datagram', index, introduce } as const
     this.messageSender.send({ kind: 'ping', seq, target: tag }, to)
     return true
   }
@@ -294,12 +291,12 @@ export class Prober {
    * Pings a member over TCP only, on the liveness connection or a new one. The connection is
    * refused if no process listens.
    */
-  pingByStream(index: MemberIndex, now: Millis, on: 'held' | 'new'): void {
+  pingByStream(index: MemberIndex, now: Millis, connection: 'held' | 'new'): void {
     if (this.pendingPings.isFull) return
-    const { seq } = this.pendingPings.add({ kind: 'call', index }, now, STREAM_PING_TIMEOUT_MS)
+    const { seq } = this.pendingPings.add({ kind: 'tcp', index }, now, STREAM_PING_TIMEOUT_MS)
     const { address, tag } = this.members.identity(index)
-    const hold = on === 'held' ? 'own' : undefined
-    const to = { to: address, via: 'stream', row: index, skipRumors: true, hold } as const
+    const hold = connection === 'held' ? 'own' : undefined
+    const to = { to: address, via: 'stream', index, skipRumors: true, hold } as const
     this.messageSender.send({ kind: 'ping', seq, target: tag }, to)
   }
 
@@ -316,8 +313,13 @@ export class Prober {
   ): boolean {
     if (this.pendingPings.isFull) return false
     const { seq } = this.pendingPings.add(purpose, now, timeout)
-    const hello = { to: address, via: 'datagram', introduce: true, whoAreYou: true } as const
-    this.messageSender.send({ kind: 'ping', seq, target }, hello)
+    const sendOptions = {
+      to: address,
+      via: 'datagram',
+      introduce: true,
+      requestsIntroduction: true,
+    } as const
+    this.messageSender.send({ kind: 'ping', seq, target }, sendOptions)
     return true
   }
 
@@ -332,18 +334,18 @@ export class Prober {
     from: PingSender,
     introductionRequested: boolean,
   ): void {
-    const known = from.index !== NO_MEMBER
-    const mistaken = ping.target !== NO_INSTANCE && ping.target !== this.members.ownTag
+    const isKnown = from.index !== NO_MEMBER
+    const isWrongInstance = ping.target !== NO_INSTANCE && ping.target !== this.members.ownInstanceId
     this.messageSender.send(
-      { kind: mistaken ? 'mistaken' : 'ack', seq: ping.seq },
+      { kind: isWrongInstance ? 'wrong-instance' : 'ack', seq: ping.seq },
       {
         to: from.to,
         via: from.via,
-        row: from.index,
-        introduce: introductionRequested || mistaken,
-        whoAreYou: !known && !from.introducesItself,
+        index: from.index,
+        introduce: introductionRequested || isWrongInstance,
+        requestsIntroduction: !isKnown && !from.introducesItself,
         // A member that pings over a stream may keep it open as a liveness connection.
-        hold: known && from.via === 'stream' ? 'kept' : undefined,
+        hold: isKnown && from.via === 'stream' ? 'kept' : undefined,
       },
     )
   }
@@ -362,10 +364,10 @@ export class Prober {
       now,
       Math.min(request.nackTimeout, MAX_RELAY_TIMEOUT_MS),
     )
-    const index = this.members.rowOfTag(target)
+    const index = this.members.indexOfInstance(target)
     this.messageSender.send(
       { kind: 'ping', seq, target },
-      { to: request.address, via: 'datagram', row: index },
+      { to: request.address, via: 'datagram', index },
     )
   }
 
@@ -386,7 +388,7 @@ export class Prober {
   // Scheduling.
 
   get wakeAt(): Millis {
-    let earliest = Math.min(this.nextPeriod, this.monitoredPeers.wakeAt)
+    let earliest = Math.min(this.nextPeriodAt, this.monitoredPeers.wakeAt)
     for (const probe of this.probes) earliest = Math.min(earliest, probe.deadline)
     return this.members.present > 1 ? earliest : this.probes.length > 0 ? earliest : NEVER
   }
@@ -396,9 +398,9 @@ export class Prober {
   }
 
   /** Extends every deadline by the length of a pause of this process. */
-  compensateForPause(by: Millis): void {
-    for (const probe of this.probes) probe.deadline += by
-    this.nextPeriod += by
+  compensateForPause(duration: Millis): void {
+    for (const probe of this.probes) probe.deadline += duration
+    this.nextPeriodAt += duration
   }
 
   /**

@@ -57,10 +57,10 @@ export class ViewDebouncer {
   private reportedConflicts: NamesAndAddresses = { names: new Set(), addresses: new Set() }
   /** When the next view is due, which each change postpones, and the limit on that postponement. */
   private viewAt: Millis = NEVER
-  private viewLatest: Millis = NEVER
+  private maxViewAt: Millis = NEVER
   /** When the next cut is due, and the limit on its postponement. */
   private cutAt: Millis = NEVER
-  private cutLatest: Millis = NEVER
+  private maxCutAt: Millis = NEVER
 
   constructor(settings: DebounceSettings, members: MemberTable, outbox: Outbox) {
     this.settings = settings
@@ -79,7 +79,7 @@ export class ViewDebouncer {
 
   onGone(member: Identity, state: MemberState, now: Millis): void {
     this.recordChange(member, 'gone', now)
-    if (this.pendingDown.size === 0) this.cutLatest = now + this.settings.cutQuiet * MAX_CUT_WINDOWS
+    if (this.pendingDown.size === 0) this.maxCutAt = now + this.settings.cutQuiet * MAX_CUT_WINDOWS
     if (state === 'down') this.pendingDown.set(member.hostId, member)
     else if (!this.pendingDown.delete(member.hostId)) return
     this.cutAt = this.nextCutDeadline(now)
@@ -88,7 +88,7 @@ export class ViewDebouncer {
   wake(now: Millis): void {
     if (this.viewAt <= now) this.publishView()
     if (this.cutAt > now) return
-    if (now < this.cutLatest && this.members.count('suspect') > 0)
+    if (now < this.maxCutAt && this.members.count('suspect') > 0)
       this.cutAt = this.nextCutDeadline(now)
     else this.publishCut()
   }
@@ -96,7 +96,7 @@ export class ViewDebouncer {
   compensateForPause(duration: Millis): void {
     this.viewAt += duration
     this.cutAt += duration
-    this.cutLatest += duration
+    this.maxCutAt += duration
   }
 
   get wakeAt(): Millis {
@@ -107,8 +107,8 @@ export class ViewDebouncer {
     const merged = mergeChange(this.changes.get(hostId), change, generation)
     if (merged === undefined) this.changes.delete(hostId)
     else this.changes.set(hostId, merged)
-    if (this.viewAt === NEVER) this.viewLatest = now + this.settings.viewQuiet * MAX_VIEW_WINDOWS
-    this.viewAt = Math.min(now + this.settings.viewQuiet, this.viewLatest)
+    if (this.viewAt === NEVER) this.maxViewAt = now + this.settings.viewQuiet * MAX_VIEW_WINDOWS
+    this.viewAt = Math.min(now + this.settings.viewQuiet, this.maxViewAt)
   }
 
   private nextCutDeadline(now: Millis): Millis {
@@ -117,11 +117,11 @@ export class ViewDebouncer {
 
   private publishView(): void {
     this.viewAt = NEVER
-    const pick = (gone: boolean): HostId[] =>
+    const listHosts = (gone: boolean): HostId[] =>
       [...this.changes]
         .flatMap(([hostId, { change }]) => ((change === 'gone') === gone ? [hostId] : []))
         .sort()
-    const [joined, gone] = [pick(false), pick(true)]
+    const [joined, gone] = [listHosts(false), listHosts(true)]
     const candidates = this.collectConflictCandidates(joined)
     this.changes.clear()
     if (joined.length + gone.length === 0) return
@@ -143,7 +143,7 @@ export class ViewDebouncer {
       addresses: new Set(this.reportedConflicts.addresses),
     }
     for (const hostId of joined) {
-      const index = this.members.rowOfHost(hostId)
+      const index = this.members.indexOfHost(hostId)
       if (index === NO_MEMBER) continue
       const { name, address } = this.members.identity(index)
       candidates.names.add(name)

@@ -47,7 +47,7 @@ interface ClockSample {
    * The amount added to the three offsets since the last message, because this machine seems to
    * have been suspended.
    */
-  readonly sleepAdjustment: Millis
+  readonly suspensionAdjustment: Millis
   readonly receivedAt: Millis
   isSkewed: boolean
 }
@@ -57,7 +57,7 @@ function isWithinSkew(one: number, other: number): boolean {
 }
 
 export class ClusterClock {
-  private readonly wall: WallTime
+  private readonly wallTime: WallTime
   private readonly outbox: Pick<Outbox, 'event'>
   /** By host ID, most recent last; bounded by `MAX_CLOCK_SAMPLES`. */
   private readonly samples = new Map<HostId, ClockSample>()
@@ -81,15 +81,15 @@ export class ClusterClock {
    */
   private unexplainedStep: Millis | undefined
   /** Samples since the jump that support the suspension theory, minus those that contradict it. */
-  private sleepVotes = 0
+  private suspensionVotes = 0
   /**
    * Whether all samples agree with the local clock, so that another agreeing sample needs no
    * recomputation.
    */
   private allAgree = true
 
-  constructor(wall: WallTime, outbox: Pick<Outbox, 'event'>) {
-    this.wall = wall
+  constructor(wallTime: WallTime, outbox: Pick<Outbox, 'event'>) {
+    this.wallTime = wallTime
     this.outbox = outbox
   }
 
@@ -99,7 +99,7 @@ export class ClusterClock {
 
   /** The local wall clock, in epoch milliseconds. */
   get localTime(): number {
-    return this.wall.at(this.now)
+    return this.wallTime.at(this.now)
   }
 
   /** The cluster's median time, in epoch milliseconds. */
@@ -112,7 +112,7 @@ export class ClusterClock {
    * persisted.
    */
   timeAt(now: Millis): number {
-    return Math.round(this.wall.at(now) + this.correction)
+    return Math.round(this.wallTime.at(now) + this.correction)
   }
 
   /** Whether the ping with this sequence number should include the local clock. */
@@ -130,7 +130,7 @@ export class ClusterClock {
 
   recordSample(
     identity: Identity,
-    { clock, time }: Pick<Message, 'clock' | 'time'>,
+    { wallClock, clusterTime }: Pick<Message, 'wallClock' | 'clusterTime'>,
     self: Identity,
   ): void {
     const { now, samples } = this
@@ -138,12 +138,12 @@ export class ClusterClock {
     const existing = samples.get(identity.hostId)
     if (existing?.identity.address !== identity.address) this.dropSamplesAt(identity.address)
     // A restart may have changed the clock.
-    const isSame = existing?.identity.tag === identity.tag
-    const lastOffset = clock - now
-    if (isSame) this.explainStep(existing, lastOffset)
-    const before = isSame ? samples.get(identity.hostId) : undefined
-    const offset = before === undefined ? lastOffset : Math.max(lastOffset, before.lastOffset)
-    const medianOffset = time > 0 ? time - now : offset
+    const isSameInstance = existing?.identity.tag === identity.tag
+    const lastOffset = wallClock - now
+    if (isSameInstance) this.explainStep(existing, lastOffset)
+    const previous = isSameInstance ? samples.get(identity.hostId) : undefined
+    const offset = previous === undefined ? lastOffset : Math.max(lastOffset, previous.lastOffset)
+    const medianOffset = clusterTime > 0 ? clusterTime - now : offset
     const isSkewed = existing?.isSkewed ?? false
     samples.delete(identity.hostId)
     samples.set(identity.hostId, {
@@ -151,7 +151,7 @@ export class ClusterClock {
       offset,
       lastOffset,
       medianOffset,
-      sleepAdjustment: 0,
+      suspensionAdjustment: 0,
       receivedAt: now,
       isSkewed,
     })
@@ -178,17 +178,17 @@ export class ClusterClock {
   }
 
   /** After a long pause of this process, ignores the clocks in the queued messages. */
-  compensateForPause(by: Millis): void {
+  compensateForPause(duration: Millis): void {
     this.staleUntil =
-      by > MAX_CLOCK_SKEW_MS / 2 ? this.now + BACKLOG_DRAIN_MS : this.staleUntil + by
+      duration > MAX_CLOCK_SKEW_MS / 2 ? this.now + BACKLOG_DRAIN_MS : this.staleUntil + duration
   }
 
   /** Handles a change of the local wall clock. */
-  handleClockSet(wall: number, self: Identity): void {
-    const step = wall - this.localTime
+  handleClockSet(wallTime: number, self: Identity): void {
+    const step = wallTime - this.localTime
     const until = this.now + STEP_ANNOUNCE_PERIOD_MS
     if (Math.abs(step) >= MIN_ANNOUNCED_STEP_MS) this.announceUntil = until
-    this.wall.set(wall, this.now)
+    this.wallTime.set(wallTime, this.now)
     if (Math.abs(step) > MAX_CLOCK_SKEW_MS) {
       this.unexplainedStep = this.agreesWithMajority ? undefined : step
       this.requestUntil = this.unexplainedStep === undefined ? -Infinity : until
@@ -201,10 +201,10 @@ export class ClusterClock {
    * jump was a correction.
    */
   private get agreesWithMajority(): boolean {
-    const near = [...this.samples.values()].filter(({ lastOffset }) =>
+    const agreeing = [...this.samples.values()].filter(({ lastOffset }) =>
       this.agreesWithLocal(lastOffset),
     )
-    return 2 * near.length >= this.samples.size
+    return 2 * agreeing.length >= this.samples.size
   }
 
   /**
@@ -213,13 +213,13 @@ export class ClusterClock {
    * match.
    * @param lastOffset the peer's new offset
    */
-  private explainStep(before: ClockSample, lastOffset: number): void {
+  private explainStep(previous: ClockSample, lastOffset: number): void {
     const step = this.unexplainedStep
-    if (step === undefined) return this.recountSleepVotes(before, lastOffset)
-    if (this.agreesWithLocal(before.lastOffset)) return
+    if (step === undefined) return this.recountSuspensionVotes(previous, lastOffset)
+    if (this.agreesWithLocal(previous.lastOffset)) return
     this.unexplainedStep = undefined
-    if (!isWithinSkew(lastOffset, before.lastOffset + step)) return
-    this.sleepVotes = 1
+    if (!isWithinSkew(lastOffset, previous.lastOffset + step)) return
+    this.suspensionVotes = 1
     for (const clock of this.samples.values())
       if (!this.agreesWithLocal(clock.lastOffset)) this.adjustSample(clock, step)
   }
@@ -228,24 +228,24 @@ export class ClusterClock {
    * Undoes the suspension adjustment once as many peers contradict it as support it. The
    * supporters' clocks were then just set equally wrong.
    */
-  private recountSleepVotes(before: ClockSample, lastOffset: number): void {
-    if (before.sleepAdjustment === 0) return
-    if (isWithinSkew(lastOffset, before.lastOffset)) this.sleepVotes++
-    else if (isWithinSkew(lastOffset, before.lastOffset - before.sleepAdjustment)) {
-      this.sleepVotes--
-      this.adjustSample(before, -before.sleepAdjustment)
+  private recountSuspensionVotes(previous: ClockSample, lastOffset: number): void {
+    if (previous.suspensionAdjustment === 0) return
+    if (isWithinSkew(lastOffset, previous.lastOffset)) this.suspensionVotes++
+    else if (isWithinSkew(lastOffset, previous.lastOffset - previous.suspensionAdjustment)) {
+      this.suspensionVotes--
+      this.adjustSample(previous, -previous.suspensionAdjustment)
     }
-    if (this.sleepVotes > 0) return
-    for (const clock of this.samples.values()) this.adjustSample(clock, -clock.sleepAdjustment)
+    if (this.suspensionVotes > 0) return
+    for (const clock of this.samples.values()) this.adjustSample(clock, -clock.suspensionAdjustment)
   }
 
-  private adjustSample(clock: ClockSample, by: Millis): void {
-    const { identity, offset, lastOffset, medianOffset, sleepAdjustment } = clock
+  private adjustSample(clock: ClockSample, duration: Millis): void {
+    const { identity, offset, lastOffset, medianOffset, suspensionAdjustment } = clock
     const moved = {
-      offset: offset + by,
-      lastOffset: lastOffset + by,
-      medianOffset: medianOffset + by,
-      sleepAdjustment: sleepAdjustment + by,
+      offset: offset + duration,
+      lastOffset: lastOffset + duration,
+      medianOffset: medianOffset + duration,
+      suspensionAdjustment: suspensionAdjustment + duration,
     }
     this.samples.set(identity.hostId, { ...clock, ...moved })
   }
@@ -253,13 +253,13 @@ export class ClusterClock {
   /** Returns the skewed clocks, including the local one. */
   views(self: Identity): ClockView[] {
     const views: ClockView[] = []
-    const view = ({ hostId, name }: Identity, ahead: Millis): void => {
+    const addView = ({ hostId, name }: Identity, ahead: Millis): void => {
       views.push({ hostId, name, ahead: Math.round(ahead), refused: false })
     }
-    if (this.isLocalSkewed) view(self, -this.correction)
+    if (this.isLocalSkewed) addView(self, -this.correction)
     for (const clock of this.samples.values())
       if (clock.isSkewed && this.now - clock.receivedAt <= CLOCK_SAMPLE_TTL_MS)
-        view(clock.identity, this.computeSkew(clock))
+        addView(clock.identity, this.computeSkew(clock))
     return views
   }
 
@@ -301,13 +301,13 @@ export class ClusterClock {
    */
   private medianCorrection(): Millis {
     const localTime = this.localTime
-    const all = [...this.samples.values()]
+    const differences = [...this.samples.values()]
       .slice(-MEDIAN_SAMPLE_SIZE)
       .map(({ medianOffset }) => medianOffset + this.now - localTime)
-    if (localTime >= MIN_VALID_WALL_TIME_MS || all.length === 0) all.push(0)
-    all.sort((a, b) => a - b)
-    const low = all[(all.length - 1) >> 1] ?? 0
-    const high = all[all.length >> 1] ?? 0
+    if (localTime >= MIN_VALID_WALL_TIME_MS || differences.length === 0) differences.push(0)
+    differences.sort((a, b) => a - b)
+    const low = differences[(differences.length - 1) >> 1] ?? 0
+    const high = differences[differences.length >> 1] ?? 0
     const median = Math.abs(low) < Math.abs(high) ? low : high
     return Math.abs(median) > MAX_CLOCK_SKEW_MS ? median : 0
   }

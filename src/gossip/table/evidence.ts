@@ -11,20 +11,20 @@ export const MAX_EVIDENCE_ENTRIES = 32
 const MAX_LOGGED_MEMBERS = 512
 
 export class EvidenceLog {
-  private readonly wall: WallTime
+  private readonly wallTime: WallTime
   /**
    * Least recently updated first. Bounded by `MAX_LOGGED_MEMBERS` members with
    * `MAX_EVIDENCE_ENTRIES` entries each.
    */
   private readonly logs = new BoundedMap<HostId, Evidence[]>(MAX_LOGGED_MEMBERS)
 
-  constructor(wall: WallTime) {
-    this.wall = wall
+  constructor(wallTime: WallTime) {
+    this.wallTime = wallTime
   }
 
   append(hostId: HostId, entry: Omit<Evidence, 'time'>, now: Millis): void {
     const log = this.logs.get(hostId) ?? []
-    log.push({ time: this.wall.at(now), ...entry })
+    log.push({ time: this.wallTime.at(now), ...entry })
     if (log.length > MAX_EVIDENCE_ENTRIES) log.shift()
     this.logs.delete(hostId)
     this.logs.set(hostId, log)

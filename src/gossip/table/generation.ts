@@ -21,7 +21,11 @@ const NO_REJECTED_MEMBERS: readonly HasGeneration[] = []
  */
 const medianCache = new WeakMap<
   MemberTable,
-  { readonly revision: number; readonly refused: readonly HasGeneration[]; readonly median: number }
+  {
+    readonly revision: number
+    readonly rejected: readonly HasGeneration[]
+    readonly median: number
+  }
 >()
 
 /**
@@ -29,26 +33,26 @@ const medianCache = new WeakMap<
  * median of all known generations. Cassandra compares only with the local clock, so a node whose
  * clock is two years behind would reject every peer. Here the median lets it accept them.
  * @param time epoch milliseconds
- * @param refused members already rejected as implausible, which count towards the median
+ * @param rejected members already rejected as implausible, which count towards the median
  */
 export function isPlausibleGeneration(
   generation: number,
   members: MemberTable,
   time: number,
-  refused = NO_REJECTED_MEMBERS,
+  rejected = NO_REJECTED_MEMBERS,
 ): boolean {
   const own = Math.max(Math.floor(time / 1000), members.identity(SELF).generation)
   if (generation <= own + YEAR_SECONDS) return true
-  return generation <= getMedianGeneration(members, refused) + YEAR_SECONDS
+  return generation <= getMedianGeneration(members, rejected) + YEAR_SECONDS
 }
 
-function getMedianGeneration(members: MemberTable, refused: readonly HasGeneration[]): number {
+function getMedianGeneration(members: MemberTable, rejected: readonly HasGeneration[]): number {
   const { revision } = members
   const cached = medianCache.get(members)
-  if (cached?.revision === revision && cached.refused === refused) return cached.median
-  const rejectedGenerations = refused.map(({ generation }) => generation)
+  if (cached?.revision === revision && cached.rejected === rejected) return cached.median
+  const rejectedGenerations = rejected.map(({ generation }) => generation)
   const result = median([...listGenerations(members, SELF), ...rejectedGenerations])
-  medianCache.set(members, { revision, refused, median: result })
+  medianCache.set(members, { revision, rejected, median: result })
   return result
 }
 
@@ -78,17 +82,17 @@ export function isOwnGenerationPlausible(members: MemberTable, time: number): bo
 /**
  * Chooses the generation at startup. It exceeds the previous one, unless that came from a clock far
  * in the future and is abandoned.
- * @param stored the previous generation, or 0 if there was none
+ * @param previousGeneration the previous generation, or 0 if there was none
  * @param storedMembers the members persisted by the previous run
  */
 export function chooseStartGeneration(
-  stored: number,
+  previousGeneration: number,
   storedMembers: readonly StoredMember[],
-  wall: number,
+  wallTime: number,
 ): number {
-  const seconds = Math.floor(wall / 1000)
-  const next = Math.max(stored + 1, seconds)
-  if (next <= seconds + YEAR_SECONDS || wall < MIN_VALID_WALL_TIME_MS) return next
+  const seconds = Math.floor(wallTime / 1000)
+  const next = Math.max(previousGeneration + 1, seconds)
+  if (next <= seconds + YEAR_SECONDS || wallTime < MIN_VALID_WALL_TIME_MS) return next
   const others = storedMembers.filter(({ state }) => !isGone(state))
   const peerMedian = median(others.map(({ identity }) => identity.generation))
   return next <= peerMedian + YEAR_SECONDS ? next : seconds

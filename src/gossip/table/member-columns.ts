@@ -191,7 +191,7 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
   private readEntry(index: number) {
     return {
       identity: this.identity(index),
-      facts: this.metadata(index),
+      metadata: this.metadata(index),
       code: this.code(index),
       bucket: this.bucket(index),
       since: this.since(index),
@@ -203,7 +203,7 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
   private writeEntry(index: number, entry: ReturnType<MemberColumns['readEntry']>): void {
     this.setIdentity(index, entry.identity)
     this.setBucket(index, entry.bucket)
-    this.setMetadata(index, entry.facts, entry.version)
+    this.setMetadata(index, entry.metadata, entry.version)
     this.setCode(index, entry.code)
     this.setSince(index, entry.since)
     this.setIncarnation(index, entry.incarnation)
@@ -219,7 +219,7 @@ function hashText(text: string): number {
 
 /** Returns a table with 1 at the hash of each text, and 0 elsewhere. */
 function markTextHashes(texts: Iterable<string>): Uint8Array {
-  const marks = new Uint8Array(TEXT_HASH_MASK + 1)
-  for (const text of texts) marks[hashText(text)] = 1
-  return marks
+  const isWanted = new Uint8Array(TEXT_HASH_MASK + 1)
+  for (const text of texts) isWanted[hashText(text)] = 1
+  return isWanted
 }

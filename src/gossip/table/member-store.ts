@@ -38,10 +38,10 @@ export class MemberStore {
   private readonly hostByTicket = new Map<Ticket, HostId>()
   /** The number of tombstones that are not on disk yet. */
   private pendingTombstones = 0
-  private earliest: Millis = NEVER
+  private earliestRetryAt: Millis = NEVER
   private retryDelay = RETRY_DELAY_MS
   /** Whether a failure was reported, and no write has succeeded since. */
-  private failing = false
+  private isFailing = false
 
   constructor(outbox: Outbox) {
     this.outbox = outbox
@@ -68,28 +68,29 @@ export class MemberStore {
 
   handleWriteResult(ticket: Ticket, ok: boolean, now: Millis): void {
     // Report only the first of consecutive failures.
-    if (!ok && !this.failing) this.outbox.event({ kind: 'store.failed', key: 'member' })
-    this.failing = !ok
+    if (!ok && !this.isFailing) this.outbox.event({ kind: 'store.failed', key: 'member' })
+    this.isFailing = !ok
     if (ok) this.retryDelay = RETRY_DELAY_MS
     const hostId = this.hostByTicket.get(ticket)
     const write = hostId === undefined ? undefined : this.writes.get(hostId)
     if (hostId === undefined || write === undefined) return
     if (ok) return this.removePending(hostId, write)
     this.writes.set(hostId, { ...write, retryAt: now + this.retryDelay })
-    this.earliest = Math.min(this.earliest, now + this.retryDelay)
+    this.earliestRetryAt = Math.min(this.earliestRetryAt, now + this.retryDelay)
   }
 
   wake(now: Millis): void {
-    if (now < this.earliest) return
+    if (now < this.earliestRetryAt) return
     const due = [...this.writes].filter(([, write]) => write.retryAt <= now)
     if (due.length > 0) this.retryDelay = Math.min(MAX_RETRY_DELAY_MS, this.retryDelay * 2)
     for (const [hostId, { bytes, isTombstone }] of due) this.write(hostId, bytes, isTombstone, now)
-    this.earliest = NEVER
-    for (const { retryAt } of this.writes.values()) this.earliest = Math.min(this.earliest, retryAt)
+    this.earliestRetryAt = NEVER
+    for (const { retryAt } of this.writes.values())
+      this.earliestRetryAt = Math.min(this.earliestRetryAt, retryAt)
   }
 
   get wakeAt(): Millis {
-    return this.earliest
+    return this.earliestRetryAt
   }
 
   private write(hostId: HostId, bytes: Uint8Array | null, isTombstone: boolean, now: Millis): void {
@@ -100,13 +101,13 @@ export class MemberStore {
     this.writes.set(hostId, { ticket, bytes, isTombstone, retryAt })
     this.hostByTicket.set(ticket, hostId)
     if (isTombstone) this.pendingTombstones++
-    this.earliest = Math.min(this.earliest, retryAt)
+    this.earliestRetryAt = Math.min(this.earliestRetryAt, retryAt)
   }
 
   private removePending(hostId: HostId, write: PendingWrite): void {
     this.writes.delete(hostId)
     this.hostByTicket.delete(write.ticket)
     if (write.isTombstone) this.pendingTombstones--
-    if (this.writes.size === 0) this.earliest = NEVER
+    if (this.writes.size === 0) this.earliestRetryAt = NEVER
   }
 }

@@ -50,8 +50,9 @@ export type ReadonlyMemberTable = Readonly<
   Pick<
     MemberTable,
     | ('size' | 'digest' | 'end' | 'present' | 'keepChanges' | 'takeChanges')
-    | ('has' | 'identity' | 'state' | 'incarnation' | 'since' | 'version' | 'facts')
-    | ('rowOfHost' | 'rowOfTag' | 'count' | 'listDifferences')
+    | ('has' | 'identity' | 'state' | 'incarnation' | 'since' | 'metadataVersion' | 'metadata')
+    | ('indexOfHost' | 'indexOfInstance' | 'count' | 'listDifferences')
+    | ('version' | 'facts' | 'rowOfHost' | 'rowOfTag')
   >
 >
 
@@ -73,7 +74,7 @@ export class MemberTable {
    */
   revision = 0
   /** Cached from this node's entry, because every packet header includes them. */
-  ownTag: InstanceId = NO_INSTANCE
+  ownInstanceId: InstanceId = NO_INSTANCE
   ownIncarnation: Incarnation = 0
   /** Sums of entry hashes, bucketed by the low byte of the host tag. Bounded: 256. */
   readonly buckets = new Uint32Array(MAX_HASH_BUCKETS)
@@ -90,7 +91,7 @@ export class MemberTable {
 
   /** Bounded by twice `membersMax`, plus the bans. */
   private readonly columns = new MemberColumns()
-  private readonly byTag = new TagIndex(this.columns, 'tag')
+  private readonly byInstance = new TagIndex(this.columns, 'tag')
   private readonly byHost = new TagIndex(this.columns, 'hostTag')
   /**
    * For each member, 1 + the last revision at which its table hash matched this node's, or 0 if
@@ -124,11 +125,11 @@ export class MemberTable {
   }
 
   /** The highest metadata version up to which this node has all of the member's entries. */
-  version(index: MemberIndex): number {
+  metadataVersion(index: MemberIndex): number {
     return this.columns.version(index)
   }
 
-  facts(index: MemberIndex): MetadataSet {
+  metadata(index: MemberIndex): MetadataSet {
     return this.columns.metadata(index)
   }
 
@@ -137,10 +138,10 @@ export class MemberTable {
     return this.columns.since(index)
   }
 
-  tag(index: MemberIndex): InstanceId {
-    const tag = this.columns.tag(index)
-    assert(tag !== NO_INSTANCE, 'the member index is in use')
-    return tag
+  instanceId(index: MemberIndex): InstanceId {
+    const instanceId = this.columns.tag(index)
+    assert(instanceId !== NO_INSTANCE, 'the member index is in use')
+    return instanceId
   }
 
   member(index: MemberIndex): KnownMember {
@@ -149,44 +150,44 @@ export class MemberTable {
   }
 
   /** Looks up a member by host ID, with the time of its last state change. */
-  memberOf(hostId: HostId): (KnownMember & { readonly since: Millis }) | undefined {
-    const index = this.rowOfHost(hostId)
+  findMember(hostId: HostId): (KnownMember & { readonly since: Millis }) | undefined {
+    const index = this.indexOfHost(hostId)
     if (index === NO_MEMBER) return undefined
     // Avoids an object spread, which would dominate the cost of this per-message call.
     const { identity, state, incarnation } = this.member(index)
     return { identity, state, incarnation, since: this.since(index) }
   }
 
-  factsOf(hostId: HostId): MetadataSet {
-    const index = this.rowOfHost(hostId)
-    return index === NO_MEMBER ? NO_METADATA : this.facts(index)
+  findMetadata(hostId: HostId): MetadataSet {
+    const index = this.indexOfHost(hostId)
+    return index === NO_MEMBER ? NO_METADATA : this.metadata(index)
   }
 
-  stateOf(hostId: HostId): MemberState | undefined {
-    const index = this.rowOfHost(hostId)
+  findState(hostId: HostId): MemberState | undefined {
+    const index = this.indexOfHost(hostId)
     return index === NO_MEMBER ? undefined : this.state(index)
   }
 
   /** Returns `NO_MEMBER` if the instance is unknown. */
-  rowOfTag(tag: InstanceId): MemberIndex {
-    return this.byTag.find(tag)
+  indexOfInstance(instanceId: InstanceId): MemberIndex {
+    return this.byInstance.find(instanceId)
   }
 
   /** Looks up either an instance ID or a generation-independent host tag. */
-  rowOfTagged(tag: InstanceId): MemberIndex {
-    return Math.max(this.byTag.find(tag), this.byHost.find(tag))
+  indexOfInstanceOrHost(instanceId: InstanceId): MemberIndex {
+    return Math.max(this.byInstance.find(instanceId), this.byHost.find(instanceId))
   }
 
   /** Finds a host regardless of its generation. Returns `NO_MEMBER` if it is unknown. */
-  rowOfHost(hostId: HostId): MemberIndex {
+  indexOfHost(hostId: HostId): MemberIndex {
     const index = this.byHost.find(getHostTag(hostId))
     return index >= 0 && this.identity(index).hostId === hostId ? index : NO_MEMBER
   }
 
   /** Finds the host of an identity, regardless of its generation. */
-  rowOf(identity: Identity): MemberIndex {
-    const same = this.byTag.find(identity.tag)
-    if (same >= 0 && this.columns.identity(same) === identity) return same
+  indexOfIdentity(identity: Identity): MemberIndex {
+    const byInstance = this.byInstance.find(identity.tag)
+    if (byInstance >= 0 && this.columns.identity(byInstance) === identity) return byInstance
     const index = this.byHost.find(identity.hostTag)
     return index >= 0 && this.identity(index).hostId === identity.hostId ? index : NO_MEMBER
   }
@@ -236,7 +237,7 @@ export class MemberTable {
    */
   add(member: KnownMember, now: Millis): MemberIndex {
     const { tag, hostTag } = member.identity
-    if (this.byHost.find(hostTag) >= 0 || this.byTag.find(tag) >= 0) return NO_MEMBER
+    if (this.byHost.find(hostTag) >= 0 || this.byInstance.find(tag) >= 0) return NO_MEMBER
     const index = this.freeIndexes.pop() ?? this.endIndex++
     this.columns.setIdentity(index, member.identity)
     this.columns.setBucket(index, hostTag % MAX_HASH_BUCKETS)
@@ -245,7 +246,7 @@ export class MemberTable {
     this.columns.setIncarnation(index, member.incarnation)
     this.columns.setSince(index, now)
     this.agreements?.set(index, 0)
-    this.byTag.add(index)
+    this.byInstance.add(index)
     this.byHost.add(index)
     this.size++
     this.adjustCount(member.state, 1)
@@ -255,20 +256,20 @@ export class MemberTable {
   }
 
   /** Preallocates the indexes for the given total number of members. */
-  reserve(rows: number): void {
-    this.byTag.reserve(rows)
-    this.byHost.reserve(rows)
+  reserve(memberCount: number): void {
+    this.byInstance.reserve(memberCount)
+    this.byHost.reserve(memberCount)
   }
 
   /**
    * Replaces the contents with a copy of another node's table, which must contain this node. This
    * node's entry moves to index 0.
    */
-  copy(from: MemberTable): void {
-    const index = from.rowOf(this.identity(SELF))
+  copyFrom(from: MemberTable): void {
+    const index = from.indexOfIdentity(this.identity(SELF))
     assert(index !== NO_MEMBER, 'the copied table contains this node')
     this.columns.shareFrom(from.columns)
-    this.byTag.shareFrom(from.byTag)
+    this.byInstance.shareFrom(from.byInstance)
     this.byHost.shareFrom(from.byHost)
     this.freeIndexes = [...from.freeIndexes]
     this.counts.set(from.counts)
@@ -284,13 +285,13 @@ export class MemberTable {
   }
 
   private swap(one: MemberIndex, other: MemberIndex): void {
-    this.byTag.swap(one, other)
+    this.byInstance.swap(one, other)
     this.byHost.swap(one, other)
     this.columns.swap(one, other)
   }
 
   /** Replaces an entry with a new generation of the same host. */
-  renew(index: MemberIndex, member: KnownMember, now: Millis): void {
+  replaceGeneration(index: MemberIndex, member: KnownMember, now: Millis): void {
     assert(
       this.identity(index).hostId === member.identity.hostId,
       'a new generation has the same host ID',
@@ -298,9 +299,9 @@ export class MemberTable {
     const before = this.snapshotIfTracking(index)
     const hash = this.hash(index)
     this.agreements?.set(index, 0)
-    this.byTag.delete(this.tag(index))
+    this.byInstance.delete(this.instanceId(index))
     this.columns.setIdentity(index, member.identity)
-    this.byTag.add(index)
+    this.byInstance.add(index)
     this.columns.setMetadata(index, NO_METADATA, 0)
     this.writeState(index, member.state, member.incarnation, now)
     this.rehash(index, hash)
@@ -331,7 +332,7 @@ export class MemberTable {
     this.columns.setIncarnation(index, incarnation)
   }
 
-  setFacts(index: MemberIndex, metadata: MetadataSet, version: number): void {
+  setMetadata(index: MemberIndex, metadata: MetadataSet, version: number): void {
     const before = this.snapshotIfTracking(index)
     const hash = this.hash(index)
     this.unretire(index)
@@ -351,7 +352,7 @@ export class MemberTable {
     const before = this.snapshotIfTracking(index)
     this.addToDigest(index, -this.hash(index))
     this.adjustCount(this.state(index), -1)
-    this.byTag.delete(this.tag(index))
+    this.byInstance.delete(this.instanceId(index))
     this.byHost.delete(this.identity(index).hostTag)
     this.columns.setIdentity(index, undefined)
     this.columns.setMetadata(index, NO_METADATA, 0)
@@ -373,7 +374,7 @@ export class MemberTable {
   }
 
   /** Records that the member reported the same table hash as this node currently has. */
-  agree(index: MemberIndex): void {
+  recordAgreement(index: MemberIndex): void {
     if (this.count('left') === 0) {
       this.agreements = null
       return
@@ -386,7 +387,7 @@ export class MemberTable {
    * The last revision at which the member's table was known to match, or -1 if none. Tracked only
    * while there are `left` tombstones.
    */
-  agreed(index: MemberIndex): number {
+  lastAgreedRevision(index: MemberIndex): number {
     return (this.agreements?.get(index) ?? 0) - 1
   }
 
@@ -412,7 +413,7 @@ export class MemberTable {
   }
 
   /** The member's state and incarnation, packed into one number for anti-entropy. */
-  stand(index: MemberIndex): number {
+  stateVersion(index: MemberIndex): number {
     return encodeStateVersion(this.state(index), this.incarnation(index))
   }
 
@@ -428,21 +429,43 @@ export class MemberTable {
   }
 
   /** Merges the bucket hashes into `bucketCount` sums. Equal tables yield equal results. */
-  folded(bucketCount: number): number[] {
+  foldBucketHashes(bucketCount: number): number[] {
     const sums: number[] = []
-    for (let into = 0; into < bucketCount; into++) {
+    for (let target = 0; target < bucketCount; target++) {
       let sum = 0
-      for (let bucket = into; bucket < MAX_HASH_BUCKETS; bucket += bucketCount)
+      for (let bucket = target; bucket < MAX_HASH_BUCKETS; bucket += bucketCount)
         sum += this.buckets[bucket] ?? 0
       sums.push(sum >>> 0)
     }
     return sums
   }
 
+  // Released names, which applications reach through `Node.table`.
+
+  /** @deprecated Use `metadataVersion`. */
+  version(index: MemberIndex): number {
+    return this.metadataVersion(index)
+  }
+
+  /** @deprecated Use `metadata`. */
+  facts(index: MemberIndex): MetadataSet {
+    return this.metadata(index)
+  }
+
+  /** @deprecated Use `indexOfHost`. */
+  rowOfHost(hostId: HostId): MemberIndex {
+    return this.indexOfHost(hostId)
+  }
+
+  /** @deprecated Use `indexOfInstance`. */
+  rowOfTag(instanceId: InstanceId): MemberIndex {
+    return this.indexOfInstance(instanceId)
+  }
+
   /** Captures an entry for change tracking. Returns null at no cost if tracking is off. */
   private snapshotIfTracking(index: MemberIndex): MemberSnapshot | null {
     if (this.changes === null || !this.has(index)) return null
-    return { ...this.member(index), version: this.version(index) }
+    return { ...this.member(index), version: this.metadataVersion(index) }
   }
 
   private recordChange(index: MemberIndex, before: MemberSnapshot | null): void {
@@ -451,7 +474,7 @@ export class MemberTable {
   }
 
   private refreshOwnFields(): void {
-    this.ownTag = this.columns.tag(SELF)
+    this.ownInstanceId = this.columns.tag(SELF)
     this.ownIncarnation = this.columns.incarnation(SELF)
   }
 
@@ -462,10 +485,10 @@ export class MemberTable {
   /** The entry's contribution to the table hash, or 0 if it is retired. */
   private hash(index: MemberIndex): number {
     if (this.isRetired(index)) return 0
-    const tag = this.tag(index)
-    const idHash = scramble(tag % 4294967296, Math.floor(tag / 4294967296))
+    const instanceId = this.instanceId(index)
+    const idHash = scramble(instanceId % 4294967296, Math.floor(instanceId / 4294967296))
     const gone = this.stateCode(index) >= LEFT
-    return scramble(scramble(idHash, this.stand(index)), gone ? 0 : this.version(index))
+    return scramble(scramble(idHash, this.stateVersion(index)), gone ? 0 : this.metadataVersion(index))
   }
 
   private rehash(index: MemberIndex, previousHash: number): void {
@@ -480,8 +503,8 @@ export class MemberTable {
     this.revision++
   }
 
-  private adjustCount(state: MemberState, by: number): void {
-    this.counts[getStateCode(state)] = this.count(state) + by
+  private adjustCount(state: MemberState, delta: number): void {
+    this.counts[getStateCode(state)] = this.count(state) + delta
   }
 }
 

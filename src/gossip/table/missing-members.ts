@@ -76,6 +76,6 @@ export class MissingMembers {
 
   /** Whether the member table contains the host, in any state. */
   private isInTable(hostId: HostId): boolean {
-    return this.members.rowOfHost(hostId) !== NO_MEMBER
+    return this.members.indexOfHost(hostId) !== NO_MEMBER
   }
 }

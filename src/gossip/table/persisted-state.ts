@@ -17,9 +17,9 @@ export const GOSSIP_STORAGE_KEYS = {
   node: 'node',
   generation: 'generation',
   /** The highest generation abandoned because it came from a wrong clock. */
-  outrun: 'outrun',
+  abandonedGeneration: 'outrun',
   /** The last time at which this node was known to be running, in epoch milliseconds. */
-  seen: 'seen',
+  lastSeenAt: 'seen',
   member: (hostId: HostId): string => `member/${hostId}`,
 } as const
 
@@ -71,7 +71,7 @@ export function restoreGossipState(
   const format = reader.varint()
   if (!reader.failed && format > STORAGE_FORMAT) return { kind: 'newer', format }
   const header = { cluster: reader.text(255), hostId: reader.text(36) }
-  if (reader.failed || reader.left > 0 || !isHostId(header.hostId)) {
+  if (reader.failed || reader.remaining > 0 || !isHostId(header.hostId)) {
     return { kind: 'damaged', key: GOSSIP_STORAGE_KEYS.node }
   }
   if (header.cluster !== cluster) return { kind: 'foreign', cluster: header.cluster }
@@ -84,10 +84,10 @@ function restoreGenerationAndMembers(
 ): GossipRestoreResult {
   const generation = decodeStoredNumber(stored.get(GOSSIP_STORAGE_KEYS.generation))
   if (generation === undefined) return { kind: 'damaged', key: GOSSIP_STORAGE_KEYS.generation }
-  const outrun = decodeStoredNumber(stored.get(GOSSIP_STORAGE_KEYS.outrun))
-  if (outrun === undefined) return { kind: 'damaged', key: GOSSIP_STORAGE_KEYS.outrun }
-  const seen = decodeStoredNumber(stored.get(GOSSIP_STORAGE_KEYS.seen))
-  if (seen === undefined) return { kind: 'damaged', key: GOSSIP_STORAGE_KEYS.seen }
+  const outrun = decodeStoredNumber(stored.get(GOSSIP_STORAGE_KEYS.abandonedGeneration))
+  if (outrun === undefined) return { kind: 'damaged', key: GOSSIP_STORAGE_KEYS.abandonedGeneration }
+  const seen = decodeStoredNumber(stored.get(GOSSIP_STORAGE_KEYS.lastSeenAt))
+  if (seen === undefined) return { kind: 'damaged', key: GOSSIP_STORAGE_KEYS.lastSeenAt }
   const members: StoredMember[] = []
   for (const [key, bytes] of stored) {
     if (!key.startsWith('member/')) continue
@@ -117,11 +117,11 @@ export function encodeStoredNumber(value: number): Uint8Array {
 /** A scratch writer, shared by all nodes in the process. */
 const memberWriter = new Writer(1024)
 
-export function encodeStoredMember(member: KnownMember, wall: number): Uint8Array {
+export function encodeStoredMember(member: KnownMember, wallTime: number): Uint8Array {
   const out = memberWriter.reset()
   out.u8(getStateCode(member.state))
   out.varint(member.incarnation)
-  out.varint(Math.max(0, Math.round(wall)))
+  out.varint(Math.max(0, Math.round(wallTime)))
   writeIdentity(out, member.identity)
   return out.take()
 }
@@ -132,7 +132,7 @@ function decodeStoredMember(bytes: Uint8Array): StoredMember | undefined {
   const incarnation = readBoundedNumber(reader)
   const since = readBoundedNumber(reader)
   const identity = readIdentity(reader)
-  if (reader.failed || reader.left > 0 || state === undefined) return undefined
+  if (reader.failed || reader.remaining > 0 || state === undefined) return undefined
   return { identity, state, incarnation, since }
 }
 
@@ -141,5 +141,5 @@ function decodeStoredNumber(bytes: Uint8Array | undefined): number | undefined {
   if (bytes === undefined) return 0
   const reader = new Reader(bytes)
   const value = readBoundedNumber(reader)
-  return reader.failed || reader.left > 0 ? undefined : value
+  return reader.failed || reader.remaining > 0 ? undefined : value
 }

@@ -51,9 +51,9 @@ export class TagIndex {
   private size = MIN_SLOTS
   private used = 0
 
-  constructor(rows: TagSource, by: keyof TagSource) {
-    this.source = rows
-    this.keyField = by
+  constructor(source: TagSource, keyField: keyof TagSource) {
+    this.source = source
+    this.keyField = keyField
   }
 
   /** Returns the member index, or -1 if the tag is not indexed. No member has tag 0. */
@@ -115,9 +115,9 @@ export class TagIndex {
   /** Must be called before two members swap their indexes in the table. */
   swap(one: number, other: number): void {
     const [first, second] = [this.getTag(one), this.getTag(other)]
-    const [here, there] = [this.findSlot(first), this.findSlot(second)]
-    this.slots.put(here, other, lowBits(first))
-    this.slots.put(there, one, lowBits(second))
+    const [firstSlot, secondSlot] = [this.findSlot(first), this.findSlot(second)]
+    this.slots.put(firstSlot, other, lowBits(first))
+    this.slots.put(secondSlot, one, lowBits(second))
   }
 
   private getTag(index: number): number {

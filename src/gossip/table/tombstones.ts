@@ -24,9 +24,9 @@ export class TombstoneCollector {
    */
   private readonly revisions = new Map<
     MemberIndex,
-    { readonly tag: InstanceId; readonly revision: number }
+    { readonly instanceId: InstanceId; readonly revision: number }
   >()
-  private nextAt: Millis = NEVER
+  private nextScanAt: Millis = NEVER
 
   constructor(
     minAge: Millis,
@@ -50,7 +50,7 @@ export class TombstoneCollector {
   }
 
   start(now: Millis): void {
-    this.nextAt = now + this.scanInterval
+    this.nextScanAt = now + this.scanInterval
     for (let index: MemberIndex = SELF + 1; index < this.members.end; index++)
       if (this.members.has(index) && this.members.state(index) === 'left')
         this.scheduleRetirement(this.members.since(index), now)
@@ -62,7 +62,7 @@ export class TombstoneCollector {
    * scanned.
    */
   scheduleRetirement(since: Millis, now: Millis): void {
-    this.nextAt = Math.min(this.nextAt, Math.max(now, since + this.minAge))
+    this.nextScanAt = Math.min(this.nextScanAt, Math.max(now, since + this.minAge))
   }
 
   /**
@@ -72,7 +72,7 @@ export class TombstoneCollector {
    */
   listAbandoned(now: Millis): MemberIndex[] {
     const abandoned: MemberIndex[] = []
-    if (now < this.nextAt) return abandoned
+    if (now < this.nextScanAt) return abandoned
     for (let index: MemberIndex = SELF + 1; index < this.members.end; index++)
       if (this.isFailedGossipOnly(index) && now >= this.members.since(index) + this.minAge)
         abandoned.push(index)
@@ -90,8 +90,8 @@ export class TombstoneCollector {
    * now.
    */
   takeDroppable(now: Millis): MemberIndex[] {
-    if (now < this.nextAt) return []
-    this.nextAt = now + this.scanInterval
+    if (now < this.nextScanAt) return []
+    this.nextScanAt = now + this.scanInterval
     const dropped: MemberIndex[] = []
     for (let index: MemberIndex = SELF + 1; index < this.members.end; index++) {
       // All nodes abandon a member at the same moment, so that their tables stay equal.
@@ -105,15 +105,15 @@ export class TombstoneCollector {
   }
 
   get wakeAt(): Millis {
-    return this.nextAt
+    return this.nextScanAt
   }
 
   // ANCHOR: look
   private checkTombstone(index: MemberIndex, now: Millis): boolean {
-    const tag = this.members.tag(index)
+    const instanceId = this.members.instanceId(index)
     const tracked = this.revisions.get(index)
-    const { revision } = tracked?.tag === tag ? tracked : this.members
-    if (tracked?.tag !== tag) this.revisions.set(index, { tag, revision })
+    const { revision } = tracked?.instanceId === instanceId ? tracked : this.members
+    if (tracked?.instanceId !== instanceId) this.revisions.set(index, { instanceId, revision })
     const leftAt = this.members.since(index)
     // Use the same sum as `scheduleRetirement`. With different rounding the scan could be due
     // forever.
@@ -125,7 +125,7 @@ export class TombstoneCollector {
     if (!this.checkCanAcknowledge()) return false
     for (let other: MemberIndex = SELF + 1; other < this.members.end; other++) {
       if (!this.members.has(other) || isGone(this.members.state(other))) continue
-      if (this.members.agreed(other) < revision) return false
+      if (this.members.lastAgreedRevision(other) < revision) return false
     }
     return true
   }

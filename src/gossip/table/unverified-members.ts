@@ -43,10 +43,10 @@ export class UnverifiedMembers {
   /** Returns the next members to ping, up to the in-flight limit, and marks them as in flight. */
   takeNextToPing(): UnverifiedMember[] {
     const batch: UnverifiedMember[] = []
-    for (const [tag, member] of this.waiting) {
+    for (const [instanceId, member] of this.waiting) {
       if (this.inFlight.size >= MAX_PINGS_IN_FLIGHT) break
-      this.waiting.delete(tag)
-      this.inFlight.set(tag, member)
+      this.waiting.delete(instanceId)
+      this.inFlight.set(instanceId, member)
       batch.push(member)
     }
     return batch
@@ -56,19 +56,20 @@ export class UnverifiedMembers {
    * Removes a member that responded or became known otherwise.
    * @returns how many times gossip had mentioned it
    */
-  met(tag: InstanceId): number {
-    const { rumorCount } = this.inFlight.get(tag) ?? this.waiting.get(tag) ?? { rumorCount: 0 }
-    this.waiting.delete(tag)
-    this.inFlight.delete(tag)
+  remove(instanceId: InstanceId): number {
+    const { rumorCount } = this.inFlight.get(instanceId) ??
+      this.waiting.get(instanceId) ?? { rumorCount: 0 }
+    this.waiting.delete(instanceId)
+    this.inFlight.delete(instanceId)
     return rumorCount
   }
 
   /** Requeues a member whose ping timed out, until the attempt limit is reached. */
-  silent(tag: InstanceId): void {
-    const member = this.inFlight.get(tag)
-    this.inFlight.delete(tag)
+  handleTimeout(instanceId: InstanceId): void {
+    const member = this.inFlight.get(instanceId)
+    this.inFlight.delete(instanceId)
     if (member === undefined || member.tries + 1 >= MAX_PING_ATTEMPTS) return
-    this.waiting.set(tag, { ...member, tries: member.tries + 1 })
+    this.waiting.set(instanceId, { ...member, tries: member.tries + 1 })
   }
 
   /** Whether members are waiting and another ping may be sent. */

@@ -14,13 +14,13 @@ export const MIN_VALID_WALL_TIME_MS = 1_600_000_000_000
 export class WallTime {
   private offset: number
 
-  /** @param wall epoch milliseconds at `now` */
-  constructor(wall: number, now: Millis) {
-    this.offset = wall - now
+  /** @param wallTime epoch milliseconds at `now` */
+  constructor(wallTime: number, now: Millis) {
+    this.offset = wallTime - now
   }
 
-  set(wall: number, now: Millis): void {
-    this.offset = wall - now
+  set(wallTime: number, now: Millis): void {
+    this.offset = wallTime - now
   }
 
   /** Converts a monotonic time to whole epoch milliseconds. */
@@ -29,7 +29,7 @@ export class WallTime {
   }
 
   /** Converts epoch milliseconds to a monotonic time. */
-  toMonotonic(wall: number): Millis {
-    return wall - this.offset
+  toMonotonic(wallTime: number): Millis {
+    return wallTime - this.offset
   }
 }

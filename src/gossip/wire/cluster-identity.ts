@@ -22,7 +22,7 @@ const RING_ID_DIGITS = 16
  */
 const TENTATIVE_RING_TIMEOUT_MS: Millis = 10_000
 
-type ClusterFields = Pick<Message, 'cluster' | 'clusterName' | 'clusterId'>
+type ClusterFields = Pick<Message, 'clusterFingerprint' | 'clusterName' | 'clusterId'>
 
 export class ClusterIdentity {
   readonly name: string
@@ -61,12 +61,15 @@ export class ClusterIdentity {
    * adopt the sender's ring.
    * @returns false if the message must be ignored
    */
-  admit({ cluster, clusterName, clusterId }: ClusterFields, now: Millis): boolean {
-    if (Math.floor(cluster / RING_HASH_RANGE) !== Math.floor(this.fingerprint / RING_HASH_RANGE))
+  admit({ clusterFingerprint, clusterName, clusterId }: ClusterFields, now: Millis): boolean {
+    if (
+      Math.floor(clusterFingerprint / RING_HASH_RANGE) !==
+      Math.floor(this.fingerprint / RING_HASH_RANGE)
+    )
       return false
     if (clusterName !== '' && clusterName !== this.name) return false
     if (clusterId !== '' && this.ringId !== '' && clusterId !== this.ringId) return false
-    const ring = cluster % RING_HASH_RANGE
+    const ring = clusterFingerprint % RING_HASH_RANGE
     if (ring === 0) return true
     if (this.ringId !== '') return ring === this.fingerprint % RING_HASH_RANGE
     if (this.tentativeRing === 0 || now - this.tentativeRingSeenAt > TENTATIVE_RING_TIMEOUT_MS)
@@ -80,22 +83,22 @@ export class ClusterIdentity {
    * Whether this node has no ring and the message comes from a ring of the same cluster name other
    * than the tentative one.
    */
-  isFromUnseenRing({ cluster }: Pick<ClusterFields, 'cluster'>): boolean {
+  isFromUnseenRing({ clusterFingerprint }: Pick<ClusterFields, 'clusterFingerprint'>): boolean {
     if (
       this.ringId !== '' ||
-      cluster <= this.fingerprint ||
-      cluster >= this.fingerprint + RING_HASH_RANGE
+      clusterFingerprint <= this.fingerprint ||
+      clusterFingerprint >= this.fingerprint + RING_HASH_RANGE
     )
       return false
-    return cluster % RING_HASH_RANGE !== this.tentativeRing
+    return clusterFingerprint % RING_HASH_RANGE !== this.tentativeRing
   }
 
   /**
    * Whether this node has a ring but the sender does not. Such a sender may carry gossip from other
    * rings.
    */
-  isFromRinglessNode({ cluster }: ClusterFields): boolean {
-    return this.ringId !== '' && cluster % RING_HASH_RANGE === 0
+  isFromRinglessNode({ clusterFingerprint }: ClusterFields): boolean {
+    return this.ringId !== '' && clusterFingerprint % RING_HASH_RANGE === 0
   }
 }
 

@@ -43,35 +43,43 @@ const MESSAGE_KINDS = [
   'ping-req',
   'relayed',
   'nack',
-  'mistaken',
+  'wrong-instance',
   'gossip',
   'foreign',
 ] as const satisfies readonly MessageBody['kind'][]
 
 /** Flags that share the second header byte with the message kind. */
-const WHO_ARE_YOU_FLAG = 0x10
+const REQUESTS_INTRODUCTION_FLAG = 0x10
 const NO_TOMBSTONE_ACK_FLAG = 0x20
 
 /** A section header is one byte for the kind and three for the length. */
 const KIND_SHIFT = 24
 const LENGTH_MASK = 0xffffff
 
-export const SECTION = { cluster: 1, rumors: 2, buckets: 3, rows: 4, wants: 5, clock: 6 } as const
+export const SECTION = {
+  cluster: 1,
+  rumors: 2,
+  buckets: 3,
+  memberDigests: 4,
+  fetchRequests: 5,
+  clock: 6,
+} as const
 
 export interface PacketHeader {
-  readonly cluster: number
+  readonly clusterFingerprint: number
   readonly sender: InstanceId
   readonly incarnation: number
   readonly digest: number
-  readonly whoAreYou: boolean
-  readonly settled: boolean
+  readonly requestsIntroduction: boolean
+  readonly acknowledgesTombstones: boolean
 }
 
 export function writeHeaderAndBody(out: Writer, header: PacketHeader, body: MessageBody): void {
   const flags =
-    (header.whoAreYou ? WHO_ARE_YOU_FLAG : 0) | (header.settled ? 0 : NO_TOMBSTONE_ACK_FLAG)
+    (header.requestsIntroduction ? REQUESTS_INTRODUCTION_FLAG : 0) |
+    (header.acknowledgesTombstones ? 0 : NO_TOMBSTONE_ACK_FLAG)
   out.u16((WIRE_VERSION << 8) | MESSAGE_KINDS.indexOf(body.kind) | flags)
-  out.u32(header.cluster)
+  out.u32(header.clusterFingerprint)
   out.u48(header.sender)
   out.varint(header.incarnation)
   out.u32(header.digest)
@@ -85,7 +93,7 @@ function writeBody(out: Writer, body: MessageBody): void {
       return out.u48(body.target)
     case 'ack':
     case 'nack':
-    case 'mistaken':
+    case 'wrong-instance':
       return out.u32(body.seq)
     case 'ping-req':
       out.u32(body.seq)
@@ -130,13 +138,13 @@ export function writeMemberDigests(out: Writer, section: MemberDigestSection): v
   for (const digest of section.digests) {
     out.u48(digest.about)
     out.varint(digest.stateVersion)
-    out.varint(digest.version)
+    out.varint(digest.metadataVersion)
   }
 }
 
 export function writeFetchRequest(out: Writer, request: FetchRequest): void {
   out.u48(request.about)
-  out.varint(request.after)
+  out.varint(request.afterVersion)
 }
 
 const EMPTY_LIST: readonly never[] = []
@@ -159,7 +167,7 @@ export function decodeGossipMessage(
   const flags = input.u8()
   const kind = MESSAGE_KINDS[flags & 0x0f]
   if (kind === undefined) return decodeFailure('kind')
-  const cluster = input.u32()
+  const clusterFingerprint = input.u32()
   const sender = input.u48()
   const incarnation = readBoundedNumber(input)
   const digest = input.u32()
@@ -167,20 +175,20 @@ export function decodeGossipMessage(
   if (input.failed) return decodeFailure('truncated')
   const message: Message & Sections = {
     body,
-    cluster,
+    clusterFingerprint,
     sender,
     incarnation,
     digest,
-    whoAreYou: (flags & WHO_ARE_YOU_FLAG) !== 0,
-    settled: (flags & NO_TOMBSTONE_ACK_FLAG) === 0,
+    requestsIntroduction: (flags & REQUESTS_INTRODUCTION_FLAG) !== 0,
+    acknowledgesTombstones: (flags & NO_TOMBSTONE_ACK_FLAG) === 0,
     clusterName: '',
     clusterId: '',
     rumors: EMPTY_LIST,
     buckets: EMPTY_LIST,
     memberDigests: null,
     fetchRequests: EMPTY_LIST,
-    clock: 0,
-    time: 0,
+    wallClock: 0,
+    clusterTime: 0,
   }
   return readSections(input, message, lookup) ? message : decodeFailure('malformed')
 }
@@ -193,8 +201,8 @@ interface Sections {
   buckets: readonly number[]
   memberDigests: MemberDigestSection | null
   fetchRequests: readonly FetchRequest[]
-  clock: number
-  time: number
+  wallClock: number
+  clusterTime: number
 }
 
 function readBody(input: Reader, kind: MessageBody['kind']): MessageBody {
@@ -203,7 +211,7 @@ function readBody(input: Reader, kind: MessageBody['kind']): MessageBody {
       return { kind, seq: input.u32(), target: input.u48() }
     case 'ack':
     case 'nack':
-    case 'mistaken':
+    case 'wrong-instance':
       return { kind, seq: input.u32() }
     case 'ping-req':
       return {
@@ -223,12 +231,12 @@ function readBody(input: Reader, kind: MessageBody['kind']): MessageBody {
 }
 
 /** @returns whether all sections were well-formed */
-function readSections(input: Reader, into: Sections, lookup?: IdentityLookup): boolean {
-  while (input.left > 0 && !input.failed) {
+function readSections(input: Reader, sections: Sections, lookup?: IdentityLookup): boolean {
+  while (input.remaining > 0 && !input.failed) {
     const sectionHeader = input.u32()
-    const previousEnd = input.confine(sectionHeader & LENGTH_MASK)
-    readSection(input, sectionHeader >>> KIND_SHIFT, into, lookup)
-    input.resume(previousEnd)
+    const previousEnd = input.pushLimit(sectionHeader & LENGTH_MASK)
+    readSection(input, sectionHeader >>> KIND_SHIFT, sections, lookup)
+    input.popLimit(previousEnd)
   }
   return !input.failed
 }
@@ -236,33 +244,33 @@ function readSections(input: Reader, into: Sections, lookup?: IdentityLookup): b
 function readSection(
   input: Reader,
   section: number,
-  into: Sections,
+  sections: Sections,
   lookup?: IdentityLookup,
 ): void {
   switch (section) {
     case SECTION.cluster:
-      into.clusterName = input.text(MAX_NAME_BYTES)
-      into.clusterId = input.left > 0 ? input.text(MAX_NAME_BYTES) : ''
+      sections.clusterName = input.text(MAX_NAME_BYTES)
+      sections.clusterId = input.remaining > 0 ? input.text(MAX_NAME_BYTES) : ''
       return
     case SECTION.rumors:
-      into.rumors = readRumors(input, lookup)
+      sections.rumors = readRumors(input, lookup)
       return
     case SECTION.buckets:
-      into.buckets = readList(input, (reader) => reader.u32())
-      if (!isValidBucketCount(into.buckets.length)) input.fail()
+      sections.buckets = readList(input, (reader) => reader.u32())
+      if (!isValidBucketCount(sections.buckets.length)) input.fail()
       return
-    case SECTION.rows:
-      into.memberDigests = readMemberDigests(input)
+    case SECTION.memberDigests:
+      sections.memberDigests = readMemberDigests(input)
       return
-    case SECTION.wants:
-      into.fetchRequests = readList(input, (reader) => ({
+    case SECTION.fetchRequests:
+      sections.fetchRequests = readList(input, (reader) => ({
         about: reader.u48(),
-        after: readBoundedNumber(reader),
+        afterVersion: readBoundedNumber(reader),
       }))
       return
     case SECTION.clock:
-      into.clock = input.u48()
-      into.time = input.left > 0 ? input.u48() : 0
+      sections.wallClock = input.u48()
+      sections.clusterTime = input.remaining > 0 ? input.u48() : 0
   }
 }
 
@@ -271,7 +279,7 @@ function readSection(
  */
 function readRumors(input: Reader, lookup?: IdentityLookup): Rumor[] {
   const rumors: Rumor[] = []
-  while (input.left > 0) rumors.push(readRumor(input, lookup))
+  while (input.remaining > 0) rumors.push(readRumor(input, lookup))
   return rumors
 }
 
@@ -288,13 +296,13 @@ function readMemberDigest(input: Reader): MemberDigest {
   return {
     about: input.u48(),
     stateVersion: readStateVersion(input),
-    version: readBoundedNumber(input),
+    metadataVersion: readBoundedNumber(input),
   }
 }
 
 function readList<T>(input: Reader, read: (reader: Reader) => T): T[] {
   const list: T[] = []
-  while (input.left > 0 && !input.failed) {
+  while (input.remaining > 0 && !input.failed) {
     list.push(read(input))
     if (list.length > MAX_LIST_ITEMS) input.fail()
   }
@@ -315,7 +323,7 @@ function readStateVersion(input: Reader): number {
 }
 
 function decodeFailure(reason: DecodeFailureReason): DecodeFailure {
-  return { kind: 'junk', reason }
+  return { kind: 'decode-failure', reason }
 }
 
 /** The 32-bit FNV-1a hash of a string. Not cryptographic. */

@@ -34,7 +34,7 @@ export class DecodeCache<T> {
    */
   add(bytes: Uint8Array, decoded?: T): T | undefined {
     if (bytes.length > MAX_ENTRY_BYTES) return undefined
-    const key = new Reader(bytes).glance(this.hashOffset)
+    const key = new Reader(bytes).peekHash(this.hashOffset)
     const cached = this.readCached(new Reader(bytes))
     if (cached !== undefined) return cached
     const value = decoded ?? this.decodeExactly(bytes)
@@ -48,12 +48,12 @@ export class DecodeCache<T> {
   private decodeExactly(bytes: Uint8Array): T | undefined {
     const reader = new Reader(bytes)
     const value = this.decode(reader)
-    return reader.failed || reader.left > 0 ? undefined : value
+    return reader.failed || reader.remaining > 0 ? undefined : value
   }
 
   /** If the input continues with a cached encoding, consumes it and returns its value. */
   readCached(reader: Reader): T | undefined {
-    const entry = this.entries.get(reader.glance(this.hashOffset))
-    return entry !== undefined && reader.skipSame(entry.bytes) ? entry.value : undefined
+    const entry = this.entries.get(reader.peekHash(this.hashOffset))
+    return entry !== undefined && reader.skipIfEqual(entry.bytes) ? entry.value : undefined
   }
 }

@@ -16,7 +16,7 @@ export interface MessageLabels {
 }
 
 export function formatGossipMessage(message: Message, labels: MessageLabels): string {
-  const whoAreYouSuffix = message.whoAreYou ? ', identity requested' : ''
+  const requestSuffix = message.requestsIntroduction ? ', identity requested' : ''
   const sections = [
     ...(message.clusterName === '' ? [] : [`of cluster ${message.clusterName}`]),
     ...message.rumors.map((rumor) => formatRumor(rumor, labels)),
@@ -25,7 +25,7 @@ export function formatGossipMessage(message: Message, labels: MessageLabels): st
     ...message.fetchRequests.map((request) => formatFetchRequest(request, labels)),
   ]
   const rest = sections.length === 0 ? '' : ` { ${sections.join('; ')} }`
-  return `${formatBody(message.body, labels)}${whoAreYouSuffix}${rest}`
+  return `${formatBody(message.body, labels)}${requestSuffix}${rest}`
 }
 
 function formatBody(body: MessageBody, { tag, sequence }: MessageLabels): string {
@@ -36,7 +36,7 @@ function formatBody(body: MessageBody, { tag, sequence }: MessageLabels): string
     }
     case 'ack':
     case 'nack':
-    case 'mistaken':
+    case 'wrong-instance':
       return `${body.kind} ${sequence(body.seq)}`
     case 'ping-req':
       return `ping-req ${sequence(body.seq)}: ping ${tag(body.target)}, nack after ${body.nackTimeout} ms`
@@ -51,11 +51,11 @@ function formatBody(body: MessageBody, { tag, sequence }: MessageLabels): string
 
 function formatRumor(rumor: Rumor, labels: MessageLabels): string {
   switch (rumor.kind) {
-    case 'claim':
+    case 'member-update':
       return formatMemberUpdate(rumor, labels)
     case 'introduction':
       return formatIntroduction(rumor)
-    case 'fact': {
+    case 'metadata': {
       const value = rumor.value === null ? 'is deleted' : `has ${rumor.value.length} bytes`
       return `${labels.tag(rumor.about)}: metadata ${rumor.key} ${value}, version ${rumor.version}`
     }
@@ -87,6 +87,6 @@ function formatMemberDigests(
   return `${includedBuckets.length} of ${bucketCount} buckets contain ${names === '' ? 'no members' : names}`
 }
 
-function formatFetchRequest({ about, after }: FetchRequest, { tag }: MessageLabels): string {
-  return `requests ${tag(about)}${after === 0 ? '' : `, metadata after version ${after}`}`
+function formatFetchRequest({ about, afterVersion }: FetchRequest, { tag }: MessageLabels): string {
+  return `requests ${tag(about)}${afterVersion === 0 ? '' : `, metadata after version ${afterVersion}`}`
 }

@@ -37,7 +37,7 @@ export interface Accusation {
 }
 
 export interface MemberUpdate {
-  readonly kind: 'claim'
+  readonly kind: 'member-update'
   readonly about: InstanceId
   readonly state: MemberState
   readonly incarnation: Incarnation
@@ -54,13 +54,13 @@ export interface MemberIntroduction {
 }
 
 export interface MetadataUpdate {
-  readonly kind: 'fact'
+  readonly kind: 'metadata'
   readonly about: InstanceId
   /**
    * The version of the preceding entry. A receiver that has this version can apply the entry
    * without a gap.
    */
-  readonly after: number
+  readonly previousVersion: number
   readonly version: number
   readonly key: string
   /** Null if the entry was deleted. */
@@ -87,14 +87,19 @@ export function createMemberUpdate(
   incarnation: Incarnation,
   accusers: readonly Accusation[] = NO_ACCUSERS,
 ): MemberUpdate {
-  return { kind: 'claim', about, state, incarnation, accusers }
+  return { kind: 'member-update', about, state, incarnation, accusers }
 }
 
 /**
  * A rumor's first byte has its type in the top two bits and the member state in the lowest three.
  * The bits between hold the number of accusers, or the flag for a deleted metadata entry.
  */
-const RUMOR_TYPE = { claim: 0x00, introduction: 0x40, fact: 0x80, version: 0xc0 } as const
+const RUMOR_TYPE = {
+  memberUpdate: 0x00,
+  introduction: 0x40,
+  metadata: 0x80,
+  version: 0xc0,
+} as const
 const RUMOR_TYPE_MASK = 0xc0
 const COUNT_SHIFT = 3
 const LOW_MASK = 0x07
@@ -102,11 +107,11 @@ const DELETED_FLAG = 0x08
 
 export function writeRumor(out: Writer, rumor: Rumor): void {
   switch (rumor.kind) {
-    case 'claim':
+    case 'member-update':
       return writeMemberUpdate(out, rumor)
     case 'introduction':
       return writeIntroduction(out, rumor)
-    case 'fact':
+    case 'metadata':
       return writeMetadataUpdate(out, rumor)
     case 'version':
       out.u8(RUMOR_TYPE.version)
@@ -117,7 +122,10 @@ export function writeRumor(out: Writer, rumor: Rumor): void {
 
 export function writeMemberUpdate(out: Writer, update: Omit<MemberUpdate, 'kind'>): void {
   const count = update.accusers.length
-  out.u8u48(RUMOR_TYPE.claim | (count << COUNT_SHIFT) | getStateCode(update.state), update.about)
+  out.u8u48(
+    RUMOR_TYPE.memberUpdate | (count << COUNT_SHIFT) | getStateCode(update.state),
+    update.about,
+  )
   out.varint(update.incarnation)
   for (let i = 0; i < count; i++) {
     const accusation = at(update.accusers, i)
@@ -134,15 +142,15 @@ function writeIntroduction(out: Writer, rumor: MemberIntroduction): void {
 }
 
 function writeMetadataUpdate(out: Writer, rumor: MetadataUpdate): void {
-  out.u8(rumor.value === null ? RUMOR_TYPE.fact | DELETED_FLAG : RUMOR_TYPE.fact)
+  out.u8(rumor.value === null ? RUMOR_TYPE.metadata | DELETED_FLAG : RUMOR_TYPE.metadata)
   const offset = out.length
   out.u48(rumor.about)
-  out.varint(rumor.after)
+  out.varint(rumor.previousVersion)
   out.varint(rumor.version)
   out.text(rumor.key, MAX_NAME_BYTES)
   if (rumor.value === null) return
   out.blob(rumor.value, MAX_METADATA_VALUE_BYTES)
-  if (!out.full) metadataCache.add(out.since(offset))
+  if (!out.full) metadataCache.add(out.viewFrom(offset))
 }
 
 const metadataCache = new DecodeCache((reader) => readMetadataUpdate(reader, false), 2)
@@ -184,27 +192,27 @@ function encodeIdentity(identity: Identity): Uint8Array {
 
 /** Reads one rumor. An invalid state or number marks the reader as failed. */
 export function readRumor(reader: Reader, lookup?: IdentityLookup): Rumor {
-  const first = reader.u8()
-  switch (first & RUMOR_TYPE_MASK) {
-    case RUMOR_TYPE.claim:
-      return readMemberUpdate(reader, first)
+  const firstByte = reader.u8()
+  switch (firstByte & RUMOR_TYPE_MASK) {
+    case RUMOR_TYPE.memberUpdate:
+      return readMemberUpdate(reader, firstByte)
     case RUMOR_TYPE.introduction:
-      return readIntroduction(reader, readState(reader, first), lookup)
-    case RUMOR_TYPE.fact:
-      if ((first & DELETED_FLAG) !== 0) return readMetadataUpdate(reader, true)
+      return readIntroduction(reader, readState(reader, firstByte), lookup)
+    case RUMOR_TYPE.metadata:
+      if ((firstByte & DELETED_FLAG) !== 0) return readMetadataUpdate(reader, true)
       return metadataCache.readCached(reader) ?? readMetadataUpdate(reader, false)
     default:
       return { kind: 'version', about: reader.u48(), version: readBoundedNumber(reader) }
   }
 }
 
-function readMemberUpdate(reader: Reader, first: number): MemberUpdate {
-  const state = readState(reader, first)
-  const count = (first >> COUNT_SHIFT) & LOW_MASK
+function readMemberUpdate(reader: Reader, firstByte: number): MemberUpdate {
+  const state = readState(reader, firstByte)
+  const count = (firstByte >> COUNT_SHIFT) & LOW_MASK
   const about = reader.u48()
   const incarnation = readBoundedNumber(reader)
   const accusers = count === 0 ? NO_ACCUSERS : readAccusers(reader, count)
-  return { kind: 'claim', about, state, incarnation, accusers }
+  return { kind: 'member-update', about, state, incarnation, accusers }
 }
 
 function readAccusers(reader: Reader, count: number): Accusation[] {
@@ -228,12 +236,12 @@ function readIntroduction(
 
 function readMetadataUpdate(reader: Reader, deleted: boolean): MetadataUpdate {
   const about = reader.u48()
-  const after = readBoundedNumber(reader)
+  const previousVersion = readBoundedNumber(reader)
   const version = readBoundedNumber(reader)
   const key = reader.text(MAX_NAME_BYTES)
   const value = deleted ? null : reader.blob(MAX_METADATA_VALUE_BYTES)
-  if (after >= version || key === '') reader.fail()
-  return { kind: 'fact', about, after, version, key, value }
+  if (previousVersion >= version || key === '') reader.fail()
+  return { kind: 'metadata', about, previousVersion, version, key, value }
 }
 
 /** Looks up the identity of a known instance, so that the decoder can skip parsing it. */
@@ -247,7 +255,7 @@ export function readIdentity(reader: Reader, lookup: IdentityLookup = () => unde
 }
 
 function readUncachedIdentity(reader: Reader, lookup: IdentityLookup = () => undefined): Identity {
-  const { left: remainingAtStart } = reader
+  const remainingAtStart = reader.remaining
   const words = [reader.u32(), reader.u32(), reader.u32(), reader.u32()] as const
   const generation = readBoundedNumber(reader)
   const current = lookup(instanceIdFromWords(words, generation))
@@ -255,7 +263,7 @@ function readUncachedIdentity(reader: Reader, lookup: IdentityLookup = () => und
   // the same instance ID but another address.
   if (
     current !== undefined &&
-    reader.skipSame(getIdentityBytes(current).subarray(remainingAtStart - reader.left))
+    reader.skipIfEqual(getIdentityBytes(current).subarray(remainingAtStart - reader.remaining))
   )
     return current
   const hostId = hostIdFromWords(...words)
@@ -269,7 +277,7 @@ function readUncachedIdentity(reader: Reader, lookup: IdentityLookup = () => und
   const fields = { hostId, generation, address, name, dc, rack, tokenCount, tokenDigest }
   const identity = createIdentity(fields, words)
   if (!reader.failed)
-    receivedIdentityBytes.set(identity, reader.last(remainingAtStart - reader.left))
+    receivedIdentityBytes.set(identity, reader.copyLastRead(remainingAtStart - reader.remaining))
   return identity
 }
 
@@ -282,8 +290,8 @@ function getIdentityBytes(identity: Identity): Uint8Array {
   )
 }
 
-function readState(reader: Reader, first: number): MemberState {
-  const state = MEMBER_STATES[first & LOW_MASK]
+function readState(reader: Reader, firstByte: number): MemberState {
+  const state = MEMBER_STATES[firstByte & LOW_MASK]
   if (state === undefined) reader.fail()
   return state ?? 'alive'
 }

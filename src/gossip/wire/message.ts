@@ -5,7 +5,7 @@
  *   A -ping-req-> C -ping-> B        indirect probe through relay C
  *   B -ack-> C -relayed-> A          B responded to the relay
  *   C -nack-> A                      B did not respond to the relay
- *   A -ping-> B' -mistaken-> A       another instance is at B's address
+ *   A -ping-> B' -wrong-instance-> A another instance is at B's address
  *   A -gossip-> B                    rumors and anti-entropy sections
  *   A -foreign-> B                   B's message was for another cluster
  */
@@ -31,7 +31,7 @@ export type MessageBody =
       readonly incarnation: Incarnation
     }
   | { readonly kind: 'nack'; readonly seq: number }
-  | { readonly kind: 'mistaken'; readonly seq: number }
+  | { readonly kind: 'wrong-instance'; readonly seq: number }
   | { readonly kind: 'gossip' }
   | { readonly kind: 'foreign'; readonly cluster: string; readonly id: string }
 
@@ -40,16 +40,16 @@ export interface MemberDigest {
   readonly about: InstanceId
   /** The member's state and, unless it is a tombstone, its incarnation, packed into one number. */
   readonly stateVersion: number
-  readonly version: number
+  readonly metadataVersion: number
 }
 
 /**
- * Requests a member's state, and its metadata that is newer than the metadata version `after`.
+ * Requests a member's state, and its metadata that is newer than the metadata version `afterVersion`.
  * `about` is an instance ID, or a host tag (a hash of the host ID alone) to match any generation.
  */
 export interface FetchRequest {
   readonly about: InstanceId
-  readonly after: number
+  readonly afterVersion: number
 }
 
 export interface Message {
@@ -58,19 +58,19 @@ export interface Message {
    * 16-bit hashes of the cluster name and ring ID, which identify foreign traffic from the header
    * alone.
    */
-  readonly cluster: number
+  readonly clusterFingerprint: number
   readonly sender: InstanceId
   readonly incarnation: Incarnation
   /** The hash of the sender's member table. Nodes with equal hashes have equal views. */
   readonly digest: number
   /** Asks the receiver to reply with its full identity and its cluster name. */
-  readonly whoAreYou: boolean
+  readonly requestsIntroduction: boolean
   /**
    * Set if all of the sender's tombstones are on disk and it has contacted, since it started, every
    * member that it believes to be present (see `missing-members.ts`). A matching table hash then
    * acknowledges all tombstones.
    */
-  readonly settled: boolean
+  readonly acknowledgesTombstones: boolean
   /** The cluster name. Sent only with a self-introduction, and '' otherwise. */
   readonly clusterName: string
   /** The leading digits of the ring ID, sent with the cluster name. '' if there is no ring yet. */
@@ -84,9 +84,9 @@ export interface Message {
   readonly memberDigests: MemberDigestSection | null
   readonly fetchRequests: readonly FetchRequest[]
   /** The sender's wall clock in epoch milliseconds, or 0 if not included. */
-  readonly clock: number
+  readonly wallClock: number
   /** The sender's estimate of the cluster time if its own clock is skewed, and otherwise 0. */
-  readonly time: number
+  readonly clusterTime: number
 }
 
 export interface MemberDigestSection {
@@ -99,14 +99,9 @@ export interface MemberDigestSection {
 
 /** Why input could not be decoded as a message. Each reason has a counter. */
 export type DecodeFailureReason =
-  | 'empty'
-  | 'version'
-  | 'kind'
-  | 'truncated'
-  | 'malformed'
-  | 'oversized'
+  'empty' | 'version' | 'kind' | 'truncated' | 'malformed' | 'oversized'
 
 export interface DecodeFailure {
-  readonly kind: 'junk'
+  readonly kind: 'decode-failure'
   readonly reason: DecodeFailureReason
 }

@@ -38,10 +38,10 @@ export function metadataUpdatesAfter(
   version: number,
 ): MetadataUpdate[] {
   const updates: MetadataUpdate[] = []
-  let after = 0
+  let previousVersion = 0
   for (const entry of entries) {
-    if (entry.version > version) updates.push({ kind: 'fact', about, after, ...entry })
-    after = entry.version
+    if (entry.version > version) updates.push({ kind: 'metadata', about, previousVersion, ...entry })
+    previousVersion = entry.version
   }
   return updates
 }

@@ -153,9 +153,9 @@ test('the comparison with a released API reports a missing route', () => {
 
 describe('responses match the OpenAPI document', () => {
   const plain = Object.entries<RouteDeclaration>(routes).filter(
-    ([route, { answers }]) =>
+    ([route, { responses }]) =>
       /^GET [^:]+$/.test(route) &&
-      [answers[200]].flat().every((each) => each && !('media' in each)),
+      [responses[200]].flat().every((each) => each && !('media' in each)),
   )
   const queries: Readonly<Record<string, string>> = {
     '/v1/endpoints': '?keyspace=shop&key=a',

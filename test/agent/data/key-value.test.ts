@@ -143,8 +143,8 @@ async function readBody(response: Promise<HttpResponse>): Promise<unknown> {
 
 const APPLE_VALUE = new TextEncoder().encode('0.80')
 const semaphores = {
-  work: new ByteSemaphore(1024 * 1024 * 16, timer),
-  untaken: new ByteSemaphore(1024 * 1024 * 16, timer),
+  inProgress: new ByteSemaphore(1024 * 1024 * 16, timer),
+  unconsumed: new ByteSemaphore(1024 * 1024 * 16, timer),
 }
 
 describe('reading and writing rows', () => {
@@ -548,8 +548,8 @@ describe('fenced rows', () => {
 
 test('a batch gives kv.busy when the memory budget is exhausted', async () => {
   const exhausted = {
-    work: new ByteSemaphore(0, timer),
-    untaken: new ByteSemaphore(1024 * 1024 * 16, timer),
+    inProgress: new ByteSemaphore(0, timer),
+    unconsumed: new ByteSemaphore(1024 * 1024 * 16, timer),
   }
   const get = JSON.stringify({ get: ['a', 'b'] })
   const read = await readBody(serveBatch(getService('n1'), createQuery(), get, exhausted))
@@ -848,8 +848,8 @@ test('the backlog for a hung replica is limited to a few MiB, and the rest is re
 
 test('the last value of a duplicate key wins, also in a batch with a fixed timestamp', async () => {
   const smallSemaphores = {
-    work: new ByteSemaphore(1024, timer),
-    untaken: new ByteSemaphore(1024, timer),
+    inProgress: new ByteSemaphore(1024, timer),
+    unconsumed: new ByteSemaphore(1024, timer),
   }
   const batch = JSON.stringify({ put: ['9', '1'].map((value) => ['apple', value]) })
   const { body } = await serveBatch(

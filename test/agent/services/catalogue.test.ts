@@ -88,5 +88,5 @@ test('a change of one member does not reread the others', async () => {
   const read = jest.spyOn(node.table, 'identity')
   await turn()
   const memberIndexes = new Set(read.mock.calls.flat())
-  expect([...memberIndexes]).toEqual([node.table.rowOfHost(world.host('n2').hostId)])
+  expect([...memberIndexes]).toEqual([node.table.indexOfHost(world.host('n2').hostId)])
 })

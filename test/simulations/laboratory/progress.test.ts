@@ -6,7 +6,7 @@ import { FakeContext } from '../../cli/fake-context.js'
 test('without a terminal, progress prints one line every ten seconds', async () => {
   const world = new FakeContext()
   let seconds = 0
-  world.wall = () => seconds * 1000
+  world.wallTime = () => seconds * 1000
   await withProgress(world, (progress) => {
     for (; seconds < 25; seconds++) progress.update(seconds / 25, `${seconds} of 25 runs`)
     return Promise.resolve()

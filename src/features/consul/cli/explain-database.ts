@@ -13,7 +13,7 @@ export async function explainDatabases(
     databases.length === 0
       ? ['No Patroni database is registered. See docs/postgresql.md.']
       : databases.flatMap((report) =>
-          formatDatabaseHistory(report, context.wall(), createColours(context)).slice(0, 1),
+          formatDatabaseHistory(report, context.wallTime(), createColours(context)).slice(0, 1),
         ),
   )
 }
@@ -25,6 +25,6 @@ export async function explainDatabase(
   context: CommandContext,
 ): Promise<void> {
   await fetchAndPrint('GET /v1/databases/:name', { name }, options, context, (report) =>
-    formatDatabaseHistory(report, context.wall(), createColours(context)),
+    formatDatabaseHistory(report, context.wallTime(), createColours(context)),
   )
 }

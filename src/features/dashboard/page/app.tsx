@@ -30,11 +30,12 @@ export function App() {
   const { view, events, authError } = liveState
   const [selected, toggle] = useSelectedNode(view)
   useTabStatus(liveState)
-  const [dragged, setPast] = useState<HistoryEntry | undefined>(undefined)
-  const moments = useMemo(() => buildHistory(events), [events])
+  const [draggedEntry, setPast] = useState<HistoryEntry | undefined>(undefined)
+  const historyEntries = useMemo(() => buildHistory(events), [events])
   // A point in the timeline omits unchanged state, which later events fill in, so look up its
   // latest version.
-  const past = dragged && (moments.find(({ id }) => id === dragged.id) ?? dragged)
+  const pastEntry =
+    draggedEntry && (historyEntries.find(({ id }) => id === draggedEntry.id) ?? draggedEntry)
   // Memoized, because these panels change only with the next view and not with each event.
   const panels = useMemo(() => {
     if (view === undefined) return null
@@ -44,17 +45,22 @@ export function App() {
         <FiguresPanel view={view} />
         <div class="columns">
           <div>
-            <NodesPanel view={view} chosen={selected} onChoose={toggle} />
+            <NodesPanel view={view} selectedHostId={selected} onSelect={toggle} />
             <ServicesPanel time={view.time} />
             <KeyspacesPanel view={view} />
             <DatabasesPanel time={view.time} />
             <LocksPanel time={view.time} />
           </div>
-          <RingPanel view={view} past={past} chosen={selected} onChoose={toggle} />
+          <RingPanel
+            view={view}
+            pastEntry={pastEntry}
+            selectedHostId={selected}
+            onSelect={toggle}
+          />
         </div>
       </>
     )
-  }, [view, past, selected])
+  }, [view, pastEntry, selected])
   if (authError !== undefined) return <SignIn error={authError} onSignedIn={() => live.resume()} />
   if (view === undefined) {
     const isUnreachable = liveState.unreachableSince !== undefined
@@ -75,11 +81,11 @@ export function App() {
         <HeadlinePanel liveState={liveState} view={view} />
         {panels}
         <HistoryPanel
-          entries={moments}
+          entries={historyEntries}
           nodes={view.status.nodes}
-          at={past}
+          selectedEntry={pastEntry}
           now={view.time}
-          onMove={setPast}
+          onSelect={setPast}
         />
         <SettingsPanel epoch={view.cluster.epoch} />
       </main>
@@ -121,7 +127,7 @@ function useTabStatus(liveState: LiveState): void {
   const state = view && getBannerState(liveState, view)
   const title =
     authError === undefined
-      ? view && `${state?.says ?? ''} ${view.status.cluster}`
+      ? view && `${state?.cause ?? ''} ${view.status.cluster}`
       : `Sign in: ${location.host}`
   useEffect(() => {
     if (title !== undefined) document.title = escapeText(title)

@@ -20,7 +20,7 @@ export function formatShare(share: number | null): string {
 }
 
 /** Formats a time such as `08:33:12`, with its date unless that is today. */
-export function formatMoment(time: number, now: number): string {
+export function formatTimeOfDay(time: number, now: number): string {
   const isToday = formatDateTime(time).slice(0, 10) === formatDateTime(now).slice(0, 10)
   return isToday ? formatClockTime(time).slice(0, 8) : formatDateTime(time).slice(0, 19)
 }

@@ -117,8 +117,8 @@ type SingleRowRoute = Extract<Route, `${string} /v1/kv/:keyspace/:key`>
 export function createKvHandlers(sources: KvSources, throughput: Throughput) {
   // Separate budgets, so that clients that stop reading cannot block other requests.
   const semaphores = {
-    work: new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, startTimer),
-    untaken: new ByteSemaphore(MAX_UNSENT_BATCH_BYTES, startTimer),
+    inProgress: new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, startTimer),
+    unconsumed: new ByteSemaphore(MAX_UNSENT_BATCH_BYTES, startTimer),
   }
 
   let hasWarned = false
@@ -153,7 +153,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
     const answer = await withRowQuery(routeRequest, async (kv, rowQuery) => {
       if (body instanceof HttpResponse) return body
-      return semaphores.work.runWithPermit(
+      return semaphores.inProgress.runWithPermit(
         isRead ? ESTIMATED_ROW_BYTES : (body?.length ?? 0),
         () => (isRead ? getRow(kv, rowQuery, names.key) : putRow(kv, rowQuery, names.key, body)),
       )
@@ -183,7 +183,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     // Reserve the maximum for one read, because each replica may return a large row.
     'GET /v1/kv/:keyspace/:key/replicas': (routeRequest) =>
       withRowQuery(routeRequest, (kv, rowQuery) =>
-        semaphores.work.runWithPermit(READ_AHEAD_BYTES, () =>
+        semaphores.inProgress.runWithPermit(READ_AHEAD_BYTES, () =>
           getReplicas(kv, rowQuery, routeRequest.names.key),
         ),
       ),
@@ -416,7 +416,7 @@ export async function serveBatch(
     )
   const rows = listBatchWrites(read.output)
   if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
-  const answers = await semaphores.work.runWithPermit(text.length, () =>
+  const answers = await semaphores.inProgress.runWithPermit(text.length, () =>
     putRows(kv, rowQuery, rows),
   )
   onDone('write')
@@ -463,7 +463,7 @@ async function* streamBatchReads(
   kv: KeyValue,
   rowQuery: RowQuery,
   keys: readonly string[],
-  { work, untaken }: RowSemaphores,
+  { inProgress, unconsumed }: RowSemaphores,
   onDone: (kind: RowRequestKind) => void,
 ): AsyncGenerator<Uint8Array> {
   let index = 0
@@ -494,9 +494,11 @@ async function* streamBatchReads(
 
   let text = '{"results":['
   while (index < keys.length) {
-    const isReserved = await untaken.acquire(READ_AHEAD_BYTES)
+    const isReserved = await unconsumed.acquire(READ_AHEAD_BYTES)
     try {
-      const more = isReserved ? await work.runWithPermit(READ_AHEAD_BYTES, readChunk) : undefined
+      const more = isReserved
+        ? await inProgress.runWithPermit(READ_AHEAD_BYTES, readChunk)
+        : undefined
       // If memory is exhausted, the remaining rows are reported as busy. The generator resumes when
       // the client has consumed the chunk or disconnected.
       yield utf8.encode(
@@ -508,7 +510,7 @@ async function* streamBatchReads(
               .join('')),
       )
     } finally {
-      if (isReserved) untaken.release(READ_AHEAD_BYTES)
+      if (isReserved) unconsumed.release(READ_AHEAD_BYTES)
     }
     text = ''
     // Cached rows resolve without an event loop tick, so yield here to avoid starving other work.

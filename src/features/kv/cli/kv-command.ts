@@ -41,24 +41,24 @@ export function addKvCommand(program: Command, context: CommandContext): void {
     .argument('<key>', "the row's key")
     .argument('<value>', 'the value to write')
     .addOption(createSeenOption())
-    .action(async (space: string, key: string, value: string, options: KvOptions) => {
+    .action(async (keyspaceName: string, key: string, value: string, options: KvOptions) => {
       const { putRow } = await import('./rows/rows.js')
-      await putRow(space, key, value, options, context)
+      await putRow(keyspaceName, key, value, options, context)
     })
   withFencingToken(addKvSubcommand(kv, 'get', 'read a row'))
     .addArgument(keyspace)
     .argument('<key>', "the row's key")
-    .action(async (space: string, key: string, options: KvOptions) => {
+    .action(async (keyspaceName: string, key: string, options: KvOptions) => {
       const { getRow } = await import('./rows/rows.js')
-      await getRow(space, key, options, context)
+      await getRow(keyspaceName, key, options, context)
     })
   withFencingToken(addKvSubcommand(kv, 'delete', 'delete a row'))
     .addArgument(keyspace)
     .argument('<key>', "the row's key")
     .addOption(createSeenOption())
-    .action(async (space: string, key: string, options: KvOptions) => {
+    .action(async (keyspaceName: string, key: string, options: KvOptions) => {
       const { deleteRow } = await import('./rows/rows.js')
-      await deleteRow(space, key, options, context)
+      await deleteRow(keyspaceName, key, options, context)
     })
   kv.command('replicas')
     .description("show each replica's version of a row")
@@ -66,27 +66,31 @@ export function addKvCommand(program: Command, context: CommandContext): void {
     .addOption(jsonOption())
     .addArgument(keyspace)
     .argument('<key>', "the row's key")
-    .action(async (space: string, key: string, options: KvOptions) => {
+    .action(async (keyspaceName: string, key: string, options: KvOptions) => {
       const { printReplicas } = await import('./rows/rows.js')
-      await printReplicas(space, key, options, context)
+      await printReplicas(keyspaceName, key, options, context)
     })
   withFileFormatOptions(addKvSubcommand(kv, 'import', 'write all rows of a file'))
     .addArgument(keyspace)
     .argument('<file>', 'a CSV or TSV file or a list of keys; - for standard input')
     .addHelpText('after', FILE_NOTES)
-    .action(async (space: string, file: string, options: KvOptions & FileOptions) => {
+    .action(async (keyspaceName: string, file: string, options: KvOptions & FileOptions) => {
       const { importFile } = await import('./rows/load.js')
       const { closeSource } = await import('./rows/source.js')
-      await importFile(space, file, options, context).finally(() => closeSource(file, context))
+      await importFile(keyspaceName, file, options, context).finally(() =>
+        closeSource(file, context),
+      )
     })
   withFileFormatOptions(addKvSubcommand(kv, 'verify', 'check that all rows of a file are stored'))
     .addArgument(keyspace)
     .argument('<file>', 'the imported file; pass the same format flags as for the import')
     .addHelpText('after', FILE_NOTES)
-    .action(async (space: string, file: string, options: KvOptions & FileOptions) => {
+    .action(async (keyspaceName: string, file: string, options: KvOptions & FileOptions) => {
       const { verifyFile } = await import('./rows/load.js')
       const { closeSource } = await import('./rows/source.js')
-      await verifyFile(space, file, options, context).finally(() => closeSource(file, context))
+      await verifyFile(keyspaceName, file, options, context).finally(() =>
+        closeSource(file, context),
+      )
     })
 }
 

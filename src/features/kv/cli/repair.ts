@@ -13,7 +13,7 @@ export async function printRepairStatus(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const now = context.wall()
+  const now = context.wallTime()
   await fetchAndPrint('GET /v1/repair', {}, options, context, (response) =>
     formatRepairStatus(response, now),
   )
@@ -27,8 +27,8 @@ export async function repairNow(
 ): Promise<void> {
   const url = resolveTargetUrl(options.api, context)
   const request = keyspace === undefined ? {} : { keyspace }
-  const { body, answer } = await callAgentWithBody(url, 'POST /v1/repair', { body: request })
-  const { told, silent } = escapeDeep(answer)
+  const { body, data } = await callAgentWithBody(url, 'POST /v1/repair', { body: request })
+  const { told, silent } = escapeDeep(data)
   const noResponseNote = silent.length === 0 ? '' : ` No response from ${formatNameList(silent)}.`
   const text = msg`Repair requested on ${formatNameList(told)}.${noResponseNote} ${command('repair status')} shows
     the progress.`

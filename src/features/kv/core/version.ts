@@ -158,7 +158,7 @@ export function decodeRowVersion(bytes: Uint8Array): Version | undefined {
   if (format !== PLAIN_FORMAT && !isGuarded) return undefined
   const deleted = (flags & FLAG_DELETED) !== 0
   if (!isGuarded && flags <= FLAG_DELETED) {
-    if (from.failed || (deleted && from.left > 0)) return undefined
+    if (from.failed || (deleted && from.remaining > 0)) return undefined
     return { stamp, value: deleted ? null : bytes.subarray(VERSION_HEADER_BYTES) }
   }
   const lock = isGuarded ? from.text(MAX_LOCK_NAME_BYTES) : ''
@@ -167,12 +167,12 @@ export function decodeRowVersion(bytes: Uint8Array): Version | undefined {
   if (
     from.failed ||
     flags > (FLAG_DELETED | FLAG_HAS_PRESENTED_TOKEN | FLAG_RELEASED) ||
-    (deleted && from.left > 0)
+    (deleted && from.remaining > 0)
   )
     return undefined
   return {
     stamp,
-    value: deleted ? null : bytes.subarray(bytes.length - from.left),
+    value: deleted ? null : bytes.subarray(bytes.length - from.remaining),
     ...(isGuarded && {
       guard: { lock, token, own: isOwnWrite, free: (flags & FLAG_RELEASED) !== 0 },
     }),

@@ -91,10 +91,10 @@ export function requireLocalAgent(dir: string, name: string): LocalAgent {
   const found = agents.find((agent) => agent.name === name)
   if (found !== undefined) return found
   const names = agents.map((agent) => agent.name)
-  const near = findClosestName(name, names)
+  const suggestion = findClosestName(name, names)
   throw usageError(
     `There is no agent ${name} in ` +
-      `${dir}${near === undefined ? '.' : `, did you mean ${near}?`} The agents are ` +
+      `${dir}${suggestion === undefined ? '.' : `, did you mean ${suggestion}?`} The agents are ` +
       `${names.join(', ')}.`,
   )
 }
@@ -252,8 +252,8 @@ export async function stopAgents(
   graceMs = GRACE_MS,
 ): Promise<StopResult> {
   const signalled = agents.filter((agent) => signalAgent(agent, dir, 'SIGTERM'))
-  const left = await waitForExit(dir, signalled, force, graceMs)
-  const killed = left.filter((agent) => signalAgent(agent, dir, 'SIGKILL'))
+  const stillRunning = await waitForExit(dir, signalled, force, graceMs)
+  const killed = stillRunning.filter((agent) => signalAgent(agent, dir, 'SIGKILL'))
   await waitForExit(dir, killed, new AbortController().signal, graceMs)
   for (const agent of agents) clearAgentPid(dir, agent)
   const drained = signalled.filter((agent) => !killed.includes(agent))
@@ -267,13 +267,13 @@ async function waitForExit(
   force: AbortSignal,
   graceMs: number,
 ): Promise<LocalAgent[]> {
-  const end = performance.now() + graceMs
-  let left = agents.filter((agent) => isRunning(agent, dir))
-  while (left.length > 0 && !force.aborted && performance.now() < end) {
+  const deadline = performance.now() + graceMs
+  let stillRunning = agents.filter((agent) => isRunning(agent, dir))
+  while (stillRunning.length > 0 && !force.aborted && performance.now() < deadline) {
     await abortableSleep(POLL_MS, force)
-    left = left.filter((agent) => isRunning(agent, dir))
+    stillRunning = stillRunning.filter((agent) => isRunning(agent, dir))
   }
-  return left
+  return stillRunning
 }
 
 /** Simulates a crash with SIGKILL, so that the agent cannot notify its peers. */

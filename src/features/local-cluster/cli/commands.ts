@@ -87,16 +87,16 @@ export class LocalCommands {
   async add(flags: readonly string[]): Promise<void> {
     const since = await fetchLocalEpoch(this.dir)
     const agent = await withFileLock(this.dir, () => addAgent(this.dir, flags))
-    await this.waitUntilSeenByAll([agent], 'is up').catch(async (thrown: unknown) => {
+    await this.waitUntilSeenByAll([agent], 'is up').catch(async (error: unknown) => {
       await withFileLock(this.dir, () => {
         discardFailedAgent(this.dir, agent)
         return Promise.resolve()
       })
-      throw thrown
+      throw error
     })
-    const say = (text: string): void => this.print(text)
+    const print = (text: string): void => this.print(text)
     await runAbortable(this.context, (stop) =>
-      waitForOwnership(this.dir, agent, since, { stop, say }),
+      waitForOwnership(this.dir, agent, since, { stop, print }),
     )
   }
 

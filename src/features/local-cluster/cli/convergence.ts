@@ -32,17 +32,17 @@ export async function tryFetchStatus(agent: LocalAgent): Promise<ClusterStatus |
  * @throws {CommandFailure} if the agent rejects the API token or uses a reserved port
  */
 async function pollStatus(agent: LocalAgent): Promise<ClusterStatus | undefined> {
-  return callAgent(parseApiUrl(agent.api), 'GET /v1/status', {}).catch((thrown: unknown) => {
-    if (thrown instanceof ReservedPortFailure)
+  return callAgent(parseApiUrl(agent.api), 'GET /v1/status', {}).catch((error: unknown) => {
+    if (error instanceof ReservedPortFailure)
       throw new CommandFailure(
         `Cannot connect to ${agent.name} at ${agent.api}: the port is reserved for another ` +
           'protocol. Stop the cluster and start it with another --base-port.',
       )
-    if (!(thrown instanceof CommandFailure) || !thrown.code.startsWith('token.')) return undefined
+    if (!(error instanceof CommandFailure) || !error.code.startsWith('token.')) return undefined
     throw new CommandFailure(
-      msg`The agents are running. ${thrown.unrendered}`,
+      msg`The agents are running. ${error.unrendered}`,
       undefined,
-      thrown.code,
+      error.code,
     )
   })
 }
@@ -60,7 +60,7 @@ export async function waitForConvergence(
   timeoutMs = CONVERGENCE_TIMEOUT_MS + STARTUP_MS_PER_AGENT * agents.length,
 ): Promise<ClusterStatus | undefined> {
   const names = agents.map((agent) => agent.name)
-  const end = performance.now() + timeoutMs
+  const deadline = performance.now() + timeoutMs
   // The agents that do not see all others yet.
   let pending = agents
   while (!stop.aborted) {
@@ -71,7 +71,7 @@ export async function waitForConvergence(
     pending = pending.filter((_, i) => i >= MAX_CONCURRENT_QUERIES || !hasConverged(statuses[i]))
     if (pending.length === 0) return statuses[0]
     for (const agent of agents) checkStillRunning(dir, agent)
-    if (performance.now() > end) throw notConvergedError(dir, queried, statuses)
+    if (performance.now() > deadline) throw notConvergedError(dir, queried, statuses)
     await abortableSleep(POLL_MS, stop)
   }
   return undefined
@@ -102,9 +102,9 @@ export async function waitForClusterStart(
 ): Promise<ClusterStatus | undefined> {
   try {
     return await waitForConvergence(dir, agents, stop)
-  } catch (thrown) {
-    if (!(thrown instanceof AgentBanned) || agents.length === 1) throw thrown
-    const { agent } = thrown
+  } catch (error) {
+    if (!(error instanceof AgentBanned) || agents.length === 1) throw error
+    const { agent } = error
     print(`${agent.name} was removed or replaced and has exited. Continuing without it.`)
     return waitForClusterStart(
       dir,
@@ -135,14 +135,14 @@ export async function waitForStableCluster(
   print: (line: string) => void,
 ): Promise<ClusterStatus | undefined> {
   let status = await waitForClusterStart(dir, agents, stop, print)
-  const formed = performance.now()
-  const end = formed + (expectBootstrap ? BOOTSTRAP_TIMEOUT_MS : STABILIZE_TIMEOUT_MS)
+  const convergedAt = performance.now()
+  const deadline = convergedAt + (expectBootstrap ? BOOTSTRAP_TIMEOUT_MS : STABILIZE_TIMEOUT_MS)
   const isPending = ({ settled, epoch, grave = 0 }: ClusterStatus): boolean =>
     !settled ||
     (expectBootstrap && epoch === null) ||
-    (grave > 0 && performance.now() < formed + STALE_FINDINGS_MS)
+    (grave > 0 && performance.now() < convergedAt + STALE_FINDINGS_MS)
   const first = agents.find((agent) => isRunning(agent, dir))
-  while (first !== undefined && status && isPending(status) && performance.now() < end) {
+  while (first !== undefined && status && isPending(status) && performance.now() < deadline) {
     await abortableSleep(POLL_MS, stop)
     status = stop.aborted ? undefined : ((await tryFetchStatus(first)) ?? status)
   }
@@ -154,10 +154,10 @@ function notConvergedError(
   agents: readonly LocalAgent[],
   statuses: readonly (ClusterStatus | undefined)[],
 ): CommandFailure {
-  const silent = agents.filter((_, i) => statuses[i] === undefined).map((agent) => agent.name)
+  const unresponsive = agents.filter((_, i) => statuses[i] === undefined).map((agent) => agent.name)
   const why =
-    silent.length > 0
-      ? `there is no response from ${silent.join(', ')}`
+    unresponsive.length > 0
+      ? `there is no response from ${unresponsive.join(', ')}`
       : 'they do not all see each other yet'
   return new CommandFailure(
     msg`The agents are running, but ${why}. Check

@@ -26,17 +26,17 @@ const POLLS_BEFORE_NOTICE = 20
 /**
  * Waits until an agent owns tokens. Returns at once if there is no ring.
  *
- * @param since the epoch before the agent was started; only later epochs are printed
+ * @param initialEpoch the epoch before the agent was started; only later epochs are printed
  * @throws {CommandFailure} if the join was rejected or the agent exited
  */
 export async function waitForOwnership(
   dir: string,
   agent: LocalAgent,
-  since: number,
-  { stop, say }: { readonly stop: AbortSignal; readonly say: (line: string) => void },
+  initialEpoch: number,
+  { stop, print }: { readonly stop: AbortSignal; readonly print: (line: string) => void },
 ): Promise<void> {
-  let last = since
-  let wait = { what: '', looks: 0 }
+  let lastEpoch = initialEpoch
+  let wait = { reason: '', polls: 0 }
   let rejection: string | undefined
   const finished = new AbortController()
   waitForRejection(agent, finished.signal).then(
@@ -54,23 +54,23 @@ export async function waitForOwnership(
       const cluster = await callAgent(parseApiUrl(queried.api), 'GET /v1/cluster', {}).catch(
         () => undefined,
       )
-      const epoch = cluster?.epoch ?? last
-      if (cluster !== undefined && epoch > last)
-        say(`Epoch ${epoch}: ${escapeText(cluster.why.join('; '))}.`)
-      last = epoch
+      const epoch = cluster?.epoch ?? lastEpoch
+      if (cluster !== undefined && epoch > lastEpoch)
+        print(`Epoch ${epoch}: ${escapeText(cluster.why.join('; '))}.`)
+      lastEpoch = epoch
       if (owned !== undefined) {
-        say(owned)
+        print(owned)
         return
       }
-      const what = escapeText(formatWaitReasons(status?.waitingFor ?? []).join(', '))
-      wait = { what, looks: what === wait.what ? wait.looks + 1 : 0 }
-      if (what !== '' && wait.looks === POLLS_BEFORE_NOTICE) say(`Waiting for ${what}.`)
+      const reason = escapeText(formatWaitReasons(status?.waitingFor ?? []).join(', '))
+      wait = { reason, polls: reason === wait.reason ? wait.polls + 1 : 0 }
+      if (reason !== '' && wait.polls === POLLS_BEFORE_NOTICE) print(`Waiting for ${reason}.`)
       await abortableSleep(POLL_MS, stop)
     }
   } finally {
     finished.abort()
   }
-  say(
+  print(
     msg`Stopped waiting; ${agent.name} is still joining. See
     ${command('moves', ...getApiArguments(dir))}.`.text,
   )
@@ -88,13 +88,13 @@ export async function fetchLocalEpoch(dir: string): Promise<number> {
  */
 async function waitForRejection(agent: LocalAgent, stop: AbortSignal): Promise<string | undefined> {
   const { path } = buildHttpRequest('GET /v1/events', { types: 'ring.refused' })
-  const lost = (): void => undefined
+  const ignoreDisconnect = (): void => undefined
   const events = followAgent({
     url: parseApiUrl(agent.api),
     path,
     stop,
-    last: '0-0',
-    onDisconnect: lost,
+    lastEventId: '0-0',
+    onDisconnect: ignoreDisconnect,
   })
   for await (const { data } of events) {
     const event = parseDisplayEvent(data)

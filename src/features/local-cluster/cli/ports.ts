@@ -46,14 +46,14 @@ export interface TakenPort {
 export async function findTakenPorts(
   basePort: number,
   indexes: readonly number[],
-  free: (port: number) => Promise<boolean> = isPortFree,
+  isFree: (port: number) => Promise<boolean> = isPortFree,
 ): Promise<TakenPort[]> {
   const taken: TakenPort[] = []
   for (const index of indexes) {
     const { gossip, api } = getAgentPorts(basePort, index)
     const name = `n${index + 1}`
-    if (!(await free(gossip))) taken.push({ name, port: gossip, use: 'gossip' })
-    if (!(await free(api))) taken.push({ name, port: api, use: 'API' })
+    if (!(await isFree(gossip))) taken.push({ name, port: gossip, use: 'gossip' })
+    if (!(await isFree(api))) taken.push({ name, port: api, use: 'API' })
   }
   return taken
 }
@@ -68,13 +68,13 @@ const SEARCH_STEPS = 50
 export async function findFreeBasePort(
   preferred: number,
   count: number,
-  free: (port: number) => Promise<boolean> = isPortFree,
+  isFree: (port: number) => Promise<boolean> = isPortFree,
 ): Promise<number | undefined> {
   const indexes = Array.from({ length: count }, (_, index) => index)
   for (let step = 1; step <= SEARCH_STEPS; step++) {
     const base = preferred + step * 100
     if (base > maxBasePort(count)) return undefined
-    if ((await findTakenPorts(base, indexes, free)).length === 0) return base
+    if ((await findTakenPorts(base, indexes, isFree)).length === 0) return base
   }
   return undefined
 }

@@ -60,12 +60,12 @@ export function spawnAgent(
   state: LocalState,
   agent: LocalAgent,
   dir: string,
-  call: Invocation,
+  invocation: Invocation,
 ): number | null {
   const paths = getAgentPaths(dir, agent.name)
   const [out, err] = openLogs(paths)
-  const args = [...call.args, ...buildAgentArguments(state, agent, dir)]
-  const child = spawn(call.program, args, {
+  const args = [...invocation.args, ...buildAgentArguments(state, agent, dir)]
+  const child = spawn(invocation.program, args, {
     detached: true,
     stdio: ['ignore', out, err],
     env: sharedEnvironment(),
@@ -98,8 +98,8 @@ function openLogs({ out, err }: AgentFiles): readonly [out: number, err: number]
     // A blank line separates this run from the previous one; see `readStderrTail`.
     if (statSync(err).size > 0) writeSync(logs[1], '\n')
     return logs
-  } catch (thrown) {
-    const why = errorMessage(thrown)
+  } catch (error) {
+    const why = errorMessage(error)
     throw new CommandFailure(`Cannot write to ${join(out, '..')} (${why}). Check its permissions.`)
   }
 }
@@ -121,10 +121,10 @@ export function signalAgent(agent: LocalAgent, dir: string, signal: NodeJS.Signa
   if (agent.pid === null || !isRunning(agent, dir)) return false
   try {
     return process.kill(agent.pid, signal)
-  } catch (thrown) {
-    if (errorCodes(thrown).includes('ESRCH')) return false
+  } catch (error) {
+    if (errorCodes(error).includes('ESRCH')) return false
     throw new CommandFailure(
-      `Cannot send a signal to ${agent.name} (${errorMessage(thrown)}). Run this as the user ` +
+      `Cannot send a signal to ${agent.name} (${errorMessage(error)}). Run this as the user ` +
         'who started it.',
     )
   }

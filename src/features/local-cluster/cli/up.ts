@@ -29,7 +29,12 @@ import { tryFetchStatus, waitForClusterStart, waitForStableCluster } from './con
 import { stopAll } from './stop-all.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 
-const EMPTY_VIEW: WatchedCluster = { status: undefined, from: '', events: [], error: undefined }
+const EMPTY_VIEW: WatchedCluster = {
+  status: undefined,
+  agentAddress: '',
+  events: [],
+  error: undefined,
+}
 
 export class LocalUp {
   private readonly dir: string
@@ -133,10 +138,10 @@ export class LocalUp {
   private async showLiveView(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
     const screen = new Screen(this.context)
     let last = EMPTY_VIEW
-    const show = (seen: WatchedCluster): void => {
-      last = seen
+    const show = (cluster: WatchedCluster): void => {
+      last = cluster
       screen.show((columns, rows) =>
-        renderLiveView(this.buildLiveView(seen, agents), columns, rows, this.colours),
+        renderLiveView(this.buildLiveView(cluster, agents), columns, rows, this.colours),
       )
     }
     show(EMPTY_VIEW)
@@ -152,14 +157,14 @@ export class LocalUp {
   }
 
   private buildLiveView(
-    seen: WatchedCluster,
+    cluster: WatchedCluster,
     agents: readonly LocalAgent[],
   ): Parameters<typeof renderLiveView>[0] {
     return {
       title: `Murmuration: ${agents.length} agent processes on this machine`,
-      waiting: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
-      seen,
-      names: true,
+      placeholder: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
+      cluster,
+      showNames: true,
       api: findRequiredApi(this.dir, this.context.cwd),
       footer: [...this.formatSuggestions(), 'Press Ctrl-C to stop all agents.'],
     }
@@ -177,7 +182,7 @@ export class LocalUp {
     if (status !== undefined) this.print(this.renderStatus(status))
     let last = EMPTY_VIEW
     await watchCluster({
-      ...this.createWatchOptions((seen) => void (last = seen)),
+      ...this.createWatchOptions((cluster) => void (last = cluster)),
       onEvent: (event) =>
         this.print(
           formatEventLine(
@@ -196,18 +201,18 @@ export class LocalUp {
   private async abortIfStartupFails(agents: readonly LocalAgent[]): Promise<void> {
     try {
       await waitForClusterStart(this.dir, agents, this.stop.signal, () => undefined)
-    } catch (thrown) {
+    } catch (error) {
       this.stop.abort()
-      throw thrown
+      throw error
     }
   }
 
-  private createWatchOptions(changed: (seen: WatchedCluster) => void): WatchOptions {
+  private createWatchOptions(onChange: (cluster: WatchedCluster) => void): WatchOptions {
     const choose = (): string | undefined => {
       const [first] = listRunningAgents(this.dir)
       return first === undefined ? undefined : parseApiUrl(first.api)
     }
-    return { chooseAgent: choose, stop: this.stop.signal, onChange: changed }
+    return { chooseAgent: choose, stop: this.stop.signal, onChange }
   }
 
   /** Prints the final status and stops all agents. */
@@ -223,7 +228,7 @@ export class LocalUp {
 
   private renderStatus(status: ClusterStatus): string {
     const statusOptions = {
-      names: true,
+      showNames: true,
       api: findRequiredApi(this.dir, this.context.cwd),
       colours: this.colours,
     }

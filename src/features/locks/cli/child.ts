@@ -55,7 +55,7 @@ export class JobProcess {
   private readonly target: number | undefined
 
   constructor({ command, env, input, connection }: Job, context: CommandContext) {
-    const ownGroup = input !== undefined || !context.typed
+    const ownGroup = input !== undefined || !context.isInputTerminal
     const watchdog = connection && startWatchdog(connection)
     const files = [input === undefined ? 'inherit' : 'pipe', 'inherit', 'inherit'] as const
     this.process = spawnCommand(command, {
@@ -94,8 +94,8 @@ function spawnCommand(command: readonly string[], options: SpawnOptions): ChildP
   const [program = '', ...args] = command
   try {
     return spawn(program, args, options)
-  } catch (thrown) {
-    throw spawnFailure(command, thrown)
+  } catch (error) {
+    throw spawnFailure(command, error)
   }
 }
 

@@ -41,7 +41,7 @@ export async function listLocks(options: LockListOptions, context: CommandContex
   } while (after !== undefined)
   const text = options.json
     ? JSON.stringify({ locks: found, next: null }, null, 2)
-    : formatLockTable(escapeDeep(found), context.wall()).join('\n')
+    : formatLockTable(escapeDeep(found), context.wallTime()).join('\n')
   context.out.write(`${text}\n`)
 }
 
@@ -52,13 +52,13 @@ export async function explainLock(
   context: CommandContext,
 ): Promise<void> {
   const url = resolveTargetUrl(options.api, context)
-  const { body, answer } = await callAgentWithBody(url, 'GET /v1/locks/:name', {
+  const { body, data } = await callAgentWithBody(url, 'GET /v1/locks/:name', {
     name: validateLockName(name),
   })
-  const report = escapeDeep(answer)
+  const report = escapeDeep(data)
   const text = options.json
     ? JSON.stringify(body, null, 2)
-    : formatLockReport(report, context.wall(), createColours(context)).join('\n')
+    : formatLockReport(report, context.wallTime(), createColours(context)).join('\n')
   context.out.write(`${text}\n`)
 }
 
@@ -79,9 +79,9 @@ async function watchLocks(options: LockListOptions, context: CommandContext): Pr
     const response = await sendAgentRequest(url, path, { signal: stop.signal })
     for await (const line of streamLines(response, IDLE_TIMEOUT_MS))
       printLockChange(line, options, context)
-  } catch (thrown) {
+  } catch (error) {
     if (!stop.signal.aborted)
-      throw thrown instanceof ClientError ? toCommandFailure(url, thrown) : thrown
+      throw error instanceof ClientError ? toCommandFailure(url, error) : error
   } finally {
     removeStopHandler()
   }
@@ -92,6 +92,6 @@ async function watchLocks(options: LockListOptions, context: CommandContext): Pr
 function printLockChange(line: string, { json }: LockListOptions, context: CommandContext): void {
   const { success, output } = v.safeParse(lockSchemas.change, tryParseJson(line))
   if (!success) return
-  const lines = formatLockChange(escapeDeep(output), context.wall(), createColours(context))
+  const lines = formatLockChange(escapeDeep(output), context.wallTime(), createColours(context))
   for (const each of json ? [line] : lines) context.out.write(`${each}\n`)
 }

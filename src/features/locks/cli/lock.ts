@@ -10,7 +10,7 @@ import { errorMessage } from '../../../base/error-details.js'
 import { apiToken } from '../../../agent/api/user-token.js'
 import { escapeDeep, escapeText } from '../../../base/escape-text.js'
 import { AgentPool } from '../../../client/agent-pool.js'
-import { requestLock, type HeldLock, type WaitListener } from '../../../client/held-lock.js'
+import { requestLock, type HeldLock, type LockRequestHooks } from '../../../client/held-lock.js'
 import { toCommandFailure } from '../../../cli/client/api.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { createDedicatedConnection } from '../../../cli/client/dedicated-connection.js'
@@ -63,14 +63,14 @@ export async function runLockCommand(
   options: LockFlags,
   context: CommandContext,
 ): Promise<void> {
-  const status = await runUnderLock(name, command, options, context).catch((thrown: unknown) => {
-    if (!(thrown instanceof CommandFailure)) throw thrown
+  const status = await runUnderLock(name, command, options, context).catch((error: unknown) => {
+    if (!(error instanceof CommandFailure)) throw error
     const conflictCode = options.conflictExitCode
     // With -E the user expects conflicts, so print no message.
-    if (thrown.exitCode === EXIT_NOT_ACQUIRED && conflictCode !== undefined) return conflictCode
+    if (error.exitCode === EXIT_NOT_ACQUIRED && conflictCode !== undefined) return conflictCode
     // The command itself may exit with 1, so failures of `murmur` use a different status.
-    const status = thrown.exitCode === EXIT_FAILURE ? EXIT_LOCK_FAILURE : thrown.exitCode
-    throw new CommandFailure(thrown.unrendered, status)
+    const status = error.exitCode === EXIT_FAILURE ? EXIT_LOCK_FAILURE : error.exitCode
+    throw new CommandFailure(error.unrendered, status)
   })
   if (status !== 0) throw new CommandFailure('', status)
 }
@@ -108,15 +108,15 @@ async function runUnderLock(
       if (!stop.signal.aborted) {
         const job = { command, env: {} }
         const status = await runWhileHeld(lock, job, context, (onStarted) => (child = onStarted))
-        const left = (options.keep ?? 0) * 1000 - (performance.now() - start)
-        if (left > 0) await abortableSleep(left, cancelKeep.signal)
+        const remainingMs = (options.keep ?? 0) * 1000 - (performance.now() - start)
+        if (remainingMs > 0) await abortableSleep(remainingMs, cancelKeep.signal)
         return status
       }
     } finally {
       await lock.held.release()
     }
-  } catch (thrown) {
-    if (!stop.signal.aborted) throw thrown
+  } catch (error) {
+    if (!stop.signal.aborted) throw error
   } finally {
     removeStopHandler()
   }
@@ -167,21 +167,25 @@ export async function acquireAgentLock(request: LockCommandRequest): Promise<Age
   const name = validateLockName(request.name)
   // `fetch` pools and hides its connections, so the command could not inherit one.
   const dedicated = createDedicatedConnection(url)
-  const agents = new AgentPool({ urls: [url], token: () => apiToken(), via: dedicated.via })
+  const agents = new AgentPool({
+    urls: [url],
+    token: () => apiToken(),
+    transport: dedicated.transport,
+  })
   const start = performance.now()
   // Failures count as a restart only after the agent has accepted the request once.
-  const requestState = { isTaken: false }
+  const requestState = { wasAccepted: false }
   let lastMessage = ''
   const reportObstacle = (obstacle: LockWaitReason): void => {
-    clearTimeout(hint)
+    clearTimeout(quorumHintTimer)
     const waitMessage = formatLockWait(name, escapeDeep(obstacle))
     if (waitMessage !== lastMessage) request.onWaiting((lastMessage = waitMessage))
   }
-  let hint: NodeJS.Timeout | undefined
-  const waiting: WaitListener = {
+  let quorumHintTimer: NodeJS.Timeout | undefined
+  const hooks: LockRequestHooks = {
     onAccepted: () => {
-      requestState.isTaken = true
-      hint = setTimeout(reportObstacle, QUORUM_HINT_DELAY_MS, {
+      requestState.wasAccepted = true
+      quorumHintTimer = setTimeout(reportObstacle, QUORUM_HINT_DELAY_MS, {
         event: 'waiting',
         why: 'majority',
         holder: null,
@@ -190,26 +194,28 @@ export async function acquireAgentLock(request: LockCommandRequest): Promise<Age
     onWaiting: reportObstacle,
   }
   for (;;) {
-    const left = request.wait === undefined ? undefined : request.wait - (performance.now() - start)
-    const options = { note, signal, ...(left !== undefined && { wait: left }) }
+    const remainingMs =
+      request.wait === undefined ? undefined : request.wait - (performance.now() - start)
+    const options = { note, signal, ...(remainingMs !== undefined && { wait: remainingMs }) }
     try {
       return {
-        held: await requestLock(agents, name, options, waiting),
+        held: await requestLock(agents, name, options, hooks),
         connection: dedicated.socket(),
       }
-    } catch (thrown) {
-      const { message, code } = toCommandFailure(url, thrown)
-      const restarts = requestState.isTaken && RESTART_ERROR_CODES.has(code)
-      const isTimedOut = left !== undefined && left < RETRY_DELAY_MS
+    } catch (error) {
+      const { message, code } = toCommandFailure(url, error)
+      const isRestart = requestState.wasAccepted && RESTART_ERROR_CODES.has(code)
+      const isTimedOut = remainingMs !== undefined && remainingMs < RETRY_DELAY_MS
       const status =
-        TRANSIENT_ERROR_CODES.has(code) || (restarts && isTimedOut)
+        TRANSIENT_ERROR_CODES.has(code) || (isRestart && isTimedOut)
           ? EXIT_NOT_ACQUIRED
           : EXIT_LOCK_FAILURE
-      if (!restarts || isTimedOut || signal.aborted) throw new CommandFailure(message, status, code)
+      if (!isRestart || isTimedOut || signal.aborted)
+        throw new CommandFailure(message, status, code)
       request.onWaiting(`${message} Retrying.`)
       await abortableSleep(RETRY_DELAY_MS, signal)
     } finally {
-      clearTimeout(hint)
+      clearTimeout(quorumHintTimer)
     }
   }
 }
@@ -256,10 +262,10 @@ export async function runWhileHeld(
   const child = new JobProcess({ ...job, env, ...(connection && { connection }) }, context)
   onStarted(child)
   let termination: Promise<void> | undefined
-  const end = (): void => void (termination = child.terminate())
-  lost.addEventListener('abort', end)
+  const terminate = (): void => void (termination = child.terminate())
+  lost.addEventListener('abort', terminate)
   const status = await child.exitStatus
-  lost.removeEventListener('abort', end)
+  lost.removeEventListener('abort', terminate)
   if (termination === undefined) return status
   // Processes that the program started may outlive it.
   await termination

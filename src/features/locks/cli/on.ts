@@ -204,15 +204,15 @@ export class OncePerClusterRunner {
         stop: this.stopping.signal,
         onWaiting: () => undefined,
       })
-    } catch (thrown) {
-      if (!(thrown instanceof CommandFailure)) throw thrown
-      if (thrown.code === 'lock.held') {
+    } catch (error) {
+      if (!(error instanceof CommandFailure)) throw error
+      if (error.code === 'lock.held') {
         this.printNotice(`${summary}: handled by another agent.`)
         return 'held'
       }
       if (!this.stopping.signal.aborted)
         this.printNotice(
-          `${summary}: not run here. ${renderMessage(thrown.unrendered, this.context.err.style)}`,
+          `${summary}: not run here. ${renderMessage(error.unrendered, this.context.err.style)}`,
         )
       return undefined
     }
@@ -323,8 +323,8 @@ async function runAndReport(
     const took = formatElapsed(performance.now() - start)
     err.write(`${formatEventSummary(event)}: ${program} exited with ${status} after ${took}.\n`)
     return status
-  } catch (thrown) {
-    err.write(`${formatEventSummary(event)}: ${errorMessage(thrown)}\n`)
+  } catch (error) {
+    err.write(`${formatEventSummary(event)}: ${errorMessage(error)}\n`)
     return null
   }
 }

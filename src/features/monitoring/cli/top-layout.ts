@@ -40,12 +40,12 @@ export interface TopDetails {
    * When each node stopped being up, in epoch milliseconds, or null if unknown. Fetched for at most
    * `MAX_EXPLAINED_NODES` nodes.
    */
-  readonly since: readonly (readonly [hostId: string, since: number | null])[]
+  readonly notUpSince: readonly (readonly [hostId: string, since: number | null])[]
 }
 
 export interface TopView extends Pick<NodeTableOptions, 'order' | 'isReversed' | 'scrollOffset'> {
-  readonly seen: WatchedCluster
-  readonly answers: TopDetails | undefined
+  readonly cluster: WatchedCluster
+  readonly details: TopDetails | undefined
   /** The value of --api, to include in suggested commands. */
   readonly api?: string | undefined
   /** Epoch milliseconds. */
@@ -67,30 +67,31 @@ export function renderTop(
   rows: number,
   colours: Colours,
 ): string[] {
-  const { seen, answers } = view
-  if (seen.status === undefined || answers === undefined) return [seen.error ?? 'Connecting ...']
-  const up = seen.status.nodes.filter(({ liveness }) => liveness === 'up').length
-  const size = listPresentNodes(seen.status).length
+  const { cluster, details } = view
+  if (cluster.status === undefined || details === undefined)
+    return [cluster.error ?? 'Connecting ...']
+  const up = cluster.status.nodes.filter(({ liveness }) => liveness === 'up').length
+  const size = listPresentNodes(cluster.status).length
   const headlineLines =
-    renderStaleNotice(seen, colours) ??
-    renderHeadline(answers, { up, size }, colours, createCommandStyle(view.api))
+    renderStaleNotice(cluster, colours) ??
+    renderHeadline(details, { up, size }, colours, createCommandStyle(view.api))
   const state = headlineLines.flatMap((line) => wrap(line, columns))
   const head = [...state.slice(0, Math.ceil(rows / 3)), renderSummary(view, colours), '']
   const isLive = rows !== Infinity
   const foot = isLive ? ['', renderKeyHelp(view, colours)] : []
   const maxLines = isLive ? MAX_SECTION_LINES : Infinity
   const sections = [
-    ...renderMoves(answers.moves, maxLines, colours),
-    ...renderLocks(answers, view.now, maxLines, colours),
+    ...renderMoves(details.moves, maxLines, colours),
+    ...renderLocks(details, view.now, maxLines, colours),
   ]
   const availableRows = Math.max(rows - head.length - foot.length, 3)
   // Three rows hold the heading, one node and the node count.
   const minNodeRows = Math.max(3, Math.ceil(availableRows / 2))
-  const forNodes = Math.min(listPresentNodes(seen.status).length + 1, minNodeRows)
+  const forNodes = Math.min(listPresentNodes(cluster.status).length + 1, minNodeRows)
   const rest = sections.slice(0, availableRows - forNodes)
   const notes = buildNodeNotes(view)
   const nodes = formatTopNodes(
-    seen.status,
+    cluster.status,
     { ...view, notes },
     availableRows - rest.length,
     colours,
@@ -107,13 +108,13 @@ export function renderTop(
  * well.
  */
 function renderStaleNotice(
-  { error, from }: WatchedCluster,
+  { error, agentAddress }: WatchedCluster,
   colours: Colours,
 ): string[] | undefined {
   if (error === undefined) return undefined
   return [
     colours.red(`Out of date: ${error.replace(/\.$/, '')}.`),
-    msg`This is the last state from ${from}. To ask another agent, run ${command('top --api HOST')}.`
+    msg`This is the last state from ${agentAddress}. To ask another agent, run ${command('top --api HOST')}.`
       .text,
   ]
 }
@@ -125,17 +126,19 @@ function renderHeadline(
   colours: Colours,
   style: MessageStyle,
 ): string[] {
-  const { says, impact, steps, code, grave, findings } = createHeadline(doctor, moves, style)
-  const paint = grave ? colours.red : code === '' ? colours.green : colours.yellow
+  const { cause, impact, steps, code, isCritical, findings } = createHeadline(doctor, moves, style)
+  const paint = isCritical ? colours.red : code === '' ? colours.green : colours.yellow
   const hasMore = steps.length > 1 || doctor.findings.length > findings.length
   const more = hasMore ? msg`Run ${command('doctor')} for details.` : ''
   const action = renderMessage(joinMessages([steps[0] ?? '', more]), style)
   const tolerance = `${formatToleranceWithHint(doctor, size, style)} ${formatRestartSafety(doctor, up, style)}`
-  return [paint(`${says} ${impact}`.trim()), action, tolerance.trim()].filter((line) => line !== '')
+  return [paint(`${cause} ${impact}`.trim()), action, tolerance.trim()].filter(
+    (line) => line !== '',
+  )
 }
 
-function renderSummary({ seen }: TopView, colours: Colours): string {
-  const { status, from, error } = seen
+function renderSummary({ cluster }: TopView, colours: Colours): string {
+  const { status, agentAddress, error } = cluster
   if (status === undefined) return ''
   const nodes = listPresentNodes(status)
   const counts = (['up', 'suspect', 'down'] as const)
@@ -146,7 +149,7 @@ function renderSummary({ seen }: TopView, colours: Colours): string {
     .map(([count, liveness]) => `${count} ${liveness}`)
   const ring = status.epoch === null ? 'no ring' : `epoch ${status.epoch}`
   const seenBy = error === undefined ? 'as seen by' : 'as last seen by'
-  return colours.dim(`${status.cluster}, ${ring}, ${seenBy} ${from}: ${counts.join(', ')}`)
+  return colours.dim(`${status.cluster}, ${ring}, ${seenBy} ${agentAddress}: ${counts.join(', ')}`)
 }
 
 /** Lists range movements and pending change requests, each followed by what it is waiting for. */
@@ -198,17 +201,17 @@ function renderLocks(
  * Returns a note per host ID: how long the node has not been up, its streaming progress, or what is
  * pending on it.
  */
-function buildNodeNotes({ seen, answers, now }: TopView): ReadonlyMap<string, string> {
+function buildNodeNotes({ cluster, details, now }: TopView): ReadonlyMap<string, string> {
   const notes = new Map<string, string[]>()
   const add = (hostId: string, note: string): void => {
     notes.set(hostId, [...(notes.get(hostId) ?? []), note])
   }
-  for (const [hostId, since] of answers?.since ?? [])
+  for (const [hostId, since] of details?.notUpSince ?? [])
     if (since !== null) add(hostId, `for ${formatSeconds((now - since) / 1000)}`)
-  for (const { copies } of answers?.moves.moves ?? [])
+  for (const { copies } of details?.moves.moves ?? [])
     for (const { hostId = '', fraction } of copies)
       add(hostId, `streaming, ${(fraction * 100).toFixed(0)}%`)
-  for (const { hostId, for: reason } of seen.status?.waitingFor ?? [])
+  for (const { hostId, for: reason } of cluster.status?.waitingFor ?? [])
     if (!notes.has(hostId)) add(hostId, `pending: ${reason}`)
   return new Map([...notes].map(([hostId, all]) => [hostId, all.join(', ')]))
 }

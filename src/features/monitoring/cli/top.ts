@@ -42,14 +42,14 @@ export async function showTop(options: QueryOptions, context: CommandContext): P
   }
   const status = escapeDeep(await callAgent(url, 'GET /v1/status', {}))
   if (context.out.terminal) return new TopScreen(choose, api, context).run()
-  const seen = { status, from: shortUrl(url), events: [], error: undefined }
+  const cluster = { status, agentAddress: shortUrl(url), events: [], error: undefined }
   const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
   const view = {
     ...order,
     api,
-    seen,
-    answers: await fetchTopDetails(url, status),
-    now: context.wall(),
+    cluster,
+    details: await fetchTopDetails(url, status),
+    now: context.wallTime(),
   }
   const lines = renderTop(view, Infinity, Infinity, createColours(context))
   context.out.write(`${lines.join('\n')}\n`)
@@ -105,7 +105,7 @@ async function fetchTopDetails(
       }),
     ),
   ])
-  return escapeDeep({ doctor, moves, locks, since })
+  return escapeDeep({ doctor, moves, locks, notUpSince: since })
 }
 
 class TopScreen {
@@ -117,9 +117,9 @@ class TopScreen {
   constructor(choose: () => string, api: string | undefined, context: CommandContext) {
     this.chooseAgent = choose
     this.context = context
-    const seen = { status: undefined, from: '', events: [], error: undefined }
+    const cluster = { status: undefined, agentAddress: '', events: [], error: undefined }
     const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
-    this.view = { ...order, api, seen, answers: undefined, now: context.wall() }
+    this.view = { ...order, api, cluster, details: undefined, now: context.wallTime() }
   }
 
   async run(): Promise<void> {
@@ -127,7 +127,7 @@ class TopScreen {
     const screen = new Screen(context)
     const colours = createColours(context)
     const paint = (changes: Partial<TopView>): void => {
-      this.view = { ...this.view, ...changes, now: context.wall() }
+      this.view = { ...this.view, ...changes, now: context.wallTime() }
       screen.show((columns, rows) => renderTop(this.view, columns, rows, colours))
     }
     const unsubscribers = [
@@ -139,9 +139,9 @@ class TopScreen {
       await watchCluster({
         chooseAgent,
         stop: stop.signal,
-        onChange: (seen) => paint({ seen }),
+        onChange: (cluster) => paint({ cluster }),
         fetchDetails: async (url, status) =>
-          paint({ answers: await fetchTopDetails(url, status, stop.signal) }),
+          paint({ details: await fetchTopDetails(url, status, stop.signal) }),
       })
     } finally {
       clearInterval(clock)
@@ -152,8 +152,8 @@ class TopScreen {
 
   /** Handles a key press, and returns the resulting changes to the view. */
   private handleKey(key: string): Partial<TopView> {
-    const { order, isReversed, scrollOffset, seen } = this.view
-    const last = (seen.status === undefined ? 1 : listPresentNodes(seen.status).length) - 1
+    const { order, isReversed, scrollOffset, cluster } = this.view
+    const last = (cluster.status === undefined ? 1 : listPresentNodes(cluster.status).length) - 1
     const step = SCROLL_STEPS[key]
     if (step !== undefined)
       return { scrollOffset: Math.min(Math.max(scrollOffset + step, 0), last) }

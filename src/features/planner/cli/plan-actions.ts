@@ -18,7 +18,7 @@ import {
   type Plan,
   type WhatIf,
 } from '../../../ring/plan.js'
-import { parseTopology as readTopology, type Topology } from '../../../ring/topology.js'
+import { parseTopology, type Topology } from '../../../ring/topology.js'
 import { findPlacementWarnings } from '../../../ring/warnings.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { writeFileAtomically } from '../../../cli/text-files.js'
@@ -32,13 +32,15 @@ import type { CommandContext } from '../../../cli/command-context.js'
 const MAX_PRINTED_PROBLEMS = 100
 
 export async function planReplicas(options: PlanOptions, context: CommandContext): Promise<void> {
-  const topology = parseTopology(await loadTopology(options, context), options)
+  const topology = parseTopologyOrThrow(await loadTopology(options, context), options)
   const ranges = listRangeRows(createPlacement(topology))
   print(options.json ? JSON.stringify({ ranges }) : formatRangeReplicas(ranges), context)
 }
 
 export async function planOwnership(options: PlanOptions, context: CommandContext): Promise<void> {
-  const placement = createPlacement(parseTopology(await loadTopology(options, context), options))
+  const placement = createPlacement(
+    parseTopologyOrThrow(await loadTopology(options, context), options),
+  )
   await writeDrawings(
     comparePlacements(placement, placement),
     'Ring ownership',
@@ -61,7 +63,7 @@ export async function planOwnership(options: PlanOptions, context: CommandContex
 }
 
 export async function planFailures(options: PlanOptions, context: CommandContext): Promise<void> {
-  const topology = parseTopology(await loadTopology(options, context), options)
+  const topology = parseTopologyOrThrow(await loadTopology(options, context), options)
   const failures = predictHarmfulFailures(topology)
   const sentences = describeFailures(failures).map(escapeText)
   const text =
@@ -81,16 +83,21 @@ export async function planChanges(
     )
   const source = await loadTopology(options, context)
   const { tokens, data, rate } = options
-  const sized = tokens === undefined ? changes : changes.map((one) => ({ ...one, tokens }))
+  const withTokenCounts =
+    tokens === undefined ? changes : changes.map((one) => ({ ...one, tokens }))
   // Escape the names as `parseTopology` does, so that they match.
-  const named = options.json ? sized : escapeDeep(sized)
-  const plan = computePlan(parseTopology(source, options), named, source.seed)
+  const escapedChanges = options.json ? withTokenCounts : escapeDeep(withTokenCounts)
+  const plan = computePlan(parseTopologyOrThrow(source, options), escapedChanges, source.seed)
   const sizes = data === undefined ? undefined : { data, rate }
-  const title = named.map(describeChange).join(', ')
+  const title = escapedChanges.map(describeChange).join(', ')
   await writeDrawings(plan, title, sizes, options, context)
   if (options.write !== undefined) {
     // The file gets the exact names, even if the text output escapes invisible characters in them.
-    const exact = computePlan(parseTopology(source, { json: true }), sized, source.seed)
+    const exact = computePlan(
+      parseTopologyOrThrow(source, { json: true }),
+      withTokenCounts,
+      source.seed,
+    )
     await writeOutputFile(options.write, formatTopologyFile(exact.after), context)
   }
   const text = options.json
@@ -119,8 +126,8 @@ async function writeDrawings(
 }
 
 async function writeOutputFile(file: string, text: string, { cwd }: CommandContext): Promise<void> {
-  await writeFileAtomically(resolve(cwd, file), text).catch((thrown: unknown) => {
-    throw new CommandFailure(`cannot write ${file}: ${errorMessage(thrown)}.`)
+  await writeFileAtomically(resolve(cwd, file), text).catch((error: unknown) => {
+    throw new CommandFailure(`cannot write ${file}: ${errorMessage(error)}.`)
   })
 }
 
@@ -134,10 +141,10 @@ function print(text: string, { out }: CommandContext): void {
  *
  * @throws {CommandFailure} listing the problems of the file
  */
-function parseTopology({ name, content }: TopologySource, { json }: PlanOptions): Topology {
-  const read = readTopology(json ? content : escapeDeep(content))
-  if (read.kind === 'topology') return read.topology
-  const { problems } = read
+function parseTopologyOrThrow({ name, content }: TopologySource, { json }: PlanOptions): Topology {
+  const parsed = parseTopology(json ? content : escapeDeep(content))
+  if (parsed.kind === 'topology') return parsed.topology
+  const { problems } = parsed
   const lines = problems
     .slice(0, MAX_PRINTED_PROBLEMS)
     .map(({ place, says }) => `  ${escapeText(place === '' ? says : `${place}: ${says}`)}`)

@@ -57,13 +57,13 @@ export async function loadTopology(
   const { topology: file, keyspace } = options
   if (file === undefined) {
     const url = resolveTargetUrl(options.api, context)
-    const { answer } = await callAgentWithBody(url, 'GET /v1/ring', { keyspace })
-    const content = convertRing(importRingJson(answer), options, context)
+    const { data } = await callAgentWithBody(url, 'GET /v1/ring', { keyspace })
+    const content = convertRing(importRingJson(data), options, context)
     return { name: `the ring at ${url}`, seed: '', content }
   }
   const name = file === '-' ? 'standard input' : file
-  const text = await readSource(file, context).catch((thrown: unknown) => {
-    throw usageError(`cannot read the topology: ${errorAsSentence(thrown)}`)
+  const text = await readSource(file, context).catch((error: unknown) => {
+    throw usageError(`cannot read the topology: ${errorAsSentence(error)}`)
   })
   return { name, seed: basename(file), content: parseSource(text, name, options, context) }
 }
@@ -107,8 +107,8 @@ function parseSource(
 function parseText(text: string, name: string): ImportedRing | undefined {
   try {
     return parseCassandraText(text)
-  } catch (thrown) {
-    throw thrown instanceof LineError ? usageError(`${name}: ${thrown.message}.`) : thrown
+  } catch (error) {
+    throw error instanceof LineError ? usageError(`${name}: ${error.message}.`) : error
   }
 }
 
@@ -116,9 +116,9 @@ function parseJson(text: string, name: string): unknown {
   let json: unknown
   try {
     json = JSON.parse(text)
-  } catch (thrown) {
+  } catch (error) {
     throw usageError(
-      `${name} is not JSON: ${errorAsOneLine(thrown)}${describeInvisibleSpace(text)}. Nor is it ` +
+      `${name} is not JSON: ${errorAsOneLine(error)}${describeInvisibleSpace(text)}. Nor is it ` +
         'the output of nodetool ring or status, or a cassandra-topology.properties.',
     )
   }

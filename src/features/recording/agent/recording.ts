@@ -112,7 +112,7 @@ function checkPreamble(bytes: Uint8Array, name: string, release: string): number
   const format = reader.varint()
   if (format !== FORMAT_VERSION)
     throw versionMismatchError(name, `a version that uses format ${format}`, release)
-  return bytes.length - reader.left
+  return bytes.length - reader.remaining
 }
 
 function inflateSnapshot(packed: Uint8Array, name: string): Uint8Array {

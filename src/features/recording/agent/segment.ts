@@ -121,9 +121,9 @@ export class SegmentReader {
     const from = new Reader(this.bytes.subarray(offset))
     const head = HeaderCodec.read(from)
     const size = from.varint()
-    const start = this.bytes.length - from.left
+    const start = this.bytes.length - from.remaining
     if (from.failed) return this.bytes.length < MAX_HEADER_BYTES ? 'cut' : 'damaged'
-    if (size + 4 > from.left) return 'cut'
+    if (size + 4 > from.remaining) return 'cut'
     if (!this.hasValidChecksum(0, start + size)) return 'damaged'
     this.offset = start + size + 4
     return { head, packed: this.bytes.subarray(start, start + size) }
@@ -132,7 +132,7 @@ export class SegmentReader {
   next(): SegmentFrame {
     const from = new Reader(this.bytes.subarray(this.offset))
     const size = from.varint()
-    const start = this.bytes.length - from.left
+    const start = this.bytes.length - from.remaining
     const end = start + (size === 0 ? HASH_BYTES : size)
     if (from.failed) return { kind: this.bytes.length - this.offset < 8 ? 'cut' : 'damaged' }
     if (end + 4 > this.bytes.length) return { kind: this.hasEndFrame() ? 'damaged' : 'cut' }

@@ -167,7 +167,7 @@ export class TraceReader<Command> {
     const now = isAbsoluteTime ? readDouble(reader) : this.clock.applyDelta(reader.varint())
     const input = this.readInput(reader, INPUT_CODES[first & ~ABSOLUTE_TIME_FLAG])
     const outcome = this.readOutcome(reader)
-    if (reader.failed || reader.left > 0 || input === undefined) return undefined
+    if (reader.failed || reader.remaining > 0 || input === undefined) return undefined
     return { now, input, outcome }
   }
 
@@ -183,8 +183,8 @@ export class TraceReader<Command> {
         return { kind: 'receive', from: sender, bytes: reader.blob(MAX_STEP_BYTES), via }
       }
       case 'command': {
-        const revived = readSnapshot(reader.blob(MAX_STEP_BYTES))
-        const command = revived.kind === 'revived' ? revived.root : undefined
+        const decoded = readSnapshot(reader.blob(MAX_STEP_BYTES))
+        const command = decoded.kind === 'decoded' ? decoded.root : undefined
         return this.isCommand(command) ? { kind: 'command', command } : undefined
       }
       case 'stored':

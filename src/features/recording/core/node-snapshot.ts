@@ -180,6 +180,6 @@ export function serializeNode(node: Node): Uint8Array {
 
 /** Returns undefined if the bytes are not a node snapshot from this release. */
 export function deserializeNode(bytes: Uint8Array): Node | undefined {
-  const revived = readSnapshot(bytes, nodeClasses)
-  return revived.kind === 'revived' && revived.root instanceof Node ? revived.root : undefined
+  const decoded = readSnapshot(bytes, nodeClasses)
+  return decoded.kind === 'decoded' && decoded.root instanceof Node ? decoded.root : undefined
 }

@@ -50,15 +50,15 @@ export async function printJoinToken(
 ): Promise<void> {
   if (options.cluster !== undefined && options.first === undefined)
     context.err.write('--cluster is ignored without --first. Use --api to choose the agent.\n')
-  const { code, ownKeys, flags } =
+  const { token, rotatesOwnKeys, flags } =
     options.first === undefined
       ? await createClusterInvitation(options, context)
-      : { code: createNewClusterToken(options), ownKeys: true, flags: [] }
-  const needsManualRotation = options.exchange === true && !ownKeys
+      : { token: createNewClusterToken(options), rotatesOwnKeys: true, flags: [] }
+  const needsManualRotation = options.exchange === true && !rotatesOwnKeys
   if (needsManualRotation) printLine(context.err, MANUAL_ROTATION_MESSAGE)
   // Do not print a token that contains the key being replaced.
-  const text = options.exchange ? null : encodeJoinToken(code)
-  const { cluster, seeds } = code
+  const text = options.exchange ? null : encodeJoinToken(token)
+  const { cluster, seeds } = token
   if (options.json)
     context.out.write(`${JSON.stringify({ code: text, cluster, seeds }, null, 2)}\n`)
   else if (text === null) {
@@ -68,8 +68,8 @@ export async function printJoinToken(
 }
 
 interface Invitation {
-  readonly code: JoinToken
-  readonly ownKeys: boolean
+  readonly token: JoinToken
+  readonly rotatesOwnKeys: boolean
   /**
    * Flags that a new agent needs besides the token, to store rows as the members do and to accept
    * members that do not encrypt yet.
@@ -96,8 +96,8 @@ async function createClusterInvitation(
   } = await callAgent(url, 'GET /v1/info', {})
   const { members } = await callAgent(url, 'GET /v1/gossip', {})
   const self = members.find((member) => member.hostId === hostId)
-  const getMetadata = (wanted: string, of = self): string =>
-    of?.facts.find(({ key }) => key === wanted)?.text ?? ''
+  const getMetadata = (wanted: string, member = self): string =>
+    member?.facts.find(({ key }) => key === wanted)?.text ?? ''
   const flags = [FLAG_BY_STORE_KIND[getMetadata(STORE_KIND_METADATA_KEY)] ?? []].flat()
   if (keyring === null) {
     const args = ['--seeds', address, ...getTokenlessJoinFlags(cluster, [address]), ...flags]
@@ -119,7 +119,11 @@ async function createClusterInvitation(
   const modes = (encryption.mode === 'require' ? [] : others).map(
     (member) => parseEncryptionState(getMetadata(ENCRYPTION_METADATA_KEY, member)).mode,
   )
-  return { code, ownKeys, flags: [...getEncryptionRolloutFlags(modes), ...flags] }
+  return {
+    token: code,
+    rotatesOwnKeys: ownKeys,
+    flags: [...getEncryptionRolloutFlags(modes), ...flags],
+  }
 }
 
 /** Reads the key that the agent `name` encrypts with: the first in its keyring. */

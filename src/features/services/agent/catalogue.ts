@@ -197,7 +197,7 @@ export class Catalogue {
     // Decode only the members that changed. Decoding a thousand would take milliseconds.
     for (let index = 0; index < Math.max(table.end, this.lastEmitted.length); index++) {
       const previous = this.lastEmitted[index]
-      const facts = table.has(index) ? table.facts(index) : NO_METADATA
+      const facts = table.has(index) ? table.metadata(index) : NO_METADATA
       const state = table.state(index)
       if (previous?.facts === facts && previous.state === state) continue
       const member = facts === NO_METADATA ? undefined : buildHostView(table, index)

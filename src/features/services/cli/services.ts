@@ -51,7 +51,11 @@ export async function listServices(
   if (options.watch !== true) return list()
   const path = '/v1/events?types=service.*'
   let isListed = false
-  for await (const { data } of followUntilStopped(context, { url, path, all: true })) {
+  for await (const { data } of followUntilStopped(context, {
+    url,
+    path,
+    includeEmptyEvents: true,
+  })) {
     // List only once the stream is open, so that no change falls between the listing and the
     // stream.
     if (!isListed) await list()

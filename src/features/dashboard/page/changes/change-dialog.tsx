@@ -34,14 +34,16 @@ const UNKNOWN_OUTCOME_MESSAGE =
 type Stage =
   | { readonly kind: 'open' }
   | { readonly kind: 'previewed'; readonly preview: PreviewResponse }
-  | { readonly kind: 'refused'; readonly says: string }
-  | { readonly kind: 'asked' }
+  | { readonly kind: 'rejected'; readonly message: string }
+  | { readonly kind: 'submitted' }
 
 export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDialogProps) {
   const dialogRef = useRef<HTMLDialogElement>(null)
-  const first = Object.fromEntries((draft.fields ?? []).map(({ name, value }) => [name, value]))
-  const [input, setInput] = useState<DraftInput>({ values: first, isRisked: false })
-  const [typed, setTyped] = useState('')
+  const initialValues = Object.fromEntries(
+    (draft.fields ?? []).map(({ name, value }) => [name, value]),
+  )
+  const [input, setInput] = useState<DraftInput>({ values: initialValues, isRiskAccepted: false })
+  const [typedText, setTyped] = useState('')
   const [stage, setStage] = useState<Stage>({ kind: 'open' })
   /** Whether the change has been sent and its response is pending. */
   const [isSent, setSent] = useState(false)
@@ -54,7 +56,7 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
       if (requestId === latestRequestId.current) setStage(nextStage)
     }
     if (problem !== undefined) {
-      updateStage({ kind: 'refused', says: problem })
+      updateStage({ kind: 'rejected', message: problem })
       return
     }
     if (!dry) setSent(true)
@@ -69,13 +71,14 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
           preview: v.parse(getResponseSchema('POST /v1/changes'), response),
         })
       else {
-        updateStage({ kind: 'asked' })
+        updateStage({ kind: 'submitted' })
         onSubmitted()
       }
     } catch (error) {
       updateStage({
-        kind: 'refused',
-        says: dry || isErrorResponse(error) ? formatRequestError(error) : UNKNOWN_OUTCOME_MESSAGE,
+        kind: 'rejected',
+        message:
+          dry || isErrorResponse(error) ? formatRequestError(error) : UNKNOWN_OUTCOME_MESSAGE,
       })
     }
     if (!dry) setSent(false)
@@ -93,10 +96,11 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
   const canSubmit = draft.hasPreview
     ? stage.kind === 'previewed' &&
       (stage.preview.verdict === 'done' || stage.preview.verdict === 'waits')
-    : stage.kind !== 'asked'
+    : stage.kind !== 'submitted'
   // A row key may begin or end with a space, so the untrimmed input is accepted too.
   const isConfirmed =
-    draft.confirmationText === undefined || [typed, typed.trim()].includes(draft.confirmationText)
+    draft.confirmationText === undefined ||
+    [typedText, typedText.trim()].includes(draft.confirmationText)
   return (
     <dialog ref={dialogRef} class="card" onClose={onClose} aria-labelledby="change-title">
       <form
@@ -104,7 +108,7 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
         onSubmit={(event) => {
           event.preventDefault()
           // Pressing Enter twice must submit the change only once.
-          if (isSent || stage.kind === 'asked') return
+          if (isSent || stage.kind === 'submitted') return
           if (!canSubmit || isConfirmed) void send(draft.hasPreview && !canSubmit)
         }}
       >
@@ -113,21 +117,21 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
         <Fields draft={draft} input={input} isSent={isSent} onInputChange={setInput} />
         <div role="status">
           {stage.kind === 'previewed' && <Preview preview={stage.preview} />}
-          {stage.kind === 'refused' && (
+          {stage.kind === 'rejected' && (
             <p class="grave">
-              <AgentMessage text={stage.says} />
+              <AgentMessage text={stage.message} />
             </p>
           )}
-          {stage.kind === 'asked' && <p>{draft.doneMessage ?? SUBMITTED_MESSAGE}</p>}
+          {stage.kind === 'submitted' && <p>{draft.doneMessage ?? SUBMITTED_MESSAGE}</p>}
         </div>
-        {stage.kind !== 'asked' && canSubmit && draft.confirmationText !== undefined && (
+        {stage.kind !== 'submitted' && canSubmit && draft.confirmationText !== undefined && (
           <label>
             To confirm, type <strong>{draft.confirmationText}</strong>{' '}
             <input
               name="confirm"
               autocomplete="off"
               spellcheck={false}
-              value={typed}
+              value={typedText}
               onInput={(event) => setTyped(event.currentTarget.value)}
             />
           </label>
@@ -136,7 +140,7 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
           Equivalent command: <CopyableCommand>{command}</CopyableCommand>
         </p>
         <p class="buttons">
-          {stage.kind !== 'asked' && (
+          {stage.kind !== 'submitted' && (
             <button
               type="submit"
               class="strong"
@@ -151,7 +155,7 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
             </button>
           )}
           <button type="button" onClick={() => dialogRef.current?.close()}>
-            {stage.kind === 'asked' ? 'Close' : 'Cancel'}
+            {stage.kind === 'submitted' ? 'Close' : 'Cancel'}
           </button>
         </p>
       </form>
@@ -181,9 +185,9 @@ interface FieldsProps {
 type Control = HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement
 
 function Fields({ draft, input, isSent, onInputChange }: FieldsProps) {
-  const { values, isRisked } = input
+  const { values, isRiskAccepted } = input
   const set = (name: string, value: string): void =>
-    onInputChange({ isRisked, values: { ...values, [name]: value } })
+    onInputChange({ isRiskAccepted, values: { ...values, [name]: value } })
   return (
     <>
       {(draft.fields ?? []).map(({ name, label, choices, isMultiline }) => {
@@ -193,7 +197,12 @@ function Fields({ draft, input, isSent, onInputChange }: FieldsProps) {
           onInput: ({ currentTarget }: { readonly currentTarget: Control }) =>
             set(name, currentTarget.value),
         }
-        const typed = { ...controlProps, autocomplete: 'off', spellcheck: false, readOnly: isSent }
+        const typedText = {
+          ...controlProps,
+          autocomplete: 'off',
+          spellcheck: false,
+          readOnly: isSent,
+        }
         return (
           <label key={name}>
             {label}{' '}
@@ -206,9 +215,9 @@ function Fields({ draft, input, isSent, onInputChange }: FieldsProps) {
                 ))}
               </select>
             ) : isMultiline === true ? (
-              <textarea rows={3} {...typed} />
+              <textarea rows={3} {...typedText} />
             ) : (
-              <input {...typed} />
+              <input {...typedText} />
             )}
           </label>
         )
@@ -217,9 +226,11 @@ function Fields({ draft, input, isSent, onInputChange }: FieldsProps) {
         <label>
           <input
             type="checkbox"
-            checked={isRisked}
+            checked={isRiskAccepted}
             disabled={isSent}
-            onChange={(event) => onInputChange({ values, isRisked: event.currentTarget.checked })}
+            onChange={(event) =>
+              onInputChange({ values, isRiskAccepted: event.currentTarget.checked })
+            }
           />{' '}
           {draft.risk}
         </label>

@@ -32,7 +32,7 @@ export interface ChangeDraft {
   readonly targetsAgent?: true
   /** Whether the agent can preview the change. */
   readonly hasPreview: boolean
-  readonly request: (given: DraftInput) => DraftRequest
+  readonly request: (input: DraftInput) => DraftRequest
 }
 
 export interface DraftField {
@@ -50,7 +50,7 @@ export interface DraftInput {
   /** The field values by field name. */
   readonly values: Readonly<Record<string, string>>
   /** Whether the risk is accepted. */
-  readonly isRisked: boolean
+  readonly isRiskAccepted: boolean
 }
 
 export interface DraftRequest {
@@ -67,9 +67,9 @@ export interface DraftRequest {
 
 function createRingRequest(body: ChangeBody, command: string): DraftRequest {
   const dryBody = { ...body, dry: true }
-  const question = (dry: boolean): HttpRequestSpec =>
+  const build = (dry: boolean): HttpRequestSpec =>
     buildHttpRequest('POST /v1/changes', { body: dry ? dryBody : body })
-  return { build: question, command }
+  return { build, command }
 }
 
 /** Builds a `murmur` command line, skipping empty arguments. */
@@ -93,7 +93,7 @@ export function decommissionDraft(node: NodeRef): ChangeDraft {
     title: `Decommission ${name}`,
     risk: 'Force, even if fewer nodes or racks remain than the replication factor needs',
     hasPreview: true,
-    request: ({ isRisked: force }) =>
+    request: ({ isRiskAccepted: force }) =>
       createRingRequest(
         { kind: 'leave', node: hostId, force },
         formatCommand('decommission', toNodeArgument(node), force ? '--force' : ''),
@@ -143,7 +143,7 @@ export function replaceDraft(node: NodeRef, candidates: readonly string[]): Chan
     risk: 'Accept data loss in ranges that have no quorum of live replicas',
     confirmationText: name,
     hasPreview: true,
-    request: ({ values: { by = '' }, isRisked: acceptDataLoss }) =>
+    request: ({ values: { by = '' }, isRiskAccepted: acceptDataLoss }) =>
       createRingRequest(
         { kind: 'replace', node: hostId, by, acceptDataLoss },
         formatCommand(
@@ -205,12 +205,12 @@ export function keyspaceDraft(
     request: ({ values }) => {
       const named = values['name'] ?? name
       const wanted = (values['replication'] ?? '').trim().replaceAll(/ *= */g, '=')
-      const read = parseReplicationFactors(wanted)
+      const factors = parseReplicationFactors(wanted)
       const request = createRingRequest(
-        { kind, keyspace: named, replication: read ?? {} },
+        { kind, keyspace: named, replication: factors ?? {} },
         formatCommand('keyspace', kind, named, '--replication', wanted),
       )
-      return read === undefined
+      return factors === undefined
         ? { ...request, problem: `Replication factor: ${formatReplicationError(wanted)}` }
         : request
     },
@@ -267,9 +267,9 @@ export function stopDraft(mode: 'drain' | 'leave', name: string): ChangeDraft {
     risk: 'Force, even if this breaks a quorum',
     confirmationText: name,
     hasPreview: false,
-    request: ({ isRisked }) => ({
-      build: () => buildHttpRequest(`POST /v1/${mode}`, isRisked ? {} : { safe: true }),
-      command: formatCommand(mode, name, isRisked ? '' : '--if-safe'),
+    request: ({ isRiskAccepted }) => ({
+      build: () => buildHttpRequest(`POST /v1/${mode}`, isRiskAccepted ? {} : { safe: true }),
+      command: formatCommand(mode, name, isRiskAccepted ? '' : '--if-safe'),
     }),
   }
 }
@@ -298,10 +298,10 @@ function createSimpleDraft(
   title: string,
   body: ChangeBody,
   args: readonly string[],
-  previewed: boolean,
+  hasPreview: boolean,
 ): ChangeDraft {
   const request = createRingRequest(body, formatCommand(...args))
-  return { title, hasPreview: previewed, request: () => request }
+  return { title, hasPreview, request: () => request }
 }
 
 /**

@@ -93,7 +93,7 @@ export function sendAuthorized(path: string, options: RequestOptions): Promise<R
   const authHeader = token === null ? {} : { authorization: `Bearer ${token}` }
   const headers = { ...authHeader, ...options.headers }
   return sendHttpRequest('The agent', fetchRelative, path, {
-    patience: RESPONSE_TIMEOUT_MS,
+    timeoutMs: RESPONSE_TIMEOUT_MS,
     ...options,
     headers,
   })

@@ -57,8 +57,8 @@ export function useApi<R extends Route>(
       if (isInFlight) return
       isInFlight = true
       try {
-        const answer = await callApi(route, input)
-        if (isActive) setResult({ data: answer, path })
+        const response = await callApi(route, input)
+        if (isActive) setResult({ data: response, path })
       } catch (error) {
         if (isActive && isErrorResponse(error)) setResult({ error, path })
         // An agent that is stopping or overloaded rejects requests that would succeed later.

@@ -35,7 +35,7 @@ export function storesData({ status }: DashboardView): boolean {
 
 export async function fetchView(): Promise<DashboardView> {
   const clusterRequest = callApi('GET /v1/cluster', {})
-  const [cluster, status, doctor, moves, repair, self, traffic, rights] = await Promise.all([
+  const [cluster, status, doctor, moves, repair, self, traffic, access] = await Promise.all([
     clusterRequest,
     clusterRequest.then(({ keyspaces: [first] }) => fetchStatus(first?.name)),
     callApi('GET /v1/doctor', {}),
@@ -54,7 +54,7 @@ export async function fetchView(): Promise<DashboardView> {
     repair,
     self,
     traffic,
-    access: rights,
+    access,
   }
 }
 

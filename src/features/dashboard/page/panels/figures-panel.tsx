@@ -25,20 +25,20 @@ export function FiguresPanel({ view }: { readonly view: DashboardView }) {
       <Figure
         title="Nodes up"
         value={`${up} of ${present.length}`}
-        more={load === 0 ? '' : `${formatOptionalBytes(load)} on all replicas`}
+        caption={load === 0 ? '' : `${formatOptionalBytes(load)} on all replicas`}
       />
       {ranges && (
         <>
           <Figure
             title="Under-replicated ranges"
             value={`${ranges.underReplicated} of ${ranges.total}`}
-            more="with a replica down"
+            caption="with a replica down"
             tone={ranges.underReplicated > 0 ? 'warn' : undefined}
           />
           <Figure
             title="Unavailable ranges"
             value={`${ranges.unavailable} of ${ranges.total}`}
-            more="without a quorum"
+            caption="without a quorum"
             tone={ranges.unavailable > 0 ? 'grave' : undefined}
           />
         </>
@@ -48,23 +48,27 @@ export function FiguresPanel({ view }: { readonly view: DashboardView }) {
           <Figure
             title={`Read requests (${self.name})`}
             value={formatRequestRate(traffic.reads, traffic.slotSeconds)}
-            more={formatLatency(traffic.reads)}
+            caption={formatLatency(traffic.reads)}
             counts={traffic.reads.counts}
           />
           <Figure
             title={`Write requests (${self.name})`}
             value={formatRequestRate(traffic.writes, traffic.slotSeconds)}
-            more={formatLatency(traffic.writes)}
+            caption={formatLatency(traffic.writes)}
             counts={traffic.writes.counts}
           />
           <Figure
             title={`Replication traffic (${self.name})`}
             value={rows}
-            more={`plus ${gossip} of gossip`}
+            caption={`plus ${gossip} of gossip`}
           />
         </>
       ) : (
-        <Figure title={`Gossip traffic (${self.name})`} value={gossip} more="sent and received" />
+        <Figure
+          title={`Gossip traffic (${self.name})`}
+          value={gossip}
+          caption="sent and received"
+        />
       )}
     </dl>
   )
@@ -73,13 +77,13 @@ export function FiguresPanel({ view }: { readonly view: DashboardView }) {
 interface FigureProps {
   readonly title: string
   readonly value: string
-  readonly more: string
+  readonly caption: string
   readonly tone?: 'warn' | 'grave' | undefined
   /** Requests in each slot of the last ten minutes, oldest first. */
   readonly counts?: readonly number[]
 }
 
-function Figure({ title, value, more, tone, counts }: FigureProps) {
+function Figure({ title, value, caption, tone, counts }: FigureProps) {
   return (
     <div class="figure card">
       <dt>{title}</dt>
@@ -89,7 +93,7 @@ function Figure({ title, value, more, tone, counts }: FigureProps) {
           <Bars counts={counts} />
         </dd>
       )}
-      <dd class="more">{more}</dd>
+      <dd class="more">{caption}</dd>
     </div>
   )
 }
@@ -98,11 +102,11 @@ const CHART_HEIGHT_PX = 26
 const BAR_WIDTH_PX = 1.2
 
 function Bars({ counts }: { readonly counts: readonly number[] }) {
-  const most = Math.max(1, ...counts)
+  const maxCount = Math.max(1, ...counts)
   return (
     <svg width={counts.length * BAR_WIDTH_PX} height={CHART_HEIGHT_PX} aria-hidden="true">
       {counts.map((count, i) => {
-        const height = Math.max(1, (count / most) * CHART_HEIGHT_PX)
+        const height = Math.max(1, (count / maxCount) * CHART_HEIGHT_PX)
         return (
           <rect
             key={i}

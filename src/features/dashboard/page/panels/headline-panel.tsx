@@ -15,7 +15,7 @@ import { AgentMessage } from '../message.js'
 import { formatStepTexts, StepList } from '../step-list.js'
 import type { LiveState } from '../live/live.js'
 import type { DashboardView } from '../live/view.js'
-import { formatMoment } from '../format.js'
+import { formatTimeOfDay } from '../format.js'
 
 interface HeadlinePanelProps {
   readonly liveState: LiveState
@@ -23,7 +23,7 @@ interface HeadlinePanelProps {
 }
 
 export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
-  const { says, impact, steps, code, findings, tone } = getBannerState(liveState, view)
+  const { cause, impact, steps, code, findings, tone } = getBannerState(liveState, view)
   const [action, ...furtherSteps] = steps
   const [first] = findings
   const step = first && findSuggestedDraft(first, view.moves)
@@ -33,7 +33,7 @@ export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
     <section class="headline card" aria-label="State" style={style}>
       <div role="status">
         <h1>
-          <AgentMessage text={says} />
+          <AgentMessage text={cause} />
         </h1>
         {impact !== '' && (
           <p class="impact">
@@ -118,7 +118,7 @@ function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
   )
 }
 
-interface BannerState extends Omit<Headline, 'next'> {
+interface BannerState extends Omit<Headline, 'advice'> {
   readonly tone: 'well' | 'warn' | 'bad'
 }
 
@@ -126,7 +126,7 @@ interface BannerState extends Omit<Headline, 'next'> {
 export function getBannerState(liveState: LiveState, view: DashboardView): BannerState {
   const headline =
     getUnreachableHeadline(liveState, view) ?? createHeadline(view.doctor, view.moves)
-  const tone = headline.grave ? 'bad' : headline.code === '' ? 'well' : 'warn'
+  const tone = headline.isCritical ? 'bad' : headline.code === '' ? 'well' : 'warn'
   return { ...headline, tone }
 }
 
@@ -146,14 +146,14 @@ function RunbookLink({ code }: { readonly code: string }) {
 function getUnreachableHeadline(
   { unreachableSince }: LiveState,
   { self }: DashboardView,
-): Omit<Headline, 'next'> | undefined {
+): Omit<Headline, 'advice'> | undefined {
   if (unreachableSince === undefined) return undefined
   return {
-    says: `${self.name} has not responded since ${formatMoment(unreachableSince, Date.now())}.`,
+    cause: `${self.name} has not responded since ${formatTimeOfDay(unreachableSince, Date.now())}.`,
     impact: 'This page shows the last known state, which may be outdated.',
     steps: ['Check that the agent is running, or open the dashboard of another agent.'],
     code: '',
-    grave: true,
+    isCritical: true,
     findings: [],
   }
 }

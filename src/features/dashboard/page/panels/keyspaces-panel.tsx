@@ -15,12 +15,12 @@ import { storesData, type DashboardView } from '../live/view.js'
 import { formatCoarseAge } from '../format.js'
 import { Table } from '../table.js'
 
-export function showsKeyspaces(view: DashboardView): boolean {
+export function shouldShowKeyspaces(view: DashboardView): boolean {
   return view.cluster.keyspaces.length > 0 || storesData(view)
 }
 
 export function KeyspacesPanel({ view }: { readonly view: DashboardView }) {
-  if (!showsKeyspaces(view)) return null
+  if (!shouldShowKeyspaces(view)) return null
   const { repair, cluster, status, time } = view
   const repairs = new Map(repair.keyspaces.map((each) => [each.keyspace, each]))
   return (

@@ -8,7 +8,7 @@ import { cancelDraft } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
 import { getAgentTime } from '../live/api.js'
 import { AgentMessage } from '../message.js'
-import { formatMoment } from '../format.js'
+import { formatTimeOfDay } from '../format.js'
 
 type Move = MovesResponse['moves'][number]
 
@@ -56,7 +56,9 @@ export function MovesPanel({ moves: response }: { readonly moves: MovesResponse 
 
 /** Formats when a state began. Empty if the agent did not report it. */
 function formatSince(time: string | null | undefined): string {
-  return typeof time === 'string' ? `Since ${formatMoment(Date.parse(time), getAgentTime())}.` : ''
+  return typeof time === 'string'
+    ? `Since ${formatTimeOfDay(Date.parse(time), getAgentTime())}.`
+    : ''
 }
 
 /**
@@ -76,7 +78,7 @@ function formatRemainingTime({ stage, copies }: Move): string {
   const known = left.filter((seconds) => seconds !== null)
   if (left.length === 0 || known.length < left.length) return 'estimating the remaining time.'
   const most = Math.max(...known)
-  const at = formatMoment(getAgentTime() + most * 1000, getAgentTime()).slice(0, -3)
+  const at = formatTimeOfDay(getAgentTime() + most * 1000, getAgentTime()).slice(0, -3)
   return `about ${formatSeconds(most + 1)} remaining (until ${at}).`
 }
 

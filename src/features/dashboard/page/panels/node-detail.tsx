@@ -19,7 +19,7 @@ import { isForgetSuggested } from '../changes/steps.js'
 import { formatStepTexts, StepList } from '../step-list.js'
 import type { ViewNode, DashboardView } from '../live/view.js'
 import { useApi } from '../live/use-api.js'
-import { describeBuild, formatMoment } from '../format.js'
+import { describeBuild, formatTimeOfDay } from '../format.js'
 
 interface NodeDetailProps {
   readonly node: ViewNode
@@ -50,7 +50,7 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
       <ol class="story" aria-label={`History of ${name}, as seen by ${view.self.name}`}>
         {(explanation?.evidence ?? []).map((line) => (
           <li key={`${line.time} ${line.kind} ${line.by ?? ''}`} class={line.kind}>
-            <time>{formatMoment(line.time, view.time)}</time> <strong>{line.kind}</strong>{' '}
+            <time>{formatTimeOfDay(line.time, view.time)}</time> <strong>{line.kind}</strong>{' '}
             {line.detail}
             {line.phi !== null && <span class="soft"> ({describeSuspicion(line.phi)})</span>}
           </li>
@@ -99,11 +99,11 @@ function listNodeActions(
 
 function formatUpSince(evidence: readonly EvidenceEntry[], { self, time }: DashboardView): string {
   const from = findUpSince(evidence)
-  return from === undefined ? `${self.name} first saw it` : formatMoment(from, time)
+  return from === undefined ? `${self.name} first saw it` : formatTimeOfDay(from, time)
 }
 
-function formatOutage(name: string, { from, to, why }: OutagePeriod, now: number): string {
-  const since = formatMoment(from, now)
-  if (to === null) return `${name} has been unavailable since ${since}. Cause: ${why}.`
-  return `${name} was unavailable from ${since} to ${formatMoment(to, now)}, for ${formatElapsed(to - from)}. Cause: ${why}.`
+function formatOutage(name: string, { from, to, cause }: OutagePeriod, now: number): string {
+  const since = formatTimeOfDay(from, now)
+  if (to === null) return `${name} has been unavailable since ${since}. Cause: ${cause}.`
+  return `${name} was unavailable from ${since} to ${formatTimeOfDay(to, now)}, for ${formatElapsed(to - from)}. Cause: ${cause}.`
 }

@@ -11,8 +11,8 @@ import { Table, type TableColumn } from '../table.js'
 
 interface NodesPanelProps {
   readonly view: DashboardView
-  readonly chosen: string | undefined
-  readonly onChoose: (hostId: string) => void
+  readonly selectedHostId: string | undefined
+  readonly onSelect: (hostId: string) => void
 }
 
 /**
@@ -36,10 +36,10 @@ function listColumns(view: DashboardView): TableColumn[] {
   ]
 }
 
-export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
+export function NodesPanel({ view, selectedHostId, onSelect }: NodesPanelProps) {
   const [searchInput, setQuery] = useState('')
   const racks = groupByRack(view.status.nodes)
-  const needed = new Set(view.doctor.needed.map(({ hostId }) => hostId))
+  const unsafeToStop = new Set(view.doctor.needed.map(({ hostId }) => hostId))
   const count = racks.reduce((sum, { nodes }) => sum + nodes.length, 0)
   // With fewer nodes the search field is hidden, so a leftover query could not be cleared.
   const query = count > COLLAPSE_THRESHOLD ? searchInput : ''
@@ -60,7 +60,7 @@ export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
         groups={racks.map((rack) => (
           <RackRows
             key={`${rack.dc} ${rack.rack}`}
-            {...{ rack, view, needed, chosen, onChoose, query }}
+            {...{ rack, view, unsafeToStop, selectedHostId, onSelect, query }}
             showsRackName={racks.length > 1}
             isCollapsible={count > COLLAPSE_THRESHOLD}
           />
@@ -73,7 +73,7 @@ export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
 interface RackRowsProps extends NodesPanelProps {
   readonly rack: Rack<ViewNode>
   /** The host IDs of the nodes that are not safe to stop. */
-  readonly needed: ReadonlySet<string>
+  readonly unsafeToStop: ReadonlySet<string>
   /** Filters nodes by part of a name or the start of an address; '' for no filter. */
   readonly query: string
   readonly showsRackName: boolean
@@ -81,17 +81,21 @@ interface RackRowsProps extends NodesPanelProps {
 }
 
 function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProps) {
-  const { rack, view, needed, chosen, onChoose } = rest
+  const { rack, view, unsafeToStop, selectedHostId, onSelect } = rest
   const [isOpen, setOpen] = useState(false)
   const isShown = ({ name, address, liveness, state, hostId }: ViewNode): boolean =>
     query === ''
-      ? !isCollapsible || isOpen || liveness !== 'up' || state !== 'normal' || hostId === chosen
+      ? !isCollapsible ||
+        isOpen ||
+        liveness !== 'up' ||
+        state !== 'normal' ||
+        hostId === selectedHostId
       : name.includes(query) || address.startsWith(query)
   if (query !== '' && !rack.nodes.some(isShown)) return null
   return (
     <tbody>
       {isCollapsible ? (
-        <RackSummary {...{ rack, view, needed, isOpen }} onToggle={() => setOpen(!isOpen)} />
+        <RackSummary {...{ rack, view, unsafeToStop, isOpen }} onToggle={() => setOpen(!isOpen)} />
       ) : (
         showsRackName && (
           <tr class="rack">
@@ -104,24 +108,24 @@ function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProp
       {rack.nodes.filter(isShown).map((node) => (
         <NodeRow
           key={node.hostId}
-          {...{ node, view, onChoose }}
-          isNeeded={needed.has(node.hostId)}
-          isChosen={node.hostId === chosen}
+          {...{ node, view, onSelect }}
+          isUnsafeToStop={unsafeToStop.has(node.hostId)}
+          isSelected={node.hostId === selectedHostId}
         />
       ))}
     </tbody>
   )
 }
 
-interface RackSummaryProps extends Pick<RackRowsProps, 'rack' | 'view' | 'needed'> {
+interface RackSummaryProps extends Pick<RackRowsProps, 'rack' | 'view' | 'unsafeToStop'> {
   readonly isOpen: boolean
   readonly onToggle: () => void
 }
 
-function RackSummary({ rack, view, needed, isOpen, onToggle }: RackSummaryProps) {
+function RackSummary({ rack, view, unsafeToStop, isOpen, onToggle }: RackSummaryProps) {
   const { nodes } = rack
   const stoppable = nodes.filter(
-    ({ hostId, liveness }) => liveness !== 'down' && !needed.has(hostId),
+    ({ hostId, liveness }) => liveness !== 'down' && !unsafeToStop.has(hostId),
   )
   return (
     <tr class="sum">
@@ -174,25 +178,25 @@ function formatUpCount({ nodes }: Rack): string {
 interface NodeRowProps {
   readonly node: ViewNode
   readonly view: DashboardView
-  readonly isNeeded: boolean
-  readonly isChosen: boolean
-  readonly onChoose: (hostId: string) => void
+  readonly isUnsafeToStop: boolean
+  readonly isSelected: boolean
+  readonly onSelect: (hostId: string) => void
 }
 
-function NodeRow({ node, view, isNeeded, isChosen, onChoose }: NodeRowProps) {
+function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowProps) {
   const { hostId, name, liveness, state, since, load, owns, address } = node
-  const stops = liveness === 'down' ? '' : isNeeded ? 'no' : 'yes'
+  const canStop = liveness === 'down' ? '' : isUnsafeToStop ? 'no' : 'yes'
   const stateText = state === 'normal' ? liveness : `${liveness}, ${state}`
   const when = since ? `for ${formatCoarseDuration(view.time - Date.parse(since))}` : ''
   return (
     <>
-      <tr class={`${liveness}${isChosen ? ' chosen' : ''}`}>
+      <tr class={`${liveness}${isSelected ? ' chosen' : ''}`}>
         <th scope="row">
           <button
             type="button"
             class="plain"
-            aria-expanded={isChosen}
-            onClick={() => onChoose(hostId)}
+            aria-expanded={isSelected}
+            onClick={() => onSelect(hostId)}
           >
             {name}
           </button>
@@ -210,9 +214,9 @@ function NodeRow({ node, view, isNeeded, isChosen, onChoose }: NodeRowProps) {
         </td>
         {storesData(view) && <td class="number wide">{formatOptionalBytes(load)}</td>}
         <td class="number">{formatShare(owns)}</td>
-        <td class={stops === 'no' ? 'warn' : ''}>{stops}</td>
+        <td class={canStop === 'no' ? 'warn' : ''}>{canStop}</td>
       </tr>
-      {isChosen && (
+      {isSelected && (
         <tr class="chosen">
           <td colSpan={listColumns(view).length}>
             <NodeDetail node={node} view={view} />

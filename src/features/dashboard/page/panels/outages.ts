@@ -6,7 +6,7 @@ export interface OutagePeriod {
   readonly from: number
   /** Null while the outage lasts. */
   readonly to: number | null
-  readonly why: string
+  readonly cause: string
 }
 
 /** An agent keeps only this many evidence entries per node, dropping the oldest. */
@@ -18,7 +18,7 @@ export function findOutages(evidence: readonly EvidenceEntry[]): OutagePeriod[] 
   const outages: OutagePeriod[] = []
   let open: OutagePeriod | undefined
   for (const { time, kind, detail } of evidence) {
-    if (UNAVAILABLE_KINDS.has(kind)) open ??= { from: time, to: null, why: detail }
+    if (UNAVAILABLE_KINDS.has(kind)) open ??= { from: time, to: null, cause: detail }
     else if (kind === 'up' && open !== undefined) {
       outages.push({ ...open, to: time })
       open = undefined

@@ -7,7 +7,7 @@ import { getAgentTime, hasToken, setToken } from '../live/api.js'
 import type { LiveState } from '../live/live.js'
 import { getDashboardUrl } from '../live/pages.js'
 import type { DashboardView } from '../live/view.js'
-import { formatMoment } from '../format.js'
+import { formatTimeOfDay } from '../format.js'
 
 interface PageHeaderProps {
   readonly liveState: LiveState
@@ -43,7 +43,7 @@ export function PageHeader({ liveState, view, onTokenChange }: PageHeaderProps) 
           as seen by {self.name}
           {liveState.unreachableSince === undefined
             ? ''
-            : ` at ${formatMoment(view.time, getAgentTime())}`}
+            : ` at ${formatTimeOfDay(view.time, getAgentTime())}`}
         </span>
       </p>
       {others.length > 0 && (

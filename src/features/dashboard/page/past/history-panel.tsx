@@ -5,7 +5,7 @@
 import { useState } from 'preact/hooks'
 import { compareNatural } from '../../../../base/natural-order.js'
 import type { ViewNode } from '../live/view.js'
-import { formatMoment } from '../format.js'
+import { formatTimeOfDay } from '../format.js'
 import { isUnavailable, findUnavailableIntervals, type HistoryEntry } from './history.js'
 import { SPANS, computeTicks, createTimeline, type Timeline } from './timeline.js'
 
@@ -13,9 +13,9 @@ interface HistoryPanelProps {
   readonly entries: readonly HistoryEntry[]
   readonly nodes: readonly ViewNode[]
   /** The selected history entry; undefined for the present. */
-  readonly at: HistoryEntry | undefined
+  readonly selectedEntry: HistoryEntry | undefined
   readonly now: number
-  readonly onMove: (entry: HistoryEntry | undefined) => void
+  readonly onSelect: (entry: HistoryEntry | undefined) => void
 }
 
 /** The number of events listed, ending at the selected one. */
@@ -34,18 +34,18 @@ const SLIDER_KEY_STEPS: Readonly<Record<string, number>> = {
   End: Infinity,
 }
 
-export function HistoryPanel({ entries, nodes, at, now, onMove }: HistoryPanelProps) {
+export function HistoryPanel({ entries, nodes, selectedEntry, now, onSelect }: HistoryPanelProps) {
   const [span, setSpan] = useState<number | undefined>(undefined)
   const last = entries.length
   // A selected entry that has been dropped was older than all remaining ones, so fall back to the
   // first.
-  const found = entries.findIndex(({ id }) => id === at?.id)
-  const position = at === undefined ? last : Math.max(0, found)
+  const found = entries.findIndex(({ id }) => id === selectedEntry?.id)
+  const position = selectedEntry === undefined ? last : Math.max(0, found)
   const shown = entries.slice(Math.max(0, position + 1 - MAX_EVENTS_SHOWN), position + 1).reverse()
-  const timeline = createTimeline(entries, now, span, at)
+  const timeline = createTimeline(entries, now, span, selectedEntry)
   const nearest = (fraction: number): HistoryEntry | undefined => {
-    const distances = [...entries.map(({ time }) => timeline.toPosition(time)), 1].map((place) =>
-      Math.abs(place - fraction),
+    const distances = [...entries.map(({ time }) => timeline.toPosition(time)), 1].map((position) =>
+      Math.abs(position - fraction),
     )
     return entries[distances.lastIndexOf(Math.min(...distances))]
   }
@@ -69,21 +69,23 @@ export function HistoryPanel({ entries, nodes, at, now, onMove }: HistoryPanelPr
       </div>
       {last > 0 && (
         <div class="past">
-          <Lanes {...{ entries, nodes, timeline, now }} at={at?.time ?? now} />
+          <Lanes {...{ entries, nodes, timeline, now }} selectedTime={selectedEntry?.time ?? now} />
           <input
             type="range"
             aria-label="Show the ring at an earlier time"
-            aria-valuetext={at === undefined ? 'now' : formatMoment(at.time, now)}
+            aria-valuetext={
+              selectedEntry === undefined ? 'now' : formatTimeOfDay(selectedEntry.time, now)
+            }
             min={0}
             max={1}
             step="any"
-            value={timeline.toPosition(at?.time ?? now)}
-            onInput={(event) => onMove(nearest(Number(event.currentTarget.value)))}
+            value={timeline.toPosition(selectedEntry?.time ?? now)}
+            onInput={(event) => onSelect(nearest(Number(event.currentTarget.value)))}
             onKeyDown={(event) => {
               const by = SLIDER_KEY_STEPS[event.key]
               if (by === undefined) return
               event.preventDefault()
-              onMove(entries[Math.min(last, Math.max(0, position + by))])
+              onSelect(entries[Math.min(last, Math.max(0, position + by))])
             }}
           />
           <p class="ticks" aria-hidden="true">
@@ -97,11 +99,11 @@ export function HistoryPanel({ entries, nodes, at, now, onMove }: HistoryPanelPr
         </div>
       )}
       <ol class="events">
-        {shown.map(({ id, time, event, phrase, says: details, times }) => (
+        {shown.map(({ id, time, event, phrase, details, repeatCount }) => (
           <li key={id}>
-            <time dateTime={new Date(time).toISOString()}>{formatMoment(time, now)}</time>{' '}
+            <time dateTime={new Date(time).toISOString()}>{formatTimeOfDay(time, now)}</time>{' '}
             <strong title={event}>{phrase}</strong> <span class="soft">{details}</span>
-            {times > 1 && <span class="soft"> {times} times</span>}
+            {repeatCount > 1 && <span class="soft"> {repeatCount} times</span>}
           </li>
         ))}
       </ol>
@@ -115,10 +117,10 @@ interface LanesProps {
   readonly timeline: Timeline
   readonly now: number
   /** The selected time, in epoch milliseconds. */
-  readonly at: number
+  readonly selectedTime: number
 }
 
-function Lanes({ entries, nodes, timeline, now, at }: LanesProps) {
+function Lanes({ entries, nodes, timeline, now, selectedTime }: LanesProps) {
   const affected = new Set(
     entries.flatMap(({ livenesses }) =>
       [...livenesses].filter(([, liveness]) => isUnavailable(liveness)).map(([hostId]) => hostId),
@@ -151,7 +153,7 @@ function Lanes({ entries, nodes, timeline, now, at }: LanesProps) {
         </div>
       ))}
       {lanes.length > MAX_LANES && <p class="soft">and {lanes.length - MAX_LANES} more nodes</p>}
-      <i class="cursor" style={{ left: percent(timeline.toPosition(at)) }} />
+      <i class="cursor" style={{ left: percent(timeline.toPosition(selectedTime)) }} />
     </div>
   )
 }

@@ -6,10 +6,10 @@ import type { DrawnNode } from '../ring/sectors.js'
 import { describeEvent } from './phrases.js'
 
 /**
- * A node's liveness as the agent saw it: `away` after it left or was removed, `unmet` before the
+ * A node's liveness as the agent saw it: `gone` after it left or was removed, `unknown` before the
  * agent knew of it.
  */
-export type PastLiveness = 'up' | 'suspect' | 'down' | 'away' | 'unmet'
+export type PastLiveness = 'up' | 'suspect' | 'down' | 'gone' | 'unknown'
 
 /** An event, and the agent's view of the cluster after it. */
 export interface HistoryEntry {
@@ -21,7 +21,7 @@ export interface HistoryEntry {
   /** A short description of the event. */
   readonly phrase: string
   /** The event's remaining details. */
-  readonly says: string
+  readonly details: string
   /** The ring epoch at the time: 0 before bootstrap, null if it is still the current epoch. */
   readonly epoch: number | null
   /**
@@ -29,7 +29,7 @@ export interface HistoryEntry {
    */
   readonly livenesses: ReadonlyMap<string, PastLiveness>
   /** How many times the event occurred in a row. */
-  readonly times: number
+  readonly repeatCount: number
 }
 
 /** Matches the number of events that an agent keeps. */
@@ -42,12 +42,12 @@ const LIVENESS_AFTER: Readonly<Record<string, PastLiveness>> = {
   'member.refuted': 'up',
   'member.suspect': 'suspect',
   'member.down': 'down',
-  'member.left': 'away',
-  'member.removed': 'away',
+  'member.left': 'gone',
+  'member.removed': 'gone',
 }
 
 const LIVENESS_BEFORE: Readonly<Record<string, PastLiveness>> = {
-  'member.up': 'unmet',
+  'member.up': 'unknown',
   'member.removed': 'down',
 }
 
@@ -92,18 +92,18 @@ export function buildHistory(events: readonly DisplayEvent[]): HistoryEntry[] {
     if (i < firstKeptIndex) continue
     const last = entries.at(-1)
     const phrase = describeEvent(event)
-    const says = formatDetails(event)
-    const isSame = last?.event === event.event && last.phrase === phrase && last.says === says
+    const details = formatDetails(event)
+    const isSame = last?.event === event.event && last.phrase === phrase && last.details === details
     const id = isSame ? last.id : String(event['id'])
     const entry = {
       id,
       time: Date.parse(event.time),
       event: event.event,
       phrase,
-      says,
+      details,
       epoch,
       livenesses,
-      times: isSame ? last.times + 1 : 1,
+      repeatCount: isSame ? last.repeatCount + 1 : 1,
     }
     if (isSame) entries.pop()
     entries.push(entry)
@@ -164,7 +164,7 @@ export function getNodesAt(
   const areMembers = ranges !== undefined && ranges.epoch !== null
   return (ranges?.nodes ?? now).flatMap((node) => {
     const seen = livenesses.get(node.hostId) ?? node.liveness
-    const isAbsent = seen === 'unmet' || seen === 'away'
+    const isAbsent = seen === 'unknown' || seen === 'gone'
     if (isAbsent && !areMembers) return []
     // An absent ring member counts as down, because its ranges lack a replica whatever the reason.
     return [{ ...node, liveness: isAbsent ? 'down' : seen, state: 'normal' } as const]
@@ -173,7 +173,7 @@ export function getNodesAt(
 
 /** Whether a node was suspected, down or gone. */
 export function isUnavailable(liveness: PastLiveness): boolean {
-  return liveness !== 'up' && liveness !== 'unmet'
+  return liveness !== 'up' && liveness !== 'unknown'
 }
 
 /** A period during which a node had one liveness. */

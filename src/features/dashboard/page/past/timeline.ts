@@ -42,8 +42,9 @@ export function createTimeline(
     SPANS.find(({ millis }) => now - millis <= (changed ?? first))?.millis ??
     Infinity
   const from = Math.min(Math.max(first, now - span), at?.time ?? now, now - SECOND)
-  const placeOf = (time: number): number => Math.min(1, Math.max(0, (time - from) / (now - from)))
-  return { span, from, toPosition: placeOf }
+  const toPosition = (time: number): number =>
+    Math.min(1, Math.max(0, (time - from) / (now - from)))
+  return { span, from, toPosition }
 }
 
 const TICK_INTERVALS_MS = [

@@ -10,8 +10,8 @@ export interface RingArc {
   readonly replicas: readonly string[]
   /** The start and end tokens. */
   readonly range: readonly [left: string, right: string]
-  /** `thin` if a replica is down, `lost` if the live replicas are no quorum. */
-  readonly state: 'whole' | 'thin' | 'lost'
+  /** `under-replicated` if a replica is down, `unavailable` if the live replicas are no quorum. */
+  readonly state: 'healthy' | 'under-replicated' | 'unavailable'
 }
 
 /** Converts a token to a fraction of a turn. The lowest token is at the top. */
@@ -32,7 +32,7 @@ export function computeRangeArcs(
     const [from, right] = [tokenToTurn(range[0]), tokenToTurn(range[1])]
     const liveReplicas = replicas.filter((hostId) => !down.has(hostId)).length
     const hasMajority = liveReplicas * 2 > replicas.length
-    const state = liveReplicas === replicas.length ? 'whole' : hasMajority ? 'thin' : 'lost'
+    const state = liveReplicas === replicas.length ? 'healthy' : hasMajority ? 'under-replicated' : 'unavailable'
     return { from, to: right > from ? right : right + 1, replicas, range, state }
   })
 }

@@ -9,9 +9,9 @@ import { ChangeButton } from '../changes/operate.js'
 import type { DashboardView } from '../live/view.js'
 import { formatRequestError } from '../live/api.js'
 import { useApi } from '../live/use-api.js'
-import { showsKeyspaces } from '../panels/keyspaces-panel.js'
+import { shouldShowKeyspaces } from '../panels/keyspaces-panel.js'
 import { getNodesAt, type HistoryEntry } from '../past/history.js'
-import { formatMoment } from '../format.js'
+import { formatTimeOfDay } from '../format.js'
 import { KeyForm } from './key-form.js'
 import { RingLegend } from './ring-legend.js'
 import { RingPicture } from './ring-picture.js'
@@ -20,21 +20,22 @@ import { findArcAt, computeRangeArcs, tokenToTurn, type RingArc } from './range-
 interface RingPanelProps {
   readonly view: DashboardView
   /** The history entry to show; undefined for the present. */
-  readonly past: HistoryEntry | undefined
-  readonly chosen: string | undefined
-  readonly onChoose: (hostId: string) => void
+  readonly pastEntry: HistoryEntry | undefined
+  readonly selectedHostId: string | undefined
+  readonly onSelect: (hostId: string) => void
 }
 
 const MAX_WIDTH_PX = 500
 /** Also used before the page has been laid out. */
 const MIN_WIDTH_PX = 240
 
-export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
+export function RingPanel({ view, pastEntry, selectedHostId, onSelect }: RingPanelProps) {
   const { cluster, status } = view
   const names = cluster.keyspaces.map(({ name }) => name)
   const [selectedKeyspace, setSelectedKeyspace] = useState('')
   const keyspace = names.includes(selectedKeyspace) ? selectedKeyspace : (names[0] ?? '')
-  const epoch = past === undefined || past.epoch === cluster.epoch ? undefined : past.epoch
+  const epoch =
+    pastEntry === undefined || pastEntry.epoch === cluster.epoch ? undefined : pastEntry.epoch
   const {
     data: ranges,
     error,
@@ -48,15 +49,15 @@ export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
   // Memoized, because every pointer move renders this component, and a large ring has thousands of
   // ranges.
   const nodes = useMemo(
-    () => (past === undefined ? status.nodes : getNodesAt(past, ranges, status.nodes)),
-    [past, ranges, status.nodes],
+    () => (pastEntry === undefined ? status.nodes : getNodesAt(pastEntry, ranges, status.nodes)),
+    [pastEntry, ranges, status.nodes],
   )
-  const spans = useMemo(() => computeRangeArcs(ranges, nodes), [ranges, nodes])
+  const arcs = useMemo(() => computeRangeArcs(ranges, nodes), [ranges, nodes])
   const [found, setFound] = useState<EndpointsResponse | undefined>(undefined)
-  const [pointed, setPointed] = useState<number | undefined>(undefined)
+  const [pointedTurn, setPointed] = useState<number | undefined>(undefined)
   const [containerRef, width] = useWidth()
-  const marked = pointed ?? (found && tokenToTurn(found.token))
-  const span = marked === undefined ? undefined : findArcAt(spans, marked)
+  const markedTurn = pointedTurn ?? (found && tokenToTurn(found.token))
+  const markedArc = markedTurn === undefined ? undefined : findArcAt(arcs, markedTurn)
   return (
     <section aria-labelledby="ring-title" class="card">
       <h2 id="ring-title">Ring</h2>
@@ -71,34 +72,34 @@ export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
         <RingPicture
           width={Math.max(MIN_WIDTH_PX, Math.min(width, MAX_WIDTH_PX))}
           nodes={nodes}
-          spans={spans}
-          chosen={chosen}
-          marked={marked}
-          span={span}
-          onChoose={onChoose}
+          arcs={arcs}
+          selectedHostId={selectedHostId}
+          markedTurn={markedTurn}
+          markedArc={markedArc}
+          onSelect={onSelect}
           onPoint={setPointed}
         />
       </div>
       <p class="caption">
-        {past !== undefined && (
+        {pastEntry !== undefined && (
           <strong>
-            Showing the ring at {formatMoment(past.time, view.time)},{' '}
-            {past.epoch === 0
+            Showing the ring at {formatTimeOfDay(pastEntry.time, view.time)},{' '}
+            {pastEntry.epoch === 0
               ? 'before it was bootstrapped'
-              : `epoch ${past.epoch ?? cluster.epoch}`}
+              : `epoch ${pastEntry.epoch ?? cluster.epoch}`}
             .{' '}
           </strong>
         )}
         {/** The agent may no longer have that ring record, or the keyspace may not have existed yet. */}
-        {error !== undefined && past !== undefined && past.epoch !== 0
+        {error !== undefined && pastEntry !== undefined && pastEntry.epoch !== 0
           ? formatRequestError(error)
-          : formatCaption(view, ranges, span)}
+          : formatCaption(view, ranges, markedArc)}
       </p>
       <RingLegend showsRanges={ranges?.replicationFrom === 'record'} />
       {cluster.epoch !== null && (
         <p class="buttons">
           <ChangeButton draft={rebalanceDraft} />
-          {!showsKeyspaces(view) && <ChangeButton draft={createKeyspaceDraft(status.nodes)} />}
+          {!shouldShowKeyspaces(view) && <ChangeButton draft={createKeyspaceDraft(status.nodes)} />}
         </p>
       )}
     </section>
@@ -109,13 +110,13 @@ export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
 function formatCaption(
   view: DashboardView,
   ranges: RangesResponse | undefined,
-  span?: RingArc,
+  markedArc?: RingArc,
 ): string {
   if (ranges === undefined) return ''
   const getNodeName = (id: string): string =>
     view.status.nodes.find(({ hostId }) => hostId === id)?.name ?? id.slice(0, 8)
-  if (span !== undefined)
-    return `(${span.range.join(', ')}]: ${span.replicas.map(getNodeName).join(', ')}`
+  if (markedArc !== undefined)
+    return `(${markedArc.range.join(', ')}]: ${markedArc.replicas.map(getNodeName).join(', ')}`
   const { length } = ranges.ranges
   if (ranges.replicationFrom !== 'record') return `${length} token ranges, no keyspaces.`
   return `${ranges.keyspace}: ${length} token ranges, ${ranges.replication}.`

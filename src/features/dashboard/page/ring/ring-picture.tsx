@@ -14,14 +14,14 @@ export interface RingProps {
   /** In pixels; the picture is as high as it is wide. */
   readonly width: number
   readonly nodes: readonly DrawnNode[]
-  readonly spans: readonly RingArc[]
+  readonly arcs: readonly RingArc[]
   /** The host ID of the selected node. */
-  readonly chosen: string | undefined
+  readonly selectedHostId: string | undefined
   /** The position of the pointer or of a looked-up key, as a fraction of a turn. */
-  readonly marked: number | undefined
+  readonly markedTurn: number | undefined
   /** The range at the marked position. */
-  readonly span: RingArc | undefined
-  readonly onChoose: (hostId: string) => void
+  readonly markedArc: RingArc | undefined
+  readonly onSelect: (hostId: string) => void
   /**
    * Called with the pointer's position on the inner circle, or undefined if the pointer is
    * elsewhere.
@@ -46,15 +46,15 @@ const MIN_LABELLED_ARC_PX = 15
 const MAX_TICKED_TOKENS = 200
 
 export function RingPicture(props: RingProps) {
-  const { width, nodes, spans, chosen, marked, span, onChoose, onPoint } = props
+  const { width, nodes, arcs, selectedHostId, markedTurn, markedArc, onSelect, onPoint } = props
   const half = width / 2
   const names = useMemo(() => abbreviateNames(nodes.map(({ name }) => name)), [nodes])
   const longest = Math.max(0, ...[...names.values()].map(({ length }) => length))
   const outer = half - MARGIN_PX - longest * CHAR_WIDTH_PX
   const inner = outer - OUTER_STROKE_PX / 2 - CIRCLE_GAP_PX - INNER_STROKE_PX / 2
   const sectors = useMemo(
-    () => layOutSectors(groupByRack(nodes), sumOwnership(spans)),
-    [nodes, spans],
+    () => layOutSectors(groupByRack(nodes), sumOwnership(arcs)),
+    [nodes, arcs],
   )
   const point = (box: DOMRect, x: number, y: number): void => {
     const { turn, distance } = toPolar(x - box.x - half, y - box.y - half)
@@ -68,7 +68,7 @@ export function RingPicture(props: RingProps) {
     <svg
       class="ring"
       role="img"
-      aria-label={describeRing(nodes, spans)}
+      aria-label={describeRing(nodes, arcs)}
       width={width}
       height={width}
       viewBox={`${-half} ${-half} ${width} ${width}`}
@@ -84,16 +84,23 @@ export function RingPicture(props: RingProps) {
           name={names.get(sector.node.name) ?? ''}
           radius={outer}
           isHighlighted={
-            sector.node.hostId === chosen || span?.replicas.includes(sector.node.hostId) === true
+            sector.node.hostId === selectedHostId ||
+            markedArc?.replicas.includes(sector.node.hostId) === true
           }
-          onChoose={onChoose}
+          onSelect={onSelect}
         />
       ))}
-      <TokenCircle spans={spans} radius={inner} chosen={chosen} />
+      <TokenCircle arcs={arcs} radius={inner} selectedHostId={selectedHostId} />
       <RackNames sectors={sectors} radius={inner - 3 * INNER_STROKE_PX} />
-      {span === undefined && <CentreLabel nodes={nodes} />}
-      {span !== undefined && marked !== undefined && (
-        <ReplicaLines span={span} marked={marked} sectors={sectors} inner={inner} outer={outer} />
+      {markedArc === undefined && <CentreLabel nodes={nodes} />}
+      {markedArc !== undefined && markedTurn !== undefined && (
+        <ReplicaLines
+          markedArc={markedArc}
+          markedTurn={markedTurn}
+          sectors={sectors}
+          inner={inner}
+          outer={outer}
+        />
       )}
     </svg>
   )
@@ -117,10 +124,10 @@ interface NodeArcProps {
   readonly name: string
   readonly radius: number
   readonly isHighlighted: boolean
-  readonly onChoose: (hostId: string) => void
+  readonly onSelect: (hostId: string) => void
 }
 
-function NodeArc({ sector, name, radius, isHighlighted, onChoose }: NodeArcProps) {
+function NodeArc({ sector, name, radius, isHighlighted, onSelect }: NodeArcProps) {
   const { node, from, to } = sector
   const length = (to - from) * 2 * Math.PI * radius
   const gap = Math.min(1, length / 6) / (2 * Math.PI * radius)
@@ -130,7 +137,7 @@ function NodeArc({ sector, name, radius, isHighlighted, onChoose }: NodeArcProps
   const path = createArcPath(from + gap, to - gap, radius)
   const state = node.liveness === 'up' ? node.state : node.liveness
   return (
-    <g class={`node ${state}${isHighlighted ? ' lit' : ''}`} onClick={() => onChoose(node.hostId)}>
+    <g class={`node ${state}${isHighlighted ? ' lit' : ''}`} onClick={() => onSelect(node.hostId)}>
       <path d={path} stroke-width={OUTER_STROKE_PX} />
       {state !== 'normal' && <path class="dashes" d={path} stroke-width={OUTER_STROKE_PX} />}
       {(length >= MIN_LABELLED_ARC_PX || isHighlighted || state !== 'normal') && (
@@ -164,8 +171,11 @@ function RackNames({ sectors, radius }: RackNamesProps) {
   if (names.size < 2 || names.size > MAX_RACK_LABELS) return null
   return (
     <g class="racks">
-      {[...names].map(([name, own]) => {
-        const [x, y] = pointAt(((own[0]?.from ?? 0) + (own.at(-1)?.to ?? 0)) / 2, radius)
+      {[...names].map(([name, selectedArcs]) => {
+        const [x, y] = pointAt(
+          ((selectedArcs[0]?.from ?? 0) + (selectedArcs.at(-1)?.to ?? 0)) / 2,
+          radius,
+        )
         return (
           <text key={name} x={x} y={y + 4} text-anchor={getTextAnchor(x, radius)}>
             {name}
@@ -183,26 +193,34 @@ function getTextAnchor(x: number, radius: number): 'start' | 'middle' | 'end' {
 }
 
 interface TokensProps {
-  readonly spans: readonly RingArc[]
+  readonly arcs: readonly RingArc[]
   readonly radius: number
-  readonly chosen: string | undefined
+  readonly selectedHostId: string | undefined
 }
 
-function TokenCircle({ spans, radius, chosen }: TokensProps) {
-  const draw = (some: readonly RingArc[], at = radius): string =>
-    mergeAdjacentArcs(some).reduce((path, [from, to]) => path + createArcPath(from, to, at), '')
-  const own = chosen === undefined ? [] : spans.filter(({ replicas }) => replicas.includes(chosen))
-  const ticks = spans.length > MAX_TICKED_TOKENS ? [] : spans
+function TokenCircle({ arcs, radius, selectedHostId }: TokensProps) {
+  const draw = (subset: readonly RingArc[], at = radius): string =>
+    mergeAdjacentArcs(subset).reduce((path, [from, to]) => path + createArcPath(from, to, at), '')
+  const selectedArcs =
+    selectedHostId === undefined
+      ? []
+      : arcs.filter(({ replicas }) => replicas.includes(selectedHostId))
+  const ticks = arcs.length > MAX_TICKED_TOKENS ? [] : arcs
   const tick = ({ to }: RingArc): string =>
     `M${formatPoint(to, radius - INNER_STROKE_PX / 2)}L${formatPoint(to, radius + INNER_STROKE_PX / 2)}`
   return (
     <g class="tokens">
       <circle r={radius} stroke-width={INNER_STROKE_PX} />
-      <path class="own" d={draw(own, radius - INNER_STROKE_PX)} />
-      {['thin', 'lost'].map((rangeState) => {
-        const some = spans.filter(({ state }) => state === rangeState)
+      <path class="own" d={draw(selectedArcs, radius - INNER_STROKE_PX)} />
+      {['under-replicated', 'unavailable'].map((rangeState) => {
+        const subset = arcs.filter(({ state }) => state === rangeState)
         return (
-          <path key={rangeState} class={rangeState} d={draw(some)} stroke-width={INNER_STROKE_PX} />
+          <path
+            key={rangeState}
+            class={rangeState}
+            d={draw(subset)}
+            stroke-width={INNER_STROKE_PX}
+          />
         )
       })}
       <path class="ticks" d={ticks.map(tick).join('')} />
@@ -211,17 +229,17 @@ function TokenCircle({ spans, radius, chosen }: TokensProps) {
 }
 
 interface ReplicasProps {
-  readonly span: RingArc
-  readonly marked: number
+  readonly markedArc: RingArc
+  readonly markedTurn: number
   readonly sectors: readonly NodeSector[]
   readonly inner: number
   readonly outer: number
 }
 
 /** Lines from a range to its replicas, with the primary's line emphasized. */
-function ReplicaLines({ span, marked, sectors, inner, outer }: ReplicasProps) {
-  const begin = formatPoint(marked, inner - INNER_STROKE_PX / 2)
-  const turns = span.replicas.flatMap((hostId) => {
+function ReplicaLines({ markedArc, markedTurn, sectors, inner, outer }: ReplicasProps) {
+  const begin = formatPoint(markedTurn, inner - INNER_STROKE_PX / 2)
+  const turns = markedArc.replicas.flatMap((hostId) => {
     const sector = sectors.find(({ node }) => node.hostId === hostId)
     return sector === undefined ? [] : [(sector.from + sector.to) / 2]
   })
@@ -229,28 +247,28 @@ function ReplicaLines({ span, marked, sectors, inner, outer }: ReplicasProps) {
     <g class="replicas">
       <path
         class="span"
-        d={createArcPath(span.from, span.to, inner)}
+        d={createArcPath(markedArc.from, markedArc.to, inner)}
         stroke-width={INNER_STROKE_PX}
       />
       {turns.map((turn, i) => (
         <path
           key={turn}
           class={i === 0 ? 'first' : ''}
-          d={`M${begin}Q${formatPoint(marked, inner / 3)} ${formatPoint(turn, outer - OUTER_STROKE_PX / 2)}`}
+          d={`M${begin}Q${formatPoint(markedTurn, inner / 3)} ${formatPoint(turn, outer - OUTER_STROKE_PX / 2)}`}
         />
       ))}
-      <circle cx={pointAt(marked, inner)[0]} cy={pointAt(marked, inner)[1]} r={5} />
+      <circle cx={pointAt(markedTurn, inner)[0]} cy={pointAt(markedTurn, inner)[1]} r={5} />
     </g>
   )
 }
 
 /** Describes the diagram for screen readers. */
-function describeRing(nodes: readonly DrawnNode[], spans: readonly RingArc[]): string {
+function describeRing(nodes: readonly DrawnNode[], arcs: readonly RingArc[]): string {
   const present = nodes.filter(({ state }) => state !== 'left')
   const down = present.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)
-  const underReplicated = spans.filter(({ state }) => state !== 'whole').length
+  const underReplicated = arcs.filter(({ state }) => state !== 'healthy').length
   return [
-    `Ring of ${present.length} nodes and ${spans.length} ranges`,
+    `Ring of ${present.length} nodes and ${arcs.length} ranges`,
     ...(down.length === 0 ? [] : [`${down.join(', ')} down`]),
     ...(underReplicated === 0 ? [] : [`${underReplicated} ranges under-replicated`]),
   ].join('; ')

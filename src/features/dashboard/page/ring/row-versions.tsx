@@ -10,7 +10,7 @@ import { deleteRowDraft, writeRowDraft, type RowRef } from '../changes/row-draft
 import { groupBy } from '../../../../base/group-by.js'
 import { useApi } from '../live/use-api.js'
 import { Table } from '../table.js'
-import { formatMoment } from '../format.js'
+import { formatTimeOfDay } from '../format.js'
 
 interface RowVersionsProps {
   readonly row: RowRef
@@ -62,7 +62,7 @@ function VersionRow({ replicas, time }: VersionProps) {
       <th scope="row">{replicas.map(({ name }) => name).join(', ')}</th>
       <td class={first.newest ? '' : 'warn'}>
         {describeReplicaVersion(first)}
-        {written !== null && `, written ${formatMoment(written, time)}`}
+        {written !== null && `, written ${formatTimeOfDay(written, time)}`}
       </td>
       <td class="words">{formatReplicaValue(first)}</td>
     </tr>

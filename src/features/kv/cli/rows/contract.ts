@@ -74,9 +74,9 @@ export async function testEngine(
     const engine = await loadEngine(name)
     await checkEmpty(engine, directory)
     const results: RuleResult[] = []
-    const make = createEngineFactory(engine, directory)
+    const createFixture = createEngineFactory(engine, directory)
     for (const { name: rule, run } of [
-      ...engineContract(make, 1, keyBytes),
+      ...engineContract(createFixture, 1, keyBytes),
       createCrashTest(engine, directory),
     ]) {
       const result = await run().then(
@@ -116,13 +116,13 @@ function createCrashTest(engine: NamedEngine, directory: string): ContractCase {
         await emptied.drop(ALL_KEYS)
         await emptied.close()
         const acknowledged = await killAfter(batches, engine.name, engineDir)
-        const found = await openWatchedEngine(engine, engineDir)
+        const reopened = await openWatchedEngine(engine, engineDir)
         try {
           expectThat(acknowledged >= batches, `${batches} writes to succeed in a child process`)
-          await checkBatches(found, acknowledged)
+          await checkBatches(reopened, acknowledged)
         } finally {
-          await found.drop(ALL_KEYS).catch(() => undefined)
-          await found.close()
+          await reopened.drop(ALL_KEYS).catch(() => undefined)
+          await reopened.close()
         }
       }
     },
@@ -193,9 +193,9 @@ function createEngineFactory(
   engine: NamedEngine,
   directory: string,
 ): ContractFixtureFactory<Engine> {
-  let made = 0
+  let fixtureCount = 0
   return async () => {
-    const engineDir = join(directory, String(++made))
+    const engineDir = join(directory, String(++fixtureCount))
     let subject = await openWatchedEngine(engine, engineDir)
     await subject.drop(ALL_KEYS)
     return {

@@ -46,13 +46,13 @@ export function detectFormat(
   lines: readonly Line[],
   options: FileOptions,
 ): FileFormat {
-  const sep = EXCEL_SEPARATOR_LINE.exec(lines[0]?.text ?? '')?.[1]
-  const rest = sep === undefined ? lines : lines.slice(1)
-  const above = lines.length - rest.length
+  const declaredDelimiter = EXCEL_SEPARATOR_LINE.exec(lines[0]?.text ?? '')?.[1]
+  const rest = declaredDelimiter === undefined ? lines : lines.slice(1)
+  const linesBeforeTable = lines.length - rest.length
   const delimiter = detectDelimiter(
     name,
     rest,
-    sep === undefined ? options : { delimiter: sep, ...options },
+    declaredDelimiter === undefined ? options : { delimiter: declaredDelimiter, ...options },
   )
   const hasEscapes = options.escapes ?? false
   const rows = parseRecords(rest, { delimiter, hasEscapes }).map(({ text, number }) => {
@@ -63,7 +63,8 @@ export function detectFormat(
   // A row with only its first cell filled is a title, not the header.
   const likelyHeader =
     rows.find(({ names }) => options.header === true && names.slice(1).some(Boolean)) ?? rows[0]
-  const first = options.header === true ? (likelyHeader?.number ?? above) : above
+  const first =
+    options.header === true ? (likelyHeader?.number ?? linesBeforeTable) : linesBeforeTable
   const titles = rows.filter(({ number }) => number < first).length
   if (options.columns === undefined)
     return {
@@ -85,17 +86,17 @@ export function detectFormat(
     likelyHeader
   // A header that was found by a name need not name all columns.
   const width = (named.length > 0 ? rows : [header]).reduce(
-    (most, row) => Math.max(most, row?.names.length ?? 0),
+    (maxCount, row) => Math.max(maxCount, row?.names.length ?? 0),
     0,
   )
   const [key = 0, value] = requested.map((each) =>
     header ? resolveColumn(each, header.names, width, name) : 0,
   )
-  const begins = named.length > 0 ? (header?.number ?? above) : first
+  const skippedLines = named.length > 0 ? (header?.number ?? linesBeforeTable) : first
   return {
     delimiter,
     hasEscapes,
-    skippedLines: begins,
+    skippedLines,
     titleRows: named.length > 0 ? 0 : titles,
     isHeaderKnown: isHeaderKnown || named.length > 0,
     columns: [key, value],
@@ -158,8 +159,8 @@ function detectDelimiter(
 
 function parseDelimiterFlag(delimiter: string): string | undefined {
   if (delimiter === 'none') return undefined
-  const meant = DELIMITER_NAMES.get(delimiter.toLowerCase()) ?? delimiter
-  if (meant.length === 1 && !/["\r\n]/.test(meant)) return meant
+  const resolved = DELIMITER_NAMES.get(delimiter.toLowerCase()) ?? delimiter
+  if (resolved.length === 1 && !/["\r\n]/.test(resolved)) return resolved
   const given = JSON.stringify(delimiter)
   throw usageError(`--delimiter ${given} is invalid: use a single character, tab or none.`)
 }
@@ -172,11 +173,13 @@ function findCommonestDelimiter(lines: readonly Line[], delimiters: readonly str
   const counts = delimiters.map((each) => {
     return countMultiCellRecords(parseRecords(lines, { delimiter: each, hasEscapes: false }), each)
   })
-  const most = Math.max(...counts)
-  const equals = delimiters.filter((_, i) => counts[i] === most)
-  const [first = ','] = equals
-  const behind = equals.find((each) => first === ',' && hasOnlyDecimalCommas(lines, each))
-  return most === 0 ? first : (behind ?? first)
+  const maxCount = Math.max(...counts)
+  const tied = delimiters.filter((_, i) => counts[i] === maxCount)
+  const [first = ','] = tied
+  const decimalCommaAlternative = tied.find(
+    (each) => first === ',' && hasOnlyDecimalCommas(lines, each),
+  )
+  return maxCount === 0 ? first : (decimalCommaAlternative ?? first)
 }
 
 /** Whether every comma is a decimal comma: between digits, and after the given delimiter. */
@@ -203,9 +206,10 @@ function resolveColumn(
   if (number > 0 && number <= width) return number - 1
   const at = names.indexOf(requested)
   if (at >= 0 && requested !== '') return at
-  const near = findClosestName(requested, names)
-  const meant = near === undefined ? `its columns are ${names.join(', ')}` : `did you mean ${near}?`
+  const suggestion = findClosestName(requested, names)
+  const resolved =
+    suggestion === undefined ? `its columns are ${names.join(', ')}` : `did you mean ${suggestion}?`
   throw usageError(
-    escapeText(`--columns: ${file} has no column ${JSON.stringify(requested)}: ${meant}`),
+    escapeText(`--columns: ${file} has no column ${JSON.stringify(requested)}: ${resolved}`),
   )
 }

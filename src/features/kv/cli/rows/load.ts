@@ -39,7 +39,7 @@ const ROW_TIMEOUT_MS = 5_000
 /** Keys beyond this number are only counted in the output. */
 const MAX_LISTED_KEYS = 20
 
-type RowResult = ValidatedResponse<'POST /v1/kv/:keyspace'>['answer']['results'][number]
+type RowResult = ValidatedResponse<'POST /v1/kv/:keyspace'>['data']['results'][number]
 
 export interface LoadSummary {
   /** The number of distinct keys. */
@@ -98,7 +98,7 @@ export async function verifyFile(
     },
   )
   const [missing, different] = [mismatches.keys('missing'), mismatches.keys('different')]
-  const earlier = mismatches.keys('earlier')
+  const earlier = mismatches.keys('legacy')
   const mismatchCount = missing.length + different.length
   const found = rows - mismatchCount - failed.length
   const lines = [
@@ -157,7 +157,7 @@ export class BulkLoader {
     file: RowsFile,
     operation: 'put' | 'get',
     onResult: RowResultHandler = () => undefined,
-    after: BatchHandler = () => Promise.resolve(),
+    onBatchDone: BatchHandler = () => Promise.resolve(),
   ): Promise<LoadSummary> {
     const batches = batchRows(file.rows)
     const first = await batches.next()
@@ -174,15 +174,15 @@ export class BulkLoader {
     })
     const keys = new DistinctKeyCounter()
     // If one batch fails permanently, the other workers stop after their current batch.
-    const state = { isOver: false }
+    const state = { isStopped: false }
     let done = 0
     const work = async (firstBatch?: readonly FileRow[]): Promise<void> => {
       const next = firstBatch ?? (await batches.next()).value
-      if (!next || state.isOver) return
+      if (!next || state.isStopped) return
       for (const { key } of next) keys.add(key)
       await this.afterSameKeys(next, async () => {
         await this.sendWithRetries(next, operation, onResult)
-        await after(next)
+        await onBatchDone(next)
       })
       done += next.length
       if (file.size === undefined) progress.update(undefined, `${done} rows`)
@@ -195,7 +195,7 @@ export class BulkLoader {
         ...Array.from({ length: MAX_BATCHES_IN_FLIGHT - 1 }, () => work()),
       ])
     } finally {
-      state.isOver = true
+      state.isStopped = true
       progress.end()
       removeStopHandler()
     }
@@ -242,23 +242,25 @@ export class BulkLoader {
     onResult: RowResultHandler,
   ): Promise<void> {
     const before = this.latestTimestamp
-    let since = performance.now()
+    let lastResponseAt = performance.now()
     /** The groups of rows still to send, each with the timestamp to use. */
-    let left: readonly (readonly [readonly FileRow[], string | undefined])[] = [[rows, undefined]]
-    for (let attempts = 1; left.length > 0; attempts++) {
+    let pendingGroups: readonly (readonly [readonly FileRow[], string | undefined])[] = [
+      [rows, undefined],
+    ]
+    for (let attempts = 1; pendingGroups.length > 0; attempts++) {
       /**
        * Rows that reached no replica. They get a new timestamp, so that writes from before the
        * import cannot shadow them.
        */
       const notWritten: FileRow[] = []
       const uncertain: FileRow[] = []
-      for (const [group, stamp] of left) {
+      for (const [group, timestamp] of pendingGroups) {
         const results = await this.attempt(
-          () => this.send(group, operation, stamp),
+          () => this.send(group, operation, timestamp),
           attempts,
-          since,
+          lastResponseAt,
         )
-        if (results.length > 0) since = performance.now()
+        if (results.length > 0) lastResponseAt = performance.now()
         group.forEach((row, i) => {
           const result = results[i]
           if (result !== undefined && !isErrorResult(result)) {
@@ -267,50 +269,51 @@ export class BulkLoader {
           }
           const { code, message: why = 'no response', next } = result?.error ?? {}
           const isNotWritten =
-            stamp === undefined && result !== undefined && !('stamp' in result.error)
+            timestamp === undefined && result !== undefined && !('stamp' in result.error)
           if (attempts < MAX_ATTEMPTS && isTransientError(code))
             (isNotWritten ? notWritten : uncertain).push(row)
           else this.failed.set(row.key, { key: row.key, code, why, next: next ?? '' })
         })
       }
-      left = (
+      pendingGroups = (
         [
           [notWritten, undefined],
           [uncertain, before],
         ] as const
       ).filter(([group]) => group.length > 0)
-      if (left.length > 0) await sleep(RETRY_DELAY_MS)
+      if (pendingGroups.length > 0) await sleep(RETRY_DELAY_MS)
     }
   }
 
   /**
    * Makes one attempt, and returns no results if the request fails.
    *
-   * @param since the time of the last response
+   * @param lastResponseAt the time of the last response
    * @throws {CommandFailure} if the final attempt fails
    */
   private async attempt(
     request: () => Promise<readonly RowResult[]>,
     attempts: number,
-    since = performance.now(),
+    lastResponseAt = performance.now(),
   ): Promise<readonly RowResult[]> {
     try {
       return await request()
-    } catch (thrown) {
-      const isOver = attempts >= MAX_ATTEMPTS || performance.now() - since >= MAX_UNRESPONSIVE_MS
-      if (isOver || !(thrown instanceof CommandFailure)) throw thrown
+    } catch (error) {
+      const isLastAttempt =
+        attempts >= MAX_ATTEMPTS || performance.now() - lastResponseAt >= MAX_UNRESPONSIVE_MS
+      if (isLastAttempt || !(error instanceof CommandFailure)) throw error
       return []
     }
   }
 
   /**
-   * @param stamp a timestamp from before the first attempt, or undefined to let the agent assign
+   * @param timestamp a timestamp from before the first attempt, or undefined to let the agent assign
    *   one
    */
   private async send(
     rows: readonly FileRow[],
     operation: 'put' | 'get',
-    stamp: string | undefined,
+    timestamp: string | undefined,
   ): Promise<readonly RowResult[]> {
     if (operation === 'get') return this.postBatch({ get: rows.map(({ key }) => key) })
     const [only] = rows
@@ -324,42 +327,51 @@ export class BulkLoader {
         encoding === undefined ||
         !fitsInBatch({ key, value })
       )
-        return [await this.putLarge(only, stamp)]
-      return this.postBatch({ put: [[key, value]], encoding }, stamp)
+        return [await this.putLarge(only, timestamp)]
+      return this.postBatch({ put: [[key, value]], encoding }, timestamp)
     }
     const put = rows.map(({ key, value }) => [key, value] as const)
-    return this.postBatch({ put, ...(only?.encoding && { encoding: only.encoding }) }, stamp)
+    return this.postBatch({ put, ...(only?.encoding && { encoding: only.encoding }) }, timestamp)
   }
 
   /**
    * Writes a row in a separate request with the raw value as its body, since JSON encoding would
    * make it longer.
    */
-  private async putLarge({ key, value }: FileRow, stamp: string | undefined): Promise<RowResult> {
+  private async putLarge(
+    { key, value }: FileRow,
+    timestamp: string | undefined,
+  ): Promise<RowResult> {
     const { keyspace, options, url } = this
-    const input = { keyspace, key, level: options.level, stamp, body: value }
-    const callOptions = { patience: BATCH_TIMEOUT_MS }
+    const input = { keyspace, key, level: options.level, stamp: timestamp, body: value }
+    const callOptions = { timeoutMs: BATCH_TIMEOUT_MS }
     return callAgent(url, 'PUT /v1/kv/:keyspace/:key', input, callOptions).catch(
-      (thrown: unknown) => {
-        if (!(thrown instanceof CommandFailure) || thrown.code === '') throw thrown
+      (error: unknown) => {
+        if (!(error instanceof CommandFailure) || error.code === '') throw error
         // The error does not show whether a replica has the row, so assume that one may.
-        return { error: { code: thrown.code, message: thrown.message, stamp: '' } }
+        return { error: { code: error.code, message: error.message, stamp: '' } }
       },
     )
   }
 
   private async postBatch(
     body: RouteInput<'POST /v1/kv/:keyspace'>['body'],
-    stamp?: string,
+    timestamp?: string,
   ): Promise<readonly RowResult[]> {
     const { keyspace, options, url } = this
-    const input = { keyspace, level: options.level, timeout: ROW_TIMEOUT_MS, stamp, body }
-    const answer = await callAgent(url, 'POST /v1/kv/:keyspace', input, {
-      patience: BATCH_TIMEOUT_MS,
+    const input = {
+      keyspace,
+      level: options.level,
+      timeout: ROW_TIMEOUT_MS,
+      stamp: timestamp,
+      body,
+    }
+    const response = await callAgent(url, 'POST /v1/kv/:keyspace', input, {
+      timeoutMs: BATCH_TIMEOUT_MS,
     })
-    if (answer.seen !== undefined && isLaterTimestamp(answer.seen, this.latestTimestamp))
-      this.latestTimestamp = answer.seen
-    return answer.results
+    if (response.seen !== undefined && isLaterTimestamp(response.seen, this.latestTimestamp))
+      this.latestTimestamp = response.seen
+    return response.results
   }
 }
 
@@ -399,11 +411,11 @@ export function failuresToJson(
  */
 export function formatFailures(failed: readonly FailedRow[], retryAdvice = ''): string {
   const rows = failed.length === 1 ? '1 row' : `${failed.length} rows`
-  const guarded = failed.filter(isFenced).length
+  const fencedCount = failed.filter(isFenced).length
   const permanent = failed.filter(({ code }) => !isTransientError(code))
   const parts = [
     `${rows} failed. First error: ${failed[0]?.why ?? ''}`,
-    guarded > 0 ? `Locks guard ${guarded} of them, so those were not changed.` : '',
+    fencedCount > 0 ? `Locks guard ${fencedCount} of them, so those were not changed.` : '',
     permanent.length < failed.length
       ? retryAdvice
       : (permanent.find((each) => !isFenced(each))?.next ?? ''),
@@ -446,10 +458,11 @@ class DistinctKeyCounter {
   }
 
   private grow(): void {
-    const former = this.slots
-    this.slots = new Uint32Array(former.length * 2)
-    for (let at = 0; at < former.length; at += 2)
-      if (former[at] !== 0 || former[at + 1] !== 0) this.put(former[at] ?? 0, former[at + 1] ?? 0)
+    const oldSlots = this.slots
+    this.slots = new Uint32Array(oldSlots.length * 2)
+    for (let at = 0; at < oldSlots.length; at += 2)
+      if (oldSlots[at] !== 0 || oldSlots[at + 1] !== 0)
+        this.put(oldSlots[at] ?? 0, oldSlots[at + 1] ?? 0)
   }
 }
 
@@ -515,16 +528,16 @@ function fitsInBatch(row: Pick<FileRow, 'key' | 'value'>): boolean {
 
 /** Returns an upper bound on the size of a row in a request: its JSON and a comma. */
 function estimateJsonBytes({ key, value }: Pick<FileRow, 'key' | 'value'>): number {
-  const most = MAX_JSON_BYTES_PER_CHAR * (key.length + value.length) + '["",""],'.length
-  if (most <= SMALL_ROW_BYTES) return most
+  const upperBound = MAX_JSON_BYTES_PER_CHAR * (key.length + value.length) + '["",""],'.length
+  if (upperBound <= SMALL_ROW_BYTES) return upperBound
   return Buffer.byteLength(JSON.stringify([key, value])) + 1
 }
 
 /**
- * How a stored row differs from the file. `earlier` means that it matches how version 0.1.0 parsed
+ * How a stored row differs from the file. `legacy` means that it matches how version 0.1.0 parsed
  * the line.
  */
-type MismatchKind = 'missing' | 'different' | 'earlier'
+type MismatchKind = 'missing' | 'different' | 'legacy'
 
 /** Collects the keys whose stored rows do not match the file. */
 class MismatchTracker {
@@ -536,8 +549,8 @@ class MismatchTracker {
     this.kinds.delete(row.key)
     if (!('found' in result) || (result.found && result.value === row.value)) return
     const [key, value] = row.parseAsLegacy()
-    const isEarlier = result.found && key === row.key && result.value === value
-    this.kinds.set(row.key, isEarlier ? 'earlier' : result.found ? 'different' : 'missing')
+    const isLegacy = result.found && key === row.key && result.value === value
+    this.kinds.set(row.key, isLegacy ? 'legacy' : result.found ? 'different' : 'missing')
   }
 
   /** Returns the missing rows that version 0.1.0 may have written under a different key. */
@@ -552,7 +565,7 @@ class MismatchTracker {
   compareLegacy(row: FileRow, result: RowResult | undefined): void {
     const [, value] = row.parseAsLegacy()
     if (result !== undefined && 'found' in result && result.found && result.value === value)
-      this.kinds.set(row.key, 'earlier')
+      this.kinds.set(row.key, 'legacy')
   }
 
   keys(kind: MismatchKind): readonly string[] {

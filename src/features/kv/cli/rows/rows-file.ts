@@ -56,24 +56,27 @@ export async function openRowsFile(
   const source = options.encoding === undefined ? normalizeMixedEncoding(rawSource) : rawSource
   const encoding = (options.encoding ?? detectEncoding(source.head)).toLowerCase()
   const sample = await readSampleLines(source, encoding)
-  const survey = async (formatOptions: FileOptions): Promise<readonly [FileFormat, FileSurvey]> => {
+  const runSurvey = async (
+    formatOptions: FileOptions,
+  ): Promise<readonly [FileFormat, FileSurvey]> => {
     const format = detectFormat(file, sample, formatOptions)
-    const found = new FileSurvey(format)
-    const seen = source.isRereadable
+    const survey = new FileSurvey(format)
+    const recordGroups = source.isRereadable
       ? readRecords(source, encoding, format)
       : [parseRecords(sample, format)]
-    for await (const records of seen) for (const record of records) found.add(record)
-    return [format, found]
+    for await (const records of recordGroups) for (const record of records) survey.add(record)
+    return [format, survey]
   }
-  const first = await survey(options)
+  const first = await runSurvey(options)
   const isEscaping = options.escapes === undefined && first[1].hasEscapes
-  const [format, found] = isEscaping ? await survey({ ...options, escapes: true }) : first
+  const [format, survey] = isEscaping ? await runSurvey({ ...options, escapes: true }) : first
   const { name, isRereadable } = source
-  const columns = format.columns ?? (isRereadable && found.isPadded ? FIRST_TWO_COLUMNS : undefined)
+  const columns =
+    format.columns ?? (isRereadable && survey.isPadded ? FIRST_TWO_COLUMNS : undefined)
   return {
     name,
-    size: isRereadable ? found.rows : undefined,
-    notices: found.notices(sample, { ...format, columns }, options),
+    size: isRereadable ? survey.rows : undefined,
+    notices: survey.notices(sample, { ...format, columns }, options),
     rows: readRows(source, encoding, { ...format, columns }, file),
   }
 }

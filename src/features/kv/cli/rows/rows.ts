@@ -11,7 +11,7 @@ import type { KvOptions } from './options.js'
  * The timeout exceeds the agent's own timeout for replicas, whose error is more informative than a
  * client timeout.
  */
-const KV_CALL_OPTIONS: AgentCallOptions = { patience: 10_000 }
+const KV_CALL_OPTIONS: AgentCallOptions = { timeoutMs: 10_000 }
 
 export async function putRow(
   keyspace: string,

@@ -36,7 +36,7 @@ export async function openSource(file: string, context: CommandContext): Promise
   const path = resolve(context.cwd, file)
   const isFile = await stat(path).then(
     (found) => found.isFile(),
-    (thrown: unknown) => Promise.reject(toReadFailure(path, thrown)),
+    (error: unknown) => Promise.reject(toReadFailure(path, error)),
   )
   const bytes = (): AsyncGenerator<Uint8Array, void> =>
     withReadErrors(path, createReadStream(path, { highWaterMark: CHUNK_BYTES }))
@@ -58,17 +58,17 @@ export function closeSource(file: string, context: CommandContext): void {
 async function openPipe(name: string, input: AsyncIterable<Uint8Array>): Promise<ByteSource> {
   const chunks = withReadErrors(name, input)
   const first: Uint8Array[] = []
-  let goesOn = true
-  for (let size = 0; goesOn && size < HEAD_BYTES; size += first.at(-1)?.length ?? 0) {
+  let hasMore = true
+  for (let size = 0; hasMore && size < HEAD_BYTES; size += first.at(-1)?.length ?? 0) {
     const next = await chunks.next()
-    if (next.done === true) goesOn = false
+    if (next.done === true) hasMore = false
     else first.push(next.value)
   }
   async function* bytes(): AsyncGenerator<Uint8Array> {
     yield* first
     yield* chunks
   }
-  return { name, head: Buffer.concat(first), hasMore: goesOn, isRereadable: false, bytes }
+  return { name, head: Buffer.concat(first), hasMore, isRereadable: false, bytes }
 }
 
 async function* withReadErrors(
@@ -77,14 +77,14 @@ async function* withReadErrors(
 ): AsyncGenerator<Uint8Array, void> {
   try {
     yield* bytes
-  } catch (thrown) {
-    throw toReadFailure(name, thrown)
+  } catch (error) {
+    throw toReadFailure(name, error)
   }
 }
 
-function toReadFailure(path: string, thrown: unknown): CommandFailure {
-  if (thrown instanceof CommandFailure) return thrown
-  const [code] = errorCodes(thrown)
+function toReadFailure(path: string, error: unknown): CommandFailure {
+  if (error instanceof CommandFailure) return error
+  const [code] = errorCodes(error)
   if (code === 'ENOENT') return usageError(`File not found: ${path}.`)
   if (code === 'EISDIR') return usageError(`${path} is a directory, not a file.`)
   return new CommandFailure(

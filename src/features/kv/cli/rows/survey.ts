@@ -116,17 +116,17 @@ export class FileSurvey {
       )
     const header = isHeaderKnown ? undefined : findHeader(this.leadingRows)
     if (header !== undefined) notices.push(formatHeaderNotice(header, this.leadingRows))
-    const short = this.firstSingleCellRow
-    const isBelowHeader = short !== undefined && short.number > (header?.line ?? 0)
+    const singleCellRow = this.firstSingleCellRow
+    const isBelowHeader = singleCellRow !== undefined && singleCellRow.number > (header?.line ?? 0)
     if (isBelowHeader && this.maxCells > 1 && columns === undefined)
       notices.push(
-        `line ${short.number} (${quoteCells([short.text])}) has only one column; treating it as a key ` +
+        `line ${singleCellRow.number} (${quoteCells([singleCellRow.text])}) has only one column; treating it as a key ` +
           'without a value. Use --columns with two column names to start below their header.',
       )
-    const passed = titleRows === 1 ? 'the row above it' : `the ${titleRows} rows above it`
+    const skippedRows = titleRows === 1 ? 'the row above it' : `the ${titleRows} rows above it`
     if (titleRows > 0)
       notices.push(
-        `treating line ${skippedLines} as the header and skipping ${passed}. ` +
+        `treating line ${skippedLines} as the header and skipping ${skippedRows}. ` +
           'Use --columns with a column name to choose the header, for example --columns NAME,2.',
       )
     if (this.hasEmptyKey) notices.push('skipping rows with an empty key.')
@@ -207,13 +207,13 @@ function looksLikeHeader(
   [key = '', value = '']: readonly string[],
   [next = '']: readonly string[],
 ): boolean {
-  const isCounted = key.replace(/\d+/g, '0') === next.replace(/\d+/g, '0')
-  return [key, value].every((cell) => /\p{L}/u.test(cell)) && !isCounted
+  const isNumberedSeries = key.replace(/\d+/g, '0') === next.replace(/\d+/g, '0')
+  return [key, value].every((cell) => /\p{L}/u.test(cell)) && !isNumberedSeries
 }
 
 function quoteCells(cells: readonly string[]): string {
-  const some = cells
+  const quoted = cells
     .slice(0, 2)
     .map((cell) => escapeText(JSON.stringify(truncateText(cell, MAX_QUOTED_CHARS))))
-  return cells.length > 2 ? `${some.join(', ')}, ...` : some.join(', ')
+  return cells.length > 2 ? `${quoted.join(', ')}, ...` : quoted.join(', ')
 }

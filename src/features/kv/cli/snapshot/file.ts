@@ -15,7 +15,7 @@ import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
 import { splitLines } from '../rows/lines.js'
 
-export type SnapshotHead = v.InferOutput<typeof snapshotLines.head>
+export type SnapshotHeader = v.InferOutput<typeof snapshotLines.head>
 
 export interface SavedRow {
   readonly keyspace: string
@@ -25,14 +25,14 @@ export interface SavedRow {
 }
 
 export interface Snapshot {
-  readonly head: SnapshotHead
+  readonly header: SnapshotHeader
   /** The rows, ordered by keyspace. Throws at the end if the file is truncated. */
   readonly rows: AsyncGenerator<SavedRow, void, undefined>
   /**
    * The keyspaces that may be missing rows. This set is complete only after all rows have been
    * read.
    */
-  readonly short: ReadonlySet<string>
+  readonly incompleteKeyspaces: ReadonlySet<string>
 }
 
 /** Matches the header of a newer format. The current format is version 1. */
@@ -52,8 +52,8 @@ export async function openSnapshot(file: string, context: CommandContext): Promi
   const lines = readLines(file, resolve(context.cwd, file))
   const first = (await lines.next()).value ?? ''
   const json = tryParseJson(first)
-  const read = v.safeParse(snapshotLines.head, json)
-  if (!read.success) {
+  const parsedHeader = v.safeParse(snapshotLines.header, json)
+  if (!parsedHeader.success) {
     await lines.return()
     if (json === undefined && SNAPSHOT_PREFIX.startsWith(first.slice(0, SNAPSHOT_PREFIX.length)))
       throw new TruncatedSnapshot(file, 0)
@@ -63,8 +63,12 @@ export async function openSnapshot(file: string, context: CommandContext): Promi
         : msg`${file} is not a snapshot. Create one with ${command('snapshot save')}.`,
     )
   }
-  const short = new Set(read.output.short)
-  return { head: read.output, rows: readRows(file, lines, short), short }
+  const incompleteKeyspaces = new Set(parsedHeader.output.short)
+  return {
+    header: parsedHeader.output,
+    rows: readRows(file, lines, incompleteKeyspaces),
+    incompleteKeyspaces,
+  }
 }
 
 /**
@@ -79,8 +83,8 @@ export async function verifyChecksum(file: string, { cwd }: CommandContext): Pro
   try {
     if (statSync(path).isFile())
       await pipeline(createReadStream(path), createLenientGunzip().resume())
-  } catch (thrown) {
-    throw toReadFailure(file, thrown)
+  } catch (error) {
+    throw toReadFailure(file, error)
   }
 }
 
@@ -92,26 +96,30 @@ function createLenientGunzip(): Gunzip {
   return createGunzip({ finishFlush: constants.Z_SYNC_FLUSH })
 }
 
-/** @param short receives the incomplete keyspaces listed in an optional line after the trailer */
+/** @param incompleteKeyspaces receives the incomplete keyspaces listed in an optional line after the trailer */
 async function* readRows(
   file: string,
   lines: AsyncGenerator<string, void, undefined>,
-  short: Set<string>,
+  incompleteKeyspaces: Set<string>,
 ): AsyncGenerator<SavedRow, void, undefined> {
   let count = 0
   for await (const line of lines) {
     const json = tryParseJson(line)
-    const found = v.safeParse(snapshotLines.row, json)
-    if (found.success) {
-      const [keyspace, key, value, encoding] = found.output
+    const parsedRow = v.safeParse(snapshotLines.row, json)
+    if (parsedRow.success) {
+      const [keyspace, key, value, encoding] = parsedRow.output
       count++
       yield { keyspace, key, value, ...(encoding && { encoding }) }
       continue
     }
-    const last = v.safeParse(snapshotLines.end, json)
-    if (!last.success || !('rows' in last.output) || last.output.rows !== count) break
-    const more = v.safeParse(snapshotLines.short, tryParseJson((await lines.next()).value ?? ''))
-    if (more.success) for (const name of more.output.short) short.add(name)
+    const trailer = v.safeParse(snapshotLines.trailer, json)
+    if (!trailer.success || !('rows' in trailer.output) || trailer.output.rows !== count) break
+    const afterTrailer = v.safeParse(
+      snapshotLines.incompleteKeyspaces,
+      tryParseJson((await lines.next()).value ?? ''),
+    )
+    if (afterTrailer.success)
+      for (const name of afterTrailer.output.short) incompleteKeyspaces.add(name)
     // Read to the end of the stream, so that the gzip checksum is verified.
     await lines.next()
     return
@@ -128,16 +136,16 @@ async function* readLines(file: string, path: string): AsyncGenerator<string, vo
   try {
     for await (const lines of splitLines(file, text))
       for (const line of lines) if (line.text !== '') yield line.text
-  } catch (thrown) {
-    throw toReadFailure(file, thrown)
+  } catch (error) {
+    throw toReadFailure(file, error)
   } finally {
     bytes.destroy()
   }
 }
 
-function toReadFailure(file: string, thrown: unknown): CommandFailure {
-  if (thrown instanceof CommandFailure) return thrown
-  const [code] = errorCodes(thrown)
+function toReadFailure(file: string, error: unknown): CommandFailure {
+  if (error instanceof CommandFailure) return error
+  const [code] = errorCodes(error)
   if (code === 'ENOENT') return usageError(`File not found: ${file}.`)
   if (code === 'EISDIR') return usageError(`${file} is a directory, not a file.`)
   if (code?.startsWith('Z_') === true)

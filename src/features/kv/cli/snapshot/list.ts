@@ -31,9 +31,9 @@ export async function listSnapshots(
   for (const file of files) {
     try {
       listed.push(await summarizeSnapshot(file, context))
-    } catch (thrown) {
-      if (!(thrown instanceof CommandFailure)) throw thrown
-      failures.push(thrown)
+    } catch (error) {
+      if (!(error instanceof CommandFailure)) throw error
+      failures.push(error)
     }
   }
   const text = json
@@ -52,12 +52,12 @@ export async function listSnapshots(
 }
 
 async function summarizeSnapshot(file: string, context: CommandContext): Promise<ListedSnapshot> {
-  const { head, rows, short } = await openSnapshot(file, context)
-  const counts = new Map(head.keyspaces.map(({ name }) => [name, 0]))
+  const { header, rows, incompleteKeyspaces } = await openSnapshot(file, context)
+  const counts = new Map(header.keyspaces.map(({ name }) => [name, 0]))
   for await (const { keyspace } of rows) counts.set(keyspace, (counts.get(keyspace) ?? 0) + 1)
-  const { cluster, at, members, away } = head
+  const { cluster, at, members, away } = header
   const keyspaces = [...counts].map(([name, count]) => ({ name, rows: count }))
-  return { file, cluster, at, members, away, short: [...short], keyspaces }
+  return { file, cluster, at, members, away, short: [...incompleteKeyspaces], keyspaces }
 }
 
 function buildTableRows(listed: readonly ListedSnapshot[]): string[][] {

@@ -24,7 +24,7 @@ import {
   TruncatedSnapshot,
   openSnapshot,
   verifyChecksum,
-  type SnapshotHead,
+  type SnapshotHeader,
   type SavedRow,
 } from './file.js'
 import type { RestoreOptions } from './options.js'
@@ -35,15 +35,15 @@ export async function restoreSnapshot(
   context: CommandContext,
 ): Promise<void> {
   await verifyChecksum(file, context)
-  const { head, rows, short: partial } = await openSnapshot(file, context)
-  const names = head.keyspaces.map(({ name }) => name)
+  const { header, rows, incompleteKeyspaces: partial } = await openSnapshot(file, context)
+  const names = header.keyspaces.map(({ name }) => name)
   const { keyspace } = options
   if (keyspace !== undefined && !names.includes(keyspace))
     throw usageError(
       `${file} has no keyspace ${escapeText(keyspace)}. It contains: ${escapeText(names.join(', '))}.`,
     )
   const url = resolveTargetUrl(options.api, context)
-  const changes = await planRingChanges(url, head, keyspace)
+  const changes = await planRingChanges(url, header, keyspace)
   for (const remaining = [...changes]; remaining.length > 0;)
     await applyNextChanges(url, remaining, context)
   let written = 0
@@ -57,7 +57,7 @@ export async function restoreSnapshot(
     written += summary.rows - summary.failed.length
     for (const each of summary.failed) failed.push(each)
   }
-  const messages = changes.map(({ says }) => says)
+  const messages = changes.map(({ doneMessage }) => doneMessage)
   const short = [...partial].filter((name) => (keyspace ?? name) === name)
   const missing =
     short.length === 0
@@ -72,40 +72,40 @@ export async function restoreSnapshot(
 
 interface NeededChange {
   /** The message to print once the change is complete. */
-  readonly says: string
+  readonly doneMessage: string
   readonly change: ChangeBody
 }
 
 /**
  * Returns the ring changes that create the snapshot's keyspaces and apply its settings.
  *
- * @param only a single keyspace to restore, without settings
+ * @param onlyKeyspace a single keyspace to restore, without settings
  */
 async function planRingChanges(
   url: string,
-  head: SnapshotHead,
-  only: string | undefined,
+  header: SnapshotHeader,
+  onlyKeyspace: string | undefined,
 ): Promise<NeededChange[]> {
   const { keyspaces } = await callAgent(url, 'GET /v1/cluster', {})
   const existing = new Set(keyspaces.map(({ name }) => name))
-  const missing = head.keyspaces.filter(
-    ({ name }) => !existing.has(name) && (only ?? name) === name,
+  const missing = header.keyspaces.filter(
+    ({ name }) => !existing.has(name) && (onlyKeyspace ?? name) === name,
   )
   const created = missing.map(({ name, replication }): NeededChange => ({
-    says: `Created keyspace ${escapeText(name)}.`,
+    doneMessage: `Created keyspace ${escapeText(name)}.`,
     change: { kind: 'create', keyspace: name, replication },
   }))
-  if (only !== undefined) return created
+  if (onlyKeyspace !== undefined) return created
   const { settings } = await callAgent(url, 'GET /v1/config', {})
   const current = new Map(settings.map(({ name, value }) => [name, String(value)]))
-  const differing = Object.entries(head.config).filter(
+  const differing = Object.entries(header.config).filter(
     ([name, value]) => current.get(name) !== value,
   )
-  const set = differing.map(([name, value]): NeededChange => ({
-    says: escapeText(`Set ${name} to ${value}.`),
+  const settingChanges = differing.map(([name, value]): NeededChange => ({
+    doneMessage: escapeText(`Set ${name} to ${value}.`),
     change: { kind: 'configure', name, value },
   }))
-  return [...created, ...set]
+  return [...created, ...settingChanges]
 }
 
 /**
@@ -128,8 +128,8 @@ async function applyNextChanges(
     if (bytes > CHANGE_BATCH_LIMITS.bytes) break
     bytes += Buffer.byteLength(JSON.stringify(remaining.shift()?.change))
     const { body } = await callAgentWithBody(url, 'POST /v1/changes', { body: change }).catch(
-      (thrown: unknown) => {
-        throw change.kind === 'create' ? addReplicationAdvice(thrown, change.keyspace) : thrown
+      (error: unknown) => {
+        throw change.kind === 'create' ? addReplicationAdvice(error, change.keyspace) : error
       },
     )
     requested.add(change, validateResponse(body, acceptedSchema, url, '/v1/changes').ids)
@@ -143,28 +143,29 @@ async function applyNextChanges(
  * Adds advice to a rejected keyspace creation. The snapshot's replication may not suit this
  * cluster, for example if it names a missing datacenter.
  */
-function addReplicationAdvice(thrown: unknown, keyspace: string): unknown {
-  if (!(thrown instanceof CommandFailure) || thrown.code !== 'change.refused') return thrown
+function addReplicationAdvice(error: unknown, keyspace: string): unknown {
+  if (!(error instanceof CommandFailure) || error.code !== 'change.refused') return error
   const create = command('keyspace create', keyspace, '--replication', 'DC=N')
-  const sentence = msg`${thrown.unrendered} To use another replication factor, create the keyspace with ${create}, then run the restore again.`
-  return new CommandFailure(sentence, thrown.exitCode, thrown.code)
+  const sentence = msg`${error.unrendered} To use another replication factor, create the keyspace with ${create}, then run the restore again.`
+  return new CommandFailure(sentence, error.exitCode, error.code)
 }
 
 /**
- * @param only the keyspace to keep; undefined for all
+ * @param onlyKeyspace the keyspace to keep; undefined for all
  * @param onTruncated called if the snapshot is truncated. Throwing instead would drop the rows that
  *   are waiting to be sent.
  */
 async function* filterRows(
   rows: AsyncIterable<SavedRow>,
-  only: string | undefined,
+  onlyKeyspace: string | undefined,
   onTruncated: (truncation: TruncatedSnapshot) => void,
 ): AsyncGenerator<SavedRow, void> {
   try {
-    for await (const row of rows) if (only === undefined || row.keyspace === only) yield row
-  } catch (thrown) {
-    if (!(thrown instanceof TruncatedSnapshot)) throw thrown
-    onTruncated(thrown)
+    for await (const row of rows)
+      if (onlyKeyspace === undefined || row.keyspace === onlyKeyspace) yield row
+  } catch (error) {
+    if (!(error instanceof TruncatedSnapshot)) throw error
+    onTruncated(error)
   }
 }
 

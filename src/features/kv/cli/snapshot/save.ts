@@ -62,12 +62,10 @@ export async function saveSnapshot(
         : ' A snapshot contains only rows of the key-value store; it is not a PostgreSQL backup.'
     const text = `${rows} rows saved to ${escapeText(file)} (${formatLoad(size)}).${emptyNote}`
     context.out.write(`${options.json ? JSON.stringify({ file, rows, size }, null, 2) : text}\n`)
-  } catch (thrown) {
+  } catch (error) {
     if (stop.signal.aborted) throw new CommandFailure('Interrupted. Nothing was saved.')
-    if (thrown instanceof CommandFailure) throw thrown
-    throw new CommandFailure(
-      `Cannot save ${escapeText(file)}: ${escapeText(errorMessage(thrown))}.`,
-    )
+    if (error instanceof CommandFailure) throw error
+    throw new CommandFailure(`Cannot save ${escapeText(file)}: ${escapeText(errorMessage(error))}.`)
   } finally {
     removeStopHandler()
     // If the file could not be created, removing it may fail for the same reason.
@@ -97,7 +95,7 @@ async function tryPublishFile(tempPath: string, target: string): Promise<boolean
 /** Returns a name such as `blue-20260301-083212.snapshot`, with the time in UTC. */
 async function createDefaultFileName(url: string, context: CommandContext): Promise<string> {
   const { cluster } = await callAgent(url, 'GET /v1/cluster', {})
-  const time = new Date(context.wall()).toISOString().slice(0, 19).replace(/[-:]/g, '')
+  const time = new Date(context.wallTime()).toISOString().slice(0, 19).replace(/[-:]/g, '')
   // A cluster name may contain slashes, but a file name may not.
   return `${cluster.replace(/[/\\]/g, '-')}-${time.replace('T', '-')}.snapshot`
 }
@@ -115,7 +113,7 @@ async function downloadSnapshot(
   signal: AbortSignal,
 ): Promise<number> {
   const { path } = buildHttpRequest('GET /v1/snapshot', { partial: partial === true, short: true })
-  const response = await sendAgentRequest(url, path, { signal, patience: IDLE_TIMEOUT_MS })
+  const response = await sendAgentRequest(url, path, { signal, timeoutMs: IDLE_TIMEOUT_MS })
   const progress = await createProgress(context, false)
   let lines = 0
   let tail = Buffer.alloc(0)
@@ -148,8 +146,8 @@ async function downloadSnapshot(
     .slice(-2)
     .map((line) => tryParseJson(line))
   const last = v.safeParse(
-    snapshotLines.end,
-    lastLines.findLast((line) => !v.is(snapshotLines.short, line)),
+    snapshotLines.trailer,
+    lastLines.findLast((line) => !v.is(snapshotLines.incompleteKeyspaces, line)),
   )
   if (!last.success)
     throw new CommandFailure(

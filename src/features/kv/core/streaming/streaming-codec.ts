@@ -125,7 +125,7 @@ export function encodeWatermarkSpans(all: readonly WatermarkSpan[]): Uint8Array 
 export function decodeWatermarkSpans(bytes: Uint8Array): readonly WatermarkSpan[] | undefined {
   const from = new Reader(bytes)
   const all: WatermarkSpan[] = []
-  while (from.left > 0 && !from.failed) all.push(WatermarkSpanCodec.read(from))
+  while (from.remaining > 0 && !from.failed) all.push(WatermarkSpanCodec.read(from))
   return from.failed ? undefined : all
 }
 
@@ -214,7 +214,7 @@ export function decodeRowBatch(bytes: Uint8Array): Entry[] | undefined {
   const from = new Reader(bytes)
   const entries: Entry[] = []
   let last: Uint8Array = new Uint8Array()
-  while (from.left > 0) {
+  while (from.remaining > 0) {
     const entry = {
       key: from.view(MAX_STORAGE_KEY_BYTES),
       value: from.view(MAX_STORAGE_VALUE_BYTES),
