@@ -2,6 +2,8 @@
  * Structured advice for operators. Tests execute the steps, the dashboard turns them into buttons,
  * and this file renders them as text. Steps are ordered by cost: a step that loses data comes last
  * and states the condition under which it applies.
+ *
+ * Steps appear in API responses and in gossip, so their kinds, fields and conditions are frozen.
  */
 import { formatList } from './format-list.js'
 import {

@@ -3,6 +3,8 @@
  * backpressure. Frames arrive complete, in order and unmodified, or the call rejects with an
  * RpcError. A request may have been executed even if its response was lost, so handlers must be
  * idempotent. `rpcContract` tests any implementation of this interface.
+ *
+ * A data plane is the part of a node that stores and serves rows.
  */
 import type { Address, Millis } from './machine.js'
 
@@ -62,6 +64,7 @@ export interface Rpc {
    * unknown methods.
    */
   serve(service: Service): void
+  /** Sends a request, and resolves to the response. */
   ask(to: Address, method: string, body: Uint8Array, options: CallOptions): Promise<Uint8Array>
   /**
    * Opens a stream that yields each chunk once, in order. After a broken connection it resumes from
@@ -102,6 +105,7 @@ export const UNKNOWN_SERVICE_CODE = 'service.unknown'
 /** A failed call to another node. */
 export class RpcError extends Error {
   override readonly name = 'RpcError'
+  /** Why the call failed. The name is public, and so frozen. */
   readonly trouble: RpcErrorKind
   /** The code of the peer's `ServiceRejection`, or '' if there is none. */
   readonly code: string

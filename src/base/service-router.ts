@@ -21,6 +21,7 @@ export class ServiceRouter implements Service {
     this.services.set(prefix, service)
   }
 
+  /** Handles a request, by passing it to the service that the method name selects. */
   answer(method: string, body: Uint8Array, caller: Address): Promise<Uint8Array> {
     const service = this.findService(method)
     if (service === undefined) return Promise.reject(unknownServiceError(method))

@@ -2,6 +2,8 @@
  * Declarative settings. Each is declared once with its unit, default, bounds and description. The
  * type, validation, flag, `--help` text, environment variable and reference page all derive from
  * that declaration.
+ *
+ * The declaration types are public, so their field names are frozen.
  */
 import { describeValue } from './describe-value.js'
 import { findClosestName } from './closest-name.js'

@@ -1,7 +1,7 @@
 /**
- * Serializes the complete state of a state machine; `revive` reads it back. The writer follows all
- * references, so new fields and classes need no code here. Shared references and cycles are
- * preserved, and equal states produce equal bytes. Functions, unregistered classes and
+ * Serializes the complete state of a state machine; `readSnapshot` reads it back. The writer
+ * follows all references, so new fields and classes need no code here. Shared references and cycles
+ * are preserved, and equal states produce equal bytes. Functions, unregistered classes and
  * non-enumerable properties cannot be serialized and fail an assertion.
  */
 import { assert } from './assert.js'
@@ -98,7 +98,7 @@ class SnapshotWriter {
       default:
         assert(
           false,
-          `${this.currentKey} of ${this.currentClass} is a ${typeof value}, which is no state`,
+          `${this.currentKey} of ${this.currentClass} is a ${typeof value}, which cannot be serialized`,
         )
     }
   }
@@ -180,7 +180,7 @@ class SnapshotWriter {
     const kind = TYPED_ARRAY_CLASSES.findIndex(
       ({ name }) => name === Reflect.get(view, Symbol.toStringTag),
     )
-    assert(kind >= 0, 'a view of bytes is of a kind that is kept')
+    assert(kind >= 0, 'the typed array is of a supported class')
     this.out.u8(SNAPSHOT_TAG.typedArray)
     this.out.u8(kind)
     this.out.blob(new Uint8Array(view.buffer, view.byteOffset, view.byteLength))
@@ -193,7 +193,7 @@ class SnapshotWriter {
   private writeInstance(value: object, depth: number): void {
     const prototype = Reflect.getPrototypeOf(value)
     const name = prototype === null ? undefined : this.classNames.get(prototype)
-    assert(name !== undefined, `the class ${getClassName(value)} is one that may be kept`)
+    assert(name !== undefined, `the class ${getClassName(value)} is registered for snapshots`)
     const keys = Object.keys(value)
     this.out.u8(SNAPSHOT_TAG.instance)
     this.writeShape(value, name, keys)
@@ -212,7 +212,7 @@ class SnapshotWriter {
       const isEnumerable = Object.getOwnPropertyDescriptor(value, key)?.enumerable === true
       assert(
         isEnumerable && keys.some((known) => known === key),
-        `${String(key)} of ${name} is plain`,
+        `${String(key)} of ${name} is an enumerable string key`,
       )
     }
     this.out.varint(this.shapes.size)
@@ -225,7 +225,7 @@ class SnapshotWriter {
   /** Rejects subclasses of Array, Map and Set, whose extra fields would be lost. */
   private assertNotSubclass(value: object, prototype: object): void {
     const isBuiltIn = Reflect.getPrototypeOf(value) === prototype
-    assert(isBuiltIn, `the class ${getClassName(value)} is no ordinary collection`)
+    assert(isBuiltIn, `the class ${getClassName(value)} is not a subclass of a collection`)
   }
 }
 

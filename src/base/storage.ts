@@ -137,6 +137,7 @@ export type StorageErrorCode = 'full' | 'damaged' | 'locked' | 'closed' | 'faile
 /** The error with which all operations of a store or log reject. */
 export class StorageError extends Error {
   override readonly name = 'StorageError'
+  /** The kind of error. The name is public, and so frozen. */
   readonly trouble: StorageErrorCode
   /** The next step for the operator, as a sentence. */
   readonly next: string

@@ -7,15 +7,15 @@ const BASH_SCRIPT = `# bash completion for murmur
 __murmur_complete() {
     local cur prev words cword typed kept line value
     if declare -F _get_comp_words_by_ref >/dev/null; then
-        # With words whole that hold = or :, at which readline breaks them.
+        # Do not split words at = or :, as readline does.
         _get_comp_words_by_ref -n "=:" cur prev words cword
     else
         words=("\${COMP_WORDS[@]}") cword=$COMP_CWORD
     fi
-    # What readline is going to replace.
+    # The part of the current word that readline will replace.
     typed=\${COMP_WORDS[COMP_CWORD]}
     [[ $typed == [=:] ]] && typed=
-    # And what it keeps of the word before that.
+    # The part before it, which readline keeps.
     kept=\${cur%"$typed"}
     COMPREPLY=()
     while IFS= read -r line; do
@@ -44,7 +44,7 @@ _murmur() {
         _files
     fi
 }
-# Called by the file's name where it was found in fpath, else registered.
+# Run the function if zsh autoloaded this file from fpath. Otherwise register it.
 if [[ \${funcstack[1]} == _murmur ]]; then
     _murmur "$@"
 else

@@ -50,7 +50,7 @@ export class AgentRequests {
   }
 
   /**
-   * Like `any`, for a batch of rows. An agent reports its own overload or missing ring per row
+   * Like `callAny`, for a batch of rows. An agent reports its own overload or missing ring per row
    * rather than for the whole batch, so failover depends on the row results.
    */
   async callBatch(input: RouteInput<BatchRoute>): Promise<RouteResponse<BatchRoute>> {

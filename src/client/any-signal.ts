@@ -9,7 +9,7 @@ const sources = new WeakMap<AbortSignal, readonly AbortSignal[]>()
  * garbage collection (nodejs/node#57736).
  */
 export function anySignal(signals: readonly AbortSignal[]): AbortSignal {
-  // oxlint-disable-next-line murmur/lasting-signals -- here they are held
+  // oxlint-disable-next-line murmur/lasting-signals -- `sources` keeps them alive
   const any = AbortSignal.any([...signals])
   sources.set(any, signals)
   return any

@@ -1,4 +1,11 @@
-/** Schemas of the API responses about ring changes, settings and the doctor's findings. */
+/**
+ * Schemas of the API responses about ring changes, settings and the doctor's findings.
+ *
+ * The keys are JSON fields of the API, so they are frozen.
+ *
+ * A `share` is a fraction of the ring, `what` is a description, `why` a reason, and `next` is
+ * advice as text. A ring record is the cluster metadata of one epoch.
+ */
 import * as v from 'valibot'
 import { build, count, liveness, reasons, steps } from './common-schemas.js'
 
@@ -33,8 +40,10 @@ const flow = v.looseObject({
 
 const plan = v.looseObject({
   epoch: v.optional(count),
+  /** The number of epochs that the change takes. */
   commits: v.number(),
   nodes: v.array(ownershipChange),
+  /** The data to stream, by keyspace. */
   copies: v.array(v.looseObject({ keyspace: v.string(), moved: v.number(), flows: v.array(flow) })),
   bytes: v.optional(share),
 })
@@ -46,6 +55,7 @@ const reasonFields = {
 }
 
 const preview = v.looseObject({
+  /** The change would be applied (`done`), blocked (`waits`), a no-op (`void`) or rejected. */
   verdict: v.picklist(['done', 'waits', 'void', 'refused']),
   why: v.string(),
   ...reasonFields,
@@ -121,6 +131,7 @@ const move = v.looseObject({
   /** What the operator must do for the movement to proceed, if anything. */
   next: v.optional(v.string()),
   steps,
+  /** The streaming progress of each receiving node. */
   copies: v.optional(v.array(progress), []),
 })
 
@@ -146,11 +157,13 @@ const changeRequest = v.looseObject({
 
 const moves = v.looseObject({
   epoch: v.nullable(v.number()),
+  /** Whether the ring voters have no quorum. */
   frozen: v.boolean(),
   cleaned: v.optional(v.nullable(v.number())),
   cleanedWaitsFor: v.optional(v.nullable(v.string())),
   served: v.optional(v.nullable(v.number())),
   moves: v.array(move),
+  /** The pending change requests. */
   intents: v.array(changeRequest),
   /** Requests of this agent that ended without a decision in the last hour. */
   ended: v.optional(
@@ -231,6 +244,7 @@ const finding = v.looseObject({
   node: v.optional(v.string()),
   /** The affected Patroni database. */
   database: v.optional(v.string()),
+  /** Whether the finding is critical. */
   grave: v.boolean(),
   what: v.string(),
   /** What the finding means for users. Version 0.1.0 sends neither this nor `evidence`. */
@@ -242,12 +256,14 @@ const finding = v.looseObject({
 })
 
 const doctor = v.looseObject({
+  /** Whether no finding is critical. */
   well: v.boolean(),
   /** What the most important findings mean for users; '' if there are none. */
   impact: v.optional(v.string()),
   /** Summed over all keyspaces; null without any. `underReplicated` includes `unavailable`. */
   ranges: v.nullish(v.looseObject({ total: count, underReplicated: count, unavailable: count })),
   findings: v.array(finding),
+  /** How many more nodes may fail. Null without a ring. */
   mayFail: v.optional(v.nullable(v.number()), null),
   /** The nodes, racks and datacenters whose loss alone would stop something. Absent from older agents. */
   singleFailures: v.optional(
@@ -265,6 +281,7 @@ const doctor = v.looseObject({
   ),
   /** Whether removing the nodes that are down would lose rows. Absent from older agents. */
   removalLoses: v.optional(v.boolean()),
+  /** The nodes that are not safe to stop. */
   needed: v.optional(v.array(v.looseObject({ name: v.string(), hostId: v.string(), reasons })), []),
 })
 
@@ -316,6 +333,7 @@ const record = v.looseObject({
   clusterId: v.optional(v.string()),
   generation: v.optional(count),
   features: v.optional(count),
+  /** The ring voters. */
   committee: v.optional(v.array(v.string())),
   locks: v.optional(v.nullable(lockVoters)),
   banned: v.optional(v.array(banned)),
@@ -343,6 +361,7 @@ const repairRound = v.looseObject({
   replicas: v.array(peer),
 })
 
+/** The keys from `copy` on are the event names in the task stream of an external data plane. */
 export const changeSchemas = {
   preview,
   moves,

@@ -3,6 +3,9 @@
  * also advances for other clients' changes, and an unresponsive agent may have crashed. A change is
  * therefore tracked by the IDs of its change requests. A range movement keeps the ID of the request
  * that started it.
+ *
+ * A ring record is the agreed cluster metadata of one epoch. A range movement is a change that
+ * streams data and takes several epochs.
  */
 import type { MovesResponse, RingRecordResponse } from './change-schemas.js'
 import type { ChangeBody } from './request-schemas.js'
@@ -22,6 +25,7 @@ interface InitialState {
   /** Null if there was no ring. */
   readonly epoch: number | null
   readonly moves: readonly { readonly id: string }[]
+  /** The pending change requests. */
   readonly intents: readonly { readonly id: string }[]
 }
 

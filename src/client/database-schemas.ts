@@ -1,4 +1,8 @@
-/** Schemas of the API responses about PostgreSQL databases that Patroni manages. */
+/**
+ * Schemas of the API responses about PostgreSQL databases that Patroni manages.
+ *
+ * The keys are JSON fields of the API, so they are frozen.
+ */
 import * as v from 'valibot'
 import { liveness, timestamp } from './common-schemas.js'
 

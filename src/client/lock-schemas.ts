@@ -1,4 +1,8 @@
-/** Schemas of the API responses about locks. */
+/**
+ * Schemas of the API responses about locks.
+ *
+ * The keys are JSON fields of the API, so they are frozen.
+ */
 import * as v from 'valibot'
 import { responseSchemas } from './response-schemas.js'
 import { count } from './common-schemas.js'
@@ -57,11 +61,13 @@ const list = v.looseObject({ locks: v.array(held), next: v.nullable(v.string()) 
 /** A message on the stream of lock changes. The first one lists all held locks. */
 const change = v.variant('event', [
   v.looseObject({ event: v.literal('locks'), held: v.array(held), free: v.array(v.string()) }),
+  /** The locks could not be listed. */
   v.looseObject({ event: v.literal('unanswered'), why: v.string() }),
 ])
 
 const voter = { hostId: v.optional(v.string()), name: v.string() }
 
+/** A lock's state at one voter. `answers` is whether the voter responded. */
 const voterState = v.variant('answers', [
   v.looseObject({ answers: v.literal(false), ...voter }),
   v.looseObject({

@@ -6,6 +6,7 @@ import { joinMessages, StructuredMessage, type MessagePart } from '../base/messa
 export interface ReceivedAdvice {
   /** The advice as one string. It is used only if there are no `steps`. */
   readonly next?: string | null | undefined
+  /** `says` is a step's text. `saysParts` is the same text with commands and settings as values. */
   readonly steps?:
     | readonly { readonly says: string; readonly saysParts?: readonly MessagePart[] | undefined }[]
     | undefined

@@ -1,11 +1,17 @@
-/** Schemas of the API's request bodies. Unknown fields are rejected. */
+/**
+ * Schemas of the API's request bodies. Unknown fields are rejected.
+ *
+ * The keys are JSON fields of the API, so they are frozen.
+ */
 import * as v from 'valibot'
 import { dictionary } from './common-schemas.js'
 
 const replicationFactors = dictionary(v.string(), v.union([v.number(), v.string()]))
 const flag = v.optional(v.boolean(), false)
 
+/** A ring change. With `dry`, it is only previewed. */
 const change = v.variant('kind', [
+  /** Bootstraps the ring. */
   v.strictObject({ kind: v.literal('found') }),
   v.strictObject({ kind: v.literal('forget'), node: v.string() }),
   v.strictObject({
@@ -29,6 +35,7 @@ const change = v.variant('kind', [
   }),
   v.strictObject({
     kind: v.literal('rebalance'),
+    /** The highest acceptable ratio of a node's ownership to the mean of its rack. */
     bar: v.optional(v.pipe(v.number(), v.minValue(1.001), v.maxValue(10)), 1.05),
     dry: flag,
   }),
@@ -122,6 +129,7 @@ const serviceFields = v.strictObject({
     ),
   ),
   tags: v.optional(v.pipe(v.array(text), v.maxLength(32)), []),
+  /** The instance's key-value metadata. */
   texts: v.optional(v.pipe(dictionary(text, text), v.maxEntries(32)), {}),
   /**
    * A health check path that returns a status from 200 to 399 while the service is healthy:
@@ -157,6 +165,7 @@ const service = v.pipe(
  */
 const health = v.strictObject({
   state: v.picklist(['up', 'failing', 'draining', 'resumed']),
+  /** The reason, shown to operators. */
   words: v.optional(text, ''),
 })
 

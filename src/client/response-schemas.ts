@@ -1,6 +1,8 @@
 /**
  * Schemas of the agent's API responses. The CLI and the client validate responses against them and
  * let unknown fields through. The agent generates its OpenAPI description from them.
+ *
+ * The keys are JSON fields of the API, so they are frozen.
  */
 import * as v from 'valibot'
 import { build, count, dictionary, liveness, reasons, steps, timestamp } from './common-schemas.js'
@@ -50,6 +52,7 @@ const awaitedNodes = v.array(
 
 const status = v.looseObject({
   ...clusterFields,
+  /** Whether all nodes agree and no change is pending. */
   settled: v.boolean(),
   waitingFor: awaitedNodes,
   nodes: v.array(node),
@@ -66,6 +69,7 @@ const ring = v.looseObject({
   replication: v.nullable(v.string()),
   waitingFor: awaitedNodes,
   nodes: v.array(v.looseObject({ ...node.entries, tokens: v.array(v.string()) })),
+  /** Tokens that are assigned to two nodes. */
   clashes: v.array(v.looseObject({ token: v.string(), winner: v.string(), loser: v.string() })),
 })
 
@@ -137,6 +141,7 @@ const evidence = v.looseObject({
 const explanation = v.looseObject({
   node: v.string(),
   hostId: v.string(),
+  /** The node's state, such as `up`, `down` or `left`. */
   verdict: v.string(),
   since: v.nullable(time),
   evidence: v.array(evidence),
@@ -220,6 +225,7 @@ const gossipMember = v.looseObject({
   version: count,
   /** The ring record that the member reports having applied, or null without a ring. */
   ring: v.nullable(v.looseObject({ epoch: count, digest: v.string() })),
+  /** The member's metadata. */
   facts: v.array(metadataEntry),
   self: v.boolean(),
   tokenCount: v.optional(count),
@@ -248,6 +254,7 @@ const service = v.looseObject({
   /** HOST:PORT. */
   address: v.string(),
   tags: v.array(v.string()),
+  /** The instance's key-value metadata. */
   texts: dictionary(v.string(), v.string()),
   state: serviceState,
   /** The latest output of the health check; empty while the service is up. */
@@ -289,16 +296,21 @@ const stopped = v.looseObject({
 
 const keyspaceRepair = v.looseObject({
   keyspace: v.string(),
+  /** The time up to which repair has found the replicas equal, or null if it never has. */
   provedTo: v.nullable(timestamp),
+  /** The number of tombstones. */
   marks: count,
   waitsFor: v.array(v.string()),
 })
 
-/** A node that may have missed writes. */
+/**
+ * A node that has missed `rows` rows. `more` is set if it also missed rows that were not counted.
+ */
 const laggingNode = v.looseObject({ ...identityFields, liveness, rows: count, more: v.boolean() })
 
 const repair = v.looseObject({ keyspaces: v.array(keyspaceRepair), behind: v.array(laggingNode) })
 
+/** The nodes that accepted the repair request (`told`), and those that did not respond. */
 const repairStarted = v.looseObject({ told: v.array(v.string()), silent: v.array(v.string()) })
 
 export const responseSchemas = {

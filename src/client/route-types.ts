@@ -31,7 +31,7 @@ type Body<B> = B extends Schema
     ? { readonly body: DeepReadonly<v.InferInput<S>> }
     : { readonly body: string | Uint8Array }
 
-type RouteResponses<R extends Route> = Routes[R]['answers']
+type RouteResponses<R extends Route> = Routes[R]['responses']
 
 /** The schema of a route's successful JSON response. */
 export type ResponseSchema<R extends Route> = Extract<

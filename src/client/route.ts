@@ -32,6 +32,7 @@ type Body = Schema | MediaBody
 export interface RouteDeclaration {
   /** The name of the client method that calls this route. */
   readonly name: string
+  /** What the route does, for the OpenAPI description. */
   readonly summary: string
   /**
    * The required role; see `getRequiredRole` for the default. `anyone` needs no token, and is for

@@ -1,10 +1,15 @@
-/** Schemas of the API responses about rows. */
+/**
+ * Schemas of the API responses about rows.
+ *
+ * The keys are JSON fields of the API, so they are frozen.
+ */
 import * as v from 'valibot'
 import { responseSchemas } from './response-schemas.js'
 
 const rowFields = {
   keyspace: v.string(),
   key: v.string(),
+  /** The consistency level. */
   level: v.string(),
   /**
    * The latest timestamp that the agent has observed. A write that passes it as `seen` is ordered

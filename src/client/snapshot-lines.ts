@@ -1,4 +1,8 @@
-/** Schemas of the JSON lines of a snapshot, as an agent streams them and a file stores them. */
+/**
+ * Schemas of the JSON lines of a snapshot, as an agent streams them and a file stores them.
+ *
+ * The keys are stored in snapshot files, so they are frozen.
+ */
 import * as v from 'valibot'
 import { dictionary } from './common-schemas.js'
 

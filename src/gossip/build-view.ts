@@ -20,7 +20,7 @@ import {
 } from './table/members.js'
 import { isGone, type MemberState } from './precedence.js'
 
-/** Views of larger clusters omit the observers. */
+/** Views of larger clusters omit each member's observers, the members that monitor it. */
 const MAX_MEMBERS_FOR_OBSERVERS = 64
 
 interface ViewDeps {

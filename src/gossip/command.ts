@@ -38,6 +38,7 @@ export type GossipCommand =
   | {
       readonly kind: 'ban'
       readonly hostId: HostId
+      /** The state that the member gets. */
       readonly as: 'removed' | 'replaced' | 'left'
     }
 

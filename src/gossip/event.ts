@@ -1,6 +1,8 @@
 /**
  * Membership events for applications, logs, metrics and traces. They are returned as effects after
  * the step that caused them, so a listener may safely call back into the state machine.
+ *
+ * Kinds and field names are public, and so frozen.
  */
 import type { AdvisedRejection } from '../base/advice.js'
 import type { Address, Millis } from '../base/machine.js'
@@ -36,6 +38,7 @@ export type GossipEvent =
       readonly member: Identity
       readonly as: 'removed' | 'replaced'
     }
+  /** These keys of a member's metadata were set or deleted. */
   | {
       readonly kind: 'member.facts'
       readonly member: Identity
@@ -85,7 +88,9 @@ export type GossipEvent =
       readonly cluster: string
       /** The first digits of the other node's ring ID, or '' if it has no ring yet. */
       readonly id: string
+      /** This node's cluster name. */
       readonly own: string
+      /** The first digits of this node's ring ID, or ''. */
       readonly ownId: string
     }
   /**
@@ -103,6 +108,7 @@ export type GossipEvent =
   | { readonly kind: 'members.full'; readonly member: Identity; readonly membersMax: number }
   /** The local health score changed. It ranges from 0 (healthy) to 8. */
   | { readonly kind: 'health.changed'; readonly score: number }
+  /** This process was paused or overloaded, and missed a deadline by this long. */
   | { readonly kind: 'node.stalled'; readonly millis: Millis }
   | { readonly kind: 'store.failed'; readonly key: string }
   | (AdvisedRejection & { readonly kind: 'command.refused'; readonly command: string })

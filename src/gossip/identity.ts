@@ -40,9 +40,9 @@ export interface Identity {
   /** The number of ring tokens that the node owns or requests, and a hash of them. */
   readonly tokenCount: number
   readonly tokenDigest: number
-  /** The instance ID: a 48-bit hash of host ID and generation. */
+  /** The instance ID: a 48-bit hash of host ID and generation. Unrelated to node tags. */
   readonly tag: InstanceId
-  /** A 48-bit hash of the host ID alone, which is the same in every generation. */
+  /** The host tag: a 48-bit hash of the host ID alone, which is the same in every generation. */
   readonly hostTag: InstanceId
 }
 

@@ -1,4 +1,4 @@
-/** Answers two questions about the members of a view: what is a member's status, and who is meant? */
+/** Derives a member's status from a view, and finds the members that a user refers to. */
 import type { HostId } from './identity.js'
 import type { MemberView } from './view.js'
 
@@ -7,7 +7,7 @@ export type MemberStatus = 'up' | 'suspect' | 'down' | 'left' | 'removed' | 'rep
 
 type StatusFields = Pick<MemberView, 'liveness' | 'gone'>
 
-/** Tells a departed member from one that has failed. The liveness of both is `down`. */
+/** Distinguishes a departed member from one that has failed. The liveness of both is `down`. */
 export function getMemberStatus({ liveness, gone }: StatusFields): MemberStatus {
   return gone ?? liveness
 }

@@ -1,6 +1,9 @@
 /**
  * All settings of the gossip protocol. Times are in milliseconds. The defaults form the `lan`
  * profile; `calm` and `wan` override some of them.
+ *
+ * Where a declaration has a `name`, that is the documented name. The key is the name in earlier
+ * releases, and is frozen because `GossipSettings` and JSON output expose it.
  */
 import { resolveOverrides, withDefaults } from '../base/settings.js'
 import type { SettingDeclarations, SettingOverrides, SettingValues } from '../base/settings.js'

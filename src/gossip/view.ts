@@ -26,6 +26,7 @@ export interface MemberView {
   readonly since: number
   /** The highest version of the member's metadata known to this node. */
   readonly version: number
+  /** The member's metadata. The name is public, and so frozen. */
   readonly facts: readonly MetadataEntryView[]
   /** The members that monitor this member, as computed by this node. */
   readonly observers: readonly HostId[]

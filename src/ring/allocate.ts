@@ -5,6 +5,9 @@
  * removed and placed again, until that brings no improvement. Cassandra's allocator
  * (ReplicationAwareTokenAllocator, CASSANDRA-7032) tries only the midpoint of each gap, in a single
  * pass.
+ *
+ * A gap is the range between two adjacent tokens. A balancing domain is a datacenter or rack that
+ * is balanced independently, and a zone is a mutable copy of its tokens (see `zone.ts`).
  */
 import { assert, assertDefined } from '../base/assert.js'
 import { Random } from '../base/random.js'

@@ -3,6 +3,9 @@
  * neighbours to move data directly from overloaded to underloaded nodes. If that is not enough and
  * there are few tokens, single tokens are relocated to other gaps. Any remaining excess is passed
  * on through intermediate nodes, which streams that amount more than once.
+ *
+ * A zone is the mutable copy of those tokens (see `zone.ts`). A node's fair share is the ownership
+ * that its weight entitles it to.
  */
 import { assert, at } from '../base/assert.js'
 import type { TokenAssignment } from './member.js'
@@ -38,7 +41,7 @@ export function balanceDomain(
   domain: BalancingDomain,
   maxImbalance: number,
 ): BalanceResult {
-  assert(maxImbalance >= 1, `bar ${maxImbalance}`)
+  assert(maxImbalance >= 1, `the maximum imbalance ${maxImbalance} is at least 1`)
   const zone = createZone(ring, domain)
   const fairShares = computeFairShares(zone)
   const from = { hi: zone.hi.slice(), lo: zone.lo.slice() }

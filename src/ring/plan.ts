@@ -1,6 +1,9 @@
 /**
  * Computes the effect of a hypothetical topology change: ownership before and after, the data to
  * stream, and warnings.
+ *
+ * The result types are public, so their field names are frozen. A `share` is a fraction of the
+ * ring.
  */
 import { at } from '../base/assert.js'
 import { findClosestName } from '../base/closest-name.js'
@@ -22,9 +25,11 @@ import {
 } from './transfer.js'
 import { reusedNameWarning, findPlacementWarnings, type PlacementWarning } from './warnings.js'
 
+/** A hypothetical change. Nodes are identified by name. */
 export type WhatIf =
   | { readonly kind: 'add'; readonly member: Member; readonly tokens?: number }
   | { readonly kind: 'remove'; readonly name: string }
+  /** Gives the tokens of node `name` to a new node, `by`. */
   | { readonly kind: 'replace'; readonly name: string; readonly by: string }
   /** Sets a datacenter's replication factor. `dc` is '' for SimpleStrategy. */
   | { readonly kind: 'copies'; readonly dc: string; readonly factor: ReplicationFactor }
@@ -101,6 +106,7 @@ export interface Plan {
 
 export type PlanResult =
   | { readonly kind: 'plan'; readonly plan: Plan }
+  /** A change is impossible. `says` is the error message. */
   | { readonly kind: 'refused'; readonly says: string }
 
 export function createPlacement({ nodes, replication }: Topology): Placement {

@@ -39,7 +39,11 @@ export interface Rebalance {
   /** The ring with the new tokens, or the original ring if there are no moves. */
   readonly ring: Ring
   readonly moves: readonly TokenMove[]
+  /**
+   * The imbalance without the moves: the highest ratio of a node's ownership to its rack's mean.
+   */
   readonly before: number
+  /** The imbalance with the moves. */
   readonly after: number
   /** The datacenters whose balance improves. Empty if the moves do more harm than good. */
   readonly evened: readonly DatacenterImbalance[]
@@ -53,6 +57,7 @@ export interface Rebalance {
    * gains.
    */
   readonly unavoidable: number
+  /** A summary of the result, for operators. */
   readonly reason: string
 }
 

@@ -2,6 +2,9 @@
  * Relocates a single token to another gap, for cases in which sliding tokens cannot move data
  * directly. It tries every token in every gap, and picks the move with the best trade-off between
  * excess ownership removed and data streamed.
+ *
+ * A zone is a mutable copy of the tokens of one datacenter or rack (see `zone.ts`). A token's gap
+ * is the range that ends at it, and a node's load is the fraction of the ring that it stores.
  */
 import { at } from '../base/assert.js'
 import { offsetToken } from './token.js'

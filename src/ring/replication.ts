@@ -28,6 +28,7 @@ export type ReplicationParseResult =
 export interface OptionProblem {
   /** The option's name, or '' if the problem concerns the options as a whole. */
   readonly option: string
+  /** The error message. The name is public, and so frozen. */
   readonly says: string
 }
 

@@ -28,7 +28,7 @@ export class Ring {
   readonly members: readonly Member[]
   /**
    * Tokens assigned to more than one member, in token order; at most one entry per losing member
-   * and token.
+   * and token. The name is public, and so frozen.
    */
   readonly clashes: readonly TokenCollision[]
   /**
@@ -199,6 +199,7 @@ export class Ring {
 
 export type PendingChange =
   | { readonly kind: 'leave'; readonly id: string }
+  /** Adds a member. `claim` holds the member and its tokens. */
   | { readonly kind: 'join'; readonly claim: TokenAssignment }
   /** Replaces the member's tokens. */
   | { readonly kind: 'move'; readonly id: string; readonly tokens: readonly Token[] }

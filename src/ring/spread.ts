@@ -2,7 +2,7 @@
  * Allocates tokens for all nodes of an empty datacenter at once. It divides the ring into equal
  * gaps and deals them round-robin to the racks, and within each rack to its nodes. Adjacent gaps go
  * to different nodes, so every token adds the same ownership. No data has to move yet, and this is
- * much faster than calling `allocate` for each node.
+ * much faster than calling `allocateTokens` for each node.
  */
 import { at } from '../base/assert.js'
 import { groupBy } from '../base/group-by.js'

@@ -3,7 +3,10 @@
  * status (`well`, `warn`, `bad`). The accent colour is for buttons, selections and emphasis.
  */
 
-/** Each entry is [light theme, dark theme]. */
+/**
+ * Each entry is [light theme, dark theme]. `ink` is for text, `soft` for secondary text, and `well`
+ * for a healthy state.
+ */
 const COLOURS = {
   page: ['#f4f6f8', '#0e1116'],
   card: ['#fff', '#161b22'],

@@ -3,6 +3,9 @@
  * 2,048 gaps are tried for each of up to 1,536 tokens, and each token is then removed and placed
  * again. All releases must compute bit-identical tokens, so the order of floating-point operations
  * must not change.
+ *
+ * A zone is a mutable copy of the tokens of one datacenter or rack (see `zone.ts`). A token's gap
+ * is the range that ends at it, and a node's load is the fraction of the ring that it stores.
  */
 import { at } from '../base/assert.js'
 import { MIN_TOKEN, fractionBetween, offsetToken, type Token } from './token.js'

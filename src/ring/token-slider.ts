@@ -3,6 +3,9 @@
  * of data from one node to one other. That makes balancing a flow problem: data flows from
  * overloaded nodes to nodes below their fair share along the shortest paths, so little of it passes
  * through intermediate nodes.
+ *
+ * A zone is a mutable copy of the tokens of one datacenter or rack (see `zone.ts`). A token's gap
+ * is the range that ends at it, and a node's load is the fraction of the ring that it stores.
  */
 import { at, assertDefined } from '../base/assert.js'
 import type { Zone } from './zone.js'

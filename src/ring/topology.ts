@@ -20,6 +20,7 @@ export interface Topology {
 export interface TopologyProblem {
   /** The path to the invalid value, such as `nodes[3].tokens[1]`, or '' for the file as a whole. */
   readonly place: string
+  /** The error message. */
   readonly says: string
 }
 

@@ -9,14 +9,10 @@ import { listReplicationFactors } from './replication.js'
 
 export interface PlacementWarning {
   readonly kind:
-    | 'rf-unreachable'
-    | 'few-racks'
-    | 'small-rack'
-    | 'hot-node'
-    | 'no-copies'
-    | 'same-name'
+    'rf-unreachable' | 'few-racks' | 'small-rack' | 'hot-node' | 'no-copies' | 'same-name'
   /** The datacenter, rack or node concerned. */
   readonly about: string
+  /** The warning text. Fields and kinds appear in the JSON of `murmur plan`, and are frozen. */
   readonly says: string
 }
 

@@ -120,7 +120,10 @@ describe('ring consensus message encoding', () => {
       fc.property(message, (original) => {
         const bytes = assertDefined(encodeRingMessage(original), 'a message that fits')
         expect(isRingMessage(bytes)).toBe(true)
-        expect(decodeGossipMessage(bytes, 1_000_000)).toEqual({ kind: 'decode-failure', reason: 'version' })
+        expect(decodeGossipMessage(bytes, 1_000_000)).toEqual({
+          kind: 'decode-failure',
+          reason: 'version',
+        })
       }),
     )
   })

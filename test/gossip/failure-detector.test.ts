@@ -116,7 +116,13 @@ describe('phi above the threshold', () => {
     const { gossip, subject } = createObserver()
     const about = gossip.members.instanceId(subject)
     const accusers = [{ by: createTestIdentity(9).tag, phi: 9 }]
-    const claim = { kind: 'member-update', about, state: 'suspect', incarnation: 0, accusers } as const
+    const claim = {
+      kind: 'member-update',
+      about,
+      state: 'suspect',
+      incarnation: 0,
+      accusers,
+    } as const
     gossip.detector.handleMemberUpdate(claim, 1000)
     gossip.isolation.recordConnectivity(LONG_SILENCE_MS)
     gossip.detector.checkPhi(LONG_SILENCE_MS)

@@ -62,7 +62,13 @@ function createRunning(): Fixture {
 }
 
 function updateAboutSelf(state: MemberState, incarnation: number): MemberUpdate {
-  return { kind: 'member-update', about: createTestIdentity(0).tag, state, incarnation, accusers: [] }
+  return {
+    kind: 'member-update',
+    about: createTestIdentity(0).tag,
+    state,
+    incarnation,
+    accusers: [],
+  }
 }
 
 function introduction(identity: Identity, state: MemberState = 'alive'): MemberIntroduction {

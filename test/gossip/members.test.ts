@@ -39,7 +39,8 @@ function applyStep(members: MemberTable, one: Step): void {
     return
   }
   if (row === NO_MEMBER) return
-  if (one.kind === 'renew') members.replaceGeneration(row, { ...one, identity: createInstance(one) }, 0)
+  if (one.kind === 'renew')
+    members.replaceGeneration(row, { ...one, identity: createInstance(one) }, 0)
   else if (one.kind === 'set') members.set(row, one.state, one.incarnation, 0)
   else if (one.kind === 'facts') members.setMetadata(row, [], one.version)
   else if (!isGone(members.state(row))) return
@@ -179,11 +180,11 @@ describe('a member slot', () => {
     expect([members.has(2), members.size, members.end]).toEqual([false, 3, 4])
     const row = members.add({ identity: createTestIdentity(7), state: 'alive', incarnation: 0 }, 11)
     expect(row).toBe(2)
-    expect([members.metadataVersion(2), members.metadata(2), members.lastAgreedRevision(2)]).toEqual([
-      0,
-      [],
-      -1,
-    ])
+    expect([
+      members.metadataVersion(2),
+      members.metadata(2),
+      members.lastAgreedRevision(2),
+    ]).toEqual([0, [], -1])
     expect([members.since(2), members.indexOfHost(createTestIdentity(2).hostId)]).toEqual([
       11,
       NO_MEMBER,

@@ -147,7 +147,13 @@ describe('received metadata', () => {
   test('is ignored for unknown members, departed members and the local node', () => {
     const receiver = createReceiver()
     receiver.members.set(OWNER, 'left', 0, 0)
-    const claim = { kind: 'metadata', previousVersion: 0, version: 1, key: 'a', value: null } as const
+    const claim = {
+      kind: 'metadata',
+      previousVersion: 0,
+      version: 1,
+      key: 'a',
+      value: null,
+    } as const
     deliver(receiver, [
       { ...claim, about: 99 },
       { ...claim, about: receiver.members.instanceId(SELF) },

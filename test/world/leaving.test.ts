@@ -163,7 +163,13 @@ describe.each(seeds(13, 14))(
       computeInstanceId(of, findMemberView(world, liar, of)?.generation ?? 0)
     const about = tag(host.hostId)
     const before = findMemberView(world, liar, host.hostId)?.generation ?? 0
-    const left = { kind: 'member-update', about, state: 'left', incarnation: 0, accusers: [] } as const
+    const left = {
+      kind: 'member-update',
+      about,
+      state: 'left',
+      incarnation: 0,
+      accusers: [],
+    } as const
     const sender = tag(liar.hostId)
     for (const other of hosts.slice(1, 3)) {
       world.inject(other.address, liar.address, encodeCraftedMessage({ sender, rumors: [left] }))

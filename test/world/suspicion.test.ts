@@ -80,7 +80,13 @@ function createWithCrashedNode(seed: number): {
   const accuse = (by: readonly VirtualHost[]): void => {
     const accusers = by.map((host) => ({ by: getInstanceId(world, observer, host), phi: 8 }))
     const sender = nth(by, 0)
-    const claim = { kind: 'member-update', about, state: 'suspect', incarnation: 0, accusers } as const
+    const claim = {
+      kind: 'member-update',
+      about,
+      state: 'suspect',
+      incarnation: 0,
+      accusers,
+    } as const
     const bytes = encodeCraftedMessage({
       sender: getInstanceId(world, observer, sender),
       rumors: [claim],

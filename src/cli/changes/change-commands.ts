@@ -10,6 +10,7 @@ import type { SettingOptions } from './agent-settings.js'
 import type * as Changes from './changes.js'
 import type { RecoverOptions } from './recover.js'
 
+/** Adds a command that calls an agent, with the --api and --json flags. */
 function addApiCommand<Options extends object>(
   parent: Command,
   name: string,
@@ -23,33 +24,6 @@ function addApiCommand<Options extends object>(
     .addOption(jsonOption())
     .action(createLazyAction(() => import('./changes.js'), handler))
 }
-
-const JOIN_NOTES = `
-This takes addresses, like --seeds. It is unrelated to murmur agent --join, which takes the secret
-from murmur cluster join-token.
-
-Examples:
-  murmur join 10.0.0.2:7946 --api 10.0.0.9:7980
-`
-
-const DECOMMISSION_NOTES = `
-The node leaves the ring permanently, and its agent then stops. murmur leave is different: it only
-stops the agent, and the node keeps its ranges.
-
-Examples:
-  murmur decommission n4 --dry-run
-  murmur decommission n4 --wait
-`
-
-const WATCH_NOTES = `
-Each epoch is printed once and in order, even across reconnects. An agent keeps
-a limited history; if --from is older, the error names the oldest epoch it has.
-Press Ctrl-C to stop.
-
-Examples:
-  murmur watch --from 1
-  murmur watch --json | jq -c '{ epoch, why }'
-`
 
 /** Adds a command that changes the ring, with the --dry-run and --wait flags. */
 function addChangeCommand<Options extends object>(
@@ -127,7 +101,7 @@ export function addReportCommands(program: Command, context: CommandContext): vo
     .addHelpText('after', WATCH_NOTES)
 }
 
-/** Adds the commands that remove nodes from the cluster, and `cleanup`. */
+/** Adds `decommission`, `remove`, `replace`, `forget` and `cleanup`. */
 function addMemberCommands(program: Command, context: CommandContext): void {
   addChangeCommand<{ force?: true }>(
     program,
@@ -190,6 +164,7 @@ function addMemberCommands(program: Command, context: CommandContext): void {
 }
 
 function addMovementCommands(program: Command, context: CommandContext): void {
+  // `bar` is the former name of --max-imbalance. Both Commander and the API use it for the value.
   const rebalance = addChangeCommand<{ bar?: number }>(
     program,
     'rebalance',
@@ -213,8 +188,8 @@ function addMovementCommands(program: Command, context: CommandContext): void {
 }
 
 function parseMaxImbalance(text: string): number {
-  const bar = Number(text)
-  if (bar >= 1.001 && bar <= 10) return bar
+  const ratio = Number(text)
+  if (ratio >= 1.001 && ratio <= 10) return ratio
   throw new InvalidArgumentError('Use a number from 1.001 to 10, such as 1.05.')
 }
 
@@ -425,4 +400,31 @@ replace a dead node, start the new one with murmur agent --replace NODE instead.
 Examples:
   murmur remove n3 --dry-run
   murmur remove n3
+`
+
+const JOIN_NOTES = `
+This takes addresses, like --seeds. It is unrelated to murmur agent --join, which takes the secret
+from murmur cluster join-token.
+
+Examples:
+  murmur join 10.0.0.2:7946 --api 10.0.0.9:7980
+`
+
+const DECOMMISSION_NOTES = `
+The node leaves the ring permanently, and its agent then stops. murmur leave is different: it only
+stops the agent, and the node keeps its ranges.
+
+Examples:
+  murmur decommission n4 --dry-run
+  murmur decommission n4 --wait
+`
+
+const WATCH_NOTES = `
+Each epoch is printed once and in order, even across reconnects. An agent keeps
+a limited history; if --from is older, the error names the oldest epoch it has.
+Press Ctrl-C to stop.
+
+Examples:
+  murmur watch --from 1
+  murmur watch --json | jq -c '{ epoch, why }'
 `

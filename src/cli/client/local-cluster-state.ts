@@ -1,6 +1,6 @@
 /**
  * The state file of a local cluster, DIR/cluster.json: its agents and the last PID of each.
- * `process.ts` checks whether that process is still running.
+ * `local-agents.ts` checks whether that process is still running.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -10,6 +10,9 @@
  * connections. A firewall only refuses new ones. A process behind a restarting proxy still acks
  * pings. If this node's own network is at fault, no other node agrees. The normal suspicion runs
  * until all four signs are present.
+ *
+ * A monitored peer is a member that this node watches continuously, as one of its observers. The
+ * liveness connection is an idle TCP connection to it (see `liveness-connections.ts`).
  */
 import { NEVER, type Address, type StreamCloseReason, type Millis } from '../../base/machine.js'
 import type { Counters } from '../counters.js'
@@ -27,6 +30,7 @@ import type { FailureDetector } from './failure-detector.js'
 import type { Suspicions } from './suspicions.js'
 
 export interface CrashSettings {
+  /** Setting `crashTimeout`: the minimum time between the two refused connections. */
   readonly crashWait: Millis
 }
 
@@ -246,7 +250,9 @@ export class CrashDetector {
 
   private isSameActiveInstance(index: MemberIndex, { instanceId }: CrashEvidence): boolean {
     const { members } = this.deps
-    return members.has(index) && members.instanceId(index) === instanceId && members.isPresent(index)
+    return (
+      members.has(index) && members.instanceId(index) === instanceId && members.isPresent(index)
+    )
   }
 
   /**

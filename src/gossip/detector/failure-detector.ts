@@ -7,6 +7,9 @@
  * Gossip alone can raise or clear a suspicion. Unlike in SWIM, it cannot mark a member down or
  * bring it back up. For example, if B gossips that C is down, A forwards the report but marks C
  * down only after its own ping to C fails. A marks C up again only after a response from C itself.
+ *
+ * An accuser is a member that suspects another; each further one is a confirmation in Lifeguard. A
+ * member is "present" while it is alive or suspected.
  */
 import type { Millis } from '../../base/machine.js'
 import type { Counters } from '../counters.js'
@@ -28,14 +31,21 @@ import type { Accusation, MemberUpdate, MemberIntroduction } from '../wire/membe
 import type { Suspicions } from './suspicions.js'
 
 interface FailureDetectorSettings {
+  /** Setting `verifyTimeout`: the interval between the final pings. 0 disables them. */
   readonly checkGap: Millis
   readonly probePeriod: Millis
+  /** Setting `indirectProbeTimeout`: how long to wait for an ack through a relay or over TCP. */
   readonly relayWait: Millis
+  /** Setting `minTombstoneAge`: how long a member that left is remembered at least. */
   readonly tombstoneFloor: Millis
   readonly phiThreshold: number
+  /** Setting `phiSuspicion`: whether a high phi alone raises a suspicion. */
   readonly phiAccuses: boolean
+  /** Whether relays send a nack if their own ping fails (Lifeguard section IV-A). */
   readonly nacks: boolean
+  /** Setting `implicitRefutation`: whether a packet from a suspect can end the suspicion. */
   readonly lifeProof: boolean
+  /** Whether a node with degraded local health probes twice before it suspects a member. */
   readonly secondChance: boolean
 }
 
@@ -179,7 +189,7 @@ export class FailureDetector {
     return Math.max(heartbeatPhi, this.deps.rtt.phi(probe.index, now - probe.startedAt))
   }
 
-  // Starts a suspicion with this node as the accuser, or confirms an existing one.
+  /** Starts a suspicion with this node as the accuser, or confirms an existing one. */
 
   suspect(index: MemberIndex, phi: number, now: Millis): void {
     const accusation = { by: this.members.ownInstanceId, phi }
@@ -447,8 +457,10 @@ export class FailureDetector {
     else this.deps.tombstones.scheduleRetirement(since, now)
   }
 
-  // Handles a member's full identity and state.
-  // @param firstHand whether the member itself sent the message
+  /**
+   * Handles a member's full identity and state.
+   * @param firstHand whether the member itself sent the message
+   */
 
   handleIntroduction(introduction: MemberIntroduction, isFirstHand: boolean, now: Millis): void {
     const { identity, state, incarnation } = introduction

@@ -16,6 +16,7 @@ import { MAX_ACCUSERS, type Accusation, type MemberUpdate } from '../wire/member
 
 interface SuspicionSettings {
   readonly suspicionFactor: number
+  /** Setting `suspicionMaxFactor`: the maximum timeout as a multiple of the minimum. */
   readonly suspicionRange: number
   readonly confirmations: number
 }
@@ -85,6 +86,7 @@ interface DueAction {
 }
 
 interface SuspicionLimits extends SuspicionSettings {
+  /** Setting `verifyTimeout`: the interval between the final pings. 0 disables them. */
   readonly checkGap: Millis
 }
 
@@ -104,8 +106,9 @@ export class Suspicions implements AccuserSource {
    */
   readonly verifying = new Map<MemberIndex, MemberUpdate>()
   /**
-   * Down members with a revival ping in flight; bounded by the down members. Without this set,
-   * every gossiped refutation would trigger another ping and further overload a slow member.
+   * Down members that are being pinged to see if they are back; bounded by the down members.
+   * Without this set, every gossiped refutation would trigger another ping and further overload a
+   * slow member.
    */
   readonly pendingRevivals = new Set<MemberIndex>()
   /** The accusers of each down member; bounded by the down members. */
@@ -128,6 +131,7 @@ export class Suspicions implements AccuserSource {
     return this.active.size
   }
 
+  /** Returns the members that reported a suspected or down member, in order of arrival. */
   accusers(index: MemberIndex): readonly Accusation[] {
     return this.active.get(index)?.accusers ?? this.downAccusers.get(index) ?? []
   }

@@ -80,6 +80,7 @@ const frameWriter = new Writer(MAX_SENT_FRAME_BYTES)
 const datagramWriter = new Writer(MAX_DATAGRAM_BYTES)
 
 interface MessageSenderSettings {
+  /** Setting `maxDatagramBytes`: the maximum UDP payload, including encryption overhead. */
   readonly datagram: number
   /** Whether a suspected member is notified directly (Lifeguard's buddy system). */
   readonly buddy: boolean

@@ -1,6 +1,9 @@
 /**
  * This node's own membership. It persists its generation before sending anything, refutes
  * suspicions with a higher incarnation, and handles leaving, draining and rejoining.
+ *
+ * A generation identifies one run of the node and increases with each start. The incarnation
+ * increases within a generation. A drain announces a shutdown without leaving the cluster.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import {
@@ -295,7 +298,11 @@ export class LocalMember {
     if (previous.generation !== this.nextIdentity.generation) {
       const metadata = members.metadata(SELF)
       const version = members.metadataVersion(SELF)
-      members.replaceGeneration(SELF, { identity: this.nextIdentity, state: 'alive', incarnation: 0 }, now)
+      members.replaceGeneration(
+        SELF,
+        { identity: this.nextIdentity, state: 'alive', incarnation: 0 },
+        now,
+      )
       members.setMetadata(SELF, metadata, version)
     }
     rumors.spread(SELF, RUMOR_CONTENT.introduction | RUMOR_CONTENT.metadata)

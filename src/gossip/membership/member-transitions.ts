@@ -3,6 +3,9 @@
  * event, logs evidence, persists the member and updates the probe order. Other files decide on
  * transitions but never apply them. The failure detector does raise the incarnation of an alive
  * member directly, which changes no state.
+ *
+ * A member is "present" while it is alive or suspected. The evidence log is the per-member history
+ * that `murmur explain` prints.
  */
 import type { Millis } from '../../base/machine.js'
 import type { Accusation } from '../wire/member-update.js'

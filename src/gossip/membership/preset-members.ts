@@ -12,7 +12,9 @@ import type { RumorQueue } from '../dissemination/rumors.js'
 /** A member to preload. The same object may be shared by the tables of many nodes. */
 export interface PresetMember {
   readonly identity: Identity
+  /** The member's metadata. `Node.settle` exposes this name and `version`, so both are frozen. */
   readonly facts: MetadataSet
+  /** The highest version in the metadata. */
   readonly version: number
 }
 

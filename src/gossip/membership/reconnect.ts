@@ -20,8 +20,10 @@ import type { UnverifiedMember } from '../table/unverified-members.js'
 const MIN_ATTEMPT_INTERVAL_MS: Millis = 250
 
 export type ReconnectAttempt =
+  /** A member that is marked down. */
   | { readonly kind: 'member'; readonly index: MemberIndex }
   | { readonly kind: 'seed'; readonly address: Address }
+  /** A member from a previous run that has not responded since this node started. */
   | { readonly kind: 'missing'; readonly member: UnverifiedMember }
 
 export class Reconnector {

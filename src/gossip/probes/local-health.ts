@@ -116,7 +116,7 @@ export class IsolationGuard {
   }
 
   /** Discounts a pause of this process, during which it could not receive responses. */
-  compensateForPause(amount: Millis): void {
-    this.lastConnectivityAt += amount
+  compensateForPause(duration: Millis): void {
+    this.lastConnectivityAt += duration
   }
 }

@@ -12,8 +12,11 @@ import { PhiAccrual, deviationsForPhi, type PhiSettings } from './phi.js'
 import { NO_INSTANCE, type InstanceId } from '../identity.js'
 
 interface MonitorSettings extends PhiSettings {
+  /** Setting `monitoredPeers`: the number of hash rings, K. */
   readonly edges: number
+  /** Setting `largeClusterSize`: from this many members on, there is one hash ring fewer. */
   readonly edgesThin: number
+  /** Setting `monitorPeriod`: the interval between heartbeat probes of one peer. */
   readonly edgePeriod: Millis
 }
 
@@ -255,7 +258,10 @@ export class MonitoredPeers {
   private affectsSelection(index: MemberIndex): boolean {
     const { members, nearestDistances } = this
     if (this.isMonitored(index)) return true
-    if (nearestDistances.length !== this.ringCount() || this.selectedForInstance !== members.ownInstanceId)
+    if (
+      nearestDistances.length !== this.ringCount() ||
+      this.selectedForInstance !== members.ownInstanceId
+    )
       return true
     if (!members.isPresent(index)) return false
     const instanceId = members.instanceId(index)

@@ -92,7 +92,11 @@ export class IntervalWindow {
 
 export interface PhiSettings {
   readonly phiWindow: number
+  /** Setting `phiMinStdDev`: the minimum standard deviation of heartbeat intervals. */
   readonly phiFloor: Millis
+  /**
+   * Setting `phiAcceptablePause`: the silence beyond the mean interval that is always tolerated.
+   */
   readonly phiPause: Millis
 }
 

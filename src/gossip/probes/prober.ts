@@ -43,6 +43,7 @@ const MAX_RELAY_TIMEOUT_MS: Millis = 60_000
 
 interface ProbeSettings {
   readonly probePeriod: Millis
+  /** Setting `indirectProbeTimeout`: how long to wait for an ack through a relay or over TCP. */
   readonly relayWait: Millis
   readonly relays: number
   /** Whether a relay sends a nack if the target does not respond. */
@@ -216,7 +217,6 @@ export class Prober {
 
   /**
    * Handles an ack, received directly or through a relay.
-   * @param row the responding member
    * @returns whether the responder is the probed instance, or undefined if no probe has this
    *   sequence number
    */
@@ -335,7 +335,8 @@ export class Prober {
     introductionRequested: boolean,
   ): void {
     const isKnown = from.index !== NO_MEMBER
-    const isWrongInstance = ping.target !== NO_INSTANCE && ping.target !== this.members.ownInstanceId
+    const isWrongInstance =
+      ping.target !== NO_INSTANCE && ping.target !== this.members.ownInstanceId
     this.messageSender.send(
       { kind: isWrongInstance ? 'wrong-instance' : 'ack', seq: ping.seq },
       {

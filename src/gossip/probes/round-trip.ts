@@ -8,9 +8,13 @@ import { deviationsForPhi, computePhi } from './phi.js'
 import type { MemberIndex } from '../table/members.js'
 
 interface RoundTripSettings {
+  /** Setting `minProbeTimeout`: the lower limit of the probe timeout. */
   readonly ackFloor: Millis
+  /** Setting `initialProbeTimeout`: the probe timeout until a round trip has been measured. */
   readonly ackPrior: Millis
+  /** Setting `maxProbeTimeout`: the upper limit of the probe timeout. */
   readonly ackCap: Millis
+  /** Setting `slowMemberTimeout`: the upper limit of the extra time that a slow member gets. */
   readonly lagCap: Millis
   readonly phiThreshold: number
 }
@@ -41,6 +45,7 @@ interface RttEstimate {
 
 export class RttEstimator {
   private readonly settings: RoundTripSettings
+  /** The number of deviations at which phi reaches the threshold. */
   private readonly deviations: number
   /** In order of first measurement; bounded by `MAX_TRACKED_MEMBERS`. */
   private readonly estimates = new Map<MemberIndex, RttEstimate>()

@@ -13,7 +13,14 @@ import type { Outbox } from '../outbox.js'
 import type { MemberState } from '../precedence.js'
 
 interface DebounceSettings {
+  /**
+   * Setting `viewDebounce`: how long the live members must be unchanged before a view is published.
+   */
   readonly viewQuiet: Millis
+  /**
+   * Setting `failureDebounce`: how long the down members must be unchanged before a cut is
+   * published.
+   */
   readonly cutQuiet: Millis
 }
 

@@ -1,7 +1,7 @@
 /**
- * Plausibility checks for generations. A generation comes from the wall clock, so one far in the
- * future indicates a wrong clock or corruption. Peers reject it, and a node that finds its own
- * generation implausible starts a new one from the corrected time.
+ * Plausibility checks for generations. A generation identifies one run of a node. It comes from the
+ * wall clock, so one far in the future indicates a wrong clock or corruption. Peers reject it, and
+ * a node that finds its own generation implausible starts a new one from the corrected time.
  */
 import type { StoredMember } from './persisted-state.js'
 import type { Identity } from '../identity.js'

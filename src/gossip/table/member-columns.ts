@@ -60,6 +60,7 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
     return this.read(index >> PAGE_SHIFT)?.codes[index & OFFSET_MASK] ?? 0
   }
 
+  /** The anti-entropy bucket. */
   bucket(index: number): number {
     return this.read(index >> PAGE_SHIFT)?.buckets[index & OFFSET_MASK] ?? 0
   }
@@ -73,6 +74,7 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
     return this.identity(index)?.hostTag ?? 0
   }
 
+  /** When the member's state last changed. */
   since(index: number): number {
     return this.readNumber(index, SINCE_FIELD)
   }
@@ -81,6 +83,7 @@ export class MemberColumns extends CopyOnWritePages<MemberPage> {
     return this.readNumber(index, INCARNATION_FIELD)
   }
 
+  /** The metadata version. */
   version(index: number): number {
     return this.readNumber(index, VERSION_FIELD)
   }

@@ -1,6 +1,9 @@
 /**
  * The member table: one entry per host ID, plus a hash over all entries that nodes compare for
  * anti-entropy. It is plain storage and applies no protocol rules. Index 0 is this node.
+ *
+ * An entry holds one instance of a host: a host ID in one generation. A tombstone is the entry of a
+ * member that left or was banned. It is "retired" once it no longer counts towards the hash.
  */
 import { type Random, scramble } from '../../base/random.js'
 import { assert, at, assertDefined } from '../../base/assert.js'
@@ -35,11 +38,13 @@ export interface KnownMember {
 
 /** A member's state and metadata version at one point in time. */
 export interface MemberSnapshot extends KnownMember {
+  /** The metadata version. */
   readonly version: number
 }
 
 /** A change to one entry. `before` is null for an added member, and `after` for a dropped one. */
 export interface TableChange {
+  /** The member's index. `Node.table` exposes this name, so it is frozen. */
   readonly row: MemberIndex
   readonly before: MemberSnapshot | null
   readonly after: MemberSnapshot | null
@@ -488,7 +493,10 @@ export class MemberTable {
     const instanceId = this.instanceId(index)
     const idHash = scramble(instanceId % 4294967296, Math.floor(instanceId / 4294967296))
     const gone = this.stateCode(index) >= LEFT
-    return scramble(scramble(idHash, this.stateVersion(index)), gone ? 0 : this.metadataVersion(index))
+    return scramble(
+      scramble(idHash, this.stateVersion(index)),
+      gone ? 0 : this.metadataVersion(index),
+    )
   }
 
   private rehash(index: MemberIndex, previousHash: number): void {

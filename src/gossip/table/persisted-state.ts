@@ -36,8 +36,11 @@ export interface RestoredGossipState {
   readonly hostId: HostId
   /** The previous generation, or 0 if there was none. */
   readonly generation: number
-  /** The highest abandoned generation, or 0 if there was none. */
+  /**
+   * The highest abandoned generation, or 0 if there was none. The name is public, and so frozen.
+   */
   readonly outrun: number
+  /** When this node was last known to be running, in epoch milliseconds. */
   readonly seen: number
   readonly members: readonly StoredMember[]
 }

@@ -2,6 +2,9 @@
  * Decides when the tombstone of a member that left may be dropped. It must have reached the minimum
  * age, and every other member, including down members, must have acknowledged it. A matching table
  * hash serves as the acknowledgement, so no extra packets are needed. Bans are never dropped.
+ *
+ * At the minimum age a tombstone is first retired: it no longer counts towards the table hash, so
+ * nodes that have dropped it still match those that have not.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import { isGossipOnly, type InstanceId } from '../identity.js'

@@ -65,6 +65,7 @@ export const SECTION = {
   clock: 6,
 } as const
 
+/** The fixed header. See `Message` for the meaning of the fields. */
 export interface PacketHeader {
   readonly clusterFingerprint: number
   readonly sender: InstanceId

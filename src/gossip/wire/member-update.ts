@@ -30,12 +30,14 @@ export const MAX_ACCUSERS = 4
 
 export const MAX_METADATA_VALUE_BYTES = 32768
 
+/** One member's report that it suspects another. */
 export interface Accusation {
   readonly by: InstanceId
   /** The phi that the accuser observed, from 0 to 25.5 in steps of 0.1, or `PHI_CRASH_PROOF`. */
   readonly phi: number
 }
 
+/** The state of a member that the receiver already knows. */
 export interface MemberUpdate {
   readonly kind: 'member-update'
   readonly about: InstanceId
@@ -44,6 +46,7 @@ export interface MemberUpdate {
   readonly accusers: readonly Accusation[]
 }
 
+/** A member's full identity and state, for receivers that may not know the member yet. */
 export interface MemberIntroduction {
   readonly kind: 'introduction'
   readonly identity: Identity

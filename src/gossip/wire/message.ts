@@ -8,6 +8,9 @@
  *   A -ping-> B' -wrong-instance-> A another instance is at B's address
  *   A -gossip-> B                    rumors and anti-entropy sections
  *   A -foreign-> B                   B's message was for another cluster
+ *
+ * An instance is one run of a node, identified by a hash of host ID and generation. An introduction
+ * carries its full identity (see `member-update.ts`).
  */
 import type { Address, Millis } from '../../base/machine.js'
 import type { Rumor } from './member-update.js'

@@ -40,7 +40,8 @@ export function metadataUpdatesAfter(
   const updates: MetadataUpdate[] = []
   let previousVersion = 0
   for (const entry of entries) {
-    if (entry.version > version) updates.push({ kind: 'metadata', about, previousVersion, ...entry })
+    if (entry.version > version)
+      updates.push({ kind: 'metadata', about, previousVersion, ...entry })
     previousVersion = entry.version
   }
   return updates

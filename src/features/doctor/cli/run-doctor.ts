@@ -14,6 +14,12 @@ export async function runDoctor(
   options: QueryOptions & { readonly exitCode?: true },
   context: CommandContext,
 ): Promise<void> {
-  const { well } = await fetchAndPrint('GET /v1/doctor', {}, options, context, formatDoctorReport)
-  if (options.exitCode === true && !well) throw new CommandFailure('')
+  const { well: isHealthy } = await fetchAndPrint(
+    'GET /v1/doctor',
+    {},
+    options,
+    context,
+    formatDoctorReport,
+  )
+  if (options.exitCode === true && !isHealthy) throw new CommandFailure('')
 }

@@ -8,12 +8,14 @@ export function formatRepairStatus(
   { keyspaces, behind }: RepairStatusResponse,
   now: number,
 ): string[] {
-  const keyspaceRows = keyspaces.map(({ keyspace, provedTo, marks, waitsFor }) => {
-    const when = provedTo === null ? 'never' : formatAge(Date.parse(provedTo), now)
-    return [keyspace, when, String(marks), formatNameList(waitsFor)]
-  })
-  const missing = behind.map(({ name, liveness, rows, more }) => {
-    return [name, liveness, `${rows}${more ? '+' : ''}`]
+  const keyspaceRows = keyspaces.map(
+    ({ keyspace, provedTo: repairedUpTo, marks: tombstones, waitsFor }) => {
+      const when = repairedUpTo === null ? 'never' : formatAge(Date.parse(repairedUpTo), now)
+      return [keyspace, when, String(tombstones), formatNameList(waitsFor)]
+    },
+  )
+  const missing = behind.map(({ name, liveness, rows, more: hasUncounted }) => {
+    return [name, liveness, `${rows}${hasUncounted ? '+' : ''}`]
   })
   return [
     ...(keyspaceRows.length === 0

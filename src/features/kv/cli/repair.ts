@@ -28,9 +28,10 @@ export async function repairNow(
   const url = resolveTargetUrl(options.api, context)
   const request = keyspace === undefined ? {} : { keyspace }
   const { body, data } = await callAgentWithBody(url, 'POST /v1/repair', { body: request })
-  const { told, silent } = escapeDeep(data)
-  const noResponseNote = silent.length === 0 ? '' : ` No response from ${formatNameList(silent)}.`
-  const text = msg`Repair requested on ${formatNameList(told)}.${noResponseNote} ${command('repair status')} shows
+  const { told: accepted, silent: unresponsive } = escapeDeep(data)
+  const noResponseNote =
+    unresponsive.length === 0 ? '' : ` No response from ${formatNameList(unresponsive)}.`
+  const text = msg`Repair requested on ${formatNameList(accepted)}.${noResponseNote} ${command('repair status')} shows
     the progress.`
   printLine(context.out, options.json ? JSON.stringify(body, null, 2) : text)
 }

@@ -1,5 +1,5 @@
 /**
- * Names, flags and help of the lock commands. The implementations, in `locks/`, are imported
+ * Names, flags and help of the lock commands. The implementations are imported
  * lazily.
  */
 import { Option, type Command } from 'commander'

@@ -107,7 +107,7 @@ async function runUnderLock(
     try {
       if (!stop.signal.aborted) {
         const job = { command, env: {} }
-        const status = await runWhileHeld(lock, job, context, (onStarted) => (child = onStarted))
+        const status = await runWhileHeld(lock, job, context, (started) => (child = started))
         const remainingMs = (options.keep ?? 0) * 1000 - (performance.now() - start)
         if (remainingMs > 0) await abortableSleep(remainingMs, cancelKeep.signal)
         return status

@@ -41,8 +41,7 @@ export interface EffectFingerprint {
 /** The step threw, which stopped the machine and its agent. */
 export type StepFailure = Readonly<{ kind: 'failed'; why: string }>
 export type StepOutcome =
-  | Readonly<{ kind: 'effects'; prints: readonly EffectFingerprint[] }>
-  | StepFailure
+  Readonly<{ kind: 'effects'; prints: readonly EffectFingerprint[] }> | StepFailure
 
 export interface Trace<Command> {
   readonly now: Millis

@@ -29,6 +29,7 @@ import { command, msg, remoteCommand } from '../../../base/message.js'
 
 export interface JoinTokenOptions extends QueryOptions {
   readonly quiet?: true
+  /** Rotate the cluster key, which revokes the current token. */
   readonly exchange?: true
   /** Comma-separated seeds of a cluster that has not been started yet. */
   readonly first?: string
@@ -69,6 +70,7 @@ export async function printJoinToken(
 
 interface Invitation {
   readonly token: JoinToken
+  /** Whether the agent manages its keyring and rotates keys with its peers. */
   readonly rotatesOwnKeys: boolean
   /**
    * Flags that a new agent needs besides the token, to store rows as the members do and to accept

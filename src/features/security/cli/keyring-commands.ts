@@ -1,6 +1,8 @@
 /**
  * Keyring files: `murmur key new`, `murmur key check`, and the keyring of
  * `murmur local up --secure`.
+ *
+ * In the JSON output, `mark` is a key's fingerprint and `seals` is whether the key encrypts.
  */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'

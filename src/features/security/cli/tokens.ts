@@ -71,7 +71,7 @@ async function saveUserToken(token: string, context: CommandContext): Promise<vo
 }
 
 /**
- * Prints the entries of a tokens file.
+ * Prints the entries of a tokens file. The JSON field `mark` is the prefix of a token's hash.
  * @throws {CommandFailure} if the file has an invalid line
  */
 export async function listTokens(

@@ -32,7 +32,12 @@ export function computeRangeArcs(
     const [from, right] = [tokenToTurn(range[0]), tokenToTurn(range[1])]
     const liveReplicas = replicas.filter((hostId) => !down.has(hostId)).length
     const hasMajority = liveReplicas * 2 > replicas.length
-    const state = liveReplicas === replicas.length ? 'healthy' : hasMajority ? 'under-replicated' : 'unavailable'
+    const state =
+      liveReplicas === replicas.length
+        ? 'healthy'
+        : hasMajority
+          ? 'under-replicated'
+          : 'unavailable'
     return { from, to: right > from ? right : right + 1, replicas, range, state }
   })
 }

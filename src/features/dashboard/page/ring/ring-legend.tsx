@@ -9,7 +9,11 @@ const NODE_STATES = {
   suspect: 'suspect',
   down: 'down',
 }
-const RANGE_STATES = { healthy: 'healthy', 'under-replicated': 'under-replicated', unavailable: 'no quorum' }
+const RANGE_STATES = {
+  healthy: 'healthy',
+  'under-replicated': 'under-replicated',
+  unavailable: 'no quorum',
+}
 
 /** @param showsRanges false if there is no keyspace, and so no replication state to explain */
 export function RingLegend({ showsRanges }: { readonly showsRanges: boolean }) {

@@ -19,7 +19,7 @@ export interface RingProps {
   readonly selectedHostId: string | undefined
   /** The position of the pointer or of a looked-up key, as a fraction of a turn. */
   readonly markedTurn: number | undefined
-  /** The range at the marked position. */
+  /** The range at `markedTurn`. */
   readonly markedArc: RingArc | undefined
   readonly onSelect: (hostId: string) => void
   /**

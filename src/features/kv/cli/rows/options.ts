@@ -2,10 +2,11 @@
 import type { QueryOptions } from '../../../../cli/query-command.js'
 
 export interface KvOptions extends QueryOptions {
+  /** The value of --consistency. */
   readonly level: string
   /** A timestamp from an earlier response. The write is ordered after it. */
   readonly seen?: string
-  /** The fencing token, as LOCK:TOKEN. */
+  /** The value of --fencing-token, as LOCK:TOKEN. */
   readonly fence?: string
 }
 

@@ -92,7 +92,7 @@ function normalizeMixedEncoding(source: ByteSource): ByteSource {
     const head = Buffer.from(wholeText(source.head))
     return { ...source, head, bytes: () => Readable.from([head]) }
   } catch {
-    // `textOf` will report the invalid line.
+    // `decodeSource` will report the invalid line.
     return source
   }
 }

@@ -10,12 +10,16 @@ import { formatDateTime } from '../../../../cli/layout/time.js'
 import { formatTable } from '../../../../cli/layout/table.js'
 import { openSnapshot } from './file.js'
 
+/** A summary of one snapshot. --json prints it, so the field names are frozen. */
 interface ListedSnapshot {
   readonly file: string
   readonly cluster: string
+  /** When the snapshot was saved, in ISO 8601. */
   readonly at: string
   readonly members: number
+  /** The nodes that were down at the time. */
   readonly away: readonly string[]
+  /** The keyspaces that may be missing rows. */
   readonly short: readonly string[]
   readonly keyspaces: readonly { readonly name: string; readonly rows: number }[]
 }
