@@ -76,7 +76,9 @@ export interface ListSetting extends SettingBase {
    * split at a line break.
    */
   readonly between?: RegExp | ((list: string) => readonly string[])
-  /** Converts a value that is given as a mapping, as in a configuration file, to its string form. */
+  /**
+   * Converts a value that is given as a mapping, as in a configuration file, to its string form.
+   */
   readonly fromMapping?: (mapping: RawSettings) => string | { readonly problem: string }
   readonly problem?: (value: string) => string | undefined
 }

@@ -265,7 +265,10 @@ const doctor = v.looseObject({
   findings: v.array(finding),
   /** How many more nodes may fail. Null without a ring. */
   mayFail: v.optional(v.nullable(v.number()), null),
-  /** The nodes, racks and datacenters whose loss alone would stop something. Absent from older agents. */
+  /**
+   * The nodes, racks and datacenters whose loss alone would stop something. Absent from older
+   * agents.
+   */
   singleFailures: v.optional(
     v.array(
       v.looseObject({

@@ -5,7 +5,8 @@ import { parseAgentUrl, parseSocketPath } from './address.js'
 import type { GossipMember, GossipTable } from './response-schemas.js'
 
 /**
- * The URL at which an agent is reachable from this host, or in `unreachableReason` the reason why it is not.
+ * The URL at which an agent is reachable from this host, or in `unreachableReason` the reason why
+ * it is not.
  */
 type ApiEndpoint = { readonly url: string } | { readonly unreachableReason: string }
 

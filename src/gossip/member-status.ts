@@ -33,8 +33,8 @@ export interface NodeIdentifiers extends Partial<Pick<MemberView, 'address' | 'g
 }
 
 /**
- * Returns the nodes that a user means by a host ID, name or address. Names and addresses need not be
- * unique; departed members match only if no current member does.
+ * Returns the nodes that a user means by a host ID, name or address. Names and addresses need not
+ * be unique; departed members match only if no current member does.
  */
 export function findMatchingNodes<N extends NodeIdentifiers>(
   nodes: readonly N[],

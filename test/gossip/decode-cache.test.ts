@@ -31,7 +31,7 @@ test('a cached decode equals a plain decode, whatever was cached before', () => 
       const bytes = Uint8Array.from([...encodeSample(one), ...rest])
       const [quick, slow] = [new Reader(bytes), new Reader(bytes)]
       expect(cache.readCached(quick) ?? decodeSample(quick)).toEqual(decodeSample(slow))
-      expect(quick.left).toBe(slow.left)
+      expect(quick.remaining).toBe(slow.remaining)
     }),
   )
 })

@@ -75,7 +75,7 @@ describe('unverified members', () => {
 
 test('at most 64 verification pings are in flight after any sequence of operations', () => {
   const step = fc.record({
-    kind: fc.constantFrom('hear', 'take', 'met', 'silent'),
+    kind: fc.constantFrom('hear', 'take', 'remove', 'handleTimeout'),
     who: fc.nat(200),
   })
   fc.assert(

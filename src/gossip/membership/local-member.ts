@@ -237,8 +237,8 @@ export class LocalMember {
   }
 
   /**
-   * Starts a generation above `minExclusive`, for example after this node left or was reported as having
-   * left.
+   * Starts a generation above `minExclusive`, for example after this node left or was reported as
+   * having left.
    */
   startNewGeneration(
     now: Millis,

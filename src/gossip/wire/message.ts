@@ -47,8 +47,9 @@ export interface MemberDigest {
 }
 
 /**
- * Requests a member's state, and its metadata that is newer than the metadata version `afterVersion`.
- * `about` is an instance ID, or a host tag (a hash of the host ID alone) to match any generation.
+ * Requests a member's state, and its metadata that is newer than the metadata version
+ * `afterVersion`. `about` is an instance ID, or a host tag (a hash of the host ID alone) to match
+ * any generation.
  */
 export interface FetchRequest {
   readonly about: InstanceId

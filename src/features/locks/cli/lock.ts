@@ -240,8 +240,8 @@ export function validateLockName(name: string): string {
  *
  * @param onStarted receives the child process, for forwarding signals
  * @returns the command's exit status
- * @throws {CommandFailure} with status `EXIT_LOCK_FAILURE` if the lock was lost, once the command has been
- *   terminated
+ * @throws {CommandFailure} with status `EXIT_LOCK_FAILURE` if the lock was lost, once the command
+ *   has been terminated
  */
 export async function runWhileHeld(
   { held, connection }: AgentLock,

@@ -77,7 +77,10 @@ export async function importFile(
   if (failed.length > 0) throw new CommandFailure(formatFailures(failed, 'Run the import again.'))
 }
 
-/** Reads every row of a file back. @throws {CommandFailure} when one is missing, differs or cannot be read */
+/**
+ * Reads every row of a file back. @throws {CommandFailure} when one is missing, differs or cannot
+ * be read
+ */
 export async function verifyFile(
   keyspace: string,
   file: string,
@@ -307,8 +310,8 @@ export class BulkLoader {
   }
 
   /**
-   * @param timestamp a timestamp from before the first attempt, or undefined to let the agent assign
-   *   one
+   * @param timestamp a timestamp from before the first attempt, or undefined to let the agent
+   *   assign one
    */
   private async send(
     rows: readonly FileRow[],

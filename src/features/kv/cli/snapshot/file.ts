@@ -15,7 +15,7 @@ import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
 import { splitLines } from '../rows/lines.js'
 
-export type SnapshotHeader = v.InferOutput<typeof snapshotLines.head>
+export type SnapshotHeader = v.InferOutput<typeof snapshotLines.header>
 
 export interface SavedRow {
   readonly keyspace: string
@@ -96,7 +96,10 @@ function createLenientGunzip(): Gunzip {
   return createGunzip({ finishFlush: constants.Z_SYNC_FLUSH })
 }
 
-/** @param incompleteKeyspaces receives the incomplete keyspaces listed in an optional line after the trailer */
+/**
+ * @param incompleteKeyspaces receives the incomplete keyspaces listed in an optional line after the
+ *   trailer
+ */
 async function* readRows(
   file: string,
   lines: AsyncGenerator<string, void, undefined>,
