@@ -113,7 +113,7 @@ describe('every rumor is eventually sent', () => {
     sender.members.setMetadata(SELF, createMetadata([10, 20, MAX_INLINE_BYTES + 1, 30]), 4)
     sender.rumors.spread(SELF, RUMOR_CONTENT.metadata, 1)
     expect(sender.send().rumors).toMatchObject([
-      { kind: 'metadata', after: 1, version: 2 },
+      { kind: 'metadata', previousVersion: 1, version: 2 },
       { kind: 'version', version: 4 },
     ])
   })

@@ -105,7 +105,7 @@ describe('metadata deltas', () => {
     const history = buildHistory(['a', 'b', 'a', 'c'].map((key) => ({ key, value: null })))
     expect(metadataUpdatesAfter(about, history[4] ?? NO_METADATA, 2)).toMatchObject([
       { key: 'a', previousVersion: 2, version: 3 },
-      { key: 'c', after: 3, version: 4 },
+      { key: 'c', previousVersion: 3, version: 4 },
     ])
     const receiver = createReceiver()
     deliver(receiver, metadataUpdatesAfter(about, history[4] ?? NO_METADATA, 3))
@@ -183,7 +183,7 @@ describe('received metadata', () => {
     expect(receiver.keeper.takeDueFetches(59).size).toBe(0)
     const wants = [
       { about, afterVersion: 0 },
-      { about: createTestIdentity(2).tag, after: 0 },
+      { about: createTestIdentity(2).tag, afterVersion: 0 },
     ]
     expect(receiver.keeper.takeDueFetches(60)).toEqual(new Map([[2, wants]]))
     expect(receiver.keeper.takeDueFetches(1000).size).toBe(0)

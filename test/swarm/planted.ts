@@ -115,8 +115,8 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'a repair leaves out one key',
     seed: 83,
     file: 'gossip/wire/metadata-set.ts',
-    right: `if (entry.version > version) updates`,
-    wrong: `if (entry.version > version && entry.key !== 'b') updates`,
+    right: `if (entry.version > version)`,
+    wrong: `if (entry.version > version && entry.key !== 'b')`,
   },
   {
     bug: 'tables compare equal whatever facts they hold',
