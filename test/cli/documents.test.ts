@@ -120,7 +120,9 @@ describe('src/README.md', () => {
 
   test('lists every message kind', () => {
     const kinds = [
-      ...read('src/gossip/wire/message.ts').matchAll(/readonly kind: '(?!junk)([\w-]+)'/g),
+      ...read('src/gossip/wire/message.ts').matchAll(
+        /readonly kind: '(?!decode-failure)([\w-]+)'/g,
+      ),
       ...[
         ...['cluster/changes/message', 'cluster/locks/lock-message'],
         'features/kv/core/requests/request-codec',
