@@ -1,7 +1,7 @@
 /**
  * Project-specific lint rules, loaded as a plugin by .oxlintrc.json. They keep the product and the
- * simulator deterministic across machines, and make sure that each name is imported from the file
- * that defines it.
+ * simulator deterministic across machines, give the agent's timers an owner, and make sure that
+ * each name is imported from the file that defines it.
  */
 
 /**
@@ -14,6 +14,7 @@ const INEXACT_MATH_MESSAGE = 'use src/base/math.ts, and a seeded generator for r
 const FOR_IN_MESSAGE = 'for-in does not always follow insertion order: use a Map or an array'
 const REEXPORT_MESSAGE = 'do not re-export: import from the defining file'
 const COMMAND_MESSAGE = 'write a command as a value: command() of src/base/message.ts'
+const SCOPE_MESSAGE = 'use a Scope (src/agent/system/scope.ts), or disable this rule with a reason'
 const SETTING_MESSAGE = 'write a setting as a value: setting() of src/base/message.ts'
 /** Matches an agent flag inside a sentence. Flags of other commands may stay plain text. */
 const AGENT_FLAG =
@@ -55,6 +56,11 @@ const plugin = {
     'lasting-signals': createRule({
       "MemberExpression[object.name='AbortSignal'][property.name='any']":
         'it forgets a time-out at a garbage collection: use anySignal of src/client',
+    }),
+    scoped: createRule({
+      'CallExpression[callee.name=/^set(Timeout|Interval|Immediate)$/]': SCOPE_MESSAGE,
+      'ImportSpecifier[imported.name=/^set(Timeout|Interval)$/]': SCOPE_MESSAGE,
+      "NewExpression[callee.name='AbortController']": SCOPE_MESSAGE,
     }),
     'commands-as-values': createRule({
       'Literal[value=/`murmur /]': COMMAND_MESSAGE,

@@ -3,6 +3,7 @@
  * in order, and keeps one timer for its next deadline. After a process pause, pending socket input
  * is read before deadlines fire.
  */
+// oxlint-disable murmur/scoped -- public class, and an error of the machine must be fatal
 import { forEachDeferringErrors } from '../base/for-all.js'
 import { NEVER, type Address, type Channel, type Effect } from '../base/machine.js'
 import type { StreamCloseReason, StreamHoldMode, Machine, Millis, Ticket } from '../base/machine.js'

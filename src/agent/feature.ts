@@ -66,7 +66,7 @@ export interface FeatureState {
   /** Called when the keys that encrypt the agent's traffic may have changed. */
   onKeysChanged?(): void
   /** The first step of a graceful stop: makes clients send new work to other nodes. */
-  withdraw?(): Promise<void>
+  withdraw?(): Promise<unknown>
   /** The second step: finishes or hands over work. Later features in the list drain first. */
   drain?(): Promise<void>
   /** Returns the URLs that the members' applications have published. */

@@ -4,7 +4,6 @@
  * never here.
  */
 import { resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   API_METADATA_KEY,
   BUILD_METADATA_KEY,
@@ -107,7 +106,7 @@ import { createFatalError, createWriteFailureError } from './process/fatal.js'
 import { monotonic, wallTime } from './system/clock.js'
 import { deferred, within } from './system/deferred.js'
 import { getLocalBuild, getVersion } from './system/release.js'
-import type { Scope } from './system/scope.js'
+import { NO_WAIT, type Scope } from './system/scope.js'
 
 /** Advice for disk failures while the agent is running. */
 const DISK_ADVICE =
@@ -179,20 +178,15 @@ export class RunningAgent implements AgentCore, Host {
   private readonly driver: Driver<NodeCommand, NodeEvent>
   private readonly journal: Journal
   private readonly store: StateStore
+  /** Runs lookups and diagnoses that a stop does not wait for. */
+  private readonly background: Scope
   private readonly seeds: SeedLookup
   private readonly manifest: ManifestWriter
-  readonly findings = new LocalFindings(
-    (command) => this.command(command),
-    (found) =>
-      encodeFindings(
-        found.map((each) => this.adaptFindingSteps(each)),
-        this.node.record?.record.features,
-      ),
-  )
-  private readonly pauseReporter = createPauseReporter(this.findings, monotonic)
+  readonly findings: LocalFindings
+  private readonly recordPause: (durationMs: Millis) => void
   private readonly connectivity: ConnectivityMonitor
   private readonly addressFamily: AddressFamilyCheck
-  private readonly noRingAdvisor: ReturnType<typeof createNoRingAdvisor>
+  readonly expectRing: () => void
   private startedAt = monotonic()
   private readonly becameReady = deferred<undefined>()
   readonly ready = this.becameReady.promise
@@ -224,6 +218,7 @@ export class RunningAgent implements AgentCore, Host {
     this.transport = transport
     this.scope = scopes.features
     this.storageScope = scopes.storage
+    this.background = scopes.node.child(NO_WAIT)
     this.areSeedsResolved = configuration.seeds.length === 0
     this.owners = new KeyOwners(node, () => this.findHook('getMemberUrls')?.())
     this.node = node
@@ -237,6 +232,16 @@ export class RunningAgent implements AgentCore, Host {
       },
     }
     this.journal = new Journal(localNode, wallTime)
+    this.findings = new LocalFindings(
+      scopes.node,
+      (command) => this.command(command),
+      (found) =>
+        encodeFindings(
+          found.map((each) => this.adaptFindingSteps(each)),
+          node.record?.record.features,
+        ),
+    )
+    this.recordPause = createPauseReporter(scopes.node, this.findings, monotonic)
     this.driver = new Driver(deps.machine, {
       send: (to, bytes) => transport.datagrams.send(to, bytes),
       stream: (to, bytes, hold) => transport.streams.send(to, bytes, hold),
@@ -246,13 +251,7 @@ export class RunningAgent implements AgentCore, Host {
     this.store = new StateStore(
       opened.database,
       (ticket, ok) => this.onStored(ticket, ok),
-      () => {
-        this.reportDiskFailure({ error: 'no response for 10 s' })
-        deps.log.say(
-          'error',
-          `The disk of the data directory has not responded for 10 s. ${DISK_ADVICE}`,
-        )
-      },
+      () => scopes.storage.spawn(() => this.onDiskStalled()),
     )
     const flags = {
       openApi: isUnauthenticatedApi(this.api, configuration),
@@ -275,7 +274,7 @@ export class RunningAgent implements AgentCore, Host {
       identity: (memberId) => this.node.identityOf(memberId),
       evidence: (memberId) => this.node.evidence(memberId),
       now: wallTime,
-      sleep: (millis) => sleep(millis, undefined, { ref: false }),
+      sleep: (delayMs) => scopes.node.sleep(delayMs),
       canSendTo: (to) => transport.datagrams.canSendTo(to),
       isRejectedBy: async (seed) =>
         this.node.ringView().foreignRings.some(({ from }) => from === seed) ||
@@ -290,18 +289,13 @@ export class RunningAgent implements AgentCore, Host {
       },
       isMember: () => this.node.record !== undefined,
     })
-    this.noRingAdvisor = createNoRingAdvisor({
-      whyNoRing: () => this.explainNoRing(),
+    this.expectRing = createNoRingAdvisor(scopes.node, {
+      explainNoRing: () => this.explainNoRing(),
       log: (text) => this.logAdvice(text),
     })
     this.seeds = this.createSeedLookup(deps)
     this.sources = this.createApiSources(deps)
-    scopes.node.defer(() => {
-      this.driver.stop()
-      this.pauseReporter.close()
-      this.noRingAdvisor.close()
-      this.findings.close()
-    })
+    scopes.node.defer(() => this.driver.stop())
   }
 
   /** Changes if an ephemeral agent rejoins as a new member. */
@@ -330,7 +324,7 @@ export class RunningAgent implements AgentCore, Host {
     encryption?.start(this)
     this.startWatchers()
     // An application without a log may not need a ring, so it is advised only when it uses one.
-    if (this.log !== silentLog) this.noRingAdvisor.wanted()
+    if (this.log !== silentLog) this.expectRing()
     void this.startGossip()
   }
 
@@ -418,10 +412,6 @@ export class RunningAgent implements AgentCore, Host {
     return checkNotJoined(this.node.view(monotonic()), this.node.ringView())
   }
 
-  expectRing(): void {
-    this.noRingAdvisor.wanted()
-  }
-
   explainNoRing(): Finding | undefined {
     if (this.node.record !== undefined) return undefined
     const [view, ring] = [this.connectivity.view(), this.node.ringView()]
@@ -451,7 +441,7 @@ export class RunningAgent implements AgentCore, Host {
       this.driver.command({ kind: 'start' })
     } else {
       this.driver.command({ kind: 'start' })
-      void this.seeds.start()
+      this.background.spawn(() => this.seeds.start())
     }
   }
 
@@ -475,13 +465,13 @@ export class RunningAgent implements AgentCore, Host {
       ...(api?.listeners ?? []),
       ...features.states.flatMap((state) => state.listeners ?? []),
     ]
-    const stopWatchdog = startListenerWatchdog(listeners, {
+    // A child scope, so that a running check ends before the listeners close.
+    startListenerWatchdog(scopes.listeners.child(), listeners, {
       findings,
       onClosed: (address) => this.emit('address.shut', { address }),
       onReopened: (address) => this.emit('address.opened', { address }),
     })
-    scopes.listeners.defer(stopWatchdog)
-    scopes.node.defer(watchWallClock((wall) => this.command({ kind: 'clock', wall })))
+    watchWallClock(scopes.node, (wall) => this.command({ kind: 'clock', wall }))
   }
 
   /** Makes clients send new work to other nodes, and resolves once they have had time to do so. */
@@ -579,17 +569,17 @@ export class RunningAgent implements AgentCore, Host {
         this.resolveJoinedIfDue()
         break
       case 'member.refuted':
-        void this.connectivity.handleRefutation(event.member.hostId)
+        this.background.spawn(() => this.connectivity.handleRefutation(event.member.hostId))
         break
       case 'health.changed':
         // Each suspicion of this node worsens its local health score.
-        void this.connectivity.handleRefutation(this.hostId)
+        this.background.spawn(() => this.connectivity.handleRefutation(this.hostId))
         break
       case 'node.stalled':
-        this.pauseReporter.recordPause(event.millis)
+        this.recordPause(event.millis)
         break
       case 'seed.silent':
-        void this.connectivity.diagnoseSilentSeed(event.address)
+        this.background.spawn(() => this.connectivity.diagnoseSilentSeed(event.address))
         break
       case 'seed.joined':
       case 'cluster.foreign':
@@ -678,6 +668,12 @@ export class RunningAgent implements AgentCore, Host {
     if (ok && !this.node.isVoteRefused) this.findings.clear('disk.failing')
   }
 
+  private onDiskStalled(): void {
+    this.reportDiskFailure({ error: 'no response for 10 s' })
+    const problem = 'The disk of the data directory has not responded for 10 s.'
+    this.log.say('error', `${problem} ${DISK_ADVICE}`)
+  }
+
   private reportDiskFailure(evidence: FindingEvidence['disk.failing']): void {
     this.findings.report(createFinding('disk.failing', evidence))
     this.findings.flush()
@@ -755,7 +751,7 @@ export class RunningAgent implements AgentCore, Host {
     address,
     transport,
   }: RunningAgentDeps): SeedLookup {
-    return new SeedLookup({
+    return new SeedLookup(this.background, {
       seeds: configuration.seeds,
       isSelf: (seed, isNamed) => seed === address || transport.isOwnAddress(seed, isNamed),
       canSendTo: (seed) => transport.datagrams.canSendTo(seed),
@@ -782,6 +778,7 @@ export class RunningAgent implements AgentCore, Host {
   }: RunningAgentDeps): AgentSources {
     const started = { ...configuration, logLevel: log.level ?? configuration.logLevel }
     return {
+      scope: this.scope,
       features,
       view: () => this.connectivity.view(),
       record: () => this.node.namedRecord,
@@ -812,7 +809,7 @@ export class RunningAgent implements AgentCore, Host {
         ...(this.deps.encryption?.counters ?? []),
       ],
       command: (command) => this.submitCommand(command),
-      addSeeds: (seeds) => void this.seeds.add(seeds),
+      addSeeds: (seeds) => this.background.spawn(() => this.seeds.add(seeds)),
       auditOperatorAction: (action) => this.emit('operator.acted', { ...action }),
       stop: (how) => void this.stop(how),
       certificateExpiry: () => this.deps.api?.certificate?.end,

@@ -73,7 +73,7 @@ import { RunningAgent, type AgentScopes } from './running-agent.js'
 import { machineClock, readBothClocks } from './system/clock.js'
 import { deferred } from './system/deferred.js'
 import { createSystemRandom, sha256 } from './system/entropy.js'
-import { Scope } from './system/scope.js'
+import { NO_WAIT, Scope } from './system/scope.js'
 
 /** How long to wait for the last writes of the node and its features. */
 const FLUSH_TIMEOUT_MS: Millis = 5000
@@ -222,7 +222,7 @@ async function runStartupSteps(
       throw error
     }
     if (configuration.healthFile !== '')
-      void maintainHealthFile(configuration.healthFile, agent, warn)
+      maintainHealthFile(scopes.files.child(NO_WAIT), configuration.healthFile, agent.sources, warn)
     return agent
   } catch (error) {
     await scopes.root.close()
@@ -266,7 +266,6 @@ async function openListeners(
   const servesHttp = configuration.api !== 'off' || splitAddress(configuration.consul) !== undefined
   const needsTokens = servesHttp && configuration.tokensFile !== ''
   const access = needsTokens ? await security?.openAccessControl(startup) : undefined
-  scope.defer(() => access?.close())
   const context = { ...startup, access, host }
   const api = await openConfiguredApi(context, security)
   scope.deferTask(() => api?.close())

@@ -17,6 +17,9 @@ import { openLog } from '../agent/events/agent-log.js'
 import { readLogIdentity } from '../agent/disk/node-manifest.js'
 import { formatJoinInstructions } from '../agent/keys/join-token.js'
 import { notifySystemd } from '../agent/process/systemd.js'
+import { NO_WAIT, Scope } from '../agent/system/scope.js'
+import { machineClock } from '../agent/system/clock.js'
+import { errorMessage } from '../base/error-details.js'
 
 /** SIGHUP applies only if standard output is a terminal. */
 const STOP_MODE_BY_SIGNAL = {
@@ -70,6 +73,9 @@ export async function runAgentProcess(
   const logIdentity = await readLogIdentity(configuration)
   const log = rootLog.child?.(logIdentity) ?? rootLog
   const signals = handleSignals(host, log)
+  const logTaskError = (error: unknown): void =>
+    log.say('error', `A background task failed: ${errorMessage(error)}`)
+  const scope = new Scope(machineClock, logTaskError, NO_WAIT)
   try {
     if (failure !== undefined) throw failure
     for (const warning of warnings) log.say('warn', warning)
@@ -78,10 +84,11 @@ export async function runAgentProcess(
     logIdentity.name = agent.name
     logIdentity.hostId = agent.hostId
     signals.govern(agent)
-    if ((host.env['NOTIFY_SOCKET'] ?? '') !== '') {
-      void notifySystemd(agent, host.env, (level, text) => log.say(level, text))
-    }
-    if (configuration.new) void printJoinInstructions(agent, configuration, host, log)
+    if ((host.env['NOTIFY_SOCKET'] ?? '') !== '')
+      scope.spawn(() =>
+        notifySystemd(scope, agent, host.env, (level, text) => log.say(level, text)),
+      )
+    if (configuration.new) scope.spawn(() => printJoinInstructions(agent, configuration, host, log))
     // Bypasses the log, which is already closed if the application fails after the agent has
     // stopped.
     const reportLateFailure = (text: string): void => void host.stderr.write(`${text}\n`)
@@ -93,6 +100,7 @@ export async function runAgentProcess(
     logFailure(log, error)
     return getExitCode(error.code)
   } finally {
+    void scope.close()
     signals.release()
     await log.close()
     host.off(FILE_SIZE_SIGNAL, ignoreSignal)

@@ -29,9 +29,9 @@ export type { Profile } from '../gossip/settings.js'
  *   console.log(cluster.members())
  */
 export function createMembership(options: MembershipOptions): Promise<Membership> {
-  return startMembership(options, async (cluster, keyring) => {
+  return startMembership(options, async (scope, cluster, keyring) => {
     const { InMemoryEncryption } =
       await import('../features/security/encryption/in-memory-encryption.js')
-    return new InMemoryEncryption(cluster, keyring)
+    return new InMemoryEncryption(scope, cluster, keyring)
   })
 }

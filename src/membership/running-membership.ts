@@ -24,6 +24,7 @@ import type { Membership, MembershipEvents } from './membership.js'
 import { planMetadataUpdates, type MemberMetadata } from './metadata.js'
 import { resolveSeeds, type ResolvedOptions } from './options.js'
 import { toWarning, type MembershipWarning } from './warnings.js'
+import type { Scope } from '../agent/system/scope.js'
 
 /** How much longer than `leaveTimeout` a leave may take before the member stops anyway. */
 const LEAVE_GRACE_MS: Millis = 1000
@@ -40,10 +41,11 @@ export interface MemberEncryption {
   start(host: MemberEncryptionHost): void
   /** Called when any member's state or metadata has changed. */
   handleMemberChange(): void
-  close(): void
 }
 
 interface RunningMembershipDeps {
+  /** Closed when the member stops. */
+  readonly scope: Scope
   readonly options: ResolvedOptions
   /** The advertised address. */
   readonly address: Address
@@ -60,7 +62,7 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
   private readonly driver: Driver<GossipCommand, GossipEvent>
   private readonly seeds: SeedLookup
   private readonly memberList: MemberList
-  private readonly stopClockWatch: () => void
+  private readonly scope: Scope
   private readonly hasJoined = deferred<undefined>()
   /** Resolved when the leave has been announced, or the member has stopped. */
   private readonly hasLeft = deferred<undefined>()
@@ -71,6 +73,7 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
     super()
     const { options, address, transport, encryption } = deps
     const { settings, cluster, dc, rack } = options
+    this.scope = deps.scope
     this.settings = settings
     this.transport = transport
     this.encryption = encryption
@@ -92,9 +95,7 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
     this.memberList = new MemberList(this.gossip)
     this.memberList.refresh(this.hostId)
     this.seeds = this.createSeedLookup(deps)
-    this.stopClockWatch = watchWallClock((time) => {
-      this.driver.command({ kind: 'clock', wall: time })
-    })
+    watchWallClock(this.scope, (time) => this.driver.command({ kind: 'clock', wall: time }))
   }
 
   /** Starts gossiping. No event is emitted before the caller has had a chance to add listeners. */
@@ -150,10 +151,9 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
     if (this.phase === 'stopped') return
     this.phase = 'stopped'
     this.seeds.stop()
-    this.stopClockWatch()
+    void this.scope.close()
     this.driver.stop()
     this.transport.close()
-    this.encryption?.close()
     this.hasLeft.resolve(undefined)
     this.hasJoined.reject(
       new MembershipError('member.stopped', 'The member stopped before it had joined.'),
@@ -190,6 +190,7 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
 
   /** Emits a warning. The delay lets the application subscribe to those from startup. */
   warn(warning: MembershipWarning): void {
+    // oxlint-disable-next-line murmur/scoped -- a listener's error belongs to the application
     setImmediate(() => this.emit('warning', warning))
   }
 
@@ -200,7 +201,7 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
   }
 
   private createSeedLookup({ options, address, transport }: RunningMembershipDeps): SeedLookup {
-    return new SeedLookup({
+    return new SeedLookup(this.scope, {
       seeds: options.seeds,
       resolver: systemResolver,
       isSelf: (seed, isNamed) => seed === address || transport.isOwnAddress(seed, isNamed),

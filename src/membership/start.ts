@@ -11,9 +11,13 @@ import type { Membership } from './membership.js'
 import { planMetadataUpdates } from './metadata.js'
 import { resolveOptions, type MembershipOptions } from './options.js'
 import { RunningMembership, type MemberEncryption } from './running-membership.js'
+import { NO_WAIT, Scope } from '../agent/system/scope.js'
+import { machineClock } from '../agent/system/clock.js'
+import { errorMessage } from '../base/error-details.js'
 
 /** Loads the encryption feature. Called only if the member has a key. */
 type OpenEncryption = (
+  scope: Scope,
   cluster: string,
   keyring: Keyring,
 ) => Promise<MemberEncryption & { readonly cipher: TransportCipher }>
@@ -28,7 +32,15 @@ export async function startMembership(
   // Rejects invalid metadata before anything is opened.
   planMetadataUpdates(NO_METADATA, metadata, options.settings.factQuota)
 
-  const encryption = options.keyring && (await openEncryption(options.cluster, options.keyring))
+  let membership: RunningMembership | undefined
+  const warnOfError = (error: unknown): void =>
+    membership?.warn({
+      code: 'task.failed',
+      message: `A background task failed: ${errorMessage(error)}`,
+    })
+  const scope = new Scope(machineClock, warnOfError, NO_WAIT)
+  const encryption =
+    options.keyring && (await openEncryption(scope, options.cluster, options.keyring))
   let transport: AgentTransport | undefined
   try {
     const sockets = await bindSockets(...splitValidAddress(options.bind))
@@ -38,14 +50,14 @@ export async function startMembership(
     const address = await resolveAdvertisedAddress(options, sockets, systemResolver, (text) =>
       notices.push(renderWithOptions(text)),
     )
-    const membership = new RunningMembership({ options, address, transport, encryption })
+    membership = new RunningMembership({ scope, options, address, transport, encryption })
     membership.setMetadata(metadata)
     membership.start(options.seeds.length > 0)
     for (const message of notices) membership.warn({ code: 'address.ambiguous', message })
     return membership
   } catch (error) {
     transport?.close()
-    encryption?.close()
+    await scope.close()
     throw toMembershipError(error)
   }
 }

@@ -13,9 +13,11 @@ import { feature as monitoring } from '../../src/features/monitoring/index.js'
 import type { ServiceSources } from '../../src/features/services/agent/services.js'
 import { feature as services } from '../../src/features/services/index.js'
 import { feature as sharding } from '../../src/features/sharding/index.js'
+import { createTestScope } from './test-scope.js'
 
 /** The kernel's state, and the components of the features. */
-export interface FakeSources extends Omit<ApiSources, 'dataPlane' | 'heldLocks'>, RowStores {
+export interface FakeSources
+  extends Omit<ApiSources, 'scope' | 'dataPlane' | 'heldLocks'>, RowStores {
   readonly locks: AgentLocks
   readonly services: ServiceSources
 }
@@ -31,6 +33,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
   features.setState(sharding, { getGroups: () => [] })
   return {
     ...fake,
+    scope: createTestScope(),
     features,
     heldLocks: () => ({ count: fake.locks.size, names: fake.locks.listHeldNames(10) }),
     dataPlane: () =>

@@ -21,6 +21,7 @@ import { runCli } from '../../src/cli/run.js'
 import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.js'
 import { initialPem } from '../agent/api/certificates.js'
 import { FakeContext } from './fake-context.js'
+import { createTestScope } from '../agent/test-scope.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-written-'))
 const file = (name: string): string => join(folder, name)
@@ -92,7 +93,7 @@ describe.each(shells)('files written by %s', (_, encode) => {
     writeFileSync(file('cert.pem'), encode(`${initialPem.cert}\n`))
     writeFileSync(file('key.pem'), encode(`${initialPem.key}\n`))
     const files = { apiCert: file('cert.pem'), apiKey: file('key.pem') }
-    const certificate = await openCertificate(files, () => undefined)
+    const certificate = await openCertificate(createTestScope(), files, () => undefined)
     certificate.close()
   })
 

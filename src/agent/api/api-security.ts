@@ -12,7 +12,6 @@ export interface AccessControl {
   admit(request: IncomingMessage, response: ServerResponse, role: Role): string | HttpResponse
   /** Returns the grant for the request's bearer token, if the token is known. */
   grantShownBy(request: IncomingMessage): { name: string; roles: readonly Role[] } | undefined
-  close(): void
 }
 
 /** A loaded certificate that creates HTTPS servers and updates them on renewal. */

@@ -184,5 +184,6 @@ function sendRawError(socket: Duplex, status: string, body: ErrorBody): void {
 /** Ends the connection, and destroys it after the linger time. */
 function closeSocket(socket: Duplex, finalText = ''): void {
   socket.end(finalText)
+  // oxlint-disable-next-line murmur/scoped -- hot path: once per rejected connection
   setTimeout(() => socket.destroy(), LINGER_MS).unref()
 }

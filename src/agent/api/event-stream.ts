@@ -7,6 +7,7 @@ import type { ServerResponse } from 'node:http'
 import { flattenEvent, type Announcement } from '../events/event-types.js'
 import type { Journal } from '../events/journal.js'
 import { StreamSet } from './stream-set.js'
+import type { Scope } from '../system/scope.js'
 
 export interface EventFilter {
   readonly lastEventId: string | undefined
@@ -17,8 +18,8 @@ export interface EventFilter {
 export class EventStream extends StreamSet {
   private readonly journal: Journal
 
-  constructor(journal: Journal, maxSubscribers: number) {
-    super(undefined, maxSubscribers)
+  constructor(scope: Scope, journal: Journal, maxSubscribers: number) {
+    super(scope, undefined, maxSubscribers)
     this.journal = journal
   }
 

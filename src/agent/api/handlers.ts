@@ -40,8 +40,13 @@ export function createKernelRoutes(
   throughput: Throughput,
   access: AccessControl | undefined,
 ): RouteSet {
-  const events = new EventStream(sources.journal, sources.streams)
-  const records = new RecordStream(sources.journal, () => sources.ring(), sources.streams)
+  const events = new EventStream(sources.scope, sources.journal, sources.streams)
+  const records = new RecordStream(
+    sources.scope,
+    sources.journal,
+    () => sources.ring(),
+    sources.streams,
+  )
   const countCritical = createCriticalCounter(sources)
   const handlers: Partial<Handlers> = {
     'GET /v1/access': ({ request }) => {

@@ -21,6 +21,7 @@ import {
   toReasonFields,
   toReasonsJson,
 } from '../../cluster/record/record-reasons.js'
+import type { Scope } from '../system/scope.js'
 
 /**
  * The last record that a watcher has received. APIs that also accept a number treat it as the first
@@ -55,8 +56,8 @@ export class RecordStream extends StreamSet {
   private readonly journal: Journal
   private readonly ring: () => RingHistory
 
-  constructor(journal: Journal, ring: () => RingHistory, maxSubscribers?: number) {
-    super(undefined, maxSubscribers)
+  constructor(scope: Scope, journal: Journal, ring: () => RingHistory, maxSubscribers?: number) {
+    super(scope, undefined, maxSubscribers)
     this.journal = journal
     this.ring = ring
   }

@@ -1,6 +1,7 @@
 /** Opens and closes the HTTP API's listeners. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hostname } from 'node:os'
+// oxlint-disable-next-line murmur/scoped -- awaited by a graceful stop
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isLoopback, joinAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'

@@ -15,6 +15,7 @@ import type { Log } from '../events/log.js'
 import type { Counter } from '../system/counter.js'
 import type { LiveSettings } from '../configuration/live-settings.js'
 import type { Readiness } from '../health/readiness.js'
+import type { Scope } from '../system/scope.js'
 
 /** How an agent can be stopped. */
 export type StopHow = 'leave' | 'drain' | 'now'
@@ -37,6 +38,8 @@ export interface DataPlaneStatus {
 }
 
 export interface ApiSources {
+  /** Owns the timers of request handlers. */
+  readonly scope: Scope
   view(): GossipView
   /** The current ring record, or undefined if there is none yet. */
   record(): EncodedRecord | undefined

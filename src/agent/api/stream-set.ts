@@ -7,6 +7,7 @@ import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../base/machine.js'
 import { coreAgentSettings } from '../configuration/settings.js'
 import { KEEP_ALIVE_VALUE } from './http-response.js'
+import type { Scope } from '../system/scope.js'
 
 /** Enough for a few hundred events. */
 const DEFAULT_MAX_UNSENT_BYTES = 256 * 1024
@@ -51,13 +52,16 @@ export class StreamSet {
   private readonly format: StreamFormat
   /** Bounded by `maxStreams`. */
   private readonly streams = new Map<ServerResponse, OpenStream>()
-  private heartbeatTimer: NodeJS.Timeout | undefined
+  private stopHeartbeats: (() => void) | undefined
+  protected readonly scope: Scope
 
   constructor(
+    scope: Scope,
     maxUnsentBytes = DEFAULT_MAX_UNSENT_BYTES,
     maxStreams: number = coreAgentSettings.apiStreams.default,
     format = SSE_FORMAT,
   ) {
+    this.scope = scope
     this.maxUnsentBytes = maxUnsentBytes
     this.maxStreams = maxStreams
     this.format = format
@@ -90,7 +94,7 @@ export class StreamSet {
       'cache-control': 'no-store',
       'x-accel-buffering': 'no',
     })
-    this.heartbeatTimer ??= setInterval(() => this.sendHeartbeats(), this.format.every).unref()
+    this.stopHeartbeats ??= this.scope.every(this.format.every, () => this.sendHeartbeats())
     if (this.format.held === true) response.socket?.setTimeout(0)
     response.write(initialText)
     // The initial text may be a long replay of missed events, so it does not count against the
@@ -128,6 +132,7 @@ export class StreamSet {
   private beginTick(stream: OpenStream, buffered: number): void {
     // The client has consumed all earlier bursts, so restore the normal limit.
     if (buffered === 0) stream.unsent = this.maxUnsentBytes
+    // oxlint-disable-next-line murmur/scoped -- hot path: once per stream and tick
     setImmediate(() => {
       stream.unsent += Math.max(0, stream.atOnce - this.maxUnsentBytes)
       stream.atOnce = 0
@@ -147,7 +152,7 @@ export class StreamSet {
   private removeStream(response: ServerResponse): void {
     this.streams.delete(response)
     if (this.streams.size > 0) return
-    clearInterval(this.heartbeatTimer)
-    this.heartbeatTimer = undefined
+    this.stopHeartbeats?.()
+    this.stopHeartbeats = undefined
   }
 }

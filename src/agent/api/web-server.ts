@@ -31,6 +31,7 @@ export function closePort<Web extends WebServer>(server: Web): Web {
 export async function closeServer(server: WebServer): Promise<void> {
   await drainAcceptQueue(server)
   closePort(server)
+  // oxlint-disable-next-line murmur/scoped -- the grace period outlasts the agent on purpose
   setTimeout(() => void closeConnections(server), CLOSE_GRACE_MS).unref()
 }
 

@@ -13,6 +13,7 @@ import { replaceFile, syncDirectory } from './atomic-file.js'
 import { FileWatch } from '../system/file-watch.js'
 import { decodeTextFile } from '../../client/text-file.js'
 import { formatKeyLine, parseKeyring, type Keyring } from '../keys/keyring.js'
+import type { Scope } from '../system/scope.js'
 
 /** Far more than a keyring with the maximum number of keys needs. */
 const MAX_KEYRING_BYTES = 65_536
@@ -131,31 +132,24 @@ export interface KeyringListener {
   onError(error: OperatorError): void
 }
 
-/** Reads the file again whenever it may have changed. */
-export class KeyringWatch {
-  private readonly path: string
-  private readonly listener: KeyringListener
-  private readonly watch: FileWatch
-  private closed = false
-
-  constructor(path: string, listener: KeyringListener) {
-    this.path = path
-    this.listener = listener
-    this.watch = new FileWatch([path], () => void this.reload())
-  }
-
-  async reload(): Promise<void> {
+/**
+ * Reads the file again whenever it may have changed, until the scope closes.
+ * @returns a function that reads it now
+ */
+export function watchKeyring(
+  scope: Scope,
+  path: string,
+  listener: KeyringListener,
+): () => Promise<void> {
+  const reload = async (): Promise<void> => {
     try {
-      const keyring = await openKeyring(this.path)
-      if (!this.closed) this.listener.onRead(keyring)
+      const keyring = await openKeyring(path)
+      if (!scope.isClosed) listener.onRead(keyring)
     } catch (error) {
-      const failure = error instanceof OperatorError ? error : createReadError(this.path, error)
-      if (!this.closed) this.listener.onError(failure)
+      const failure = error instanceof OperatorError ? error : createReadError(path, error)
+      if (!scope.isClosed) listener.onError(failure)
     }
   }
-
-  close(): void {
-    this.closed = true
-    this.watch.close()
-  }
+  new FileWatch(scope, [path], reload)
+  return reload
 }

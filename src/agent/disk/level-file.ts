@@ -190,6 +190,7 @@ export class LevelFile {
     this.lastWrite = done.catch(() => undefined)
     const timer =
       onWriteResult &&
+      // oxlint-disable-next-line murmur/scoped -- hot path: once per write
       setTimeout(() => onWriteResult(createDiskTimeoutError(this.directory, timeoutMs)), timeoutMs)
     timer?.unref()
     try {

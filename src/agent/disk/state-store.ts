@@ -97,6 +97,7 @@ export class StateStore {
   private schedule(): void {
     if (this.writing || this.scheduled) return
     this.scheduled = true
+    // oxlint-disable-next-line murmur/scoped -- writes are still flushed after the scopes close
     setImmediate(() => {
       this.scheduled = false
       void this.writeNextBatch()
@@ -119,6 +120,7 @@ export class StateStore {
 
   private async write(entries: readonly StateEntry[]): Promise<boolean> {
     this.batches++
+    // oxlint-disable-next-line murmur/scoped -- hot path: once per batch
     const timer = setTimeout(this.onStall, this.stallTimeoutMs).unref()
     try {
       await this.database.write(entries)

@@ -3,6 +3,7 @@
  * disk is full, lines are buffered up to a limit. Further lines are dropped until the buffer is
  * half empty, and then the number of dropped lines is logged.
  */
+// oxlint-disable murmur/scoped -- the log outlives the agent and its scopes
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'

@@ -43,7 +43,8 @@ interface ConnectivityMonitorDeps {
   readonly evidence: (hostId: HostId) => readonly Evidence[]
   /** Epoch milliseconds. */
   readonly now: () => number
-  readonly sleep: (millis: Millis) => Promise<void>
+  /** Resolves to false if the agent stops first. */
+  readonly sleep: (delayMs: Millis) => Promise<boolean>
   /** Whether this agent's sockets can send to the address. IPv4 sockets cannot reach IPv6. */
   readonly canSendTo: (address: Address) => boolean
   /** Whether the seed rejects this agent's key or ring. Other components report that. */
@@ -122,7 +123,7 @@ export class ConnectivityMonitor implements MemberObservations {
       return
     }
     if (await isRejectedBy(seed)) return
-    await sleep(STARTUP_GRACE_MS)
+    if (!(await sleep(STARTUP_GRACE_MS))) return
     const isOpen = this.isUnresponsive(seed) && (await probeTcpPort(seed)) === 'open'
     if (isOpen && (await routesToSelf(seed))) {
       this.reportSelfRoutedSeed(seed)
@@ -202,7 +203,7 @@ export class ConnectivityMonitor implements MemberObservations {
     this.isConnecting = true
     // The delay also lets a member that had a process pause report it, which would explain the
     // suspicion.
-    await sleep(createSystemRandom().between(STARTUP_GRACE_MS, 2 * STARTUP_GRACE_MS))
+    if (!(await sleep(createSystemRandom().between(STARTUP_GRACE_MS, 2 * STARTUP_GRACE_MS)))) return
     const memberAddress = identity(hostId)?.address ?? address
     const answer = memberAddress === address ? 'open' : await probeTcpTwice(memberAddress)
     this.isConnecting = false

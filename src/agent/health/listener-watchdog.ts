@@ -8,6 +8,7 @@ import type { Millis } from '../../base/machine.js'
 import { errorMessage } from '../../base/error-details.js'
 import type { ListeningAddress } from '../net/listening-address.js'
 import type { FindingReporter } from './local-findings.js'
+import type { Scope } from '../system/scope.js'
 
 /** Shorter than the time that peers take to mark a silent node down. */
 const CHECK_INTERVAL_MS: Millis = 5000
@@ -22,15 +23,12 @@ export interface WatchdogCallbacks {
   readonly findings: FindingReporter
 }
 
-/**
- * Starts watching the agent's few listening sockets.
- *
- * @returns a function that stops the watchdog, and resolves when any running check has finished
- */
+/** Watches the agent's few listening sockets until the scope closes. */
 export function startListenerWatchdog(
+  scope: Scope,
   listeners: readonly ListeningAddress[],
   { onClosed, onReopened, findings }: WatchdogCallbacks,
-): () => Promise<void> {
+): void {
   /** The last error from reopening each closed listener. Bounded by the listeners. */
   const reopenErrors = new Map<ListeningAddress, string>()
 
@@ -48,7 +46,7 @@ export function startListenerWatchdog(
     }
   }
 
-  const checkAll = async (): Promise<void> => {
+  scope.every(CHECK_INTERVAL_MS, async (): Promise<void> => {
     for (const listener of listeners) await checkListener(listener)
     if (reopenErrors.size === 0) {
       findings.clear('address.shut')
@@ -56,14 +54,5 @@ export function startListenerWatchdog(
     }
     const failures = [...reopenErrors].map(([{ address }, error]) => ({ address, error }))
     findings.report(createFinding('address.shut', { failures }))
-  }
-
-  let runningCheck: Promise<void> | undefined
-  const timer = setInterval(() => {
-    runningCheck ??= checkAll().finally(() => (runningCheck = undefined))
-  }, CHECK_INTERVAL_MS).unref()
-  return async () => {
-    clearInterval(timer)
-    await runningCheck
-  }
+  })
 }

@@ -8,6 +8,7 @@ import type { Finding, FindingCode } from '../../cluster/reports/finding.js'
 import { encodeFindings } from '../../cluster/reports/findings-metadata.js'
 import type { NodeCommand } from '../../cluster/node.js'
 import type { Millis } from '../../base/machine.js'
+import type { Scope, Timer } from '../system/scope.js'
 
 /** Coalesces changes, so that a flapping problem causes at most two gossip updates per second. */
 const PUBLISH_DELAY_MS: Millis = 500
@@ -29,20 +30,25 @@ export class LocalFindings {
   private readonly encode: (found: readonly Finding[]) => Uint8Array | null
   /** Bounded: one finding per code. */
   private readonly active = new Map<FindingCode, Finding>()
-  private timer: NodeJS.Timeout | undefined
+  private readonly publishTimer: Timer
   /** Bounded: one timer per code in `SELF_EXPIRING_CODES`. */
-  private readonly expiryTimers = new Map<FindingCode, NodeJS.Timeout>()
+  private readonly expiryTimers: ReadonlyMap<FindingCode, Timer>
 
   /**
    * @param command runs a node command, and returns the reason if it was rejected
    * @param encode encodes the findings as a metadata value
    */
   constructor(
+    scope: Scope,
     command: (command: NodeCommand) => string | undefined,
     encode: (found: readonly Finding[]) => Uint8Array | null = encodeFindings,
   ) {
     this.command = command
     this.encode = encode
+    this.publishTimer = scope.timer(() => this.publish())
+    this.expiryTimers = new Map(
+      SELF_EXPIRING_CODES.map((code) => [code, scope.timer(() => this.clear(code))]),
+    )
   }
 
   /**
@@ -50,15 +56,17 @@ export class LocalFindings {
    * @param finding its `what` must omit this node's name
    */
   report(finding: Finding): void {
-    this.scheduleExpiry(finding)
+    const expiryTimer = this.expiryTimers.get(finding.code)
+    if (finding.grave) expiryTimer?.cancel()
+    else expiryTimer?.restart(DAY_MS)
     const { what, next } = this.active.get(finding.code) ?? {}
     if (what === finding.what && next === finding.next) return
     this.active.set(finding.code, finding)
-    this.schedulePublish()
+    this.publishTimer.start(PUBLISH_DELAY_MS)
   }
 
   clear(code: FindingCode): void {
-    if (this.active.delete(code)) this.schedulePublish()
+    if (this.active.delete(code)) this.publishTimer.start(PUBLISH_DELAY_MS)
   }
 
   /**
@@ -66,7 +74,7 @@ export class LocalFindings {
    * commands.
    */
   republish(): void {
-    if (this.active.size > 0) this.schedulePublish()
+    if (this.active.size > 0) this.publishTimer.start(PUBLISH_DELAY_MS)
   }
 
   /**
@@ -74,26 +82,13 @@ export class LocalFindings {
    * without them.
    */
   flush(): void {
-    if (this.timer === undefined) return
-    clearTimeout(this.timer)
-    this.timer = undefined
+    if (this.publishTimer.isPending) this.publish()
+  }
+
+  private publish(): void {
+    this.publishTimer.cancel()
     const value = this.encode([...this.active.values()])
     const rejection = this.command({ kind: 'publish', key: FINDINGS_METADATA_KEY, value })
-    if (rejection !== undefined) this.schedulePublish(PUBLISH_RETRY_MS)
-  }
-
-  close(): void {
-    clearTimeout(this.timer)
-    for (const timer of this.expiryTimers.values()) clearTimeout(timer)
-  }
-
-  private scheduleExpiry({ code, grave }: Finding): void {
-    if (!SELF_EXPIRING_CODES.includes(code)) return
-    clearTimeout(this.expiryTimers.get(code))
-    if (!grave) this.expiryTimers.set(code, setTimeout(() => this.clear(code), DAY_MS).unref())
-  }
-
-  private schedulePublish(delayMs = PUBLISH_DELAY_MS): void {
-    this.timer ??= setTimeout(() => this.flush(), delayMs).unref()
+    if (rejection !== undefined) this.publishTimer.start(PUBLISH_RETRY_MS)
   }
 }

@@ -5,6 +5,7 @@
 import type { Millis } from '../../base/machine.js'
 import { joinMessages, msg, setting, type MessageText } from '../../base/message.js'
 import { describeFinding, type Finding } from '../../cluster/reports/finding.js'
+import type { Scope } from '../system/scope.js'
 
 /** Longer than a bootstrap takes once all nodes are running. */
 const ADVICE_DELAY_MS: Millis = 5000
@@ -14,26 +15,28 @@ const AUTOMATIC_BOOTSTRAP = msg`With the Helm chart or \`fleet.sh --new\`, wait 
   bootstrap the ring once all agents are running. To bootstrap automatically, start the first agent
   with ${setting('new')}, or each agent on one machine with ${setting('expect', 1)}.`
 
-interface Dependencies {
+interface NoRingAdvisorDeps {
   /** Why the agent has no ring; undefined once it has one. */
-  readonly whyNoRing: () => Pick<Finding, 'what' | 'steps'> | undefined
+  readonly explainNoRing: () => Pick<Finding, 'what' | 'steps'> | undefined
   readonly log: (text: MessageText) => void
 }
 
-/** Call `wanted` whenever an application needs the ring. */
-export function createNoRingAdvisor({ whyNoRing, log }: Dependencies) {
-  let timer: NodeJS.Timeout | undefined
-  return {
-    wanted: (): void => {
-      if (timer !== undefined || whyNoRing() === undefined) return
-      timer = setTimeout(() => {
-        const finding = whyNoRing()
-        if (finding === undefined) return
-        const isManual = finding.steps.some(({ when }) => when === 'all there')
-        const text = msg`Locks, shard groups and keyspaces need a ring. ${describeFinding(finding)}`
-        log(joinMessages([text, isManual ? AUTOMATIC_BOOTSTRAP : '']))
-      }, ADVICE_DELAY_MS).unref()
-    },
-    close: () => clearTimeout(timer),
+/** @returns a function to call whenever an application needs the ring */
+export function createNoRingAdvisor(
+  scope: Scope,
+  { explainNoRing, log }: NoRingAdvisorDeps,
+): () => void {
+  let wasScheduled = false
+  const logAdvice = (): void => {
+    const finding = explainNoRing()
+    if (finding === undefined) return
+    const isManual = finding.steps.some(({ when }) => when === 'all there')
+    const text = msg`Locks, shard groups and keyspaces need a ring. ${describeFinding(finding)}`
+    log(joinMessages([text, isManual ? AUTOMATIC_BOOTSTRAP : '']))
+  }
+  return () => {
+    if (wasScheduled || explainNoRing() === undefined) return
+    wasScheduled = true
+    scope.after(ADVICE_DELAY_MS, logAdvice)
   }
 }

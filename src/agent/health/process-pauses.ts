@@ -5,6 +5,7 @@
 import { createFinding } from '../../cluster/reports/finding.js'
 import type { Millis } from '../../base/machine.js'
 import type { FindingReporter } from './local-findings.js'
+import type { Scope } from '../system/scope.js'
 
 /** Peers hardly notice shorter pauses. */
 const MIN_PAUSE_MS: Millis = 1000
@@ -17,32 +18,33 @@ const UPDATE_INTERVAL_MS: Millis = 60_000
 
 interface ProcessPause {
   readonly at: Millis
-  readonly millis: Millis
+  readonly durationMs: Millis
 }
 
-export function createPauseReporter(findings: FindingReporter, now: () => Millis) {
+/** @returns a function that records a pause of the given duration */
+export function createPauseReporter(
+  scope: Scope,
+  findings: FindingReporter,
+  now: () => Millis,
+): (durationMs: Millis) => void {
   /** Bounded by `PAUSE_WINDOW_MS` divided by `MIN_PAUSE_MS`. */
   let pauses: readonly ProcessPause[] = []
-  /** Set while the finding is active. */
-  let timer: NodeJS.Timeout | undefined
+  /** Pending while the finding is active. */
+  const updateTimer = scope.timer(() => updateFinding())
   const getRecentPauses = (): readonly ProcessPause[] =>
     pauses.filter(({ at }) => at > now() - PAUSE_WINDOW_MS)
 
   const updateFinding = (): void => {
     pauses = getRecentPauses()
-    timer = undefined
     if (pauses.length < MIN_PAUSES_TO_REPORT) return findings.clear('node.stalled')
-    const longest = Math.max(...pauses.map(({ millis }) => millis))
+    const longest = Math.max(...pauses.map(({ durationMs }) => durationMs))
     findings.report(createFinding('node.stalled', { pauses: pauses.length, longestMs: longest }))
-    timer = setTimeout(updateFinding, UPDATE_INTERVAL_MS).unref()
+    updateTimer.start(UPDATE_INTERVAL_MS)
   }
 
-  return {
-    recordPause: (millis: Millis): void => {
-      if (millis < MIN_PAUSE_MS) return
-      pauses = [...getRecentPauses(), { at: now(), millis }]
-      if (timer === undefined) updateFinding()
-    },
-    close: () => clearTimeout(timer),
+  return (durationMs) => {
+    if (durationMs < MIN_PAUSE_MS) return
+    pauses = [...getRecentPauses(), { at: now(), durationMs }]
+    if (!updateTimer.isPending) updateFinding()
   }
 }

@@ -1,24 +1,21 @@
 /** Detects when the wall clock is set, or drifts from the monotonic clock. */
 import type { Millis } from '../../base/machine.js'
 import { readBothClocks } from '../system/clock.js'
+import type { Scope } from '../system/scope.js'
 
 const CHECK_INTERVAL_MS: Millis = 1000
 /** Smaller changes are ignored, or a clock that NTP slews would be reported at every check. */
 const MIN_STEP_MS: Millis = 20
 
-/**
- * @param onStep receives the new wall time, in epoch milliseconds
- * @returns a function that stops watching
- */
-export function watchWallClock(onStep: (wall: number) => void): () => void {
+/** @param onStep receives the new wall time, in epoch milliseconds */
+export function watchWallClock(scope: Scope, onStep: (wall: number) => void): void {
   const getOffset = ({ wall, now }: ReturnType<typeof readBothClocks>): Millis => wall - now
   /** The wall clock's offset from the monotonic clock at the last report. */
   let offset = getOffset(readBothClocks())
-  const timer = setInterval(() => {
+  scope.every(CHECK_INTERVAL_MS, () => {
     const clocks = readBothClocks()
     if (Math.abs(getOffset(clocks) - offset) < MIN_STEP_MS) return
     offset = getOffset(clocks)
     onStep(Math.round(clocks.wall))
-  }, CHECK_INTERVAL_MS).unref()
-  return () => clearInterval(timer)
+  })
 }

@@ -26,6 +26,7 @@ import { splitValidAddress, isLocalAddress } from '../net/advertised-address.js'
 import { ENCRYPTED_MAGIC, type TransportCipher } from '../net/transport-cipher.js'
 import type { AgentTransport } from '../net/transport.js'
 import { usesDefaultBind } from './local-discovery.js'
+import { deferred, within } from '../system/deferred.js'
 
 /**
  * Enough to receive several probes: a cluster contacts a down member four times per second
@@ -142,24 +143,19 @@ function waitForRingTraffic(
   clusterIdentity: ClusterIdentity,
   cipher: TransportCipher | undefined,
 ): Promise<Address | undefined> {
-  return new Promise((resolve) => {
-    const end = (from?: Address): void => {
-      clearTimeout(timer)
-      resolve(from)
-    }
-    const timer = setTimeout(end, LISTEN_WINDOW_MS)
-    transport.setReceiver({
-      closed: () => undefined,
-      receive: (from, bytes, via) => {
-        if (via !== 'datagram') return
-        const isEncrypted = bytes[0] === ENCRYPTED_MAGIC
-        const content = isEncrypted ? cipher?.open(bytes, from) : bytes
-        const message = content && decodeGossipMessage(content, MAX_DATAGRAM_BYTES)
-        const isFromRing = message && 'body' in message && clusterIdentity.isFromUnseenRing(message)
-        if (isFromRing === true || (isEncrypted && content === undefined)) end(from)
-      },
-    })
+  const sender = deferred<Address>()
+  transport.setReceiver({
+    closed: () => undefined,
+    receive: (from, bytes, via) => {
+      if (via !== 'datagram') return
+      const isEncrypted = bytes[0] === ENCRYPTED_MAGIC
+      const content = isEncrypted ? cipher?.open(bytes, from) : bytes
+      const message = content && decodeGossipMessage(content, MAX_DATAGRAM_BYTES)
+      const isFromRing = message && 'body' in message && clusterIdentity.isFromUnseenRing(message)
+      if (isFromRing === true || (isEncrypted && content === undefined)) sender.resolve(from)
+    },
   })
+  return within(sender.promise, LISTEN_WINDOW_MS)
 }
 
 /**

@@ -16,6 +16,7 @@ import { replaceFile } from '../disk/atomic-file.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { isExplicitlySet } from '../configuration/origins.js'
+// oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**

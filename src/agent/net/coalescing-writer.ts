@@ -24,6 +24,7 @@ export class CoalescingWriter {
 
   write(bytes: Uint8Array): void {
     this.bufferedBytes += bytes.length
+    // oxlint-disable-next-line murmur/scoped -- hot path: once per socket and tick
     if (this.chunks.push(bytes) === 1) setImmediate(() => this.flush())
   }
 

@@ -3,6 +3,7 @@
  * sent is treated as lost.
  */
 import type { RemoteInfo, Socket } from 'node:dgram'
+// oxlint-disable-next-line murmur/scoped -- awaited briefly, and does not keep the process alive
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Address, Millis } from '../../base/machine.js'
 import { formatPeerAddress, type EndpointParser, type HostAndPort } from './endpoints.js'

@@ -28,6 +28,7 @@ import { EndpointParser, lookupNumeric, getIpVersion } from './endpoints.js'
 import { connectUdp } from './advertised-address.js'
 import type { TransportCipher } from './transport-cipher.js'
 import type { AgentTransport } from './transport.js'
+import { deferred, within } from '../system/deferred.js'
 
 /** Together these delay the start of a node that has moved by 0.9 s. */
 const PING_ATTEMPTS = 3
@@ -55,7 +56,7 @@ type QueriedNode = Pick<Identity, 'hostId' | 'name' | 'address'>
  *
  * @param peers the last known addresses of members
  */
-export function queryPeersForIdentity(
+export async function queryPeersForIdentity(
   peers: readonly Address[],
   node: QueriedNode,
   cluster: string,
@@ -65,29 +66,25 @@ export function queryPeersForIdentity(
   const queried = peers
     .filter((to) => transport.datagrams.canSendTo(to))
     .slice(0, MAX_QUERIED_PEERS)
-  if (queried.length === 0) return Promise.resolve(undefined)
-  return new Promise((resolve) => {
-    const end = (update?: MemberIntroduction): void => {
-      clearTimeout(timer)
-      resolve(update && isPresent(update.state) ? update.identity : undefined)
-    }
-    const timer = setTimeout(end, PING_ATTEMPTS * PING_TIMEOUT_MS)
-    transport.setReceiver({
-      closed: () => undefined,
-      receive: (_, bytes) => {
-        const message = decodeGossipMessage(bytes, MAX_REPLY_BYTES)
-        const rumors = 'kind' in message ? [] : message.rumors
-        const update = rumors.find(
-          (rumor) => rumor.kind === 'introduction' && rumor.identity.hostId === hostId,
-        )
-        // Ignore this node's own query, in case it is among the addresses.
-        const isAnswer =
-          update?.kind === 'introduction' && update.identity.generation !== OLDEST_GENERATION
-        if (isAnswer) end(update)
-      },
-    })
-    for (const to of queried) transport.datagrams.send(to, encodeOutdatedUpdate(cluster, node))
+  if (queried.length === 0) return undefined
+  const reply = deferred<MemberIntroduction>()
+  transport.setReceiver({
+    closed: () => undefined,
+    receive: (_, bytes) => {
+      const message = decodeGossipMessage(bytes, MAX_REPLY_BYTES)
+      const rumors = 'kind' in message ? [] : message.rumors
+      const update = rumors.find(
+        (rumor) => rumor.kind === 'introduction' && rumor.identity.hostId === hostId,
+      )
+      // Ignore this node's own query, in case it is among the addresses.
+      const isAnswer =
+        update?.kind === 'introduction' && update.identity.generation !== OLDEST_GENERATION
+      if (isAnswer) reply.resolve(update)
+    },
   })
+  for (const to of queried) transport.datagrams.send(to, encodeOutdatedUpdate(cluster, node))
+  const update = await within(reply.promise, PING_ATTEMPTS * PING_TIMEOUT_MS)
+  return update && isPresent(update.state) ? update.identity : undefined
 }
 
 /**
@@ -155,6 +152,7 @@ export function identifyNodeAt(
       if (tries === PING_ATTEMPTS) end()
       else socket.send(cipher.seal(encodeIdentityPing(cluster, ++tries)))
     }
+    // oxlint-disable-next-line murmur/scoped -- startup waits until `end` has cleared it
     const timer = setInterval(sendPing, PING_TIMEOUT_MS)
     socket.on('message', (bytes) => {
       const content = cipher.open(bytes, address)

@@ -8,6 +8,7 @@ import type { Address, Millis } from '../../base/machine.js'
 import { canonicalAddress } from './endpoints.js'
 import { errorMessage } from '../../base/error-details.js'
 import { parseSrvSeed } from '../configuration/validators.js'
+import { NO_WAIT, type Scope, type Timer } from '../system/scope.js'
 
 const REFRESH_INTERVAL_MS: Millis = 30_000
 /**
@@ -75,11 +76,13 @@ export class SeedLookup {
   private readonly states = new Map<string, SeedState>()
   /** Bounded: one entry per seed. */
   private readonly lastReportedAt = new Map<string, Millis>()
-  private timer: NodeJS.Timeout | undefined
+  private readonly scope: Scope
+  private readonly refreshTimer: Timer
   private retryDelayMs = INITIAL_RETRY_MS
-  private stopped = false
 
-  constructor(options: SeedOptions) {
+  constructor(parent: Scope, options: SeedOptions) {
+    this.scope = parent.child(NO_WAIT)
+    this.refreshTimer = this.scope.timer(() => this.resolveAll())
     this.options = options
     this.seeds = options.seeds
   }
@@ -94,13 +97,12 @@ export class SeedLookup {
     const existing = this.seeds.filter((seed) => !seeds.includes(seed))
     this.seeds = [...existing, ...new Set(seeds)].slice(-MAX_SEEDS)
     for (const seed of this.states.keys()) if (!this.seeds.includes(seed)) this.states.delete(seed)
-    clearTimeout(this.timer)
-    if (!this.stopped) await this.resolveAll()
+    this.refreshTimer.cancel()
+    if (!this.scope.isClosed) await this.resolveAll()
   }
 
   stop(): void {
-    this.stopped = true
-    clearTimeout(this.timer)
+    void this.scope.close()
   }
 
   list(): readonly SeedState[] {
@@ -109,18 +111,17 @@ export class SeedLookup {
 
   private async resolveAll(): Promise<void> {
     const { seeds } = this
-    const partialResultTimer = setInterval(
-      () => this.publishAddresses(true),
-      PARTIAL_RESULT_INTERVAL_MS,
-    ).unref()
+    const stopPartialResults = this.scope.every(PARTIAL_RESULT_INTERVAL_MS, () =>
+      this.publishAddresses(true),
+    )
     for (const seed of [...seeds.filter(isNumeric), ...seeds.filter((one) => !isNumeric(one))]) {
       const state = await this.resolve(seed)
-      if (this.stopped) break
+      if (this.scope.isClosed) break
       this.states.set(seed, state)
       if (state.problem !== undefined) this.reportProblem(seed, state.problem)
     }
-    clearInterval(partialResultTimer)
-    if (this.stopped) return
+    stopPartialResults()
+    if (this.scope.isClosed) return
     this.publishAddresses(false)
     this.scheduleRefresh()
   }
@@ -132,7 +133,7 @@ export class SeedLookup {
   private publishAddresses(isPartial: boolean): void {
     const states = this.list()
     const found = new Set(states.flatMap(({ addresses }) => addresses))
-    if (isPartial && (found.size === 0 || this.stopped)) return
+    if (isPartial && found.size === 0) return
     const self = states.some(({ isSelf }) => isSelf)
     const unresolved =
       this.seeds.some((seed) => !this.states.has(seed)) ||
@@ -163,14 +164,13 @@ export class SeedLookup {
   /** Numeric seeds need no refresh. Names are refreshed sooner while any of them fails. */
   private scheduleRefresh(): void {
     if (this.seeds.every((seed) => parseSrvSeed(seed) === undefined && isNumeric(seed))) return
-    // A concurrent `add` may already have set the timer.
-    clearTimeout(this.timer)
     const missing = this.list().some(({ problem }) => problem !== undefined)
     const wait = missing ? this.retryDelayMs : REFRESH_INTERVAL_MS
     this.retryDelayMs = missing
       ? Math.min(this.retryDelayMs * 2, REFRESH_INTERVAL_MS)
       : INITIAL_RETRY_MS
-    this.timer = setTimeout(() => void this.resolveAll(), wait).unref()
+    // A concurrent `add` may already have started the timer.
+    this.refreshTimer.restart(wait)
   }
 
   private reportProblem(seed: string, problem: string): void {

@@ -95,6 +95,7 @@ export class StreamTransport {
     const connection = pool.get(to) ?? this.connect(to, pool)
     if (connection === undefined) {
       // Reported asynchronously, because an effect handler must not re-enter the driver.
+      // oxlint-disable-next-line murmur/scoped -- hot path: part of sending a frame
       setImmediate(() => this.options.onClosed(to, 'lost'))
       return
     }

@@ -1,43 +1,36 @@
 /** Writes the agent's readiness to a file, for health checks that do not use the API. */
 import { unlinkSync } from 'node:fs'
 import { rename, writeFile } from 'node:fs/promises'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { errorMessage } from '../../base/error-details.js'
 import type { ApiSources } from '../api/sources.js'
+import type { Scope } from '../system/scope.js'
 
 /** Well below the 30 s after which readers consider the agent hung. */
 const WRITE_INTERVAL_MS = 2000
 
 /**
- * Rewrites the file until the agent stops, then deletes it.
+ * Rewrites the file until the scope closes, then deletes it.
  * @param warn called when writes start failing
  */
-export async function maintainHealthFile(
+export function maintainHealthFile(
+  scope: Scope,
   path: string,
-  { sources, ended }: { readonly sources: ApiSources; readonly ended: Promise<void> },
+  sources: Pick<ApiSources, 'readiness'>,
   warn: (text: string) => void,
-): Promise<void> {
-  const stopped = new AbortController()
-  const end = (): void => {
-    stopped.abort()
-    // Synchronously, because the process may exit in this tick.
-    removeQuietly(path)
-  }
-  ended.then(end, end)
+): void {
   let lastWriteSucceeded = true
-  while (!stopped.signal.aborted) {
+  const update = async (): Promise<void> => {
     const { reasons } = sources.readiness()
     const text = reasons.map(({ message }) => `${message}\n`).join('')
     const failure = await writeAtomically(path, text === '' ? 'ready\n' : text)
     if (failure !== undefined && lastWriteSucceeded)
       warn(`Cannot update the health file ${path}: ${failure}.`)
     lastWriteSucceeded = failure === undefined
-    await sleep(WRITE_INTERVAL_MS, undefined, { signal: stopped.signal, ref: false }).catch(
-      () => undefined,
-    )
+    // This write may have recreated the file after it was deleted.
+    if (scope.isClosed) removeQuietly(path)
   }
-  // Again, because a write in flight may have recreated the file.
-  removeQuietly(path)
+  scope.every(WRITE_INTERVAL_MS, update, 0)
+  scope.defer(() => removeQuietly(path))
 }
 
 function removeQuietly(path: string): void {

@@ -4,12 +4,12 @@
  * `systemd-notify`, which takes a few milliseconds.
  */
 import { execFile } from 'node:child_process'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import type { Environment } from '../../client/user-token.js'
 import { errorMessage } from '../../base/error-details.js'
 import type { Log } from '../events/log.js'
 import type { AgentCore } from '../agent-interface.js'
+import type { Scope } from '../system/scope.js'
 
 const execFileAsync = promisify(execFile)
 
@@ -22,36 +22,35 @@ const NOTIFY_TIMEOUT_MS = 10_000
 const RETRY_DELAY_MS = 3000
 
 /**
- * Sends notifications until the agent stops.
+ * Sends notifications from when the agent is ready until the scope closes.
  *
  * @param env must contain NOTIFY_SOCKET
  */
 export async function notifySystemd(
-  agent: AgentCore,
+  scope: Scope,
+  agent: Pick<AgentCore, 'ready'>,
   env: Environment,
   log: Log['say'],
 ): Promise<void> {
-  const stopped = new AbortController()
-  const end = (): void => stopped.abort()
-  const isStopped = (): boolean => stopped.signal.aborted
-  agent.ended.then(end, end)
-  await agent.ready.catch(end)
+  try {
+    await agent.ready
+  } catch {
+    return
+  }
   const watchdogIntervalMs = getWatchdogInterval(env)
   let message = '--ready'
   let lastSucceeded = true
-  while (!isStopped()) {
+  for (;;) {
     const failure = await runNotifyCommand(message, env)
     if (failure === undefined) {
       if (watchdogIntervalMs === undefined) return
       message = 'WATCHDOG=1'
-    } else if (lastSucceeded && !isStopped()) {
+    } else if (lastSucceeded && !scope.isClosed) {
       log('warn', `Cannot notify systemd of the agent's state, retrying: ${failure}.`)
     }
     lastSucceeded = failure === undefined
-    const pause = lastSucceeded
-      ? watchdogIntervalMs
-      : Math.min(RETRY_DELAY_MS, watchdogIntervalMs ?? RETRY_DELAY_MS)
-    await sleep(pause, undefined, { signal: stopped.signal, ref: false }).catch(() => undefined)
+    const limitMs = lastSucceeded ? Infinity : RETRY_DELAY_MS
+    if (!(await scope.sleep(Math.min(limitMs, watchdogIntervalMs ?? limitMs)))) return
   }
 }
 

@@ -240,6 +240,7 @@ class IncomingStream {
 
   private waitForFrame(timeout: number): Promise<void> {
     return new Promise((resolve, reject) => {
+      // oxlint-disable-next-line murmur/scoped -- hot path: once per stream chunk
       const timer = setTimeout(
         () => reject(new RpcError('timeout', `no stream chunk within ${timeout} ms`)),
         timeout,

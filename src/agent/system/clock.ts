@@ -2,6 +2,7 @@
  * The system's clocks and timers: a monotonic clock for state machines, and the wall clock for
  * display.
  */
+// oxlint-disable murmur/scoped -- scopes are built on these timers
 import type { Millis } from '../../base/machine.js'
 import type { ScheduleTimer, ServiceClock } from '../../base/timers.js'
 

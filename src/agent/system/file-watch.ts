@@ -6,6 +6,7 @@
 import { readlinkSync, realpathSync, watch, type FSWatcher } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import type { Millis } from '../../base/machine.js'
+import { NO_WAIT, type Scope, type Timer } from './scope.js'
 
 /** The fallback for file systems without change notifications, such as NFS. */
 const POLL_INTERVAL_MS: Millis = 30_000
@@ -24,37 +25,36 @@ export function reloadWatchedFiles(): void {
 export class FileWatch {
   /** Bounded: a few files named in the settings. */
   private readonly paths: readonly string[]
-  private readonly onChange: () => void
-  private readonly timer: NodeJS.Timeout
+  private readonly scope: Scope
+  private readonly debounceTimer: Timer
   /** Bounded by the files and their links. */
   private watchers: readonly FSWatcher[] = []
-  private debounceTimer: NodeJS.Timeout | undefined
 
   /** @param onChange reloads the files. It may be called when nothing has changed. */
-  constructor(paths: readonly string[], onChange: () => void) {
+  constructor(parent: Scope, paths: readonly string[], onChange: () => unknown) {
     this.paths = paths
-    this.onChange = onChange
-    this.timer = setInterval(() => {
+    this.scope = parent.child(NO_WAIT)
+    const reload = (): unknown => {
       this.rewatch()
-      onChange()
-    }, POLL_INTERVAL_MS).unref()
+      return onChange()
+    }
+    this.debounceTimer = this.scope.timer(reload)
+    this.scope.every(POLL_INTERVAL_MS, reload)
     this.rewatch()
     activeWatches.add(this)
+    this.scope.defer(() => {
+      activeWatches.delete(this)
+      for (const watcher of this.watchers) watcher.close()
+    })
   }
 
+  /** Ends the watch before its parent scope closes. */
   close(): void {
-    activeWatches.delete(this)
-    clearInterval(this.timer)
-    clearTimeout(this.debounceTimer)
-    for (const watcher of this.watchers) watcher.close()
+    void this.scope.close()
   }
 
   scheduleReload(): void {
-    this.debounceTimer ??= setTimeout(() => {
-      this.debounceTimer = undefined
-      this.rewatch()
-      this.onChange()
-    }, DEBOUNCE_MS).unref()
+    this.debounceTimer.start(DEBOUNCE_MS)
   }
 
   /**

@@ -10,10 +10,24 @@ type ScopeClock = Pick<ServiceClock, 'now' | 'after'>
 /** If an action returns a promise, the scope handles its rejection. Other results are ignored. */
 type Action = () => unknown
 
+/** A task timeout for a scope whose tasks may hang, such as DNS lookups: `close` does not wait. */
+export const NO_WAIT: Millis = 0
+
+/** A one-shot timer that can be started again. It has at most one pending run. */
+export interface Timer {
+  readonly isPending: boolean
+  /** Does nothing if a run is pending, so a burst of calls causes one run. */
+  start(delayMs: Millis): void
+  /** Replaces the pending run, if any. */
+  restart(delayMs: Millis): void
+  cancel(): void
+}
+
 export class Scope {
   private readonly clock: ScopeClock
   private readonly reportError: (error: unknown) => void
   private readonly taskTimeoutMs: Millis | undefined
+  // oxlint-disable-next-line murmur/scoped -- this is the scope's own signal
   private readonly controller = new AbortController()
   /** Functions that cancel the pending timers and sleeps. Bounded by the owner. */
   private readonly cancellations = new Set<() => void>()
@@ -80,7 +94,8 @@ export class Scope {
   }
 
   /**
-   * Runs a task once after a delay, unless the scope closes first.
+   * Runs a task once after a delay, unless the scope closes first. A delay of 0 means the end of
+   * this event loop tick.
    * @returns a function that cancels the timer
    */
   after(delayMs: Millis, task: Action): () => void {
@@ -97,16 +112,46 @@ export class Scope {
     return cancel
   }
 
+  /** Creates a timer that is not started yet. */
+  timer(task: Action): Timer {
+    let cancelRun: (() => void) | undefined
+    const run = (): unknown => {
+      cancelRun = undefined
+      return task()
+    }
+    return {
+      get isPending() {
+        return cancelRun !== undefined
+      },
+      start: (delayMs) => void (cancelRun ??= this.after(delayMs, run)),
+      restart: (delayMs) => {
+        cancelRun?.()
+        cancelRun = this.after(delayMs, run)
+      },
+      cancel: () => {
+        cancelRun?.()
+        cancelRun = undefined
+      },
+    }
+  }
+
   /**
    * Runs a task repeatedly until the scope closes. The interval starts when the previous run has
    * ended, successfully or not, so runs never overlap.
+   * @returns a function that ends the repetition earlier
    */
-  every(intervalMs: Millis, task: Action): void {
-    this.after(intervalMs, async () => {
+  every(intervalMs: Millis, task: Action, firstDelayMs = intervalMs): () => void {
+    let isCancelled = false
+    const timer = this.timer(async () => {
       const running = this.run(task)
       if (running !== undefined) await running
-      this.every(intervalMs, task)
+      if (!isCancelled) timer.start(intervalMs)
     })
+    timer.start(firstDelayMs)
+    return () => {
+      isCancelled = true
+      timer.cancel()
+    }
   }
 
   /** Resolves to true after the delay, or to false as soon as the scope closes. */
@@ -162,7 +207,8 @@ export class Scope {
     }
     this.cleanups.clear()
     if (this.taskTimeoutMs === undefined) await this.waitForTasks()
-    else await withTimeout(this.waitForTasks(), this.taskTimeoutMs, this.clock.after)
+    else if (this.taskTimeoutMs !== NO_WAIT)
+      await withTimeout(this.waitForTasks(), this.taskTimeoutMs, this.clock.after)
   }
 
   private async waitForTasks(): Promise<void> {

@@ -41,6 +41,7 @@ function openChannels(host: Host): ChannelsState {
   const getRpc = (): ApplicationRpc => (rpc ??= openApplicationRpc(host))
   const getChannels = (): Channels =>
     (channels ??= new Channels({
+      scope,
       get hostId() {
         return node.self
       },

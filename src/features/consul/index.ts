@@ -24,7 +24,8 @@ export const feature: Feature<ConsulState> = {
   async listen({ configuration, log, scope, access, host: started }) {
     const [host, port] = splitValidAddress(configuration.consul)
     const { openConsul } = await import('./agent/listener.js')
-    const listener = await openConsul({ host, port }, started.then(createConsulSources), access)
+    const sources = started.then(createConsulSources)
+    const listener = await openConsul(scope, { host, port }, sources, access)
     scope.deferTask(() => listener.close())
     const { address } = listener
     if (access !== undefined && isBeyondLoopback(address))

@@ -37,21 +37,12 @@ export const feature: Feature<KvState> = {
 }
 
 async function openDataPlane(host: Host): Promise<AgentDataPlane> {
-  const { configuration, node, transport, address, log, options } = host
-  if (configuration.ownData) {
+  if (host.configuration.ownData) {
     const { openExternalDataPlane } = await import('./agent/external-data-plane.js')
-    return openExternalDataPlane(configuration, node, transport, address, node.self)
+    return openExternalDataPlane(host)
   }
   const { openEmbeddedDataPlane } = await import('./agent/rows-data-plane.js')
-  return openEmbeddedDataPlane(
-    configuration,
-    node,
-    transport,
-    address,
-    node.self,
-    log,
-    options.storage,
-  )
+  return openEmbeddedDataPlane(host)
 }
 
 function createHooks(host: Host, plane: AgentDataPlane): DataPlaneHooks {

@@ -61,7 +61,7 @@ export const feature: Feature<LocksState> = {
 
   routes(sources) {
     const { locks } = sources.features.get(feature)
-    return [createLockHandlers(locks, sources), createLockReportHandlers(locks)]
+    return [createLockHandlers(locks, sources), createLockReportHandlers(sources.scope, locks)]
   },
 
   metrics({ features }, report) {
@@ -75,6 +75,7 @@ export const feature: Feature<LocksState> = {
 function openLocks(host: Host): LocksState {
   const { node, findings, scope } = host
   const locks = new AgentLocks({
+    scope,
     command: (command) => host.command(command),
     heldUntil: () => node.locksHeldUntil,
     record: () => node.namedRecord?.record,

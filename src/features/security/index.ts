@@ -8,23 +8,24 @@ import { detectOneSidedEncryption } from './encryption/one-sided-encryption.js'
 
 export const feature: Feature = {
   security: {
-    async openAccessControl({ configuration, log }) {
+    async openAccessControl({ configuration, log, scope }) {
       const { openAccessControl } = await import('./api/access.js')
-      return openAccessControl(configuration.tokensFile, (level, text) => log.say(level, text))
+      return openAccessControl(scope, configuration.tokensFile, (level, text) =>
+        log.say(level, text),
+      )
     },
 
-    async openCertificate({ configuration, log }) {
+    async openCertificate({ configuration, log, scope }) {
       const { openCertificate } = await import('./api/certificate.js')
-      return openCertificate(configuration, (level, text) => log.say(level, text))
+      return openCertificate(scope, configuration, (level, text) => log.say(level, text))
     },
 
     async openEncryption({ configuration, log, scope }) {
       const { Encryption } = await import('./encryption/encryption.js')
       const isOwn = configuration.keyring === getManagedKeyringPath(configuration.dataDir)
-      const encryption = await Encryption.open({ ...configuration, isOwn }, (level, text) =>
+      const encryption = await Encryption.open(scope, { ...configuration, isOwn }, (level, text) =>
         log.say(level, text),
       )
-      scope.defer(() => encryption.close())
       return {
         cipher: encryption.shield,
         get counters() {

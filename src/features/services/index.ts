@@ -72,13 +72,13 @@ export const feature: Feature<ServicesState> = {
 function openServices(host: Host): ServicesState {
   const { configuration, findings, scope } = host
   const catalogue = new Catalogue({
-    sleep: (delayMs) => scope.sleep(delayMs),
+    scope,
     node: () => host.node,
     emit: (event, { node: name, hostId }, details) => host.emit(event, details, { name, hostId }),
   })
   host.subscribe((event) => catalogue.handleMemberEvent(event))
-  scope.defer(() => catalogue.close())
   const local = new LocalServices({
+    scope,
     address: () => host.address,
     publish: (key, value) => host.publish(key, value),
     quota: () => configuration.gossip.factQuota,

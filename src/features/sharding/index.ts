@@ -68,6 +68,7 @@ export const feature: Feature<ShardingState> = {
 function createShareHost(host: Host): ShareHost {
   const { node, address, owners, sources } = host
   return {
+    scope: host.scope,
     get hostId() {
       return node.self
     },

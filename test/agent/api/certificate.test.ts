@@ -20,6 +20,7 @@ import { createGrant } from '../../../src/features/security/api/grants.js'
 import { buildCommand } from '../../cli/live-cluster.js'
 import { until } from '../../until.js'
 import { expiredPem, initialPem, renewedPem, type Pem } from './certificates.js'
+import { createTestScope } from '../test-scope.js'
 
 const root = new URL('../../../', import.meta.url).pathname
 
@@ -111,6 +112,7 @@ test('the expiry warning starts 14 days ahead and becomes critical after expiry'
   const findingAt = async (end: number, days: number): Promise<unknown> => {
     let finding: Finding | undefined
     const certificate = await openCertificate(
+      createTestScope(),
       files,
       () => undefined,
       () => end - days * DAY,

@@ -4,10 +4,16 @@ import { createServer, request, type IncomingMessage, type ServerResponse } from
 import { assertDefined } from '../../../src/base/assert.js'
 import { StreamSet } from '../../../src/agent/api/stream-set.js'
 import { until } from '../../until.js'
+import { createTestScope } from '../test-scope.js'
 
 test('a persistent stream stays open, with a bounded buffer, while its client does not read', async () => {
   const beat = 'x'.repeat(1 << 16)
-  const listeners = new StreamSet(1 << 20, 1, { type: 'text/plain', beat, every: 1, held: true })
+  const listeners = new StreamSet(createTestScope(), 1 << 20, 1, {
+    type: 'text/plain',
+    beat,
+    every: 1,
+    held: true,
+  })
   let stream: ServerResponse | undefined
   let gone = false
   const server = createServer((_, response) => {
@@ -55,7 +61,7 @@ async function openStream(listeners: StreamSet) {
 }
 
 test('a client that reads survives repeated bursts above the buffer limit', async () => {
-  const listeners = new StreamSet(1000)
+  const listeners = new StreamSet(createTestScope(), 1000)
   const { stream, answer, close } = await openStream(listeners)
   let size = 0
   answer.on('data', (piece: Uint8Array) => (size += piece.length))
@@ -69,7 +75,7 @@ test('a client that reads survives repeated bursts above the buffer limit', asyn
 })
 
 test('a client that does not read is disconnected, even if the data comes in bursts', async () => {
-  const listeners = new StreamSet(1000)
+  const listeners = new StreamSet(createTestScope(), 1000)
   const { stream, close } = await openStream(listeners)
   for (let turn = 0; turn < 100 && !stream.destroyed; turn++) {
     for (let i = 0; i < 10; i++) listeners.write(stream, 'x'.repeat(100_000))

@@ -12,6 +12,7 @@ import { recoverRing } from '../../../src/cluster/changes/recovery.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
+import { createTestScope } from '../test-scope.js'
 
 function withNewKeyspace(record: EncodedRecord, name: string): EncodedRecord {
   return applyChanges(record, [
@@ -38,7 +39,10 @@ const lostHistory = [
 let history: readonly EncodedRecord[] = []
 let recalls = false
 const journal = new Journal({ name: 'n1', hostId: hostIdFor('n1') }, () => 0)
-const stream = new RecordStream(journal, () => ({ history, isFetchingHistory: recalls }))
+const stream = new RecordStream(createTestScope(), journal, () => ({
+  history,
+  isFetchingHistory: recalls,
+}))
 let server: Server
 let url = ''
 

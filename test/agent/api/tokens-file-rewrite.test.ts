@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { openAccessControl } from '../../../src/features/security/api/access.js'
 import { createGrant } from '../../../src/features/security/api/grants.js'
 import { reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
+import { createTestScope } from '../test-scope.js'
 
 let base = ''
 
@@ -32,7 +33,8 @@ test('a token is revoked only if it stays absent from the file', async () => {
   const file = join(base, 'tokens')
   const { token, line } = createGrant('ann', 'read')
   writeFileSync(file, line)
-  const access = await openAccessControl(file, () => undefined)
+  const scope = createTestScope()
+  const access = await openAccessControl(scope, file, () => undefined)
   const request = new IncomingMessage(new Socket())
   request.headers.authorization = `Bearer ${token}`
   const write = async (text: string): Promise<void> => {
@@ -49,5 +51,5 @@ test('a token is revoked only if it stays absent from the file', async () => {
   await write('')
   for (let waits = 0; isKnown() && waits < 100; waits++) await advanceTime(500)
   expect(isKnown()).toBe(false)
-  access.close()
+  await scope.close()
 })

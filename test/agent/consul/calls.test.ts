@@ -14,6 +14,7 @@ import { machineClock } from '../../../src/agent/system/clock.js'
 import { MAX_REGISTER_VALUE_BYTES } from '../../../src/cluster/locks/lock.js'
 import { noServices } from '../services/no-services.js'
 import { FakeValueRegister } from './fake-value-register.js'
+import { createTestScope } from '../test-scope.js'
 
 const SESSION_REQUEST = {
   name: 'shop-pg1',
@@ -40,7 +41,12 @@ function openListener(access?: AccessControl): Promise<ConsulListener> {
     services: noServices,
   }
   const sources = { ...agent, locks: store }
-  return openConsul({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources), access)
+  return openConsul(
+    createTestScope(),
+    { host: '127.0.0.1', port: 0 },
+    Promise.resolve(sources),
+    access,
+  )
 }
 
 beforeEach(async () => {
@@ -333,7 +339,8 @@ test('with a tokens file, each route requires a token with the right role', asyn
   const [rows, read] = [createGrant('patroni', 'rows'), createGrant('someone', 'read')]
   const operate = createGrant('web', 'operate')
   await writeFile(join(folder, 'tokens'), `${rows.line}\n${read.line}\n${operate.line}\n`)
-  const access = await openAccessControl(join(folder, 'tokens'), () => undefined)
+  const scope = createTestScope()
+  const access = await openAccessControl(scope, join(folder, 'tokens'), () => undefined)
   const listener = await openListener(access)
   listeners.push(listener)
   const statusWith = async (
@@ -362,6 +369,6 @@ test('with a tokens file, each route requires a token with the right role', asyn
   expect(await putWithEachRole('service/deregister/web', 'Patroni/4')).toEqual([403, 200, 200])
   expect(await putWithEachRole('service/deregister/web')).toEqual([403, 403, 200])
   expect(await putWithEachRole('check/pass/service:web')).toEqual([403, 403, 404])
-  access.close()
+  await scope.close()
   await rm(folder, { recursive: true })
 })

@@ -15,6 +15,7 @@ import { noServices } from '../services/no-services.js'
 import { VirtualPromises } from '../../../simulations/data/virtual-promises.js'
 import { injectDisturbance, type Disturbance } from '../../../simulations/disturbance.js'
 import { LockWorld, type VirtualLockHost } from '../../../simulations/locks/lock-world.js'
+import { createTestScope } from '../test-scope.js'
 
 /** The TTL that Patroni requests. As in Consul, a session lasts twice as long after a renewal. */
 const SESSION_TTL = '10s'
@@ -102,6 +103,7 @@ class PatroniSimulation implements PatroniOutcome {
     const random = this.random.fork(`${host.name} ${life}`)
     const clock = this.createClock(host, life)
     const registry = new ConsulStore({
+      scope: createTestScope(clock),
       locks: {
         read: (name, seen, waits) =>
           this.sendCommand(host, { kind: 'lock.read', name, seen, waits }),

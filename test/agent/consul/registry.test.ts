@@ -17,6 +17,7 @@ import { ConsulStore } from '../../../src/features/consul/agent/consul-store.js'
 import { UNRESERVED_BYTES } from '../../../src/features/consul/agent/capacity.js'
 import { until } from '../../until.js'
 import { FakeValueRegister } from './fake-value-register.js'
+import { createTestScope } from '../test-scope.js'
 
 const SESSION_OPTIONS = { name: 'shop-pg1', ttl: 50, behavior: 'delete' } as const
 
@@ -27,6 +28,7 @@ let primaries: string[] = []
 
 function createRegistry(wall = (): number => Date.now()): ConsulStore {
   const made = new ConsulStore({
+    scope: createTestScope(),
     locks: store,
     clock: machineClock,
     random: () => 0,

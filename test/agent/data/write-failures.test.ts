@@ -24,6 +24,7 @@ import { raiseWatermarksTo } from '../../../src/features/kv/core/store/repair-wa
 import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'
 import { createRow, createRows, StreamingTestCluster } from './streaming-fixtures.js'
+import { createTestScope } from '../test-scope.js'
 
 let directory = ''
 
@@ -56,7 +57,8 @@ test('low disk space is reported once, before any write, and clears when space i
     ...diskOptions,
     heard: health.onWriteResult,
   })
-  health.start(findings, () => storage.probe())
+  const probing = createTestScope()
+  health.start(probing, findings, () => storage.probe())
   await storage.probe()
   free = 999
   await expect(storage.write([{ key: Buffer.from('a'), value: null }])).rejects.toMatchObject({
@@ -70,7 +72,7 @@ test('low disk space is reported once, before any write, and clears when space i
   expect(activeFindings).toEqual([])
   expect(log.map((line) => line.split(' ')[0])).toEqual(['error', 'info'])
   expect(health.writeFailures).toBe(3)
-  health.stop()
+  void probing.close()
   await storage.close()
 })
 
@@ -101,8 +103,9 @@ test.each(['LevelDB', 'an engine'])(
       raiseWatermarksTo({ writeBarrier: 1, purgeWatermark: 1 }),
     )
     freeBytes = 64 * MIB
-    health.start(findings, () => storage.probe())
-    health.stop()
+    const probing = createTestScope()
+    health.start(probing, findings, () => storage.probe())
+    void probing.close()
     await storage.probe()
     cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
     await until(() => cleaner.counts.dropped === 10, 'rows to be dropped')
@@ -170,7 +173,8 @@ test('a hung disk is reported until a write completes', async () => {
     patience: 5,
     heard: health.onWriteResult,
   })
-  health.start(findings, () => file.probe())
+  const probing = createTestScope()
+  health.start(probing, findings, () => file.probe())
   await file.probe()
   const sync = deferred<undefined>()
   const write = file.write(0, () => sync.promise)
@@ -181,14 +185,15 @@ test('a hung disk is reported until a write completes', async () => {
   sync.resolve(undefined)
   await write
   expect(activeFindings).toEqual([])
-  health.stop()
+  void probing.close()
   await file.close()
 })
 
 test('running out of file descriptors is reported with advice to raise the limit', () => {
   const { activeFindings, findings, health } = createHealthRecorder()
-  health.start(findings, () => Promise.resolve())
-  health.stop()
+  const probing = createTestScope()
+  health.start(probing, findings, () => Promise.resolve())
+  void probing.close()
   health.onWriteResult(
     toStorageError(directory, new Error('IO error: 000005.ldb: Too many open files')),
   )

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { KeyRotation } from '../../../src/features/security/encryption/key-rotation.js'
 import { generateKey, type Keyring } from '../../../src/agent/keys/keyring.js'
+import { createTestScope } from '../test-scope.js'
 
 beforeEach(() => {
   jest.useFakeTimers()
@@ -14,7 +15,8 @@ afterEach(() => {
 test('a single agent finishes the rotation although it is triggered again during a keyring write', async () => {
   const first = generateKey([])
   let keyring: Keyring = { keys: [first, generateKey([first.id])], mode: undefined }
-  const exchange = new KeyRotation({
+  const scope = createTestScope()
+  const rotation = new KeyRotation(scope, {
     keyring: () => keyring,
     view: () => ({ members: [], self: 'a' }) as never,
     ring: () => ['a'],
@@ -22,19 +24,20 @@ test('a single agent finishes the rotation although it is triggered again during
     write: async (keys) => {
       await Promise.resolve()
       keyring = { ...keyring, keys }
-      exchange.scheduleStep()
+      rotation.scheduleStep()
     },
   })
-  exchange.scheduleStep()
+  rotation.scheduleStep()
   await jest.advanceTimersByTimeAsync(5000)
   expect(keyring.keys.map(({ id }) => id)).toEqual([2])
-  exchange.close()
+  await scope.close()
 })
 
 test('a queued rotation step does not run after close', async () => {
   const first = generateKey([])
   const written: number[] = []
-  const exchange = new KeyRotation({
+  const scope = createTestScope()
+  const rotation = new KeyRotation(scope, {
     keyring: () => ({ keys: [first, generateKey([first.id])], mode: undefined }),
     view: () => ({ members: [], self: 'a' }) as never,
     ring: () => ['a'],
@@ -44,11 +47,11 @@ test('a queued rotation step does not run after close', async () => {
       return new Promise((resolve) => setTimeout(resolve, 2000))
     },
   })
-  exchange.scheduleStep()
+  rotation.scheduleStep()
   await jest.advanceTimersByTimeAsync(1000)
-  exchange.scheduleStep()
+  rotation.scheduleStep()
   await jest.advanceTimersByTimeAsync(1000)
-  exchange.close()
+  await scope.close()
   await jest.advanceTimersByTimeAsync(5000)
   expect(written).toHaveLength(1)
 })

@@ -13,15 +13,13 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  KeyringWatch,
-  openKeyring,
-} from '../../../src/agent/disk/keyring-file.js'
+import { watchKeyring, openKeyring } from '../../../src/agent/disk/keyring-file.js'
 import { parseKeyring } from '../../../src/agent/keys/keyring.js'
 import { ensureKeyring } from '../../../src/features/security/cli/keyring-commands.js'
 import { runCli as run } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'
+import { createTestScope } from '../test-scope.js'
 
 let directory = ''
 let file = ''
@@ -133,7 +131,8 @@ test('a root-owned keyring may be group-readable if the agent is not root', asyn
 test('the watcher sees in-place edits and renames, and reports an invalid file', async () => {
   writeFileSync(file, `1 ${KEY_A}\n`, { mode: 0o600 })
   const notifications: string[] = []
-  const watch = new KeyringWatch(file, {
+  const scope = createTestScope()
+  watchKeyring(scope, file, {
     onRead: ({ keys }) => notifications.push(keys.map(({ id }) => id).join()),
     onError: ({ code }) => notifications.push(code),
   })
@@ -146,7 +145,7 @@ test('the watcher sees in-place edits and renames, and reports an invalid file',
     writeFileSync(file, 'no key')
     await until(() => notifications.includes('keyring.damaged'))
   } finally {
-    watch.close()
+    await scope.close()
   }
 })
 
@@ -159,7 +158,8 @@ test('the keyring is polled every 30 s in case no file event fires', async () =>
   linkSync(real, link)
   jest.useFakeTimers()
   const notifications: string[] = []
-  const watch = new KeyringWatch(link, {
+  const scope = createTestScope()
+  watchKeyring(scope, link, {
     onRead: ({ keys }) => notifications.push(keys.map(({ id }) => id).join()),
     onError: ({ code }) => notifications.push(code),
   })
@@ -176,7 +176,7 @@ test('the keyring is polled every 30 s in case no file event fires', async () =>
     writeFileSync(real, `2 ${KEY_B}\n`)
     expect(await next(3)).toBe('2')
   } finally {
-    watch.close()
+    await scope.close()
     jest.useRealTimers()
   }
 })

@@ -26,6 +26,7 @@ import { bindSockets } from '../../../src/agent/net/sockets.js'
 import { AgentTransport } from '../../../src/agent/net/transport.js'
 import { until } from '../../until.js'
 import { certificate, certificateKey } from './certificate.js'
+import { createTestScope } from '../test-scope.js'
 
 const cleanups: (() => void)[] = []
 
@@ -48,8 +49,9 @@ function createCipher(
   mode: Mode = 'require',
   cluster = 'orders',
 ): CipherFixture {
-  const refusals = new TrafficRejections(() => undefined)
-  cleanups.push(() => refusals.close())
+  const scope = createTestScope()
+  const refusals = new TrafficRejections(scope, () => undefined)
+  cleanups.push(() => void scope.close())
   const counts = (): Partial<Record<TrafficRejectionReason, number>> => {
     const found: Partial<Record<TrafficRejectionReason, number>> = {}
     for (const why of TRAFFIC_REJECTION_REASONS)

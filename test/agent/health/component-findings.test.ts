@@ -11,6 +11,7 @@ import type { FindingReporter } from '../../../src/agent/health/local-findings.j
 import { reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
 import type { GossipView } from '../../../src/gossip/view.js'
 import { until } from '../../until.js'
+import { createTestScope } from '../test-scope.js'
 
 let base = ''
 const activeCodes = new Set<string>()
@@ -53,12 +54,13 @@ async function expectFindingWhileBroken(
 test('an invalid tokens file raises tokens.refused until it is fixed', async () => {
   const path = join(base, 'tokens')
   writeFileSync(path, createGrant('ann', 'read').line, { mode: 0o600 })
-  const access = await openAccessControl(path, noop)
+  const scope = createTestScope()
+  const access = await openAccessControl(scope, path, noop)
   access.begin(findings)
   try {
     await expectFindingWhileBroken('tokens.refused', path, 'no grant\n')
   } finally {
-    access.close()
+    await scope.close()
   }
 })
 
@@ -79,8 +81,9 @@ test('a peer with an unknown key raises key.unknown until the key is added', asy
   writeFileSync(theirs, two ?? '', { mode: 0o600 })
   const settings = { encryption: 'require', cluster: 'c' } as const
   const listeners = process.listenerCount('SIGCONT')
-  const encryption = await Encryption.open({ ...settings, keyring: path }, noop)
-  const peer = await Encryption.open({ ...settings, keyring: theirs }, noop)
+  const scope = createTestScope()
+  const encryption = await Encryption.open(scope, { ...settings, keyring: path }, noop)
+  const peer = await Encryption.open(scope, { ...settings, keyring: theirs }, noop)
   encryption.start({ ...encryptionDeps, isPeer: () => true })
   try {
     // All agents share one SIGCONT listener. With one each, Node.js would warn of a leak.
@@ -91,8 +94,7 @@ test('a peer with an unknown key raises key.unknown until the key is added', asy
     await encryption.reloadKeyring()
     expect(activeCodes.has('key.unknown')).toBe(false)
   } finally {
-    encryption.close()
-    peer.close()
+    await scope.close()
   }
 })
 
@@ -100,19 +102,21 @@ test('a missing keyring raises keyring.refused until it is restored', async () =
   const path = join(base, 'ring')
   writeFileSync(path, `1 ${'1'.repeat(64)}\n`, { mode: 0o600 })
   const settings = { keyring: path, encryption: 'require', cluster: 'c' } as const
-  const encryption = await Encryption.open(settings, noop)
+  const scope = createTestScope()
+  const encryption = await Encryption.open(scope, settings, noop)
   encryption.start({ ...encryptionDeps, isPeer: () => false })
   try {
     await expectFindingWhileBroken('keyring.refused', path, undefined)
   } finally {
-    encryption.close()
+    await scope.close()
   }
 })
 
 test('an engine that truncates scans raises rows.engine', () => {
   const health = new StorageHealth(noop)
-  health.start(findings, () => Promise.resolve())
+  const scope = createTestScope()
+  health.start(scope, findings, () => Promise.resolve())
   health.onTruncatedRange()
-  health.stop()
+  void scope.close()
   expect([...activeCodes]).toEqual(['rows.engine'])
 })

@@ -15,6 +15,7 @@ import {
 } from '../../../src/cluster/reports/findings-metadata.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
 import type { MemberView } from '../../../src/gossip/view.js'
+import { createTestScope } from '../test-scope.js'
 
 const diskFinding = createFinding('disk.failing', { error: 'ENOSPC' })
 
@@ -31,7 +32,7 @@ test("a finding is published once, shown with its node's name, and withdrawn whe
   jest.useFakeTimers()
   try {
     const values: (Uint8Array | null)[] = []
-    const findings = new LocalFindings((command: NodeCommand) => {
+    const findings = new LocalFindings(createTestScope(), (command: NodeCommand) => {
       if (command.kind === 'publish') values.push(command.value)
       return undefined
     })
@@ -62,7 +63,7 @@ test('repaired corruption is reported for a day, and unrepaired corruption indef
   jest.useFakeTimers()
   try {
     const values: (Uint8Array | null)[] = []
-    const findings = new LocalFindings((command: NodeCommand) => {
+    const findings = new LocalFindings(createTestScope(), (command: NodeCommand) => {
       if (command.kind === 'publish') values.push(command.value)
       return undefined
     })
@@ -89,7 +90,7 @@ test('a finding rejected by the metadata quota is published again later', () => 
     const command = jest.fn<(command: NodeCommand) => string | undefined>(() =>
       commandResults.shift(),
     )
-    new LocalFindings(command).report(diskFinding)
+    new LocalFindings(createTestScope(), command).report(diskFinding)
     jest.advanceTimersByTime(1000)
     expect(command).toHaveBeenCalledTimes(1)
     jest.runAllTimers()

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createPauseReporter } from '../../../src/agent/health/process-pauses.js'
 import type { Finding, FindingCode } from '../../../src/cluster/reports/finding.js'
+import { createTestScope } from '../test-scope.js'
 
 const MINUTE = 60_000
 
@@ -15,7 +16,8 @@ afterEach(() => {
 test('three long pauses in five minutes raise node.stalled, which updates once a minute and then clears', () => {
   const reports: object[] = []
   const findings = new Map<FindingCode, Finding>()
-  const stalls = createPauseReporter(
+  const recordPause = createPauseReporter(
+    createTestScope(),
     {
       report: (finding) => {
         reports.push(finding.evidence)
@@ -27,7 +29,7 @@ test('three long pauses in five minutes raise node.stalled, which updates once a
   )
   const stall = (millis: number): void => {
     jest.advanceTimersByTime(5000)
-    stalls.recordPause(millis)
+    recordPause(millis)
   }
   for (const millis of [900, 1500, 300, 1600, 900]) stall(millis)
   expect(reports).toEqual([])
@@ -38,5 +40,4 @@ test('three long pauses in five minutes raise node.stalled, which updates once a
   expect([...findings.keys()]).toEqual(['node.stalled'])
   jest.advanceTimersByTime(5 * MINUTE)
   expect([...findings.keys()]).toEqual([])
-  stalls.close()
 })

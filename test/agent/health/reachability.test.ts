@@ -47,7 +47,7 @@ function createFixture(
     identity: () => ({ ...member, ...overrides }) as unknown as Identity,
     evidence: () => evidence,
     now: () => NOW,
-    sleep: () => Promise.resolve(),
+    sleep: () => Promise.resolve(true),
     canSendTo: (to) => new EndpointParser(4).getEndpoint(to) !== null,
     isRejectedBy: () => Promise.resolve(false),
     routesToSelf: (seed) => Promise.resolve(selfAddresses.has(seed)),

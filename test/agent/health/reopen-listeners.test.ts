@@ -13,6 +13,7 @@ import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { startListenerWatchdog } from '../../../src/agent/health/listener-watchdog.js'
 import { until } from '../../until.js'
+import { createTestScope } from '../test-scope.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-upkeep-'))
 const socketDir = join(folder, 'run')
@@ -145,13 +146,14 @@ test('address.shut also clears if the socket file is restored', async () => {
   const say = (what: string) => () => void calls.push(what)
   const findings = { report: say('found'), clear: say('over') }
   jest.useFakeTimers()
-  const end = startListenerWatchdog([listener], {
+  const scope = createTestScope()
+  startListenerWatchdog(scope, [listener], {
     onClosed: say('shut'),
     onReopened: say('opened'),
     findings,
   })
   await jest.advanceTimersByTimeAsync(10_000)
-  await end()
+  await scope.close()
   jest.useRealTimers()
   expect(calls).toEqual(['shut', 'found', 'opened', 'over'])
 })

@@ -19,15 +19,12 @@ import {
   encodeJoinToken,
   decodeJoinToken,
 } from '../../../src/agent/keys/join-token.js'
-import {
-  formatKeyLine,
-  generateKey,
-  parseKeyring,
-} from '../../../src/agent/keys/keyring.js'
+import { formatKeyLine, generateKey, parseKeyring } from '../../../src/agent/keys/keyring.js'
 import { resolveBootstrapOptions } from '../../../src/agent/joining/bootstrap-options.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { createNoRingAdvisor } from '../../../src/agent/health/no-ring-advice.js'
 import { until } from '../../until.js'
+import { createTestScope } from '../test-scope.js'
 
 const [HOME, CWD] = [process.env['HOME'], process.cwd()]
 let base = ''
@@ -405,12 +402,12 @@ test('lock requests without a ring log the cause only once', () => {
   jest.useFakeTimers()
   const events: string[] = []
   const finding = createFinding('ring.none', { silentSeed: { address: 'b:1' } }, ['Start b.'])
-  const ringless = createNoRingAdvisor({
-    whyNoRing: () => finding,
+  const expectRing = createNoRingAdvisor(createTestScope(), {
+    explainNoRing: () => finding,
     log: (text) => events.push(String(text)),
   })
   for (let i = 0; i < 3; i++) {
-    ringless.wanted()
+    expectRing()
     jest.advanceTimersByTime(10_000)
   }
   jest.useRealTimers()

@@ -16,6 +16,7 @@ import type { Share, ShareOptions } from '../../../src/features/sharding/agent/s
 import { SharedGroups } from '../../../src/features/sharding/agent/shared-groups.js'
 import { ApplicationRpc } from '../../../src/features/channels/agent/application-rpc.js'
 import { Ring } from '../../../src/ring/ring.js'
+import { createTestScope } from '../test-scope.js'
 
 const TOKENS_PER_NODE = 16
 
@@ -85,6 +86,7 @@ export class FakeShardCluster {
       serve: () => undefined,
     })
     const shares = new SharedGroups({
+      scope: createTestScope(),
       hostId,
       address: hostId,
       locks: { lock: (name, options) => this.lock(hostId, name, options) },

@@ -8,6 +8,7 @@ import type {
 } from '../../../src/cluster/locks/lock-event.js'
 import type { Holder } from '../../../src/cluster/locks/lock.js'
 import type { LockHost } from '../../../src/features/locks/agent/locks.js'
+import { createTestScope } from '../test-scope.js'
 
 export const fakeHolder: Holder = {
   session: { host: '00000000-0000-4000-8000-000000000001', generation: 1, number: 1, ttl: 10_000 },
@@ -16,6 +17,7 @@ export const fakeHolder: Holder = {
 }
 
 export class FakeVoters implements LockHost {
+  readonly scope = createTestScope()
   readonly commands: LockCommand[] = []
   readonly warnings: string[] = []
   /** If set, no lock is granted, for this reason. */

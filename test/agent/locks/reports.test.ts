@@ -9,6 +9,7 @@ import type { RouteRequest } from '../../../src/agent/api/route-handler.js'
 import type { AgentLocks } from '../../../src/features/locks/agent/locks.js'
 import { until } from '../../until.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
+import { createTestScope } from '../test-scope.js'
 
 /** Fakes the lock listing. `held` maps each lock name to the number of the node that holds it. */
 function createFakeLocks(held: Map<string, number>) {
@@ -26,7 +27,10 @@ function createFakeLocks(held: Map<string, number>) {
   const { record } = bootstrapRing('n1', 'n2')
   return {
     asked: calls,
-    locks: { list, host: { record: () => record } } as unknown as AgentLocks,
+    locks: {
+      list,
+      host: { record: () => record },
+    } as unknown as AgentLocks,
   }
 }
 
@@ -43,7 +47,7 @@ test('listing the locks of one holder is paginated and needs few voter queries',
   for (const name of generateNames('b', 5000)) held.set(name, 2)
   held.set('c1', 1).set('c2', 1)
   const { asked: calls, locks } = createFakeLocks(held)
-  const { handlers } = createLockReportHandlers(locks)
+  const { handlers } = createLockReportHandlers(createTestScope(), locks)
   const page = await handlers['GET /v1/locks'](createRequest({ holder: 'n1' }))
   const { body } = page as { body: { locks: { name: string }[]; next: string | null } }
   expect([body.locks.length, body.locks.at(-1)?.name, body.next]).toEqual([1000, 'c1', 'c1'])
@@ -55,7 +59,7 @@ test('listing the locks of one holder is paginated and needs few voter queries',
 test('a lock that drops out of the watch window is not reported as free', async () => {
   const held = new Map(generateNames('b', MAX_WATCHED_LOCKS).map((name) => [name, 1]))
   const { locks } = createFakeLocks(held)
-  const { handlers, close } = createLockReportHandlers(locks)
+  const { handlers, close } = createLockReportHandlers(createTestScope(), locks)
   const events: { event: string; held: { name: string }[]; free: string[] }[] = []
   const write = (text: string): void => {
     if (text.includes('"locks"')) events.push(JSON.parse(text) as (typeof events)[0])

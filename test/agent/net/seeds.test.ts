@@ -9,6 +9,7 @@ import { computeReadiness, type ReadinessInputs } from '../../../src/agent/healt
 import { SeedLookup } from '../../../src/agent/net/seeds.js'
 import { bindSockets, type BoundSockets } from '../../../src/agent/net/sockets.js'
 import { AgentTransport } from '../../../src/agent/net/transport.js'
+import { createTestScope } from '../test-scope.js'
 
 type DnsRecords = Record<string, readonly string[] | undefined>
 
@@ -32,7 +33,7 @@ function createSeedLookup(
     services: (name: string) =>
       Promise.resolve((names[name] ?? []).map((target) => ({ name: target, port: 7000 }))),
   }
-  const list = new SeedLookup({
+  const list = new SeedLookup(createTestScope(), {
     seeds,
     isSelf: (address) => address === '10.0.0.9:7946',
     canSendTo: sendsTo,
@@ -268,7 +269,7 @@ test('an unresolvable SRV target does not affect the other targets', async () =>
 
 test('a hung DNS lookup does not delay numeric seeds', async () => {
   const told: unknown[] = []
-  const list = new SeedLookup({
+  const list = new SeedLookup(createTestScope(), {
     seeds: ['seed.example:7946', '10.0.0.9:7946', '10.0.0.1:7946'],
     isSelf: (address) => address === '10.0.0.9:7946',
     canSendTo: () => true,

@@ -17,6 +17,7 @@ import {
   encodeServices,
   encodeServiceHealth,
 } from '../../../src/cluster/reports/service-metadata.js'
+import { createTestScope } from '../test-scope.js'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
 
@@ -30,7 +31,7 @@ function createFixture() {
   const node = assertDefined(world.host('n1').node, 'the first node')
   const events: string[] = []
   const catalogue = new Catalogue({
-    sleep: () => Promise.resolve(),
+    scope: createTestScope(),
     node: () => node,
     emit: (event, about, details) =>
       events.push(`${about.node} ${'state' in details ? String(details.state) : event}`),

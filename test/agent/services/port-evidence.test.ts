@@ -12,6 +12,7 @@ import type { ServiceRegistration } from '../../../src/features/services/agent/r
 import { WatchedService } from '../../../src/features/services/agent/watched-service.js'
 import { until } from '../../until.js'
 import { listen } from './servers.js'
+import { createTestScope } from '../test-scope.js'
 
 /** No other test listens here, so a connection to it is refused unless this file has a server. */
 const HOST = '127.0.0.73'
@@ -31,6 +32,7 @@ function createTable(port: number, address: string, inode = '1'): PortTable {
 function watch(fields: Omit<ServiceRegistration, 'name'>, portTable: PortTable | undefined) {
   const registration = { name: 'web', ...fields }
   const service = new WatchedService('web', registration, {
+    scope: createTestScope(),
     host: HOST,
     portTable,
     targets: new CheckTargets([]),

@@ -19,6 +19,7 @@ import { LocalServices } from '../../../src/features/services/agent/services.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
 import { until } from '../../until.js'
 import { createHostNetwork, FOREIGN_ADDRESS } from './host-network.js'
+import { createTestScope } from '../test-scope.js'
 
 const published: { key: string; value: Uint8Array | null }[] = []
 let server: Server
@@ -32,6 +33,7 @@ beforeEach(async () => {
   finding = undefined
   isUpElsewhere = false
   services = new LocalServices({
+    scope: createTestScope(),
     address: () => '127.0.0.1:7946',
     publish: (key, value) => void published.push({ key, value }),
     quota: () => 65_536,

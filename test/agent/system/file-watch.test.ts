@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { FileWatch, reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
 import { until } from '../../until.js'
+import { createTestScope } from '../test-scope.js'
 
 let base = ''
 let watched: FileWatch | undefined
@@ -28,7 +29,7 @@ function startWatching(name: string): (change: () => void) => Promise<void> {
   const path = join(base, name)
   // Created under fake timers, so that periodic polling never fires.
   jest.useFakeTimers()
-  watched = new FileWatch([path], () => notifications++)
+  watched = new FileWatch(createTestScope(), [path], () => notifications++)
   jest.useRealTimers()
   return async (change) => {
     const before = notifications

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
 import { startTimer } from '../../../src/agent/system/clock.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
-import { Scope } from '../../../src/agent/system/scope.js'
+import { NO_WAIT, Scope } from '../../../src/agent/system/scope.js'
 
 const clock = { now: () => Date.now(), after: startTimer }
 const failure = new Error('expected failure')
@@ -78,6 +78,48 @@ test('a cancelled timer does not fire', async () => {
   scope.after(5, fail)()
   await jest.advanceTimersByTimeAsync(10)
   expect(errors).toEqual([])
+})
+
+test('a timer coalesces starts, and a restart replaces the pending run', () => {
+  const timer = scope.timer(() => calls.push(clock.now()))
+  timer.start(10)
+  timer.start(5)
+  jest.advanceTimersByTime(20)
+  expect(timer.isPending).toBe(false)
+  timer.start(5)
+  timer.restart(10)
+  jest.advanceTimersByTime(20)
+  timer.start(5)
+  timer.cancel()
+  jest.advanceTimersByTime(20)
+  expect(calls).toEqual([10, 30])
+})
+
+test('a timer whose task threw can be started again', () => {
+  const timer = scope.timer(fail)
+  for (let run = 0; run < 2; run++) {
+    timer.start(1)
+    jest.advanceTimersByTime(1)
+  }
+  expect(errors).toEqual([failure, failure])
+})
+
+test('a repeating timer honours its first delay, and can be cancelled during a run', async () => {
+  const cancel = scope.every(
+    10,
+    () => {
+      if (calls.push(clock.now()) === 2) cancel()
+    },
+    1,
+  )
+  await jest.advanceTimersByTimeAsync(100)
+  expect(calls).toEqual([1, 11])
+})
+
+test('close does not wait for the tasks of a NO_WAIT scope', async () => {
+  scope.child(NO_WAIT).spawn(() => deferred().promise)
+  await scope.close()
+  expect(jest.getTimerCount()).toBe(0)
 })
 
 test('the runs of a repeating timer do not overlap', async () => {

@@ -34,6 +34,7 @@ import {
 } from './channel-codec.js'
 import { ChannelError } from './channel-error.js'
 import type { ApplicationRpc } from './application-rpc.js'
+import type { Scope, Timer } from '../../../agent/system/scope.js'
 
 /** The application's callbacks for a channel. */
 export interface ChannelOptions {
@@ -94,6 +95,7 @@ export interface ProgramChannel extends Disposable {
 }
 
 export interface ChannelsDeps {
+  readonly scope: Scope
   readonly hostId: HostId
   readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
   endpoint(hostId: HostId): ProgramNode | undefined
@@ -153,14 +155,14 @@ export class Channels implements Service {
   private readonly partialMessages = new Map<HostId, PartialMessage>()
   /** A cache, or undefined after a membership change. Bounded by the cluster's members. */
   private peers: readonly PeerInstance[] | undefined
-  private refreshTimer: NodeJS.Immediate | undefined
+  private readonly refreshTimer: Timer
   private readonly unsubscribe: () => void
   private lastMessageId = 0
   private ownUrl = ''
-  private closed = false
 
   constructor(deps: ChannelsDeps) {
     this.deps = deps
+    this.refreshTimer = deps.scope.timer(() => this.refresh())
     this.unsubscribe = deps.subscribe(({ event }) => {
       if (event.startsWith('member.')) this.scheduleRefresh()
     })
@@ -208,14 +210,12 @@ export class Channels implements Service {
   }
 
   removeChannel(name: string): void {
-    if (this.open.delete(name) && !this.closed) this.publish()
+    if (this.open.delete(name) && !this.deps.scope.isClosed) this.publish()
   }
 
   /** Closes all channels when the agent stops. */
   close(): void {
-    this.closed = true
     this.unsubscribe()
-    clearImmediate(this.refreshTimer)
     for (const channel of this.open.values()) channel.close()
   }
 
@@ -327,13 +327,14 @@ export class Channels implements Service {
   /** Coalesces a burst of membership events into one round of callbacks. */
   private scheduleRefresh(): void {
     this.peers = undefined
-    this.refreshTimer ??= setImmediate(() => {
-      this.refreshTimer = undefined
-      for (const from of this.partialMessages.keys())
-        if ((this.deps.endpoint(from)?.liveness ?? 'down') === 'down')
-          this.partialMessages.delete(from)
-      for (const channel of this.open.values()) channel.notifyMembershipChanges()
-    })
+    this.refreshTimer.start(0)
+  }
+
+  private refresh(): void {
+    for (const from of this.partialMessages.keys())
+      if ((this.deps.endpoint(from)?.liveness ?? 'down') === 'down')
+        this.partialMessages.delete(from)
+    for (const channel of this.open.values()) channel.notifyMembershipChanges()
   }
 }
 

@@ -89,7 +89,6 @@ export class ConsulStore {
   /** Resolves when the document changes. */
   private nextChange = deferred<undefined>()
   private readonly sessions: ReturnType<typeof watchSessions>
-  private readonly stop = new StopSignal()
 
   constructor(options: ConsulStoreOptions) {
     this.options = options
@@ -100,7 +99,7 @@ export class ConsulStore {
     ): Promise<boolean> =>
       this.update((document) => endSession(document, id, renewals), lastRenewedAt)
     this.sessions = watchSessions(options, end)
-    void this.followChanges()
+    options.scope.spawn(() => this.followChanges())
   }
 
   get now(): Millis {
@@ -108,7 +107,7 @@ export class ConsulStore {
   }
 
   get isClosed(): boolean {
-    return this.stop.isStopped
+    return this.options.scope.isClosed
   }
 
   /** The cached document, which may be stale. */
@@ -168,8 +167,7 @@ export class ConsulStore {
   }
 
   close(): void {
-    this.stop.stop()
-    this.sessions.close()
+    void this.options.scope.close()
     this.nextChange.resolve(undefined)
   }
 
@@ -271,14 +269,14 @@ export class ConsulStore {
   }
 
   private async followChanges(): Promise<void> {
-    const { clock } = this.options
+    const { scope } = this.options
     while (!this.isClosed) {
       try {
         await this.refresh(true)
         // The pause leaves the voters' capacity to writers, and coalesces changes.
-        await clock.sleep(FOLLOW_INTERVAL_MS, this.stop)
+        await scope.sleep(FOLLOW_INTERVAL_MS)
       } catch {
-        await clock.sleep(RETRY_DELAY_MS, this.stop)
+        await scope.sleep(RETRY_DELAY_MS)
       }
     }
   }

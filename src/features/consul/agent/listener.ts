@@ -35,6 +35,7 @@ import { isServiceUpdate } from './discovery.js'
 import { ConsulStore } from './consul-store.js'
 import { checkStoreCapacity } from './capacity.js'
 import { findUnwritableDatabases } from './unwritable.js'
+import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
 
 export interface ConsulListener {
   readonly address: Address
@@ -79,6 +80,7 @@ const MAX_REQUESTED_FOLDERS = 64
  * @throws {OperatorError} if the address cannot be bound
  */
 export async function openConsul(
+  scope: Scope,
   place: { readonly host: string; readonly port: number },
   sources: Promise<ConsulSources>,
   access: AccessControl | undefined,
@@ -124,7 +126,7 @@ export async function openConsul(
     const body = await readBody(request, response)
     if (body instanceof HttpResponse) return new HttpResponse(400, getBodyText(body))
     const agent = await sources
-    registry ??= createRegistry(agent, address, access !== undefined)
+    registry ??= createRegistry(scope.child(NO_WAIT), agent, address, access !== undefined)
     const [, folder] = DATABASE_READ_PATTERN.exec(target) ?? []
     if (folder !== undefined && requestedFolders.size < MAX_REQUESTED_FOLDERS)
       requestedFolders.add(folder)
@@ -141,6 +143,7 @@ export async function openConsul(
     // the connection's next request.
     if (url.searchParams.has('index'))
       request.socket.setTimeout(MAX_BLOCKING_WAIT_MS + API_IDLE_TIMEOUT_MS)
+    // oxlint-disable-next-line murmur/scoped -- hot path: once per request
     const disconnected = new AbortController()
     response.once('close', () => {
       if (!response.writableFinished) disconnected.abort()
@@ -211,6 +214,7 @@ function getRequiredRole(method: string, path: string): Role {
  * Called on the first request, so that an agent without a Patroni never has to follow the store.
  */
 function createRegistry(
+  scope: Scope,
   agent: ConsulSources,
   address: Address,
   requiresToken: boolean,
@@ -218,6 +222,7 @@ function createRegistry(
   const { locks, log, journal } = agent
   const generator = createSystemRandom()
   return new ConsulStore({
+    scope,
     locks,
     clock: machineClock,
     wall: wallTime,

@@ -10,6 +10,7 @@ import type { Millis } from '../../../base/machine.js'
 import type { ServiceClock } from '../../../base/timers.js'
 import { MAX_CLOCK_DRIFT } from '../../../cluster/locks/timing.js'
 import type { ConsulDocument } from './document.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 /** All agents try to expire the same session, so a random delay reduces conflicts. */
 const EXPIRY_JITTER_MS: Millis = 100
@@ -25,6 +26,8 @@ export interface ObservedSession {
 }
 
 export interface SessionWatchOptions {
+  /** Runs on `clock`. The store closes it. */
+  readonly scope: Scope
   readonly clock: ServiceClock
   /** Returns a number from 0 to 1. */
   readonly random: () => number
@@ -36,20 +39,18 @@ export interface SessionWatchOptions {
 
 /** @param end ends a session unless it was renewed meanwhile, and returns whether it did */
 export function watchSessions(
-  { clock, random, wall, onExpired }: SessionWatchOptions,
+  { scope, clock, random, wall, onExpired }: SessionWatchOptions,
   end: (id: string, seen: ObservedSession) => Promise<boolean>,
 ) {
   let sessions: ConsulDocument['sessions'] = new Map()
   /** By session ID. Bounded by the sessions in the document. */
   const seen = new Map<string, ObservedSession>()
-  let disarm = (): void => undefined
-  let isClosed = false
+  const expiryTimer = scope.timer(() => expireDueSessions())
 
   const arm = (): void => {
-    disarm()
     const due = Math.min(...[...seen.values()].map(({ dueAt }) => dueAt))
-    if (due === Infinity || isClosed) return
-    disarm = clock.after(Math.max(1, due - clock.now()), () => void expireDueSessions())
+    if (due === Infinity) expiryTimer.cancel()
+    else expiryTimer.restart(Math.max(1, due - clock.now()))
   }
 
   const expireDueSessions = async (): Promise<void> => {
@@ -75,10 +76,6 @@ export function watchSessions(
         seen.set(id, { renewals: session.renewals, heard: wall(), dueAt })
       }
       arm()
-    },
-    close: (): void => {
-      isClosed = true
-      disarm()
     },
   }
 }

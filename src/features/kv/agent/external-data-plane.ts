@@ -3,43 +3,32 @@
  * runs anti-entropy repair between that store and the other replicas, as it does for the embedded
  * store. This module is loaded only with `--own-data`.
  */
-import type { Address } from '../../../base/machine.js'
-import type { Node, NodeCommand } from '../../../cluster/node.js'
+import type { NodeCommand } from '../../../cluster/node.js'
 import { ExternalStore, ExternalStoreView } from '../core/repair/external-store.js'
-import type { HostId } from '../../../gossip/identity.js'
 import type { AgentDataPlane } from './agent-data-plane.js'
 import { machineClock } from '../../../agent/system/clock.js'
-import type { Configuration } from '../../../agent/configuration/configuration.js'
 import { RepairNow } from '../core/repair/repair-now.js'
 import { RepairService, type RepairResponder } from '../core/repair/repair-service.js'
 import { startRepairReports } from './metadata-reports.js'
 import { Repairer } from '../core/repair/repairer.js'
 import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
 import { ServiceRouter } from '../../../base/service-router.js'
-import type { AgentTransport } from '../../../agent/net/transport.js'
+import type { Host } from '../../../agent/feature.js'
 
-export function openExternalDataPlane(
-  { cluster, dc }: Configuration,
-  node: Node,
-  transport: AgentTransport,
-  address: Address,
-  hostId: HostId,
-): AgentDataPlane {
+export function openExternalDataPlane(host: Host): AgentDataPlane {
+  const { node, transport, address, storageScope: scope } = host
+  const { cluster, dc } = host.configuration
   const rpc = createNodeRpc(node, transport, cluster, address)
   transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
-  const clusterView = new ExternalStoreView(node, hostId, dc)
+  const clusterView = new ExternalStoreView(node, node.self, dc)
   let sendCommand: (sendCommand: NodeCommand) => void = () => undefined
-  let stopReport = (): void => undefined
   const store: ExternalStore = new ExternalStore({
     cluster: clusterView,
     sendCommand: (nodeCommand) => sendCommand(nodeCommand),
     segments: () => repairer.segments,
     onReconnected: (peer) => repairer.onReplicaReturned(peer),
     wallTime: Date.now,
-    after: (delayMs, callback) => {
-      const timer = setTimeout(callback, delayMs).unref()
-      return () => clearTimeout(timer)
-    },
+    after: (delayMs, callback) => scope.after(delayMs, callback),
   })
   const { replica } = store
   const responder: RepairResponder = {
@@ -76,15 +65,11 @@ export function openExternalDataPlane(
     serve: (prefix, service) => services.add(prefix, service),
     connect: (nodeCommand) => {
       sendCommand = nodeCommand
-      stopReport = startRepairReports(
-        () => ({ keyspaces: repairer.progress, hints: [] }),
-        sendCommand,
-      )
+      startRepairReports(scope, () => ({ keyspaces: repairer.progress, hints: [] }), sendCommand)
       repairer.start()
     },
     handleEvent: (event) => store.handleEvent(event),
     close: async () => {
-      stopReport()
       repairer.stop()
       await rpc.close()
     },

@@ -36,7 +36,7 @@ const MAX_UNSENT_BYTES = 4 * 1024 * 1024
 const TASK_POLL_INTERVAL_MS: Millis = 5000
 
 export function createExternalStoreHandlers(sources: KvSources) {
-  const stores = new StreamSet(MAX_UNSENT_BYTES, MAX_STORE_SUBSCRIBERS)
+  const stores = new StreamSet(sources.scope, MAX_UNSENT_BYTES, MAX_STORE_SUBSCRIBERS)
   const handlers = {
     'GET /v1/moves/events': ({ query, response }) => {
       if (stores.isFull) {
@@ -80,13 +80,13 @@ function streamStoreTasks(
       if (update.kind === 'drop') send('drop', toCleanupResponse(update.drop, sources))
     }
   }
-  const pollTimer = setInterval(sendUpdates, TASK_POLL_INTERVAL_MS).unref()
+  const stopPolling = sources.scope.every(TASK_POLL_INTERVAL_MS, sendUpdates)
   const unsubscribe = sources.journal.subscribe(({ event }) => {
     if (event.startsWith('ring.')) sendUpdates()
   })
   let unfollow: (() => void) | undefined
   stores.openStream(response, ': range movements of this node\n\n', () => {
-    clearInterval(pollTimer)
+    stopPolling()
     unsubscribe()
     unfollow?.()
   })

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+// oxlint-disable-next-line murmur/scoped -- public class; its caller awaits the pause
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MAX_SCAN_BATCH_BYTES, successorKey } from '../../../base/storage.js'
 import { DOWNGRADE_BLOCKER_FILE } from '../../../agent/disk/log-check.js'

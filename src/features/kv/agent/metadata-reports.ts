@@ -18,6 +18,7 @@ import {
   type RepairMetadata,
 } from '../../../cluster/reports/repair-metadata.js'
 import { monotonic } from '../../../agent/system/clock.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 type SendCommand = (sendCommand: NodeCommand) => void
 
@@ -28,16 +29,16 @@ const REPAIR_REPORT_INTERVAL_MS = 5000
  * Periodically publishes this node's streaming progress.
  *
  * @param onWait called when a range movement becomes blocked, or is blocked for a new reason
- * @returns a function that stops the reports
  */
 export function startStreamingReports(
+  scope: Scope,
   progress: () => readonly StreamProgress[],
   sendCommand: SendCommand,
   onWait: (move: string, reason: string) => void,
-): () => void {
+): void {
   /** The last reason reported for each range movement. Bounded by the movements in progress. */
   const waitReasons = new Map<string, string>()
-  return reportEvery(STREAMING_REPORT_INTERVAL_MS, () => {
+  scope.every(STREAMING_REPORT_INTERVAL_MS, () => {
     const all = progress()
     for (const { move, waitsFor } of all) {
       const reason = waitsFor.join('; ')
@@ -51,26 +52,19 @@ export function startStreamingReports(
   })
 }
 
-/**
- * Periodically publishes this node's repair progress.
- * @returns a function that stops the reports
- */
+/** Periodically publishes this node's repair progress. */
 export function startRepairReports(
+  scope: Scope,
   repair: () => RepairMetadata,
   sendCommand: SendCommand,
-): () => void {
-  return reportEvery(REPAIR_REPORT_INTERVAL_MS, () =>
+): void {
+  scope.every(REPAIR_REPORT_INTERVAL_MS, () =>
     sendCommand({
       kind: 'publish',
       key: REPAIR_METADATA_KEY,
       value: encodeRepairMetadata(repair()),
     }),
   )
-}
-
-function reportEvery(period: number, report: () => void): () => void {
-  const timer = setInterval(report, period).unref()
-  return () => clearInterval(timer)
 }
 
 const MIN_SIZE_POLL_INTERVAL_MS = 10_000
@@ -85,29 +79,24 @@ export class LoadReporter {
   publishedBytes: number | undefined
   private readonly size: () => Promise<number | undefined>
   private readonly sendCommand: SendCommand
-  private timer: NodeJS.Timeout | undefined
-  private stopped = false
+  private readonly scope: Scope
 
-  constructor(size: () => Promise<number | undefined>, sendCommand: SendCommand) {
+  constructor(scope: Scope, size: () => Promise<number | undefined>, sendCommand: SendCommand) {
+    this.scope = scope
     this.size = size
     this.sendCommand = sendCommand
-    void this.pollSize()
-  }
-
-  stop(): void {
-    this.stopped = true
-    clearTimeout(this.timer)
+    scope.spawn(() => this.pollSize())
   }
 
   private async pollSize(): Promise<void> {
     const startedAt = monotonic()
     const bytes = await this.size()
-    if (this.stopped) return
+    if (this.scope.isClosed) return
     const wait = Math.max(
       MIN_SIZE_POLL_INTERVAL_MS,
       (monotonic() - startedAt) / MAX_POLL_TIME_FRACTION,
     )
-    this.timer = setTimeout(() => void this.pollSize(), wait).unref()
+    this.scope.after(wait, () => this.pollSize())
     if (bytes === undefined || !shouldPublishLoad(this.publishedBytes, bytes)) return
     this.publishedBytes = bytes
     this.sendCommand({ kind: 'publish', key: LOAD_METADATA_KEY, value: encodeLoad(bytes) })

@@ -7,22 +7,20 @@ import { createFinding } from '../../../cluster/reports/finding.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { type Advice, type AdvisedStep } from '../../../base/advice.js'
 import { join } from 'node:path'
+// oxlint-disable-next-line murmur/scoped -- hints are still flushed after the scope closes
 import { setTimeout as sleep } from 'node:timers/promises'
 import { VersionedStore } from '../core/store/versioned-store.js'
 import { StorageError } from '../../../base/storage.js'
 import type { HintTotals } from '../core/repair/hint-codec.js'
 import type { RepairMetadata } from '../../../cluster/reports/repair-metadata.js'
 import { Hints } from '../core/repair/hints.js'
-import type { Address } from '../../../base/machine.js'
-import type { Node, NodeCommand } from '../../../cluster/node.js'
-import type { HostId } from '../../../gossip/identity.js'
+import type { NodeCommand } from '../../../cluster/node.js'
 import {
   getPreviousMembership,
   adviseStopAndFreshStart,
   adviseFreshStart,
 } from '../../../agent/configuration/rejoin-advice.js'
 import type { Configuration } from '../../../agent/configuration/configuration.js'
-import type { AgentTransport } from '../../../agent/net/transport.js'
 import { loadEngine } from './load-engine.js'
 import { createNodeRpc } from '../../../agent/rpc/node-rpc.js'
 import type { Counter } from '../../../agent/system/counter.js'
@@ -48,6 +46,7 @@ import type { OpenEngine } from '../../../base/storage.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../core/row-services.js'
 import { StorageHealth } from './storage-health.js'
 import type { Traffic } from '../../../agent/rpc/rpc-socket.js'
+import type { Host } from '../../../agent/feature.js'
 
 type HintReport = RepairMetadata['hints'][number]
 
@@ -55,19 +54,12 @@ const MIB = 1024 * 1024
 
 /**
  * Opens the store and creates the services that use it.
- * @param storage an engine that overrides the one in the settings
  * @throws {OperatorError} rows.locked, rows.damaged, rows.full, rows.failed, rows.missing,
  *   rows.other-engine
  */
-export async function openEmbeddedDataPlane(
-  configuration: Configuration,
-  node: Node,
-  transport: AgentTransport,
-  address: Address,
-  hostId: HostId,
-  log: Log,
-  storage?: OpenEngine,
-): Promise<AgentDataPlane> {
+export async function openEmbeddedDataPlane(host: Host): Promise<AgentDataPlane> {
+  const { configuration, node, transport, address, log, storageScope: scope } = host
+  const hostId = node.self
   const { cluster, dc, dataDir, copyRate, copyLinkRate, copyParallel } = configuration
   const say: Log['say'] = (level, text, steps) => log.say(level, text, steps)
   const diskReplacementSteps = (): AdvisedStep[] =>
@@ -82,7 +74,7 @@ export async function openEmbeddedDataPlane(
   const lostRows = new LostRowsTracker(dataDir, say)
   const onDisk = await openPersistentState(
     configuration,
-    storage,
+    host.options.storage,
     health,
     lostRows,
     rebuildSteps,
@@ -95,8 +87,6 @@ export async function openEmbeddedDataPlane(
   let sendCommand: (sendCommand: NodeCommand) => void = () => undefined
   let findings: LocalFindings | undefined
   let load: LoadReporter | undefined
-  /** Functions that stop the periodic reports; bounded: one for streaming and one for repair. */
-  let stopReports: readonly (() => void)[] = []
 
   const reportStaleDisk = (): Advice => {
     const finding = createFinding('rows.old-disk', {}, diskReplacementSteps())
@@ -135,8 +125,7 @@ export async function openEmbeddedDataPlane(
   const { keyValue, snapshots, repairNow, cleaner, streamer, repairer } = services
   // Adds checksums to legacy rows in the background. If the disk is full or corrupt, the next start
   // resumes the migration.
-  const shutdown = new AbortController()
-  const checksumMigration = rawStorage.addChecksums(shutdown.signal).catch(() => undefined)
+  const checksumMigration = rawStorage.addChecksums(scope.signal).catch(() => undefined)
 
   return {
     keyValue,
@@ -156,26 +145,21 @@ export async function openEmbeddedDataPlane(
       findings = ownFindings
       if (staleRepairTarget !== undefined) reportStaleDisk()
       lostRows.start(ownFindings, () => services.recoverLostRows())
-      health.start(ownFindings, () => rawStorage.probe())
+      health.start(scope, ownFindings, () => rawStorage.probe())
       missedLog.connect(nodeCommand)
       keyValue.corruptRows.reportFinding = (finding) => ownFindings.report(finding)
-      load = new LoadReporter(() => rawStorage.size(), nodeCommand)
+      load = new LoadReporter(scope, () => rawStorage.size(), nodeCommand)
       const onWait = (move: string, reason: string): void =>
         say('warn', `Streaming for range movement ${move} is waiting for ${reason}`)
-      stopReports = [
-        startStreamingReports(() => streamer.progress(), nodeCommand, onWait),
-        startRepairReports(
-          () => ({ keyspaces: repairer.progress, hints: hints.all.map(toHintReport) }),
-          nodeCommand,
-        ),
-      ]
+      startStreamingReports(scope, () => streamer.progress(), nodeCommand, onWait)
+      startRepairReports(
+        scope,
+        () => ({ keyspaces: repairer.progress, hints: hints.all.map(toHintReport) }),
+        nodeCommand,
+      )
       repairer.start()
     },
     close: async () => {
-      for (const end of stopReports) end()
-      load?.stop()
-      health.stop()
-      shutdown.abort()
       await services.close()
       await checksumMigration
       try {

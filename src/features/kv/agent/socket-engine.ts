@@ -5,6 +5,7 @@
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+// oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   successorKey,

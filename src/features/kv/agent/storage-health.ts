@@ -7,7 +7,8 @@ import type { AdvisedStep } from '../../../base/advice.js'
 import type { StorageError } from '../../../base/storage.js'
 import { withRowsLostCondition } from '../../../agent/disk/rows-directory.js'
 import type { Log } from '../../../agent/events/log.js'
-import type { LocalFindings } from '../../../agent/health/local-findings.js'
+import type { FindingReporter } from '../../../agent/health/local-findings.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 const PROBE_INTERVAL_MS = 10_000
 
@@ -19,8 +20,7 @@ export class StorageHealth {
   private readonly log: Log['say']
   private readonly diskReplacementSteps: () => readonly AdvisedStep[]
   private lastError: StorageError | undefined
-  private findings: Pick<LocalFindings, 'report' | 'clear'> | undefined
-  private timer: NodeJS.Timeout | undefined
+  private findings: FindingReporter | undefined
   private truncationReported = false
 
   /**
@@ -33,19 +33,15 @@ export class StorageHealth {
   }
 
   /**
-   * Starts periodic probing.
+   * Probes the store now, and then periodically until the scope closes.
    * @param probe makes the store report to `onWriteResult` whether it would accept a write
    */
-  start(findings: Pick<LocalFindings, 'report' | 'clear'>, probe: () => Promise<void>): void {
+  start(scope: Scope, findings: FindingReporter, probe: () => Promise<void>): void {
     this.findings = findings
     this.lastError = undefined
     if (this.truncationReported) findings.report(TRUNCATED_RANGE_FINDING)
-    this.timer = setInterval(() => void probe(), PROBE_INTERVAL_MS).unref()
-    void probe()
-  }
-
-  stop(): void {
-    clearInterval(this.timer)
+    scope.every(PROBE_INTERVAL_MS, probe)
+    scope.spawn(probe)
   }
 
   /** Reports, once, that the engine scans or drops only the beginning of a key range. */

@@ -280,6 +280,7 @@ export class SupervisedEngine implements Engine {
   private withDeadline<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       let isLate = false
+      // oxlint-disable-next-line murmur/scoped -- hot path: once per engine call
       const timer = setTimeout(() => {
         isLate = true
         this.overdueCalls++

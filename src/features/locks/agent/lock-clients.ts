@@ -7,7 +7,6 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../../base/machine.js'
 import { CLIENT_STOP_MS, CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../cluster/locks/timing.js'
 import { monotonic } from '../../../agent/system/clock.js'
@@ -43,11 +42,11 @@ const LOCK_STREAM_FORMAT: StreamFormat = { ...NDJSON_FORMAT, held: true }
 
 // ---- Routes ----
 
-export function createLockHandlers(locks: AgentLocks, { journal }: ApiSources) {
+export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSources) {
   const node = journal.localNode.name
   /** The open streams of single locks and of sessions. */
-  const streams = new StreamSet(MAX_UNSENT_BYTES, MAX_LOCK_STREAMS, LOCK_STREAM_FORMAT)
-  const sessions = new StreamSet(MAX_UNSENT_BYTES, MAX_SESSIONS, LOCK_STREAM_FORMAT)
+  const streams = new StreamSet(scope, MAX_UNSENT_BYTES, MAX_LOCK_STREAMS, LOCK_STREAM_FORMAT)
+  const sessions = new StreamSet(scope, MAX_UNSENT_BYTES, MAX_SESSIONS, LOCK_STREAM_FORMAT)
   /**
    * Keyed by session ID, or by the response for a single lock. Bounded by `MAX_LOCK_STREAMS` plus
    * `MAX_SESSIONS`.
@@ -113,6 +112,7 @@ export function createLockHandlers(locks: AgentLocks, { journal }: ApiSources) {
     }
     if (client.size >= MAX_LOCKS_PER_SESSION)
       return rejectOverLimit(`The limit of ${MAX_LOCKS_PER_SESSION} locks per session`)
+    // oxlint-disable-next-line murmur/scoped -- hot path: once per request
     const stop = new AbortController()
     let lock: Lock | undefined
     response.once('close', () => {
@@ -247,6 +247,7 @@ class LockClient {
    * @param stop aborted if the client no longer waits for the result
    * @throws {LockError}
    */
+  // oxlint-disable-next-line murmur/scoped -- hot path: once per request
   async acquire(name: string, options: LockOptions, stop = new AbortController()): Promise<Lock> {
     this.pendingAcquisitions.add(stop)
     this.locks.hasClients = true
@@ -256,12 +257,10 @@ class LockClient {
         const lock = await this.locks.lock(name, { ...options, wait, signal: stop.signal })
         // The client relies on a grant for as long as on a heartbeat, so wait for a renewal that
         // leaves enough lease. Over a slow link there may be none.
-        for (
-          let left = CLIENT_HEARTBEAT_TIMEOUT_MS;
-          left > 0 && !this.hasLeaseMargin && !lock.signal.aborted;
-          left -= LEASE_POLL_INTERVAL_MS
-        )
-          await sleep(LEASE_POLL_INTERVAL_MS)
+        await this.locks.host.scope.until(() => this.hasLeaseMargin || lock.signal.aborted, {
+          intervalMs: LEASE_POLL_INTERVAL_MS,
+          timeoutMs: CLIENT_HEARTBEAT_TIMEOUT_MS,
+        })
         if (this.hasLeaseMargin && !lock.signal.aborted && !stop.signal.aborted) {
           this.trackLock(lock)
           return lock
@@ -300,7 +299,8 @@ class LockClient {
     // A client that was asked to stop confirms this by disconnecting, so those locks need no grace
     // period.
     releaseAll([...this.held.values()].filter(({ signal }) => signal.aborted))
-    if (this.held.size > 0) setTimeout(() => releaseAll([...this.held.values()]), CLIENT_STOP_MS)
+    if (this.held.size > 0)
+      this.locks.host.scope.after(CLIENT_STOP_MS, () => releaseAll([...this.held.values()]))
   }
 
   private trackLock(lock: Lock): void {

@@ -2,7 +2,6 @@
  * Read-only lock routes: list the held locks, watch for changes, and show each lock voter's state
  * of one lock.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ServerResponse } from 'node:http'
 import { findMatchingNodes } from '../../../gossip/member-status.js'
 import type { Millis } from '../../../base/machine.js'
@@ -24,11 +23,12 @@ import {
   toLockErrorResponse,
 } from './lock-clients.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
+import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
 
 // ---- Routes ----
 
-export function createLockReportHandlers(locks: AgentLocks) {
-  const watch = new LockWatch(locks)
+export function createLockReportHandlers(scope: Scope, locks: AgentLocks) {
+  const watch = new LockWatch(scope, locks)
   const handlers = {
     'GET /v1/locks': async ({ query, request, response }) => {
       const { prefix = '', holder = '', after = '' } = query
@@ -129,27 +129,27 @@ interface LockListing {
 class LockWatch extends StreamSet {
   private readonly locks: AgentLocks
 
-  constructor(locks: AgentLocks) {
-    super(MAX_UNSENT_BYTES, MAX_LOCK_WATCHERS, { ...NDJSON_FORMAT, every: HEARTBEAT_INTERVAL_MS })
+  constructor(scope: Scope, locks: AgentLocks) {
+    const format = { ...NDJSON_FORMAT, every: HEARTBEAT_INTERVAL_MS }
+    super(scope, MAX_UNSENT_BYTES, MAX_LOCK_WATCHERS, format)
     this.locks = locks
   }
 
   serve(response: ServerResponse, filter: LockFilter): void {
-    const disconnected = new AbortController()
-    this.openStream(response, NDJSON_FORMAT.beat, () => disconnected.abort())
-    void this.pollAndSend(filter, disconnected.signal, (message) =>
-      this.write(response, formatJsonLine(message)),
-    )
+    const scope = this.scope.child(NO_WAIT)
+    this.openStream(response, NDJSON_FORMAT.beat, () => void scope.close())
+    const send = (message: object): void => this.write(response, formatJsonLine(message))
+    scope.spawn(() => this.pollAndSend(filter, scope, send))
   }
 
   private async pollAndSend(
     filter: LockFilter,
-    disconnected: AbortSignal,
+    scope: Scope,
     send: (message: object) => void,
   ): Promise<void> {
     let lastSent: ReadonlyMap<string, HeldLock> | undefined // bounded: twice `MAX_WATCHED_LOCKS`
     let lastErrorCode = ''
-    while (!disconnected.aborted) {
+    while (!scope.isClosed) {
       const current = await this.listHeldLocks(filter)
       if (current instanceof LockError) {
         if (current.code !== lastErrorCode) send({ event: 'unanswered', why: current.message })
@@ -170,7 +170,7 @@ class LockWatch extends StreamSet {
         const unlisted = [...before].filter(([name]) => !isListed(name)).slice(0, MAX_WATCHED_LOCKS)
         lastSent = new Map([...current.rows, ...unlisted])
       }
-      await sleep(POLL_INTERVAL_MS, undefined, { signal: disconnected }).catch(() => undefined)
+      await scope.sleep(POLL_INTERVAL_MS)
     }
   }
 

@@ -11,7 +11,7 @@ import { MAX_LOCK_NOTE_BYTES, findLockNameProblem } from '../../../cluster/locks
 import { WORK_STOP_MS } from '../../../cluster/locks/timing.js'
 import { onAbort } from '../../../client/when-aborted.js'
 import { callListenerSafely } from '../../../agent/events/journal.js'
-import { MAX_TIMER_MS, monotonic } from '../../../agent/system/clock.js'
+import { monotonic } from '../../../agent/system/clock.js'
 import { deferred, within, type Deferred } from '../../../agent/system/deferred.js'
 import {
   LockError,
@@ -19,6 +19,7 @@ import {
   createWaitingError,
   type LockRingView,
 } from './lock-error.js'
+import type { Scope, Timer } from '../../../agent/system/scope.js'
 
 /**
  * With the longest names and notes, this many requests fill half of the size limit for one step of
@@ -89,6 +90,8 @@ export interface GrantedLock extends Lock {
 
 /** What `AgentLocks` needs from the agent. */
 export interface LockHost extends LockRingView {
+  /** Closes just before the node stops emitting events. */
+  readonly scope: Scope
   /**
    * Passes a command to the node.
    * @returns the reason if the command was rejected, otherwise undefined
@@ -158,14 +161,12 @@ export class AgentLocks {
   private pendingAcquires = new Map<number, AcquireRequest>()
   /** IDs of the requests released in this tick; bounded by the calls. */
   private pendingReleases: number[] = []
-  private flushTimer: NodeJS.Immediate | undefined
+  private readonly flushTimer: Timer
   /**
    * Callbacks of the queries in flight, keyed by query ID; bounded by the callers, because the node
    * completes or times out every query.
    */
   private readonly pendingQueries = new Map<number, (response: QueryEvent) => void>()
-  /** Whether the node has stopped emitting events. */
-  private isClosed = false
   /** The error with which calls are rejected once shutdown has begun. */
   private shutdownError: LockError | undefined
   /** Resolved when the last lock is released during shutdown. */
@@ -173,6 +174,7 @@ export class AgentLocks {
 
   constructor(host: LockHost) {
     this.host = host
+    this.flushTimer = host.scope.timer(() => this.flush())
   }
 
   /** Number of locks held by this agent. */
@@ -216,12 +218,12 @@ export class AgentLocks {
     }
     // With `wait: 0`, wait for the voters' first response, but no longer than `RING_TIMEOUT_MS`.
     const timeout = wait === 0 ? RING_TIMEOUT_MS : (wait ?? RING_TIMEOUT_MS)
-    const timer = setTimeout(onTimeout, Math.min(timeout, MAX_TIMER_MS))
+    const cancelTimeout = this.host.scope.after(timeout, onTimeout)
     const abort = (): void => rejectCall(call, signal?.reason)
     const forget = signal && onAbort(signal, abort)
     this.calls.set(claim.claim, call)
     this.pendingAcquires.set(claim.claim, claim)
-    this.scheduleFlush()
+    this.flushTimer.start(0)
     try {
       return await call.outcome.promise
     } catch (error) {
@@ -229,7 +231,7 @@ export class AgentLocks {
       if (!this.pendingAcquires.delete(claim.claim)) this.queueRelease(claim.claim)
       throw error
     } finally {
-      clearTimeout(timer)
+      cancelTimeout()
       forget?.()
       if (--waitState.count === 0) this.waitStates.delete(name)
     }
@@ -281,7 +283,7 @@ export class AgentLocks {
       // A lost lock needs no release: the node has already dropped the request.
       if (this.removeHeldLock(lock)) this.queueRelease(call.claim)
       // A stopped node will never confirm the release.
-      if (this.isClosed) lock.released.resolve(undefined)
+      if (this.host.scope.isClosed) lock.released.resolve(undefined)
     })
     this.held.add(lock)
     this.counts.granted++
@@ -300,16 +302,11 @@ export class AgentLocks {
 
   private queueRelease(claim: number): void {
     this.pendingReleases.push(claim)
-    this.scheduleFlush()
-  }
-
-  private scheduleFlush(): void {
-    this.flushTimer ??= setImmediate(() => this.flush())
+    this.flushTimer.start(0)
   }
 
   private flush(): void {
-    clearImmediate(this.flushTimer)
-    this.flushTimer = undefined
+    this.flushTimer.cancel()
     const { pendingReleases, pendingAcquires } = this
     this.pendingReleases = []
     this.pendingAcquires = new Map()
@@ -410,7 +407,6 @@ export class AgentLocks {
   /** Called when the node has stopped and will emit no more events. */
   close(): void {
     this.abortAll()
-    this.isClosed = true
     for (const { lock } of this.calls.values()) lock?.released.resolve(undefined)
   }
 
@@ -452,6 +448,7 @@ class LockHandle implements GrantedLock {
 
   get signal(): AbortSignal {
     if (this.abortController === undefined) {
+      // oxlint-disable-next-line murmur/scoped -- public interface: `Lock.signal`
       this.abortController = new AbortController()
       if (this.createAbortReason !== undefined) this.abortController.abort(this.createAbortReason())
     }

@@ -48,6 +48,7 @@ export function registerMetrics(sources: AgentSources, registry: MetricRegistry)
     if (latest !== undefined) return latest
     latest = collectMetrics(sources)
     // Cache for one tick, because a registry reads all of its metrics together.
+    // oxlint-disable-next-line murmur/scoped -- the application's registry outlives the agent
     setImmediate(() => (latest = undefined))
     for (const { name, help, type } of latest.getMetricsAsArray()) {
       if (registry.getSingleMetric(name) !== undefined) continue

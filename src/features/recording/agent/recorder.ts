@@ -176,6 +176,7 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   }
 
   private schedule(pause: Millis, work: () => void): NodeJS.Timeout {
+    // oxlint-disable-next-line murmur/scoped -- hot path; `runOrStop` handles the errors
     return setTimeout(() => this.runOrStop(work), pause).unref()
   }
 

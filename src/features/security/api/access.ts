@@ -19,6 +19,7 @@ import { hasRole, hashToken, parseGrants, type TokenGrant, type Grants } from '.
 import type { AccessControl } from '../../../agent/api/api-security.js'
 import { createErrorBody, errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 /** Advice for a request with a missing or unknown token. */
 const TOKEN_ADVICE = msg`Send the header \`Authorization: Bearer TOKEN\`. To create an API token, run
@@ -42,6 +43,7 @@ interface Authorization {
  * @throws {OperatorError} tokens.unreadable, tokens.damaged
  */
 export async function openAccessControl(
+  scope: Scope,
   path: string,
   log: (level: LogLevel, text: string) => void,
 ): Promise<AccessControl> {
@@ -71,7 +73,7 @@ export async function openAccessControl(
     const isStillListed = ({ digest }: TokenGrant): boolean =>
       found.grants.some((grant) => timingSafeEqual(grant.digest, digest))
     if (grants.every(isStillListed)) return found
-    await new Promise((resolve) => setTimeout(resolve, REREAD_DELAY_MS).unref())
+    await scope.sleep(REREAD_DELAY_MS)
     return readTokensFile(path)
   }
 
@@ -98,7 +100,7 @@ export async function openAccessControl(
       if (current === undefined || !hasRole(current, role)) response.destroy()
     }
   }
-  const watch = new FileWatch([path], () => void reload())
+  new FileWatch(scope, [path], reload)
 
   return {
     begin: (to: FindingReporter): void => void (findings = to),
@@ -129,7 +131,6 @@ export async function openAccessControl(
       const token = getBearerToken(request)
       return token === undefined ? undefined : findGrant(hashToken(token))
     },
-    close: () => watch.close(),
   }
 }
 

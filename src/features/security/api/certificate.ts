@@ -17,6 +17,7 @@ import { errorMessage } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { FileWatch } from '../../../agent/system/file-watch.js'
 import { decodeTextFile } from '../../../client/text-file.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 /** The paths of the certificate and of its private key, both as PEM. */
 export interface CertificateFiles {
@@ -45,6 +46,7 @@ const HANDSHAKE_TIMEOUT_MS: Millis = 5000
  * @throws {OperatorError} certificate.refused
  */
 export async function openCertificate(
+  scope: Scope,
   files: CertificateFiles,
   log: (level: LogLevel, text: string) => void,
   now = wallTime,
@@ -104,7 +106,7 @@ export async function openCertificate(
     }
     checkExpiry()
   }
-  const watch = new FileWatch([files.apiCert, files.apiKey], () => void reload())
+  const watch = new FileWatch(scope, [files.apiCert, files.apiKey], reload)
 
   return {
     begin: (to: FindingReporter): void => {

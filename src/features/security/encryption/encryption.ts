@@ -2,7 +2,6 @@
  * Manages a running agent's keys: watches the keyring file, updates the cipher, and gossips the
  * encryption mode and key labels. Imported only if a keyring is configured.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ENCRYPTION_METADATA_KEY, NEXT_KEY_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
@@ -32,7 +31,7 @@ import { isLivePeer } from '../../../agent/health/readiness.js'
 import { KeyringCipher } from './keyring-cipher.js'
 import { KeyRotation } from './key-rotation.js'
 import { renewSessionOnResume } from './session-renewal.js'
-import { KeyringWatch, openKeyring, writeKeyring } from '../../../agent/disk/keyring-file.js'
+import { watchKeyring, openKeyring, writeKeyring } from '../../../agent/disk/keyring-file.js'
 import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
 import {
   TRAFFIC_REJECTION_REASONS,
@@ -42,6 +41,7 @@ import {
   type TrafficRejectionReason,
   type PeerRejections,
 } from './traffic-rejections.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
   /** Whether the agent manages the keyring itself, and so may rewrite it. */
@@ -91,11 +91,10 @@ export class Encryption {
   readonly shield: KeyringCipher
   private readonly settings: EncryptionSettings
   private readonly log: Log['say']
-  private readonly rejections = new TrafficRejections((rejections) =>
-    this.reportRejections(rejections),
-  )
-  private readonly watch: KeyringWatch
-  private readonly stopSessionRenewal: () => void
+  private readonly scope: Scope
+  private readonly rejections: TrafficRejections
+  /** Reads the keyring file now, without waiting for the file watcher. */
+  readonly reloadKeyring: () => Promise<void>
   private keyring: Keyring
   /**
    * A keyring from the file that is not applied yet, because it would cut this agent off from its
@@ -111,9 +110,15 @@ export class Encryption {
   private readonly mismatches = new Map<Address, KeyMismatch>()
   private exchange: KeyRotation | undefined
   private isProbingSeed = false
-  private closed = false
 
-  private constructor(settings: EncryptionSettings, keyring: Keyring, log: Log['say']) {
+  private constructor(
+    scope: Scope,
+    settings: EncryptionSettings,
+    keyring: Keyring,
+    log: Log['say'],
+  ) {
+    this.scope = scope
+    this.rejections = new TrafficRejections(scope, (report) => this.reportRejections(report))
     this.settings = settings
     this.keyring = keyring
     this.log = log
@@ -123,16 +128,20 @@ export class Encryption {
       this.getEffectiveMode(keyring),
       this.rejections,
     )
-    this.watch = new KeyringWatch(settings.keyring, {
+    this.reloadKeyring = watchKeyring(scope, settings.keyring, {
       onRead: (read) => this.handleKeyringRead(read),
       onError: (error) => this.handleKeyringError(error),
     })
-    this.stopSessionRenewal = renewSessionOnResume(this.shield)
+    renewSessionOnResume(scope, this.shield)
   }
 
   /** @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable or keyring.damaged */
-  static async open(settings: EncryptionSettings, log: Log['say']): Promise<Encryption> {
-    return new Encryption(settings, await openKeyring(settings.keyring), log)
+  static async open(
+    scope: Scope,
+    settings: EncryptionSettings,
+    log: Log['say'],
+  ): Promise<Encryption> {
+    return new Encryption(scope, settings, await openKeyring(settings.keyring), log)
   }
 
   start(deps: EncryptionDeps): void {
@@ -145,7 +154,7 @@ export class Encryption {
         this.deferKeyring(this.pendingKeyring)
     })
     if (this.settings.isOwn !== true) return
-    const exchange = (this.exchange = new KeyRotation({
+    const exchange = (this.exchange = new KeyRotation(this.scope, {
       ...deps,
       keyring: () => this.keyring,
       write: (keys) => this.storeKeys(keys),
@@ -153,11 +162,6 @@ export class Encryption {
     deps.subscribe(({ event }) => {
       if (event.startsWith('member.') || event === 'ring.changed') exchange.scheduleStep()
     })
-  }
-
-  /** Reads the keyring file now, without waiting for the file watcher. */
-  reloadKeyring(): Promise<void> {
-    return this.watch.reload()
   }
 
   /**
@@ -169,8 +173,8 @@ export class Encryption {
   async waitUntilKeyAccepted(seeds: readonly Address[]): Promise<boolean> {
     for (let wasRejected = false; ; wasRejected = true) {
       const known = await this.probeSeeds(seeds)
-      if (this.closed || known.includes(true) || !known.includes(false)) return wasRejected
-      await sleep(SEED_RETRY_DELAY_MS, undefined, { ref: false })
+      if (known.includes(true) || !known.includes(false)) return wasRejected
+      if (!(await this.scope.sleep(SEED_RETRY_DELAY_MS))) return true
     }
   }
 
@@ -198,14 +202,6 @@ export class Encryption {
       name: REJECTION_METRICS[why],
       value: this.rejections.count(why),
     }))
-  }
-
-  close(): void {
-    this.closed = true
-    this.stopSessionRenewal()
-    this.watch.close()
-    this.exchange?.close()
-    this.rejections.close()
   }
 
   private getEffectiveMode({ mode }: Keyring): Mode {

@@ -18,27 +18,29 @@ import {
   TrafficRejections,
   type PeerRejections,
 } from './traffic-rejections.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 export class InMemoryEncryption implements MemberEncryption {
   readonly cipher: KeyringCipher
   private readonly mode: Mode
-  private readonly rejections = new TrafficRejections((report) => this.warnOfRejections(report))
-  private readonly stopSessionRenewal: () => void
+  private readonly scope: Scope
   private keyring: Keyring
   private host: MemberEncryptionHost | undefined
   private rotation: KeyRotation | undefined
 
-  constructor(cluster: string, keyring: Keyring) {
+  constructor(scope: Scope, cluster: string, keyring: Keyring) {
+    this.scope = scope
     this.keyring = keyring
     this.mode = keyring.mode ?? 'require'
-    this.cipher = new KeyringCipher(cluster, keyring, this.mode, this.rejections)
-    this.stopSessionRenewal = renewSessionOnResume(this.cipher)
+    const rejections = new TrafficRejections(scope, (report) => this.warnOfRejections(report))
+    this.cipher = new KeyringCipher(cluster, keyring, this.mode, rejections)
+    renewSessionOnResume(scope, this.cipher)
   }
 
   start(host: MemberEncryptionHost): void {
     this.host = host
     this.publishKeyLabels()
-    this.rotation = new KeyRotation({
+    this.rotation = new KeyRotation(this.scope, {
       keyring: () => this.keyring,
       view: host.view,
       publish: host.publish,
@@ -53,12 +55,6 @@ export class InMemoryEncryption implements MemberEncryption {
 
   handleMemberChange(): void {
     this.rotation?.scheduleStep()
-  }
-
-  close(): void {
-    this.stopSessionRenewal()
-    this.rotation?.close()
-    this.rejections.close()
   }
 
   private setKeys(keys: Keyring['keys']): void {

@@ -22,6 +22,7 @@ import {
   type Key,
   type Keyring,
 } from '../../../agent/keys/keyring.js'
+import type { Scope, Timer } from '../../../agent/system/scope.js'
 
 const CIPHER = 'aes-256-gcm'
 /** Nonce and tag sizes of AES-GCM (RFC 5116, 5.2). */
@@ -46,35 +47,27 @@ export interface KeyRotationDeps {
 /** Runs this agent's rotation steps, each triggered by a change in keys or membership. */
 export class KeyRotation {
   private readonly deps: KeyRotationDeps
-  private timer: NodeJS.Timeout | undefined
+  private readonly stepTimer: Timer
   /** Serializes steps, because two at once would write the same file. */
   private lastStep: Promise<void> = Promise.resolve()
-  private closed = false
   /** The key currently offered. */
   private offer: Key | null = null
 
-  constructor(deps: KeyRotationDeps) {
+  constructor(scope: Scope, deps: KeyRotationDeps) {
     this.deps = deps
+    // The agent may stop while a step waits for the previous one.
+    const runStep = async (): Promise<void> => {
+      if (!scope.isClosed) await this.runStep()
+    }
+    // A failed step must not block later ones.
+    this.stepTimer = scope.timer(() => (this.lastStep = this.lastStep.then(runStep, runStep)))
   }
 
   scheduleStep(): void {
-    this.timer ??= setTimeout(() => {
-      // Cleared before the step runs, so that a change during its write schedules another step.
-      this.timer = undefined
-      const runStep = (): Promise<void> => this.runStep()
-      // A failed step must not block later ones.
-      this.lastStep = this.lastStep.then(runStep, runStep)
-    }, STEP_DELAY_MS).unref()
-  }
-
-  close(): void {
-    this.closed = true
-    clearTimeout(this.timer)
+    this.stepTimer.start(STEP_DELAY_MS)
   }
 
   private async runStep(): Promise<void> {
-    // The agent may have stopped while this step waited for the previous one.
-    if (this.closed) return
     const { keyring, view, ring, publish, write } = this.deps
     const { keys: localKeys } = keyring()
     const { keys, offer } = computeRotationStep(localKeys, view(), ring())

@@ -16,7 +16,7 @@ import {
 import { errorCodes } from '../../../base/error-details.js'
 import { generateKey, type Key, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
 import { DatagramOpener } from './datagram-opener.js'
-import { TrafficRejections } from './traffic-rejections.js'
+import type { TrafficRejections } from './traffic-rejections.js'
 import {
   ClusterKey,
   COUNTER_OFFSET,
@@ -39,9 +39,11 @@ interface ConnectionProtection {
 
 type Keys = readonly [ClusterKey, ...ClusterKey[]]
 
+type RejectionSink = Pick<TrafficRejections, 'add'>
+
 export class KeyringCipher implements TransportCipher {
   private readonly cluster: string
-  private readonly rejections: TrafficRejections
+  private readonly rejections: RejectionSink
   private mode: Mode
   private keys: Keys
   private readonly sealer: DatagramSealer
@@ -52,7 +54,7 @@ export class KeyringCipher implements TransportCipher {
   /** Bounded by the connection limits of the components that own these sockets. */
   private readonly connections = new Map<Socket, ConnectionProtection>()
 
-  constructor(cluster: string, keyring: Keyring, mode: Mode, rejections: TrafficRejections) {
+  constructor(cluster: string, keyring: Keyring, mode: Mode, rejections: RejectionSink) {
     this.cluster = cluster
     this.rejections = rejections
     this.mode = mode
@@ -197,12 +199,10 @@ export async function isPeerEncrypted(
   cluster: string,
   timeoutMs: Millis,
 ): Promise<boolean> {
-  const rejections = new TrafficRejections(() => undefined)
+  const rejections = { add: () => undefined }
   const keyring = { keys: [generateKey([])], mode: undefined } as const
   const randomKeyCipher = new KeyringCipher(cluster, keyring, 'require', rejections)
-  const known = await randomKeyCipher.probeKey(to, timeoutMs)
-  rejections.close()
-  return known === false
+  return (await randomKeyCipher.probeKey(to, timeoutMs)) === false
 }
 
 /**

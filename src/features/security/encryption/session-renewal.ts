@@ -3,6 +3,7 @@
  * a memory snapshot receives that signal, and would otherwise reuse nonces.
  */
 import type { KeyringCipher } from './keyring-cipher.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 /**
  * The ciphers in this process. They share one signal listener, because Node warns about more than
@@ -10,14 +11,13 @@ import type { KeyringCipher } from './keyring-cipher.js'
  */
 const activeCiphers = new Set<KeyringCipher>()
 
-/** @returns a function that ends the renewal */
-export function renewSessionOnResume(cipher: KeyringCipher): () => void {
+export function renewSessionOnResume(scope: Scope, cipher: KeyringCipher): void {
   if (activeCiphers.size === 0) process.on('SIGCONT', renewAllSessions)
   activeCiphers.add(cipher)
-  return () => {
+  scope.defer(() => {
     activeCiphers.delete(cipher)
     if (activeCiphers.size === 0) process.off('SIGCONT', renewAllSessions)
-  }
+  })
 }
 
 function renewAllSessions(): void {

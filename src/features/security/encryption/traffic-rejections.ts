@@ -7,11 +7,10 @@ import { monotonic } from '../../../agent/system/clock.js'
 import type { MetricName } from '../../../agent/system/metric-definitions.js'
 import { DATAGRAM_FAULTS, type DatagramFault } from './datagram-opener.js'
 import type { TunnelFault } from './tunnels.js'
+import type { Scope, Timer } from '../../../agent/system/scope.js'
 
 export type TrafficRejectionReason =
-  | DatagramFault
-  | 'plain'
-  | `tunnel.${TunnelFault | 'plain' | 'denied'}`
+  DatagramFault | 'plain' | `tunnel.${TunnelFault | 'plain' | 'denied'}`
 
 /** The log text for each reason. */
 export const REJECTION_DESCRIPTIONS: Readonly<Record<TrafficRejectionReason, string>> = {
@@ -64,15 +63,18 @@ export class TrafficRejections {
   private readonly counts = new Map<TrafficRejectionReason, number>()
   /** Rejections since the last report. Bounded by `MAX_ADDRESSES_PER_REPORT`. */
   private readonly recent = new Map<Address, PeerRejections>()
-  private readonly report: (rejections: readonly PeerRejections[]) => void
-  private timer: NodeJS.Timeout | undefined
-  private closed = false
+  private readonly reportTimer: Timer
 
   /**
    * @param report receives each report, and an empty one after the first minute without rejections
    */
-  constructor(report: (rejections: readonly PeerRejections[]) => void) {
-    this.report = report
+  constructor(scope: Scope, report: (rejections: readonly PeerRejections[]) => void) {
+    this.reportTimer = scope.timer(() => {
+      const rejections = [...this.recent.values()]
+      this.recent.clear()
+      report(rejections)
+      if (rejections.length > 0) this.reportTimer.restart(REPORT_INTERVAL_MS)
+    })
   }
 
   count(why: TrafficRejectionReason): number {
@@ -84,7 +86,7 @@ export class TrafficRejections {
     const times = (this.recent.get(from)?.count ?? 0) + 1
     if (times > 1 || this.recent.size < MAX_ADDRESSES_PER_REPORT)
       this.recent.set(from, { from, why, key, count: times, at: monotonic() })
-    if (this.timer === undefined && !this.closed) this.scheduleReport(FIRST_REPORT_DELAY_MS)
+    this.reportTimer.start(FIRST_REPORT_DELAY_MS)
   }
 
   /**
@@ -92,23 +94,7 @@ export class TrafficRejections {
    * new report.
    */
   resetReport(): void {
-    clearTimeout(this.timer)
-    this.timer = undefined
+    this.reportTimer.cancel()
     this.recent.clear()
-  }
-
-  close(): void {
-    this.closed = true
-    clearTimeout(this.timer)
-  }
-
-  private scheduleReport(delayMs: Millis): void {
-    this.timer = setTimeout(() => {
-      this.timer = undefined
-      const rejections = [...this.recent.values()]
-      this.recent.clear()
-      this.report(rejections)
-      if (rejections.length > 0) this.scheduleReport(REPORT_INTERVAL_MS)
-    }, delayMs).unref()
   }
 }

@@ -136,6 +136,7 @@ export class HandshakeThrottle {
   private scheduleBatch(): void {
     if (this.isScheduled || this.waiting.length === 0) return
     this.isScheduled = true
+    // oxlint-disable-next-line murmur/scoped -- hot path: part of accepting a connection
     setImmediate(() => {
       for (const work of this.waiting.splice(0, HANDSHAKES_PER_TICK)) work()
       this.isScheduled = false

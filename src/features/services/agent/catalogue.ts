@@ -28,6 +28,7 @@ import { CatalogueIndexes, type IndexScope } from './catalogue-indexes.js'
 import type { EventDetails } from '../../../agent/events/events.js'
 import type { EventPayload } from '../../../agent/events/event-types.js'
 import { monotonic, wallTime } from '../../../agent/system/clock.js'
+import type { Scope, Timer } from '../../../agent/system/scope.js'
 
 /** Time after startup for gossip to deliver the peers' services. */
 const WARM_UP_MS: Millis = 1000
@@ -35,7 +36,7 @@ const WARM_UP_MS: Millis = 1000
 const LIVENESS_EVENTS = ['member.up', 'member.down', 'member.left', 'member.removed']
 
 interface CatalogueDeps {
-  sleep(delayMs: Millis): Promise<unknown>
+  readonly scope: Scope
   node(): Pick<Node, 'table' | 'view'>
   emit<Name extends 'service.up' | 'service.down'>(
     event: Name,
@@ -86,10 +87,9 @@ export class Catalogue {
     maintenance: string | undefined
   }[] = []
   private serviceCount = 0
-  private emitTimer: NodeJS.Immediate | undefined
+  private readonly emitTimer: Timer
   /** The indexes start from the current time, so that runs do not share values. */
   private readonly indexes = new CatalogueIndexes(Math.floor(wallTime() / 1000))
-  private isClosed = false
   private readonly changes = new EventEmitter().setMaxListeners(0)
   /**
    * Queries wait for this. Otherwise a load balancer would treat services that gossip has not
@@ -99,7 +99,8 @@ export class Catalogue {
 
   constructor(deps: CatalogueDeps) {
     this.deps = deps
-    this.warmedUp = deps.sleep(WARM_UP_MS)
+    this.emitTimer = deps.scope.timer(() => this.emitChanges())
+    this.warmedUp = deps.scope.sleep(WARM_UP_MS)
   }
 
   /** Returns a number that grows whenever something in the scope changes. */
@@ -110,12 +111,12 @@ export class Catalogue {
   /** Resolves on the next change in the scope, on timeout or close, or when the signal aborts. */
   async waitForChange(scope: IndexScope, timeoutMs: Millis, signal: AbortSignal): Promise<void> {
     const index = this.getIndex(scope)
-    const timeout = new AbortController()
-    const timer = setTimeout(() => timeout.abort(), timeoutMs).unref()
-    const ended = anySignal([signal, timeout.signal])
-    while (this.getIndex(scope) === index && !ended.aborted && !this.isClosed)
+    const wait = this.deps.scope.child()
+    wait.after(timeoutMs, () => void wait.close())
+    const ended = anySignal([signal, wait.signal])
+    while (this.getIndex(scope) === index && !ended.aborted)
       await once(this.changes, 'change', { signal: ended }).catch(() => undefined)
-    clearTimeout(timer)
+    await wait.close()
   }
 
   get all(): readonly DetailedServiceInstance[] {
@@ -155,13 +156,7 @@ export class Catalogue {
       this.changes.emit('change')
     }
     // Coalesce the member events of one tick.
-    if (affectsServices) this.emitTimer ??= setImmediate(() => this.emitChanges())
-  }
-
-  close(): void {
-    this.isClosed = true
-    clearImmediate(this.emitTimer)
-    this.changes.emit('change')
+    if (affectsServices) this.emitTimer.start(0)
   }
 
   private getSnapshot(): CatalogueSnapshot {
@@ -190,7 +185,6 @@ export class Catalogue {
   }
 
   private emitChanges(): void {
-    this.emitTimer = undefined
     const { table } = this.deps.node()
     const before: ServiceInstance[] = []
     const after: ServiceInstance[] = []

@@ -6,6 +6,7 @@
 import { connect, type Socket } from 'node:net'
 import type { Millis } from '../../../base/machine.js'
 import { errorMessage } from '../../../base/error-details.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 /** If the server closes a connection within this time, the next one is delayed by as much. */
 const SHORT_LIVED_MS: Millis = 1000
@@ -33,18 +34,17 @@ export function isSelfConnection(socket: Socket): boolean {
 export class ConnectionMonitor {
   private readonly options: ConnectionMonitorOptions
   private socket: Socket | undefined
-  private timer: NodeJS.Timeout | undefined
-  private closed = false
+  private readonly scope: Scope
 
-  constructor(options: ConnectionMonitorOptions) {
+  constructor(parent: Scope, options: ConnectionMonitorOptions) {
+    this.scope = parent.child()
     this.options = options
     this.connect()
+    this.scope.defer(() => this.socket?.destroy())
   }
 
   close(): void {
-    this.closed = true
-    clearTimeout(this.timer)
-    this.socket?.destroy()
+    void this.scope.close()
   }
 
   private connect(): void {
@@ -71,10 +71,10 @@ export class ConnectionMonitor {
     socket.on('timeout', () => socket.destroy())
     socket.on('error', (error) => (reason = errorMessage(error)))
     socket.on('close', () => {
-      if (this.closed) return
+      if (this.scope.isClosed) return
       const wasShortLived = openedAt !== undefined && performance.now() - openedAt < SHORT_LIVED_MS
-      const delayMs = openedAt === undefined ? retryDelayMs : wasShortLived ? SHORT_LIVED_MS : 0
-      this.timer = setTimeout(() => this.connect(), delayMs).unref()
+      const delayMs = openedAt === undefined ? retryDelayMs : wasShortLived ? SHORT_LIVED_MS : 1
+      this.scope.after(delayMs, () => this.connect())
       // Called last, because the callback may close this monitor.
       if (openedAt === undefined) this.options.onResult(reason)
     })

@@ -1,14 +1,15 @@
 /** Schedules one health check: polls its probe, or expires its TTL. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonic } from '../../../agent/system/clock.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { CheckState, type CheckResult } from './check-state.js'
 import type { CheckTargets } from './check-targets.js'
 import type { CheckDefinition } from './registration.js'
+import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
 
 type PolledProbe = Exclude<CheckDefinition['probe'], { type: 'ttl' }>
 
 interface HealthCheckDeps {
+  readonly scope: Scope
   /** Returns the restriction on HTTP requests, or undefined if there is none. */
   getTargets(): CheckTargets | undefined
   onResult(): void
@@ -18,9 +19,9 @@ export class HealthCheck {
   readonly definition: CheckDefinition
   readonly state: CheckState
   private readonly deps: HealthCheckDeps
-  /** Ends the polling loop. */
-  private controller: AbortController | undefined
-  private ttlTimer: NodeJS.Timeout | undefined
+  /** Owns the running probe, and the timer for the next one. */
+  private polling: Scope | undefined
+  private cancelTtl: (() => void) | undefined
 
   constructor(definition: CheckDefinition, deps: HealthCheckDeps) {
     this.definition = definition
@@ -38,9 +39,9 @@ export class HealthCheck {
   startPolling(): void {
     const { probe } = this.definition
     if (probe.type === 'ttl') return
-    this.controller?.abort()
-    this.controller = new AbortController()
-    void this.poll(probe, this.controller.signal)
+    void this.polling?.close()
+    const scope = (this.polling = this.deps.scope.child(NO_WAIT))
+    scope.spawn(() => this.poll(probe, scope))
   }
 
   /** Records a result that the service reported. */
@@ -50,8 +51,8 @@ export class HealthCheck {
   }
 
   stop(): void {
-    this.controller?.abort()
-    clearTimeout(this.ttlTimer)
+    void this.polling?.close()
+    this.cancelTtl?.()
   }
 
   private record(result: CheckResult): void {
@@ -63,28 +64,25 @@ export class HealthCheck {
     const { probe } = this.definition
     if (probe.type !== 'ttl') return
     const output = `no heartbeat for ${probe.ttlMs / 1000} s`
-    clearTimeout(this.ttlTimer)
-    this.ttlTimer = setTimeout(
-      () => this.record({ status: 'critical', output }),
-      probe.ttlMs,
-    ).unref()
+    this.cancelTtl?.()
+    this.cancelTtl = this.deps.scope.after(probe.ttlMs, () =>
+      this.record({ status: 'critical', output }),
+    )
   }
 
-  private async poll(probe: PolledProbe, signal: AbortSignal): Promise<void> {
+  private async poll(probe: PolledProbe, scope: Scope): Promise<void> {
     const { intervalMs, retryMs = intervalMs } = this.definition
     // A check that cannot start, for example without free file descriptors, counts as failed and
     // must not crash the agent.
-    const result = await this.runProbe(probe, signal).catch((error: unknown): CheckResult => ({
-      status: 'critical',
-      output: errorMessage(error),
-    }))
-    if (signal.aborted) return
-    this.record(result)
-    const delayMs = result.status === 'critical' ? retryMs : intervalMs
-    sleep(delayMs, undefined, { signal, ref: false }).then(
-      () => void this.poll(probe, signal),
-      () => undefined,
+    const result = await this.runProbe(probe, scope.signal).catch(
+      (error: unknown): CheckResult => ({
+        status: 'critical',
+        output: errorMessage(error),
+      }),
     )
+    if (scope.isClosed) return
+    scope.after(result.status === 'critical' ? retryMs : intervalMs, () => this.poll(probe, scope))
+    this.record(result)
   }
 
   /** The probes are imported lazily, because most services have no check. */

@@ -15,12 +15,14 @@ import {
   isUdpPortBound,
   type PortTable,
 } from './listening-ports.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 /** Delays after a failed connection attempt. With a port table, connecting is only a fallback. */
 const [RETRY_DELAY_MS, FALLBACK_RETRY_DELAY_MS]: readonly [Millis, Millis] = [500, 2000]
 const NOT_CHECKED = 'not checked yet'
 
-interface PortListener {
+interface PortMonitorDeps {
+  readonly scope: Scope
   /** Called when `problem` has changed. */
   onChange(previous: string | undefined): void
   /** @param isReplacement whether it took over the port from another process without a gap */
@@ -49,7 +51,7 @@ export class PortMonitor {
   problem: string | undefined = NOT_CHECKED
   private readonly host: string
   private readonly port: number
-  private readonly listener: PortListener
+  private readonly deps: PortMonitorDeps
   private coverage: CheckCoverage = { hasChecks: false, replacesConnections: false }
   /** Undefined if the service's address is not covered by this host's table. */
   private table: PortTable | undefined
@@ -64,12 +66,12 @@ export class PortMonitor {
   private wasOpen = false
 
   /** Monitoring starts with the first call of `setCoverage`. */
-  constructor(host: string, port: number, table: PortTable | undefined, listener: PortListener) {
+  constructor(host: string, port: number, table: PortTable | undefined, deps: PortMonitorDeps) {
     this.host = host
     this.port = port
     this.table = table
     this.sockets = table ? findListeningSockets(table, host, port) : []
-    this.listener = listener
+    this.deps = deps
   }
 
   setCoverage(coverage: CheckCoverage): void {
@@ -89,7 +91,7 @@ export class PortMonitor {
       const isNewProcess = this.sockets.length > 0 && !this.isConnected
       this.areSocketsConfirmed = this.sockets.length > 0 && this.isConnected
       this.disconnect()
-      if (isNewProcess) this.listener.onNewProcess(previous.length > 0)
+      if (isNewProcess) this.deps.onNewProcess(previous.length > 0)
     }
     this.evaluate()
   }
@@ -110,7 +112,7 @@ export class PortMonitor {
     else this.disconnect()
     const previous = this.problem
     this.problem = problem
-    if (problem !== previous) this.listener.onChange(previous)
+    if (problem !== previous) this.deps.onChange(previous)
   }
 
   private assessLocal(table: PortTable): Assessment {
@@ -148,7 +150,7 @@ export class PortMonitor {
   }
 
   private connect(): void {
-    this.connection ??= new ConnectionMonitor({
+    this.connection ??= new ConnectionMonitor(this.deps.scope, {
       host: this.host,
       port: this.port,
       retryDelayMs: this.table ? FALLBACK_RETRY_DELAY_MS : RETRY_DELAY_MS,
@@ -168,7 +170,7 @@ export class PortMonitor {
     if (failure === undefined) {
       this.wasOpen = true
       this.areSocketsConfirmed = this.sockets.length > 0
-      if (hadFailed) this.listener.onNewProcess(false)
+      if (hadFailed) this.deps.onNewProcess(false)
     }
     this.evaluate()
   }

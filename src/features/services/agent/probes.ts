@@ -1,4 +1,5 @@
 /** Runs one HTTP, TCP or command health check, with limits on time and output. */
+// oxlint-disable murmur/scoped -- each timer and controller ends with its probe
 import { spawn } from 'node:child_process'
 import type { LookupAddress } from 'node:dns'
 import { once } from 'node:events'

@@ -3,7 +3,6 @@
  * to the cluster. docs/services.md lists the guarantees.
  */
 import { isIP } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
@@ -35,6 +34,7 @@ import { listChecks, toPublishedService, type ServiceRegistration } from './regi
 import type { PersistedServices } from './persisted-services.js'
 import { ListeningPorts, type PortTable } from './listening-ports.js'
 import { WatchedService, type ReportedStatus } from './watched-service.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 const PORT_POLL_INTERVAL_MS: Millis = 100
 /**
@@ -46,6 +46,7 @@ const STARTUP_GRACE_MS: Millis = 60_000
 const MAX_FINDING_OUTPUT_CHARS = 100
 
 export interface LocalServicesDeps {
+  readonly scope: Scope
   /** The agent's advertised address, whose host is the default for services. */
   address(): Address
   /** The setting `factQuota`. */
@@ -60,7 +61,7 @@ export interface LocalServicesDeps {
 
 /** What request handlers need: the cluster's service catalogue, and this agent's own services. */
 export interface ServiceSources {
-  readonly catalogue: Omit<Catalogue, 'handleMemberEvent' | 'close'>
+  readonly catalogue: Omit<Catalogue, 'handleMemberEvent'>
   readonly local: Omit<LocalServices, 'restore' | 'drain' | 'close'>
 }
 
@@ -75,18 +76,19 @@ export class LocalServices {
   private readonly ports = new ListeningPorts()
   /** The port table that was last applied to all services. */
   private lastPortTable: PortTable | undefined
-  private timer: NodeJS.Timeout | undefined
+  private stopPolling: (() => void) | undefined
   /** Set when all services are draining. Resolves once peers have had time to learn that. */
-  private drained: Promise<void> | undefined
+  private drained: Promise<unknown> | undefined
   private readonly health = new HealthPublisher((value) =>
     this.deps.publish(UNHEALTHY_SERVICES_METADATA_KEY, value),
   )
   /** Undefined for an ephemeral agent. */
   private persisted: PersistedServices | undefined
-  private closed = false
+  private readonly scope: Scope
 
   constructor(deps: LocalServicesDeps) {
     this.deps = deps
+    this.scope = deps.scope.child()
   }
 
   /**
@@ -136,7 +138,7 @@ export class LocalServices {
    * @throws {OperatorError} if the service exceeds the limits
    */
   add(id: string, registration: ServiceRegistration, isTrusted = false): void {
-    if (this.closed) return
+    if (this.scope.isClosed) return
     this.checkLimits(id, registration)
     for (const check of registration.checks ?? [])
       if (this.findServiceOfCheck(check.id) !== id) this.removeCheck(check.id)
@@ -151,6 +153,7 @@ export class LocalServices {
       const portTable = isLocal ? this.refreshPortTable() : undefined
       watched?.close()
       watched = new WatchedService(id, registration, {
+        scope: this.scope,
         host,
         portTable,
         targets: this.deps.checkTargets,
@@ -162,7 +165,7 @@ export class LocalServices {
     // This publishes the health first, so that peers never see a new service as up too early.
     watched.configure(registration)
     this.publishServices()
-    this.timer ??= setInterval(() => this.poll(), PORT_POLL_INTERVAL_MS).unref()
+    this.stopPolling ??= this.scope.every(PORT_POLL_INTERVAL_MS, () => this.poll())
   }
 
   /** Returns a service's registration, unless it is from the settings or the application. */
@@ -177,8 +180,8 @@ export class LocalServices {
     const existed = this.watched.delete(id)
     this.maintenance.delete(id)
     if (this.watched.size === 0) {
-      clearInterval(this.timer)
-      this.timer = undefined
+      this.stopPolling?.()
+      this.stopPolling = undefined
       this.ports.close()
     }
     this.publishServices()
@@ -262,20 +265,19 @@ export class LocalServices {
   }
 
   /** Marks all services as draining. Resolves once peers have had time to learn that. */
-  drain(): Promise<void> {
+  drain(): Promise<unknown> {
     if (this.drained !== undefined) return this.drained
     const isAnyUp = [...this.watched.values()].some(
       (watched) => this.observeStatus(watched) === undefined,
     )
-    this.drained = isAnyUp ? sleep(SERVICE_DRAIN_DELAY_MS) : Promise.resolve()
+    this.drained = isAnyUp ? this.scope.sleep(SERVICE_DRAIN_DELAY_MS) : Promise.resolve()
     this.publishHealth()
     return this.drained
   }
 
   /** Resolves once the registrations are on disk. */
   async close(): Promise<void> {
-    this.closed = true
-    clearInterval(this.timer)
+    void this.scope.close()
     this.ports.close()
     for (const watched of this.watched.values()) watched.close()
     // Retries an earlier failed write.
@@ -317,7 +319,7 @@ export class LocalServices {
    * noticed later, it would count as a restart and clear the status.
    */
   private refreshPortTable(): PortTable | undefined {
-    if (!this.closed) this.applyPortTable(this.ports.pollUncached(monotonic()))
+    if (!this.scope.isClosed) this.applyPortTable(this.ports.pollUncached(monotonic()))
     return this.lastPortTable
   }
 
@@ -369,7 +371,7 @@ export class LocalServices {
   }
 
   private publishHealth(): void {
-    if (this.closed) return
+    if (this.scope.isClosed) return
     const now = monotonic()
     const services = [...this.watched.values()]
     const health = {

@@ -10,11 +10,13 @@ import type { PortTable } from './listening-ports.js'
 import { PortMonitor } from './port-monitor.js'
 import { listChecks, type CheckDefinition, type ServiceRegistration } from './registration.js'
 import { ServiceHealth } from './service-health.js'
+import type { Scope } from '../../../agent/system/scope.js'
 
 /** A status that a service or an operator can report. `resumed` cancels `draining`. */
 export type ReportedStatus = 'up' | 'failing' | 'draining' | 'resumed'
 
 interface WatchedServiceDeps {
+  readonly scope: Scope
   /** The host at which the service is reached. */
   readonly host: string
   /** The current port table, or undefined if it does not cover that host. */
@@ -48,6 +50,7 @@ export class WatchedService {
     this.registration = registration
     this.deps = deps
     this.port = new PortMonitor(deps.host, registration.port, deps.portTable, {
+      scope: deps.scope,
       onChange: (previous) => this.handlePortChange(previous),
       onNewProcess: (isReplacement) => this.handleNewProcess(isReplacement),
     })
@@ -68,6 +71,7 @@ export class WatchedService {
       (definition) =>
         previous.find((check) => isSameCheck(check.definition, definition)) ??
         new HealthCheck(definition, {
+          scope: this.deps.scope,
           getTargets: () => (this.isRegisteredByApi ? this.deps.targets : undefined),
           onResult: () => this.updateHealth(),
         }),

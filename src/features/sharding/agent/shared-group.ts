@@ -363,6 +363,7 @@ class LocalShard {
 
   /** Starts acquiring the shard, and keeps it until `unassign` is called. */
   assign(): void {
+    // oxlint-disable-next-line murmur/scoped -- public interface: `ShardLease.signal`
     this.assignment ??= new AbortController()
     this.ownershipLoop ??= this.runOwnershipLoop()
   }

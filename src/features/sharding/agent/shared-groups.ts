@@ -27,6 +27,7 @@ import {
 import type { ShareRequest, ShareReply } from './share-messages.js'
 import { ShareError } from './share-error.js'
 import { SharedGroup, type GroupHost, type Share, type ShareOptions } from './shared-group.js'
+import type { Scope, Timer } from '../../../agent/system/scope.js'
 
 /** The RPC prefix of this service, and its only method. */
 const RPC_SERVICE_NAME = 'share'
@@ -34,6 +35,7 @@ const RPC_METHOD = `${RPC_SERVICE_NAME}/ask`
 
 /** What the shared groups need from the agent. */
 export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
+  readonly scope: Scope
   ring(): Ring
   /** The ring's feature level, or the level at which the ring will be bootstrapped. */
   features(): number
@@ -69,13 +71,15 @@ export class SharedGroups implements Pick<Service, 'answer'> {
    * left at the same time.
    */
   private readonly leaving = new Set<Promise<void>>()
-  private refreshTimer: NodeJS.Immediate | undefined
+  /** Coalesces a burst of events into one recomputation. */
+  private readonly refreshTimer: Timer
   private readonly unsubscribe: () => void
 
   constructor(host: ShareHost) {
     this.host = host
+    this.refreshTimer = host.scope.timer(() => this.refreshOwners())
     this.unsubscribe = host.subscribe((event) => {
-      if (affectsAssignment(event)) this.scheduleRefresh()
+      if (affectsAssignment(event)) this.refreshTimer.start(0)
     })
     host.rpc.serve(RPC_SERVICE_NAME, this)
   }
@@ -118,7 +122,7 @@ export class SharedGroups implements Pick<Service, 'answer'> {
       this.groups.delete(group)
       throw new ShareError('share.full', `Cannot join the group ${group}: ${rejection}.`)
     }
-    this.scheduleRefresh()
+    this.refreshTimer.start(0)
     return shared
   }
 
@@ -129,7 +133,7 @@ export class SharedGroups implements Pick<Service, 'answer'> {
   /** Leaves all groups. Resolves once other instances can take over the shards. */
   async close(): Promise<void> {
     this.unsubscribe()
-    clearImmediate(this.refreshTimer)
+    this.refreshTimer.cancel()
     for (const { shared } of this.groups.values()) void shared.close()
     await Promise.all(this.leaving)
   }
@@ -149,14 +153,6 @@ export class SharedGroups implements Pick<Service, 'answer'> {
     )
     if (reply === undefined) throw new Error(`malformed response from ${to}`)
     return reply
-  }
-
-  /** Coalesces a burst of events into one recomputation. */
-  private scheduleRefresh(): void {
-    this.refreshTimer ??= setImmediate(() => {
-      this.refreshTimer = undefined
-      this.refreshOwners()
-    })
   }
 
   private refreshOwners(): void {
