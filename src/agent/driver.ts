@@ -35,14 +35,14 @@ export class Driver<Command, Event> {
   private readonly handlers: EffectHandlers<Event>
   private timer: NodeJS.Timeout | undefined
   /** The deadline for which the timer is set. */
-  private armedFor: Millis = NEVER
+  private timerDeadline: Millis = NEVER
   /** Counts datagrams and frames. If a tick leaves it unchanged, the sockets are empty. */
   private receivedCount = 0
   /** True while pending datagrams are read ahead of an overdue deadline. */
   private isCatchingUp = false
   /** While true, the effects of further commands are deferred to keep their order. */
   private isPerforming = false
-  private stopped = false
+  private isStopped = false
   /** The deferred effects. Bounded: one entry per re-entrant command. */
   private deferredEffects: (readonly Effect<Event>[])[] = []
 
@@ -52,7 +52,7 @@ export class Driver<Command, Event> {
   }
 
   receive(from: Address, bytes: Uint8Array, via: Channel): void {
-    if (this.stopped) return
+    if (this.isStopped) return
     this.receivedCount++
     this.perform(this.machine.receive(from, bytes, via, monotonic()))
   }
@@ -62,23 +62,23 @@ export class Driver<Command, Event> {
    * a rejection.
    */
   command(command: Command): readonly Effect<Event>[] {
-    if (this.stopped) return []
+    if (this.isStopped) return []
     const effects = this.machine.command(command, monotonic())
     this.perform(effects)
     return effects
   }
 
   stored(ticket: Ticket, ok: boolean): void {
-    if (!this.stopped) this.perform(this.machine.stored(ticket, ok, monotonic()))
+    if (!this.isStopped) this.perform(this.machine.stored(ticket, ok, monotonic()))
   }
 
   closed(peer: Address, why: StreamCloseReason): void {
-    if (!this.stopped) this.perform(this.machine.closed(peer, why, monotonic()))
+    if (!this.isStopped) this.perform(this.machine.closed(peer, why, monotonic()))
   }
 
   /** Cancels the timer and ignores all further input. */
   stop(): void {
-    this.stopped = true
+    this.isStopped = true
     clearTimeout(this.timer)
   }
 
@@ -91,11 +91,11 @@ export class Driver<Command, Event> {
     try {
       this.performAll(effects)
       for (
-        let more = this.deferredEffects.shift();
-        more !== undefined;
-        more = this.deferredEffects.shift()
+        let deferred = this.deferredEffects.shift();
+        deferred !== undefined;
+        deferred = this.deferredEffects.shift()
       ) {
-        this.performAll(more)
+        this.performAll(deferred)
       }
     } finally {
       this.isPerforming = false
@@ -126,19 +126,19 @@ export class Driver<Command, Event> {
    * it.
    */
   private armTimer(): void {
-    const at = this.machine.wakeAt
-    if (this.isCatchingUp || this.stopped || at >= this.armedFor) return
+    const deadline = this.machine.wakeAt
+    if (this.isCatchingUp || this.isStopped || deadline >= this.timerDeadline) return
     clearTimeout(this.timer)
-    this.armedFor = at
-    const wait = Math.ceil(at - monotonic())
-    this.timer = setTimeout(this.onTimer, Math.min(Math.max(wait, 1), MAX_TIMER_MS))
+    this.timerDeadline = deadline
+    const delayMs = Math.ceil(deadline - monotonic())
+    this.timer = setTimeout(this.onTimer, Math.min(Math.max(delayMs, 1), MAX_TIMER_MS))
   }
 
   private readonly onTimer = (): void => {
-    this.armedFor = NEVER
-    const late = monotonic() - this.machine.wakeAt
-    if (late < 0) this.armTimer()
-    else if (late > STALL_THRESHOLD_MS) this.readInputThenWake(MAX_CATCH_UP_TICKS)
+    this.timerDeadline = NEVER
+    const latenessMs = monotonic() - this.machine.wakeAt
+    if (latenessMs < 0) this.armTimer()
+    else if (latenessMs > STALL_THRESHOLD_MS) this.readInputThenWake(MAX_CATCH_UP_TICKS)
     else this.wake()
   }
 
@@ -156,6 +156,6 @@ export class Driver<Command, Event> {
   }
 
   private wake(): void {
-    if (!this.stopped) this.perform(this.machine.wake(monotonic()))
+    if (!this.isStopped) this.perform(this.machine.wake(monotonic()))
   }
 }

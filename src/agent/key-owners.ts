@@ -71,7 +71,7 @@ export class KeyOwners {
    * Returns the replicas of a key: live nodes first, otherwise in ring order.
    * @throws {RangeError} for an unknown keyspace
    */
-  findOwners(key: string | Uint8Array, name?: string): readonly ProgramNode[] {
+  findOwners(key: string | Uint8Array, keyspace?: string): readonly ProgramNode[] {
     if (typeof key.length !== 'number')
       warnOnce(
         'key',
@@ -81,9 +81,9 @@ export class KeyOwners {
     const rank = ({ hostId, liveness }: ProgramNode): number =>
       LIVENESS_RANK[liveness] + (unhealthy.has(hostId) ? 0.5 : 0)
     const placement =
-      name === undefined
+      keyspace === undefined
         ? defaultPlacement
-        : getPlacement(ring, this.resolveKeyspace(ring, name).replication)
+        : getPlacement(ring, this.resolveKeyspace(ring, keyspace).replication)
     return placement
       .replicasOf(tokenOf(typeof key === 'string' ? encodeUtf8(key) : key))
       .flatMap(({ id }) => nodes.get(id) ?? [])
@@ -96,39 +96,39 @@ export class KeyOwners {
     if (this.cache?.digest === digest && this.cache.record === record) return this.cache
     const now = monotonic()
     const urls = this.getUrls()
-    const all = this.node.status(now).nodes
-    const nodes = all.map((node) => {
+    const statuses = this.node.status(now).nodes
+    const nodes = statuses.map((node) => {
       const url = urls?.get(node.hostId) ?? ''
       return [node.hostId, url === '' ? toEndpoint(node) : { ...toEndpoint(node), url }] as const
     })
     const ring = this.node.ring(now)
-    const usual = getPlacement(
+    const defaultPlacement = getPlacement(
       ring,
       createDefaultKeyspace(ring, DEFAULT_KEYSPACE_PLACEHOLDER).replication,
     )
-    const unhealthyNodes = all.filter(({ services = [] }) =>
+    const unhealthyNodes = statuses.filter(({ services = [] }) =>
       services.some(({ state }) => state !== 'up'),
     )
-    const troubled = new Set(unhealthyNodes.map(({ hostId }) => hostId))
+    const unhealthy = new Set(unhealthyNodes.map(({ hostId }) => hostId))
     return (this.cache = {
       digest,
       record,
       ring,
       nodes: new Map(nodes),
-      unhealthy: troubled,
-      defaultPlacement: usual,
+      unhealthy,
+      defaultPlacement,
     })
   }
 
   private resolveKeyspace(ring: Ring, name: string): Keyspace {
     const { record } = this.node.record ?? {}
-    const found = record && findKeyspace(record, name)
-    if (found !== undefined) return found
+    const keyspace = record && findKeyspace(record, name)
+    if (keyspace !== undefined) return keyspace
     const names = record?.keyspaces.map((each) => each.name) ?? []
     if (names.length > 0) {
-      const near = findClosestName(name, names)
+      const closest = findClosestName(name, names)
       const hint =
-        near === undefined ? `the keyspaces are ${names.join(', ')}` : `did you mean ${near}?`
+        closest === undefined ? `the keyspaces are ${names.join(', ')}` : `did you mean ${closest}?`
       throw new RangeError(`unknown keyspace ${JSON.stringify(name)}: ${hint}`)
     }
     return createDefaultKeyspace(ring, name)
@@ -140,7 +140,7 @@ export class KeyOwners {
  * @throws {RangeError} if the name is not a valid keyspace name
  */
 function createDefaultKeyspace(ring: Ring, name: string): Keyspace {
-  const usual = parseKeyspace(ring, name, undefined)
-  if (usual.kind === 'refused') throw new RangeError(usual.says)
-  return usual.keyspace
+  const parsed = parseKeyspace(ring, name, undefined)
+  if (parsed.kind === 'refused') throw new RangeError(parsed.says)
+  return parsed.keyspace
 }

@@ -192,14 +192,14 @@ export class RunningAgent implements AgentCore, Host {
   readonly ready = this.becameReady.promise
   private readonly becameMember = deferred<undefined>()
   readonly joined = this.becameMember.promise
-  private readonly finished = deferred<undefined>()
-  readonly ended = this.finished.promise
+  private readonly hasEnded = deferred<undefined>()
+  readonly ended = this.hasEnded.promise
   /** Resolved when peers have learned that this node is leaving. */
-  private readonly leftGossip = deferred<undefined>()
+  private readonly hasLeftGossip = deferred<undefined>()
   /** Resolved when this node has been decommissioned from the ring. */
-  private readonly leftRing = deferred<undefined>()
+  private readonly hasLeftRing = deferred<undefined>()
   /** Resolved by `stop('now')`, which cuts short the waits of an earlier stop. */
-  private readonly stopNow = deferred<undefined>()
+  private readonly immediateStop = deferred<undefined>()
   /** The range movements in the last announced ring record. Bounded by the record. */
   private lastMoveIds: readonly string[] = []
   /** Whether any peer has ever been up. */
@@ -396,13 +396,13 @@ export class RunningAgent implements AgentCore, Host {
       throw new TypeError(
         `The stop mode must be 'leave', 'drain' or 'now', not ${describeValue(how)}`,
       )
-    if (how === 'now') this.stopNow.resolve(undefined)
+    if (how === 'now') this.immediateStop.resolve(undefined)
     if (!this.isStopping) {
       this.isStopping = true
       await this.leaveGracefully(how)
       await this.close(how)
     }
-    await this.finished.promise.catch(() => undefined)
+    await this.hasEnded.promise.catch(() => undefined)
   }
 
   /** Returns the reason, if any, why this agent has not joined an existing ring. */
@@ -447,19 +447,21 @@ export class RunningAgent implements AgentCore, Host {
 
   /** Returns as soon as one seed accepts the key, without waiting for slow DNS lookups. */
   private async waitUntilSeedsAcceptKey(encryption: TransportEncryption): Promise<void> {
-    const found = (): Address[] => this.seeds.list().flatMap(({ addresses }) => addresses)
+    const getSeedAddresses = (): Address[] =>
+      this.seeds.list().flatMap(({ addresses }) => addresses)
     const resolved = this.seeds.start().then(() => true)
     while ((await within(resolved, SEED_PROBE_INTERVAL_MS)) === undefined)
-      if (this.isStopping || (await encryption.probeSeeds(found())).includes(true)) return
-    await encryption.waitUntilKeyAccepted(found())
+      if (this.isStopping || (await encryption.probeSeeds(getSeedAddresses())).includes(true))
+        return
+    await encryption.waitUntilKeyAccepted(getSeedAddresses())
   }
 
   /** Watches the sockets, the certificate, the tokens file and the wall clock. */
   private startWatchers(): void {
     const { access, api, features, scopes, transport } = this.deps
     const { findings } = this
-    api?.certificate?.begin(findings)
-    access?.begin(findings)
+    api?.certificate?.startReporting(findings)
+    access?.startReporting(findings)
     const listeners = [
       ...transport.listeners,
       ...(api?.listeners ?? []),
@@ -496,10 +498,10 @@ export class RunningAgent implements AgentCore, Host {
     this.seeds.stop()
     this.emit('agent.stopping', { how })
     if (how === 'now' || !this.node.view(monotonic()).started) return
-    await Promise.race([this.withdraw(), this.stopNow.promise])
+    await Promise.race([this.withdraw(), this.immediateStop.promise])
     // Finish client requests before peers learn that this node is gone.
     const drained = Promise.all([this.deps.api?.drain(), this.drainFeatures()])
-    await Promise.race([drained, this.stopNow.promise])
+    await Promise.race([drained, this.immediateStop.promise])
     const { ephemeral } = this.configuration
     if (ephemeral) await this.leaveRing()
     // A node that has left the ring never returns either, so it must leave gossip, or peers would
@@ -509,7 +511,7 @@ export class RunningAgent implements AgentCore, Host {
       how === 'leave'
         ? this.configuration.gossip.leaveWait + LEAVE_GOSSIP_TIMEOUT_MS
         : LEAVE_GOSSIP_TIMEOUT_MS
-    await within(Promise.race([this.leftGossip.promise, this.stopNow.promise]), timeoutMs)
+    await within(Promise.race([this.hasLeftGossip.promise, this.immediateStop.promise]), timeoutMs)
   }
 
   /**
@@ -519,21 +521,24 @@ export class RunningAgent implements AgentCore, Host {
     const change = { kind: 'leave', hostId: this.hostId, force: true } as const
     // Rejected if the node is in no ring, or is its last member.
     if (this.submitCommand({ kind: 'intend', wish: change }) !== undefined) return
-    await within(Promise.race([this.leftRing.promise, this.stopNow.promise]), RING_LEAVE_TIMEOUT_MS)
+    await within(
+      Promise.race([this.hasLeftRing.promise, this.immediateStop.promise]),
+      RING_LEAVE_TIMEOUT_MS,
+    )
   }
 
   private async close(how: StopHow): Promise<void> {
     this.emit('agent.stopped', { how })
     await this.deps.scopes.root.close()
-    const early = new OperatorError(
+    const stoppedError = new OperatorError(
       'agent.stopped',
       'The agent was stopped before it was ready.',
       'Start it again.',
     )
-    this.becameReady.reject(this.failure ?? early)
-    this.becameMember.reject(this.failure ?? early)
-    if (this.failure === undefined) this.finished.resolve(undefined)
-    else this.finished.reject(this.failure)
+    this.becameReady.reject(this.failure ?? stoppedError)
+    this.becameMember.reject(this.failure ?? stoppedError)
+    if (this.failure === undefined) this.hasEnded.resolve(undefined)
+    else this.hasEnded.reject(this.failure)
   }
 
   private onEvent(nodeEvent: NodeEvent): void {
@@ -542,8 +547,8 @@ export class RunningAgent implements AgentCore, Host {
     const event =
       'steps' in nodeEvent ? { ...nodeEvent, steps: this.adaptSteps(nodeEvent.steps) } : nodeEvent
     const payload = toEventPayload(event)
-    const touched = event.kind === 'ring.changed' ? this.updateAffectedMoves() : []
-    const details = touched.length === 0 ? {} : { moves: touched }
+    const affectedMoves = event.kind === 'ring.changed' ? this.updateAffectedMoves() : []
+    const details = affectedMoves.length === 0 ? {} : { moves: affectedMoves }
     this.journal.emit({ ...payload, details: { ...payload.details, ...details } }, this.logEvent)
     this.notifyFeatures(event)
     this.addressFamily.handleEvent(event)
@@ -586,13 +591,13 @@ export class RunningAgent implements AgentCore, Host {
         this.connectivity.clearResolvedFindings()
         break
       case 'self.left':
-        this.leftGossip.resolve(undefined)
+        this.hasLeftGossip.resolve(undefined)
         break
       case 'store.failed':
         this.onStoreFailed(event.key)
         break
       case 'ring.decommissioned':
-        this.leftRing.resolve(undefined)
+        this.hasLeftRing.resolve(undefined)
         void this.stop('leave')
         break
       case 'identity.conflict':
@@ -614,9 +619,9 @@ export class RunningAgent implements AgentCore, Host {
       : steps
   }
 
-  private adaptFindingSteps(found: Finding): Finding {
-    const steps = this.adaptSteps(found.steps)
-    return steps === found.steps ? found : { ...found, ...createAdvice(...steps) }
+  private adaptFindingSteps(finding: Finding): Finding {
+    const steps = this.adaptSteps(finding.steps)
+    return steps === finding.steps ? finding : { ...finding, ...createAdvice(...steps) }
   }
 
   private get previousMembership(): PreviousMembership {
@@ -776,7 +781,7 @@ export class RunningAgent implements AgentCore, Host {
     features,
     log,
   }: RunningAgentDeps): AgentSources {
-    const started = { ...configuration, logLevel: log.level ?? configuration.logLevel }
+    const initialSettings = { ...configuration, logLevel: log.level ?? configuration.logLevel }
     return {
       scope: this.scope,
       features,
@@ -788,15 +793,15 @@ export class RunningAgent implements AgentCore, Host {
       getConnectResult: (hostId) => this.connectivity.getConnectResult(hostId),
       lockTtl: configuration.lockTtl,
       readiness: () => {
-        const base = this.getReadiness()
-        if (!base.ready) return base
+        const readiness = this.getReadiness()
+        if (!readiness.ready) return readiness
         if (this.node.hasQuietLocks(monotonic())) return NOT_READY_LOCK_GRACE
-        return this.isJoining || this.node.isTakingOver ? NOT_READY_JOINING : base
+        return this.isJoining || this.node.isTakingOver ? NOT_READY_JOINING : readiness
       },
       heldLocks: () => this.findHook('getHeldLocks')?.() ?? { count: 0, names: [] },
       journal: this.journal,
       log,
-      settings: new LiveSettings(started, {
+      settings: new LiveSettings(initialSettings, {
         logLevel: log.level && ((level) => (log.level = level)),
         copyRate: configuration.kv ? (rate) => this.dataPlane?.setStreamingRate(rate) : undefined,
       }),
@@ -812,7 +817,7 @@ export class RunningAgent implements AgentCore, Host {
       addSeeds: (seeds) => this.background.spawn(() => this.seeds.add(seeds)),
       auditOperatorAction: (action) => this.emit('operator.acted', { ...action }),
       stop: (how) => void this.stop(how),
-      certificateExpiry: () => this.deps.api?.certificate?.end,
+      certificateExpiry: () => this.deps.api?.certificate?.expiresAt,
       keyring: configuration.keyring === '' ? undefined : resolve(configuration.keyring),
       ownKeys: this.hasManagedKeyring,
       release: getVersion(),

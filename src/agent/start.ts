@@ -112,10 +112,10 @@ async function runStartupSteps(
   options: AgentOptions,
 ): Promise<AgentCore> {
   const { resolver = systemResolver, misread = {} } = options
-  const shared = options.log === undefined ? silentLog : adaptLogger(options.log)
+  const baseLog = options.log === undefined ? silentLog : adaptLogger(options.log)
   const logIdentity = await readLogIdentity(requested)
   const log = withStyle(
-    shared.child?.(logIdentity) ?? shared,
+    baseLog.child?.(logIdentity) ?? baseLog,
     createMessageStyle(requested.origins),
   )
   if (options.server !== undefined) checkServer(options.server)
@@ -160,13 +160,13 @@ async function runStartupSteps(
     if (opened.wasCreated) removeOnFailure(withStoredNames.dataDir)
     // Register for local discovery only after locking the data directory. Otherwise other agents
     // could wait for one that never starts to bootstrap the ring.
-    const neighbours =
+    const localPeers =
       !bootstrap && usesLocalDiscovery(initial)
         ? await discoverLocalPeers(initial.cluster, address)
         : undefined
-    scopes.files.defer(() => neighbours?.unregister())
-    const withSeeds = neighbours
-      ? withNeighboursAsSeeds(neighbours, withStoredNames)
+    scopes.files.defer(() => localPeers?.unregister())
+    const withSeeds = localPeers
+      ? withLocalPeersAsSeeds(localPeers, withStoredNames)
       : withStoredNames
     const configuration = bootstrap
       ? await ensureKeyring({ ...bootstrap, configuration: withSeeds }, opened, {
@@ -302,7 +302,7 @@ function bindNodeSockets(configuration: Configuration): Promise<BoundSockets> {
  * Uses the agents discovered on this machine as seeds. Every instance of an application may set
  * `expect: 1`, so only the first keeps it and bootstraps a ring, which the others join.
  */
-function withNeighboursAsSeeds(
+function withLocalPeersAsSeeds(
   { seeds, isFirst }: LocalPeers,
   configuration: Configuration,
 ): Configuration {
@@ -377,11 +377,11 @@ async function checkNoDuplicateInstance(
 ): Promise<void> {
   if (restored === null) return
   const { cluster, dataDir, seeds } = configuration
-  const { hostId, members, seen } = restored
-  const others = [...seeds, ...members.map(({ identity }) => identity.address)]
+  const { hostId, members, seen: lastRunAt } = restored
+  const peerAddresses = [...seeds, ...members.map(({ identity }) => identity.address)]
   const name = getNodeName(configuration) || hostId.slice(0, 8)
   const knownToPeers = await queryPeersForIdentity(
-    others,
+    peerAddresses,
     { hostId, name, address },
     cluster,
     transport,
@@ -389,7 +389,7 @@ async function checkNoDuplicateInstance(
   for (const candidate of new Set([manifest?.address, knownToPeers?.address])) {
     if (candidate === undefined || candidate === address) continue
     const occupant = await identifyNodeAt(candidate, cluster, host, transport.datagrams.cipher)
-    if (occupant?.hostId === hostId) throw createIdentityInUseError(dataDir, seen, occupant)
+    if (occupant?.hostId === hostId) throw createIdentityInUseError(dataDir, lastRunAt, occupant)
   }
 }
 

@@ -51,9 +51,9 @@ export interface ProcessHost {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly stdout: NodeJS.WritableStream
   readonly stderr: NodeJS.WritableStream
-  on(signal: Signal | typeof FILE_SIZE_SIGNAL, then: () => void): unknown
-  off(signal: Signal | typeof FILE_SIZE_SIGNAL, then: () => void): unknown
-  exit(joinToken: number): void
+  on(signal: Signal | typeof FILE_SIZE_SIGNAL, listener: () => void): unknown
+  off(signal: Signal | typeof FILE_SIZE_SIGNAL, listener: () => void): unknown
+  exit(code: number): void
 }
 
 /** The warnings and legacy values found while loading the settings. */
@@ -83,7 +83,7 @@ export async function runAgentProcess(
     const agent = await runAgent(configuration, { log, misread })
     logIdentity.name = agent.name
     logIdentity.hostId = agent.hostId
-    signals.govern(agent)
+    signals.setAgent(agent)
     if ((host.env['NOTIFY_SOCKET'] ?? '') !== '')
       scope.spawn(() =>
         notifySystemd(scope, agent, host.env, (level, text) => log.say(level, text)),
@@ -101,7 +101,7 @@ export async function runAgentProcess(
     return getExitCode(error.code)
   } finally {
     void scope.close()
-    signals.release()
+    signals.removeHandlers()
     await log.close()
     host.off(FILE_SIZE_SIGNAL, ignoreSignal)
   }
@@ -157,8 +157,8 @@ function isTerminal(stream: NodeJS.WritableStream): boolean {
   return 'isTTY' in stream && stream.isTTY === true
 }
 
-function logFailure(log: Log, { code: joinToken, message, next, steps }: OperatorError): void {
-  log.say('error', `${message} ${next} (${joinToken})`, steps)
+function logFailure(log: Log, { code, message, next, steps }: OperatorError): void {
+  log.say('error', `${message} ${next} (${code})`, steps)
 }
 
 /**
@@ -183,7 +183,7 @@ function handleSignals(host: ProcessHost, log: Log) {
   )
   for (const [signal, handler] of handlers) host.on(signal, handler)
   return {
-    govern: (started: Agent): void => void (agent = started),
-    release: () => handlers.forEach(([signal, handler]) => host.off(signal, handler)),
+    setAgent: (started: Agent): void => void (agent = started),
+    removeHandlers: () => handlers.forEach(([signal, handler]) => host.off(signal, handler)),
   }
 }

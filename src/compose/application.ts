@@ -8,10 +8,10 @@ import { OperatorError } from '../agent/failure.js'
 import type { Agent } from './agent.js'
 
 /** The default export of the application module. */
-export type AgentProgram = (agent: Agent) => unknown
+export type Application = (agent: Agent) => unknown
 
 /** @throws {OperatorError} program.missing */
-export async function loadApplication(path: string): Promise<AgentProgram> {
+export async function loadApplication(path: string): Promise<Application> {
   const module = await importModule(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
     const message = `Cannot load the application module ${path}: ${errorMessage(error)}.`
     throw new OperatorError(
@@ -22,7 +22,7 @@ export async function loadApplication(path: string): Promise<AgentProgram> {
       error,
     )
   })
-  if (isApplicationEntry(module.default)) return module.default
+  if (isApplication(module.default)) return module.default
   throw new OperatorError(
     'program.missing',
     `The default export of the application module ${path} is not a function.`,
@@ -38,7 +38,7 @@ export async function loadApplication(path: string): Promise<AgentProgram> {
  * @throws {OperatorError} program.failed
  */
 export async function runApplication(
-  application: AgentProgram,
+  application: Application,
   agent: Agent,
   reportLateFailure: (text: string) => void,
 ): Promise<void> {
@@ -51,9 +51,9 @@ export async function runApplication(
   const state = { stopping: false }
   agent.on('agent.stopping', () => (state.stopping = true))
   try {
-    const work = Promise.resolve(application(agent))
-    await Promise.race([work, agent.ended.catch(() => undefined)])
-    work.catch((error: unknown) => {
+    const running = Promise.resolve(application(agent))
+    await Promise.race([running, agent.ended.catch(() => undefined)])
+    running.catch((error: unknown) => {
       if (!isAgentError(error))
         reportLateFailure(
           `The application failed after the agent had stopped: ${errorMessage(error)}.`,
@@ -85,6 +85,6 @@ async function importModule(url: string): Promise<{ readonly default?: unknown }
   return typeof module === 'object' && module !== null ? module : {}
 }
 
-function isApplicationEntry(value: unknown): value is AgentProgram {
+function isApplication(value: unknown): value is Application {
   return typeof value === 'function'
 }

@@ -13,8 +13,8 @@ import type { MemberView } from '../../gossip/view.js'
  * port.
  */
 export function encodeApiAddress(api: Address, address: Address): Uint8Array | null {
-  const reached = getReachableAddress(api, address)
-  return reached === undefined ? null : Buffer.from(reached)
+  const reachable = getReachableAddress(api, address)
+  return reachable === undefined ? null : Buffer.from(reachable)
 }
 
 /**
@@ -26,11 +26,11 @@ export function encodeApiAddress(api: Address, address: Address): Uint8Array | n
  * @returns undefined if the server does not listen on a TCP port
  */
 export function getReachableAddress(listenAddress: Address, address: Address): Address | undefined {
-  const place = splitAddress(listenAddress)
-  if (place === undefined) return undefined
-  const isWildcard = /^[0.:]+$/.test(place.host)
-  const host = isWildcard ? (splitAddress(address)?.host ?? place.host) : place.host
-  return joinAddress(host, place.port)
+  const endpoint = splitAddress(listenAddress)
+  if (endpoint === undefined) return undefined
+  const isWildcard = /^[0.:]+$/.test(endpoint.host)
+  const host = isWildcard ? (splitAddress(address)?.host ?? endpoint.host) : endpoint.host
+  return joinAddress(host, endpoint.port)
 }
 
 /**

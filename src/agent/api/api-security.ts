@@ -7,20 +7,20 @@ import type { HttpResponse } from './http-response.js'
 
 export interface AccessControl {
   /** Starts reporting problems with the tokens file as findings. */
-  begin(findings: FindingReporter): void
+  startReporting(findings: FindingReporter): void
   /** Authorizes a request. Returns the name of its token, or an error response. */
   admit(request: IncomingMessage, response: ServerResponse, role: Role): string | HttpResponse
   /** Returns the grant for the request's bearer token, if the token is known. */
-  grantShownBy(request: IncomingMessage): { name: string; roles: readonly Role[] } | undefined
+  getGrant(request: IncomingMessage): { name: string; roles: readonly Role[] } | undefined
 }
 
 /** A loaded certificate that creates HTTPS servers and updates them on renewal. */
 export interface Certificate {
   /** Starts reporting expiry and other problems to the log and as findings. */
-  begin(findings: FindingReporter): void
+  startReporting(findings: FindingReporter): void
   /** The expiry time, in epoch milliseconds. */
-  readonly end: number
+  readonly expiresAt: number
   /** Creates an HTTPS server that uses this certificate. */
-  serve(): Server
+  createServer(): Server
   close(): void
 }

@@ -38,11 +38,11 @@ const SHUTTING_DOWN_ERROR = createErrorBody(
 )
 
 interface ConnectionGateOptions {
-  readonly most?: number
+  readonly maxConnections?: number
   /**
    * Whether to reject a retryable request by just closing its connection, without an HTTP response.
    */
-  readonly isTerse?: boolean
+  readonly closesSilently?: boolean
 }
 
 export class ConnectionGate {
@@ -61,10 +61,7 @@ export class ConnectionGate {
   constructor(
     server: WebServer,
     handler: RequestListener,
-    {
-      most: maxConnections = MAX_API_CONNECTIONS,
-      isTerse: closesSilently = false,
-    }: ConnectionGateOptions = {},
+    { maxConnections = MAX_API_CONNECTIONS, closesSilently = false }: ConnectionGateOptions = {},
   ) {
     this.closesSilently = closesSilently
     this.limiter = new ConnectionLimiter(maxConnections, (socket) => socket.destroy())

@@ -9,8 +9,8 @@ const PRINTABLE = /^[^\p{Cc}]*$/u
 export function createGossipTable(view: GossipView) {
   const { cluster, self, started, health, differing, seeds, members } = view
   const digest = view.digest.toString(16).padStart(8, '0')
-  const all = members.map(toMemberJson)
-  return { cluster, self, started, digest, health, differing, seeds, members: all }
+  const memberJson = members.map(toMemberJson)
+  return { cluster, self, started, digest, health, differing, seeds, members: memberJson }
 }
 
 function toMemberJson(member: MemberView) {

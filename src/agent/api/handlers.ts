@@ -51,7 +51,7 @@ export function createKernelRoutes(
   const handlers: Partial<Handlers> = {
     'GET /v1/access': ({ request }) => {
       // Without a tokens file, every client has all roles.
-      const grant = access?.grantShownBy(request)
+      const grant = access?.getGrant(request)
       return { name: grant?.name ?? null, roles: grant?.roles ?? ROLES }
     },
     'GET /v1/openapi.json': async () => {
@@ -73,17 +73,17 @@ export function createKernelRoutes(
     'GET /v1/gossip': () => createGossipTable(sources.view()),
     'GET /v1/info': () => createInfoReport(sources),
     'GET /v1/traffic': () => createTrafficReport(sources, throughput),
-    'GET /v1/explain/:node': ({ names }) => serveExplanation(names.node, sources),
+    'GET /v1/explain/:node': ({ params }) => serveExplanation(params.node, sources),
 
     'GET /livez': () => ({ alive: true }),
     'GET /readyz': () => {
-      const answer = sources.readiness()
-      return new HttpResponse(answer.ready ? 200 : 503, answer)
+      const report = sources.readiness()
+      return new HttpResponse(report.ready ? 200 : 503, report)
     },
 
     'GET /v1/drain': () => {
-      const answer = createStopSafetyReport(sources)
-      return new HttpResponse(answer.safe ? 200 : 503, answer)
+      const report = createStopSafetyReport(sources)
+      return new HttpResponse(report.safe ? 200 : 503, report)
     },
     'POST /v1/drain': (routeRequest) => handleStop(routeRequest, sources, 'drain'),
     'POST /v1/leave': (routeRequest) => handleStop(routeRequest, sources, 'leave'),
@@ -97,21 +97,21 @@ export function createKernelRoutes(
       return new HttpResponse(202, { meeting: seeds })
     },
     'POST /v1/changes': ({ body }) => serveChange(body, sources),
-    'PUT /v1/facts/:key': async ({ names, request, response }) => {
+    'PUT /v1/facts/:key': async ({ params, request, response }) => {
       const message = `The metadata value exceeds the limit of ${MAX_BODY_BYTES} bytes.`
       const tooLong = errorResponse(413, 'fact.refused', message, 'Use a smaller value.')
       const value = await readBody(request, response, tooLong)
-      return value instanceof HttpResponse ? value : publishMetadata(sources, names.key, value)
+      return value instanceof HttpResponse ? value : publishMetadata(sources, params.key, value)
     },
-    'DELETE /v1/facts/:key': ({ names }) => publishMetadata(sources, names.key, null),
-    'PUT /v1/settings/:name': ({ names, body }) => updateSetting(sources, names.name, body),
-    'DELETE /v1/settings/:name': ({ names }) => updateSetting(sources, names.name, undefined),
+    'DELETE /v1/facts/:key': ({ params }) => publishMetadata(sources, params.key, null),
+    'PUT /v1/settings/:name': ({ params, body }) => updateSetting(sources, params.name, body),
+    'DELETE /v1/settings/:name': ({ params }) => updateSetting(sources, params.name, undefined),
 
     'GET /v1/events': ({ query, request, response }) => {
       if (events.isFull) return rejectTooManyStreams(sources)
       const types = (query.types ?? '').split(',').filter((type) => type !== '')
-      const last = getLastEventId(request) ?? query.after
-      events.serve(response, { lastEventId: last, types })
+      const lastEventId = getLastEventId(request) ?? query.after
+      events.serve(response, { lastEventId, types })
       return ALREADY_SENT
     },
     'GET /v1/watch': (routeRequest) =>
@@ -203,9 +203,9 @@ function watchRing(
   sources: ApiSources,
 ): HttpResponse {
   const { from } = routeRequest.query
-  const last = getLastEventId(routeRequest.request)
-  const rawValue = last ?? from
-  const after = last === undefined ? parseEpoch(from) : parseWatchPosition(last)
+  const lastEventId = getLastEventId(routeRequest.request)
+  const rawValue = lastEventId ?? from
+  const after = lastEventId === undefined ? parseEpoch(from) : parseWatchPosition(lastEventId)
   if (after === undefined && rawValue !== undefined) {
     const message = `Invalid epoch ${JSON.stringify(rawValue)}.`
     return errorResponse(400, 'watch.malformed', message, 'Set ?from= to a non-negative integer.')

@@ -39,7 +39,7 @@ export const REQUEST_ID_HEADER = 'x-request-id'
  * Writes a response. All headers are collected in one object and passed to Node at once, because
  * `setHeader` and object spreads each cost several microseconds per request.
  *
- * @param id the request ID, if any
+ * @param requestId the request ID, if any
  * @returns for a streamed body, a promise that resolves when the last chunk is sent or the client
  *   disconnects
  */
@@ -47,19 +47,19 @@ export function sendResponse(
   { status, body, headers }: HttpResponse,
   { method }: IncomingMessage,
   response: ServerResponse,
-  id?: string,
+  requestId?: string,
 ): Promise<void> | undefined {
-  const head: OutgoingHttpHeaders = { 'keep-alive': KEEP_ALIVE_VALUE }
-  if (id !== undefined) head[REQUEST_ID_HEADER] = id
+  const allHeaders: OutgoingHttpHeaders = { 'keep-alive': KEEP_ALIVE_VALUE }
+  if (requestId !== undefined) allHeaders[REQUEST_ID_HEADER] = requestId
   if (body === null) {
     // Without a length, Node would send `Transfer-Encoding: chunked`.
-    if (status !== 204 && method !== 'HEAD') head['content-length'] = 0
-    response.writeHead(status, Object.assign(head, headers)).end()
+    if (status !== 204 && method !== 'HEAD') allHeaders['content-length'] = 0
+    response.writeHead(status, Object.assign(allHeaders, headers)).end()
     return undefined
   }
-  head['content-type'] = 'application/json'
+  allHeaders['content-type'] = 'application/json'
   if (isChunkStream(body)) {
-    response.writeHead(status, Object.assign(head, headers))
+    response.writeHead(status, Object.assign(allHeaders, headers))
     if (method !== 'HEAD')
       // `pipeline` stops reading chunks if the client disconnects.
       return new Promise((resolve) => void pipeline(body, response, () => resolve()))
@@ -68,8 +68,8 @@ export function sendResponse(
   }
   const isRaw = typeof body === 'string' || body instanceof Uint8Array
   const content = isRaw ? body : JSON.stringify(body)
-  head['content-length'] = Buffer.byteLength(content)
-  response.writeHead(status, Object.assign(head, headers)).end(content)
+  allHeaders['content-length'] = Buffer.byteLength(content)
+  response.writeHead(status, Object.assign(allHeaders, headers)).end(content)
   return undefined
 }
 

@@ -45,9 +45,10 @@ async function openApiAtAddress(
   const { configuration, log, access, host } = startup
   const { apiHosts, apiOpen, apiCert, apiKey } = configuration
   // An agent without a configured address uses the next free port if the default is taken.
-  const isChosen = isExplicitlySet(configuration.origins, 'api') && configuration.apiElse === ''
+  const isExplicitAddress =
+    isExplicitlySet(configuration.origins, 'api') && configuration.apiElse === ''
   const mayChangePort =
-    usesDefaultBind(configuration) && !isChosen && api === coreAgentSettings.api.default
+    usesDefaultBind(configuration) && !isExplicitAddress && api === coreAgentSettings.api.default
   const listenAddress = api === 'off' ? undefined : parseApiAddress(api)
   if (listenAddress === undefined) return undefined
   const usesTls = apiCert !== '' || apiKey !== ''
@@ -58,7 +59,7 @@ async function openApiAtAddress(
   const anyName = access !== undefined || !apiOpen
   try {
     const options = { names: apiHosts, anyName, mayChangePort, access, certificate }
-    const open = (at: ApiListenAddress): Promise<Api> => openApi(at, sources, options)
+    const open = (address: ApiListenAddress): Promise<Api> => openApi(address, sources, options)
     const opened =
       'port' in listenAddress && mayChangePort
         ? await withFreePort(listenAddress.port, (port) => open({ ...listenAddress, port }))

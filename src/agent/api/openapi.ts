@@ -56,14 +56,14 @@ function describeOperation(
   { name, summary, query = {}, body, responses }: RouteDeclaration,
 ) {
   const security = requiredRole === 'anyone' ? [] : [{}, { token: [requiredRole] }]
-  const inPath = [...path.matchAll(/:(\w+)/g)].map(([, key]) => ({
+  const pathParameters = [...path.matchAll(/:(\w+)/g)].map(([, key]) => ({
     name: key,
     in: 'path',
     required: true,
     schema: { type: 'string' },
   }))
   const parameters = [
-    ...inPath,
+    ...pathParameters,
     ...Object.entries(query).map(([key, shape]) => describeQueryParameter(key, shape)),
   ]
   return {
@@ -87,13 +87,13 @@ function describeQueryParameter(name: string, shape: Schema): object {
   return { name, in: 'query', required, ...(description && { description }), schema }
 }
 
-function describeResponses(answers: RouteDeclaration['responses']): object {
-  const all = Object.entries(answers).map(([status, shapes]): [string, object] => {
+function describeResponses(responses: RouteDeclaration['responses']): object {
+  const entries = Object.entries(responses).map(([status, shapes]): [string, object] => {
     const bodies = [shapes].flat()
     const description = STATUS_DESCRIPTIONS[status] ?? 'Answered.'
     return [status, { description, ...(bodies.length > 0 && { content: describeContent(bodies) }) }]
   })
-  return Object.fromEntries(all)
+  return Object.fromEntries(entries)
 }
 
 const STATUS_DESCRIPTIONS: Readonly<Record<string, string>> = {
@@ -103,7 +103,7 @@ const STATUS_DESCRIPTIONS: Readonly<Record<string, string>> = {
 }
 
 function describeContent(bodies: readonly (Schema | MediaBody)[]): object {
-  const all = bodies.map((body): [string, object] => {
+  const entries = bodies.map((body): [string, object] => {
     if (!('media' in body)) return ['application/json', { schema: toSchemaOrRef(body) }]
     if (body.media === 'application/json' && body.of)
       return [body.media, { schema: toSchemaOrRef(body.of) }]
@@ -111,12 +111,12 @@ function describeContent(bodies: readonly (Schema | MediaBody)[]): object {
     const item = body.of && { 'x-item': toSchemaOrRef(body.of) }
     return [body.media, { schema: { type: 'string' }, ...item }]
   })
-  return Object.fromEntries(all)
+  return Object.fromEntries(entries)
 }
 
 function toSchemaOrRef(shape: Schema) {
-  const known = Object.entries(definitions).find(([, each]) => each === shape)
-  if (known !== undefined) return { $ref: schemaRef(known[0]) }
+  const named = Object.entries(definitions).find(([, each]) => each === shape)
+  if (named !== undefined) return { $ref: schemaRef(named[0]) }
   const schema = toJsonSchema(shape, { ...SCHEMA_CONVERSION, definitions })
   // These appear once, at the level of the document.
   delete schema.$schema

@@ -30,10 +30,10 @@ export function checkHostAndOrigin(
 ): string | undefined {
   const { method, host = '', origin } = request
   const name = normalizeHostName(host)
-  const isOwn = hosts.names.some((each) => each.toLowerCase().replace(/\.$/, '') === name)
-  if (hosts.boundToLoopback && !isLoopback(name) && !isOwn)
+  const isLocalName = hosts.names.some((each) => each.toLowerCase().replace(/\.$/, '') === name)
+  if (hosts.boundToLoopback && !isLoopback(name) && !isLocalName)
     return `The Host header ${host || '(none)'} is not allowed, because this API listens on loopback.`
-  const isKnown = isIP(name) !== 0 || name === 'localhost' || isOwn
+  const isKnown = isIP(name) !== 0 || name === 'localhost' || isLocalName
   // A browser omits `Origin` from a same-origin GET, which is what a request looks like after DNS
   // rebinding. A request without `Origin` is therefore trusted only if `anyName` is set.
   if (!isKnown && (origin !== undefined || !hosts.anyName))
@@ -46,8 +46,8 @@ export function checkHostAndOrigin(
 
 /** Lowercases a `Host` header and strips the port, IPv6 brackets and a trailing dot. */
 function normalizeHostName(host: string): string {
-  const [, inner, plain = ''] = /^(?:\[(.*)\]|([^:]*))(?::\d+)?$/.exec(host) ?? []
-  return (inner ?? plain).toLowerCase().replace(/\.$/, '')
+  const [, ipv6Host, plain = ''] = /^(?:\[(.*)\]|([^:]*))(?::\d+)?$/.exec(host) ?? []
+  return (ipv6Host ?? plain).toLowerCase().replace(/\.$/, '')
 }
 
 function isSameHost(origin: string, host: string): boolean {

@@ -71,37 +71,38 @@ export class RecordStream extends StreamSet {
   serve(response: ServerResponse, after: WatchPosition | number | undefined): number | undefined {
     const ringHistory = this.ring()
     const oldest = ringHistory.history[0]?.record.epoch ?? 0
-    let last = after ?? ringHistory.history.at(-1)?.record.epoch ?? 0
-    const next = getNextEpoch(last, ringHistory)
+    let position = after ?? ringHistory.history.at(-1)?.record.epoch ?? 0
+    const next = getNextEpoch(position, ringHistory)
     if (next < oldest && !ringHistory.isFetchingHistory) return oldest
-    const before = ringHistory.history.findLast(({ record }) => record.epoch < next)
-    const { generation } = typeof last === 'object' ? last : (before?.record ?? { generation: 0 })
+    const previous = ringHistory.history.findLast(({ record }) => record.epoch < next)
+    const { generation } =
+      typeof position === 'object' ? position : (previous?.record ?? { generation: 0 })
     const preamble = `id: ${formatEventId({ epoch: next - 1, generation })}\n: records of the ring\n\n`
     const unsubscribe = this.journal.subscribe(({ event }) => {
       if (event === 'ring.changed' || event === 'ring.recalled')
-        last = this.sendNewRecords(response, last)
+        position = this.sendNewRecords(response, position)
     })
-    const records = getRecordsAfter(last, ringHistory)
+    const records = getRecordsAfter(position, ringHistory)
     this.openStream(response, preamble + records.map(formatRecordEvent).join(''), unsubscribe)
-    last = records.at(-1)?.record ?? last
+    position = records.at(-1)?.record ?? position
     return undefined
   }
 
   /** @returns the watcher's new position */
   private sendNewRecords(
     response: ServerResponse,
-    last: WatchPosition | number,
+    position: WatchPosition | number,
   ): WatchPosition | number {
     const ringHistory = this.ring()
     const [next, oldest] = [
-      getNextEpoch(last, ringHistory),
+      getNextEpoch(position, ringHistory),
       ringHistory.history[0]?.record.epoch ?? 0,
     ]
     if (next < oldest && !ringHistory.isFetchingHistory)
       response.end(`event: trimmed\ndata: ${JSON.stringify({ next, oldest })}\n\n`)
-    const records = getRecordsAfter(last, ringHistory)
+    const records = getRecordsAfter(position, ringHistory)
     for (const encoded of records) this.write(response, formatRecordEvent(encoded))
-    return records.at(-1)?.record ?? last
+    return records.at(-1)?.record ?? position
   }
 }
 
@@ -109,11 +110,11 @@ export class RecordStream extends StreamSet {
  * Returns the next epoch to send. It can go backwards if the watcher's last record predates a
  * recovery.
  */
-function getNextEpoch(last: WatchPosition | number, { history }: RingHistory): number {
+function getNextEpoch(position: WatchPosition | number, { history }: RingHistory): number {
   // Epochs start at 1.
-  if (typeof last === 'number') return Math.max(1, last)
-  const recovered = history.find(({ record }) => record.generation > last.generation)
-  return Math.min(last.epoch + 1, recovered?.record.epoch ?? Infinity)
+  if (typeof position === 'number') return Math.max(1, position)
+  const recovered = history.find(({ record }) => record.generation > position.generation)
+  return Math.min(position.epoch + 1, recovered?.record.epoch ?? Infinity)
 }
 
 /**
@@ -121,16 +122,16 @@ function getNextEpoch(last: WatchPosition | number, { history }: RingHistory): n
  * watcher's generation.
  */
 function getRecordsAfter(
-  last: WatchPosition | number,
+  position: WatchPosition | number,
   ringHistory: RingHistory,
 ): readonly EncodedRecord[] {
   const { history, isFetchingHistory } = ringHistory
-  const next = getNextEpoch(last, ringHistory)
-  const generation = typeof last === 'number' ? 0 : last.generation
+  const next = getNextEpoch(position, ringHistory)
+  const generation = typeof position === 'number' ? 0 : position.generation
   const [oldest] = history
   if (oldest === undefined || next < oldest.record.epoch) return []
   // The recovery may have started at an older record that is still being fetched.
-  if (isFetchingHistory && typeof last === 'object' && oldest.record.generation > generation)
+  if (isFetchingHistory && typeof position === 'object' && oldest.record.generation > generation)
     return []
   return history.filter(({ record }) => record.epoch >= next && record.generation >= generation)
 }
@@ -148,8 +149,8 @@ function listDecisions(record: RingRecord) {
   return record.settled
     .filter(({ epoch }) => epoch === record.epoch)
     .map(({ id, outcome }) => {
-      const read = outcome === 'done' ? undefined : rejectionReasons.shift()
-      return { id, outcome, why: read?.text ?? null, ...toReasonFields(read?.reason) }
+      const rejection = outcome === 'done' ? undefined : rejectionReasons.shift()
+      return { id, outcome, why: rejection?.text ?? null, ...toReasonFields(rejection?.reason) }
     })
 }
 

@@ -75,13 +75,13 @@ export function rejectUnsupportedInput(
     )
   if (query.size === 0) return undefined
   const { ignoredQuery = [] } = declared
-  const known = Object.keys(declared.query ?? {})
+  const knownParameters = Object.keys(declared.query ?? {})
   const unknownParameter = [...query.keys()].find(
-    (name) => !known.includes(name) && !ignoredQuery.includes(name),
+    (name) => !knownParameters.includes(name) && !ignoredQuery.includes(name),
   )
   return unknownParameter === undefined
     ? undefined
-    : rejectUnknownName('parameter', unknownParameter, known)
+    : rejectUnknownName('parameter', unknownParameter, knownParameters)
 }
 
 /** Returns an error response if the body has a field that is not in `known`. */

@@ -14,9 +14,9 @@ export function resolveNode<N extends NodeIdentifiers>(
   view: NodeList<N>,
   reference: string,
 ): N | HttpResponse {
-  const found = findMatchingNodes(view.members, reference)
-  const [only] = found
-  if (only === undefined) {
+  const matches = findMatchingNodes(view.members, reference)
+  const [first] = matches
+  if (first === undefined) {
     const message = `Unknown node ${reference}.`
     return errorResponse(
       404,
@@ -26,8 +26,8 @@ export function resolveNode<N extends NodeIdentifiers>(
       GET /v1/status.`,
     )
   }
-  if (found.length === 1) return only
-  const ids = found.map(({ hostId }) => hostId).join(', ')
-  const message = `${found.length} nodes are named ${reference}: ${ids}.`
+  if (matches.length === 1) return first
+  const ids = matches.map(({ hostId }) => hostId).join(', ')
+  const message = `${matches.length} nodes are named ${reference}: ${ids}.`
   return errorResponse(409, 'node.ambiguous', message, 'Use the host ID instead of the name.')
 }

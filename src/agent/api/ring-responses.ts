@@ -121,10 +121,10 @@ function withOptionalKeyspace<T>(
   if (existing !== undefined && replication === undefined) return respond(existing, encoded)
   const names = encoded?.record.keyspaces.map((each) => each.name) ?? []
   if (replication === undefined && names.length > 0) return rejectUnknownKeyspace(name, names)
-  const read = parseKeyspace(resolveKnownRing(sources.view(), encoded).ring, name, replication)
-  return read.kind === 'keyspace'
-    ? respond(read.keyspace, encoded)
-    : badRequest('keyspace.refused', toSentence(read.says), '')
+  const parsed = parseKeyspace(resolveKnownRing(sources.view(), encoded).ring, name, replication)
+  return parsed.kind === 'keyspace'
+    ? respond(parsed.keyspace, encoded)
+    : badRequest('keyspace.refused', toSentence(parsed.says), '')
 }
 
 /**
@@ -152,9 +152,9 @@ function getRecordAtEpoch(
 
 /** Fails instead of assuming a replication factor, because a guess would look authoritative. */
 function rejectUnknownKeyspace(name: string, names: readonly string[]): HttpResponse {
-  const near = findClosestName(name, names)
+  const closest = findClosestName(name, names)
   const next =
-    near === undefined ? `Existing keyspaces: ${names.join(', ')}.` : `Did you mean ${near}?`
+    closest === undefined ? `Existing keyspaces: ${names.join(', ')}.` : `Did you mean ${closest}?`
   return badRequest('keyspace.refused', `Unknown keyspace ${JSON.stringify(name)}.`, next)
 }
 

@@ -24,7 +24,7 @@ export interface RouteRequest<R extends Route = Route> {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   /** Path parameters, such as `:node`. */
-  readonly names: Readonly<Record<PathParams<R>, string>>
+  readonly params: Readonly<Record<PathParams<R>, string>>
   readonly query: Readonly<Partial<Record<Query<R>, string>>>
   readonly body: Body<R>
 }
@@ -34,7 +34,7 @@ export interface RouteRequest<R extends Route = Route> {
  * assignable to `AnyHandler`.
  */
 interface BivariantHandler<Request, Result> {
-  out(request: Request): Result
+  handle(request: Request): Result
 }
 
 /**
@@ -44,7 +44,7 @@ interface BivariantHandler<Request, Result> {
 export type Handler<R extends Route> = BivariantHandler<
   RouteRequest<R>,
   HttpResponse | DeepReadonly<RouteResponse<R>> | Promise<HttpResponse>
->['out']
+>['handle']
 
 /** One handler per route. */
 export type Handlers = { readonly [R in Route]: Handler<R> }
@@ -55,9 +55,9 @@ export type Handlers = { readonly [R in Route]: Handler<R> }
  */
 export type AnyHandler = BivariantHandler<
   Pick<RouteRequest, 'request' | 'response'> & {
-    readonly names: Readonly<Record<string, string>>
+    readonly params: Readonly<Record<string, string>>
     readonly query: Readonly<Record<string, string>>
     readonly body: unknown
   },
   object | Promise<HttpResponse>
->['out']
+>['handle']

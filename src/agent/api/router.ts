@@ -68,11 +68,11 @@ export function createRouter(
       return errorResponse(403, 'request.suspicious', originError, next)
     }
     const { path } = target
-    const found = matchRoute(method === 'HEAD' ? 'GET' : method, path)
-    const handler = found && (table.find(found.route) ?? (await table.load(found.route)))
+    const match = matchRoute(method === 'HEAD' ? 'GET' : method, path)
+    const handler = match && (table.find(match.route) ?? (await table.load(match.route)))
     // The client may have disconnected meanwhile. A lock or stream opened for it now would leak.
     if (response.destroyed) return ALREADY_SENT
-    if (found === undefined || handler === undefined) {
+    if (match === undefined || handler === undefined) {
       const message = `Unknown route ${method} ${path}.`
       return errorResponse(
         404,
@@ -81,16 +81,16 @@ export function createRouter(
         'GET /v1/openapi.json and docs/api.md list the routes.',
       )
     }
-    const { route, names } = found
+    const { route, params } = match
     const declared: RouteDeclaration = routes[route]
     // Reject parameters that the route does not declare.
     const parameterError = rejectUnsupportedInput(declared, request, target)
     if (parameterError !== undefined) return parameterError
     const requiredRole = getRequiredRole(route, declared)
     // Check that the token has the role that the route requires.
-    const by =
+    const tokenName =
       requiredRole === 'anyone' ? undefined : access?.admit(request, response, requiredRole)
-    if (by instanceof HttpResponse) return by
+    if (tokenName instanceof HttpResponse) return tokenName
     const wrongTargetError = rejectMisdirectedRequest(headers, sources)
     if (wrongTargetError !== undefined) return wrongTargetError
     // Do not run the handler for HEAD, because an event stream never ends.
@@ -101,7 +101,7 @@ export function createRouter(
     // ID.
     if (streamingRoutes.has(route)) response.setHeader(REQUEST_ID_HEADER, requestId)
     let bodyText = ''
-    let answer: HttpResponse
+    let httpResponse: HttpResponse
     try {
       const text = isBodyReadByRouter(declared) ? await readText(request, response) : undefined
       if (typeof text === 'string') bodyText = text
@@ -109,30 +109,30 @@ export function createRouter(
       if (bodyText !== '' && declared.query)
         query = { ...parseQuery(new URLSearchParams(bodyText)), ...query }
       const body = typeof text === 'string' ? parseBody(declared, text) : text
-      if (body instanceof HttpResponse) answer = body
+      if (body instanceof HttpResponse) httpResponse = body
       else {
-        const result = handler({ request, response, names, query, body })
+        const result = handler({ request, response, params, query, body })
         // Most handlers are synchronous, so skip the cost of a microtask for those.
         const resolved = result instanceof Promise ? await result : result
-        answer = resolved instanceof HttpResponse ? resolved : new HttpResponse(200, resolved)
+        httpResponse = resolved instanceof HttpResponse ? resolved : new HttpResponse(200, resolved)
       }
     } catch (error) {
       // A bug in the agent. Log the stack and refer the client to the log.
       const why = error instanceof Error ? (error.stack ?? '') : errorMessage(error)
       log.say('error', `Request ${requestId}: ${method} ${path} failed. ${why}`)
       const next = `Search the agent's log for request ${requestId}.`
-      answer = errorResponse(500, 'internal', errorMessage(error), next)
+      httpResponse = errorResponse(500, 'internal', errorMessage(error), next)
     }
     // Audit operator actions. Dry runs, which return 200, are not audited.
-    if (by !== undefined && requiredRole === 'operate' && answer.status !== 200) {
+    if (tokenName !== undefined && requiredRole === 'operate' && httpResponse.status !== 200) {
       const audited = {
         request: `${method} ${path}`,
         requestId,
         wish: bodyText.slice(0, MAX_AUDITED_BODY_CHARS),
       }
-      sources.auditOperatorAction({ by, ...audited, status: answer.status })
+      sources.auditOperatorAction({ by: tokenName, ...audited, status: httpResponse.status })
     }
-    return answer
+    return httpResponse
   }
 
   return {
@@ -141,15 +141,18 @@ export function createRouter(
       const clientId = String(request.headers[REQUEST_ID_HEADER] ?? '')
       const id = /^[\w.=-]{1,64}$/.test(clientId) ? clientId : generateRequestId()
       if (log.writes('debug')) {
-        const from = performance.now()
+        const startedAt = performance.now()
         response.once('close', () => {
-          const took = Math.round(performance.now() - from)
+          const elapsedMs = Math.round(performance.now() - startedAt)
           const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
-          log.say('debug', `Request ${id}: ${what}, ${response.statusCode} after ${took} ms`)
+          log.say('debug', `Request ${id}: ${what}, ${response.statusCode} after ${elapsedMs} ms`)
         })
       }
-      const answer = await dispatch(request, response, id)
-      const sent = answer === ALREADY_SENT ? undefined : sendResponse(answer, request, response, id)
+      const httpResponse = await dispatch(request, response, id)
+      const sent =
+        httpResponse === ALREADY_SENT
+          ? undefined
+          : sendResponse(httpResponse, request, response, id)
       discardRemainingBody(request)
       // A stopping agent waits for streamed bodies through this promise.
       if (sent !== undefined) await sent
@@ -162,7 +165,7 @@ const SSE_HEADERS = { 'content-type': 'text/event-stream; charset=utf-8' }
 interface RouteMatch {
   readonly route: Route
   /** Path parameters. */
-  readonly names: Readonly<Record<string, string>>
+  readonly params: Readonly<Record<string, string>>
 }
 
 interface RoutePattern {
@@ -211,16 +214,16 @@ function isRoute(name: string): name is Route {
 function matchRoute(method: string, path: string): RouteMatch | undefined {
   const methodAndPath = `${method} ${path}`
   if (!methodAndPath.includes(':') && isRoute(methodAndPath))
-    return { route: methodAndPath, names: {} }
+    return { route: methodAndPath, params: {} }
   for (const { route, pattern, names } of patternsByPrefix.get(getRoutePrefix(methodAndPath)) ??
     []) {
     const groups = pattern.exec(methodAndPath)
     if (groups === null) continue
-    const params = names.map((name, i): [string, string] => {
+    const entries = names.map((name, i): [string, string] => {
       const part = groups[i + 1] ?? ''
       return [name, decodePathSegment(part) ?? part]
     })
-    return { route, names: Object.fromEntries(params) }
+    return { route, params: Object.fromEntries(entries) }
   }
   return undefined
 }
@@ -242,15 +245,15 @@ function isBodyReadByRouter({ body }: RouteDeclaration): boolean {
 /** Parses the body with the route's schema, or returns a 400 response. */
 function parseBody({ body, malformedBodyError }: RouteDeclaration, text: string): unknown {
   if (body === undefined || 'media' in body) return text
-  const read = v.safeParse(body, tryParseJson(text))
-  if (read.success) return read.output
-  const where = v.getDotPath(read.issues[0])
+  const parsed = v.safeParse(body, tryParseJson(text))
+  if (parsed.success) return parsed.output
+  const fieldPath = v.getDotPath(parsed.issues[0])
   const [code, what, next] = malformedBodyError ?? [
     'request.malformed',
     'The request body',
     'See docs/api.md.',
   ]
-  const why = `${where === null ? '' : `${where}: `}${read.issues[0].message}`
+  const why = `${fieldPath === null ? '' : `${fieldPath}: `}${parsed.issues[0].message}`
   return errorResponse(400, code, `${what} could not be parsed (${why}).`, next)
 }
 

@@ -82,25 +82,25 @@ export async function openApi(
     })
   }
   const { host, port } = listenAddress
-  const numeric = await resolveHost(host, 'api')
+  const ip = await resolveHost(host, 'api')
   const localHostname = hostname()
-  const known = [...names, host, localHostname, localHostname.split('.')[0] ?? localHostname]
-  const boundToLoopback = isLoopback(numeric)
-  const hosts = { boundToLoopback, names: known, anyName }
+  const knownNames = [...names, host, localHostname, localHostname.split('.')[0] ?? localHostname]
+  const boundToLoopback = isLoopback(ip)
+  const hosts = { boundToLoopback, names: knownNames, anyName }
   const apiServer = new ApiServer(sources, hosts, { access, certificate })
   const server = apiServer.addServer()
-  const bound = await listenTcp(server, numeric, port, 'api', mayChangePort || port === 0)
+  const boundPort = await listenTcp(server, ip, port, 'api', mayChangePort || port === 0)
   // `localhost` also listens on ::1. A failure is ignored, because the host may lack IPv6.
-  const listeners = [describeListener(server, numeric, bound)]
-  if (host.toLowerCase() === 'localhost' && numeric !== '::1') {
+  const listeners = [describeListener(server, ip, boundPort)]
+  if (host.toLowerCase() === 'localhost' && ip !== '::1') {
     const ipv6Server = apiServer.addServer()
-    await listenTcp(ipv6Server, '::1', bound, 'api').then(
-      () => listeners.push(describeListener(ipv6Server, '::1', bound)),
+    await listenTcp(ipv6Server, '::1', boundPort, 'api').then(
+      () => listeners.push(describeListener(ipv6Server, '::1', boundPort)),
       () => undefined,
     )
   }
   return createApiHandle(apiServer, {
-    address: joinAddress(numeric, bound),
+    address: joinAddress(ip, boundPort),
     listeners,
     certificate,
   })
@@ -144,7 +144,7 @@ class ApiServer {
 
   /** Creates the HTTP server for one more address. */
   addServer(): WebServer {
-    const server = this.security.certificate?.serve() ?? createServer()
+    const server = this.security.certificate?.createServer() ?? createServer()
     const handler = (request: IncomingMessage, response: ServerResponse): void =>
       void this.handleRequest(request, response)
     this.servers.set(server, new ConnectionGate(server, handler))

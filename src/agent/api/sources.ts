@@ -24,8 +24,10 @@ export type StopHow = 'leave' | 'drain' | 'now'
 export interface OperatorAction {
   /** The name of the API token. */
   readonly by: string
+  /** The method and the path. */
   readonly request: string
   readonly requestId: string
+  /** The start of the request body. The name is a public event field. */
   readonly wish: string
   /** HTTP status code. */
   readonly status: number
@@ -59,6 +61,7 @@ export interface ApiSources {
   readonly journal: Journal
   readonly log: Pick<Log, 'say' | 'writes'>
   readonly settings: LiveSettings
+  /** In milliseconds. */
   readonly lockTtl: number
   /** Limit on event stream subscribers and, separately, on ring record subscribers. */
   readonly streams: number
@@ -86,6 +89,7 @@ export interface ApiSources {
   readonly keyring?: string | undefined
   /** Whether the keyring is the one in the data directory, which the agent manages itself. */
   readonly ownKeys?: boolean
+  /** The agent's version. */
   readonly release: string
   /** Seconds since the agent was started. */
   uptime(): number

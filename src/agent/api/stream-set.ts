@@ -14,16 +14,15 @@ const DEFAULT_MAX_UNSENT_BYTES = 256 * 1024
 
 /** The content type and heartbeat of a stream. */
 export interface StreamFormat {
-  /** The `Content-Type` header. */
-  readonly type: string
+  readonly contentType: string
   /** The text sent as a heartbeat. */
-  readonly beat: string
-  readonly every: Millis
+  readonly heartbeat: string
+  readonly heartbeatIntervalMs: Millis
   /**
    * Keeps the stream open even if the client reads nothing. An application may hold a lock just by
    * keeping the connection.
    */
-  readonly held?: true
+  readonly ignoresIdleTimeout?: true
 }
 
 /** Must be well below `API_IDLE_TIMEOUT_MS`, after which the server closes an idle connection. */
@@ -31,16 +30,16 @@ export const HEARTBEAT_INTERVAL_MS: Millis = 15_000
 
 /** Server-sent events, with a comment line as the heartbeat. */
 const SSE_FORMAT: StreamFormat = {
-  type: 'text/event-stream; charset=utf-8',
-  beat: ': still here\n\n',
-  every: HEARTBEAT_INTERVAL_MS,
+  contentType: 'text/event-stream; charset=utf-8',
+  heartbeat: ': still here\n\n',
+  heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS,
 }
 
 interface OpenStream {
   /** The current buffer limit, which grows temporarily to absorb a burst. */
-  unsent: number
+  bufferLimitBytes: number
   /** Bytes written in the current event loop tick. */
-  atOnce: number
+  bytesThisTick: number
   readonly mayHeartbeat: () => boolean
 }
 
@@ -90,17 +89,20 @@ export class StreamSet {
   ): void {
     response.writeHead(200, {
       'keep-alive': KEEP_ALIVE_VALUE,
-      'content-type': this.format.type,
+      'content-type': this.format.contentType,
       'cache-control': 'no-store',
       'x-accel-buffering': 'no',
     })
-    this.stopHeartbeats ??= this.scope.every(this.format.every, () => this.sendHeartbeats())
-    if (this.format.held === true) response.socket?.setTimeout(0)
+    this.stopHeartbeats ??= this.scope.every(this.format.heartbeatIntervalMs, () =>
+      this.sendHeartbeats(),
+    )
+    if (this.format.ignoresIdleTimeout === true) response.socket?.setTimeout(0)
     response.write(initialText)
     // The initial text may be a long replay of missed events, so it does not count against the
     // limit.
     this.streams.set(response, {
-      ...{ unsent: response.writableLength + this.maxUnsentBytes, atOnce: 0 },
+      bufferLimitBytes: response.writableLength + this.maxUnsentBytes,
+      bytesThisTick: 0,
       mayHeartbeat,
     })
     response.on('error', () => undefined)
@@ -117,25 +119,25 @@ export class StreamSet {
   write(response: ServerResponse, text: string): void {
     const stream = this.streams.get(response)
     if (stream === undefined) return
-    if (stream.atOnce === 0) {
+    if (stream.bytesThisTick === 0) {
       const buffered = response.writableLength
-      if (buffered > stream.unsent) {
+      if (buffered > stream.bufferLimitBytes) {
         response.destroy()
         return
       }
       this.beginTick(stream, buffered)
     }
     response.write(text)
-    stream.atOnce += text.length
+    stream.bytesThisTick += text.length
   }
 
   private beginTick(stream: OpenStream, buffered: number): void {
     // The client has consumed all earlier bursts, so restore the normal limit.
-    if (buffered === 0) stream.unsent = this.maxUnsentBytes
+    if (buffered === 0) stream.bufferLimitBytes = this.maxUnsentBytes
     // oxlint-disable-next-line murmur/scoped -- hot path: once per stream and tick
     setImmediate(() => {
-      stream.unsent += Math.max(0, stream.atOnce - this.maxUnsentBytes)
-      stream.atOnce = 0
+      stream.bufferLimitBytes += Math.max(0, stream.bytesThisTick - this.maxUnsentBytes)
+      stream.bytesThisTick = 0
     })
   }
 
@@ -146,7 +148,7 @@ export class StreamSet {
   private sendHeartbeats(): void {
     for (const [response, { mayHeartbeat }] of this.streams)
       // A heartbeat is pointless while earlier data is still buffered.
-      if (!response.writableNeedDrain && mayHeartbeat()) this.write(response, this.format.beat)
+      if (!response.writableNeedDrain && mayHeartbeat()) this.write(response, this.format.heartbeat)
   }
 
   private removeStream(response: ServerResponse): void {

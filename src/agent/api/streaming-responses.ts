@@ -1,4 +1,7 @@
-/** Converts a node's streaming and cleanup tasks to their JSON form in the API. */
+/**
+ * Converts a node's streaming and cleanup tasks to their JSON form in the API. The field names are
+ * public: `move` is the ID of a range movement. `spares` are ranges that the node no longer owns.
+ */
 import type { RangeStreamTask, CleanupPermission, PendingStream } from '../../cluster/ring-event.js'
 import { getNodeName } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'

@@ -25,7 +25,8 @@ interface Series {
    */
   readonly buckets: Uint32Array[]
   /** Request counts by latency bucket since startup. */
-  readonly all: number[]
+  readonly totalCounts: number[]
+  /** The sum of all latencies since startup. */
   seconds: number
 }
 
@@ -43,16 +44,16 @@ export class Throughput {
     this.now = now
   }
 
-  /** Records the completion of a request that began at `from`. */
+  /** Records the completion of a request that began at `start`. */
   recordRequest(kind: RowRequestKind, start: Millis): void {
     const now = this.now()
     const slot = this.advanceSlots(now)
-    const { buckets, all } = this.series[kind]
-    const found = LATENCY_BUCKETS_MS.findIndex((bound) => now - start <= bound)
-    const bucket = found === -1 ? LATENCY_BUCKETS_MS.length : found
+    const { buckets, totalCounts } = this.series[kind]
+    const index = LATENCY_BUCKETS_MS.findIndex((bound) => now - start <= bound)
+    const bucket = index === -1 ? LATENCY_BUCKETS_MS.length : index
     const slotBuckets = (buckets[slot] ??= new Uint32Array(LATENCY_BUCKETS_MS.length + 1))
     slotBuckets[bucket] = (slotBuckets[bucket] ?? 0) + 1
-    all[bucket] = (all[bucket] ?? 0) + 1
+    totalCounts[bucket] = (totalCounts[bucket] ?? 0) + 1
     this.series[kind].seconds += (now - start) / 1000
   }
 
@@ -79,14 +80,15 @@ export class Throughput {
   /** Returns a cumulative histogram since startup for each kind of request. */
   getTotals(): readonly {
     kind: RowRequestKind
+    /** For each of `LATENCY_BUCKETS_MS`, the number of requests that took at most that long. */
     atMost: readonly number[]
     count: number
     seconds: number
   }[] {
     return (['read', 'write'] as const).map((kind) => {
-      const { all, seconds } = this.series[kind]
+      const { totalCounts, seconds } = this.series[kind]
       let count = 0
-      const sums = all.map((each) => (count += each))
+      const sums = totalCounts.map((each) => (count += each))
       return { kind, atMost: sums.slice(0, LATENCY_BUCKETS_MS.length), count, seconds }
     })
   }
@@ -107,7 +109,7 @@ export class Throughput {
 function createSeries(): Series {
   return {
     buckets: [],
-    all: Array.from({ length: LATENCY_BUCKETS_MS.length + 1 }, () => 0),
+    totalCounts: Array.from({ length: LATENCY_BUCKETS_MS.length + 1 }, () => 0),
     seconds: 0,
   }
 }
@@ -119,16 +121,16 @@ function createSeries(): Series {
 function estimateQuantile(buckets: readonly number[], fraction: number): Millis | null {
   const count = buckets.reduce((a, b) => a + b, 0)
   if (count === 0) return null
-  let before = 0
-  const i = buckets.findIndex((each) => (before += each) >= count * fraction)
+  let cumulative = 0
+  const i = buckets.findIndex((each) => (cumulative += each) >= count * fraction)
   const inBucket = buckets[i] ?? 0
-  const [start, to] = [
+  const [lower, upper] = [
     LATENCY_BUCKETS_MS[i - 1] ?? 0,
     LATENCY_BUCKETS_MS[i] ?? LATENCY_BUCKETS_MS.at(-1) ?? 0,
   ]
   return (
     Math.round(
-      (start + ((to - start) * (count * fraction - (before - inBucket))) / inBucket) * 100,
+      (lower + ((upper - lower) * (count * fraction - (cumulative - inBucket))) / inBucket) * 100,
     ) / 100
   )
 }

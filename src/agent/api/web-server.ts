@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import type { Server } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import { Server as PortServer } from 'node:net'
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 
 export type WebServer = Server | SecureServer
@@ -37,8 +37,8 @@ export async function closeServer(server: WebServer): Promise<void> {
 
 async function closeConnections(server: WebServer): Promise<void> {
   // On a busy machine the timer can fire before pending input is read, so let I/O run first.
-  await turn()
-  await turn()
+  await yieldToEventLoop()
+  await yieldToEventLoop()
   server.close()
   server.closeAllConnections()
 }
@@ -51,10 +51,10 @@ async function drainAcceptQueue(server: WebServer): Promise<void> {
   let hasAccepted = true
   const onConnection = (): void => void (hasAccepted = true)
   server.on('connection', onConnection)
-  await turn()
-  for (let left = LISTEN_BACKLOG; hasAccepted && left > 0; left--) {
+  await yieldToEventLoop()
+  for (let remaining = LISTEN_BACKLOG; hasAccepted && remaining > 0; remaining--) {
     hasAccepted = false
-    await turn()
+    await yieldToEventLoop()
   }
   server.off('connection', onConnection)
 }

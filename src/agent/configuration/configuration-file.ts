@@ -32,14 +32,14 @@ export async function readConfigurationFile(
 ): Promise<FileContent> {
   if (!/\.(json|ya?ml)$/i.test(path))
     return { problem: `${path}: the file name must end in .yaml, .yml or .json` }
-  const read = await readFile(path).catch((error: unknown) => ({
+  const content = await readFile(path).catch((error: unknown) => ({
     problem: describeReadError(path, error),
   }))
-  if (typeof read !== 'string' && !(read instanceof Uint8Array)) return read
+  if (typeof content !== 'string' && !(content instanceof Uint8Array)) return content
   let text = ''
   try {
     text = decodeTextFile(
-      typeof read === 'string' ? Buffer.from(read) : read,
+      typeof content === 'string' ? Buffer.from(content) : content,
       MAX_CONFIGURATION_BYTES,
     )
     if (text.trim() === '')

@@ -34,7 +34,7 @@ export interface Configuration extends SettingValues<typeof coreAgentSettings> {
   readonly apiElse: string
 }
 
-/** The result of loading settings: a configuration, or all problems found. */
+/** The result of loading settings: a valid configuration (`settled`), or all problems found. */
 export type Loaded =
   | {
       readonly kind: 'settled'
@@ -90,8 +90,8 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
     ...Object.entries(file.misread ?? {}).filter(([key]) => !(key in env || key in flags)),
     ...Object.entries(quoted).filter(([key]) => !(key in flags)),
   ]
-  const inFile = file.values?.['api']
-  const fallbackApi = typeof inFile === 'string' ? inFile : coreAgentSettings.api.default
+  const apiFromFile = file.values?.['api']
+  const fallbackApi = typeof apiFromFile === 'string' ? apiFromFile : coreAgentSettings.api.default
   const of = {
     ...expandOriginAliases(assignOrigin(file.values ?? {}, { file: String(path) })),
     ...expandOriginAliases(
@@ -145,10 +145,12 @@ function buildConfiguration(
 ): Configuration {
   const { values, problems } = resolveSettings(agentSettings, omitUndefined(settings))
   if (problems.length > 0) throw new RangeError(problems.map((problem) => problem.says).join('; '))
-  const chosen = Object.entries(
+  const gossipOverrides = Object.entries(
     resolveOverrides(agentSettings, omitUndefined(settings)).values,
   ).filter(([key]) => Object.hasOwn(gossipSettings, key))
-  const gossip = Object.freeze(createGossipSettings(values.profile, Object.fromEntries(chosen)))
+  const gossip = Object.freeze(
+    createGossipSettings(values.profile, Object.fromEntries(gossipOverrides)),
+  )
   const ringEntries = Object.entries(values).filter(([key]) => Object.hasOwn(ringSettings, key))
   const ring = Object.freeze(resolveSettings(ringSettings, Object.fromEntries(ringEntries)).values)
   return Object.freeze({ ...values, gossip, ring, origins, apiElse })
@@ -274,13 +276,13 @@ function findMisspelledVariables(
   for (const name of Object.keys(env)) {
     if (!name.startsWith('MURMUR_') || names.includes(name)) continue
     if (CLI_VARIABLES.includes(name) || SERVICE_LINK_PATTERN.test(name)) continue
-    const near = findClosestName(
+    const closest = findClosestName(
       name.slice(7),
       names.map((known) => known.slice(7)),
     )
-    if (near === undefined) continue
-    const messages = WARN_ONLY_VARIABLES.includes(`MURMUR_${near}`) ? warned : refused
-    messages.push(`${name}: unknown variable, did you mean MURMUR_${near}?`)
+    if (closest === undefined) continue
+    const messages = WARN_ONLY_VARIABLES.includes(`MURMUR_${closest}`) ? warned : refused
+    messages.push(`${name}: unknown variable, did you mean MURMUR_${closest}?`)
   }
   return { refused, warned }
 }

@@ -56,9 +56,10 @@ export function checkPlacementUnchanged(
   )
   if (changed.length === 0) return
   const owner = record.record.members.find((other) => {
-    const place = getMemberPlacement(other)
+    const placement = getMemberPlacement(other)
     return (
-      other.address === address && PLACEMENT_SETTINGS.every((key) => configured[key] === place[key])
+      other.address === address &&
+      PLACEMENT_SETTINGS.every((key) => configured[key] === placement[key])
     )
   })
   throw owner === undefined
@@ -86,8 +87,8 @@ function placementChangedError(
   recorded: NodePlacement,
   changed: readonly (keyof NodePlacement)[],
 ): OperatorError {
-  const flags = (place: NodePlacement): MessageText =>
-    joinMessages(changed.map((key) => setting(key, place[key])))
+  const flags = (placement: NodePlacement): MessageText =>
+    joinMessages(changed.map((key) => setting(key, placement[key])))
   return new OperatorError(
     'place.changed',
     msg`This node joined the ring with ${flags(recorded)}, but was started with ${flags(configured)}.`,

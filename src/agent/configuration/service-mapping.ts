@@ -11,12 +11,12 @@ const scalar = v.pipe(
   v.union([v.string(), v.number(), v.boolean()], 'expected a single value'),
   v.transform(String),
 )
-const word = (pattern: RegExp, message: string) => v.pipe(scalar, v.regex(pattern, message))
+const matching = (pattern: RegExp, message: string) => v.pipe(scalar, v.regex(pattern, message))
 
 const FIELDS = {
-  name: word(/^[^\s:]+$/, 'expected a name without spaces or colons'),
-  port: word(/^\d+$/, 'expected a port number'),
-  host: v.optional(word(/^\S+$/, 'expected an IP address or a hostname')),
+  name: matching(/^[^\s:]+$/, 'expected a name without spaces or colons'),
+  port: matching(/^\d+$/, 'expected a port number'),
+  host: v.optional(matching(/^\S+$/, 'expected an IP address or a hostname')),
   tags: v.optional(v.array(scalar, 'expected a list'), []),
   texts: v.optional(
     dictionary(
@@ -29,7 +29,7 @@ const FIELDS = {
   https: v.optional(scalar),
   every: v.optional(scalar),
   heartbeat: v.optional(scalar),
-  command: v.optional(word(/\S/, 'expected a command line')),
+  command: v.optional(matching(/\S/, 'expected a command line')),
 }
 
 export function formatServiceMapping(

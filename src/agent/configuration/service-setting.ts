@@ -55,9 +55,12 @@ export function parseServiceSetting(text: string): ServiceSetting | string {
     else
       return `unknown service option ${JSON.stringify(source)}; valid options are ${VALID_OPTIONS}`
   }
-  const read = v.safeParse(requestSchemas.service, { ...fields, texts: Object.fromEntries(texts) })
-  if (read.success) return { ...read.output, ...(command !== undefined && { command }) }
-  const [{ path = [], message }] = read.issues
+  const parsed = v.safeParse(requestSchemas.service, {
+    ...fields,
+    texts: Object.fromEntries(texts),
+  })
+  if (parsed.success) return { ...parsed.output, ...(command !== undefined && { command }) }
+  const [{ path = [], message }] = parsed.issues
   return `${path.map(({ key }) => String(key)).join('.')} of ${JSON.stringify(text)}: ${message}`
 }
 

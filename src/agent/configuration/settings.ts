@@ -1,6 +1,7 @@
 /**
  * The single declaration of every agent setting. Flags, environment variables, configuration file
- * keys and `--help` are all generated from it.
+ * keys and `--help` are all generated from it. `why` is a setting's help text, `problem` validates
+ * a value, and `shape` is the value's placeholder in `--help`.
  */
 import { isIP } from 'node:net'
 import { command } from '../../base/message.js'
@@ -56,8 +57,8 @@ export const coreAgentSettings = {
     fromMapping: formatServiceMapping,
     default: [],
     problem: (value) => {
-      const read = parseServiceSetting(value)
-      return typeof read === 'string' ? read : undefined
+      const parsed = parseServiceSetting(value)
+      return typeof parsed === 'string' ? parsed : undefined
     },
     why:
       'Services to register for service discovery, such as web:8080. Health checks and tags can ' +
@@ -530,11 +531,11 @@ function validateSocketPath(path: string): string | undefined {
 }
 
 function validateApiAddress(value: string): string | undefined {
-  const place = value === 'off' ? undefined : parseApiAddress(value)
-  if (value.startsWith('unix:') && place === undefined)
+  const address = value === 'off' ? undefined : parseApiAddress(value)
+  if (value.startsWith('unix:') && address === undefined)
     return `${JSON.stringify(value)} is not valid; expected a path with a slash, such as unix:./murmur.sock`
-  if (place === undefined) return value === 'off' ? undefined : validateAddress(value)
-  return 'path' in place ? validateSocketPath(place.path) : undefined
+  if (address === undefined) return value === 'off' ? undefined : validateAddress(value)
+  return 'path' in address ? validateSocketPath(address.path) : undefined
 }
 
 /** The message never echoes the value, which may be an almost complete secret. */
@@ -546,11 +547,11 @@ function validateJoinToken(value: string): string | undefined {
 
 /** Returns a copy of the table with every setting marked rare, which hides it from `--help`. */
 function markAsRare<D extends SettingDeclarations>(table: D): D {
-  const copies = Object.entries(table).map(([key, setting]): [string, Setting] => [
+  const entries = Object.entries(table).map(([key, setting]): [string, Setting] => [
     key,
     { ...setting, rare: true },
   ])
-  const marked = Object.fromEntries<Setting>(copies)
+  const marked = Object.fromEntries<Setting>(entries)
   if (!hasSameKinds(table, marked)) throw new TypeError('a marked table differs from its own')
   return marked
 }

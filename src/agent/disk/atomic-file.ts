@@ -38,8 +38,8 @@ export async function readJsonFile<Shape extends v.GenericSchema>(
   path: string,
   schema: Shape,
 ): Promise<v.InferOutput<Shape> | undefined> {
-  const read = v.safeParse(schema, tryParseJson(await readFile(path, 'utf8').catch(() => '')))
-  return read.success ? read.output : undefined
+  const parsed = v.safeParse(schema, tryParseJson(await readFile(path, 'utf8').catch(() => '')))
+  return parsed.success ? parsed.output : undefined
 }
 
 /**

@@ -69,9 +69,9 @@ export interface OpenedDataDirectory {
 
 /** Returns empty state for an ephemeral agent, whose writes succeed without being stored. */
 export function openEphemeralState(): OpenedDataDirectory {
-  const written = (): Promise<void> => Promise.resolve()
+  const succeed = (): Promise<void> => Promise.resolve()
   return {
-    database: { write: written, close: written },
+    database: { write: succeed, close: succeed },
     wasCreated: false,
     restored: null,
     restoredRing: NOTHING_RESTORED,
@@ -103,7 +103,7 @@ export async function openDataDirectory(
 ): Promise<OpenedDataDirectory> {
   const stateDirectory = join(directory, 'state')
   const pidFile = join(directory, 'agent.pid')
-  const isMade = await makeDirectory(directory, stateDirectory)
+  const wasCreated = await makeDirectory(directory, stateDirectory)
   const manifest = await readNodeManifest(directory)
   checkOwner(manifest, directory, cluster)
   await restrictDataDirPermissions(directory, warn)
@@ -113,30 +113,39 @@ export async function openDataDirectory(
     const onLoss = (log: string): Promise<void> => writeStateLossMarker(directory, log)
     const { database, stored, isRolledBack } = await StateDatabase.open(stateDirectory, { onLoss })
     try {
-      const hasLost = isRolledBack || hasStateLossMarker(directory)
-      const found = restoreNodeState(stored, directory, cluster)
-      const restored = hasLost ? recoverGeneration(found, manifest) : found
+      const hasLostWrites = isRolledBack || hasStateLossMarker(directory)
+      const storedState = restoreNodeState(stored, directory, cluster)
+      const restored = hasLostWrites ? recoverGeneration(storedState, manifest) : storedState
       checkStateAgainstManifest(manifest, restored)
-      const read = restoreRing(stored)
-      if (read.kind === 'damaged') throw new CorruptionError(`the entry ${read.key} is malformed`)
-      checkFeatureLevel(read.ring, directory)
+      const ringResult = restoreRing(stored)
+      if (ringResult.kind === 'damaged')
+        throw new CorruptionError(`the entry ${ringResult.key} is malformed`)
+      checkFeatureLevel(ringResult.ring, directory)
       if (isRolledBack) await writeStateLossMarker(directory, COMMIT_COUNTER_FILE)
-      if (restored !== null && restored !== found)
+      if (restored !== null && restored !== storedState)
         await database.write([
           { key: GOSSIP_STORAGE_KEYS.generation, bytes: encodeStoredNumber(restored.generation) },
         ])
-      const ring = hasLost
-        ? await stopVotingAfterLoss(directory, database, read.ring, restored?.hostId, manifest)
-        : read.ring
-      const voting =
-        hasLost && ring.hasStaleDisk ? ' This node no longer votes on the ring or on locks.' : ''
-      const finding = hasLost ? STATE_LOST : STATE_LOG_ZEROED
-      if (hasLost || hasZeroedTail)
-        warn(msg`Data directory ${directory}: ${describeFinding(finding)}${voting}`)
+      const ring = hasLostWrites
+        ? await stopVotingAfterLoss(
+            directory,
+            database,
+            ringResult.ring,
+            restored?.hostId,
+            manifest,
+          )
+        : ringResult.ring
+      const votingNotice =
+        hasLostWrites && ring.hasStaleDisk
+          ? ' This node no longer votes on the ring or on locks.'
+          : ''
+      const finding = hasLostWrites ? STATE_LOST : STATE_LOG_ZEROED
+      if (hasLostWrites || hasZeroedTail)
+        warn(msg`Data directory ${directory}: ${describeFinding(finding)}${votingNotice}`)
       await writeFile(pidFile, `${process.pid}\n`, { mode: PRIVATE_FILE_MODE })
       return {
         database: withPidFileCleanup(database, pidFile),
-        wasCreated: isMade,
+        wasCreated,
         restored,
         restoredRing: ring,
         manifest,
@@ -144,7 +153,7 @@ export async function openDataDirectory(
           ring.hasStaleDisk ||
           ring.locks.status.hasStaleDisk ||
           (await readStaleDiskMarker(directory)) !== undefined,
-        hasLostWrites: hasLost,
+        hasLostWrites,
         hasZeroedTail,
       }
     } catch (error) {
@@ -155,12 +164,12 @@ export async function openDataDirectory(
     if (error instanceof CorruptionError || hasStorageErrorCode(error, 'damaged')) {
       const keyring = manifest?.ownKeys === true ? getManagedKeyringPath(directory) : ''
       const settings = agentSettings ?? { ...DEFAULT_AGENT_SETTINGS, dataDir: directory, keyring }
-      const former = {
+      const previousMembership = {
         replaces: getNodeName(settings),
         ...(manifest?.others && { peerAddresses: manifest.others }),
       }
       const what = `is corrupt: ${errorMessage(error)}. No entry in it was modified.`
-      const rebuildSteps = adviseFreshStart(settings, former)
+      const rebuildSteps = adviseFreshStart(settings, previousMembership)
       throw new OperatorError(
         'data.damaged',
         `The data directory ${directory} ${what}`,
@@ -171,8 +180,8 @@ export async function openDataDirectory(
   }
 }
 
-function hasStorageErrorCode(error: unknown, trouble: StorageErrorCode): boolean {
-  return error instanceof StorageError && error.trouble === trouble
+function hasStorageErrorCode(error: unknown, code: StorageErrorCode): boolean {
+  return error instanceof StorageError && error.trouble === code
 }
 
 /**
@@ -241,8 +250,8 @@ function checkStateAgainstManifest(
 ): void {
   if (manifest === undefined) return
   const highest = Math.max(restored?.generation ?? 0, restored?.outrun ?? 0)
-  const same = restored?.hostId === manifest.hostId && highest >= manifest.generation
-  if (!same)
+  const isCurrent = restored?.hostId === manifest.hostId && highest >= manifest.generation
+  if (!isCurrent)
     throw new CorruptionError(
       `the state database is older than witness.json (generation ${manifest.generation}), or belongs to another node`,
     )
@@ -250,17 +259,17 @@ function checkStateAgainstManifest(
 
 /** Rejects a ring whose feature level this version does not support. */
 function checkFeatureLevel({ record }: RestoredRing, directory: string): void {
-  const used = record?.record.features ?? 0
-  if (used > MAX_FEATURE_LEVEL)
-    throw createNewerVersionError(directory, `its ring is at feature level ${used}`)
+  const featureLevel = record?.record.features ?? 0
+  if (featureLevel > MAX_FEATURE_LEVEL)
+    throw createNewerVersionError(directory, `its ring is at feature level ${featureLevel}`)
 }
 
 function restoreNodeState(
-  found: ReadonlyMap<string, Uint8Array>,
+  entries: ReadonlyMap<string, Uint8Array>,
   directory: string,
   cluster: string,
 ): RestoredGossipState | null {
-  const result = restoreGossipState(found, cluster)
+  const result = restoreGossipState(entries, cluster)
   switch (result.kind) {
     case 'fresh':
       return null
@@ -294,10 +303,10 @@ async function toOperatorError(
   if (error instanceof OperatorError) return error
   if (!hasStorageErrorCode(error, 'locked')) return createUnwritableError(directory, error)
   const pid = (await readFile(pidFile, 'utf8').catch(() => '')).trim()
-  const who = pid === '' ? 'another process' : `process ${pid}`
+  const holder = pid === '' ? 'another process' : `process ${pid}`
   return new OperatorError(
     'data.locked',
-    `The data directory ${directory} is in use by ${who}.`,
+    `The data directory ${directory} is in use by ${holder}.`,
     msg`If that process is this host's agent, it is already running; kill it only if ${command('info')} gets no response. An additional node needs its own ${setting('dataDir')}.`,
     error,
   )

@@ -36,10 +36,13 @@ const systemInspector: DiskInspector = {
 }
 
 /** Returns the bytes available to the agent on the disk that holds a directory. */
-export async function getFreeBytes(directory: string, disks = systemInspector): Promise<number> {
-  const { bavail, bsize, frsize } = await disks.statfs(directory)
+export async function getFreeBytes(
+  directory: string,
+  inspector = systemInspector,
+): Promise<number> {
+  const { bavail, bsize, frsize } = await inspector.statfs(directory)
   if (frsize !== undefined || bsize <= MIN_PAGE_BYTES) return bavail * (frsize ?? bsize)
-  const fragment = await disks.getFragmentSize(directory).catch(() => bsize)
+  const fragment = await inspector.getFragmentSize(directory).catch(() => bsize)
   return bavail * (fragment > 0 ? fragment : bsize)
 }
 

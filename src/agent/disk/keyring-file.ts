@@ -78,14 +78,14 @@ async function readPrivateFile(path: string): Promise<Buffer> {
     throw createReadError(path, error)
   })
   try {
-    const found = await file.stat()
-    if (found.isDirectory())
+    const stats = await file.stat()
+    if (stats.isDirectory())
       throw new OperatorError(
         'keyring.unreadable',
         `The keyring ${path} is a directory.`,
         'Specify the path of a keyring file.',
       )
-    const { mode, uid } = found
+    const { mode, uid } = stats
     const forbiddenBits =
       uid === 0 && process.getuid?.() !== 0 ? FORBIDDEN_BITS_IF_ROOT_OWNED : GROUP_AND_OTHER_BITS
     // Windows has no such permission bits, so the directory must protect the file.

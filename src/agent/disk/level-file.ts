@@ -26,7 +26,7 @@ import { DISK_STALL_TIMEOUT_MS } from './state-store.js'
 
 export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>
 
-/** Limits for memory and disk. */
+/** Limits for memory and disk, and callbacks for failures. The field names are public. */
 export interface LevelOptions {
   /** Bytes that must stay free on the disk, so that LevelDB can compact. */
   readonly reserve?: number
@@ -108,7 +108,7 @@ export class LevelFile {
   private lastWriteFailed = false
   /** Whether reopening the database failed. The next read or write retries. */
   private reopenFailed = false
-  private closed = false
+  private isClosed = false
 
   private constructor(
     directory: string,
@@ -141,12 +141,12 @@ export class LevelFile {
     return new LevelFile(directory, options, tuned, await openLevel(directory, tuned, options))
   }
 
-  async read<T>(work: (level: LevelDatabase) => Promise<T>): Promise<T> {
+  async read<T>(operation: (level: LevelDatabase) => Promise<T>): Promise<T> {
     this.assertOpen()
     if (this.reopenFailed) this.reopen()
     const level = await this.current
     try {
-      return await work(level)
+      return await operation(level)
     } catch (error) {
       const failure = this.translateError(error)
       if (isOpenFileLimitError(error)) this.options.heard?.(failure)
@@ -159,9 +159,9 @@ export class LevelFile {
    * @param bytes the approximate size of the write
    * @param isFreeing whether the write frees space, in which case it may use the disk reserve
    */
-  write(bytes: number, work: WriteOperation, isFreeing = false): Promise<void> {
+  write(bytes: number, operation: WriteOperation, isFreeing = false): Promise<void> {
     return this.runExclusive(async () =>
-      this.writeNow(await this.prepareForWrite(bytes, isFreeing), work),
+      this.writeNow(await this.prepareForWrite(bytes, isFreeing), operation),
     )
   }
 
@@ -175,26 +175,26 @@ export class LevelFile {
   }
 
   async close(): Promise<void> {
-    if (this.closed) return
-    this.closed = true
+    if (this.isClosed) return
+    this.isClosed = true
     await this.lastWrite
     const level = await this.current.catch(() => undefined)
     await level?.close()
   }
 
   /** Runs writes one at a time, and reports each outcome through `heard`. */
-  private async runExclusive(work: () => Promise<void>): Promise<void> {
+  private async runExclusive(operation: () => Promise<void>): Promise<void> {
     this.assertOpen()
     const { heard: onWriteResult, patience: timeoutMs = DISK_STALL_TIMEOUT_MS } = this.options
-    const done = this.lastWrite.then(work)
-    this.lastWrite = done.catch(() => undefined)
+    const result = this.lastWrite.then(operation)
+    this.lastWrite = result.catch(() => undefined)
     const timer =
       onWriteResult &&
       // oxlint-disable-next-line murmur/scoped -- hot path: once per write
       setTimeout(() => onWriteResult(createDiskTimeoutError(this.directory, timeoutMs)), timeoutMs)
     timer?.unref()
     try {
-      await done
+      await result
       if (!this.diskReserve.isLow) onWriteResult?.(undefined)
     } catch (error) {
       const failure = this.translateError(error)
@@ -213,9 +213,9 @@ export class LevelFile {
     return this.current
   }
 
-  private async writeNow(level: LevelDatabase, work: WriteOperation): Promise<void> {
+  private async writeNow(level: LevelDatabase, operation: WriteOperation): Promise<void> {
     try {
-      await work(level, this.lastWriteFailed)
+      await operation(level, this.lastWriteFailed)
       this.lastWriteFailed = false
     } catch (error) {
       this.needsReopen = true
@@ -245,12 +245,12 @@ export class LevelFile {
   }
 
   private assertOpen(): void {
-    if (this.closed) throw this.translateError(undefined)
+    if (this.isClosed) throw this.translateError(undefined)
   }
 
   private translateError(error: unknown): StorageError {
-    const { closed, directory } = this
-    if (!closed) return toStorageError(directory, error)
+    const { isClosed, directory } = this
+    if (!isClosed) return toStorageError(directory, error)
     return new StorageError('closed', `The store ${directory} is closed.`, 'Reopen it.')
   }
 }

@@ -96,8 +96,8 @@ function findIntactEnd(log: Buffer): number {
     fragment = readLogFragment(log, offset)
   ) {
     offset += LOG_HEADER_BYTES + fragment.payload.length
-    const left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
-    if (left < LOG_HEADER_BYTES) offset += left
+    const bytesLeftInBlock = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
+    if (bytesLeftInBlock < LOG_HEADER_BYTES) offset += bytesLeftInBlock
   }
   return offset
 }
@@ -116,7 +116,7 @@ async function findFirstLog(
 ): Promise<string | undefined> {
   const names = await readdir(directory).catch(() => [])
   for (const name of names
-    .filter((one) => one.endsWith('.log') && one !== DOWNGRADE_BLOCKER_FILE)
+    .filter((each) => each.endsWith('.log') && each !== DOWNGRADE_BLOCKER_FILE)
     .sort()) {
     // The log may have just been compacted away by the agent that holds the directory.
     const log = await readFile(join(directory, name)).catch(() => undefined)
@@ -129,9 +129,9 @@ async function findFirstLog(
 export function isIntactLog(log: Buffer): boolean {
   let offset = 0
   while (offset < log.length) {
-    const left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
-    if (left < LOG_HEADER_BYTES) {
-      offset += left
+    const bytesLeftInBlock = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
+    if (bytesLeftInBlock < LOG_HEADER_BYTES) {
+      offset += bytesLeftInBlock
       continue
     }
     if (offset + LOG_HEADER_BYTES > log.length) return true
@@ -139,10 +139,10 @@ export function isIntactLog(log: Buffer): boolean {
     const type = log.readUInt8(offset + 6)
     if (type === 0 && size === 0) {
       // Preallocated space that was never written: the rest of this block is empty.
-      offset += left
+      offset += bytesLeftInBlock
       continue
     }
-    if (LOG_HEADER_BYTES + size > left) return false
+    if (LOG_HEADER_BYTES + size > bytesLeftInBlock) return false
     if (offset + LOG_HEADER_BYTES + size > log.length) return !hasCorruptLength(log, offset)
     const record = log.subarray(offset + 6, offset + LOG_HEADER_BYTES + size)
     if (computeLogChecksum(record) !== log.readUInt32LE(offset)) return false
@@ -177,8 +177,8 @@ function findFirstZeroHeader(log: Buffer): number {
     const size = log.readUInt16LE(offset + 4)
     if (size === 0 && log.readUInt8(offset + 6) === 0) return offset
     offset += LOG_HEADER_BYTES + size
-    const left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
-    if (left < LOG_HEADER_BYTES) offset += left
+    const bytesLeftInBlock = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
+    if (bytesLeftInBlock < LOG_HEADER_BYTES) offset += bytesLeftInBlock
   }
   return log.length
 }

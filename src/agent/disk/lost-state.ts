@@ -32,14 +32,14 @@ export const STATE_LOG_ZEROED = createFinding('state.lost', { isCertain: false }
  *
  * @returns whether there is such a log
  */
-export async function checkLogTail(directory: string, state: string): Promise<boolean> {
-  const found = await findLogWithZeroedTail(state)
-  if (found === undefined) return false
+export async function checkLogTail(directory: string, stateDirectory: string): Promise<boolean> {
+  const zeroed = await findLogWithZeroedTail(stateDirectory)
+  if (zeroed === undefined) return false
   // Older versions keep no commit counter. Nothing then shows that a corrupt record was unfinished.
   const isLoss =
-    found.tail === 'beyond-record' ||
-    (found.tail === 'in-last-record' && (await readCommitCount(state)) === undefined)
-  if (isLoss) await writeStateLossMarker(directory, found.log)
+    zeroed.tail === 'beyond-record' ||
+    (zeroed.tail === 'in-last-record' && (await readCommitCount(stateDirectory)) === undefined)
+  if (isLoss) await writeStateLossMarker(directory, zeroed.log)
   return true
 }
 

@@ -24,6 +24,7 @@ export const NODE_MANIFEST_FORMAT = 2
  */
 const FORMAT_BEFORE_LOCKS = 1
 
+/** The field names are the file format, and never change. */
 const NodeManifestSchema = v.object({
   format: v.number(),
   cluster: v.string(),

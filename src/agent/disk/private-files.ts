@@ -72,10 +72,10 @@ async function restrictWithChildren(path: string): Promise<void> {
  */
 export async function setPrivateMode(path: string): Promise<boolean> {
   try {
-    const found = await stat(path)
-    const mode = found.isDirectory() ? PRIVATE_DIRECTORY_MODE : PRIVATE_FILE_MODE
-    if ((found.mode & 0o777) !== mode) await chmod(path, mode)
-    return found.isDirectory()
+    const stats = await stat(path)
+    const mode = stats.isDirectory() ? PRIVATE_DIRECTORY_MODE : PRIVATE_FILE_MODE
+    if ((stats.mode & 0o777) !== mode) await chmod(path, mode)
+    return stats.isDirectory()
   } catch (error) {
     if (errorCodes(error).includes('ENOENT')) return false
     throw error

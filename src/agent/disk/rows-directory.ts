@@ -45,9 +45,10 @@ export async function readStaleDiskMarker(directory: string): Promise<number | u
 /**
  * Records in the data directory that its rows are stale (restored from an older state), so that a
  * restart does not forget it.
+ * @param repairTarget the time up to which repair must run before the rows are current again
  */
-export function writeStaleDiskMarker(directory: string, earlier: number): Promise<void> {
-  return replaceFile(join(directory, STALE_MARKER_FILE), `${earlier}\n`)
+export function writeStaleDiskMarker(directory: string, repairTarget: number): Promise<void> {
+  return replaceFile(join(directory, STALE_MARKER_FILE), `${repairTarget}\n`)
 }
 
 interface RowsExpectation {

@@ -125,18 +125,19 @@ interface StoredState {
  */
 async function readState(level: LevelDatabase, directory: string): Promise<StoredState> {
   // Bounded by what this agent wrote: one entry per remembered member, plus a few.
-  const found = new Map<string, Uint8Array>()
-  for await (const [key, bytes] of level.iterator()) found.set(Buffer.from(key).toString(), bytes)
-  const summary = found.get(STATE_CHECKSUM_KEY)
-  found.delete(STATE_CHECKSUM_KEY)
-  if (found.size === 0 && summary === undefined) return { stored: found, batchNumber: undefined }
-  if (summary === undefined || !StateChecksum.fromEntries(found).matches(summary))
+  const entries = new Map<string, Uint8Array>()
+  for await (const [key, bytes] of level.iterator()) entries.set(Buffer.from(key).toString(), bytes)
+  const summary = entries.get(STATE_CHECKSUM_KEY)
+  entries.delete(STATE_CHECKSUM_KEY)
+  if (entries.size === 0 && summary === undefined)
+    return { stored: entries, batchNumber: undefined }
+  if (summary === undefined || !StateChecksum.fromEntries(entries).matches(summary))
     throw createCorruptStoreError(
       directory,
       CHECKSUM_MISMATCH_MESSAGE,
       new Error(CHECKSUM_MISMATCH_MESSAGE),
     )
-  return { stored: found, batchNumber: decodeBatchNumber(summary) }
+  return { stored: entries, batchNumber: decodeBatchNumber(summary) }
 }
 
 const CHECKSUM_BYTES = 8
@@ -155,9 +156,9 @@ function encodeSummary(checksum: StateChecksum, batchNumber: number): Uint8Array
 }
 
 function decodeBatchNumber(summary: Uint8Array): number | undefined {
-  const from = new Reader(summary.subarray(CHECKSUM_BYTES))
-  const batchNumber = from.u48()
-  return from.failed ? undefined : batchNumber
+  const reader = new Reader(summary.subarray(CHECKSUM_BYTES))
+  const batchNumber = reader.u48()
+  return reader.failed ? undefined : batchNumber
 }
 
 const CHECKSUM_MISMATCH_MESSAGE = 'its entries do not match the stored checksum'
@@ -198,7 +199,7 @@ export class StateChecksum {
   }
 
   matches(bytes: Uint8Array): boolean {
-    const from = new Reader(bytes)
-    return from.u32() === this.entryCrcs.size && from.u32() === this.sum && !from.failed
+    const reader = new Reader(bytes)
+    return reader.u32() === this.entryCrcs.size && reader.u32() === this.sum && !reader.failed
   }
 }

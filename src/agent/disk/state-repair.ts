@@ -34,27 +34,28 @@ const LOCK_FILE = 'LOCK'
  * @returns whether the log was repaired; if not, nothing was changed
  * @throws {StorageError} locked, if another process has the database open
  */
-export async function repairLog(state: string, log: string): Promise<boolean> {
-  const torn = await readFile(join(state, log))
+export async function repairLog(stateDirectory: string, log: string): Promise<boolean> {
+  const torn = await readFile(join(stateDirectory, log))
   const repaired = removeTornRecord(torn)
   if (repaired === undefined) return false
-  const trial = `${state}.trial`
-  await rm(trial, { recursive: true, force: true })
+  const trialDirectory = `${stateDirectory}.trial`
+  await rm(trialDirectory, { recursive: true, force: true })
   try {
-    await copyStateFiles(state, trial, log)
-    await writeSynced(join(trial, log), repaired)
-    await writeSynced(join(trial, REPAIRED_LOG_FILE), repaired)
+    await copyStateFiles(stateDirectory, trialDirectory, log)
+    await writeSynced(join(trialDirectory, log), repaired)
+    await writeSynced(join(trialDirectory, REPAIRED_LOG_FILE), repaired)
     // While the copy is open it holds the original's lock, so no other process can use the state.
-    const { database } = await StateDatabase.open(trial)
-    const isUnchanged = torn.equals(await readFile(join(state, log)))
-    if (isUnchanged) await rename(join(trial, REPAIRED_LOG_FILE), join(state, log))
+    const { database } = await StateDatabase.open(trialDirectory)
+    const isUnchanged = torn.equals(await readFile(join(stateDirectory, log)))
+    if (isUnchanged)
+      await rename(join(trialDirectory, REPAIRED_LOG_FILE), join(stateDirectory, log))
     await database.close()
     return isUnchanged
   } catch (error) {
     if (error instanceof StorageError && error.trouble === 'damaged') return false
     throw error
   } finally {
-    await rm(trial, { recursive: true, force: true })
+    await rm(trialDirectory, { recursive: true, force: true })
   }
 }
 
@@ -64,12 +65,17 @@ export async function repairLog(state: string, log: string): Promise<boolean> {
  */
 const REPAIRED_LOG_FILE = 'whole'
 
-async function copyStateFiles(state: string, trial: string, log: string): Promise<void> {
-  await mkdir(trial, { mode: PRIVATE_DIRECTORY_MODE })
-  const names = await readdir(state)
+async function copyStateFiles(
+  stateDirectory: string,
+  trialDirectory: string,
+  log: string,
+): Promise<void> {
+  await mkdir(trialDirectory, { mode: PRIVATE_DIRECTORY_MODE })
+  const names = await readdir(stateDirectory)
   for (const name of names.filter((other) => other !== log && other !== LOCK_FILE))
-    await copyFile(join(state, name), join(trial, name))
-  if (names.includes(LOCK_FILE)) await link(join(state, LOCK_FILE), join(trial, LOCK_FILE))
+    await copyFile(join(stateDirectory, name), join(trialDirectory, name))
+  if (names.includes(LOCK_FILE))
+    await link(join(stateDirectory, LOCK_FILE), join(trialDirectory, LOCK_FILE))
 }
 
 interface ScannedFragment extends LogFragment {

@@ -52,8 +52,8 @@ export class StateStore {
    */
   private readonly queue: QueuedWrite[] = []
   private queuedBytes = 0
-  private writing = false
-  private scheduled = false
+  private isWriting = false
+  private isScheduled = false
   /** Bounded by the pending calls to `flush`. */
   private flushWaiters: (() => void)[] = []
 
@@ -85,7 +85,7 @@ export class StateStore {
 
   /** Resolves when the results of all queued writes have been reported. */
   flush(): Promise<void> {
-    if (!this.writing && this.queue.length === 0) return Promise.resolve()
+    if (!this.isWriting && this.queue.length === 0) return Promise.resolve()
     return new Promise((resolve) => this.flushWaiters.push(resolve))
   }
 
@@ -95,11 +95,11 @@ export class StateStore {
   }
 
   private schedule(): void {
-    if (this.writing || this.scheduled) return
-    this.scheduled = true
+    if (this.isWriting || this.isScheduled) return
+    this.isScheduled = true
     // oxlint-disable-next-line murmur/scoped -- writes are still flushed after the scopes close
     setImmediate(() => {
-      this.scheduled = false
+      this.isScheduled = false
       void this.writeNextBatch()
     })
   }
@@ -110,9 +110,9 @@ export class StateStore {
       countItemsThatFit(this.queue, MAX_STATE_BATCH_BYTES, ({ size }) => size),
     )
     this.queuedBytes -= batch.reduce((sum, { size }) => sum + size, 0)
-    this.writing = true
+    this.isWriting = true
     const ok = await this.write(batch.filter(({ size }) => size > 0))
-    this.writing = false
+    this.isWriting = false
     for (const { ticket, size } of batch) this.onResult(ticket, ok && size > 0)
     if (this.queue.length > 0) this.schedule()
     else for (const resolve of this.flushWaiters.splice(0)) resolve()

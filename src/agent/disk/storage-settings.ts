@@ -33,14 +33,14 @@ export function checkStorageSettings(
       msg`${setting('storage')} is set, but the key-value store is not enabled.`,
       msg`Add ${setting('kv')}, or remove ${setting('storage')}.`,
     )
-  const resetAdvice = adviseFreshStart(
+  const rebuildSteps = adviseFreshStart(
     configuration,
     getPreviousMembership(restoredRing.record?.record, hostId),
   )
   checkRowsDirectory(dataDir, {
     kv,
     hadRows: manifest?.keepsRows === true,
-    rebuildSteps: resetAdvice,
+    rebuildSteps,
   })
   if (kv && ownData)
     throw new OperatorError(

@@ -37,12 +37,12 @@ const LEVELS = { error: 0, warn: 1, info: 2, debug: 3 } as const satisfies Recor
  * @throws {OperatorError} log.unwritable
  */
 export function openLog(
-  { format: kind, level, out, err, file }: LogOptions,
+  { format: formatName, level, out, err, file }: LogOptions,
   winston = loadWinston(),
 ): Log {
   const { createLogger, format, transports } = winston
   const lineOutput =
-    kind === 'json' ? format.json({ deterministic: false }) : format.printf(formatTextLine)
+    formatName === 'json' ? format.json({ deterministic: false }) : format.printf(formatTextLine)
   const onlyIf = (predicate: (entry: Entry) => boolean): Format =>
     format.combine(format((entry) => predicate(entry) && entry)(), lineOutput)
   let reportGap = (count: number): void => latestLog.say('warn', describeDroppedLines(count))
@@ -97,7 +97,7 @@ export function openLog(
     get dropped() {
       return mainSink.dropped + errorSink.dropped
     },
-    onGap: (then) => (reportGap = then),
+    onGap: (listener) => (reportGap = listener),
     onFileProblem: (listener) => {
       fileProblemListener = listener
       if (fileProblem !== undefined) listener(fileProblem)

@@ -1,6 +1,7 @@
 /**
  * The definition of every agent event: its log level, and the details that it carries to logs,
- * streams and applications. docs/api.md explains what each event means.
+ * streams and applications. Event names and detail fields are public and never change. docs/api.md
+ * explains what each event means.
  */
 import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/advice.js'
 import type { LockEvent } from '../../cluster/locks/lock-event.js'
@@ -215,11 +216,11 @@ export const EVENT_DEFINITIONS = {
   'seed.unresolvable': agentEvent<{ readonly seed: string; readonly problem: string }>('warn'),
   'cluster.foreign': {
     level: 'warn',
-    details: ({ address, cluster, id, own: mine, ownId }) => ({
+    details: ({ address, cluster, id, own, ownId }) => ({
       address,
       cluster,
       clusterId: id,
-      own: mine,
+      own,
       ownId,
     }),
   },

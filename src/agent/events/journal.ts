@@ -122,16 +122,17 @@ export class Journal {
     if (id === undefined)
       return { missed: [], gap: false, at: `${this.runId}-${this.lastSequence}` }
     const [run, sequence] = id.split('-').map(Number)
-    const known = run === this.runId && sequence !== undefined && sequence <= this.lastSequence
+    const isFromThisRun =
+      run === this.runId && sequence !== undefined && sequence <= this.lastSequence
     const oldest = Math.max(1, this.lastSequence - this.capacity + 1)
-    const wanted = known ? sequence + 1 : 1
-    const first = Math.max(wanted, oldest)
+    const firstWanted = isFromThisRun ? sequence + 1 : 1
+    const first = Math.max(firstWanted, oldest)
     // Bounded by the capacity.
     const missed: Announcement[] = []
     for (let next = first; next <= this.lastSequence; next++) {
       const entry = this.buffer[next % this.capacity]
       if (entry !== undefined) missed.push(entry)
     }
-    return { missed, gap: !known || wanted < oldest, at: `${this.runId}-${first - 1}` }
+    return { missed, gap: !isFromThisRun || firstWanted < oldest, at: `${this.runId}-${first - 1}` }
   }
 }

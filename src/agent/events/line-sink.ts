@@ -5,7 +5,7 @@
  */
 // oxlint-disable murmur/scoped -- the log outlives the agent and its scopes
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
-import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as yieldToEventLoop, setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 
 /** Enough for a few thousand lines. */
@@ -36,7 +36,7 @@ export class LineSink {
   private timer: NodeJS.Timeout | undefined
   private retryDelayMs = INITIAL_RETRY_MS
   /** Nothing may be written after closing, because the file descriptor may have been reused. */
-  private closed = false
+  private isClosed = false
 
   /**
    * @param onGap receives the number of dropped lines and should log it. That line is the next one
@@ -48,7 +48,7 @@ export class LineSink {
   }
 
   write(line: string): void {
-    if (this.closed) return
+    if (this.isClosed) return
     const bytes = Buffer.from(line)
     if (this.unreportedDrops > 0 || this.bufferedBytes + bytes.length > MAX_BUFFERED_BYTES) {
       this.dropped++
@@ -63,17 +63,17 @@ export class LineSink {
 
   /** Resolves when all lines are written or the timeout has passed. */
   async close(): Promise<void> {
-    for (let waited = 0; waited < CLOSE_TIMEOUT_MS; waited += INITIAL_RETRY_MS) {
+    for (let waitedMs = 0; waitedMs < CLOSE_TIMEOUT_MS; waitedMs += INITIAL_RETRY_MS) {
       // The latest lines, including a report of dropped ones, may need a tick to pass through the
       // logger.
-      await turn()
+      await yieldToEventLoop()
       this.flush()
-      await turn()
+      await yieldToEventLoop()
       if (this.buffer.length === 0) break
       await sleep(INITIAL_RETRY_MS)
     }
-    if (this.closed) return
-    this.closed = true
+    if (this.isClosed) return
+    this.isClosed = true
     this.buffer = []
     clearTimeout(this.timer)
     this.output.close()
@@ -82,10 +82,12 @@ export class LineSink {
   private readonly flush = (): void => {
     clearTimeout(this.timer)
     this.timer = undefined
-    const before = this.bufferedBytes
+    const bytesBefore = this.bufferedBytes
     this.writeBuffered()
     this.retryDelayMs =
-      this.bufferedBytes < before ? INITIAL_RETRY_MS : Math.min(MAX_RETRY_MS, this.retryDelayMs * 2)
+      this.bufferedBytes < bytesBefore
+        ? INITIAL_RETRY_MS
+        : Math.min(MAX_RETRY_MS, this.retryDelayMs * 2)
     if (this.buffer.length > 0) this.timer = setTimeout(this.flush, this.retryDelayMs).unref()
     else this.retryDelayMs = INITIAL_RETRY_MS
     if (this.unreportedDrops === 0 || this.bufferedBytes > MAX_BUFFERED_BYTES / 2) return

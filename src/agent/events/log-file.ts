@@ -25,7 +25,7 @@ import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
 import type { LogOutput } from './line-sink.js'
 
-/** A log file and its rotation policy. */
+/** A log file and its rotation policy. The field names are public. */
 export interface LogFile {
   readonly path: string
   /** The size in bytes at which the file is rotated, or 0 for no limit. */

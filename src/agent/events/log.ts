@@ -36,7 +36,7 @@ export interface Log {
    * Registers a callback that receives the number of dropped lines, before the first event after
    * the gap.
    */
-  onGap(then: (lines: number) => void): void
+  onGap(listener: (lines: number) => void): void
   /**
    * Registers a callback that receives the problem when the log file starts to fail, and undefined
    * when it works again. Optional in a custom log.

@@ -8,7 +8,7 @@ import type { NodeEvent } from '../../cluster/node.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
 import type { FindingReporter } from './local-findings.js'
 
-interface Dependencies {
+interface AddressFamilyCheckDeps {
   /** The address that this agent advertises. */
   readonly address: Address
   readonly canSendTo: (address: Address) => boolean
@@ -16,11 +16,11 @@ interface Dependencies {
 }
 
 export class AddressFamilyCheck {
-  private readonly deps: Dependencies
+  private readonly deps: AddressFamilyCheckDeps
   /** A member stays here until it leaves, is removed, or returns with a reachable address. */
   private readonly unreachable = new Map<HostId, Identity>()
 
-  constructor(deps: Dependencies) {
+  constructor(deps: AddressFamilyCheckDeps) {
     this.deps = deps
   }
 

@@ -143,8 +143,8 @@ export class ConnectivityMonitor implements MemberObservations {
 
   /** The seed stays in use, because a load balancer may pick another agent next time. */
   private reportSelfRoutedSeed(seed: Address): void {
-    const silent = { address: seed, leadsTo: 'self' } as const
-    const warning = `Seed ${seed} ${describeUnresponsiveSeed(silent)}. ${String(adviseOnUnresponsiveSeed(silent))}`
+    const selfRouted = { address: seed, leadsTo: 'self' } as const
+    const warning = `Seed ${seed} ${describeUnresponsiveSeed(selfRouted)}. ${String(adviseOnUnresponsiveSeed(selfRouted))}`
     if (!this.selfRoutedSeeds.has(seed)) this.deps.log('warn', warning)
     this.selfRoutedSeeds.add(seed)
     if (this.seedByFinding.get('udp.blocked') !== seed) return
@@ -205,9 +205,9 @@ export class ConnectivityMonitor implements MemberObservations {
     // suspicion.
     if (!(await sleep(createSystemRandom().between(STARTUP_GRACE_MS, 2 * STARTUP_GRACE_MS)))) return
     const memberAddress = identity(hostId)?.address ?? address
-    const answer = memberAddress === address ? 'open' : await probeTcpTwice(memberAddress)
+    const result = memberAddress === address ? 'open' : await probeTcpTwice(memberAddress)
     this.isConnecting = false
-    this.connectAttempts.set(hostId, { time: now(), result: answer })
+    this.connectAttempts.set(hostId, { time: now(), result })
     const member = view().members.find((each) => each.hostId === hostId)
     const finding = member && checkFlappingMember(member, this, now())
     if (
@@ -252,8 +252,8 @@ export class ConnectivityMonitor implements MemberObservations {
 
   /** Whether the last ping to the seed got no response. */
   private isUnresponsive(seed: Address): boolean {
-    const known = this.deps.seeds().find(({ address }) => address === seed)
-    return known?.state === 'trying' && known.tries !== 0
+    const seedView = this.deps.seeds().find(({ address }) => address === seed)
+    return seedView?.state === 'trying' && seedView.tries !== 0
   }
 }
 

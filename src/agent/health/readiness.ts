@@ -89,14 +89,14 @@ function listSeedProblems(
     return [{ code: 'seed.unresolvable', message: `Seed ${seed}: ${problem}; retrying.` }]
   }
   return addresses.flatMap((address) => {
-    const known = view.seeds.find((one) => one.address === address)
-    const place = address === seed ? address : `${seed} at ${address}`
-    if (known?.state === 'foreign') {
-      const message = `Seed ${place} does not belong to the cluster ${view.cluster}.`
+    const seedView = view.seeds.find((each) => each.address === address)
+    const label = address === seed ? address : `${seed} at ${address}`
+    if (seedView?.state === 'foreign') {
+      const message = `Seed ${label} does not belong to the cluster ${view.cluster}.`
       return [{ code: 'seed.foreign', message }]
     }
-    const description = describeUnresponsiveSeed(known ?? { address })
-    const tries = known?.leadsTo === undefined ? ` (${known?.tries ?? 0} tries)` : ''
-    return [{ code: 'seed.silent', message: `Seed ${place} ${description}${tries}.` }]
+    const description = describeUnresponsiveSeed(seedView ?? { address })
+    const tries = seedView?.leadsTo === undefined ? ` (${seedView?.tries ?? 0} tries)` : ''
+    return [{ code: 'seed.silent', message: `Seed ${label} ${description}${tries}.` }]
   })
 }

@@ -24,8 +24,8 @@ export function isUnauthenticatedApi(
 
 /** Whether other hosts may be able to reach this listen address. */
 export function isBeyondLoopback(api: Address): boolean {
-  const place = splitAddress(api)
-  return place !== undefined && !isLoopback(place.host)
+  const endpoint = splitAddress(api)
+  return endpoint !== undefined && !isLoopback(endpoint.host)
 }
 
 /** @throws {OperatorError} api.open */

@@ -77,8 +77,8 @@ export async function checkBootstrapIsSafe(
   // Ignore directories of nodes that left, whose data was handed over, and of sole members, which
   // leave no ring behind.
   const [oldDirectory] = oldDirectories
-    .filter(({ path, witness }) => witness.others?.length !== 0 && !hasLeftMarker(path))
-    .toSorted((a, b) => b.witness.generation - a.witness.generation)
+    .filter(({ path, manifest }) => manifest.others?.length !== 0 && !hasLeftMarker(path))
+    .toSorted((a, b) => b.manifest.generation - a.manifest.generation)
   const alreadyInClusterError = (evidence: string, steps: readonly AdvisedStep[]): OperatorError =>
     new OperatorError(
       'new.again',
@@ -89,15 +89,19 @@ export async function checkBootstrapIsSafe(
   if (liveAddress !== undefined) {
     const paths = oldDirectories.map(({ path }) => shellQuote(path)).join(', ')
     const moveAdvice = paths && `, and move ${paths} out of its parent directory`
-    const other = `To create a separate cluster, first remove this host's node from the existing one${moveAdvice}`
+    const separateClusterAdvice = `To create a separate cluster, first remove this host's node from the existing one${moveAdvice}`
     throw alreadyInClusterError(
       `the agent at ${liveAddress} shows`,
-      createAdvice(rejoinStep, other, ...(isSenderAlive ? [STILL_CONTACTED_ADVICE] : [])).steps,
+      createAdvice(
+        rejoinStep,
+        separateClusterAdvice,
+        ...(isSenderAlive ? [STILL_CONTACTED_ADVICE] : []),
+      ).steps,
     )
   }
   if (oldDirectory !== undefined) {
     const steps = adviseReturnToCluster(oldDirectory, configuration)
-    if (oldDirectory.witness.others !== undefined)
+    if (oldDirectory.manifest.others !== undefined)
       throw alreadyInClusterError(`its old data directory ${oldDirectory.path} shows`, steps)
     // Only warn: older versions recorded no peers and allowed bootstrapping beside such a
     // directory.
@@ -118,10 +122,10 @@ export async function checkBootstrapIsSafe(
  * Advice for a host whose old cluster does not respond. The option that loses no data comes first.
  */
 function adviseReturnToCluster(
-  { path, witness }: OldDataDirectory,
+  { path, manifest }: OldDataDirectory,
   configuration: Configuration,
 ): readonly AdvisedStep[] {
-  const { others = [], ownKeys = false } = witness
+  const { others = [], ownKeys = false } = manifest
   const keyring = ownKeys ? getManagedKeyringPath(configuration.dataDir) : configuration.keyring
   const [first = 'another host'] = others
   const rejoinStep = adviseRejoin({ ...configuration, keyring }, { peerAddresses: others })
@@ -194,14 +198,14 @@ interface LiveMember {
  */
 interface OldDataDirectory {
   readonly path: string
-  readonly witness: NodeManifest
+  readonly manifest: NodeManifest
 }
 
 function matchesClusterAndAddress(
   cluster: string,
   address: Address,
 ): (oldDirectory: OldDataDirectory) => boolean {
-  return ({ witness }) => witness.cluster === cluster && witness.address === address
+  return ({ manifest }) => manifest.cluster === cluster && manifest.address === address
 }
 
 /** For an ephemeral agent, any state in its own data directory also belongs to a previous node. */
@@ -219,9 +223,9 @@ async function findOldDataDirectories({
   // The contents of a mounted directory are moved into a subdirectory (see `adviseFreshStart`).
   const paths = [...siblings, ...(await listPaths(dataPath, BACKUP_DIR_PREFIX))]
   const found = await Promise.all(
-    paths.map(async (path) => ({ path, witness: await readNodeManifest(path) })),
+    paths.map(async (path) => ({ path, manifest: await readNodeManifest(path) })),
   )
-  return found.flatMap(({ path, witness }) => (witness === undefined ? [] : [{ path, witness }]))
+  return found.flatMap(({ path, manifest }) => (manifest === undefined ? [] : [{ path, manifest }]))
 }
 
 /**
@@ -233,14 +237,14 @@ export async function findMemberOfPreviousRing(
   address: Address,
 ): Promise<LiveMember | undefined> {
   const oldDirectories = await findOldDataDirectories(configuration)
-  const isOwn = async (each: OldDataDirectory): Promise<boolean> =>
+  const belongsToThisHost = async (each: OldDataDirectory): Promise<boolean> =>
     matchesClusterAndAddress(configuration.cluster, address)(each) ||
     (usesDefaultBind(configuration) &&
       !isExplicitlySet(configuration.origins, 'cluster') &&
       wasJoinedByToken(each))
-  const isLocalByIndex = await Promise.all(oldDirectories.map(isOwn))
+  const matches = await Promise.all(oldDirectories.map(belongsToThisHost))
   return findLiveMember(
-    oldDirectories.filter((_, i) => isLocalByIndex[i]),
+    oldDirectories.filter((_, i) => matches[i]),
     address,
   )
 }
@@ -251,7 +255,7 @@ export async function findMemberOfPreviousRing(
  * host and now unused.
  */
 async function wasJoinedByToken({
-  witness: { ownKeys, address },
+  manifest: { ownKeys, address },
 }: OldDataDirectory): Promise<boolean> {
   if (ownKeys !== true || address === undefined) return false
   return isLocalAddress(splitValidAddress(address)[0]) && (await probeTcpPort(address)) !== 'open'
@@ -265,11 +269,11 @@ async function findLiveMember(
   oldDirectories: readonly OldDataDirectory[],
   localAddress: Address,
 ): Promise<LiveMember | undefined> {
-  const others = oldDirectories.flatMap(({ witness }) =>
-    (witness.others ?? [])
+  const others = oldDirectories.flatMap(({ manifest }) =>
+    (manifest.others ?? [])
       .filter((other) => other !== localAddress)
       .map((other) => {
-        return { address: other, cluster: witness.cluster, hasOwnKeys: witness.ownKeys === true }
+        return { address: other, cluster: manifest.cluster, hasOwnKeys: manifest.ownKeys === true }
       }),
   )
   const results = await Promise.all(others.map((other) => probeTcpPort(other.address)))

@@ -12,11 +12,7 @@ import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
 import { readNodeManifest, NODE_MANIFEST_FORMAT } from '../disk/node-manifest.js'
 import { getClusterId } from '../../cluster/record/record.js'
-import {
-  isJoinToken,
-  decodeJoinToken,
-  type JoinToken,
-} from '../keys/join-token.js'
+import { isJoinToken, decodeJoinToken, type JoinToken } from '../keys/join-token.js'
 import { openKeyring, writeKeyring } from '../disk/keyring-file.js'
 import { MAX_KEYS, generateKey, type Keyring } from '../keys/keyring.js'
 import { errorCodes } from '../../base/error-details.js'
@@ -91,14 +87,14 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
         ${requested.cluster}.`,
       msg`Omit ${setting('cluster')}: the join token contains the cluster name.`,
     )
-  const witness = await readNodeManifest(dataDir)
-  const storedCluster = isExplicitlySet(origins, 'cluster') ? undefined : witness?.cluster
+  const manifest = await readNodeManifest(dataDir)
+  const storedCluster = isExplicitlySet(origins, 'cluster') ? undefined : manifest?.cluster
   const keyring = requested.keyring === '' ? getManagedKeyringPath(dataDir) : requested.keyring
   // `new` gives an existing keyless member no key (see `ensureKeyring`), so it must not expose that
   // member beyond loopback.
-  const hasRing = witness?.hasRing ?? witness?.format === NODE_MANIFEST_FORMAT // Only joining a ring upgrades the format.
+  const hasRing = manifest?.hasRing ?? manifest?.format === NODE_MANIFEST_FORMAT // Only joining a ring upgrades the format.
   const isKeyless = joinToken === undefined && hasRing && !existsSync(keyring)
-  const staysOnLoopback = isKeyless && !isBeyondLoopback(witness?.address ?? '')
+  const staysOnLoopback = isKeyless && !isBeyondLoopback(manifest?.address ?? '')
   const configuration = Object.freeze({
     ...requested,
     cluster: joinToken?.cluster ?? storedCluster ?? requested.cluster,

@@ -75,22 +75,23 @@ export async function withFreeDataDirectory<T>(
   base: Configuration,
   start: (configuration: Configuration) => Promise<T>,
 ): Promise<T> {
-  const isFixed = !usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')
-  for (let number = 1, waited = false; ;) {
+  const isDirectoryFixed = !usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')
+  for (let instance = 1, hasWaited = false; ;) {
     try {
-      return await start(number === 1 ? base : withInstanceNumber(base, number))
+      return await start(instance === 1 ? base : withInstanceNumber(base, instance))
     } catch (error) {
-      if (isFixed || number === MAX_LOCAL_AGENTS || !hasErrorCode(error, 'data.locked')) throw error
-      if (waited) number++
+      if (isDirectoryFixed || instance === MAX_LOCAL_AGENTS || !hasErrorCode(error, 'data.locked'))
+        throw error
+      if (hasWaited) instance++
       else await sleep(LOCK_RETRY_DELAY_MS)
-      waited = true
+      hasWaited = true
     }
   }
 }
 
-function withInstanceNumber(base: Configuration, number: number): Configuration {
-  const name = base.name || `${hostname().slice(0, 56)}-${number}`
-  return Object.freeze({ ...base, name, dataDir: `${base.dataDir}-${number}` })
+function withInstanceNumber(base: Configuration, instance: number): Configuration {
+  const name = base.name || `${hostname().slice(0, 56)}-${instance}`
+  return Object.freeze({ ...base, name, dataDir: `${base.dataDir}-${instance}` })
 }
 
 function hasErrorCode(error: unknown, code: string): boolean {
@@ -127,12 +128,12 @@ export async function discoverLocalPeers(cluster: string, address: Address): Pro
       names.slice(0, MAX_LOCAL_AGENTS).map((name) => readRegistration(folder, name)),
     )
     const others = found.flatMap((each) => each ?? [])
-    const same = others.filter(
+    const sameApplication = others.filter(
       (each) => each.program === registration.program && each.cluster === cluster,
     )
     return {
-      seeds: same.map((each) => each.address),
-      isFirst: same.every((each) => isOlder(registration, each)),
+      seeds: sameApplication.map((each) => each.address),
+      isFirst: sameApplication.every((each) => isOlder(registration, each)),
       unregister: () => rm(join(folder, file), { force: true }),
     }
   } catch {
@@ -151,8 +152,8 @@ function isOlder(a: Registration, b: Registration): boolean {
 async function readRegistration(folder: string, name: string): Promise<Registration | undefined> {
   const path = join(folder, name)
   const text = await readFile(path, 'utf8').catch(() => '')
-  const read = v.safeParse(v.pipe(v.string(), v.parseJson(), RegistrationSchema), text)
-  if (read.success && (await isAlive(read.output))) return read.output
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), RegistrationSchema), text)
+  if (parsed.success && (await isAlive(parsed.output))) return parsed.output
   await rm(path, { force: true })
   return undefined
 }

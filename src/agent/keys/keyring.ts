@@ -15,8 +15,8 @@ export interface Key {
   readonly id: number
   readonly bytes: Buffer
   /**
-   * Four hexadecimal digits derived from the key without revealing it. They let two agents check
-   * that they have the same key under an ID.
+   * The key's fingerprint, under the name that the CLI's JSON output uses: four hexadecimal digits
+   * that let two agents check that they have the same key under an ID, without revealing it.
    */
   readonly mark: string
 }
@@ -41,11 +41,11 @@ export function parseKeyring(text: string): Keyring {
     if (fields[0] === '') continue
     const lineError = (what: string): TypeError => new TypeError(`line ${i + 1} ${what}`)
     if (fields[0] === 'encryption') {
-      const [, word, ...more] = fields
-      if (!isMode(word) || more.length > 0)
+      const [, modeName, ...extraFields] = fields
+      if (!isMode(modeName) || extraFields.length > 0)
         throw lineError(`must have the form: encryption ${ENCRYPTION_MODES.join('|')}`)
       if (mode !== undefined) throw lineError('sets the encryption mode a second time')
-      mode = word
+      mode = modeName
     } else {
       const key = parseKeyLine(fields, keys)
       if (typeof key === 'string') throw lineError(key)
@@ -98,21 +98,25 @@ export function createKey(id: number, bytes: Buffer): Key {
   return { id, bytes, mark: deriveKey(bytes, 'murmur mark 1').toString('hex', 0, 2) }
 }
 
-function isMode(word: string | undefined): word is Mode {
-  return ENCRYPTION_MODES.some((mode) => mode === word)
+function isMode(modeName: string | undefined): modeName is Mode {
+  return ENCRYPTION_MODES.some((mode) => mode === modeName)
 }
 
 /** Returns the key, or an error message. */
 function parseKeyLine(
-  [id = '', key = '', ...more]: readonly string[],
+  [id = '', key = '', ...extraFields]: readonly string[],
   others: readonly Key[],
 ): Key | string {
   const number = /^\d{1,3}$/.test(id) ? Number(id) : 0
-  if (number < 1 || number > MAX_KEY_ID || !/^[0-9a-f]{64}$/i.test(key) || more.length > 0)
+  if (number < 1 || number > MAX_KEY_ID || !/^[0-9a-f]{64}$/i.test(key) || extraFields.length > 0)
     return `must have the form ID KEY: a number from 1 to ${MAX_KEY_ID}, then 64 hexadecimal digits`
-  const read = createKey(number, Buffer.from(key, 'hex'))
-  const same = others.find(({ id: other, bytes }) => other === number || bytes.equals(read.bytes))
-  if (same !== undefined)
-    return same.id === number ? `reuses the key ID ${number}` : `duplicates key ${same.id}`
-  return others.length < MAX_KEYS ? read : `exceeds the limit of ${MAX_KEYS} keys`
+  const parsed = createKey(number, Buffer.from(key, 'hex'))
+  const duplicate = others.find(
+    ({ id: other, bytes }) => other === number || bytes.equals(parsed.bytes),
+  )
+  if (duplicate !== undefined)
+    return duplicate.id === number
+      ? `reuses the key ID ${number}`
+      : `duplicates key ${duplicate.id}`
+  return others.length < MAX_KEYS ? parsed : `exceeds the limit of ${MAX_KEYS} keys`
 }

@@ -66,7 +66,7 @@ export async function resolveAdvertisedAddress(
   if (advertise !== '' && !isWildcard(host))
     return canonicalAddress(await resolveHost(host, 'advertise', bound.version), port)
   const interfaces = Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
-    all.map((one) => ({ ...one, name })),
+    all.map((each) => ({ ...each, name })),
   )
   return chooseAdvertisedAddress({ ...bound, port }, { interfaces, seeds, resolver, log })
 }
@@ -94,8 +94,8 @@ export async function chooseAdvertisedAddress(
 ): Promise<Address> {
   if (!isWildcard(bound.host)) return canonicalAddress(bound.host, bound.port)
   const family = bound.version === 4 ? 'IPv4' : 'IPv6'
-  const external = interfaces.filter((one) => !one.internal && !isLinkLocal(one.address))
-  const ofFamily = external.filter((one) => one.family === family)
+  const external = interfaces.filter((each) => !each.internal && !isLinkLocal(each.address))
+  const ofFamily = external.filter((each) => each.family === family)
   // IPv6 sockets also accept IPv4, but not the reverse.
   const candidates = ofFamily.length > 0 || bound.version === 4 ? ofFamily : external
   const routeSource = await findSourceTowardsSeeds(seeds, resolver, bound.version, (host, port) =>

@@ -84,13 +84,13 @@ export class Connection {
   }
 
   /**
-   * Makes this a liveness connection. Call it right after sending a frame: the opener expects a
-   * reply within `idleTimeoutMs`, after which the connection may stay silent.
+   * Makes this a liveness connection. Call it right after sending a frame: the opener (mode `own`)
+   * expects a reply within `idleTimeoutMs`, after which the connection may stay silent.
    */
-  keepOpen(how: StreamHoldMode): void {
-    if (how === 'own')
+  keepOpen(mode: StreamHoldMode): void {
+    if (mode === 'own')
       this.liveness = { isWaiting: true, wasAnswered: this.liveness?.wasAnswered ?? false }
-    this.socket.setTimeout(how === 'own' ? this.idleTimeoutMs : HELD_STREAM_IDLE_TIMEOUT_MS)
+    this.socket.setTimeout(mode === 'own' ? this.idleTimeoutMs : HELD_STREAM_IDLE_TIMEOUT_MS)
   }
 
   handleData(chunk: Buffer): void {

@@ -21,7 +21,7 @@ export class DatagramTransport {
   private socket: Socket
   private readonly onDatagram: (from: Address, bytes: Uint8Array) => void
   private readonly endpoints: EndpointParser
-  private closed = false
+  private isClosed = false
 
   constructor(
     socket: Socket,
@@ -74,8 +74,8 @@ export class DatagramTransport {
     const { socket } = this
     const sealed = this.cipher.seal(bytes)
     let isEchoed = false
-    const compare = (arrived: Buffer): void => {
-      isEchoed ||= arrived.equals(sealed)
+    const compare = (datagram: Buffer): void => {
+      isEchoed ||= datagram.equals(sealed)
     }
     socket.on('message', compare)
     this.sendEncoded(to, sealed)
@@ -86,7 +86,7 @@ export class DatagramTransport {
 
   private sendEncoded(to: Address, sealed: Uint8Array): void {
     const endpoint = this.endpoints.getEndpoint(to)
-    if (endpoint === null || this.closed) {
+    if (endpoint === null || this.isClosed) {
       this.sendFailures++
       return
     }
@@ -113,8 +113,8 @@ export class DatagramTransport {
   }
 
   close(): void {
-    if (this.closed) return
-    this.closed = true
+    if (this.isClosed) return
+    this.isClosed = true
     try {
       this.socket.close()
     } catch {

@@ -77,9 +77,9 @@ export async function queryPeersForIdentity(
         (rumor) => rumor.kind === 'introduction' && rumor.identity.hostId === hostId,
       )
       // Ignore this node's own query, in case it is among the addresses.
-      const isAnswer =
+      const isReply =
         update?.kind === 'introduction' && update.identity.generation !== OLDEST_GENERATION
-      if (isAnswer) reply.resolve(update)
+      if (isReply) reply.resolve(update)
     },
   })
   for (const to of queried) transport.datagrams.send(to, encodeOutdatedUpdate(cluster, node))
@@ -94,10 +94,10 @@ export async function queryPeersForIdentity(
 function encodeOutdatedUpdate(cluster: string, { hostId, name, address }: QueriedNode): Uint8Array {
   // Use the real name and address, because a peer that has not seen the node since its own start
   // will adopt them.
-  const place = { address, name, dc: '', rack: '' }
+  const location = { address, name, dc: '', rack: '' }
   const identity = createIdentity({
     ...{ hostId, generation: OLDEST_GENERATION, tokenCount: 0, tokenDigest: 0 },
-    ...place,
+    ...location,
   })
   const out = new Writer(MAX_DATAGRAM_BYTES)
   const sender = {
@@ -143,28 +143,28 @@ export function identifyNodeAt(
   const socket = createSocket({ type: version === 4 ? 'udp4' : 'udp6', lookup: lookupNumeric })
   return new Promise((resolve) => {
     let tries = 0
-    const end = (identity?: Identity): void => {
+    const finish = (identity?: Identity): void => {
       clearInterval(timer)
       socket.removeAllListeners().close()
       resolve(identity)
     }
     const sendPing = (): void => {
-      if (tries === PING_ATTEMPTS) end()
+      if (tries === PING_ATTEMPTS) finish()
       else socket.send(cipher.seal(encodeIdentityPing(cluster, ++tries)))
     }
-    // oxlint-disable-next-line murmur/scoped -- startup waits until `end` has cleared it
+    // oxlint-disable-next-line murmur/scoped -- startup waits until `finish` has cleared it
     const timer = setInterval(sendPing, PING_TIMEOUT_MS)
     socket.on('message', (bytes) => {
       const content = cipher.open(bytes, address)
       const identity = content && decodeSenderIdentity(content)
-      if (identity !== undefined) end(identity)
+      if (identity !== undefined) finish(identity)
       else if (content && isForeignClusterReply(content)) {
         onForeign()
-        end()
+        finish()
       }
     })
     // A connected UDP socket reports ECONNREFUSED immediately if nothing listens.
-    socket.on('error', () => end())
+    socket.on('error', () => finish())
     socket.bind(
       { address: localHost, exclusive: true },
       () => void connectUdp(socket, to).then(sendPing, () => undefined),

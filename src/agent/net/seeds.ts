@@ -114,7 +114,7 @@ export class SeedLookup {
     const stopPartialResults = this.scope.every(PARTIAL_RESULT_INTERVAL_MS, () =>
       this.publishAddresses(true),
     )
-    for (const seed of [...seeds.filter(isNumeric), ...seeds.filter((one) => !isNumeric(one))]) {
+    for (const seed of [...seeds.filter(isNumeric), ...seeds.filter((each) => !isNumeric(each))]) {
       const state = await this.resolve(seed)
       if (this.scope.isClosed) break
       this.states.set(seed, state)
@@ -164,13 +164,13 @@ export class SeedLookup {
   /** Numeric seeds need no refresh. Names are refreshed sooner while any of them fails. */
   private scheduleRefresh(): void {
     if (this.seeds.every((seed) => parseSrvSeed(seed) === undefined && isNumeric(seed))) return
-    const missing = this.list().some(({ problem }) => problem !== undefined)
-    const wait = missing ? this.retryDelayMs : REFRESH_INTERVAL_MS
-    this.retryDelayMs = missing
+    const hasFailures = this.list().some(({ problem }) => problem !== undefined)
+    const delayMs = hasFailures ? this.retryDelayMs : REFRESH_INTERVAL_MS
+    this.retryDelayMs = hasFailures
       ? Math.min(this.retryDelayMs * 2, REFRESH_INTERVAL_MS)
       : INITIAL_RETRY_MS
     // A concurrent `add` may already have started the timer.
-    this.refreshTimer.restart(wait)
+    this.refreshTimer.restart(delayMs)
   }
 
   private reportProblem(seed: string, problem: string): void {

@@ -26,18 +26,19 @@ export async function bindSockets(
   port: number,
   settingKey = 'bind',
 ): Promise<BoundSockets> {
-  const numeric = await resolveHost(host, settingKey)
-  for (let left = MAX_RANDOM_PORT_ATTEMPTS; ; left--) {
+  const ip = await resolveHost(host, settingKey)
+  for (let attemptsLeft = MAX_RANDOM_PORT_ATTEMPTS; ; attemptsLeft--) {
     const tcp = createServer({ noDelay: true })
-    const chosen = await listenTcp(tcp, numeric, port, settingKey, true)
+    const boundPort = await listenTcp(tcp, ip, port, settingKey, true)
     try {
-      const udp = await bindUdp(numeric, chosen)
-      return { udp, tcp, host: numeric, port: chosen, version: getIpVersion(numeric) }
+      const udp = await bindUdp(ip, boundPort)
+      return { udp, tcp, host: ip, port: boundPort, version: getIpVersion(ip) }
     } catch (error) {
       await new Promise((resolve) => tcp.close(resolve))
       // Try another port only if the caller accepts any.
-      const shouldRetry = port === 0 && left > 1 && errorCodes(error).includes('EADDRINUSE')
-      if (!shouldRetry) throw createBindError(error, 'UDP', joinAddress(host, chosen), settingKey)
+      const shouldRetry = port === 0 && attemptsLeft > 1 && errorCodes(error).includes('EADDRINUSE')
+      if (!shouldRetry)
+        throw createBindError(error, 'UDP', joinAddress(host, boundPort), settingKey)
     }
   }
 }

@@ -71,7 +71,7 @@ export class StreamTransport {
   private readonly endpoints: EndpointParser
   private readonly options: TcpStreamOptions
   private interceptor: ConnectionInterceptor | undefined
-  private closing = false
+  private isClosing = false
 
   constructor(server: Server, endpoints: EndpointParser, options: TcpStreamOptions) {
     this.server = server
@@ -90,7 +90,7 @@ export class StreamTransport {
   }
 
   send(to: Address, bytes: Uint8Array, hold?: StreamHoldMode): void {
-    if (this.closing) return
+    if (this.isClosing) return
     const pool = hold === 'own' ? this.livenessConnections : this.connections
     const connection = pool.get(to) ?? this.connect(to, pool)
     if (connection === undefined) {
@@ -120,16 +120,16 @@ export class StreamTransport {
 
   /** Closes all connections, after briefly letting buffered data go out. */
   close(): void {
-    this.closing = true
+    this.isClosing = true
     this.server.close()
     for (const socket of this.anonymous) socket.destroy()
-    for (const open of [this.connections, this.livenessConnections])
-      for (const connection of open.values()) connection.end()
+    for (const pool of [this.connections, this.livenessConnections])
+      for (const connection of pool.values()) connection.end()
   }
 
   private accept(socket: Socket): void {
     const { remoteAddress, remotePort } = socket
-    if (this.closing || remoteAddress === undefined || remotePort === undefined) {
+    if (this.isClosing || remoteAddress === undefined || remotePort === undefined) {
       socket.destroy()
       return
     }
@@ -148,15 +148,15 @@ export class StreamTransport {
   }
 
   /** Closes the socket if no data arrives within the idle timeout. */
-  private awaitFirstBytes(socket: Socket, then: (first: Buffer) => void): void {
-    const giveUp = (): unknown => socket.destroy()
+  private awaitFirstBytes(socket: Socket, onData: (first: Buffer) => void): void {
+    const destroySocket = (): unknown => socket.destroy()
     this.anonymous.add(socket)
     socket.on('close', () => this.anonymous.delete(socket))
-    socket.on('error', giveUp)
-    socket.setTimeout(this.idleTimeoutMs, giveUp)
+    socket.on('error', destroySocket)
+    socket.setTimeout(this.idleTimeoutMs, destroySocket)
     socket.once('data', (first: Buffer) => {
-      socket.setTimeout(0, giveUp)
-      then(first)
+      socket.setTimeout(0, destroySocket)
+      onData(first)
     })
   }
 
@@ -237,11 +237,11 @@ export class StreamTransport {
 
   private handleClosed(connection: Connection, why: StreamCloseReason | 'idle'): void {
     this.remove(connection)
-    if (why !== 'idle' && !this.closing) this.options.onClosed(connection.peer, why)
+    if (why !== 'idle' && !this.isClosing) this.options.onClosed(connection.peer, why)
   }
 
   private remove(connection: Connection): void {
-    for (const open of [this.connections, this.livenessConnections])
-      if (open.get(connection.peer) === connection) open.delete(connection.peer)
+    for (const pool of [this.connections, this.livenessConnections])
+      if (pool.get(connection.peer) === connection) pool.delete(connection.peer)
   }
 }

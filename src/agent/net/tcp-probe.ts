@@ -13,14 +13,14 @@ export function probeTcpPort(address: Address): Promise<ConnectTestResult> {
   if (parts === undefined) return Promise.resolve('silent')
   return new Promise((resolve) => {
     const socket = connect({ ...parts, timeout: CONNECT_TIMEOUT_MS })
-    const end = (result: ConnectTestResult): void => {
+    const finish = (result: ConnectTestResult): void => {
       socket.destroy()
       resolve(result)
     }
-    socket.once('connect', () => end('open'))
+    socket.once('connect', () => finish('open'))
     socket.once('error', ({ code }: NodeJS.ErrnoException) =>
-      end(code === 'ECONNREFUSED' ? 'refused' : 'silent'),
+      finish(code === 'ECONNREFUSED' ? 'refused' : 'silent'),
     )
-    socket.once('timeout', () => end('silent'))
+    socket.once('timeout', () => finish('silent'))
   })
 }

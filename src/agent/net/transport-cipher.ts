@@ -22,10 +22,10 @@ export interface TransportCipher {
   /**
    * Accepts an incoming connection whose first bytes have been read.
    *
-   * @param enter receives the socket itself, or a decrypting wrapper that has not emitted data yet.
-   *   Not called if the connection is rejected.
+   * @param onAdmitted receives the socket itself, or a decrypting wrapper that has not emitted
+   *   data yet. Not called if the connection is rejected.
    */
-  admit(socket: Socket, first: Buffer, enter: (inner: Socket) => void): void
+  admit(socket: Socket, first: Buffer, onAdmitted: (inner: Socket) => void): void
 }
 
 /** The first byte of an encrypted datagram. A plaintext one begins with its version, 0 or 1. */
@@ -39,5 +39,5 @@ export const PLAINTEXT_CIPHER: TransportCipher = {
   sealDetached: (bytes) => bytes,
   open: (bytes) => bytes,
   connect: (to) => connect({ ...to, noDelay: true }),
-  admit: (socket, _first, enter) => enter(socket),
+  admit: (socket, _first, onAdmitted) => onAdmitted(socket),
 }

@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, Server, type AddressInfo, type Socket } from 'node:net'
 // oxlint-disable-next-line murmur/scoped -- awaited by the shutdown of the application's server
-import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as yieldToEventLoop, setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 import { monotonic } from '../system/clock.js'
 
@@ -113,7 +113,7 @@ export function prepareGracefulShutdown(server: HttpServer): () => Promise<void>
     while (inFlight.size > 0 || [...reusableUntil.values()].some((end) => end > monotonic())) {
       await sleep(POLL_INTERVAL_MS)
       // After a process pause, read pending requests before treating connections as idle.
-      await turn()
+      await yieldToEventLoop()
     }
     server.closeIdleConnections()
   }
@@ -139,11 +139,11 @@ async function stopListening(server: HttpServer): Promise<void> {
     // The server is not listening, or another process accepts for it, as with `node:cluster`.
   }
   const deadline = monotonic() + ACCEPT_DRAIN_TIMEOUT_MS
-  await turn()
+  await yieldToEventLoop()
   let before: number
   do {
     before = accepted
-    await turn()
+    await yieldToEventLoop()
   } while (accepted > before && monotonic() < deadline)
   Server.prototype.close.call(server)
 }

@@ -8,7 +8,7 @@ import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../base/rpc.
 import { machineClock, monotonic } from '../system/clock.js'
 import { decodeRpcRejection } from '../../base/rpc-rejection.js'
 import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
-import { encodeRpcHandshake, MAGIC, type RpcHandshake } from './rpc-handshake.js'
+import { encodeRpcHandshake, RPC_MAGIC, type RpcHandshake } from './rpc-handshake.js'
 import { RpcSocket, type Traffic, type RpcCloseReason } from './rpc-socket.js'
 
 /** An in-flight request or stream. */
@@ -17,7 +17,7 @@ interface FramedCall extends PendingCall {
    * Handles a frame with this call's ID.
    * @returns whether the call is finished
    */
-  frame(frame: Frame): boolean
+  onFrame(frame: Frame): boolean
 }
 
 interface ConnectionListener {
@@ -25,16 +25,16 @@ interface ConnectionListener {
    * Called if a request timed out and no bytes arrived in the meantime, so the connection may be
    * dead.
    */
-  silent(): void
-  ended(): void
+  onUnresponsive(): void
+  onClosed(): void
 }
 
 export class ClientConnection {
-  private readonly wire: RpcSocket
+  private readonly rpcSocket: RpcSocket
   private readonly listener: ConnectionListener
   private readonly calls: PendingCalls<FramedCall>
   private lastCallId = 0
-  private welcomed = false
+  private isHandshakeComplete = false
   private closeReason: RpcError | undefined
 
   constructor(
@@ -45,38 +45,38 @@ export class ClientConnection {
   ) {
     this.listener = listener
     this.calls = new PendingCalls(machineClock, {
-      receivedCount: () => this.wire.received,
-      onUnresponsive: () => listener.silent(),
-      onDrained: () => this.wire.drop(),
+      receivedCount: () => this.rpcSocket.receivedBytes,
+      onUnresponsive: () => listener.onUnresponsive(),
+      onDrained: () => this.rpcSocket.destroy(),
     })
-    this.wire = new RpcSocket(socket, traffic, new Uint8Array(), {
-      frame: (frame) => this.handleFrame(frame),
-      ended: (reason) => this.handleClose(reason),
+    this.rpcSocket = new RpcSocket(socket, traffic, new Uint8Array(), {
+      onFrame: (frame) => this.handleFrame(frame),
+      onClosed: (reason) => this.handleClose(reason),
     })
-    this.wire.writeRaw(MAGIC)
-    this.wire.send('hello', 0, undefined, encodeRpcHandshake(handshake))
+    this.rpcSocket.writeRaw(RPC_MAGIC)
+    this.rpcSocket.send('hello', 0, undefined, encodeRpcHandshake(handshake))
   }
 
   /** Whether no calls are in flight. */
-  get idle(): boolean {
+  get isIdle(): boolean {
     return this.calls.size === 0
   }
 
-  ask(method: string, body: Uint8Array, timeout: number): Promise<Uint8Array> {
+  request(method: string, body: Uint8Array, timeout: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const call = this.nextCallId()
       this.startCall(call, {
         deadline: monotonic() + timeout,
-        frame: ({ kind, head, body: answer }) => {
-          if (kind === 'answer') resolve(answer)
-          else reject(decodeRpcRejection(head, answer))
+        onFrame: ({ kind, head, body: response }) => {
+          if (kind === 'response') resolve(response)
+          else reject(decodeRpcRejection(head, response))
           return true
         },
         fail: reject,
         onTimeout: () =>
           reject(new RpcError('timeout', `no response to ${method} within ${timeout} ms`)),
       })
-      this.wire.send('ask', call, Buffer.from(method), body)
+      this.rpcSocket.send('request', call, Buffer.from(method), body)
     })
   }
 
@@ -92,10 +92,10 @@ export class ClientConnection {
   ): AsyncGenerator<StreamChunk, void, undefined> {
     const call = this.nextCallId()
     const stream = new IncomingStream((credit) =>
-      this.wire.send('credit', call, encodeCredit(credit)),
+      this.rpcSocket.send('credit', call, encodeCredit(credit)),
     )
     this.startCall(call, stream)
-    this.wire.send('open', call, encodeStreamOpen(method, from), body)
+    this.rpcSocket.send('open', call, encodeStreamOpen(method, from), body)
     yield* stream.readChunks(timeout)
   }
 
@@ -106,7 +106,7 @@ export class ClientConnection {
 
   close(reason: RpcError): void {
     this.closeReason ??= reason
-    this.wire.drop()
+    this.rpcSocket.destroy()
     this.calls.failAll(reason)
   }
 
@@ -118,28 +118,28 @@ export class ClientConnection {
     return (this.lastCallId = (this.lastCallId % 0xffff_ffff) + 1)
   }
 
-  private startCall(number: number, call: FramedCall): void {
-    if (this.wire.ended)
+  private startCall(callId: number, call: FramedCall): void {
+    if (this.rpcSocket.isClosed)
       call.fail(this.closeReason ?? new RpcError('broken', 'the connection is closed'))
-    else this.calls.add(number, call)
+    else this.calls.add(callId, call)
   }
 
   private handleFrame(frame: Frame): void {
     switch (frame.kind) {
       case 'welcome':
-        this.welcomed = true
+        this.isHandshakeComplete = true
         return
       case 'deny':
         this.close(decodeDenial(frame))
         return
       default:
-        if (this.calls.get(frame.call)?.frame(frame) === true) this.calls.finish(frame.call)
+        if (this.calls.get(frame.call)?.onFrame(frame) === true) this.calls.finish(frame.call)
     }
   }
 
   private handleClose(reason: RpcCloseReason): void {
-    this.calls.failAll(this.closeReason ?? createCloseError(reason, this.welcomed))
-    this.listener.ended()
+    this.calls.failAll(this.closeReason ?? createCloseError(reason, this.isHandshakeComplete))
+    this.listener.onClosed()
   }
 }
 
@@ -151,9 +151,10 @@ function decodeDenial({ head, body }: Frame): RpcError {
 const HANDSHAKE_CLOSED_MESSAGE =
   'the peer closed the connection during the handshake: it has stopped, or runs without the key-value store'
 
-function createCloseError(reason: RpcCloseReason, welcomed: boolean): RpcError {
+function createCloseError(reason: RpcCloseReason, isHandshakeComplete: boolean): RpcError {
   if (reason === 'refused') return new RpcError('unreachable', 'connection refused')
-  if (reason === 'lost' && !welcomed) return new RpcError('unreachable', HANDSHAKE_CLOSED_MESSAGE)
+  if (reason === 'lost' && !isHandshakeComplete)
+    return new RpcError('unreachable', HANDSHAKE_CLOSED_MESSAGE)
   return new RpcError(
     'broken',
     reason === 'lost' ? 'connection lost' : `received an invalid frame (${reason})`,
@@ -202,8 +203,8 @@ class IncomingStream {
    * Handles a frame of this stream.
    * @returns whether the stream is finished
    */
-  frame({ kind, head, body }: Frame): boolean {
-    if (kind === 'piece') this.unreadChunks.push({ position: head, bytes: body })
+  onFrame({ kind, head, body }: Frame): boolean {
+    if (kind === 'chunk') this.unreadChunks.push({ position: head, bytes: body })
     else if (kind === 'end') this.ending = { error: undefined }
     else this.ending = { error: decodeRpcRejection(head, body) }
     this.wake()

@@ -7,20 +7,25 @@ import { crc32 } from 'node:zlib'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../base/rpc.js'
 import { ReassemblyBuffer } from '../net/reassembly-buffer.js'
 
-export const frameKinds = [
+/**
+ * `hello` carries the client's handshake, which the server answers with `welcome` or `deny`. A
+ * `request` gets a `response`. A stream is `open`, `chunk`s and `end`, paced by `credit`. `reject`
+ * fails a request or a stream. The index of a kind is its code on the wire.
+ */
+export const FRAME_KINDS = [
   'hello',
   'welcome',
   'deny',
-  'ask',
-  'answer',
-  'refuse',
+  'request',
+  'response',
+  'reject',
   'open',
-  'piece',
+  'chunk',
   'end',
   'credit',
 ] as const
 
-export type FrameKind = (typeof frameKinds)[number]
+export type FrameKind = (typeof FRAME_KINDS)[number]
 
 export interface Frame {
   readonly kind: FrameKind
@@ -60,17 +65,17 @@ export function encodeRpcFrame(
   body: Uint8Array = EMPTY,
 ): Uint8Array[] {
   const end = RPC_HEADER_BYTES + head.length
-  const isCopied = body.length <= MAX_INLINE_BODY_BYTES
-  const front = Buffer.allocUnsafe(isCopied ? end + body.length : end)
-  front.writeUInt32BE(head.length + body.length, 4)
-  front.writeUInt32BE(call, 8)
-  front.writeUInt32BE(head.length, 12)
-  front.writeUInt8(frameKinds.indexOf(kind), 12)
-  front.set(head, RPC_HEADER_BYTES)
-  if (isCopied) front.set(body, end)
-  const checksum = crc32(front.subarray(4))
-  front.writeUInt32BE(isCopied ? checksum : extendCrc32(body, checksum), 0)
-  return isCopied ? [front] : [front, body]
+  const isBodyInline = body.length <= MAX_INLINE_BODY_BYTES
+  const prefix = Buffer.allocUnsafe(isBodyInline ? end + body.length : end)
+  prefix.writeUInt32BE(head.length + body.length, 4)
+  prefix.writeUInt32BE(call, 8)
+  prefix.writeUInt32BE(head.length, 12)
+  prefix.writeUInt8(FRAME_KINDS.indexOf(kind), 12)
+  prefix.set(head, RPC_HEADER_BYTES)
+  if (isBodyInline) prefix.set(body, end)
+  const checksum = crc32(prefix.subarray(4))
+  prefix.writeUInt32BE(isBodyInline ? checksum : extendCrc32(body, checksum), 0)
+  return isBodyInline ? [prefix] : [prefix, body]
 }
 
 /** A framing error, after which the connection must be closed. */
@@ -108,7 +113,7 @@ export class RpcFrameDecoder {
 }
 
 function decodeFrame(bytes: Buffer): Frame | undefined {
-  const kind = frameKinds[bytes.readUInt8(12)]
+  const kind = FRAME_KINDS[bytes.readUInt8(12)]
   const end = RPC_HEADER_BYTES + bytes.readUIntBE(13, 3)
   const isIntact = crc32(bytes.subarray(4)) === bytes.readUInt32BE(0)
   if (!isIntact || kind === undefined || end > bytes.length) return undefined

@@ -6,12 +6,12 @@
 import { decodePrefix, encodeToBytes, struct, text, type Infer } from '../../base/codec.js'
 
 /** A gossip frame starts with its length, which is at most 1 MiB, so its first byte is always 0. */
-export const MAGIC = Buffer.from('MURMdat1', 'latin1')
+export const RPC_MAGIC = Buffer.from('MURMdat1', 'latin1')
 
 /** Leaves space for fields that later versions may add. */
 export const MAX_HANDSHAKE_BYTES = 4096
 
-const Hello = struct({
+const HandshakeCodec = struct({
   cluster: text(64),
   /** Empty if this node has not joined a ring yet. */
   clusterId: text(64),
@@ -19,14 +19,14 @@ const Hello = struct({
   address: text(64),
 })
 /** Identifies a node and its cluster. */
-export type RpcHandshake = Infer<typeof Hello>
+export type RpcHandshake = Infer<typeof HandshakeCodec>
 
 export function encodeRpcHandshake(handshake: RpcHandshake): Uint8Array {
-  return encodeToBytes(Hello, handshake, 3 * 65)
+  return encodeToBytes(HandshakeCodec, handshake, 3 * 65)
 }
 
 export function decodeRpcHandshake(bytes: Uint8Array): RpcHandshake | undefined {
-  return decodePrefix(Hello, bytes)
+  return decodePrefix(HandshakeCodec, bytes)
 }
 
 /** Returns the reason why two nodes must not exchange rows, or undefined if they may. */

@@ -8,7 +8,7 @@ import { encodeRpcRejection } from '../../base/rpc-rejection.js'
 import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
 import {
   MAX_HANDSHAKE_BYTES,
-  MAGIC,
+  RPC_MAGIC,
   findClusterMismatch,
   decodeRpcHandshake,
 } from './rpc-handshake.js'
@@ -28,8 +28,8 @@ interface OutgoingStream {
   /** The number of bytes that the peer is ready to receive. */
   credit: number
   /** Whether the connection has ended. */
-  closed: boolean
-  /** Called when `credit` or `closed` has changed. */
+  isClosed: boolean
+  /** Called when `credit` or `isClosed` has changed. */
   wake: () => void
 }
 
@@ -45,56 +45,56 @@ export interface ConnectionHost {
   /** Called when the peer's handshake has been accepted. */
   onHandshake(): void
   /** Called when the connection has ended. */
-  ended(): void
+  onClosed(): void
 }
 
 export class ServerConnection {
-  private readonly wire: RpcSocket
+  private readonly rpcSocket: RpcSocket
   private readonly host: ConnectionHost
   /** The peer's identity; undefined until the handshake completes. */
   private peer: RpcHandshake | undefined
   /** Open streams by call ID; at most `MAX_STREAMS`. */
   private readonly streams = new Map<number, OutgoingStream>()
-  private rejected = false
+  private isRejected = false
   private inFlightRequests = 0
   private inFlightBytes = 0
 
   constructor(socket: Socket, host: ConnectionHost) {
     this.host = host
-    this.wire = new RpcSocket(socket, host.traffic, MAGIC, {
-      frame: (frame) => this.handleFrame(frame),
-      ended: () => {
+    this.rpcSocket = new RpcSocket(socket, host.traffic, RPC_MAGIC, {
+      onFrame: (frame) => this.handleFrame(frame),
+      onClosed: () => {
         for (const stream of this.streams.values()) closeStream(stream)
-        host.ended()
+        host.onClosed()
       },
     })
-    this.wire.setReadLimits(HANDSHAKE_TIMEOUT_MS, MAX_HANDSHAKE_BYTES)
+    this.rpcSocket.setReadLimits(HANDSHAKE_TIMEOUT_MS, MAX_HANDSHAKE_BYTES)
   }
 
   /**
    * Processes bytes that were read before the connection was identified as a data-plane connection.
    */
   receive(chunk: Buffer): void {
-    this.wire.receive(chunk)
+    this.rpcSocket.receive(chunk)
   }
 
   /** Closes the connection because this node has too many, and sends the peer the reason. */
   rejectOverLimit(reason: string): void {
-    this.rejected = true
-    this.wire.send('deny', 0, DENY_CONNECTION_LIMIT, Buffer.from(reason))
-    this.wire.end()
+    this.isRejected = true
+    this.rpcSocket.send('deny', 0, DENY_CONNECTION_LIMIT, Buffer.from(reason))
+    this.rpcSocket.end()
   }
 
-  drop(): void {
-    this.wire.drop()
+  destroy(): void {
+    this.rpcSocket.destroy()
   }
 
   private handleFrame(frame: Frame): void {
     const { peer } = this
-    if (this.rejected) return
+    if (this.isRejected) return
     if (peer === undefined) return this.handleHandshake(frame)
     switch (frame.kind) {
-      case 'ask':
+      case 'request':
         void this.handleRequest(frame, peer)
         return
       case 'open':
@@ -109,23 +109,23 @@ export class ServerConnection {
   }
 
   private handleHandshake({ kind, body }: Frame): void {
-    const other = kind === 'hello' ? decodeRpcHandshake(body) : undefined
-    if (other === undefined) return this.dropMalformed()
-    const reason = findClusterMismatch(this.host.introduce(), other)
+    const handshake = kind === 'hello' ? decodeRpcHandshake(body) : undefined
+    if (handshake === undefined) return this.dropMalformed()
+    const reason = findClusterMismatch(this.host.introduce(), handshake)
     if (reason === undefined) {
-      this.peer = other
-      this.wire.markEstablished()
+      this.peer = handshake
+      this.rpcSocket.markEstablished()
       this.host.onHandshake()
-      this.wire.send('welcome', 0)
+      this.rpcSocket.send('welcome', 0)
       return
     }
-    this.wire.send('deny', 0, undefined, Buffer.from(reason))
-    this.wire.end()
+    this.rpcSocket.send('deny', 0, undefined, Buffer.from(reason))
+    this.rpcSocket.end()
   }
 
   private dropMalformed(): void {
     this.host.traffic.junk++
-    this.wire.drop()
+    this.rpcSocket.destroy()
   }
 
   private async handleRequest(
@@ -135,22 +135,22 @@ export class ServerConnection {
     this.adjustInFlight(1, body.length)
     try {
       // Backpressure: do not handle more requests from a peer that is not reading its responses.
-      if (!this.wire.isWritable) await this.wire.waitUntilWritable()
+      if (!this.rpcSocket.isWritable) await this.rpcSocket.waitUntilWritable()
       const response = await this.requireService().answer(head.toString(), body, address)
-      this.wire.send('answer', call, undefined, response)
+      this.rpcSocket.send('response', call, undefined, response)
     } catch (error) {
-      this.wire.send('refuse', call, ...encodeRpcRejection(error))
+      this.rpcSocket.send('reject', call, ...encodeRpcRejection(error))
     }
-    if (!this.wire.isWritable) await this.wire.waitUntilWritable()
+    if (!this.rpcSocket.isWritable) await this.rpcSocket.waitUntilWritable()
     this.adjustInFlight(-1, -body.length)
   }
 
   /** Updates the in-flight totals, and pauses reading while they are at their limits. */
   private adjustInFlight(requests: number, bytes: number): void {
-    const before = this.isFull
+    const wasFull = this.isFull
     this.inFlightRequests += requests
     this.inFlightBytes += bytes
-    if (this.isFull !== before) this.wire.setPaused(this.isFull)
+    if (this.isFull !== wasFull) this.rpcSocket.setPaused(this.isFull)
   }
 
   private get isFull(): boolean {
@@ -166,7 +166,7 @@ export class ServerConnection {
   ): Promise<void> {
     const stream: OutgoingStream = {
       credit: STREAM_WINDOW_BYTES,
-      closed: false,
+      isClosed: false,
       wake: () => undefined,
     }
     try {
@@ -175,9 +175,9 @@ export class ServerConnection {
       this.streams.set(call, stream)
       const { method, from } = decodeStreamOpen(head)
       await this.sendChunks(call, stream, this.requireService().stream(method, body, from, address))
-      if (!stream.closed) this.wire.send('end', call)
+      if (!stream.isClosed) this.rpcSocket.send('end', call)
     } catch (error) {
-      if (!stream.closed) this.wire.send('refuse', call, ...encodeRpcRejection(error))
+      if (!stream.isClosed) this.rpcSocket.send('reject', call, ...encodeRpcRejection(error))
     } finally {
       this.streams.delete(call)
     }
@@ -192,10 +192,11 @@ export class ServerConnection {
     try {
       for (;;) {
         await this.waitForCredit(stream)
-        const next = stream.closed ? undefined : await iterator.next()
+        const next = stream.isClosed ? undefined : await iterator.next()
         if (next === undefined || next.done === true) return
         stream.credit -= next.value.bytes.length
-        if (!stream.closed) this.wire.send('piece', call, next.value.position, next.value.bytes)
+        if (!stream.isClosed)
+          this.rpcSocket.send('chunk', call, next.value.position, next.value.bytes)
       }
     } finally {
       await iterator.return?.()
@@ -203,8 +204,8 @@ export class ServerConnection {
   }
 
   private async waitForCredit(stream: OutgoingStream): Promise<void> {
-    await this.wire.waitUntilWritable()
-    while (stream.credit <= 0 && !stream.closed)
+    await this.rpcSocket.waitUntilWritable()
+    while (stream.credit <= 0 && !stream.isClosed)
       await new Promise<void>((resolve) => (stream.wake = resolve))
   }
 
@@ -223,7 +224,7 @@ export class ServerConnection {
 }
 
 function closeStream(stream: OutgoingStream): void {
-  stream.closed = true
+  stream.isClosed = true
   stream.wake()
 }
 

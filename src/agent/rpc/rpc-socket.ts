@@ -24,9 +24,9 @@ export interface Traffic {
 }
 
 export interface RpcSocketListener {
-  frame(frame: Frame): void
+  onFrame(frame: Frame): void
   /** Called once, when the connection has ended. */
-  ended(reason: RpcCloseReason): void
+  onClosed(reason: RpcCloseReason): void
 }
 
 /** Why a connection closed. `refused` means ECONNREFUSED. */
@@ -34,7 +34,8 @@ export type RpcCloseReason = 'refused' | 'lost' | FrameFault
 
 export class RpcSocket {
   /** Total bytes received. Callers watch it to check that the peer is alive. */
-  received = 0
+  receivedBytes = 0
+  isClosed = false
   private readonly socket: Socket
   private readonly writer: CoalescingWriter
   private readonly traffic: Traffic
@@ -42,7 +43,6 @@ export class RpcSocket {
   private readonly listener: RpcSocketListener
   private expectedMagic: Uint8Array
   private closeReason: RpcCloseReason = 'lost'
-  private closed = false
   /** Whether a socket timeout closes the connection even if nothing is waiting to be sent. */
   private closesWhenSilent = false
   /** Senders waiting for the socket to drain; bounded by the connection's calls. */
@@ -71,12 +71,8 @@ export class RpcSocket {
     socket.on('close', () => this.handleClose())
   }
 
-  get ended(): boolean {
-    return this.closed
-  }
-
   receive(chunk: Buffer): void {
-    this.received += chunk.length
+    this.receivedBytes += chunk.length
     this.traffic.bytesIn += chunk.length
     const fault = this.decodeChunk(chunk)
     if (fault === undefined) return
@@ -91,7 +87,7 @@ export class RpcSocket {
   }
 
   send(kind: FrameKind, call: number, head?: Uint8Array, body?: Uint8Array): void {
-    if (this.closed || this.socket.destroyed) return
+    if (this.isClosed || this.socket.destroyed) return
     for (const part of encodeRpcFrame(kind, call, head, body)) this.writeRaw(part)
   }
 
@@ -101,7 +97,8 @@ export class RpcSocket {
    */
   get isWritable(): boolean {
     return (
-      this.closed || (this.drainWaiters.length === 0 && this.writer.unsentBytes < MAX_UNSENT_BYTES)
+      this.isClosed ||
+      (this.drainWaiters.length === 0 && this.writer.unsentBytes < MAX_UNSENT_BYTES)
     )
   }
 
@@ -112,8 +109,8 @@ export class RpcSocket {
   }
 
   /** Pauses or resumes reading. While paused, TCP flow control blocks the sender. */
-  setPaused(on: boolean): void {
-    if (on) this.socket.pause()
+  setPaused(isPaused: boolean): void {
+    if (isPaused) this.socket.pause()
     else this.socket.resume()
   }
 
@@ -144,7 +141,7 @@ export class RpcSocket {
     this.setReadLimits(1000)
   }
 
-  drop(): void {
+  destroy(): void {
     this.socket.destroy()
   }
 
@@ -154,7 +151,7 @@ export class RpcSocket {
       return 'damaged'
     this.expectedMagic = this.expectedMagic.subarray(size)
     return this.decoder.push(chunk.subarray(size), (frame) => {
-      if (!this.socket.destroyed) this.listener.frame(frame)
+      if (!this.socket.destroyed) this.listener.onFrame(frame)
     })
   }
 
@@ -163,8 +160,8 @@ export class RpcSocket {
   }
 
   private handleClose(): void {
-    this.closed = true
+    this.isClosed = true
     this.wakeDrainWaiters()
-    this.listener.ended(this.closeReason)
+    this.listener.onClosed(this.closeReason)
   }
 }

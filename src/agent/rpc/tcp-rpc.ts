@@ -15,7 +15,7 @@ import { openResumableStream } from '../../base/resumable-stream.js'
 import { ServerConnection } from './rpc-server.js'
 import { ClientConnection } from './rpc-client.js'
 import type { RpcHandshake } from './rpc-handshake.js'
-import { MAGIC } from './rpc-handshake.js'
+import { RPC_MAGIC } from './rpc-handshake.js'
 import type { Traffic } from './rpc-socket.js'
 
 /**
@@ -57,12 +57,12 @@ export class TcpRpc implements Rpc {
    * Inbound connections. Each counts as idle, and so can be evicted, until its handshake completes.
    */
   private readonly servers: ConnectionLimiter<ServerConnection>
-  private closed = false
+  private isClosed = false
 
   constructor(options: RpcOptions) {
     this.options = options
     this.servers = new ConnectionLimiter(options.most ?? MAX_INBOUND_RPC_CONNECTIONS, (server) =>
-      server.drop(),
+      server.destroy(),
     )
   }
 
@@ -75,7 +75,7 @@ export class TcpRpc implements Rpc {
    * @returns whether it was accepted
    */
   claim(socket: Socket, first: Buffer): boolean {
-    if (first[0] !== MAGIC[0]) return false
+    if (first[0] !== RPC_MAGIC[0]) return false
     this.accept(socket, first)
     return true
   }
@@ -85,7 +85,7 @@ export class TcpRpc implements Rpc {
    * @param first bytes that were already read from the socket
    */
   accept(socket: Socket, first?: Buffer): void {
-    if (this.closed) {
+    if (this.isClosed) {
       socket.destroy()
       return
     }
@@ -94,7 +94,7 @@ export class TcpRpc implements Rpc {
       service: () => this.service,
       traffic: this.traffic,
       onHandshake: () => this.servers.setState(server, 'busy'),
-      ended: () => this.servers.remove(server),
+      onClosed: () => this.servers.remove(server),
     })
     if (!this.servers.admit(server)) server.rejectOverLimit(this.connectionLimitMessage)
     else if (first !== undefined) server.receive(first)
@@ -106,7 +106,7 @@ export class TcpRpc implements Rpc {
     body: Uint8Array,
     { timeout, lane = '' }: CallOptions,
   ): Promise<Uint8Array> {
-    return await this.getRequestConnection(to, lane).ask(method, body, timeout)
+    return await this.getRequestConnection(to, lane).request(method, body, timeout)
   }
 
   open(
@@ -123,7 +123,7 @@ export class TcpRpc implements Rpc {
   }
 
   close(): Promise<void> {
-    this.closed = true
+    this.isClosed = true
     for (const client of this.clients) client.close(createClosedError())
     this.servers.closeAll()
     return Promise.resolve()
@@ -160,7 +160,7 @@ export class TcpRpc implements Rpc {
    * @param key the connection's key in the request pool; empty for a stream
    */
   private dial(to: Address, key = ''): ClientConnection {
-    if (this.closed) throw createClosedError()
+    if (this.isClosed) throw createClosedError()
     const { dial, introduce } = this.options
     const socket = dial(to)
     // New requests get a new connection. In-flight requests finish on the old one, each under its
@@ -169,8 +169,8 @@ export class TcpRpc implements Rpc {
       if (this.removeFromPool(key, client)) client.closeWhenIdle()
     }
     const client = new ClientConnection(socket, introduce(), this.traffic, {
-      silent: replace,
-      ended: () => {
+      onUnresponsive: replace,
+      onClosed: () => {
         this.clients.delete(client)
         this.removeFromPool(key, client)
       },
@@ -192,7 +192,7 @@ export class TcpRpc implements Rpc {
   private evictIdleIfFull(): void {
     if (this.requestConnections.size < MAX_REQUEST_CONNECTIONS) return
     for (const [key, client] of this.requestConnections) {
-      if (!client.idle) continue
+      if (!client.isIdle) continue
       this.requestConnections.delete(key)
       client.close(createClosedError())
       return

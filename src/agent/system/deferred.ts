@@ -24,9 +24,9 @@ export function deferred<T>(): Deferred<T> {
   }
 }
 
-/** Returns the promise's value, or undefined if it takes longer than `millis`. */
-export function within<T>(promise: Promise<T>, millis: number): Promise<T | undefined> {
-  return withTimeout(promise, millis, startTimer)
+/** Returns the promise's value, or undefined if it takes longer than `timeoutMs`. */
+export function within<T>(promise: Promise<T>, timeoutMs: number): Promise<T | undefined> {
+  return withTimeout(promise, timeoutMs, startTimer)
 }
 
 /**
@@ -44,9 +44,9 @@ export class Condition {
   /** @param timeoutMs the timeout. Without it, only `notify` ends the wait. */
   async wait(timeoutMs?: Millis): Promise<void> {
     const { waiters } = this
-    const woken = deferred<undefined>()
-    waiters.add(woken)
-    await (timeoutMs === undefined ? woken.promise : within(woken.promise, timeoutMs))
-    waiters.delete(woken)
+    const notified = deferred<undefined>()
+    waiters.add(notified)
+    await (timeoutMs === undefined ? notified.promise : within(notified.promise, timeoutMs))
+    waiters.delete(notified)
   }
 }

@@ -9,12 +9,12 @@ export interface MetricDefinition {
   readonly labels: readonly string[]
 }
 
-const definer =
+const createDefiner =
   (type: MetricDefinition['type']) =>
   (help: string, ...labels: string[]): MetricDefinition => ({ type, help, labels })
-const counter = definer('counter')
-const gauge = definer('gauge')
-const histogram = definer('histogram')
+const counter = createDefiner('counter')
+const gauge = createDefiner('gauge')
+const histogram = createDefiner('histogram')
 
 const AGENT = {
   info: gauge('Always 1; the labels identify the agent.', 'cluster', 'host_id', 'release'),

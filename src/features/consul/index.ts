@@ -47,7 +47,7 @@ export const feature: Feature<ConsulState> = {
     const withTerms = { ...sources, primaries: () => readPrimaryTerms(locks) }
     const handlers: Partial<Handlers> = {
       'GET /v1/databases': () => serveDatabaseHistories(withTerms),
-      'GET /v1/databases/:name': ({ names }) => serveDatabaseHistory(names.name, withTerms),
+      'GET /v1/databases/:name': ({ params }) => serveDatabaseHistory(params.name, withTerms),
     }
     return [{ handlers }]
   },

@@ -117,7 +117,10 @@ test('the expiry warning starts 14 days ahead and becomes critical after expiry'
       () => undefined,
       () => end - days * DAY,
     )
-    certificate.begin({ report: (found) => (finding = found), clear: () => (finding = undefined) })
+    certificate.startReporting({
+      report: (found) => (finding = found),
+      clear: () => (finding = undefined),
+    })
     certificate.close()
     return finding && [finding.grave, finding.evidence]
   }

@@ -13,7 +13,7 @@ afterEach(async () => {
 })
 
 /** Starts a server and returns its port. The response to /slow never ends. */
-async function startServer(maxConnections: number, isTerse = false): Promise<number> {
+async function startServer(maxConnections: number, closesSilently = false): Promise<number> {
   const server = createServer()
   new ConnectionGate(
     server,
@@ -21,7 +21,7 @@ async function startServer(maxConnections: number, isTerse = false): Promise<num
       if (request.url === '/slow') response.write('here')
       else response.end('here')
     },
-    { most: maxConnections, isTerse },
+    { maxConnections, closesSilently },
   )
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')

@@ -9,10 +9,10 @@ import { createTestScope } from '../test-scope.js'
 test('a persistent stream stays open, with a bounded buffer, while its client does not read', async () => {
   const beat = 'x'.repeat(1 << 16)
   const listeners = new StreamSet(createTestScope(), 1 << 20, 1, {
-    type: 'text/plain',
-    beat,
-    every: 1,
-    held: true,
+    contentType: 'text/plain',
+    heartbeat: beat,
+    heartbeatIntervalMs: 1,
+    ignoresIdleTimeout: true,
   })
   let stream: ServerResponse | undefined
   let gone = false

@@ -9,10 +9,13 @@ test.each([
   ['ERR_HTTP_REQUEST_TIMEOUT', true, /^$/],
   ['HPE_HEADER_OVERFLOW', true, /^HTTP\/1.1 400 .*"request\.too-long".* \d+ bytes/s],
   ['HPE_INVALID_METHOD', false, /^HTTP\/1.1 400 .*"request\.unreadable"/s],
-])('the client error %s gets the expected response (terse: %s)', async (code, isTerse, answer) => {
-  const server = createServer()
-  new ConnectionGate(server, () => undefined, { isTerse })
-  const socket = new PassThrough({ encoding: 'utf8' })
-  server.emit('clientError', Object.assign(new Error(code), { code }), socket)
-  expect((await socket.toArray()).join('')).toMatch(answer)
-})
+])(
+  'the client error %s gets the expected response (closesSilently: %s)',
+  async (code, closesSilently, answer) => {
+    const server = createServer()
+    new ConnectionGate(server, () => undefined, { closesSilently })
+    const socket = new PassThrough({ encoding: 'utf8' })
+    server.emit('clientError', Object.assign(new Error(code), { code }), socket)
+    expect((await socket.toArray()).join('')).toMatch(answer)
+  },
+)

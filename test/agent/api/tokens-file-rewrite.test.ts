@@ -42,7 +42,7 @@ test('a token is revoked only if it stays absent from the file', async () => {
     reloadWatchedFiles()
     await advanceTime(200)
   }
-  const isKnown = (): boolean => access.grantShownBy(request) !== undefined
+  const isKnown = (): boolean => access.getGrant(request) !== undefined
   await write('')
   expect(isKnown()).toBe(true)
   await write(line)

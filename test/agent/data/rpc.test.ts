@@ -17,7 +17,7 @@ import {
 import {
   MAX_HANDSHAKE_BYTES,
   encodeRpcHandshake,
-  MAGIC,
+  RPC_MAGIC,
   type RpcHandshake,
 } from '../../../src/agent/rpc/rpc-handshake.js'
 import { ClientConnection } from '../../../src/agent/rpc/rpc-client.js'
@@ -114,18 +114,21 @@ test.each([
 
 test.each([
   { name: 'a wrong magic number', bytes: Buffer.from('GET / HTTP/1.1\r\n\r\n') },
-  { name: 'an invalid frame', bytes: Buffer.concat([MAGIC, Buffer.alloc(64, 0xff)]) },
+  { name: 'an invalid frame', bytes: Buffer.concat([RPC_MAGIC, Buffer.alloc(64, 0xff)]) },
   {
     name: 'a frame before the handshake',
-    bytes: Buffer.concat([MAGIC, ...encodeRpcFrame('ask', 1)]),
+    bytes: Buffer.concat([RPC_MAGIC, ...encodeRpcFrame('request', 1)]),
   },
-  { name: 'an invalid handshake', bytes: Buffer.concat([MAGIC, ...encodeRpcFrame('hello', 0)]) },
+  {
+    name: 'an invalid handshake',
+    bytes: Buffer.concat([RPC_MAGIC, ...encodeRpcFrame('hello', 0)]),
+  },
   {
     name: 'a corrupt frame',
-    bytes: Buffer.concat([MAGIC, ...encodeRpcFrame('hello', 0)]).fill(
+    bytes: Buffer.concat([RPC_MAGIC, ...encodeRpcFrame('hello', 0)]).fill(
       9,
-      MAGIC.length + 8,
-      MAGIC.length + 9,
+      RPC_MAGIC.length + 8,
+      RPC_MAGIC.length + 9,
     ),
   },
 ])('$name closes the connection and is counted as malformed', async ({ bytes }) => {
@@ -191,7 +194,7 @@ function createSlowReader(service: Service) {
     service: () => service,
     traffic: { bytesIn: 0, bytesOut: 0, junk: 0 },
     onHandshake: () => undefined,
-    ended: () => undefined,
+    onClosed: () => undefined,
   }
   const timers = { setTimeout: () => socket, setKeepAlive: () => socket }
   const socketWithTimers = Object.assign(socket, timers) as unknown as Socket
@@ -215,10 +218,12 @@ test('requests start in order even if the client reads responses slowly', async 
   }
   const reader = createSlowReader({ ...echoService, answer })
   const ask = (number: number): void =>
-    reader.receive(Buffer.concat(encodeRpcFrame('ask', number, undefined, Uint8Array.of(number))))
+    reader.receive(
+      Buffer.concat(encodeRpcFrame('request', number, undefined, Uint8Array.of(number))),
+    )
   reader.receive(
     Buffer.concat([
-      MAGIC,
+      RPC_MAGIC,
       ...encodeRpcFrame('hello', 0, undefined, encodeRpcHandshake(DEFAULT_HANDSHAKE)),
     ]),
   )
@@ -254,7 +259,7 @@ test('TCP keepalive is enabled after the handshake', async () => {
   const [setKeepAlive] = [...server.sockets].map((socket) => jest.spyOn(socket, 'setKeepAlive'))
   peer.write(
     Buffer.concat([
-      MAGIC,
+      RPC_MAGIC,
       ...encodeRpcFrame('hello', 0, undefined, encodeRpcHandshake(DEFAULT_HANDSHAKE)),
     ]),
   )
@@ -265,7 +270,7 @@ test('TCP keepalive is enabled after the handshake', async () => {
 test('a connection keeps working when its request IDs wrap around', async () => {
   const server = await startEndpoint()
   server.rpc.serve(echoService)
-  const listener = { silent: () => undefined, ended: () => undefined }
+  const listener = { onUnresponsive: () => undefined, onClosed: () => undefined }
   const client = new ClientConnection(
     connectRaw(server),
     DEFAULT_HANDSHAKE,
@@ -274,14 +279,14 @@ test('a connection keeps working when its request IDs wrap around', async () => 
   )
   Reflect.set(client, 'lastCallId', 2 ** 32 - 2)
   for (const byte of [1, 2, 3])
-    expect(await client.ask('any', Buffer.of(byte), 20_000)).toEqual(Buffer.of(byte))
+    expect(await client.request('any', Buffer.of(byte), 20_000)).toEqual(Buffer.of(byte))
 })
 
 test('connections that never complete the handshake do not lock out a peer', async () => {
   const server = await startEndpoint(DEFAULT_HANDSHAKE, 4)
   server.rpc.serve(echoService)
   const idleSockets = Array.from({ length: 40 }, () => connectRaw(server))
-  for (const socket of idleSockets) socket.write(MAGIC)
+  for (const socket of idleSockets) socket.write(RPC_MAGIC)
   const closed = idleSockets.slice(0, 36).map((socket) => once(socket, 'close'))
   await Promise.all(closed)
   const peer = await startEndpoint()
@@ -306,13 +311,13 @@ test('an oversized handshake frame closes the connection', async () => {
   const socket = connectRaw(server)
   const header = Buffer.alloc(RPC_HEADER_BYTES)
   header.writeUInt32BE(MAX_HANDSHAKE_BYTES + 1, 4)
-  socket.write(Buffer.concat([MAGIC, header]))
+  socket.write(Buffer.concat([RPC_MAGIC, header]))
   await once(socket, 'close')
   expect(server.rpc.traffic.junk).toBe(1)
 })
 
 const anyFrame = fc.record({
-  kind: fc.constantFrom<Frame['kind']>('ask', 'answer', 'piece', 'credit'),
+  kind: fc.constantFrom<Frame['kind']>('request', 'response', 'chunk', 'credit'),
   call: fc.integer({ min: 0, max: 0xffffffff }),
   head: fc.uint8Array({ maxLength: 40 }),
   body: fc.uint8Array({ maxLength: 200 }),

@@ -56,7 +56,7 @@ test('an invalid tokens file raises tokens.refused until it is fixed', async () 
   writeFileSync(path, createGrant('ann', 'read').line, { mode: 0o600 })
   const scope = createTestScope()
   const access = await openAccessControl(scope, path, noop)
-  access.begin(findings)
+  access.startReporting(findings)
   try {
     await expectFindingWhileBroken('tokens.refused', path, 'no grant\n')
   } finally {

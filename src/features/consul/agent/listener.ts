@@ -108,7 +108,7 @@ export async function openConsul(
     if (why !== undefined) return new HttpResponse(403, why)
     const url = new URL(target, 'http://agent')
     copyTokenToAuthorization(request, url)
-    const grant = access?.grantShownBy(request)
+    const grant = access?.getGrant(request)
     const mayRegister = access === undefined || grant?.roles.includes('operate') === true
     // Patroni treats any rejection as an outage, so its registrations are admitted with the role
     // `rows`, and then ignored with a warning.
@@ -161,7 +161,7 @@ export async function openConsul(
       .catch((error: unknown) => new HttpResponse(500, errorMessage(error)))
       .then((result) => sendResponse(result, request, response))
   const server = createServer()
-  const gate = new ConnectionGate(server, listener, { isTerse: true })
+  const gate = new ConnectionGate(server, listener, { closesSilently: true })
   const port = await listenTcp(server, host, place.port, SETTING)
   const address = joinAddress(host, port)
   const listeningAddress = {

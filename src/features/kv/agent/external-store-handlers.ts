@@ -48,10 +48,10 @@ export function createExternalStoreHandlers(sources: KvSources) {
     },
     'PUT /v1/store': ({ body }) => setServedEpoch(sources, body.epoch),
     'DELETE /v1/store': () => setServedEpoch(sources, null),
-    'POST /v1/moves/:id/copied': ({ names }) => acknowledgeStreaming(sources, names.id),
-    'POST /v1/drops/:epoch/dropped': ({ names }) => acknowledgeCleanup(sources, names.epoch),
-    'POST /v1/repair/:round/compared': ({ names, body }) =>
-      acknowledgeRepairRound(sources, names.round, body.reached),
+    'POST /v1/moves/:id/copied': ({ params }) => acknowledgeStreaming(sources, params.id),
+    'POST /v1/drops/:epoch/dropped': ({ params }) => acknowledgeCleanup(sources, params.epoch),
+    'POST /v1/repair/:round/compared': ({ params, body }) =>
+      acknowledgeRepairRound(sources, params.round, body.reached),
   } satisfies Partial<Handlers>
   return { handlers, close: () => stores.close() }
 }

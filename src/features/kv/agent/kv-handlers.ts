@@ -134,11 +134,11 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
 
   /** @param answer returns undefined if the memory budget is exhausted */
   const withRowQuery = async (
-    { names, query }: Pick<RouteRequest<'POST /v1/kv/:keyspace'>, 'names' | 'query'>,
+    { params, query }: Pick<RouteRequest<'POST /v1/kv/:keyspace'>, 'params' | 'query'>,
     answer: (kv: KeyValue, rowQuery: RowQuery) => Promise<HttpResponse | undefined>,
   ): Promise<HttpResponse> => {
     if (sources.kv === undefined) return rejectKvDisabled()
-    const rowQuery = parseRowQuery(names.keyspace, query)
+    const rowQuery = parseRowQuery(params.keyspace, query)
     return rowQuery instanceof HttpResponse
       ? rowQuery
       : ((await answer(sources.kv, rowQuery)) ?? BUSY)
@@ -148,14 +148,14 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     routeRequest: RouteRequest<SingleRowRoute>,
   ): Promise<HttpResponse> => {
     const from = performance.now()
-    const { names, request, response } = routeRequest
+    const { params, request, response } = routeRequest
     const isRead = request.method === 'GET' || request.method === 'HEAD'
     const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
     const answer = await withRowQuery(routeRequest, async (kv, rowQuery) => {
       if (body instanceof HttpResponse) return body
       return semaphores.inProgress.runWithPermit(
         isRead ? ESTIMATED_ROW_BYTES : (body?.length ?? 0),
-        () => (isRead ? getRow(kv, rowQuery, names.key) : putRow(kv, rowQuery, names.key, body)),
+        () => (isRead ? getRow(kv, rowQuery, params.key) : putRow(kv, rowQuery, params.key, body)),
       )
     })
     throughput.recordRequest(isRead ? 'read' : 'write', from)
@@ -184,7 +184,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     'GET /v1/kv/:keyspace/:key/replicas': (routeRequest) =>
       withRowQuery(routeRequest, (kv, rowQuery) =>
         semaphores.inProgress.runWithPermit(READ_AHEAD_BYTES, () =>
-          getReplicas(kv, rowQuery, routeRequest.names.key),
+          getReplicas(kv, rowQuery, routeRequest.params.key),
         ),
       ),
   } satisfies Partial<Handlers>

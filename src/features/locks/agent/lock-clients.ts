@@ -33,12 +33,12 @@ const LEASE_POLL_INTERVAL_MS: Millis = 5
 
 /** Newline-delimited JSON. */
 export const NDJSON_FORMAT: StreamFormat = {
-  type: 'application/x-ndjson',
-  beat: formatJsonLine({ event: 'beat' }),
-  every: LOCK_HEARTBEAT_INTERVAL_MS,
+  contentType: 'application/x-ndjson',
+  heartbeat: formatJsonLine({ event: 'beat' }),
+  heartbeatIntervalMs: LOCK_HEARTBEAT_INTERVAL_MS,
 }
 /** No idle timeout: a child process that inherits the connection holds the lock without reading. */
-const LOCK_STREAM_FORMAT: StreamFormat = { ...NDJSON_FORMAT, held: true }
+const LOCK_STREAM_FORMAT: StreamFormat = { ...NDJSON_FORMAT, ignoresIdleTimeout: true }
 
 // ---- Routes ----
 
@@ -84,7 +84,7 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
       streams.openStream(response, formatGrant(lock), () => undefined, mayBeat)
       return ALREADY_SENT
     }
-    streams.openStream(response, NDJSON_FORMAT.beat, gone, mayBeat)
+    streams.openStream(response, NDJSON_FORMAT.heartbeat, gone, mayBeat)
     const onWaiting = (why: LockError): void => streams.write(response, formatWaitingLine(why))
     client.acquire(name, { ...lockOptions, onWaiting }).then(
       (lock) => streams.write(response, formatGrant(lock)),
@@ -133,7 +133,7 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
   }
 
   const handlers = {
-    'POST /v1/locks/:name': async ({ names: { name }, query, response }) => {
+    'POST /v1/locks/:name': async ({ params: { name }, query, response }) => {
       const { wait, note = '', session = '' } = query
       const rejection = rejectInvalidLockName(name)
       if (rejection !== undefined) return rejection
@@ -147,7 +147,7 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
         ? acquireForStream(name, lockOptions, response)
         : acquireForSession(name, lockOptions, session, response)
     },
-    'DELETE /v1/locks/:name': async ({ names: { name }, query: { token = '' } }) => {
+    'DELETE /v1/locks/:name': async ({ params: { name }, query: { token = '' } }) => {
       const number = Number(token)
       if (!/^\d+$/.test(token) || !Number.isSafeInteger(number))
         return rejectMalformed(

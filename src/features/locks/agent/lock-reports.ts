@@ -36,7 +36,7 @@ export function createLockReportHandlers(scope: Scope, locks: AgentLocks) {
         return listLockPage(locks, { prefix, holder }, after).then(respondOk, toLockErrorResponse)
       // Send only the headers for HEAD, without opening a stream.
       if (request.method === 'HEAD')
-        return new HttpResponse(200, null, { 'content-type': NDJSON_FORMAT.type })
+        return new HttpResponse(200, null, { 'content-type': NDJSON_FORMAT.contentType })
       if (watch.isFull) {
         const message = `The limit of ${MAX_LOCK_WATCHERS} lock watchers has been reached.`
         return errorResponse(503, 'events.full', message, 'Close a watch, or use another agent.')
@@ -44,7 +44,7 @@ export function createLockReportHandlers(scope: Scope, locks: AgentLocks) {
       watch.serve(response, { prefix, holder })
       return ALREADY_SENT
     },
-    'GET /v1/locks/:name': async ({ names: { name } }) =>
+    'GET /v1/locks/:name': async ({ params: { name } }) =>
       rejectInvalidLockName(name) ?? inspectLock(locks, name).then(respondOk, toLockErrorResponse),
   } satisfies Partial<Handlers>
   return { handlers, close: () => watch.close() }
@@ -130,14 +130,14 @@ class LockWatch extends StreamSet {
   private readonly locks: AgentLocks
 
   constructor(scope: Scope, locks: AgentLocks) {
-    const format = { ...NDJSON_FORMAT, every: HEARTBEAT_INTERVAL_MS }
+    const format = { ...NDJSON_FORMAT, heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS }
     super(scope, MAX_UNSENT_BYTES, MAX_LOCK_WATCHERS, format)
     this.locks = locks
   }
 
   serve(response: ServerResponse, filter: LockFilter): void {
     const scope = this.scope.child(NO_WAIT)
-    this.openStream(response, NDJSON_FORMAT.beat, () => void scope.close())
+    this.openStream(response, NDJSON_FORMAT.heartbeat, () => void scope.close())
     const send = (message: object): void => this.write(response, formatJsonLine(message))
     scope.spawn(() => this.pollAndSend(filter, scope, send))
   }

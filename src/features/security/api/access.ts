@@ -103,7 +103,7 @@ export async function openAccessControl(
   new FileWatch(scope, [path], reload)
 
   return {
-    begin: (to: FindingReporter): void => void (findings = to),
+    startReporting: (to: FindingReporter): void => void (findings = to),
 
     admit: (request, response, role) => {
       const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
@@ -127,7 +127,7 @@ export async function openAccessControl(
       return grant.name
     },
 
-    grantShownBy: (request: IncomingMessage): TokenGrant | undefined => {
+    getGrant: (request: IncomingMessage): TokenGrant | undefined => {
       const token = getBearerToken(request)
       return token === undefined ? undefined : findGrant(hashToken(token))
     },

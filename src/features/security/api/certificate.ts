@@ -109,7 +109,7 @@ export async function openCertificate(
   const watch = new FileWatch(scope, [files.apiCert, files.apiKey], reload)
 
   return {
-    begin: (to: FindingReporter): void => {
+    startReporting: (to: FindingReporter): void => {
       findings = to
       // A mismatch is only reported, not fatal at startup, because released versions start with
       // such a pair.
@@ -117,10 +117,10 @@ export async function openCertificate(
         reportProblem(createCertificateError(files, KEY_TYPE_MISMATCH))
       checkExpiry()
     },
-    get end() {
+    get expiresAt() {
       return getExpiryTime()
     },
-    serve: (): Server => {
+    createServer: (): Server => {
       const options = {
         ...pair,
         minVersion: 'TLSv1.2',

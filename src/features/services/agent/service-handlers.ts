@@ -42,7 +42,7 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
         services: found.map(toServiceEntry),
       }
     },
-    'PUT /v1/services/:id': async ({ names: { id }, body }) => {
+    'PUT /v1/services/:id': async ({ params: { id }, body }) => {
       try {
         await services.local.verifyCheckTargets(body)
         services.local.add(id, body)
@@ -57,8 +57,9 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
         )
       }
     },
-    'DELETE /v1/services/:id': ({ names: { id } }) => respondIfFound(services.local.remove(id), id),
-    'PUT /v1/services/:id/health': ({ names: { id }, body: { state, words } }) =>
+    'DELETE /v1/services/:id': ({ params: { id } }) =>
+      respondIfFound(services.local.remove(id), id),
+    'PUT /v1/services/:id/health': ({ params: { id }, body: { state, words } }) =>
       respondIfFound(services.local.reportStatus(id, state, words), id),
   }
 }
