@@ -1,6 +1,7 @@
 /**
  * Checks that the lint rules in .oxlintrc.json detect nondeterministic code. These rules keep the
- * product and the simulator independent of the machine and the time.
+ * product and the simulator independent of the machine and the time. Another rule rejects agent
+ * timers that have no scope.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -30,6 +31,9 @@ const VIOLATIONS = {
   'src/cli/b.ts': 'const x = (1).toLocaleString()',
   'src/ring/b.ts': 'names.sort((a, b) => a.localeCompare(b))',
   'src/agent/b.ts': 'const x = new Intl.NumberFormat()',
+  'src/agent/d.ts': 'setInterval(poll, 1000)',
+  'src/membership/a.ts': 'const stop = new AbortController()',
+  'src/features/a/agent/a.ts': "import { setTimeout as sleep } from 'node:timers/promises'",
   'src/cluster/a.ts': 'for (const key in table) {}',
   'src/cli/c.ts': 'const ends = AbortSignal.any([stop, AbortSignal.timeout(5)])',
   'src/a.ts': 'const x = y as string',
@@ -38,6 +42,8 @@ const VIOLATIONS = {
 }
 const ALLOWED = {
   'src/agent/c.ts': 'const now = Date.now()',
+  'src/agent/e.ts': 'socket.setTimeout(1000)',
+  'src/features/a/cli/a.ts': 'setInterval(poll, 1000)',
   'src/gossip/d.ts': "const a = { Date: 1 }.Date // Date.now()\nconst b = 'Date'",
   'src/base/math.ts': 'const x = Math.log2(n)',
   'src/gossip/e.ts': 'const x = Math.sqrt(Math.max(1, 2)) + 2 ** 32',
