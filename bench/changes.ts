@@ -58,9 +58,9 @@ function benchPlanner(count: number): void {
     },
   } as const
   for (const [what, ringChange] of Object.entries(changes)) {
-    const intents = [createChangeRequest(createHostId(0), 1, 0, ringChange)]
+    const requests = [createChangeRequest(createHostId(0), 1, 0, ringChange)]
     const millis = measureCpuMillis(() =>
-      computePlan(parent, { ...EMPTY_PLANNER_INPUTS, requests: intents }),
+      computePlan(parent, { ...EMPTY_PLANNER_INPUTS, requests }),
     )
     console.log(`plan a ${what} with ${count} nodes: ${millis.toFixed(0)} ms of CPU`)
   }

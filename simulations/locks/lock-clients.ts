@@ -238,12 +238,12 @@ export class SimulatedLockClients {
       name,
       note: host.name,
     }))
-    const { life } = host
+    const startCount = host.life
     for (const { claim, name } of claims) {
       const isCommand = this.commandRandom.int(2) === 0
       const client = {
         host,
-        startCount: life,
+        startCount,
         name,
         claim,
         isFinal,
@@ -254,7 +254,7 @@ export class SimulatedLockClients {
       this.clients.set(claim, client)
       if (isFinal || this.random.between(0, 1) >= this.load.hasty) continue
       const timeout: Millis = this.random.between(0, 2 * this.load.hold)
-      this.world.whenAwake(host, life, timeout, () => this.cancelRequest(client))
+      this.world.whenAwake(host, startCount, timeout, () => this.cancelRequest(client))
     }
     this.world.tell(host, { kind: 'lock.acquire', claims })
   }

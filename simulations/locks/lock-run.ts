@@ -242,10 +242,10 @@ class LockRun {
     checks.count('agents drained')
     clients.stopOnHost(host)
     world.tell(host, { kind: 'lock.end' })
-    const { life } = host
-    world.after(DRAIN_MS, () => host.life === life && world.crash(host))
+    const startCount = host.life
+    world.after(DRAIN_MS, () => host.life === startCount && world.crash(host))
     world.after(DRAIN_MS + durationMs, () => {
-      if (host.life === life) this.start(host)
+      if (host.life === startCount) this.start(host)
     })
   }
 

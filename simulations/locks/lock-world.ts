@@ -229,13 +229,13 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   /** Delivers the newest ring record as soon as the agent is awake and the network allows it. */
   private deliverNewestRecord(host: VirtualLockHost, ignoresNetwork = false): void {
     const { configurations } = this
-    const { life } = host
-    this.whenAwake(host, life, 0, () => {
+    const startCount = host.life
+    this.whenAwake(host, startCount, 0, () => {
       const newest = configurations.history.length - 1
       if (this.recordIndex(host) === newest || this.isInLostRing(host)) return
       if (configurations !== this.configurations) return
       if (ignoresNetwork || this.canReceiveRecord(host, newest)) this.deliverRecord(host, newest)
-      else this.whenAwake(host, life, RECORD_RETRY_MS, () => this.deliverNewestRecord(host))
+      else this.whenAwake(host, startCount, RECORD_RETRY_MS, () => this.deliverNewestRecord(host))
     })
   }
 

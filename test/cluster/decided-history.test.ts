@@ -323,54 +323,54 @@ describe('a change request that is pending while more than 256 others are decide
           task.kind === 'event' && task.event.kind === 'ring.withdrawn' ? [task.event.code] : [],
         )
     return {
-      intent: request,
+      request,
       applyRecord,
-      told: drainEndCodes,
+      drainEndCodes,
       isPending: () => requests.localPending.length > 0,
     }
   }
 
   test('is withdrawn as expired', () => {
-    const { applyRecord, told, isPending } = submitChange(leave)
+    const { applyRecord, drainEndCodes, isPending } = submitChange(leave)
     const last = applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS)
     applyRecord(last)
-    expect([isPending(), told()]).toEqual([true, []])
+    expect([isPending(), drainEndCodes()]).toEqual([true, []])
     applyRecord(applyUnrelatedChanges(last, 1))
     const reason = 'expired'
-    expect([isPending(), told()]).toEqual([false, [reason]])
+    expect([isPending(), drainEndCodes()]).toEqual([false, [reason]])
   })
 
   test('is withdrawn with an unknown outcome if the agent missed records that may have decided it', () => {
-    const { intent, applyRecord, told } = submitChange(leave)
-    const left = decide(ring, intent)
+    const { request, applyRecord, drainEndCodes } = submitChange(leave)
+    const left = decide(ring, request)
     const reason = 'outcome-unknown'
     applyRecord(applyUnrelatedChanges(left, 2 * MAX_RECORDED_DECISIONS))
     // The movement is still in the record, which proves that the request was decided.
-    expect(told()).toEqual([])
+    expect(drainEndCodes()).toEqual([])
     const late = submitChange(leave)
     late.applyRecord(applyUnrelatedChanges(ring, 2 * MAX_RECORDED_DECISIONS))
-    expect(late.told()).toEqual([reason])
+    expect(late.drainEndCodes()).toEqual([reason])
   })
 
   test('emits no event if it was decided, or if it is a join that the node retries itself', () => {
     const decided = submitChange({ kind: 'configure', name: 'autoReplace', value: 'true' })
-    decided.applyRecord(decide(ring, decided.intent))
+    decided.applyRecord(decide(ring, decided.request))
     const joining = submitChange({ kind: 'join', who: createJoiningNode('n1') })
     joining.applyRecord(applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS + 1))
     expect([decided, joining].map(({ isPending }) => isPending())).toEqual([false, false])
-    expect([decided, joining].flatMap(({ told }) => told())).toEqual([])
+    expect([decided, joining].flatMap(({ drainEndCodes }) => drainEndCodes())).toEqual([])
   })
 
   test('is reported as expired, if it is a cancellation, only while its movement exists', () => {
     const moving = submitChange(leave)
-    const obsolete = submitChange({ kind: 'cancel', move: moving.intent.id })
+    const obsolete = submitChange({ kind: 'cancel', move: moving.request.id })
     obsolete.applyRecord(applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS + 1))
-    expect(obsolete.told()).toEqual([])
-    const late = submitChange({ kind: 'cancel', move: moving.intent.id })
-    const started = decide(ring, moving.intent)
+    expect(obsolete.drainEndCodes()).toEqual([])
+    const late = submitChange({ kind: 'cancel', move: moving.request.id })
+    const started = decide(ring, moving.request)
     late.applyRecord(started)
     late.applyRecord(applyUnrelatedChanges(started, MAX_RECORDED_DECISIONS))
-    expect(late.told()).toEqual(['expired'])
+    expect(late.drainEndCodes()).toEqual(['expired'])
   })
 })
 

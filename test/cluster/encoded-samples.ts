@@ -72,6 +72,20 @@ const repairResponses = [
   { kind: 'merged', deletedKeys: [key] },
   { kind: 'raised' },
 ] as const
+/** The sample names of the repair messages whose kinds have been renamed since the release. */
+const RELEASED_NAMES: Readonly<Record<string, string>> = {
+  sketch: 'promise',
+  summarize: 'outline',
+  merge: 'give',
+  raiseWatermark: 'raise',
+  summaries: 'outlines',
+  merged: 'taken',
+}
+
+function getReleasedName({ kind }: { readonly kind: string }): string {
+  return RELEASED_NAMES[kind] ?? kind
+}
+
 const rowRequests = [
   { kind: 'write', entry },
   { kind: 'read', key },
@@ -132,12 +146,12 @@ export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefin
   ]),
   ...Object.fromEntries(
     repairRequests.map((request) => [
-      request.kind,
+      getReleasedName(request),
       encodeRepairRequest({ ...round, operation: request }),
     ]),
   ),
   ...Object.fromEntries(
-    repairResponses.map((each) => [`said ${each.kind}`, encodeRepairResponse(each)]),
+    repairResponses.map((each) => [`said ${getReleasedName(each)}`, encodeRepairResponse(each)]),
   ),
   ...Object.fromEntries(
     rowRequests.map((ask, i) => [

@@ -107,8 +107,8 @@ export function createAllAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'r
   const hosts = record.members.map(({ hostId }) => hostId)
   const applied = hosts.map((hostId) => [hostId, record.epoch] as const)
   const ids = [...record.moves.map(({ id }) => id), getLockHandoverId(record) ?? []].flat()
-  const copied = ids.flatMap((id) => hosts.map((hostId) => [id, hostId] as const))
-  return { applied, streamed: copied }
+  const streamed = ids.flatMap((id) => hosts.map((hostId) => [id, hostId] as const))
+  return { applied, streamed }
 }
 
 /** Commits stage after stage until no movement is left. */

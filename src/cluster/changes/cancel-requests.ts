@@ -9,7 +9,8 @@
  * | rollback     | the voters  | rolls back a movement, whose request is resubmitted |
  * | exemption    | an operator | keeps autoReplace from removing a down node         |
  *
- * A request's `wish` is the change that it asks for. A record's `settled` lists its recent decisions, back to the epoch `horizon`.
+ * A request's `wish` is the change that it asks for. A record's `settled` lists its recent
+ * decisions, back to the epoch `horizon`.
  */
 import type { HostId } from '../../gossip/identity.js'
 import { ANY_EPOCH, createChangeRequest, NO_AUTHOR, type ChangeRequest } from '../change-request.js'

@@ -17,7 +17,9 @@
  * disks and persistence. The in-memory registers, sessions and queues follow at the end of the
  * file.
  *
- * A configuration is a set of lock voters (`LockVoters`). Its `since` is the epoch that installed it, and `before` lists the previous voters while a state transfer is in progress. A disk is stale if it was rolled back, for example to a backup.
+ * A configuration is a set of lock voters (`LockVoters`). Its `since` is the epoch that installed
+ * it, and `before` lists the previous voters while a state transfer is in progress. A disk is stale
+ * if it was rolled back, for example to a backup.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import { assert, assertDefined } from '../../base/assert.js'
@@ -1631,7 +1633,7 @@ export class WaitQueues {
 /** How long one writer has a value register to itself. A write takes only a few round trips. */
 const WRITER_TURN_MS: Millis = 1000
 
-type QueuedPrepare = readonly [asker: Requester, ask: LockRequestByKind<'prepare'>]
+type QueuedPrepare = readonly [requester: Requester, request:  LockRequestByKind<'prepare'>]
 
 interface WriterTurn {
   readonly host: HostId

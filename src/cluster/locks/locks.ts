@@ -495,12 +495,12 @@ export class LockQueries {
       locks.sort((a, b) => (a.name < b.name ? -1 : 1))
       return this.outbox.event({ kind: 'lock.listed', query: queryId, locks, next })
     }
-    const sights = [...replies.values()].flatMap((reply): VoterLockReport[] =>
+    const reports = [...replies.values()].flatMap((reply): VoterLockReport[] =>
       reply.kind === 'inspected' ? [reply.report] : [],
     )
     const { name } = command
-    const value = resolveLockValue(sights, needed - missingReplies)
-    this.outbox.event({ kind: 'lock.seen', query: queryId, name, value, sights, voters })
+    const value = resolveLockValue(reports, needed - missingReplies)
+    this.outbox.event({ kind: 'lock.seen', query: queryId, name, value, sights: reports, voters })
   }
 }
 

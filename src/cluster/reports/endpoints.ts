@@ -55,7 +55,7 @@ export function createEndpointsReport(
   const nodes = new Map(listNodeStatuses(view, known).map((node) => [node.hostId, node]))
   const token = tokenOf(key)
   const label = findKeyspaceLabel(keyspace, current)
-  const served =
+  const replicaSets =
     label === null
       ? undefined
       : computeKeyReplicaSets(listRecordsUpTo(history, current), label, token)
@@ -73,10 +73,10 @@ export function createEndpointsReport(
       return node === undefined ? [] : [toEndpoint(node)]
     }),
     label,
-    writes: served?.writes ?? [],
-    reads: served?.reads ?? [],
-    since: served?.since ?? null,
-    writers: findWriteReplicas(served === undefined ? [] : [served], [...nodes.values()]),
+    writes: replicaSets?.writes ?? [],
+    reads: replicaSets?.reads ?? [],
+    since: replicaSets?.since ?? null,
+    writers: findWriteReplicas(replicaSets === undefined ? [] : [replicaSets], [...nodes.values()]),
   }
 }
 
@@ -96,10 +96,10 @@ export function listRecordsUpTo(
 
 /** Returns the nodes that receive writes for these ranges, in the order of `nodes`. */
 export function findWriteReplicas(
-  served: readonly ReplicaSets[],
+  replicaSets: readonly ReplicaSets[],
   nodes: readonly NodeStatus[],
 ): readonly Endpoint[] {
-  const writing = new Set(served.flatMap(({ writes }) => writes.flat()))
+  const writing = new Set(replicaSets.flatMap(({ writes }) => writes.flat()))
   return nodes.filter(({ hostId }) => writing.has(hostId)).map(toEndpoint)
 }
 

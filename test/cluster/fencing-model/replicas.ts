@@ -153,8 +153,8 @@ export class Replicas {
     if (this.isRestoring) return 'unknown'
     const { record } = this.phase
     const { dc } = assertDefined(findRingMember(record, hostId), 'a member')
-    const ask = { kind: 'read', key: this.timeline.key } as const
-    const read = { level: 'QUORUM', command: ask, restoresLocalRow: true } as const
+    const command = { kind: 'read', key: this.timeline.key } as const
+    const read = { level: 'QUORUM', command, restoresLocalRow: true } as const
     this.isRestoring = true
     let outcome = this.coordinate(read, hostId, dc)
     if (isLost(outcome) && knowsGuards) {
