@@ -1633,7 +1633,7 @@ export class WaitQueues {
 /** How long one writer has a value register to itself. A write takes only a few round trips. */
 const WRITER_TURN_MS: Millis = 1000
 
-type QueuedPrepare = readonly [requester: Requester, request:  LockRequestByKind<'prepare'>]
+type QueuedPrepare = readonly [requester: Requester, request: LockRequestByKind<'prepare'>]
 
 interface WriterTurn {
   readonly host: HostId

@@ -2,6 +2,7 @@
  * The field names that `RingView` had in earlier releases. `Node.ringView()` returns them next to
  * the current names, so that existing callers keep working.
  */
+/* oxlint-disable typescript/no-deprecated -- this file defines the deprecated names */
 import type { RingView } from './ring-view.js'
 
 export interface RingViewWithAliases extends RingView {
