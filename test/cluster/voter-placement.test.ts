@@ -1,6 +1,7 @@
 /** Checks the placement of voters for every small topology, and as the planner applies it. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
+import { previewChange } from '../../src/cluster/changes/preview.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
 import { placeVoters } from '../../src/cluster/plan/voter-placement.js'
@@ -13,6 +14,7 @@ import {
   createJoiningNode,
   hostIdFor,
   planChanges,
+  planOutcome,
 } from './fixture.js'
 
 const LEVEL = FEATURE_LEVELS.voterPlacement
@@ -179,5 +181,37 @@ describe('the planner', () => {
       [1, 1, 1],
       [4, 1],
     ])
+  })
+
+  test('the upgrade to this feature level makes no member that is down a new voter', () => {
+    const nodes = listNodeSpecs([5, 1, 1]).map((spec) => createJoiningNode(spec, 1, LEVEL - 1))
+    const ready = applyChanges(
+      createFirstRecord(nodes, 0),
+      nodes.map(({ hostId }) => ({ kind: 'understand', hostId, features: LEVEL })),
+    )
+    const upgrade = { kind: 'upgrade', features: LEVEL } as const
+    for (const { hostId: downInFirstDatacenter } of nodes.slice(0, 5)) {
+      const down = [downInFirstDatacenter, hostIdFor('n6')]
+      const result = previewChange(ready, upgrade, hostIdFor('n7'), (id) => down.includes(id))
+      if (result.kind !== 'done') throw new Error(`the upgrade is not done: ${result.why}`)
+      expect(result.record.committee.filter((hostId) => down.includes(hostId))).toEqual([])
+    }
+  })
+
+  test('members of a lost datacenter can be removed one at a time if the committee has a quorum', () => {
+    const founded = createFirstRecord(listNodeSpecs([5, 1, 1]).map(createNode), 0)
+    const lost = ['n1', 'n2', 'n3', 'n4', 'n5'].map(hostIdFor)
+    const outcomes = lost.map((hostId) => {
+      const removal = { kind: 'remove', hostIds: [hostId], loseData: false } as const
+      return previewChange(founded, removal, hostIdFor('n7'), (id) => lost.includes(id)).kind
+    })
+    expect(outcomes).toEqual(lost.map(() => 'done'))
+  })
+
+  test('a member may leave while the committee has shrunk to one voter', () => {
+    const founded = createFirstRecord(listNodeSpecs([5, 1, 1]).map(createNode), 0)
+    const record = { ...founded.record, committee: [hostIdFor('n7')] }
+    const leave = { kind: 'leave', hostId: hostIdFor('n6'), force: false } as const
+    expect(planOutcome({ ...founded, record }, leave).kind).toBe('done')
   })
 })

@@ -1,15 +1,33 @@
 /** Locks and ring changes keep working, without an operator, after one of three datacenters fails. */
 import { expect, test } from '@jest/globals'
+import type { World } from '../../simulations/world.js'
 import { nth } from './cluster-helpers.js'
 import { LockClients } from './lock-clients.js'
 import {
   bootstrapCluster,
+  getRingRecord,
   listRingMembers,
   submitChange,
   waitForRingRecord,
 } from './ring-helpers.js'
 
 const RECOVERY_LIMIT_MS = 15_000
+
+/** Bootstraps three nodes in dc1, and adds one node in each of the given datacenters. */
+function growCluster(added: readonly string[]): World {
+  const { world } = bootstrapCluster(3, { seed: 1 })
+  for (const [index, dc] of added.entries()) {
+    const host = world.add(`n${index + 4}`, { dc })
+    world.start(host, world.seedsOf(host))
+    waitForRingRecord(
+      world,
+      world.hosts,
+      (record) =>
+        listRingMembers(record).length === world.hosts.length && record.locks?.before.length === 0,
+    )
+  }
+  return world
+}
 
 test.each([
   { added: ['dc2', 'dc2', 'dc3', 'dc3'], lost: 'dc1' },
@@ -19,19 +37,7 @@ test.each([
 ])(
   'three nodes in dc1, joined by nodes in $added, survive the loss of $lost',
   ({ added, lost }) => {
-    const { world } = bootstrapCluster(3, { seed: 1 })
-    for (const [index, dc] of added.entries()) {
-      const host = world.add(`n${index + 4}`, { dc })
-      world.start(host, world.seedsOf(host))
-      waitForRingRecord(
-        world,
-        world.hosts,
-        (record) =>
-          listRingMembers(record).length === world.hosts.length &&
-          record.locks?.before.length === 0,
-      )
-    }
-
+    const world = growCluster(added)
     const survivors = world.hosts.filter(({ dc }) => dc !== lost)
     for (const host of world.hosts.filter(({ dc }) => dc === lost)) world.crash(host)
     const clients = new LockClients(world)
@@ -52,3 +58,22 @@ test.each([
     )
   },
 )
+
+test('a committee member that is down is replaced only from its own datacenter', () => {
+  const world = growCluster(['dc1', 'dc2', 'dc3'])
+  const { committee } = getRingRecord(nth(world.hosts, 0))
+  const voters = world.hosts.filter(({ node }) => committee.includes(node?.self ?? ''))
+  expect(voters.map(({ dc }) => dc)).toEqual(['dc1', 'dc2', 'dc3'])
+
+  const firstVoterId = nth(voters, 0).node?.self ?? ''
+  world.crash(nth(voters, 0))
+  const lastVoter = nth(voters, 2)
+  waitForRingRecord(world, [lastVoter], (record) => !record.committee.includes(firstVoterId))
+  const repaired = getRingRecord(lastVoter).committee
+
+  world.crash(nth(voters, 1))
+  world.until(() => false, RECOVERY_LIMIT_MS)
+  submitChange(world, lastVoter, { kind: 'configure', name: 'app.mode', value: 'degraded' })
+  waitForRingRecord(world, [lastVoter], ({ config }) => config.length === 1)
+  expect(getRingRecord(lastVoter).committee).toEqual(repaired)
+})

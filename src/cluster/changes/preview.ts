@@ -91,6 +91,7 @@ export function previewChange(
     { ...EMPTY_PLANNER_INPUTS, requests: sorted },
     current.record,
     isAbsent,
+    sorted,
   )
   const next = getPlan(current, inputs)
   const [blockedChange] = findChangesBlockedByAbsence(current.record, next, isAbsent, isNonVoting)
@@ -235,6 +236,9 @@ function predictVoters(
     return createsCommittee || isAbsent(change.who.hostId) ? getRingVoters(after) : []
   const { kind } = change
   if (kind !== 'leave' && !(kind === 'remove' && hadCommittee)) return []
+  // From this level on, the planner itself keeps a live majority when it changes a committee.
+  if (after.committee.length > 0 && hasFeature(after.features, 'voterPlacement'))
+    return getRingVoters(after)
   const departing = new Set(
     after.moves.flatMap((move) => (['leave', 'remove'].includes(move.kind) ? move.nodes : [])),
   )

@@ -214,6 +214,7 @@ export class Proposals {
       current.record,
       (hostId) =>
         hostId !== localAcks.hostId && (!peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)),
+      pending,
     )
     const agreement = this.measureAgreement(current, localAcks, pending)
     if (agreement.fingerprint !== this.agreementFingerprint)

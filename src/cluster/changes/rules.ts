@@ -28,6 +28,7 @@ import {
   type ChangeRequest,
   type RingChange,
 } from '../change-request.js'
+import { groupBy } from '../../base/group-by.js'
 import { WORK_STOP_MS } from '../locks/timing.js'
 import type { Peers } from '../peers.js'
 import { getTokenRing } from '../plan/layout.js'
@@ -39,6 +40,7 @@ import { getJoiningHosts, cannotCompleteWithout } from '../plan/stages.js'
 import { digestHex } from '../record/digest.js'
 import { hasFeature } from '../record/features.js'
 import {
+  isEligibleVoter,
   isVoter,
   majority,
   findRingMember,
@@ -272,20 +274,32 @@ export class AutomaticRules {
 
   // ---- Rules on voters ----
 
-  /**
-   * Replaces committee members that have been absent for `silentFor`. A small cluster has a
-   * committee only to balance its datacenters, which a replacement would undo.
-   */
+  /** Replaces committee members that have been absent for `silentFor`. */
   private planCommitteeRepair(context: RuleContext): readonly ChangeRequest[] {
     const { record, now } = context
-    if (record.members.length <= MAX_MEMBERS_WITHOUT_COMMITTEE) return []
     const { downtime } = this.deps.peers
     const down = record.committee.filter((hostId) =>
       this.pollDowntime(downtime.absentFor(hostId, now), this.settings.silentFor, now),
     )
-    return down.length === 0
+    // A small cluster has a committee only to balance its datacenters, which must stay balanced.
+    const isSmall = record.members.length <= MAX_MEMBERS_WITHOUT_COMMITTEE
+    const hostIds = isSmall ? this.filterReplaceableLocally(record, down) : down
+    return hostIds.length === 0
       ? []
-      : [findOrCreateRequest(this.deps.requests, { kind: 'replaceVoters', hostIds: down }, context)]
+      : [findOrCreateRequest(this.deps.requests, { kind: 'replaceVoters', hostIds }, context)]
+  }
+
+  /** Returns the voters that each have a successor: a live non-voter in the same datacenter. */
+  private filterReplaceableLocally(record: RingRecord, voters: readonly HostId[]): HostId[] {
+    if (voters.length === 0) return []
+    const successors = this.filterPresent(record.members.filter(isEligibleVoter)).filter(
+      ({ hostId }) => !isVoter(record, hostId) && !this.deps.peers.hasUnusableDisk(hostId),
+    )
+    const successorsByDatacenter = groupBy(successors, ({ dc }) => dc)
+    return voters.filter((hostId) => {
+      const dc = findRingMember(record, hostId)?.dc ?? ''
+      return successorsByDatacenter.get(dc)?.pop() !== undefined
+    })
   }
 
   /**

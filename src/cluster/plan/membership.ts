@@ -15,6 +15,7 @@ import {
   type RecordMember,
   type RingRecord,
   getRingVoters,
+  isEligibleVoter,
 } from '../record/record.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice.js'
 import {
@@ -89,7 +90,11 @@ export function planDecommission(
       { code: 'node.still-joining', node },
       createCancelJoinStep(record, hostId),
     )
-  if (getRingVoters(record).length === 1 || countRemainingOwners(record, [hostId]) === 0)
+  // With voter placement, any eligible member can succeed a committee's only voter.
+  const possibleVoters = hasFeature(record.features, 'voterPlacement')
+    ? record.members.filter(isEligibleVoter)
+    : getRingVoters(record)
+  if (possibleVoters.length === 1 || countRemainingOwners(record, [hostId]) === 0)
     return rejectWithReason(
       { code: 'leave.last-node', node },
       'Stop its agent instead, which keeps its data.',

@@ -7,8 +7,8 @@
  * Datacenters of 5, 1 and 1 members get one voter each, because three of five would be in the
  * first.
  *
- * Only a member that is up becomes a voter. A voter that is down keeps its vote, and voters change
- * only if that strictly improves the spread, so members that restart cause no reconfiguration.
+ * Only a member that is up becomes a voter. A voter that is down keeps its vote until a request
+ * replaces it, and voters otherwise change only if that strictly improves the spread.
  */
 import { groupBy } from '../../base/group-by.js'
 import type { HostId } from '../../gossip/identity.js'
