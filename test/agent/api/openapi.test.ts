@@ -1,5 +1,6 @@
 /** Validates the responses of a running agent against its OpenAPI document. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import fc from 'fast-check'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
@@ -116,12 +117,21 @@ test('/v1/openapi.json is a valid OpenAPI document', async () => {
  */
 function findBreakingChanges(before: unknown, now: unknown, place = ''): readonly string[] {
   if (/\/(description|summary|title|version)$/.test(place)) return []
+  if (/\/requestBody\/.*\/pattern$/.test(place) && acceptsAllMatches(now, before)) return []
   if (typeof before !== 'object' || before === null)
     return before === now ? [] : [`${place}: ${String(before)}`]
   const [old, current] = [before, now].map((each) => new Map(toKeyedEntries(each)))
   return [...(old ?? [])].flatMap(([name, value]) =>
     findBreakingChanges(value, current?.get(name), `${place}/${name}`),
   )
+}
+
+/** Whether a pattern accepts a sample of the strings that an older pattern accepts. */
+function acceptsAllMatches(pattern: unknown, oldPattern: unknown): boolean {
+  if (pattern === oldPattern) return true
+  if (typeof pattern !== 'string' || typeof oldPattern !== 'string') return false
+  const accepted = fc.sample(fc.stringMatching(new RegExp(oldPattern), { size: 'large' }), 200)
+  return accepted.every((text) => new RegExp(pattern).test(text))
 }
 
 /**
@@ -149,6 +159,14 @@ test('the comparison with a released API reports a missing route', () => {
   expect(
     findBreakingChanges({ paths: { '/v1/old': { get: { operationId: 'old' } } } }, rawDocument),
   ).toHaveLength(1)
+})
+
+test('the comparison with a released API accepts a wider request pattern, and reports a narrower one', () => {
+  const [letters, words] = ['^[a-z]+$', '^\\w+$'].map((pattern) => ({
+    requestBody: { name: { pattern } },
+  }))
+  expect(findBreakingChanges(letters, words)).toEqual([])
+  expect(findBreakingChanges(words, letters)).toHaveLength(1)
 })
 
 describe('responses match the OpenAPI document', () => {
