@@ -217,9 +217,9 @@
       return this.expectedAt + this.settings.phiPause + deviations * deviation;
     }
     /** Discounts a pause of this process, which is not the peer's silence. */
-    compensateForPause(by) {
-      this.lastArrival += by;
-      this.lastHeartbeat += by;
+    compensateForPause(duration) {
+      this.lastArrival += duration;
+      this.lastHeartbeat += duration;
     }
   };
 
