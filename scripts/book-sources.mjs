@@ -23,7 +23,8 @@ const SKIPPED_OR_PATH =
 function publish(path) {
   const source = join(root, path)
   if (statSync(source, { throwIfNoEntry: false })?.isFile() !== true) return undefined
-  const published = `source/${path}.txt`
+  // mdBook rewrites a link that contains .md into a link to an HTML page.
+  const published = `source/${path.replace(/\.md$/, '')}.txt`
   const target = join(root, 'book/src', published)
   const content = readFileSync(source)
   // Rewriting an unchanged file could make `mdbook serve` rebuild in a loop.

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { findMdbook } from '../../scripts/mdbook.mjs'
 import { assertDefined } from '../../src/base/assert.js'
+import { findBrokenLinks } from './broken-links.js'
 
 /** Each term, with the chapters that teach it. */
 const SEARCHES = [
@@ -62,6 +63,10 @@ describeIfAvailable(`the built book${mdbook === null ? ': mdBook is missing' : '
       .slice(0, 2)
       .map((url) => url.split('-')[0])
     expect(topChapters.join(' ')).toMatch(new RegExp(`(^| )(${expected.chapters.join('|')})( |$)`))
+  })
+
+  test('every link to a source file or a manual page resolves', () => {
+    expect(findBrokenLinks(folder).filter((link) => link.includes('source/'))).toEqual([])
   })
 
   test('a source file named in a code tour links to a copy of that file', () => {
