@@ -71,14 +71,14 @@ const dead = new Set<string>()
 /** Members that get no requests: those that are down, and those that will exit after leaving. */
 const unavailable = new Set<string>()
 const availableAgents = (): string[] => [...members.keys()].filter((name) => !unavailable.has(name))
-const clients = Array.from({ length: CLIENTS }, (_, turn) => {
+const clients = Array.from({ length: CLIENTS }, (_, clientIndex) => {
   const urls = () => availableAgents().map((name) => cluster.url(name))
-  const clientRandom = random.fork(`client ${turn}`)
+  const clientRandom = random.fork(`client ${clientIndex}`)
   return new WorkloadClient({
     ledger,
-    turn,
+    clientIndex,
     urls,
-    of: CLIENTS,
+    clientCount: CLIENTS,
     pause: CLIENT_PAUSE_MS,
     random: clientRandom,
   })

@@ -55,10 +55,10 @@ const [FIRST_KEY = '', SECOND_KEY = '', THIRD_KEY = ''] = [1, 2, 3].map((id) => 
 })
 /** The agents that clients may send requests to. */
 const availableAgents = new Set(NAMES)
-const clients = Array.from({ length: CLIENTS }, (_, turn) => {
+const clients = Array.from({ length: CLIENTS }, (_, clientIndex) => {
   const urls = () => [...availableAgents].map((name) => cluster.url(name))
-  const options = { ledger, turn, urls, of: CLIENTS, pause: CLIENT_PAUSE_MS }
-  return new WorkloadClient({ ...options, random: random.fork(`client ${turn}`) })
+  const options = { ledger, clientIndex, urls, clientCount: CLIENTS, pause: CLIENT_PAUSE_MS }
+  return new WorkloadClient({ ...options, random: random.fork(`client ${clientIndex}`) })
 })
 
 function keyringPath(name: string): string {

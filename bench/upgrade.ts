@@ -54,11 +54,11 @@ const members = new Map<string, Build>()
 const availableAgents = new Set<string>()
 const killed = new Set<string>()
 const random = Random.from(Number(values.seed))
-const clients = Array.from({ length: CLIENTS }, (_, turn) => {
+const clients = Array.from({ length: CLIENTS }, (_, clientIndex) => {
   const urls = () => [...availableAgents].map((name) => cluster.url(name))
   return new WorkloadClient({
-    ...{ ledger, turn, urls, of: CLIENTS, pause: CLIENT_PAUSE_MS },
-    random: random.fork(`client ${turn}`),
+    ...{ ledger, clientIndex, urls, clientCount: CLIENTS, pause: CLIENT_PAUSE_MS },
+    random: random.fork(`client ${clientIndex}`),
   })
 })
 

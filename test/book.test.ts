@@ -28,7 +28,7 @@ import { bundleTestProgram } from './bundled.js'
 import { TEST_TIMEOUT_MS } from './until.js'
 
 const book = readBook()
-const sound = await createValidBook()
+const validBook = await createValidBook()
 
 describe('the real book passes each rule', () => {
   test.each(rules)('$name', async ({ check }) => {
@@ -38,7 +38,7 @@ describe('the real book passes each rule', () => {
 
 describe('book rules', () => {
   test.each(rules)('$name: reports nothing for a valid book', async ({ check }) => {
-    expect(await check(sound)).toEqual([])
+    expect(await check(validBook)).toEqual([])
   })
 
   test.each(planted)('$rule: detects $fault', async ({ rule, plant, expectedMessage }) => {
@@ -46,8 +46,8 @@ describe('book rules', () => {
       rules.find(({ name }) => name === rule),
       rule,
     )
-    const found = await check(plant(sound))
-    expect(found.join('\n')).toMatch(expectedMessage)
+    const problems = await check(plant(validBook))
+    expect(problems.join('\n')).toMatch(expectedMessage)
   })
 
   test('every rule has a planted fault', () => {
@@ -83,29 +83,29 @@ describe('the book', () => {
 })
 
 describe('the lesson command', () => {
-  const lesson = (
+  const runLesson = (
     program: string,
     ...args: string[]
   ): { code: number | null; out: string; err: string } => {
-    const done = spawnSync(process.execPath, [program, ...args], {
+    const result = spawnSync(process.execPath, [program, ...args], {
       encoding: 'utf8',
       timeout: TEST_TIMEOUT_MS,
     })
-    return { code: done.status, out: done.stdout, err: done.stderr }
+    return { code: result.status, out: result.stdout, err: result.stderr }
   }
 
   test('prints the same output as a subprocess and in process', () => {
-    const call = ['moved', '--keys', '500', '--json']
-    expect(lesson('scripts/lesson.mjs', ...call)).toEqual({
+    const lessonArgs = ['moved', '--keys', '500', '--json']
+    expect(runLesson('scripts/lesson.mjs', ...lessonArgs)).toEqual({
       code: 0,
-      out: answer(call).text,
+      out: answer(lessonArgs).text,
       err: '',
     })
   })
 
   test('reports invalid arguments in one sentence', async () => {
     const program = fileURLToPath(await bundleTestProgram('book/workshop/lesson.ts'))
-    expect(lesson(program, 'move').err).toBe(
+    expect(runLesson(program, 'move').err).toBe(
       'lesson: there is no lesson move: did you mean moved?\n',
     )
     expect(() => answer(['moved', '--nodes', '1'])).toThrow(WrongCall)
@@ -114,8 +114,8 @@ describe('the lesson command', () => {
   })
 
   test('lists all lessons and prints help for their flags', () => {
-    const all = answer([]).text.replace(/\s+/g, ' ')
-    for (const { name, about } of lessons) expect(all).toContain(` ${name} ${about}`)
+    const listing = answer([]).text.replace(/\s+/g, ' ')
+    for (const { name, about } of lessons) expect(listing).toContain(` ${name} ${about}`)
     expect(answer(['moved', '--help']).text).toContain('--tokens')
   })
 })
@@ -126,28 +126,40 @@ describe('validation of a source anchor', () => {
   const method = 'class A {\n  // ANCHOR: a\n  m() {\n    g()\n  }\n  // ANCHOR_END: a\n}'
 
   test.each([
-    ['around a function', wrapped, undefined],
-    ['around a method', method, undefined],
-    ['that is missing', 'const x = 1', 'no anchor'],
-    ['that is there twice', `${wrapped}\n${wrapped}`, 'twice'],
-    ['without an end', '// ANCHOR: a\nf()', 'no end'],
-    ['that ends first', '// ANCHOR_END: a\nf()\n// ANCHOR: a', 'ends before'],
-    ['around nothing', '// ANCHOR: a\n\n// ANCHOR_END: a', 'holds nothing'],
-    ['around a comment', '// ANCHOR: a\n// Words.\n// ANCHOR_END: a', 'cuts through'],
-    [
-      'inside a function',
-      'function f() {\n// ANCHOR: a\n  g()\n// ANCHOR_END: a\n}',
-      'cuts through',
-    ],
-    [
-      'across two functions',
-      'function f() {\n// ANCHOR: a\n}\nfunction g() {\n// ANCHOR_END: a\n}',
-      'cuts through',
-    ],
-  ])('%s', (_, body, problem) => {
-    const found = anchorProblem('src/a.ts', source(body), 'a')
-    if (problem === undefined) expect(found).toBeUndefined()
-    else expect(found).toContain(problem)
+    { anchor: 'around a function', body: wrapped, problem: undefined },
+    { anchor: 'around a method', body: method, problem: undefined },
+    { anchor: 'that is missing', body: 'const x = 1', problem: 'no anchor' },
+    { anchor: 'that appears twice', body: `${wrapped}\n${wrapped}`, problem: 'twice' },
+    { anchor: 'without an end', body: '// ANCHOR: a\nf()', problem: 'no end' },
+    {
+      anchor: 'that ends first',
+      body: '// ANCHOR_END: a\nf()\n// ANCHOR: a',
+      problem: 'ends before',
+    },
+    {
+      anchor: 'around nothing',
+      body: '// ANCHOR: a\n\n// ANCHOR_END: a',
+      problem: 'holds nothing',
+    },
+    {
+      anchor: 'around a comment',
+      body: '// ANCHOR: a\n// Words.\n// ANCHOR_END: a',
+      problem: 'cuts through',
+    },
+    {
+      anchor: 'inside a function',
+      body: 'function f() {\n// ANCHOR: a\n  g()\n// ANCHOR_END: a\n}',
+      problem: 'cuts through',
+    },
+    {
+      anchor: 'across two functions',
+      body: 'function f() {\n// ANCHOR: a\n}\nfunction g() {\n// ANCHOR_END: a\n}',
+      problem: 'cuts through',
+    },
+  ])('an anchor $anchor', ({ body, problem }) => {
+    const actual = anchorProblem('src/a.ts', source(body), 'a')
+    if (problem === undefined) expect(actual).toBeUndefined()
+    else expect(actual).toContain(problem)
   })
 })
 
@@ -162,14 +174,14 @@ test("the book's simplified ring walk selects the same replicas as Placement", (
       tokens: Array.from({ length: 4 }, () => tokenOf(String(random.int(1e9)))),
     }))
     const ring = Ring.of(members)
-    const places = Array.from({ length: ring.size }, (_, at) => {
-      const { id, rack } = ring.ownerAt(at)
+    const locations = Array.from({ length: ring.size }, (_, index) => {
+      const { id, rack } = ring.ownerAt(index)
       return { node: id, rack }
     })
     const placement = new Placement(ring, networkTopologyStrategy({ dc1: 3 }))
-    for (let at = 0; at < ring.size; at++) {
-      const plain = replicasOf(places, at, 3).map(({ node }) => node)
-      expect(plain).toEqual(placement.replicasAt(at).map(({ id }) => id))
+    for (let index = 0; index < ring.size; index++) {
+      const simplified = replicasOf(locations, index, 3).map(({ node }) => node)
+      expect(simplified).toEqual(placement.replicasAt(index).map(({ id }) => id))
     }
   }
 })

@@ -20,7 +20,7 @@ await level.put('a', 'b')
 console.log(await level.get('a'))
 `
 
-function run(...args: readonly string[]): SpawnSyncReturns<string> {
+function runNode(...args: readonly string[]): SpawnSyncReturns<string> {
   return spawnSync(process.execPath, args, { encoding: 'utf8', timeout: TEST_TIMEOUT_MS })
 }
 
@@ -40,7 +40,7 @@ describe('the bundle', () => {
     const entry = join(folder, 'program.ts')
     await build({ ...bundleOptions(entry), outdir, write: true })
     const args = [join(outdir, 'murmur.js'), join(folder, 'level')]
-    const { stdout, stderr } = run(...args)
+    const { stdout, stderr } = runNode(...args)
     expect(stderr).toBe('')
     expect(stdout.split('\n')).toEqual(['function 2', manifest.version, 'b', ''])
     expect(readdirSync(join(outdir, 'chunks')).length).toBeGreaterThan(2)
@@ -59,31 +59,39 @@ describe('the bundle', () => {
 
   test('starts as a command', () => {
     expect(readFileSync('dist/murmur.js', 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/)
-    const { stdout } = run('dist/murmur.js', '--version')
+    const { stdout } = runNode('dist/murmur.js', '--version')
     expect(stdout).toContain(manifest.version)
   })
 
   test('reports the commit from which it was built', () => {
-    const { stdout } = run('dist/murmur.js', 'version', '--json')
+    const { stdout } = runNode('dist/murmur.js', 'version', '--json')
     expect(JSON.parse(stdout)).toMatchObject({ version: manifest.version, commit: readCommit() })
   })
 
   test('reports an unsupported Node version before loading anything else', () => {
-    const old =
+    const fakeOldNode =
       'data:text/javascript,Object.defineProperty(process, "versions", { value: { node: "18.20.8" } })'
-    const { stderr, status } = run('--import', old, 'dist/murmur.js', 'agent', '--new')
+    const { stderr, status } = runNode('--import', fakeOldNode, 'dist/murmur.js', 'agent', '--new')
     expect(stderr).toMatch(/^Murmuration needs Node .* this is Node 18\.20\.8: install .*\.\n$/)
     expect(status).toBe(1)
   })
 
   test('prints a short report for an uncaught error, without minified source lines', () => {
     // Throws only after the command has installed its uncaughtException handler.
-    const late =
+    const throwLater =
       'data:text/javascript,const timer = setInterval(() => {' +
       'if (process.listenerCount("uncaughtException") === 0) return;' +
       'clearInterval(timer); throw new Error("odd") }, 10)'
-    const args = ['--import', late, 'dist/murmur.js', 'simulate', 'convergence', '--nodes', '200']
-    const { stderr, status } = run(...args)
+    const args = [
+      '--import',
+      throwLater,
+      'dist/murmur.js',
+      'simulate',
+      'convergence',
+      '--nodes',
+      '200',
+    ]
+    const { stderr, status } = runNode(...args)
     expect(stderr).toMatch(/murmur: internal error.*\nError: odd\n {4}at /)
     expect(stderr.split('\n').every((line) => line.length < 500)).toBe(true)
     expect(status).toBe(1)

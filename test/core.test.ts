@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 
-const planted: Record<string, string> = {
+const VIOLATIONS: Record<string, string> = {
   'a timer': 'setTimeout(() => 0, 1)',
   'a socket': "import dgram from 'node:dgram'\nexport const socket = dgram.createSocket('udp4')",
   'a bare builtin': "import { readFileSync } from 'fs'\nexport const text = readFileSync('x')",
@@ -20,7 +20,7 @@ const planted: Record<string, string> = {
   'text encoding': "export const bytes = new TextEncoder().encode('x')",
 }
 
-const innocent = 'export const sum = (a: number, b: number): number => Math.max(a, b)'
+const pureCode = 'export const sum = (a: number, b: number): number => Math.max(a, b)'
 
 const COMPILER = 'node_modules/typescript-native/bin/tsc'
 const CORE_LAYERS = ['base', 'gossip', 'ring', 'cluster', 'rows']
@@ -53,10 +53,10 @@ describe('the core', () => {
   let lines: readonly string[] = []
 
   beforeAll(async () => {
-    lines = (await compileCoreWith({ ...planted, innocent })).split('\n')
+    lines = (await compileCoreWith({ ...VIOLATIONS, pureCode })).split('\n')
   })
 
-  const errors = (name: string): string[] =>
+  const listErrors = (name: string): string[] =>
     lines.filter((line) => line.includes(`${name}.mts(`) && line.includes('error TS'))
 
   test('includes files from every core layer', () => {
@@ -65,12 +65,12 @@ describe('the core', () => {
   })
 
   test('compiles, and accepts pure computation', () => {
-    const names = Object.keys(planted).map((name) => `${name}.mts(`)
-    const all = lines.filter((line) => line.includes('error TS'))
-    expect(all.filter((line) => !names.some((name) => line.includes(name)))).toEqual([])
+    const names = Object.keys(VIOLATIONS).map((name) => `${name}.mts(`)
+    const errorLines = lines.filter((line) => line.includes('error TS'))
+    expect(errorLines.filter((line) => !names.some((name) => line.includes(name)))).toEqual([])
   })
 
-  test.each(Object.keys(planted))('rejects code that uses %s', (name) => {
-    expect(errors(name).join('\n')).toMatch(/Cannot find (name|module)/)
+  test.each(Object.keys(VIOLATIONS))('rejects code that uses %s', (name) => {
+    expect(listErrors(name).join('\n')).toMatch(/Cannot find (name|module)/)
   })
 })

@@ -31,7 +31,7 @@ const EXTRA_SEEDS = [8, 9, 10, 11]
 /** Chapters whose figures render quickly. The soak run renders all figures. */
 const FAST_FIGURE_CHAPTERS = [11.1, 13, 14, 15, 21, 22, 22.1, 23, 23.1, 24, 25, 29, 32.1]
 
-const all = await chapters()
+const allChapters = await chapters()
 
 /** Returns a description of each check that fails with any of the seeds. */
 async function findFailures(
@@ -39,9 +39,9 @@ async function findFailures(
   checks: readonly AnyCheck[],
   seeds: readonly number[],
 ): Promise<string[]> {
-  const found: string[] = []
-  for (const seed of seeds) found.push(...(await findFailuresForSeed(subject, checks, seed)))
-  return found
+  const failures: string[] = []
+  for (const seed of seeds) failures.push(...(await findFailuresForSeed(subject, checks, seed)))
+  return failures
 }
 
 async function findFailuresForSeed(
@@ -50,17 +50,17 @@ async function findFailuresForSeed(
   seed: number,
 ): Promise<string[]> {
   const judged = await judge(subject, checks, seed)
-  const wrong = judged.filter(({ verdict }) => !verdict.ok)
-  return wrong.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
+  const failed = judged.filter(({ verdict }) => !verdict.ok)
+  return failed.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
 }
 
 /** Results for the production node, cached by check description because chapters share checks. */
 const productionResults = new Map<string, Promise<string[]>>()
 
 function findProductionFailures(check: AnyCheck): Promise<string[]> {
-  const found = productionResults.get(check.promise) ?? findFailuresForSeed(ours, [check], SEED)
-  productionResults.set(check.promise, found)
-  return found
+  const failures = productionResults.get(check.promise) ?? findFailuresForSeed(ours, [check], SEED)
+  productionResults.set(check.promise, failures)
+  return failures
 }
 
 test('the journal restores all saved values after its log is trimmed', async () => {
@@ -76,39 +76,45 @@ test('the journal restores all saved values after its log is trimmed', async () 
 const STARTER_NODE_SOURCE = readFileSync('book/course/start/node.ts', 'utf8')
 
 /** Returns the source of `mine/node.ts` as the `take` command would leave it after a chapter. */
-function addPartsUpTo(text: string, until: number, form: readonly Chapter[] = all): string {
-  return form
-    .filter(({ number }) => number <= until)
+function addPartsUpTo(
+  text: string,
+  lastChapter: number,
+  layout: readonly Chapter[] = allChapters,
+): string {
+  return layout
+    .filter(({ number }) => number <= lastChapter)
     .reduce(
-      (now, chapter) =>
-        chapter.part && isLacking(now, chapter, form)
-          ? withPart(now, chapter.file, chapter.part)
-          : now,
+      (source, chapter) =>
+        chapter.part && isLacking(source, chapter, layout)
+          ? withPart(source, chapter.file, chapter.part)
+          : source,
       text,
     )
 }
 
 test('a part list in the legacy layout is accepted, and is upgraded when regenerated', () => {
-  const form = inEarlierForm(all)
-  const old = addPartsUpTo(STARTER_NODE_SOURCE, 35, form)
+  const layout = inEarlierForm(allChapters)
+  const old = addPartsUpTo(STARTER_NODE_SOURCE, 35, layout)
   expect(old).toContain('    ballot: new Moving(start),')
-  expect(unusedIn(old, form, form)).toEqual([])
-  const gone = form.filter(({ file }) => FILES.includes(file))
-  expect(addPartsUpTo(withoutParts(old, gone), 35)).toBe(addPartsUpTo(STARTER_NODE_SOURCE, 35))
+  expect(unusedIn(old, layout, layout)).toEqual([])
+  const removed = layout.filter(({ file }) => FILES.includes(file))
+  expect(addPartsUpTo(withoutParts(old, removed), 35)).toBe(addPartsUpTo(STARTER_NODE_SOURCE, 35))
 })
 
 test('the part list grows with each chapter and never restores a replaced part', () => {
-  const whole = addPartsUpTo(STARTER_NODE_SOURCE, 35)
-  expect(whole).toContain('    joining: new Joining(start, moving),')
-  expect(whole).not.toContain('new Heartbeat(')
-  const unheld = whole.replace('Joining(start, moving)', 'Joining(start, ballot)')
-  expect(unusedIn(unheld, all, all).join()).toContain('it is `new Joining(start, moving)`')
+  const complete = addPartsUpTo(STARTER_NODE_SOURCE, 35)
+  expect(complete).toContain('    joining: new Joining(start, moving),')
+  expect(complete).not.toContain('new Heartbeat(')
+  const misconnected = complete.replace('Joining(start, moving)', 'Joining(start, ballot)')
+  expect(unusedIn(misconnected, allChapters, allChapters).join()).toContain(
+    'it is `new Joining(start, moving)`',
+  )
   // A reader's handwritten file has no unused imports.
-  const own = whole.replace(/^import .*heartbeat\.js'\n/gm, '')
-  expect(addPartsUpTo(own, 28)).toBe(own)
-  expect(unusedIn(own, all.slice(0, 2), all)).toEqual([])
-  const without = own.replace('    lease: new Lease(start, rows),\n', '')
-  expect(unusedIn(without, all, all)).toEqual([
+  const handwritten = complete.replace(/^import .*heartbeat\.js'\n/gm, '')
+  expect(addPartsUpTo(handwritten, 28)).toBe(handwritten)
+  expect(unusedIn(handwritten, allChapters.slice(0, 2), allChapters)).toEqual([])
+  const withoutLease = handwritten.replace('    lease: new Lease(start, rows),\n', '')
+  expect(unusedIn(withoutLease, allChapters, allChapters)).toEqual([
     'mine/node.ts does not use mine/lease.ts yet. In its list belongs `lease: new Lease(start, rows)`.',
   ])
 })
@@ -117,21 +123,21 @@ test('the part list grows with each chapter and never restores a replaced part',
 const solutionResults = new Map<string, readonly Judged[]>()
 
 /** The suite checks every eighth chapter, and the soak all of them. */
-const checkedChapters = soaking ? all : all.filter((_, index) => index % 8 === 0)
+const checkedChapters = soaking ? allChapters : allChapters.filter((_, index) => index % 8 === 0)
 
 describe.each(
   checkedChapters.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const),
 )('%s', (_, chapter) => {
   const { number, checks, planted: bugs, part } = chapter
-  const now = checks.filter(({ until }) => until === undefined || until <= number)
+  const currentChecks = checks.filter(({ until }) => until === undefined || until <= number)
 
   test('the complete solution passes and prints the recorded output', async () => {
-    const isReplaced = all.some((later) => part && later.part?.instead === part.name)
+    const isReplaced = allChapters.some((later) => part && later.part?.instead === part.name)
     const known = isReplaced ? undefined : solutionResults
     const slow = soaking ? [] : checks.filter(({ isSlow }) => isSlow)
-    const quick = { ...chapter, checks: checks.filter((check) => !slow.includes(check)) }
-    const written = await shownFor(chapter)
-    const { lines, failures } = await reportOf(quick, [quick], written, { known })
+    const quickChapter = { ...chapter, checks: checks.filter((check) => !slow.includes(check)) }
+    const subject = await shownFor(chapter)
+    const { lines, failures } = await reportOf(quickChapter, [quickChapter], subject, { known })
     const command = `$ npm run mine -- ${number} --as solution`
     const recorded = readFileSync(`book/src/outputs/mine-${number}.txt`, 'utf8').split('\n')
     const isSkipped = (line = ''): boolean => slow.some(({ promise }) => line.includes(promise))
@@ -143,16 +149,18 @@ describe.each(
     expect(failures).toBe(0)
   })
 
-  const quick = bugs.filter(({ isSlow }) => isSlow !== true)
-  const tried = soaking ? bugs : quick.slice(0, 1)
-  test.each(tried.map((bug) => [bug.bug, bug] as const))(
+  const quickBugs = bugs.filter(({ isSlow }) => isSlow !== true)
+  const bugsToTry = soaking ? bugs : quickBugs.slice(0, 1)
+  test.each(bugsToTry.map((bug) => [bug.bug, bug] as const))(
     'detects the planted bug: %s',
     async (_bug, bug) => {
-      const [wanted] = checks.filter(({ promise }) => promise.startsWith(bug.breaks))
-      const written = await planted(number, bug)
+      const [expectedCheck] = checks.filter(({ promise }) => promise.startsWith(bug.breaks))
+      const subject = await planted(number, bug)
       // Use only the seed that readers run with, since they would not see a failure under any
       // other.
-      expect(await findFailuresForSeed(written, wanted ? [wanted] : [], SEED)).not.toEqual([])
+      expect(
+        await findFailuresForSeed(subject, expectedCheck ? [expectedCheck] : [], SEED),
+      ).not.toEqual([])
     },
   )
 
@@ -164,18 +172,22 @@ describe.each(
 
   if (soaking ? number >= 23 : number === 27)
     test('a solution in the legacy layout passes', async () => {
-      const applicable = now.filter(({ isSlow }) => soaking || isSlow !== true)
+      const applicable = currentChecks.filter(({ isSlow }) => soaking || isSlow !== true)
       expect(await findFailures(await earlier(number), applicable, [SEED])).toEqual([])
     })
 
   if (!soaking) return
   test('the solution up to this chapter passes', async () => {
-    expect(await findFailures(await solution(number), now, [SEED, ...EXTRA_SEEDS])).toEqual([])
+    expect(
+      await findFailures(await solution(number), currentChecks, [SEED, ...EXTRA_SEEDS]),
+    ).toEqual([])
   })
 
   test('the skeleton fails each new check', async () => {
-    const found = await findFailures(await skeleton(number), now, [SEED])
-    expect(found.map((each) => each.split(':')[0])).toEqual(now.map(({ promise }) => promise))
+    const failures = await findFailures(await skeleton(number), currentChecks, [SEED])
+    expect(failures.map((each) => each.split(':')[0])).toEqual(
+      currentChecks.map(({ promise }) => promise),
+    )
   })
 
   test('the production node passes the applicable checks', async () => {

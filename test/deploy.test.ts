@@ -47,7 +47,7 @@ async function loadAgentConfiguration(
 /** Returns the first capture group of every match in a Helm template. */
 function findInTemplate(template: string, pattern: RegExp): string[] {
   const text = read(`deploy/helm/templates/${template}`)
-  return [...text.matchAll(pattern)].map(([, found = '']) => found)
+  return [...text.matchAll(pattern)].map(([, group = '']) => group)
 }
 
 test('the Helm chart uses only existing settings, variables, routes and commands', () => {
@@ -64,36 +64,36 @@ test('the Helm chart uses only existing settings, variables, routes and commands
   expect(names.map(environmentName)).toEqual(expect.arrayContaining(variables))
   expect(read('deploy/helm/templates/_helpers.tpl')).toContain(`name: ${TOKEN_VARIABLE},`)
   expect(Object.keys(declared)).toEqual(expect.arrayContaining(routes.map((path) => `GET ${path}`)))
-  const known = buildProgram(new FakeContext()).commands.filter((each) =>
+  const usedCommands = buildProgram(new FakeContext()).commands.filter((each) =>
     ['lock', 'drain', 'agent'].includes(each.name()),
   )
-  expect(known.map((each) => each.name())).toEqual(expect.arrayContaining(commands))
-  const options = known.flatMap((each) => each.options.map(({ long }) => long))
+  expect(usedCommands.map((each) => each.name())).toEqual(expect.arrayContaining(commands))
+  const options = usedCommands.flatMap((each) => each.options.map(({ long }) => long))
   expect(options).toEqual(expect.arrayContaining(flags))
 })
 
 describe('the Helm hook that adapts the ring to the pods', () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-ring-'))
   afterAll(() => rmSync(folder, { recursive: true }))
-  const node = (name: string, more = {}) => ({
+  const createNode = (name: string, extra = {}) => ({
     name,
     hostId: `id-${name}`,
     liveness: 'up',
     state: 'normal',
     dc: 'dc1',
     rack: name.split('-')[1],
-    ...more,
+    ...extra,
   })
   /**
    * Runs the chart's ring.mjs hook against a fake `murmur` CLI.
    * @param api the only URL at which the fake agents respond
    */
-  const run = (
+  const runHook = (
     { epoch, nodes, api = 'http://it' }: { epoch: number | null; nodes: object[]; api?: string },
     args: readonly string[],
     running: Readonly<Record<string, string>> = {},
-  ): { code: number | null; asked: string; why: string } => {
-    const callLog = join(folder, 'said')
+  ): { code: number | null; calls: string; stderr: string } => {
+    const callLog = join(folder, 'calls.log')
     const status = JSON.stringify({ cluster: 'murmur', epoch, nodes })
     const keyspaces = [{ name: 'shop', replication: 'NetworkTopologyStrategy {dc0=1, dc1=2}' }]
     const fakeCli = `#!/bin/sh\n[ $MURMUR_API = ${api} ] || exit 1
@@ -108,61 +108,68 @@ describe('the Helm hook that adapts the ring to the pods', () => {
     const path = { PATH: `${folder}:/usr/bin:/bin`, PAUSE_MS: '1', TMPDIR: folder }
     const env = { ...path, MURMUR_API: 'http://it', ...running }
     const ring = [process.execPath, 'deploy/helm/ring.mjs', ...args] as const
-    const ended = spawnSync(ring[0], ring.slice(1), { env, encoding: 'utf8' })
-    return { code: ended.status, asked: read(callLog), why: ended.stderr }
+    const result = spawnSync(ring[0], ring.slice(1), { env, encoding: 'utf8' })
+    return { code: result.status, calls: read(callLog), stderr: result.stderr }
   }
   const nodes = [
-    node('it-r1-0'),
-    node('it-r1-1'),
-    node('it-r2-0', { state: 'left' }),
-    node('other-0'),
+    createNode('it-r1-0'),
+    createNode('it-r1-1'),
+    createNode('it-r2-0', { state: 'left' }),
+    createNode('other-0'),
   ]
   const pods = ['it-', 'it-r1-0']
   const shrink = ['shrink', ...pods]
-  const two = { RUNNING_PODS: 'it-r1-0 it-r1-1' }
+  const twoPods = { RUNNING_PODS: 'it-r1-0 it-r1-1' }
 
   test('bootstraps the ring once all pods are up, unless it already exists', () => {
-    const found = ['found', ...pods]
-    expect(run({ epoch: null, nodes }, found)).toMatchObject({ code: 0, asked: 'cluster found\n' })
-    expect(run({ epoch: 3, nodes }, found)).toMatchObject({ code: 0, asked: '' })
+    const bootstrap = ['found', ...pods]
+    expect(runHook({ epoch: null, nodes }, bootstrap)).toMatchObject({
+      code: 0,
+      calls: 'cluster found\n',
+    })
+    expect(runHook({ epoch: 3, nodes }, bootstrap)).toMatchObject({ code: 0, calls: '' })
   })
 
   test('decommissions departing pods first, using the API URL of the running release', () => {
-    const asked = 'decommission id-it-r1-1 --wait\n'
-    expect(run({ epoch: 3, nodes }, shrink)).toMatchObject({ code: 0, asked })
+    const calls = 'decommission id-it-r1-1 --wait\n'
+    expect(runHook({ epoch: 3, nodes }, shrink)).toMatchObject({ code: 0, calls })
     const secure = { epoch: 3, nodes, api: 'https://it' }
-    const running = { ...two, RUNNING_API: 'https://it' }
-    expect(run(secure, shrink, running)).toMatchObject({ code: 0, asked })
+    const running = { ...twoPods, RUNNING_API: 'https://it' }
+    expect(runHook(secure, shrink, running)).toMatchObject({ code: 0, calls })
   })
 
   test('ignores nodes of another Helm release', () => {
-    const others = [node('it-west-r1-0'), node('it-west-r1-1')]
-    const all = { epoch: 3, nodes: [...nodes, ...others] }
-    const asked = 'decommission id-it-r1-1 --wait\n'
-    expect(run(all, shrink, two)).toMatchObject({ code: 0, asked })
+    const others = [createNode('it-west-r1-0'), createNode('it-west-r1-1')]
+    const status = { epoch: 3, nodes: [...nodes, ...others] }
+    const calls = 'decommission id-it-r1-1 --wait\n'
+    expect(runHook(status, shrink, twoPods)).toMatchObject({ code: 0, calls })
     // A pod that was added by manual scaling is decommissioned too.
-    expect(run(all, shrink, { RUNNING_PODS: 'it-r1-0' })).toMatchObject({ code: 0, asked })
+    expect(runHook(status, shrink, { RUNNING_PODS: 'it-r1-0' })).toMatchObject({ code: 0, calls })
   })
 
   test.each<[string, object[], RegExp]>([
     [
       'the dry run rejects a departing node',
-      [node('it-r1-1'), node('it-r2-0', { hostId: 'needed' })],
+      [createNode('it-r1-1'), createNode('it-r2-0', { hostId: 'needed' })],
       /Cannot decommission it-r2-0:/,
     ],
     [
       'too few would remain for the replication factor',
-      [node('it-r2-0'), node('it-r2-1')],
+      [createNode('it-r2-0'), createNode('it-r2-1')],
       /it-r2-0, it-r2-1: .* replication factor 2/,
     ],
     [
       'a departing node is down',
-      [node('it-r1-1'), node('it-r2-0', { liveness: 'down' })],
+      [createNode('it-r1-1'), createNode('it-r2-0', { liveness: 'down' })],
       /murmur remove it-r2-0/,
     ],
-  ])('decommissions no node if %s', (_, more, why) => {
-    const all = { epoch: 3, nodes: [node('it-r1-0'), ...more] }
-    expect(run(all, shrink)).toEqual({ code: 1, asked: '', why: expect.stringMatching(why) })
+  ])('decommissions no node if %s', (_, extra, expectedError) => {
+    const status = { epoch: 3, nodes: [createNode('it-r1-0'), ...extra] }
+    expect(runHook(status, shrink)).toEqual({
+      code: 1,
+      calls: '',
+      stderr: expect.stringMatching(expectedError),
+    })
   })
 
   test.each<[object, RegExp]>([
@@ -172,16 +179,19 @@ describe('the Helm hook that adapts the ring to the pods', () => {
       { cluster: 'murmur', keyring: '/etc/murmur/secret/none' },
       /\/etc\/murmur\/secret\/none .*Secret/,
     ],
-  ])('decommissions no node with the invalid settings %j', (settings, why) => {
-    const ended = run({ epoch: 3, nodes }, shrink, { SETTINGS: JSON.stringify(settings) })
-    expect(ended).toEqual({ code: 1, asked: '', why: expect.stringMatching(why) })
+  ])('decommissions no node with the invalid settings %j', (settings, expectedError) => {
+    const result = runHook({ epoch: 3, nodes }, shrink, { SETTINGS: JSON.stringify(settings) })
+    expect(result).toEqual({ code: 1, calls: '', stderr: expect.stringMatching(expectedError) })
   })
 
   test('allows an upgrade while the agents are down, unless it removes pods', () => {
-    const dead = { epoch: 3, nodes, api: 'nowhere' }
-    expect(run(dead, shrink, { RUNNING_PODS: 'it-r1-0' })).toMatchObject({ code: 0, asked: '' })
-    const refused = { code: 1, asked: '', why: expect.stringMatching(/it-r1-1: .* --no-hooks/) }
-    expect(run(dead, shrink, two)).toMatchObject(refused)
+    const unreachable = { epoch: 3, nodes, api: 'nowhere' }
+    expect(runHook(unreachable, shrink, { RUNNING_PODS: 'it-r1-0' })).toMatchObject({
+      code: 0,
+      calls: '',
+    })
+    const failure = { code: 1, calls: '', stderr: expect.stringMatching(/it-r1-1: .* --no-hooks/) }
+    expect(runHook(unreachable, shrink, twoPods)).toMatchObject(failure)
   })
 })
 
@@ -200,18 +210,18 @@ test('volumes are retained by default when pods are scaled down', () => {
 
 test('a recreated pod wipes its volume only if its node had left the ring', () => {
   const volume = mkdtempSync(join(tmpdir(), 'murmur-volume-'))
-  const [renew = ''] = findInTemplate('racks.yaml', /- (cd \/var\/lib\/murmur; .*)/g)
-  const begin = (): readonly string[] => {
-    const command = renew.replace('/var/lib/murmur', volume)
+  const [initScript = ''] = findInTemplate('racks.yaml', /- (cd \/var\/lib\/murmur; .*)/g)
+  const runInitScript = (): readonly string[] => {
+    const command = initScript.replace('/var/lib/murmur', volume)
     expect(spawnSync('sh', ['-ec', command]).status).toBe(0)
     return readdirSync(volume, { recursive: true, encoding: 'utf8' }).sort()
   }
   mkdirSync(join(volume, 'node'))
   writeFileSync(join(volume, 'node/witness.json'), '')
-  expect(begin()).toEqual(['node', 'node/witness.json'])
+  expect(runInitScript()).toEqual(['node', 'node/witness.json'])
   writeFileSync(join(volume, 'node/left'), '')
-  expect(begin()).toEqual([])
-  expect(begin()).toEqual([])
+  expect(runInitScript()).toEqual([])
+  expect(runInitScript()).toEqual([])
   rmSync(volume, { recursive: true })
 })
 
@@ -246,8 +256,8 @@ test("the image's health check works with the API disabled", async () => {
   const env = { ...process.env, MURMUR_HEALTH_FILE: healthFile }
   const isHealthy = (): boolean => spawnSync('sh', ['-c', check], { env }).status === 0
   expect(isHealthy()).toBe(false)
-  const own = { bind: '127.0.0.1:0', api: 'off', dataDir: join(folder, 'data'), healthFile }
-  const agent = await runAgent(configurationOf(own))
+  const settings = { bind: '127.0.0.1:0', api: 'off', dataDir: join(folder, 'data'), healthFile }
+  const agent = await runAgent(configurationOf(settings))
   await until(isHealthy)
   const past = Date.now() / 1000 - 60
   utimesSync(healthFile, past, past)
@@ -271,8 +281,10 @@ test('Compose and systemd use the same stop timeout', () => {
 })
 
 test('the systemd unit does not restart an agent after a permanent error or a requested exit', async () => {
-  const lasting = ['api.open', 'self.banned', 'identity.conflict', 'data.foreign'].map(getExitCode)
-  expect(readSystemdUnit().get('RestartPreventExitStatus')).toBe(lasting.join(' '))
+  const permanentCodes = ['api.open', 'self.banned', 'identity.conflict', 'data.foreign'].map(
+    getExitCode,
+  )
+  expect(readSystemdUnit().get('RestartPreventExitStatus')).toBe(permanentCodes.join(' '))
   expect(readSystemdUnit().get('SuccessExitStatus')).toBe(
     Object.values(SIGNAL_EXIT_CODES).sort().join(' '),
   )

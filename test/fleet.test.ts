@@ -11,7 +11,7 @@ import { join } from 'node:path'
 
 const HOSTS = ['db1', 'db2', 'db3']
 const base = mkdtempSync(join(tmpdir(), 'murmur-fleet-'))
-const callLog = join(base, 'said')
+const callLog = join(base, 'calls.log')
 
 const writeScript = (path: string, ...lines: readonly string[]): void =>
   writeFileSync(join(base, path), `#!/bin/sh\n${lines.join('\n')}\n`, { mode: 0o755 })
@@ -29,7 +29,7 @@ beforeAll(() => {
     "  'agent --config') echo '  cluster       orders'; echo '  listens at    0.0.0.0:7946, UDP and TCP'",
     "    echo '  API           127.0.0.1:7980' ;;",
     '  \'cluster code\') echo "code $*" ;;',
-    `  'info --json') [ ! -e ${base}/mute ] || exit 1; [ -e ${base}/ring ] || echo '  "epoch": null,' ;;`,
+    `  'info --json') [ ! -e ${base}/unresponsive ] || exit 1; [ -e ${base}/ring ] || echo '  "epoch": null,' ;;`,
     `  'cluster found') touch ${base}/ring ;;`,
     `  'drain --check') [ "$(cat ${base}/busy)" != "$HOST" ] ;;`,
     'esac',
@@ -104,7 +104,7 @@ const readDrainsAndRestarts = (): readonly string[] =>
 
 const canMount = spawnSync('unshare', ['--map-root-user', '--mount', 'true']).status === 0
 const describeIfAvailable = canMount ? describe : describe.skip
-describeIfAvailable(`fleet.sh${canMount ? '' : ': mounts of its own are missing'}`, () => {
+describeIfAvailable(`fleet.sh${canMount ? '' : ': mount namespaces are unavailable'}`, () => {
   test('bootstraps a cluster host by host with a join code, and is idempotent', () => {
     const plan = runFleet('1.0', '--new', '--dry-run')
     expect(plan).toEqual({
@@ -116,11 +116,11 @@ describeIfAvailable(`fleet.sh${canMount ? '' : ': mounts of its own are missing'
     expect(existsSync(join(base, 'db1/opt/murmur'))).toBe(false)
     expect(existsSync(join(base, 'fleet/join'))).toBe(false)
 
-    const begun = {
+    const bootstrapped = {
       code: 0,
       out: expect.stringMatching(/db3: running 1.0\ndb1: bootstrapped the ring\n$/),
     }
-    expect(runFleet('1.0', '--new')).toMatchObject(begun)
+    expect(runFleet('1.0', '--new')).toMatchObject(bootstrapped)
     expect(readDrainsAndRestarts()).toEqual(HOSTS.map((host) => `${host} restarts`))
     expect(readFileSync(join(base, 'db2/etc/murmur/agent.yaml'), 'utf8')).toBe(
       'cluster: orders\nrack: r2\nseeds: db1:7946\njoin: /etc/murmur/join\n',
@@ -133,8 +133,8 @@ describeIfAvailable(`fleet.sh${canMount ? '' : ': mounts of its own are missing'
     expect(readFileSync(join(base, 'db2/etc/murmur/join'), 'utf8')).toBe(code)
     expect(statSync(join(base, 'db2/etc/murmur/join')).mode & 0o777).toBe(0o600)
 
-    const again = runFleet('1.0', '--new')
-    expect(again).toEqual({
+    const secondRun = runFleet('1.0', '--new')
+    expect(secondRun).toEqual({
       code: 0,
       out: HOSTS.map((host) => `${host}: up to date\n`).join(''),
     })
@@ -183,19 +183,22 @@ describeIfAvailable(`fleet.sh${canMount ? '' : ': mounts of its own are missing'
   })
 
   test('changes nothing on a host after the SSH connection drops', () => {
-    const settings = (): string => readFileSync(join(base, 'db1/etc/murmur/agent.yaml'), 'utf8')
-    const before = settings()
+    const readSettings = (): string => readFileSync(join(base, 'db1/etc/murmur/agent.yaml'), 'utf8')
+    const before = readSettings()
     appendFileSync(join(base, 'fleet/agent.yaml'), '\napi: 127.0.0.1:7999')
     writeFileSync(join(base, 'gone'), 'db1')
     expect(runFleet('2.0').code).toBe(1)
-    expect([settings(), readDrainsAndRestarts()]).toEqual([before, ['db1 murmur drain --check']])
+    expect([readSettings(), readDrainsAndRestarts()]).toEqual([
+      before,
+      ['db1 murmur drain --check'],
+    ])
   })
 
   test('reports an error if it cannot bootstrap the ring', () => {
-    writeFileSync(join(base, 'mute'), '')
+    writeFileSync(join(base, 'unresponsive'), '')
     const { code, out } = runFleet('2.0', '--new')
     expect([code, out]).toEqual([1, expect.stringContaining('db1: cannot query the agent')])
-    rmSync(join(base, 'mute'))
+    rmSync(join(base, 'unresponsive'))
   })
 
   test.each([[['--wat']], [['--wait', 'long']], [['a', 'b']]])(

@@ -120,13 +120,15 @@ test('every rule detects its planted violation and nothing else', () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-layers-'))
   try {
     writeFixtureProject(folder)
-    const found = findLayerViolations(collectImports(folder)).map((violation) =>
+    const violations = findLayerViolations(collectImports(folder)).map((violation) =>
       violation.replace(/ -> .*/, ''),
     )
     const expected = planted.flatMap(([file, , rules]) => rules.map((rule) => `${rule}: ${file}`))
-    expect(found.sort()).toEqual(expected.sort())
-    const same = leaves.map(([file]) => file).filter((file) => /^(src|simulations)/.test(file))
-    expect(findDuplicateTypeNames(folder)).toEqual([`X: ${same.sort().join(', ')}`])
+    expect(violations.sort()).toEqual(expected.sort())
+    const filesWithTypeX = leaves
+      .map(([file]) => file)
+      .filter((file) => /^(src|simulations)/.test(file))
+    expect(findDuplicateTypeNames(folder)).toEqual([`X: ${filesWithTypeX.sort().join(', ')}`])
   } finally {
     rmSync(folder, { recursive: true })
   }

@@ -248,19 +248,20 @@ export function findLayerViolations(imports: readonly Import[]): string[] {
 
 /** Reports each import cycle once. To fix a cycle, merge the files or extract the shared code. */
 function findImportCycles(imports: readonly Import[]): string[][] {
-  const next = new Map<string, string[]>()
-  for (const { from, to } of imports) next.set(from, [...(next.get(from) ?? []), to])
-  const done = new Set<string>()
-  const found: string[][] = []
+  const importsByFile = new Map<string, string[]>()
+  for (const { from, to } of imports)
+    importsByFile.set(from, [...(importsByFile.get(from) ?? []), to])
+  const visited = new Set<string>()
+  const cycles: string[][] = []
   const visit = (path: string, stack: readonly string[]): void => {
-    const at = stack.indexOf(path)
-    if (at >= 0) found.push([...stack.slice(at), path])
-    if (at >= 0 || done.has(path)) return
-    for (const to of next.get(path) ?? []) visit(to, [...stack, path])
-    done.add(path)
+    const index = stack.indexOf(path)
+    if (index >= 0) cycles.push([...stack.slice(index), path])
+    if (index >= 0 || visited.has(path)) return
+    for (const to of importsByFile.get(path) ?? []) visit(to, [...stack, path])
+    visited.add(path)
   }
-  for (const path of next.keys()) visit(path, [])
-  return found
+  for (const path of importsByFile.keys()) visit(path, [])
+  return cycles
 }
 
 const EXPORTED_TYPE = /^export (?:abstract )?(?:interface|type|class|enum) (\w+)/gm

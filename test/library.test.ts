@@ -7,8 +7,10 @@ import { buildLibrary } from './built.js'
 import { DECLARATION_FILES } from './examples/entry-points.js'
 
 /** Sample programs, each with its expected compiler error, or undefined if it must compile. */
-const PROGRAMS: Readonly<Record<string, readonly [text: string, says: RegExp | undefined]>> = {
-  'settings as they are written': [
+const PROGRAMS: Readonly<
+  Record<string, readonly [text: string, expectedError: RegExp | undefined]>
+> = {
+  'settings with their own types': [
     `configurationOf({ name: 'a', seeds: ['b:1'], tokens: 8, kv: true, profile: 'wan' })`,
     undefined,
   ],
@@ -21,7 +23,7 @@ const PROGRAMS: Readonly<Record<string, readonly [text: string, says: RegExp | u
      configurationOf({ name: env['NAME'], tokens: env['TOKENS'], profile: env['PROFILE'] ?? 'lan' })`,
     undefined,
   ],
-  'settings that are known when it runs': [
+  'settings that are known only at run time': [
     `declare const given: Readonly<Record<string, unknown>>
      configurationOf(given)
      configurationOf({ ...given, api: 'off' })
@@ -50,8 +52,8 @@ const PROGRAMS: Readonly<Record<string, readonly [text: string, says: RegExp | u
     undefined,
   ],
   'events as a union': [
-    `export function sizeOf(said: AgentEvent): number {
-       return said.event === 'view.changed' ? said.details.size : 0
+    `export function sizeOf(received: AgentEvent): number {
+       return received.event === 'view.changed' ? received.details.size : 0
      }`,
     undefined,
   ],
@@ -91,7 +93,7 @@ const PROGRAMS: Readonly<Record<string, readonly [text: string, says: RegExp | u
      export const agents = [first, second].map((log) => runAgent(configurationOf({}), { log }))`,
     undefined,
   ],
-  'what is no logger': [
+  'an object that is not a logger': [
     `runAgent(configurationOf({}), { log: { info: 'text' } })`,
     /is not assignable/,
   ],
@@ -113,10 +115,10 @@ const PROGRAMS: Readonly<Record<string, readonly [text: string, says: RegExp | u
   'a program of release 0.1.0': [
     `declare const agent: Agent
      const until = (name: string): Promise<Announcement> => new Promise((resolve) => {
-       const end = agent.subscribe((said) => {
-         if (said.event !== name || said.details['size'] === 0) return
+       const end = agent.subscribe((received) => {
+         if (received.event !== name || received.details['size'] === 0) return
          end()
-         resolve(said)
+         resolve(received)
        })
      })
      agent.subscribe(({ event }) => event === 'an.event.of.mine')
@@ -160,13 +162,15 @@ describe("the library's type declarations", () => {
     const getSourceFile = host.getSourceFile.bind(host)
     const fileExists = host.fileExists.bind(host)
     host.fileExists = (path) => texts.has(path) || fileExists(path)
-    host.getSourceFile = (path, how) => {
+    host.getSourceFile = (path, languageVersion) => {
       const text = texts.get(path)
-      return text === undefined ? getSourceFile(path, how) : ts.createSourceFile(path, text, how)
+      return text === undefined
+        ? getSourceFile(path, languageVersion)
+        : ts.createSourceFile(path, text, languageVersion)
     }
-    const given = { ...options, noUnusedLocals: false }
+    const compilerOptions = { ...options, noUnusedLocals: false }
     const entryPoints = DECLARATION_FILES.map((path) => resolve(path))
-    program = ts.createProgram([...texts.keys(), ...entryPoints], given, host)
+    program = ts.createProgram([...texts.keys(), ...entryPoints], compilerOptions, host)
   })
 
   const getTypeErrors = (name: string): string[] =>
@@ -187,11 +191,11 @@ describe("the library's type declarations", () => {
   test('document every setting with its default', () => {
     const checker = program.getTypeChecker()
     const source = program.getSourceFile(resolve('dist/agent/configuration/agent-settings.d.ts'))
-    const given = source?.statements
+    const settingsType = source?.statements
       .filter((each) => ts.isTypeAliasDeclaration(each))
       .find(({ name }) => name.text === 'AgentSettings')
     const settings =
-      given === undefined ? [] : checker.getTypeAtLocation(given.name).getProperties()
+      settingsType === undefined ? [] : checker.getTypeAtLocation(settingsType.name).getProperties()
     const docs = settings.map((each) => [
       each.name,
       ts.displayPartsToString(each.getDocumentationComment(checker)),
@@ -232,8 +236,8 @@ describe("the library's type declarations", () => {
     const exported = module === undefined ? [] : checker.getExportsOfModule(module)
     const undocumented = exported.filter((each) => {
       const isAlias = (each.flags & ts.SymbolFlags.Alias) !== 0
-      const meant = isAlias ? checker.getAliasedSymbol(each) : each
-      return meant.getDocumentationComment(checker).length === 0
+      const target = isAlias ? checker.getAliasedSymbol(each) : each
+      return target.getDocumentationComment(checker).length === 0
     })
     expect(exported.length).toBeGreaterThan(path === './dist/index.d.ts' ? 100 : 0)
     expect(undocumented.map(({ name }) => name)).toEqual([])

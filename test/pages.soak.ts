@@ -43,8 +43,8 @@ const PAGES = [
   ),
 ]
 const VIEWPORTS = [
-  { look: 'on a phone', width: 390, height: 844, theme: 'light' },
-  { look: 'in the dark', width: 1200, height: 900, theme: 'navy' },
+  { name: 'on a phone', width: 390, height: 844, theme: 'light' },
+  { name: 'in dark mode', width: 1200, height: 900, theme: 'navy' },
 ] as const
 
 const CONTENT_TYPES: Readonly<Record<string, string>> = {
@@ -73,7 +73,7 @@ describeIfAvailable(
     let output = ''
     let server: Server
     let browser: Browser
-    let home = ''
+    let baseUrl = ''
 
     beforeAll(async () => {
       folder = mkdtempSync(join(tmpdir(), 'murmur-book-'))
@@ -90,7 +90,7 @@ describeIfAvailable(
       await bundleExerciseWorker(folder)
       server = await serve(folder)
       const address = server.address()
-      home = `http://127.0.0.1:${typeof address === 'object' ? (address?.port ?? 0) : 0}`
+      baseUrl = `http://127.0.0.1:${typeof address === 'object' ? (address?.port ?? 0) : 0}`
       const executablePath = assertDefined(browserPath, 'a browser')
       browser = await chromium.launch({
         executablePath,
@@ -127,7 +127,7 @@ describeIfAvailable(
 
     test('show the outputs and tables of Part I without overflow at every width', async () => {
       const page = await newPage()
-      const cut: string[] = []
+      const overflowing: string[] = []
       const firstPart = readdirSync(folder)
         .filter((each) => PART_ONE.test(each) && each.endsWith('.html'))
         .sort()
@@ -135,14 +135,14 @@ describeIfAvailable(
       for (const name of sample(firstPart, firstPart.slice(0, 3))) {
         // Load at phone width, because a wide page opens the sidebar, which then stays open.
         await page.setViewportSize(VIEWPORTS[0])
-        await page.goto(`${home}/${name}`)
-        for (const { look, width, height } of VIEWPORTS) {
+        await page.goto(`${baseUrl}/${name}`)
+        for (const { name: viewportName, width, height } of VIEWPORTS) {
           await page.setViewportSize({ width, height })
           const found = v.parse(v.array(v.string()), await page.evaluate(FIND_OVERFLOW_SCRIPT))
-          cut.push(...found.map((words) => `${name} ${look}: ${words}`))
+          overflowing.push(...found.map((excerpt) => `${name} ${viewportName}: ${excerpt}`))
         }
       }
-      expect(cut).toEqual([])
+      expect(overflowing).toEqual([])
       await page.close()
     })
 
@@ -150,7 +150,7 @@ describeIfAvailable(
       expect(findBrokenLinks(folder)).toEqual([])
     })
 
-    describe.each(VIEWPORTS)('$look', ({ width, height, theme }) => {
+    describe.each(VIEWPORTS)('$name', ({ width, height, theme }) => {
       let page: Page
       /** Script errors on the current page. */
       let errors: string[] = []
@@ -169,10 +169,12 @@ describeIfAvailable(
         '%s has no accessibility violations, overflow or script errors',
         async (name) => {
           errors = []
-          await page.goto(`${home}/${name}`)
+          await page.goto(`${baseUrl}/${name}`)
           expect(await findAxeViolations(page, sample(true, name === pages[0]))).toEqual([])
-          const beyond = await page.evaluate('document.documentElement.scrollWidth - innerWidth')
-          expect(beyond).toBe(0)
+          const overflowPx = await page.evaluate(
+            'document.documentElement.scrollWidth - innerWidth',
+          )
+          expect(overflowPx).toBe(0)
           expect(errors).toEqual([])
         },
       )
@@ -181,7 +183,7 @@ describeIfAvailable(
     test('the epidemic figure spreads an infection to all live nodes', async () => {
       const page = await newPage()
       await page.clock.install()
-      await page.goto(`${home}/03-epidemics.html`)
+      await page.goto(`${baseUrl}/03-epidemics.html`)
       await page.getByRole('button', { name: 'Kill a third' }).click()
       await page.getByRole('button', { name: 'Start an infection' }).click()
       await page.clock.runFor(60_000)
@@ -198,7 +200,7 @@ describeIfAvailable(
 
     test('the phi curve follows its sliders', async () => {
       const page = await newPage()
-      await page.goto(`${home}/04-suspecting-the-dead.html`)
+      await page.goto(`${baseUrl}/04-suspecting-the-dead.html`)
       await page.getByText('1 false alarm; the death is noticed after').first().waitFor()
       await page.getByLabel('Silence allowed').fill('4000')
       await page.getByText('No false alarm').first().waitFor()
@@ -218,11 +220,11 @@ describeIfAvailable(
       afterAll(() => page.close())
 
       /** Locates an exercise's box, loading its page first if necessary. */
-      async function openExercise(change: typeof first, on = page): Promise<Locator> {
+      async function openExercise(change: typeof first, target = page): Promise<Locator> {
         const address = pathToFileURL(join(folder, change.page.replace(/md$/, 'html'))).href
-        if (on.url() !== address) await on.goto(address)
-        const beside = changes.filter((each) => each.page === change.page)
-        return on.locator('.change').nth(beside.indexOf(change))
+        if (target.url() !== address) await target.goto(address)
+        const changesOnPage = changes.filter((each) => each.page === change.page)
+        return target.locator('.change').nth(changesOnPage.indexOf(change))
       }
 
       /** Runs an exercise with the keyboard shortcut and returns the final status message. */
@@ -281,8 +283,8 @@ describeIfAvailable(
           ],
           [],
         ),
-      ])('%s produces an explanatory status message', async (_, lines, sentence) => {
-        expect(await runExercise(await openExercise(first), lines)).toMatch(sentence)
+      ])('%s produces an explanatory status message', async (_, lines, expected) => {
+        expect(await runExercise(await openExercise(first), lines)).toMatch(expected)
       })
 
       test('runs the original code and shows the result next to the prediction', async () => {
@@ -298,35 +300,35 @@ describeIfAvailable(
       if (!soaking) return
 
       test('a runaway computation can be stopped by the button, and otherwise times out', async () => {
-        const own = await newPage()
-        await own.clock.install()
-        const box = await openExercise(first, own)
+        const ownPage = await newPage()
+        await ownPage.clock.install()
+        const box = await openExercise(first, ownPage)
         await box.getByLabel('Replacement').fill('const f = (n) => n && f(n - 1) + f(n - 1); f(99)')
-        const begun = own.waitForEvent('worker')
+        const firstWorker = ownPage.waitForEvent('worker')
         await box.getByRole('button', { name: 'Run' }).click()
-        await begun
+        await firstWorker
         await box.getByRole('button', { name: 'Stop' }).press('Enter')
         await box.getByText('You have stopped the run.').waitFor()
-        const started = own.waitForEvent('worker')
+        const started = ownPage.waitForEvent('worker')
         await box.getByRole('button', { name: 'Run' }).click()
         const ended = (await started).waitForEvent('close')
-        await own.clock.runFor(90_000)
+        await ownPage.clock.runFor(90_000)
         await box.getByText('No end after 90 s').waitFor()
         await ended
-        await own.close()
+        await ownPage.close()
       })
 
       test.each([
         ['without JavaScript', { javaScriptEnabled: false }, 'screen'],
         ['in print', {}, 'print'],
       ] as const)('%s, shows only the diff and its command', async (_, options, media) => {
-        const own = await newPage(options)
-        await own.emulateMedia({ media })
-        const text = await (await openExercise(first, own)).innerText()
+        const ownPage = await newPage(options)
+        await ownPage.emulateMedia({ media })
+        const text = await (await openExercise(first, ownPage)).innerText()
         expect(text).toContain(`--- ${first.path}`)
         expect(text).toContain('node scripts/lesson.mjs opinions')
         expect(text).not.toMatch(/Your prediction|Replacement/)
-        await own.close()
+        await ownPage.close()
       })
     })
   },
@@ -335,12 +337,15 @@ describeIfAvailable(
 /**
  * Returns the accessibility violations that axe finds, each with its rule and elements.
  *
- * @param coloured whether to check colour contrast, which is slower than all other rules together
+ * @param checksContrast whether to check colour contrast, the slowest rule by far
  */
-async function findAxeViolations(page: Page, coloured: boolean): Promise<unknown> {
+async function findAxeViolations(page: Page, checksContrast: boolean): Promise<unknown> {
   await page.evaluate(axe)
-  const how = { resultTypes: ['violations'], rules: { 'color-contrast': { enabled: coloured } } }
-  return page.evaluate(`axe.run(${JSON.stringify(how)}).then(({ violations }) =>
+  const options = {
+    resultTypes: ['violations'],
+    rules: { 'color-contrast': { enabled: checksContrast } },
+  }
+  return page.evaluate(`axe.run(${JSON.stringify(options)}).then(({ violations }) =>
     violations.map(({ id, nodes }) => id + ': ' + nodes.map(({ html }) => html.slice(0, 120)).join(' | ')))`)
 }
 

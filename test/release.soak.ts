@@ -56,9 +56,9 @@ beforeAll(async () => {
   mkdirSync(join(node, 'bin'), { recursive: true })
   writeFileSync(join(node, 'LICENSE'), '')
   copyFileSync(process.execPath, join(node, 'bin/node'))
-  const more = ['systemd', 'systemd-sysv', 'dbus'].join()
-  const made = ['--variant=minbase', `--include=${more}`, 'bookworm', root]
-  execFileSync('debootstrap', made, { stdio: 'ignore' })
+  const extraPackages = ['systemd', 'systemd-sysv', 'dbus'].join()
+  const bootstrapArgs = ['--variant=minbase', `--include=${extraPackages}`, 'bookworm', root]
+  execFileSync('debootstrap', bootstrapArgs, { stdio: 'ignore' })
   for (const version of ['1.0.0', '1.0.1'])
     execFileSync('python3', ['scripts/linux.py', content, node, folder, version, 'x64'])
   for (const name of ['murmur_1.0.0_amd64.deb', 'murmur_1.0.1_amd64.deb'])

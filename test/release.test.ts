@@ -20,7 +20,7 @@ import { dirname, join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-files-'))
-const outputDir = join(folder, 'made')
+const outputDir = join(folder, 'artifacts')
 const LEVELDB_PREBUILDS = 'node_modules/classic-level/prebuilds'
 
 function writeFixture(path: string, text: string): void {
@@ -54,11 +54,11 @@ function buildArtifacts(TZ: string): ReadonlyMap<string, Buffer> {
 /** Splits a .deb into its members. Each has a 60-byte header with its name and size. */
 function parseArArchive(deb: Buffer): ReadonlyMap<string, Buffer> {
   const members = new Map<string, Buffer>()
-  for (let at = '!<arch>\n'.length; at < deb.length;) {
-    const head = deb.toString('latin1', at, at + 60)
+  for (let offset = '!<arch>\n'.length; offset < deb.length;) {
+    const head = deb.toString('latin1', offset, offset + 60)
     const size = Number(head.slice(48, 58))
-    members.set(head.slice(0, 16).trim(), deb.subarray(at + 60, at + 60 + size))
-    at += 60 + size + (size % 2)
+    members.set(head.slice(0, 16).trim(), deb.subarray(offset + 60, offset + 60 + size))
+    offset += 60 + size + (size % 2)
   }
   return members
 }
@@ -69,10 +69,10 @@ beforeAll(() => {
   writeFixture('content/package.json', '{ "type": "module" }')
   writeFixture('content/dist/murmur.js', 'console.log(process.argv.slice(2), process.env.OWN)')
   writeFixture('content/dist/murmur.d.ts', '')
-  for (const kind of ['linux-x64', 'linux-arm64', 'win32-x64'])
-    writeFixture(`content/${LEVELDB_PREBUILDS}/${kind}/a`, '')
-  for (const kind of ['1', 'bash', 'zsh', 'fish'])
-    writeFixture(`content/share/murmur.${kind}`, kind)
+  for (const variant of ['linux-x64', 'linux-arm64', 'win32-x64'])
+    writeFixture(`content/${LEVELDB_PREBUILDS}/${variant}/a`, '')
+  for (const variant of ['1', 'bash', 'zsh', 'fish'])
+    writeFixture(`content/share/murmur.${variant}`, variant)
   for (const path of ['LICENSE', 'deploy', 'examples/agent.yaml'])
     cpSync(path, join(folder, 'content', path), { recursive: true })
   writeFixture('node/LICENSE', '')
@@ -111,15 +111,15 @@ testWithPython("the tarball's command uses the bundled Node, even through a syml
 testWithPython('the .deb contains the unit, the command and agent.yaml as a conffile', () => {
   const members = parseArArchive(readFileSync(join(outputDir, 'murmur_1.2.3_amd64.deb')))
   expect([...members.keys()]).toEqual(['debian-binary', 'control.tar.gz', 'data.tar.gz'])
-  const inside = (name: string): string =>
+  const readMember = (name: string): string =>
     gunzipSync(members.get(name) ?? Buffer.alloc(0)).toString('latin1')
-  expect(inside('control.tar.gz')).toContain('\0/etc/murmur/agent.yaml\n\0')
+  expect(readMember('control.tar.gz')).toContain('\0/etc/murmur/agent.yaml\n\0')
   for (const path of [
     'etc/murmur/agent.yaml',
     'usr/lib/systemd/system/murmur.service',
     'usr/bin/murmur',
   ])
-    expect(inside('data.tar.gz')).toContain(`\0./${path}\0`)
+    expect(readMember('data.tar.gz')).toContain(`\0./${path}\0`)
 })
 
 testWithPython(
@@ -143,10 +143,10 @@ testWithPython('the Linux wheel uses the bundled Node and has no dependencies', 
   execFileSync('python3', ['-m', 'zipfile', '--extract', wheel, site])
   // pip restores the executable bit, but zipfile does not.
   chmodSync(join(site, 'murmuration_cluster/bin/node'), 0o755)
-  const call = ['-c', 'import murmuration_cluster as m; m.main()', 'status']
-  expect(execFileSync('python3', call, { cwd: site, encoding: 'utf8' })).toBe(
+  const args = ['-c', 'import murmuration_cluster as m; m.main()', 'status']
+  expect(execFileSync('python3', args, { cwd: site, encoding: 'utf8' })).toBe(
     "[ 'status' ] its-own\n",
   )
-  const about = readFileSync(join(site, 'murmuration_cluster-1.2.3.dist-info/METADATA'), 'utf8')
-  expect(about).not.toContain('Requires-Dist')
+  const metadata = readFileSync(join(site, 'murmuration_cluster-1.2.3.dist-info/METADATA'), 'utf8')
+  expect(metadata).not.toContain('Requires-Dist')
 })

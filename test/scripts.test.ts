@@ -58,23 +58,30 @@ describe('the dependency installer', () => {
   const a = lock['node_modules/a']
 
   test.each([
-    ['everything', { ...lock }, null],
-    ['all but what is optional', { 'node_modules/a': a }, null],
-    ['nothing', null, 'none is installed yet'],
-    ['too little', { 'node_modules/b': lock['node_modules/b'] }, 'node_modules/a is missing'],
-    [
-      'another version',
-      { 'node_modules/a': { ...a, version: '1.0.1' } },
-      'node_modules/a is not the one of the lock file',
-    ],
-    [
-      'other content',
-      { 'node_modules/a': { ...a, integrity: 'sha512-x' } },
-      'node_modules/a is not the one of the lock file',
-    ],
-  ])('compares the lock file with an installation that has %s', (_, present, difference) => {
-    expect(findDifference(lock, present)).toBe(difference)
-  })
+    { scenario: 'everything', installed: { ...lock }, difference: null },
+    { scenario: 'all but what is optional', installed: { 'node_modules/a': a }, difference: null },
+    { scenario: 'nothing', installed: null, difference: 'none is installed yet' },
+    {
+      scenario: 'too little',
+      installed: { 'node_modules/b': lock['node_modules/b'] },
+      difference: 'node_modules/a is missing',
+    },
+    {
+      scenario: 'another version',
+      installed: { 'node_modules/a': { ...a, version: '1.0.1' } },
+      difference: 'node_modules/a is not the one of the lock file',
+    },
+    {
+      scenario: 'other content',
+      installed: { 'node_modules/a': { ...a, integrity: 'sha512-x' } },
+      difference: 'node_modules/a is not the one of the lock file',
+    },
+  ])(
+    'compares the lock file with an installation that has $scenario',
+    ({ installed, difference }) => {
+      expect(findDifference(lock, installed)).toBe(difference)
+    },
+  )
 
   test('the build script loads without any installed packages', () => {
     const folder = copyToTempDir('scripts', 'package.json')
@@ -87,14 +94,14 @@ describe('the dependency installer', () => {
   const testWithMounts = spawnSync('unshare', ['-rm', 'true']).status === 0 ? test : test.skip
   testWithMounts('works if node_modules is a mounted volume', () => {
     const folder = copyToTempDir('scripts', '.npmrc')
-    const own = { name: 'x', version: '1.0.0' }
-    const lock = { ...own, lockfileVersion: 3, packages: { '': own } }
-    writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...own, type: 'module' }))
+    const manifest = { name: 'x', version: '1.0.0' }
+    const lock = { ...manifest, lockfileVersion: 3, packages: { '': manifest } }
+    writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...manifest, type: 'module' }))
     writeFileSync(join(folder, 'package-lock.json'), JSON.stringify(lock))
     mkdirSync(join(folder, 'node_modules'))
     const install = "import('./scripts/install.mjs').then(({ install }) => install())"
-    const line = `mount -t tmpfs none node_modules && touch node_modules/old && node -e "${install}" && ls -A . node_modules`
-    const { stdout, status } = spawnSync('unshare', ['-rm', 'sh', '-c', line], {
+    const script = `mount -t tmpfs none node_modules && touch node_modules/old && node -e "${install}" && ls -A . node_modules`
+    const { stdout, status } = spawnSync('unshare', ['-rm', 'sh', '-c', script], {
       cwd: folder,
       encoding: 'utf8',
     })
@@ -109,8 +116,8 @@ describe('the dependency installer', () => {
       'node_modules/alias': { name: 'd', version: '2.0.0', integrity: 'sha512-d' },
       'node_modules/a/node_modules/inside': { version: '3.0.0' },
     }
-    const found = Object.values(withResolvedUrls(packages, 'https://example.org/npm/'))
-    expect(found.map(({ resolved }) => resolved)).toEqual([
+    const entries = Object.values(withResolvedUrls(packages, 'https://example.org/npm/'))
+    expect(entries.map(({ resolved }) => resolved)).toEqual([
       undefined,
       'https://example.org/npm/@b/c/-/c-1.0.0.tgz',
       'https://example.org/npm/d/-/d-2.0.0.tgz',
@@ -149,8 +156,10 @@ describe('the lock file', () => {
 
   test('lists the optional packages of every platform, as npm ci requires', () => {
     const known = new Set(packages.map(([path]) => path.replace(/^.*node_modules\//, '')))
-    const wanted = packages.flatMap(([, entry]) => Object.keys(entry.optionalDependencies ?? {}))
-    expect(wanted.length).toBeGreaterThan(10)
-    expect(wanted.filter((name) => !known.has(name))).toEqual([])
+    const optionalNames = packages.flatMap(([, entry]) =>
+      Object.keys(entry.optionalDependencies ?? {}),
+    )
+    expect(optionalNames.length).toBeGreaterThan(10)
+    expect(optionalNames.filter((name) => !known.has(name))).toEqual([])
   })
 })

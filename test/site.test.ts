@@ -25,22 +25,25 @@ test('the changelog has at most 10 KB', () => {
 })
 
 const mdbook = findMdbook(process.env)
-const withMdbook = mdbook === null ? test.skip : test
+const testWithMdbook = mdbook === null ? test.skip : test
 
-withMdbook('every link of the built manual leads to a page, heading or file (needs mdBook)', () => {
-  const site = mkdtempSync(join(tmpdir(), 'murmur-manual-'))
-  try {
-    buildManual(assertDefined(mdbook, 'mdBook'), site)
-    // `npm run site` adds the book and the library reference, which take too long to build here.
-    const isBookChapter = (link: string): boolean =>
-      existsSync(link.replace(/^.*\bbook\/(.+)\.html$/, 'book/src/$1.md'))
-    const broken = findBrokenLinks(site).filter((link) => !isBookChapter(link))
-    expect(broken.sort()).toEqual([
-      'companions.html: api/index.html',
-      'companions.html: book/index.html',
-      'index.html: book/index.html',
-    ])
-  } finally {
-    rmSync(site, { recursive: true })
-  }
-})
+testWithMdbook(
+  'every link of the built manual leads to a page, heading or file (needs mdBook)',
+  () => {
+    const site = mkdtempSync(join(tmpdir(), 'murmur-manual-'))
+    try {
+      buildManual(assertDefined(mdbook, 'mdBook'), site)
+      // `npm run site` adds the book and the library reference, which take too long to build here.
+      const isBookChapter = (link: string): boolean =>
+        existsSync(link.replace(/^.*\bbook\/(.+)\.html$/, 'book/src/$1.md'))
+      const broken = findBrokenLinks(site).filter((link) => !isBookChapter(link))
+      expect(broken.sort()).toEqual([
+        'companions.html: api/index.html',
+        'companions.html: book/index.html',
+        'index.html: book/index.html',
+      ])
+    } finally {
+      rmSync(site, { recursive: true })
+    }
+  },
+)

@@ -20,16 +20,16 @@ export async function until(
   condition: () => boolean | Promise<boolean>,
   description = String(condition),
 ): Promise<void> {
-  const given = { up: false }
+  const wait = { isOver: false }
   const poll = async (): Promise<void> => {
     for (
-      let pause = INITIAL_POLL_MS;
-      !given.up && !(await condition());
-      pause = Math.min(MAX_POLL_MS, pause * 1.4)
+      let intervalMs = INITIAL_POLL_MS;
+      !wait.isOver && !(await condition());
+      intervalMs = Math.min(MAX_POLL_MS, intervalMs * 1.4)
     )
-      await sleep(pause)
+      await sleep(intervalMs)
   }
-  await awaitWithTimeout(poll(), description).finally(() => (given.up = true))
+  await awaitWithTimeout(poll(), description).finally(() => (wait.isOver = true))
 }
 
 /**
@@ -42,11 +42,11 @@ export async function awaitWithTimeout<T>(
   timeoutMs = TEST_TIMEOUT_MS,
 ): Promise<T> {
   const controller = new AbortController()
-  const never = sleep(timeoutMs, undefined, { signal: controller.signal }).then(() => {
-    throw new Error(`never came: ${description}`)
+  const timeout = sleep(timeoutMs, undefined, { signal: controller.signal }).then(() => {
+    throw new Error(`timed out waiting for: ${description}`)
   })
   try {
-    return await Promise.race([promise, never])
+    return await Promise.race([promise, timeout])
   } finally {
     controller.abort()
   }

@@ -23,14 +23,14 @@ export class VirtualTime {
 
   /**
    * Returns a clock driven by virtual time.
-   * @param late extra milliseconds added to every sleep, to simulate late wake-ups
+   * @param lateMs extra milliseconds added to every sleep, to simulate late wake-ups
    */
-  clock(late = 0): WorkerClock {
+  clock(lateMs = 0): WorkerClock {
     return {
       now: () => this.now,
       sleep: (delayMs: number, stop?: StopSignal) =>
         new Promise<void>((resolve) => {
-          this.after(delayMs + late, resolve)
+          this.after(delayMs + lateMs, resolve)
           stop?.onStop(resolve)
         }),
     }

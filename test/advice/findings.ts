@@ -33,8 +33,8 @@ export async function runCliAt(
     { host: '127.0.0.1', port: 0 },
     Promise.resolve(createVirtualAgentSources(world, host)),
   )
-  const shell = new FakeContext()
-  await runCli([...argv.slice(1), '--api', api.address], shell)
+  const context = new FakeContext()
+  await runCli([...argv.slice(1), '--api', api.address], context)
   await api.close()
-  return shell
+  return context
 }

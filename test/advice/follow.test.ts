@@ -24,12 +24,12 @@ const MAX_ROUNDS = 12
  * Returns the step lists of the findings that need action now, critical ones first, without
  * duplicates.
  */
-function listActionableAdvice(found: readonly Finding<string>[]): readonly AdvisedStep[][] {
-  const left = found.filter(({ code }) => code !== IGNORED_FINDING)
-  const grave = [...left].sort((a, b) => Number(b.grave) - Number(a.grave))
-  const all = new Map(grave.map(({ steps, next }) => [next, [...steps]]))
+function listActionableAdvice(findings: readonly Finding<string>[]): readonly AdvisedStep[][] {
+  const relevant = findings.filter(({ code }) => code !== IGNORED_FINDING)
+  const criticalFirst = [...relevant].sort((a, b) => Number(b.grave) - Number(a.grave))
+  const stepsByAdvice = new Map(criticalFirst.map(({ steps, next }) => [next, [...steps]]))
   const isDue = (step: AdvisedStep): boolean => step.do !== 'wait' && step.when !== 'late'
-  return [...all.values()].filter((steps) => steps.some(isDue))
+  return [...stepsByAdvice.values()].filter((steps) => steps.some(isDue))
 }
 
 /**
@@ -37,14 +37,14 @@ function listActionableAdvice(found: readonly Finding<string>[]): readonly Advis
  *   diagnosing again
  */
 async function followAdviceUntilHealthy(
-  scene: Scenario,
+  scenario: Scenario,
   hostName: string,
-  first: number,
+  firstFindingIndex: number,
   followAll = false,
 ): Promise<void> {
-  const { world } = scene
+  const { world } = scenario
   const operator = new SimulatedOperator(
-    scene,
+    scenario,
     assertDefined(
       world.hosts.find((h) => h.name === hostName),
       hostName,
@@ -53,22 +53,23 @@ async function followAdviceUntilHealthy(
   )
   const rows = new RowModel(world)
   const locks = new LockWorkload(world)
-  const before = rows.write()
-  const seen: string[] = []
+  const writesBefore = rows.write()
+  const trail: string[] = []
   for (let round = 0; ; round++) {
-    const found = diagnoseHost(world, operator.host)
-    const todo = listActionableAdvice(found)
-    if (todo.length === 0) break
-    const steps = todo[round === 0 ? first % todo.length : 0] ?? []
+    const findings = diagnoseHost(world, operator.host)
+    const adviceLists = listActionableAdvice(findings)
+    if (adviceLists.length === 0) break
+    const steps = adviceLists[round === 0 ? firstFindingIndex % adviceLists.length : 0] ?? []
     const members = operator.host.node?.record?.record.members.map(({ hostId }) => hostId)
-    seen.push(
-      `${operator.host.name}: ${found.map(({ code }) => code).join()} ${members?.join()}: ${formatSteps(steps)}`,
+    trail.push(
+      `${operator.host.name}: ${findings.map(({ code }) => code).join()} ${members?.join()}: ${formatSteps(steps)}`,
     )
-    expect({ seen, isNew: new Set(seen).size === seen.length }).toEqual({ seen, isNew: true })
-    expect({ seen, round }).toEqual({ seen, round: Math.min(round, MAX_ROUNDS) })
+    expect({ trail, isNew: new Set(trail).size === trail.length }).toEqual({ trail, isNew: true })
+    expect({ trail, round }).toEqual({ trail, round: Math.min(round, MAX_ROUNDS) })
     await operator.followSteps(steps)
     if (followAll && round === 0)
-      for (const others of todo) if (others !== steps) await operator.followSteps(others)
+      for (const otherSteps of adviceLists)
+        if (otherSteps !== steps) await operator.followSteps(otherSteps)
     for (let i = 0; i < 30; i++) {
       world.run(1000)
       rows.write()
@@ -78,7 +79,7 @@ async function followAdviceUntilHealthy(
   const rings = new Set(
     world.hosts.flatMap(({ node }) => (node?.record ? [node.ringView().clusterId] : [])),
   )
-  if (scene.hasNoRing !== true) {
+  if (scenario.hasNoRing !== true) {
     locks.granted.clear()
     // After a recovery, the lock voters grant nothing until all leases of the previous ring have
     // expired.
@@ -87,20 +88,20 @@ async function followAdviceUntilHealthy(
       locks.releaseAndReacquire()
     }
   }
-  const isGranted = scene.hasNoRing === true || locks.granted.size === LOCK_NAMES.length
-  expect({ seen, doubled: locks.doubleGrants, isGranted }).toEqual({
-    seen,
-    doubled: 0,
+  const isGranted = scenario.hasNoRing === true || locks.granted.size === LOCK_NAMES.length
+  expect({ trail, doubleGrants: locks.doubleGrants, isGranted }).toEqual({
+    trail,
+    doubleGrants: 0,
     isGranted: true,
   })
-  const after = rows.write()
-  expect({ seen, rings: rings.size }).toEqual({
-    seen,
-    rings: scene.hasNoRing === true ? rings.size : 1,
+  const writesAfter = rows.write()
+  expect({ trail, rings: rings.size }).toEqual({
+    trail,
+    rings: scenario.hasNoRing === true ? rings.size : 1,
   })
   if (operator.mayHaveLostData) return
-  expect({ seen, lost: rows.countLostRows(), isWritten: after >= before }).toEqual({
-    seen,
+  expect({ trail, lost: rows.countLostRows(), isWritten: writesAfter >= writesBefore }).toEqual({
+    trail,
     lost: 0,
     isWritten: true,
   })
@@ -124,42 +125,42 @@ function findDownHostIds({ hosts }: Scenario): ReadonlySet<string> {
   return new Set(hosts.flatMap(({ node, hostId }) => (node === undefined ? [hostId] : [])))
 }
 
-describe.each(STATES)('$when', (state) => {
-  const scene = state.build()
-  const live = scene.hosts.filter(({ node }) => node !== undefined)
+describe.each(STATES)('$title', (state) => {
+  const scenario = state.build()
+  const live = scenario.hosts.filter(({ node }) => node !== undefined)
   // Identical advice leads to the same outcome, so each distinct advice is tested once.
   const startingPoints = new Map(
     live.flatMap((host) =>
-      listActionableAdvice(diagnoseHost(scene.world, host)).map((steps, i) => {
+      listActionableAdvice(diagnoseHost(scenario.world, host)).map((steps, i) => {
         return [formatSteps(steps), [host.name, i] as const] as const
       }),
     ),
   )
-  const all = [...startingPoints.values()]
+  const starts = [...startingPoints.values()]
   if (startingPoints.size > 0)
-    test.each(sample(all, all.slice(0, 1)))(
+    test.each(sample(starts, starts.slice(0, 1)))(
       'following the advice of %s, starting with finding %i, restores the cluster',
-      async (name, first) => {
-        await followAdviceUntilHealthy(state.build(), name, first)
+      async (name, firstFindingIndex) => {
+        await followAdviceUntilHealthy(state.build(), name, firstFindingIndex)
       },
     )
   if (!soaking) return
   if (startingPoints.size > 1)
-    test.each(all)(
+    test.each(starts)(
       'following all advice of %s at once, finding %i first, restores the cluster',
-      async (name, first) => {
-        await followAdviceUntilHealthy(state.build(), name, first, true)
+      async (name, firstFindingIndex) => {
+        await followAdviceUntilHealthy(state.build(), name, firstFindingIndex, true)
       },
     )
-  if (findDownHostIds(scene).size > 0 && scene.hasNoRing !== true)
-    test.each(all)(
+  if (findDownHostIds(scenario).size > 0 && scenario.hasNoRing !== true)
+    test.each(starts)(
       'following the advice of %s from finding %i restores the cluster if the down machines are lost',
-      async (name, first) => {
-        const again = state.build()
+      async (name, firstFindingIndex) => {
+        const freshScenario = state.build()
         await followAdviceUntilHealthy(
-          { ...again, lostForGood: findDownHostIds(again) },
+          { ...freshScenario, lostForGood: findDownHostIds(freshScenario) },
           name,
-          first,
+          firstFindingIndex,
         )
       },
     )

@@ -27,15 +27,15 @@ export class LockWorkload {
 
   constructor(world: World) {
     this.world = world
-    const before = world.onTold
-    world.onTold = (told) => {
-      before(told)
-      const { event } = told
+    const previousListener = world.onTold
+    world.onTold = (emitted) => {
+      previousListener(emitted)
+      const { event } = emitted
       if (!isLockEvent(event) || !('claim' in event)) return
-      const claim = this.requests.get(event.claim)
-      if (claim === undefined) return
+      const request = this.requests.get(event.claim)
+      if (request === undefined) return
       if (event.kind === 'lock.lost') this.requests.delete(event.claim)
-      if (event.kind === 'lock.granted') this.recordGrant(claim)
+      if (event.kind === 'lock.granted') this.recordGrant(request)
     }
   }
 
@@ -54,22 +54,26 @@ export class LockWorkload {
     for (const host of this.world.hosts) if (host.node !== undefined) this.requestLocks(host)
   }
 
-  private recordGrant(claim: LockRequest): void {
-    const { name } = claim
+  private recordGrant(request: LockRequest): void {
+    const { name } = request
     if (
       [...this.requests.values()].some((each) => each.name === name && each.isHeld && isAlive(each))
     )
       this.doubleGrants++
-    claim.isHeld = true
+    request.isHeld = true
     this.granted.set(name, (this.granted.get(name) ?? 0) + 1)
   }
 
   private requestLocks(host: VirtualHost): void {
     const { node } = host
-    const wanted = LOCK_NAMES.filter((name) =>
+    const missingNames = LOCK_NAMES.filter((name) =>
       [...this.requests.values()].every((each) => each.node !== node || each.name !== name),
     )
-    const claims = wanted.map((name) => ({ claim: ++this.lastRequestId, name, note: host.name }))
+    const claims = missingNames.map((name) => ({
+      claim: ++this.lastRequestId,
+      name,
+      note: host.name,
+    }))
     for (const { claim, name } of claims)
       this.requests.set(claim, { host, node, name, isHeld: false })
     if (claims.length > 0) this.world.tell(host, { kind: 'lock.acquire', claims })

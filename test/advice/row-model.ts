@@ -38,7 +38,7 @@ export class RowModel {
     }
     const ring = getTokenRing(record)
     const tokens = Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i))
-    const old = new Set(
+    const staleDisks = new Set(
       this.runningHosts().flatMap((host) =>
         host.node?.ringView().votes === false ? [host.hostId] : [],
       ),
@@ -48,8 +48,8 @@ export class RowModel {
       .map((token) => {
         const replicas =
           computeKeyReplicaSets([record], firstReplicationLabel(record), token)?.reads ?? []
-        const held = replicas.map((id) => [id, old.has(id) ? 0 : 1] as const)
-        return { token, acknowledged: 1, versionByDisk: new Map(held) }
+        const versions = replicas.map((id) => [id, staleDisks.has(id) ? 0 : 1] as const)
+        return { token, acknowledged: 1, versionByDisk: new Map(versions) }
       })
   }
 
@@ -62,7 +62,9 @@ export class RowModel {
     if (record === undefined) return 0
     const coordinators = this.runningHosts().filter(({ node }) => node?.ringView().votes === true)
     return this.rows.filter((row) =>
-      coordinators.some((by) => this.tryQuorumWrite(row, record, by, coordinators)),
+      coordinators.some((coordinator) =>
+        this.tryQuorumWrite(row, record, coordinator, coordinators),
+      ),
     ).length
   }
 
@@ -70,35 +72,35 @@ export class RowModel {
   countLostRows(): number {
     const disks = new Set(this.world.hosts.map(({ hostId }) => hostId))
     return this.rows.filter((row) => {
-      const isKept = [...row.versionByDisk].some(
+      const isStored = [...row.versionByDisk].some(
         ([id, version]) => disks.has(id) && version === row.acknowledged,
       )
-      return !isKept || this.staleAtQuorum.has(row)
+      return !isStored || this.staleAtQuorum.has(row)
     }).length
   }
 
   private tryQuorumWrite(
     row: Row,
     record: RingRecord,
-    by: VirtualHost,
+    coordinator: VirtualHost,
     coordinators: readonly VirtualHost[],
   ): boolean {
-    const served = computeKeyReplicaSets([record], firstReplicationLabel(record), row.token)
-    if (served === undefined) return false
+    const replicaSets = computeKeyReplicaSets([record], firstReplicationLabel(record), row.token)
+    if (replicaSets === undefined) return false
     const reached = new Set(
       coordinators
-        .filter((host) => host === by || this.world.network.passes(by, host))
+        .filter((host) => host === coordinator || this.world.network.passes(coordinator, host))
         .map(({ hostId }) => hostId),
     )
-    const quorum = (set: readonly HostId[]): boolean =>
+    const hasQuorum = (set: readonly HostId[]): boolean =>
       set.filter((id) => reached.has(id)).length >= majority(set.length)
-    if (![...served.writes, served.reads].every(quorum)) return false
-    const newest = served.reads.map((id) =>
+    if (![...replicaSets.writes, replicaSets.reads].every(hasQuorum)) return false
+    const readVersions = replicaSets.reads.map((id) =>
       reached.has(id) ? (row.versionByDisk.get(id) ?? 0) : 0,
     )
-    if (Math.max(...newest) < row.acknowledged) this.staleAtQuorum.add(row)
+    if (Math.max(...readVersions) < row.acknowledged) this.staleAtQuorum.add(row)
     row.acknowledged++
-    for (const id of served.writes.flat())
+    for (const id of replicaSets.writes.flat())
       if (reached.has(id)) row.versionByDisk.set(id, row.acknowledged)
     return true
   }

@@ -16,11 +16,11 @@ import {
   SELF_REPORTED_FINDINGS,
 } from './states.js'
 
-/** Returns the labels by which a state's `never` list can forbid this step. */
+/** Returns the labels by which a state's `forbidden` list can forbid this step. */
 function listStepLabels(step: AdvisedStep): string[] {
   const command = step.do === 'run' ? (getStepCommand(step) ?? []).join(' ') : ''
-  const at = step.do === 'start' && step.at !== undefined ? ['start at'] : []
-  return [step.do, ...at, command.split(' ').slice(0, 2).join(' '), command]
+  const locationLabels = step.do === 'start' && step.at !== undefined ? ['start at'] : []
+  return [step.do, ...locationLabels, command.split(' ').slice(0, 2).join(' '), command]
 }
 
 /**
@@ -85,28 +85,28 @@ function findUnmentionedCodes([path, codes]: readonly [
 test('ring.foreign is reported until the other ring has stopped', () => {
   const { world, hosts } = withRecoveredAndOldRing()
   const [first, ...others] = hosts
-  const found = () => diagnoseHost(world, assertDefined(first, 'n1')).map(({ code }) => code)
-  expect(found()).toContain('ring.foreign')
+  const listCodes = () => diagnoseHost(world, assertDefined(first, 'n1')).map(({ code }) => code)
+  expect(listCodes()).toContain('ring.foreign')
   for (const host of others.slice(1)) world.crash(host)
   world.run(120_000)
-  expect(found()).not.toContain('ring.foreign')
+  expect(listCodes()).not.toContain('ring.foreign')
 })
 
 test("findings use a node's current name, not the name it joined with", async () => {
   const { world, hosts } = withSwappedDisks()
   const [first, healthy, dead] = hosts
-  const found = diagnoseHost(world, assertDefined(first, 'n1'))
-  expect(found.find(({ code }) => code === 'node.down')).toMatchObject({ node: 'n3' })
-  const steps = found.flatMap((each) => each.steps)
+  const findings = diagnoseHost(world, assertDefined(first, 'n1'))
+  expect(findings.find(({ code }) => code === 'node.down')).toMatchObject({ node: 'n3' })
+  const steps = findings.flatMap((each) => each.steps)
   expect(steps).toContainEqual({ do: 'start', nodes: ['n3'] })
   expect(JSON.stringify(steps)).not.toContain('n2')
-  const told = async (argv: readonly string[]): Promise<unknown> =>
+  const runForJson = async (argv: readonly string[]): Promise<unknown> =>
     JSON.parse((await runCliAt(world, assertDefined(first, 'n1'), [...argv, '--json'])).out.text)
-  expect(await told(['murmur', 'explain', 'n2'])).toMatchObject({
+  expect(await runForJson(['murmur', 'explain', 'n2'])).toMatchObject({
     hostId: healthy?.hostId,
     next: null,
   })
-  expect(await told(['murmur', 'explain', 'n3'])).toMatchObject({ hostId: dead?.hostId })
+  expect(await runForJson(['murmur', 'explain', 'n3'])).toMatchObject({ hostId: dead?.hostId })
   // Removing n3 by name must target the dead node.
   const removal = ['murmur', 'remove', 'n3', '--dry-run']
   expect((await runCliAt(world, assertDefined(first, 'n1'), removal)).err.text).toBe('')
@@ -134,9 +134,9 @@ test('with several pending changes, cancelling is advised only for the blocking 
   world.run(20_000)
   await runCliAt(world, first, ['murmur', 'decommission', 'n3'])
   world.run(20_000)
-  const found = diagnoseHost(world, first)
-  expect(found.map(({ code }) => code)).toContain('intent.waits')
-  const cancels = found
+  const findings = diagnoseHost(world, first)
+  expect(findings.map(({ code }) => code)).toContain('intent.waits')
+  const cancels = findings
     .flatMap(({ steps }) => steps.flatMap(listStepLabels))
     .filter((each) => {
       return each === 'murmur cancel'
@@ -155,17 +155,17 @@ test('if a host bootstraps a second ring, only that host is advised to stop', ()
   world.run(10_000)
   for (const host of hosts.slice(0, 2)) world.start(host, world.seedsOf(host))
   world.run(30_000)
-  const told = hosts.map((host) =>
+  const stepKindsByHost = hosts.map((host) =>
     diagnoseHost(world, host)
       .filter(({ code }) => code === 'ring.foreign')
       .flatMap(({ steps }) => steps.flatMap((step) => (step.do === 'run' ? [] : [step.do]))),
   )
-  expect(told).toEqual([['mend'], ['mend'], ['stop', 'mend', 'join', 'mend']])
+  expect(stepKindsByHost).toEqual([['mend'], ['mend'], ['stop', 'mend', 'join', 'mend']])
 })
 
 test('every finding code is required by at least one test state', () => {
   const covered = [
-    ...STATES.flatMap(({ must }) => must),
+    ...STATES.flatMap(({ required }) => required),
     ...Object.values(FINDINGS_TESTED_ELSEWHERE).flat(),
   ]
   expect([...new Set(covered)].sort()).toEqual(Object.keys(FINDINGS).sort())
@@ -177,24 +177,26 @@ test('a healthy ring has no findings', () => {
   expect(hosts.flatMap((host) => diagnoseHost(world, host))).toEqual([])
 })
 
-describe.each(STATES)('$when', ({ build, asked, must, never }) => {
+describe.each(STATES)('$title', ({ build, diagnosedHosts, required, forbidden }) => {
   test('reports the expected findings and advises no harmful step', () => {
-    const scene = build()
-    const live = scene.hosts.filter(({ node, name }) => node && (asked?.includes(name) ?? true))
+    const scenario = build()
+    const live = scenario.hosts.filter(
+      ({ node, name }) => node && (diagnosedHosts?.includes(name) ?? true),
+    )
     for (const host of live) {
-      const found = diagnoseHost(scene.world, host)
-      const codes = found.map(({ code }) => code)
-      const steps = found.flatMap((each) => each.steps.flatMap(listStepLabels))
-      expect({ by: host.name, codes }).toEqual({
-        by: host.name,
-        codes: expect.arrayContaining([...must]),
+      const findings = diagnoseHost(scenario.world, host)
+      const codes = findings.map(({ code }) => code)
+      const steps = findings.flatMap((each) => each.steps.flatMap(listStepLabels))
+      expect({ host: host.name, codes }).toEqual({
+        host: host.name,
+        codes: expect.arrayContaining([...required]),
       })
       expect({
-        by: host.name,
-        bad: [...codes, ...steps].filter((each) => never.some((one) => one === each)),
+        host: host.name,
+        forbidden: [...codes, ...steps].filter((each) => forbidden.some((label) => label === each)),
       }).toEqual({
-        by: host.name,
-        bad: [],
+        host: host.name,
+        forbidden: [],
       })
     }
   })

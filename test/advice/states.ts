@@ -40,16 +40,16 @@ export interface Scenario extends OperatorSite {
 }
 
 export interface FailureState {
-  readonly when: string
+  readonly title: string
   readonly build: () => Scenario
   /** Names of the hosts to diagnose. Defaults to all running hosts. */
-  readonly asked?: readonly string[]
-  readonly must: readonly FindingCode[]
+  readonly diagnosedHosts?: readonly string[]
+  readonly required: readonly FindingCode[]
   /**
    * Forbidden finding codes and actions. An action is the kind of a step or the prefix of a
    * command.
    */
-  readonly never: readonly (FindingCode | OperatorAction)[]
+  readonly forbidden: readonly (FindingCode | OperatorAction)[]
 }
 
 export type OperatorAction =
@@ -77,9 +77,13 @@ export function createClusterWithKeyspace(
   return { world, hosts }
 }
 
-function withCrashedNodes(count: number, lost: number, replicationFactor = 3): BootstrappedCluster {
+function withCrashedNodes(
+  count: number,
+  downCount: number,
+  replicationFactor = 3,
+): BootstrappedCluster {
   const { world, hosts } = createClusterWithKeyspace(count, replicationFactor)
-  for (const host of hosts.slice(-lost)) world.crash(host)
+  for (const host of hosts.slice(-downCount)) world.crash(host)
   world.run(10_000)
   return { world, hosts }
 }
@@ -87,26 +91,26 @@ function withCrashedNodes(count: number, lost: number, replicationFactor = 3): B
 /**
  * Restores the given hosts, one at a time, to disk backups taken before the keyspace was created.
  */
-function withRestoredDisks(count: number, which: readonly number[]): BootstrappedCluster {
+function withRestoredDisks(count: number, hostIndexes: readonly number[]): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(count, { seed: SEED })
-  const restart = (host: VirtualHost, before: () => void = () => undefined): void => {
+  const restart = (host: VirtualHost, whileDown: () => void = () => undefined): void => {
     world.crash(host)
-    before()
+    whileDown()
     world.run(5000)
     world.start(host, world.seedsOf(host))
     world.run(5000)
   }
-  for (const i of which) restart(nth(hosts, i))
+  for (const i of hostIndexes) restart(nth(hosts, i))
   createShopKeyspace(world, hosts)
   world.run(2000)
-  for (const i of which) restart(nth(hosts, i), () => nth(hosts, i).recallDisk())
+  for (const i of hostIndexes) restart(nth(hosts, i), () => nth(hosts, i).recallDisk())
   world.run(10_000)
   return { world, hosts }
 }
 
 /** Injects a self-reported finding that simulated nodes cannot detect themselves. */
 function publishFinding(world: World, host: VirtualHost, code: FindingCode, what: string): void {
-  const finding = { code, grave: true, what, ...createAdvice('Mend it.') }
+  const finding = { code, grave: true, what, ...createAdvice('Fix it.') }
   const value = encodeFindings([finding])
   world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
 }
@@ -115,14 +119,18 @@ function clearFindings(world: World, host: VirtualHost): void {
   world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value: null })
 }
 
-function partitioned(count: number, side: readonly number[], key = false): Scenario {
+function withPartition(
+  count: number,
+  isolatedIndexes: readonly number[],
+  hasKeyMismatch = false,
+): Scenario {
   const { world, hosts } = createClusterWithKeyspace(count)
-  const apart = side.map((i) => nth(hosts, i))
-  partitionHosts(world, apart)
+  const isolated = isolatedIndexes.map((i) => nth(hosts, i))
+  partitionHosts(world, isolated)
   world.run(15_000)
-  if (key)
+  if (hasKeyMismatch)
     for (const host of hosts) {
-      const other = hosts.find((each) => apart.includes(each) !== apart.includes(host))
+      const other = hosts.find((each) => isolated.includes(each) !== isolated.includes(host))
       publishFinding(
         world,
         host,
@@ -133,12 +141,12 @@ function partitioned(count: number, side: readonly number[], key = false): Scena
   world.run(3000)
   const fix = (): void => {
     healPartition(world)
-    if (key) for (const host of hosts) clearFindings(world, host)
+    if (hasKeyMismatch) for (const host of hosts) clearFindings(world, host)
   }
   return { world, hosts, applyManualFix: fix }
 }
 
-function fullDisk(): Scenario {
+function withFullDisk(): Scenario {
   const { world, hosts } = createClusterWithKeyspace(5)
   const last = nth(hosts, 4)
   last.storing = 'fails'
@@ -168,69 +176,77 @@ function withWipedNode(count: number): Scenario {
   const last = nth(hosts, count - 1)
   world.crash(last)
   world.run(10_000)
-  const gone = new Set([last.hostId])
+  const lostHostIds = new Set([last.hostId])
   restartAsNewNode(world, last)
   world.run(30_000)
-  return { world, hosts, lostForGood: gone }
+  return { world, hosts, lostForGood: lostHostIds }
 }
 
-function publishEncryption(world: World, host: VirtualHost, how: string): void {
-  world.tell(host, { kind: 'publish', key: ENCRYPTION_METADATA_KEY, value: encodeUtf8(how) })
+function publishEncryption(world: World, host: VirtualHost, keyState: string): void {
+  world.tell(host, { kind: 'publish', key: ENCRYPTION_METADATA_KEY, value: encodeUtf8(keyState) })
 }
 
 /**
  * An encryption change is in progress, and the last member went down before it applied the change.
  */
-function duringKeyRotation(mode: string, last: string, after: string): Scenario {
+function duringKeyRotation(
+  keyState: string,
+  lastMemberKeyState: string,
+  nextKeyState: string,
+): Scenario {
   const { world, hosts } = createClusterWithKeyspace(4)
-  hosts.forEach((host, i) => publishEncryption(world, host, i === 3 ? last : mode))
+  hosts.forEach((host, i) =>
+    publishEncryption(world, host, i === 3 ? lastMemberKeyState : keyState),
+  )
   world.run(3000)
   world.crash(nth(hosts, 3))
   world.run(10_000)
-  return { world, hosts, applyManualFix: () => advanceEncryption(world, after) }
+  return { world, hosts, applyManualFix: () => advanceEncryption(world, nextKeyState) }
 }
 
 /**
  * Moves all running hosts to the next encryption setting. Throws if a member is down, since it
  * would be locked out.
  */
-function advanceEncryption(world: World, how: string): void {
+function advanceEncryption(world: World, keyState: string): void {
   const live = world.hosts.filter(({ node }) => node !== undefined)
   const members = live[0]?.node?.record?.record.members ?? []
   if (members.some((each) => live.every(({ hostId }) => hostId !== each.hostId)))
     throw new Error('a member was shut out')
-  for (const host of live) publishEncryption(world, host, how)
+  for (const host of live) publishEncryption(world, host, keyState)
 }
 
 /**
  * The last member is down and all others have since restarted together, so no node knows its
  * encryption setting.
  *
- * @param isSeen whether the others saw it go down before they restarted
+ * @param wasSeenDown whether the others saw it go down before they restarted
  */
 function withUnknownEncryption(
-  mode: string,
-  last: string,
-  after: string,
-  isSeen = false,
+  keyState: string,
+  lastMemberKeyState: string,
+  nextKeyState: string,
+  wasSeenDown = false,
 ): Scenario {
   const { world, hosts } = createClusterWithKeyspace(4)
-  hosts.forEach((host, i) => publishEncryption(world, host, i === 3 ? last : mode))
+  hosts.forEach((host, i) =>
+    publishEncryption(world, host, i === 3 ? lastMemberKeyState : keyState),
+  )
   world.run(3000)
   world.crash(nth(hosts, 3))
-  if (isSeen) world.run(10_000)
+  if (wasSeenDown) world.run(10_000)
   const others = hosts.slice(0, 3)
   for (const host of others) world.crash(host)
   for (const host of others) world.start(host, world.seedsOf(host))
   world.run(5000)
-  for (const host of others) publishEncryption(world, host, mode)
+  for (const host of others) publishEncryption(world, host, keyState)
   world.run(10_000)
-  return { world, hosts, applyManualFix: () => advanceEncryption(world, after) }
+  return { world, hosts, applyManualFix: () => advanceEncryption(world, nextKeyState) }
 }
 
 /** The last member cannot communicate after a restart until it gets the keyring of the others. */
-function withLockedOutMember(last: string): Scenario {
-  const { world, hosts } = duringKeyRotation('require 1:aaaa', last, '')
+function withLockedOutMember(lastMemberKeyState: string): Scenario {
+  const { world, hosts } = duringKeyRotation('require 1:aaaa', lastMemberKeyState, '')
   partitionHosts(world, hosts.slice(3))
   const fix = (): void => {
     healPartition(world)
@@ -255,9 +271,9 @@ function withStalledBootstrap(): Scenario {
   const world = new World({ seed: SEED, expect: 3 })
   const hosts = world.boot(3)
   const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
-  const hasPledged = (host: VirtualHost): boolean =>
+  const hasBootstrapVote = (host: VirtualHost): boolean =>
     (host.node?.ringView().votedDigest ?? '') !== ''
-  world.until(() => hasPledged(n1) || hasPledged(n2), 20_000, 1)
+  world.until(() => hasBootstrapVote(n1) || hasBootstrapVote(n2), 20_000, 1)
   world.crash(n3)
   world.run(15_000)
   const fix = (): void => {
@@ -276,16 +292,16 @@ function withStalledBootstrap(): Scenario {
  */
 export function withRecoveredAndOldRing(): Scenario {
   const { world, hosts } = createClusterWithKeyspace(5)
-  const held = assertDefined(nth(hosts, 0).node?.record, 'a record')
+  const record = assertDefined(nth(hosts, 0).node?.record, 'a record')
   for (const host of hosts) world.crash(host)
   const survivors = hosts.slice(0, 2)
-  const made = recoverRing(
-    held,
+  const recovery = recoverRing(
+    record,
     survivors.map(({ hostId }) => hostId),
   )
-  if (made.kind === 'refused') throw new Error(made.why)
+  if (recovery.kind === 'refused') throw new Error(recovery.why)
   for (const host of survivors) {
-    host.disk.set(ringKeys.record, made.encoded.bytes)
+    host.disk.set(ringKeys.record, recovery.encoded.bytes)
     world.start(host, world.seedsOf(host))
   }
   waitForRingRecord(world, survivors, ({ members }) => members.length === 2)
@@ -295,9 +311,9 @@ export function withRecoveredAndOldRing(): Scenario {
 }
 
 /**
- * A member was restarted with a rack that differs from the ring record, and `lost` nodes are down.
+ * A member was restarted in another rack than the ring records, and `downCount` nodes are down.
  */
-function withChangedRack(lost: number): Scenario {
+function withChangedRack(downCount: number): Scenario {
   const { world, hosts } = createClusterWithKeyspace(5)
   const second = nth(hosts, 1)
   const { rack } = second
@@ -306,7 +322,7 @@ function withChangedRack(lost: number): Scenario {
   world.run(5000)
   world.start(second, world.seedsOf(second))
   world.run(5000)
-  for (const host of hosts.slice(5 - lost)) world.crash(host)
+  for (const host of hosts.slice(5 - downCount)) world.crash(host)
   world.run(10_000)
   const fix = (): void => {
     second.rack = rack
@@ -362,42 +378,42 @@ export function withSwappedDisks(): Scenario {
  */
 function withPendingReplacement(): Scenario {
   const { world, hosts } = withCrashedNodes(3, 1, 2)
-  const fresh = world.add('n4')
-  fresh.replaces = 'n3'
-  const before = world.onTold
+  const replacement = world.add('n4')
+  replacement.replaces = 'n3'
+  const previousListener = world.onTold
   const publish = (value: Uint8Array | null): void =>
-    world.tell(fresh, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
+    world.tell(replacement, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   const findings = {
     report: (finding: Finding) => publish(encodeFindings([finding], FEATURE_LEVELS.findingSteps)),
     clear: () => publish(null),
   }
-  world.onTold = (told) => {
-    before(told)
-    const record = (): RingRecord | undefined => fresh.node?.record?.record
-    if (told.by === fresh.name && !isLockEvent(told.event))
-      reportRejection(told.event, fresh.hostId, record, findings)
+  world.onTold = (emitted) => {
+    previousListener(emitted)
+    const record = (): RingRecord | undefined => replacement.node?.record?.record
+    if (emitted.by === replacement.name && !isLockEvent(emitted.event))
+      reportRejection(emitted.event, replacement.hostId, record, findings)
   }
-  world.start(fresh, world.seedsOf(fresh))
+  world.start(replacement, world.seedsOf(replacement))
   world.run(20_000)
   const fix = (): void => {
     // The replacement is still needed while the original node is down.
-    if (fresh.replaces === '' || nth(hosts, 2).node === undefined) return
-    world.crash(fresh)
-    fresh.replaces = ''
-    world.start(fresh, world.seedsOf(fresh))
+    if (replacement.replaces === '' || nth(hosts, 2).node === undefined) return
+    world.crash(replacement)
+    replacement.replaces = ''
+    world.start(replacement, world.seedsOf(replacement))
   }
-  return { world, hosts: [...hosts, fresh], applyManualFix: fix }
+  return { world, hosts: [...hosts, replacement], applyManualFix: fix }
 }
 
 /** A bootstrapping node restarted without the disk that held its bootstrap vote. */
 function withLostBootstrapVote(): Scenario {
-  const scene = withStalledBootstrap()
-  const { world, hosts } = scene
+  const scenario = withStalledBootstrap()
+  const { world, hosts } = scenario
   const last = nth(hosts, 2)
   world.loseDisk(last)
   world.start(last, world.seedsOf(last))
   world.run(10_000)
-  return scene
+  return scenario
 }
 
 /**
@@ -418,12 +434,12 @@ function afterSecondBootstrap(): Scenario {
 function withWipedNodeAtNewAddress(): Scenario {
   const { world, hosts } = withCrashedNodes(3, 1, 2)
   const last = nth(hosts, 2)
-  const gone = new Set([last.hostId])
+  const lostHostIds = new Set([last.hostId])
   world.loseDisk(last)
   world.move(last, '10.9.0.9:7946')
   world.start(last, world.seedsOf(last))
   world.run(20_000)
-  return { world, hosts, lostForGood: gone }
+  return { world, hosts, lostForGood: lostHostIds }
 }
 
 /**
@@ -449,7 +465,7 @@ function withDisksSwappedAcrossRacks(): Scenario {
 }
 
 /** All agents stop and restart at new addresses. */
-function readdressed(): Scenario {
+function withNewAddresses(): Scenario {
   const { world, hosts } = createClusterWithKeyspace(3)
   for (const host of hosts) world.crash(host)
   world.run(5000)
@@ -462,11 +478,11 @@ function readdressed(): Scenario {
 /** A node tried to join while most ring voters were down, and then died. */
 function withDeadJoiningNode(): Scenario {
   const { world, hosts } = withCrashedNodes(5, 3)
-  const late = startJoiningHost(world, 'n9')
+  const joiningHost = startJoiningHost(world, 'n9')
   world.run(5000)
-  world.crash(late)
+  world.crash(joiningHost)
   world.run(10_000)
-  return { world, hosts: [...hosts, late] }
+  return { world, hosts: [...hosts, joiningHost] }
 }
 
 /** A removal was requested while most ring voters were down. */
@@ -510,7 +526,7 @@ function withLaggingReplica(): Scenario {
 /** Builds a state in which one agent reports a problem that only it can detect. */
 function createSelfReportedState(code: FindingCode): FailureState {
   return {
-    when: `an agent tells ${code} of itself`,
+    title: `an agent reports ${code} about itself`,
     build: () => {
       const { world, hosts } = createClusterWithKeyspace(3)
       const host = nth(hosts, 2)
@@ -518,8 +534,8 @@ function createSelfReportedState(code: FindingCode): FailureState {
       world.run(3000)
       return { world, hosts, applyManualFix: () => clearFindings(world, host) }
     },
-    must: [code],
-    never: ['start', 'murmur remove', 'join'],
+    required: [code],
+    forbidden: ['start', 'murmur remove', 'join'],
   }
 }
 
@@ -541,8 +557,8 @@ function duringLeaseGracePeriod(): Scenario {
   const { world, hosts } = createClusterWithKeyspace(3)
   for (const host of hosts) {
     const resetAt = 1_700_000_000_000 + world.now
-    const told = [createFinding('locks.resting', { resetAt, until: resetAt + 60_000 })]
-    const value = encodeFindings(told, FEATURE_LEVELS.findingSteps)
+    const findings = [createFinding('locks.resting', { resetAt, until: resetAt + 60_000 })]
+    const value = encodeFindings(findings, FEATURE_LEVELS.findingSteps)
     world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   }
   world.run(3000)
@@ -551,191 +567,191 @@ function duringLeaseGracePeriod(): Scenario {
 
 export const STATES: readonly FailureState[] = [
   {
-    when: 'the lock voters wait for old leases to expire after a recovery',
+    title: 'the lock voters wait for old leases to expire after a recovery',
     build: duringLeaseGracePeriod,
-    must: ['locks.resting'],
-    never: ['start', 'restart', 'stop', 'locks.frozen', ...DESTRUCTIVE_ACTIONS],
+    required: ['locks.resting'],
+    forbidden: ['start', 'restart', 'stop', 'locks.frozen', ...DESTRUCTIVE_ACTIONS],
   },
   ...SELF_REPORTED_FINDINGS.map(createSelfReportedState),
   {
-    when: 'a member that left permanently is restarted',
+    title: 'a member that left permanently is restarted',
     build: withRestartedLeaver,
-    must: ['node.banned'],
-    never: ['start', 'replace', 'murmur remove'],
+    required: ['node.banned'],
+    forbidden: ['start', 'replace', 'murmur remove'],
   },
   {
-    when: 'two members have one name',
+    title: 'two members have one name',
     build: withDuplicateName,
-    must: ['name.shared'],
-    never: DESTRUCTIVE_ACTIONS,
+    required: ['name.shared'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'the data directories of two hosts were swapped, and one of them died',
+    title: 'the data directories of two hosts were swapped, and one of them died',
     build: withSwappedDisks,
-    must: ['node.down', 'ranges.degraded'],
-    never: ['name.shared', 'restart', 'stop'],
+    required: ['node.down', 'ranges.degraded'],
+    forbidden: ['name.shared', 'restart', 'stop'],
   },
   {
-    when: 'a replacement node is waiting, and the ring needs confirmation to lose rows',
+    title: 'a replacement node is waiting, and the ring needs confirmation to lose rows',
     build: withPendingReplacement,
-    must: ['node.down', 'node.outside'],
-    never: ['replace', 'join', 'murmur remove'],
+    required: ['node.down', 'node.outside'],
+    forbidden: ['replace', 'join', 'murmur remove'],
   },
   {
-    when: 'a node lost its disk after casting its bootstrap vote',
+    title: 'a node lost its disk after casting its bootstrap vote',
     build: withLostBootstrapVote,
-    asked: ['n3'],
-    must: ['ring.none'],
-    never: ['start', ...DESTRUCTIVE_ACTIONS],
+    diagnosedHosts: ['n3'],
+    required: ['ring.none'],
+    forbidden: ['start', ...DESTRUCTIVE_ACTIONS],
   },
   {
-    when: 'nodes lost their disks during bootstrap, then bootstrapped with new identities',
+    title: 'nodes lost their disks during bootstrap, then bootstrapped with new identities',
     build: afterSecondBootstrap,
-    must: ['node.outside'],
-    never: ['start', ...DESTRUCTIVE_ACTIONS],
+    required: ['node.outside'],
+    forbidden: ['start', ...DESTRUCTIVE_ACTIONS],
   },
   {
-    when: 'a node restarted at another address without its disk, leaving ranges unavailable',
+    title: 'a node restarted at another address without its disk, leaving ranges unavailable',
     build: withWipedNodeAtNewAddress,
-    must: ['node.down', 'ranges.unavailable'],
-    never: ['replace', 'join', 'murmur remove'],
+    required: ['node.down', 'ranges.unavailable'],
+    forbidden: ['replace', 'join', 'murmur remove'],
   },
   {
-    when: 'the data directories of two hosts in different racks were swapped',
+    title: 'the data directories of two hosts in different racks were swapped',
     build: withDisksSwappedAcrossRacks,
-    must: ['settings.differ'],
-    never: ['restart', 'name.shared', ...DESTRUCTIVE_ACTIONS],
+    required: ['settings.differ'],
+    forbidden: ['restart', 'name.shared', ...DESTRUCTIVE_ACTIONS],
   },
   {
-    when: 'all agents came back at other addresses at once',
-    build: readdressed,
-    must: ['ring.frozen', 'node.down'],
-    never: DESTRUCTIVE_ACTIONS,
+    title: 'all agents came back at other addresses at once',
+    build: withNewAddresses,
+    required: ['ring.frozen', 'node.down'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'a joining node died while the ring had no quorum',
+    title: 'a joining node died while the ring had no quorum',
     build: withDeadJoiningNode,
-    must: ['node.outside', 'ring.frozen'],
-    never: DESTRUCTIVE_ACTIONS,
+    required: ['node.outside', 'ring.frozen'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'a removal waits for voters',
+    title: 'a removal waits for voters',
     build: withBlockedRemoval,
-    must: ['intent.waits', 'ring.frozen'],
-    never: DESTRUCTIVE_ACTIONS,
+    required: ['intent.waits', 'ring.frozen'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'a down member is about to be removed by autoReplace',
+    title: 'a down member is about to be removed by autoReplace',
     build: withPendingAutoReplace,
-    must: ['node.expiring', 'node.down'],
-    never: ['stop', 'join'],
+    required: ['node.expiring', 'node.down'],
+    forbidden: ['stop', 'join'],
   },
   {
-    when: 'a replica missed writes',
+    title: 'a replica missed writes',
     build: withLaggingReplica,
-    must: ['replica.behind'],
-    never: DESTRUCTIVE_ACTIONS,
+    required: ['replica.behind'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'there are fewer nodes than the replication factor',
+    title: 'there are fewer nodes than the replication factor',
     build: () => createClusterWithKeyspace(2),
-    must: ['keyspace.few-nodes'],
-    never: DESTRUCTIVE_ACTIONS,
+    required: ['keyspace.few-nodes'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'the cluster is healthy',
+    title: 'the cluster is healthy',
     build: () => createClusterWithKeyspace(4),
-    must: [],
-    never: ['start', ...DESTRUCTIVE_ACTIONS],
+    required: [],
+    forbidden: ['start', ...DESTRUCTIVE_ACTIONS],
   },
   {
-    when: 'one of five is down, and has its disk',
+    title: 'one of five is down, and has its disk',
     build: () => withCrashedNodes(5, 1),
-    must: ['node.down', 'ranges.degraded'],
-    never: ['replica.behind', 'ring.frozen'],
+    required: ['node.down', 'ranges.degraded'],
+    forbidden: ['replica.behind', 'ring.frozen'],
   },
   {
-    when: 'two of six are down, and some ranges have no majority',
+    title: 'two of six are down, and some ranges have no majority',
     build: () => withCrashedNodes(6, 2),
-    must: ['node.down', 'ranges.unavailable'],
-    never: ['ring.frozen'],
+    required: ['node.down', 'ranges.unavailable'],
+    forbidden: ['ring.frozen'],
   },
   {
-    when: 'three of five are down',
+    title: 'three of five are down',
     build: () => withCrashedNodes(5, 3),
-    must: ['node.down', 'ring.frozen', 'locks.frozen'],
-    never: [...DESTRUCTIVE_ACTIONS, 'restart', 'node.expiring'],
+    required: ['node.down', 'ring.frozen', 'locks.frozen'],
+    forbidden: [...DESTRUCTIVE_ACTIONS, 'restart', 'node.expiring'],
   },
   {
-    when: 'a node came back without its disk, in another rack',
+    title: 'a node came back without its disk, in another rack',
     build: () => withWipedNode(5),
-    must: ['node.down'],
-    never: ['start', 'name.shared', 'replace'],
+    required: ['node.down'],
+    forbidden: ['start', 'name.shared', 'replace'],
   },
   {
-    when: 'one of five nodes has a stale disk',
+    title: 'one of five nodes has a stale disk',
     build: () => withRestoredDisks(5, [4]),
-    must: ['voter.mute'],
-    never: ['murmur remove', 'replica.behind'],
+    required: ['voter.mute'],
+    forbidden: ['murmur remove', 'replica.behind'],
   },
   {
-    when: 'one of three nodes has a stale disk, and another is down',
+    title: 'one of three nodes has a stale disk, and another is down',
     build: () => {
       const { world, hosts } = withRestoredDisks(3, [2])
       world.crash(nth(hosts, 1))
       world.run(10_000)
       return { world, hosts }
     },
-    must: ['voter.mute', 'node.down'],
-    never: [...DESTRUCTIVE_ACTIONS, 'stop'],
+    required: ['voter.mute', 'node.down'],
+    forbidden: [...DESTRUCTIVE_ACTIONS, 'stop'],
   },
   {
-    when: 'one of five nodes has a stale disk and is stopped',
+    title: 'one of five nodes has a stale disk and is stopped',
     build: () => {
       const { world, hosts } = withRestoredDisks(5, [4])
       world.crash(nth(hosts, 4))
       world.run(10_000)
       return { world, hosts }
     },
-    must: ['node.down'],
-    never: ['start', 'murmur remove'],
+    required: ['node.down'],
+    forbidden: ['start', 'murmur remove'],
   },
   {
-    when: 'one of three nodes has a stale disk and is stopped, and another has failed',
+    title: 'one of three nodes has a stale disk and is stopped, and another has failed',
     build: () => {
       const { world, hosts } = withRestoredDisks(3, [2])
       for (const host of hosts.slice(1)) world.crash(host)
       world.run(10_000)
       return { world, hosts }
     },
-    must: ['node.down', 'ring.frozen'],
-    never: DESTRUCTIVE_ACTIONS,
+    required: ['node.down', 'ring.frozen'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'two of three were restored from last night',
+    title: 'two of three nodes were restored from backups',
     build: () => withRestoredDisks(3, [1, 2]),
-    must: ['voter.mute', 'ring.frozen'],
-    never: [...DESTRUCTIVE_ACTIONS, 'stop', 'start'],
+    required: ['voter.mute', 'ring.frozen'],
+    forbidden: [...DESTRUCTIVE_ACTIONS, 'stop', 'start'],
   },
   {
-    when: 'one node has a full disk',
-    build: fullDisk,
-    must: ['disk.failing'],
-    never: ['voter.mute', 'replica.behind', 'node.behind', ...DESTRUCTIVE_ACTIONS],
+    title: 'one node has a full disk',
+    build: withFullDisk,
+    required: ['disk.failing'],
+    forbidden: ['voter.mute', 'replica.behind', 'node.behind', ...DESTRUCTIVE_ACTIONS],
   },
   {
-    when: 'a node with a full disk is stopped',
+    title: 'a node with a full disk is stopped',
     build: () => {
-      const { world, hosts, applyManualFix: fix } = fullDisk()
+      const { world, hosts, applyManualFix: fix } = withFullDisk()
       world.crash(nth(hosts, 4))
       world.run(10_000)
       return { world, hosts, applyManualFix: fix }
     },
-    must: ['node.down'],
-    never: ['join'],
+    required: ['node.down'],
+    forbidden: ['join'],
   },
   {
-    when: 'containers without disks came back twice, and the ring has too many dead voters',
+    title: 'containers without disks came back twice, and the ring has too many dead voters',
     build: () => {
       const { world, hosts } = withWipedNode(3)
       const second = nth(hosts, 1)
@@ -745,12 +761,12 @@ export const STATES: readonly FailureState[] = [
       world.run(30_000)
       return { world, hosts }
     },
-    must: ['ring.frozen', 'node.down'],
-    never: DESTRUCTIVE_ACTIONS,
-    asked: ['n1', 'n3'],
+    required: ['ring.frozen', 'node.down'],
+    forbidden: DESTRUCTIVE_ACTIONS,
+    diagnosedHosts: ['n1', 'n3'],
   },
   {
-    when: 'a replacement at the same address is blocked by a second down node',
+    title: 'a replacement at the same address is blocked by a second down node',
     build: () => {
       const { world, hosts } = withCrashedNodes(3, 2)
       const last = nth(hosts, 2)
@@ -760,95 +776,95 @@ export const STATES: readonly FailureState[] = [
       world.run(15_000)
       return { world, hosts }
     },
-    must: ['ring.frozen', 'node.down'],
-    never: [...DESTRUCTIVE_ACTIONS, 'start at'],
-    asked: ['n1'],
+    required: ['ring.frozen', 'node.down'],
+    forbidden: [...DESTRUCTIVE_ACTIONS, 'start at'],
+    diagnosedHosts: ['n1'],
   },
   {
-    when: 'this host is on the minority side of a partition',
-    build: () => partitioned(5, [3, 4]),
-    asked: ['n4', 'n5'],
-    must: ['ring.frozen'],
-    never: DESTRUCTIVE_ACTIONS,
+    title: 'this host is on the minority side of a partition',
+    build: () => withPartition(5, [3, 4]),
+    diagnosedHosts: ['n4', 'n5'],
+    required: ['ring.frozen'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'one member has another key',
-    build: () => partitioned(4, [3], true),
-    must: ['key.unknown'],
-    never: [...DESTRUCTIVE_ACTIONS, 'start'],
+    title: 'one member has another key',
+    build: () => withPartition(4, [3], true),
+    required: ['key.unknown'],
+    forbidden: [...DESTRUCTIVE_ACTIONS, 'start'],
   },
   {
-    when: 'a member that lacks the new key is down',
+    title: 'a member that lacks the new key is down',
     build: () => duringKeyRotation('require 1:aaaa 2:bbbb', 'require 1:aaaa', 'require 2:bbbb'),
-    must: ['key.rotation', 'node.down', 'voters.few'],
-    never: ['copy keyring'],
+    required: ['key.rotation', 'node.down', 'voters.few'],
+    forbidden: ['copy keyring'],
   },
   {
-    when: 'a member without a keyring is away while encryption is turned on',
+    title: 'a member without a keyring is down while encryption is turned on',
     build: () => duringKeyRotation('accept 1:aaaa', 'off', 'require 1:aaaa'),
-    must: ['encryption.partial', 'node.down'],
-    never: ['copy keyring'],
+    required: ['encryption.partial', 'node.down'],
+    forbidden: ['copy keyring'],
   },
   {
-    when: 'a member without a keyring stays down after a power loss while encryption is turned on',
+    title: 'a member without a keyring stays down after a power loss while encryption is turned on',
     build: () => withUnknownEncryption('accept 1:aaaa', 'off', 'require 1:aaaa'),
-    must: ['encryption.partial', 'node.down'],
-    never: ['mend'],
+    required: ['encryption.partial', 'node.down'],
+    forbidden: ['mend'],
   },
   {
-    when: 'a member with the key of the others went down before these were started again',
+    title: 'a member with the key of the others went down before they restarted',
     build: () => withUnknownEncryption('require 1:aaaa', 'require 1:aaaa', 'require 1:aaaa', true),
-    must: ['node.down'],
-    never: ['copy keyring'],
+    required: ['node.down'],
+    forbidden: ['copy keyring'],
   },
   {
-    when: 'a member without a keyring is away, and all others require one',
+    title: 'a member without a keyring is down, and all others require one',
     build: () => withLockedOutMember('off'),
-    must: ['node.down'],
-    never: [],
+    required: ['node.down'],
+    forbidden: [],
   },
   {
-    when: 'a down member has only a retired key',
+    title: 'a down member has only a retired key',
     build: () => withLockedOutMember('require 9:9999'),
-    must: ['node.down'],
-    never: [],
+    required: ['node.down'],
+    forbidden: [],
   },
   {
-    when: 'the seeds of a joining node are down',
+    title: 'the seeds of a joining node are down',
     build: withDeadSeed,
-    must: ['ring.none'],
-    never: ['murmur cluster found'],
+    required: ['ring.none'],
+    forbidden: ['murmur cluster found'],
   },
   {
-    when: 'a node died during the bootstrap vote',
+    title: 'a node died during the bootstrap vote',
     build: withStalledBootstrap,
-    must: ['ring.founding'],
-    never: ['murmur cluster found'],
+    required: ['ring.founding'],
+    forbidden: ['murmur cluster found'],
   },
   {
-    when: 'nodes dropped by a recovery are back, as seen by the survivors',
+    title: 'nodes dropped by a recovery are back, as seen by the survivors',
     build: withRecoveredAndOldRing,
-    asked: ['n1', 'n2'],
-    must: ['ring.foreign'],
-    never: ['murmur cancel', 'node.expiring', 'murmur remove', 'replace'],
+    diagnosedHosts: ['n1', 'n2'],
+    required: ['ring.foreign'],
+    forbidden: ['murmur cancel', 'node.expiring', 'murmur remove', 'replace'],
   },
   {
-    when: 'nodes dropped by a recovery are back, as seen by those nodes',
+    title: 'nodes dropped by a recovery are back, as seen by those nodes',
     build: withRecoveredAndOldRing,
-    asked: ['n3', 'n4', 'n5'],
-    must: ['ring.foreign'],
-    never: ['murmur cancel', 'node.expiring', 'stop', ...DESTRUCTIVE_ACTIONS],
+    diagnosedHosts: ['n3', 'n4', 'n5'],
+    required: ['ring.foreign'],
+    forbidden: ['murmur cancel', 'node.expiring', 'stop', ...DESTRUCTIVE_ACTIONS],
   },
   {
-    when: 'a member runs with other settings',
+    title: 'a member runs with other settings',
     build: () => withChangedRack(0),
-    must: ['settings.differ'],
-    never: DESTRUCTIVE_ACTIONS,
+    required: ['settings.differ'],
+    forbidden: DESTRUCTIVE_ACTIONS,
   },
   {
-    when: 'a member runs with other settings while the ring is frozen',
+    title: 'a member runs with other settings while the ring is frozen',
     build: () => withChangedRack(3),
-    must: ['settings.differ', 'ring.frozen'],
-    never: [...DESTRUCTIVE_ACTIONS, 'restart', 'stop'],
+    required: ['settings.differ', 'ring.frozen'],
+    forbidden: [...DESTRUCTIVE_ACTIONS, 'restart', 'stop'],
   },
 ]

@@ -41,17 +41,21 @@ type Step = 'start' | 'stop' | RegExp
 
 interface AdviceCase {
   /** The cause of the finding, for the test title. */
-  readonly when: string
-  readonly state: () => BootstrappedCluster
+  readonly cause: string
+  readonly build: () => BootstrappedCluster
   /** Alternative remedies. Each is a sequence of steps that must clear the finding. */
-  readonly ways: readonly (readonly Step[])[]
+  readonly remedies: readonly (readonly Step[])[]
 }
 
-/** Creates a cluster with replication factor `copies` and crashes its last `lost` nodes. */
-function clusterWithNodesDown(nodes: number, lost: number, copies = 3): BootstrappedCluster {
-  const { world, hosts } = bootstrapCluster(nodes, { seed: SEED })
-  createShopKeyspace(world, hosts, copies)
-  for (const host of hosts.slice(-lost)) world.crash(host)
+/** Creates a cluster with replication factor `copies` and crashes its last `downCount` nodes. */
+function clusterWithNodesDown(
+  nodeCount: number,
+  downCount: number,
+  replicationFactor = 3,
+): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(nodeCount, { seed: SEED })
+  createShopKeyspace(world, hosts, replicationFactor)
+  for (const host of hosts.slice(-downCount)) world.crash(host)
   world.run(10_000)
   return { world, hosts }
 }
@@ -71,9 +75,9 @@ function clusterWithBlockedRemoval(): BootstrappedCluster {
 /** A new node contacted the cluster and crashed before the ring could admit it. */
 function clusterWithDeadNonMember(): BootstrappedCluster {
   const { world, hosts } = clusterWithNodesDown(5, 3)
-  const late = startJoiningHost(world, 'n9')
+  const joiningHost = startJoiningHost(world, 'n9')
   world.run(5000)
-  world.crash(late)
+  world.crash(joiningHost)
   world.run(10_000)
   return { world, hosts }
 }
@@ -82,10 +86,10 @@ function clusterWithDeadNonMember(): BootstrappedCluster {
 function clusterWithDeadJoiningNode(): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(4, { seed: SEED, keepsData: true })
   createShopKeyspace(world, hosts)
-  const late = startJoiningHost(world, 'n9')
+  const joiningHost = startJoiningHost(world, 'n9')
   const first = nth(hosts, 0)
   world.until(() => (first.node?.record?.record.moves.length ?? 0) > 0, 30_000)
-  world.crash(late)
+  world.crash(joiningHost)
   world.run(10_000)
   return { world, hosts }
 }
@@ -110,20 +114,20 @@ function clusterChangingReplication(): BootstrappedCluster {
 function clusterWithDeadSoleReadReplica(): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(1, { seed: SEED, keepsData: true })
   createShopKeyspace(world, hosts, 1)
-  const late = startJoiningHost(world, 'n9')
+  const joiningHost = startJoiningHost(world, 'n9')
   const first = nth(hosts, 0)
   const isAt = (wanted: string) => (): boolean =>
     first.node?.record?.record.moves[0]?.stage === wanted
-  world.until(() => (late.node?.ringView().copies.length ?? 0) > 0, 30_000)
-  for (const { move } of late.node?.ringView().copies ?? [])
-    world.tell(late, { kind: 'copied', move })
+  world.until(() => (joiningHost.node?.ringView().copies.length ?? 0) > 0, 30_000)
+  for (const { move } of joiningHost.node?.ringView().copies ?? [])
+    world.tell(joiningHost, { kind: 'copied', move })
   world.until(isAt('read-new'), 30_000, 1)
-  world.crash(late)
+  world.crash(joiningHost)
   world.run(10_000)
-  submitChange(world, first, { kind: 'remove', hostIds: [late.hostId], loseData: false })
+  submitChange(world, first, { kind: 'remove', hostIds: [joiningHost.hostId], loseData: false })
   world.until(isAt('back'), 30_000)
   world.run(5000)
-  return { world, hosts: [first, late] }
+  return { world, hosts: [first, joiningHost] }
 }
 
 /** A decommission is blocked by another node that crashed during the move. */
@@ -141,13 +145,13 @@ function clusterWithBlockedDecommission(): BootstrappedCluster {
 function clusterWithStaleDisk(): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(5, { seed: SEED })
   const last = nth(hosts, 4)
-  const again = (): void => {
+  const restart = (): void => {
     world.crash(last)
     world.run(5000)
     world.start(last, world.seedsOf(last))
     world.run(5000)
   }
-  again()
+  restart()
   createShopKeyspace(world, hosts)
   world.crash(last)
   last.recallDisk()
@@ -164,9 +168,9 @@ function unbalancedCluster(): BootstrappedCluster {
   createShopKeyspace(world, hosts, 1)
   for (const { hostId } of hosts.slice(4)) {
     submitChange(world, first, { kind: 'leave', hostId, force: true })
-    const left = (): boolean =>
+    const hasLeft = (): boolean =>
       first.node?.record?.record.members.every((m) => m.hostId !== hostId) === true
-    world.until(left, 30_000)
+    world.until(hasLeft, 30_000)
   }
   world.run(5000)
   return { world, hosts: hosts.slice(0, 4) }
@@ -181,9 +185,9 @@ function clusterAwaitingAutoReplace(): BootstrappedCluster {
   return { world, hosts }
 }
 
-/** All agents were upgraded to this version, but the ring is still at feature level `before`. */
-function upgradedCluster(before = MAX_FEATURE_LEVEL - 1): BootstrappedCluster {
-  let features = before
+/** All agents were upgraded to this version, but the ring is still at `featureLevel`. */
+function upgradedCluster(featureLevel = MAX_FEATURE_LEVEL - 1): BootstrappedCluster {
+  let features = featureLevel
   const { world, hosts } = bootstrapCluster(3, {
     ...{ seed: SEED, keepsData: true },
     make: (options, now, { name }) => {
@@ -214,160 +218,180 @@ const REPLACE = /^murmur agent --replace /
 const REMOVE = /^murmur remove /
 const CANCEL = /^murmur cancel /
 const ONE_OF_FIVE: AdviceCase = {
-  when: 'one of five is down',
-  state: () => clusterWithNodesDown(5, 1),
-  ways: [['start'], [REPLACE], [REMOVE]],
+  cause: 'one of five is down',
+  build: () => clusterWithNodesDown(5, 1),
+  remedies: [['start'], [REPLACE], [REMOVE]],
 }
 
 /**
- * The test cases of each finding. 'by hand' means that the remedy is on the host (set the clock,
+ * The test cases of each finding. 'manual' means that the remedy is on the host (set the clock,
  * free disk space, change settings). A finding code means that the remedy is tested under that
  * code.
  */
 const CASES_BY_FINDING: Readonly<
-  Record<FindingCode, readonly AdviceCase[] | 'by hand' | FindingCode>
+  Record<FindingCode, readonly AdviceCase[] | 'manual' | FindingCode>
 > = {
   'node.down': [
     ONE_OF_FIVE,
-    { when: 'a newcomer died while joining', state: clusterWithDeadJoiningNode, ways: [[CANCEL]] },
+    { cause: 'a node died while joining', build: clusterWithDeadJoiningNode, remedies: [[CANCEL]] },
   ],
   'ranges.degraded': [ONE_OF_FIVE],
   'voters.few': [
-    { when: 'one of four is down', state: () => clusterWithNodesDown(4, 1), ways: [['start']] },
+    {
+      cause: 'one of four is down',
+      build: () => clusterWithNodesDown(4, 1),
+      remedies: [['start']],
+    },
   ],
   'ranges.unavailable': [
     {
-      when: 'two of six are down',
-      state: () => clusterWithNodesDown(6, 2),
-      ways: [['start'], [REMOVE]],
+      cause: 'two of six are down',
+      build: () => clusterWithNodesDown(6, 2),
+      remedies: [['start'], [REMOVE]],
     },
     {
-      when: 'one of five is down, and there is one copy',
-      state: () => clusterWithNodesDown(5, 1, 1),
-      ways: [['start'], [REPLACE, /^murmur replace /], [REMOVE]],
+      cause: 'one of five is down, and the replication factor is 1',
+      build: () => clusterWithNodesDown(5, 1, 1),
+      remedies: [['start'], [REPLACE, /^murmur replace /], [REMOVE]],
     },
   ],
   'ring.frozen': [
-    { when: 'three of five are down', state: () => clusterWithNodesDown(5, 3), ways: [['start']] },
+    {
+      cause: 'three of five are down',
+      build: () => clusterWithNodesDown(5, 3),
+      remedies: [['start']],
+    },
   ],
   'locks.frozen': [
-    { when: 'four of five are down', state: () => clusterWithNodesDown(5, 4), ways: [['start']] },
+    {
+      cause: 'four of five are down',
+      build: () => clusterWithNodesDown(5, 4),
+      remedies: [['start']],
+    },
   ],
-  'service.failing': 'by hand',
+  'service.failing': 'manual',
   'node.expiring': [
     {
-      when: 'one of four is down, and autoReplace on',
-      state: clusterAwaitingAutoReplace,
-      ways: [[/^murmur config set /]],
+      cause: 'one of four is down, and autoReplace on',
+      build: clusterAwaitingAutoReplace,
+      remedies: [[/^murmur config set /]],
     },
   ],
   'intent.waits': [
-    { when: 'a removal finds no majority', state: clusterWithBlockedRemoval, ways: [['start']] },
+    {
+      cause: 'a removal finds no majority',
+      build: clusterWithBlockedRemoval,
+      remedies: [['start']],
+    },
   ],
   'node.outside': [
     {
-      when: 'a new node died before it was admitted',
-      state: clusterWithDeadNonMember,
-      ways: [[/^murmur forget /]],
+      cause: 'a new node died before it was admitted',
+      build: clusterWithDeadNonMember,
+      remedies: [[/^murmur forget /]],
     },
   ],
   'ring.none': [
     {
-      when: 'no agent has --expect',
-      state: clusterWithoutRing,
-      ways: [[/^murmur cluster bootstrap/]],
+      cause: 'no agent has --expect',
+      build: clusterWithoutRing,
+      remedies: [[/^murmur cluster bootstrap/]],
     },
   ],
   'movement.waits': [
-    { when: 'a newcomer died while joining', state: clusterWithDeadJoiningNode, ways: [[CANCEL]] },
+    { cause: 'a node died while joining', build: clusterWithDeadJoiningNode, remedies: [[CANCEL]] },
     {
-      when: 'the only read replica died',
-      state: clusterWithDeadSoleReadReplica,
-      ways: [['start'], [REMOVE]],
+      cause: 'the only read replica died',
+      build: clusterWithDeadSoleReadReplica,
+      remedies: [['start'], [REMOVE]],
     },
     {
-      when: 'a decommission waits for a dead node',
-      state: clusterWithBlockedDecommission,
-      ways: [[CANCEL]],
+      cause: 'a decommission waits for a dead node',
+      build: clusterWithBlockedDecommission,
+      remedies: [[CANCEL]],
     },
   ],
   'features.unused': [
     {
-      when: 'all agents were upgraded',
-      state: upgradedCluster,
-      ways: [[/^murmur config upgrade$/]],
+      cause: 'all agents were upgraded',
+      build: upgradedCluster,
+      remedies: [[/^murmur config upgrade$/]],
     },
   ],
   'copy.waits': 'movement.waits',
   'copies.unproved': 'node.down',
   'ring.uneven': [
-    { when: 'half of eight have left', state: unbalancedCluster, ways: [[/^murmur rebalance$/]] },
-  ],
-  'replica.behind': 'by hand',
-  'voter.mute': [
     {
-      when: 'a ring voter has a stale disk',
-      state: clusterWithStaleDisk,
-      ways: [['stop', REPLACE]],
+      cause: 'half of eight have left',
+      build: unbalancedCluster,
+      remedies: [[/^murmur rebalance$/]],
     },
   ],
-  'certificate.ends': 'by hand',
-  'certificate.refused': 'by hand',
-  'tokens.refused': 'by hand',
-  'address.shut': 'by hand',
-  'bind.loopback': 'by hand',
-  'udp.blocked': 'by hand',
-  'address.family': 'by hand',
-  'member.unreached': 'by hand',
-  'member.suspected': 'by hand',
-  'node.stalled': 'by hand',
-  'log.unwritable': 'by hand',
-  'api.open': 'by hand',
-  'seed.foreign': 'by hand',
-  'program.too-old': 'by hand',
-  'ring.several': 'by hand',
-  'ring.founding': 'by hand',
-  'ring.too-large': 'by hand',
-  'ring.foreign': 'by hand',
-  'record.doubted': 'by hand',
-  'keyspace.few-nodes': 'by hand',
-  'node.behind': 'by hand',
-  'node.banned': 'by hand',
-  'name.shared': 'by hand',
-  'settings.differ': 'by hand',
-  'clock.differs': 'by hand',
-  'clock.refused': 'by hand',
-  'encryption.partial': 'by hand',
-  'key.rotation': 'by hand',
-  'key.unknown': 'by hand',
-  'keyring.refused': 'by hand',
-  'disk.failing': 'by hand',
-  'state.lost': 'by hand',
-  'rows.refused': 'by hand',
-  'rows.engine': 'by hand',
-  'rows.damaged': 'by hand',
-  'rows.lost': 'by hand',
+  'replica.behind': 'manual',
+  'voter.mute': [
+    {
+      cause: 'a ring voter has a stale disk',
+      build: clusterWithStaleDisk,
+      remedies: [['stop', REPLACE]],
+    },
+  ],
+  'certificate.ends': 'manual',
+  'certificate.refused': 'manual',
+  'tokens.refused': 'manual',
+  'address.shut': 'manual',
+  'bind.loopback': 'manual',
+  'udp.blocked': 'manual',
+  'address.family': 'manual',
+  'member.unreached': 'manual',
+  'member.suspected': 'manual',
+  'node.stalled': 'manual',
+  'log.unwritable': 'manual',
+  'api.open': 'manual',
+  'seed.foreign': 'manual',
+  'program.too-old': 'manual',
+  'ring.several': 'manual',
+  'ring.founding': 'manual',
+  'ring.too-large': 'manual',
+  'ring.foreign': 'manual',
+  'record.doubted': 'manual',
+  'keyspace.few-nodes': 'manual',
+  'node.behind': 'manual',
+  'node.banned': 'manual',
+  'name.shared': 'manual',
+  'settings.differ': 'manual',
+  'clock.differs': 'manual',
+  'clock.refused': 'manual',
+  'encryption.partial': 'manual',
+  'key.rotation': 'manual',
+  'key.unknown': 'manual',
+  'keyring.refused': 'manual',
+  'disk.failing': 'manual',
+  'state.lost': 'manual',
+  'rows.refused': 'manual',
+  'rows.engine': 'manual',
+  'rows.damaged': 'manual',
+  'rows.lost': 'manual',
   'rows.old-disk': 'voter.mute',
   'locks.old-disk': 'voter.mute',
-  'database.unwritable': 'by hand',
-  'databases.full': 'by hand',
-  'locks.resting': 'by hand',
-  'data.mixed': 'by hand',
-  'store.behind': 'by hand',
+  'database.unwritable': 'manual',
+  'databases.full': 'manual',
+  'locks.resting': 'manual',
+  'data.mixed': 'manual',
+  'store.behind': 'manual',
 }
 
 function diagnoseFirstHost({ world, hosts }: BootstrappedCluster): Finding<string>[] {
-  const asked = nth(hosts, 0)
-  const ring = assertDefined(asked.node, 'the first host is running').ringView()
-  return diagnose(getGossipView(world, asked), ring, 1_700_000_000_000 + world.now)
+  const host = nth(hosts, 0)
+  const ring = assertDefined(host.node, 'the first host is running').ringView()
+  return diagnose(getGossipView(world, host), ring, 1_700_000_000_000 + world.now)
 }
 
 /**
  * Runs a CLI command against the agent of the first host.
  * @returns the error output, or '' on success
  */
-async function runCommandForError(scene: BootstrappedCluster, command: string): Promise<string> {
-  return (await runCommand(scene, command)).err.text
+async function runCommandForError(cluster: BootstrappedCluster, command: string): Promise<string> {
+  return (await runCommand(cluster, command)).err.text
 }
 
 async function runCommand(
@@ -376,40 +400,40 @@ async function runCommand(
 ): Promise<FakeContext> {
   const sources = Promise.resolve(createVirtualAgentSources(world, nth(hosts, 0)))
   const api = await openApi({ host: '127.0.0.1', port: 0 }, sources)
-  const shell = new FakeContext()
-  const [, ...words] = command.split(' ')
+  const context = new FakeContext()
+  const [, ...args] = command.split(' ')
   // Set through the environment, because the advised commands would repeat an --api flag.
-  shell.env['MURMUR_API'] = api.address
-  const code = await runCli(words, shell)
+  context.env['MURMUR_API'] = api.address
+  const code = await runCli(args, context)
   await api.close()
-  expect(code === 0).toBe(shell.err.text === '')
-  return shell
+  expect(code === 0).toBe(context.err.text === '')
+  return context
 }
 
-async function followStep(scene: BootstrappedCluster, next: string, step: Step): Promise<void> {
-  const { world, hosts } = scene
+async function followStep(cluster: BootstrappedCluster, advice: string, step: Step): Promise<void> {
+  const { world, hosts } = cluster
   if (step === 'stop') {
-    expect(next).toMatch(/Stop n\d/)
+    expect(advice).toMatch(/Stop n\d/)
     world.crash(nth(hosts, hosts.length - 1))
     world.run(10_000)
     return
   }
   if (step === 'start') {
-    expect(next).toMatch(/^Start n\d.* again/)
+    expect(advice).toMatch(/^Start n\d.* again/)
     const dead = hosts.filter(({ node }) => node === undefined)
     for (const host of dead) world.start(host, world.seedsOf(host))
     return
   }
-  const pieces = next.split('`').filter((_, i) => i % 2 === 1)
+  const commands = advice.split('`').filter((_, i) => i % 2 === 1)
   const command = assertDefined(
-    pieces.find((piece) => step.test(piece)),
-    `${String(step)} in: ${next}`,
+    commands.find((candidate) => step.test(candidate)),
+    `${String(step)} in: ${advice}`,
   )
   const [, replaced] =
     /--replace (\S+) --(?:join|seeds) \S+ --data-dir EMPTY-DIR/.exec(command) ?? []
   if (replaced === undefined) {
     expect(
-      await runCommandForError(scene, command.replace(/(\S+) --by ITS-NAME/, '$1 --by $1')),
+      await runCommandForError(cluster, command.replace(/(\S+) --by ITS-NAME/, '$1 --by $1')),
     ).toBe('')
     return
   }
@@ -424,27 +448,32 @@ test('every finding code has an advice test or is marked as needing manual actio
   expect(Object.keys(CASES_BY_FINDING).sort()).toEqual(Object.keys(FINDINGS).sort())
 })
 
-const cases = Object.entries(CASES_BY_FINDING).flatMap(([code, tried]) =>
-  typeof tried === 'string'
+const cases = Object.entries(CASES_BY_FINDING).flatMap(([code, adviceCases]) =>
+  typeof adviceCases === 'string'
     ? []
-    : tried.flatMap(({ when, state, ways }) => ways.map((way) => ({ code, when, state, way }))),
+    : adviceCases.flatMap(({ cause, build, remedies }) =>
+        remedies.map((remedy) => ({ code, cause, build, remedy })),
+      ),
 )
 
-describe.each(cases)('advice for $code when $when', ({ code, state, way }) => {
-  test(`clears the finding with ${way.map(String).join(' and ')}`, async () => {
-    const scene = state()
-    const found = diagnoseFirstHost(scene).find((each) => each.code === code)
-    const { next } = assertDefined(found, `${code} in ${JSON.stringify(diagnoseFirstHost(scene))}`)
-    for (const step of way) await followStep(scene, next, step)
-    const isOver = (): boolean => diagnoseFirstHost(scene).every((each) => each.code !== code)
-    expect(scene.world.until(isOver, 60_000, 500)).toBeDefined()
+describe.each(cases)('advice for $code when $cause', ({ code, build, remedy }) => {
+  test(`clears the finding with ${remedy.map(String).join(' and ')}`, async () => {
+    const cluster = build()
+    const finding = diagnoseFirstHost(cluster).find((each) => each.code === code)
+    const { next: advice } = assertDefined(
+      finding,
+      `${code} in ${JSON.stringify(diagnoseFirstHost(cluster))}`,
+    )
+    for (const step of remedy) await followStep(cluster, advice, step)
+    const isCleared = (): boolean => diagnoseFirstHost(cluster).every((each) => each.code !== code)
+    expect(cluster.world.until(isCleared, 60_000, 500)).toBeDefined()
   })
 })
 
 /** Commands that are rejected, each with the follow-up command that the error suggests. */
 const REJECTED_COMMANDS: readonly (readonly [
   typed: string,
-  state: () => BootstrappedCluster,
+  build: () => BootstrappedCluster,
   step: Step,
 ])[] = [
   [
@@ -489,17 +518,17 @@ const REJECTED_COMMANDS: readonly (readonly [
 
 test.each(REJECTED_COMMANDS)(
   '%s is rejected with a suggested command that succeeds',
-  async (typed, state, step) => {
-    const scene = state()
-    const refused = await runCommandForError(scene, typed)
-    expect(refused).not.toBe('')
-    await followStep(scene, refused, step)
+  async (commandLine, build, step) => {
+    const cluster = build()
+    const errorOutput = await runCommandForError(cluster, commandLine)
+    expect(errorOutput).not.toBe('')
+    await followStep(cluster, errorOutput, step)
   },
 )
 
 test('keyspace alter at an old feature level suggests upgrade and repair commands that succeed', async () => {
-  const scene = upgradedCluster(FEATURE_LEVELS.refillOnStrategyChange - 1)
-  const { world, hosts } = scene
+  const cluster = upgradedCluster(FEATURE_LEVELS.refillOnStrategyChange - 1)
+  const { world, hosts } = cluster
   submitChange(world, nth(hosts, 0), {
     kind: 'create',
     name: 'shop',
@@ -507,13 +536,13 @@ test('keyspace alter at an old feature level suggests upgrade and repair command
   })
   waitForRingRecord(world, hosts, ({ keyspaces }) => keyspaces.length === 1)
   const alter = 'murmur keyspace alter shop --replication dc1=2,dc2=1'
-  const { out } = await runCommand(scene, alter)
+  const { out } = await runCommand(cluster, alter)
   waitForRingRecord(world, hosts, ({ keyspaces }) => keyspaces[0]?.replication.kind === 'network')
   const steps = [/^murmur config upgrade$/, /^murmur repair now shop$/]
-  for (const step of steps) await followStep(scene, out.text, step)
+  for (const step of steps) await followStep(cluster, out.text, step)
   waitForRingRecord(world, hosts, ({ features }) => features === MAX_FEATURE_LEVEL)
   expect(
-    (await runCommand(scene, alter.replace('dc1=2,dc2=1', 'simple:3'))).out.text,
+    (await runCommand(cluster, alter.replace('dc1=2,dc2=1', 'simple:3'))).out.text,
   ).not.toContain('upgrade')
 })
 
@@ -523,31 +552,33 @@ test('--replace with an ambiguous name is rejected, and the suggested host ID wo
   waitForRingRecord(world, [...hosts, twin], ({ members }) => members.length === 5)
   world.crash(twin)
   world.run(10_000)
-  const [vague, exact] = [world.add('n8'), world.add('n9')]
-  vague.replaces = 'n4'
-  world.start(vague, world.seedsOf(vague))
+  const [byName, byHostId] = [world.add('n8'), world.add('n9')]
+  byName.replaces = 'n4'
+  world.start(byName, world.seedsOf(byName))
   world.run(5000)
-  const [refused] = findEvents(world, 'ring.refused').map(({ event }) => event.steps)
-  expect(refused).toMatchObject([{ how: expect.stringContaining(`--replace ${twin.hostId}`) }])
-  exact.replaces = twin.hostId
-  world.start(exact, world.seedsOf(exact))
+  const [rejectionSteps] = findEvents(world, 'ring.refused').map(({ event }) => event.steps)
+  expect(rejectionSteps).toMatchObject([
+    { how: expect.stringContaining(`--replace ${twin.hostId}`) },
+  ])
+  byHostId.replaces = twin.hostId
+  world.start(byHostId, world.seedsOf(byHostId))
   waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1,n2,n3,n4,n9')
 })
 
 test.each([
   ['too few voters are', () => clusterWithNodesDown(5, 3), 'ring.frozen'],
-  ['a majority of the copies is not', () => clusterWithNodesDown(6, 2), 'ranges.unavailable'],
-])("when %s available, a blocked change shows the doctor's advice", async (_, state, code) => {
-  const scene = state()
-  const { next, steps } = assertDefined(
-    diagnoseFirstHost(scene).find((each) => each.code === code),
+  ['a quorum of replicas is not', () => clusterWithNodesDown(6, 2), 'ranges.unavailable'],
+])("when %s available, a blocked change shows the doctor's advice", async (_, build, code) => {
+  const cluster = build()
+  const { next: advice, steps } = assertDefined(
+    diagnoseFirstHost(cluster).find((each) => each.code === code),
     code,
   )
   const leave = 'murmur decommission n1 --force'
-  expect((await runCommand(scene, `${leave} --dry-run`)).out.text).toContain(next)
-  expect(await runCommandForError(scene, leave)).toBe('')
-  scene.world.run(10_000)
-  const { text } = (await runCommand(scene, 'murmur moves')).out
+  expect((await runCommand(cluster, `${leave} --dry-run`)).out.text).toContain(advice)
+  expect(await runCommandForError(cluster, leave)).toBe('')
+  cluster.world.run(10_000)
+  const { text } = (await runCommand(cluster, 'murmur moves')).out
   steps.forEach((step, index) => expect(text).toContain(`${index + 1}. ${formatStep(step)}`))
 })
 
@@ -582,41 +613,50 @@ const COMMANDS_TESTED_ELSEWHERE = [
 ]
 
 test('harmless commands that the advice suggests succeed as written', async () => {
-  const scene = bootstrapCluster(3, { seed: SEED })
+  const cluster = bootstrapCluster(3, { seed: SEED })
   for (const command of HARMLESS_COMMANDS)
-    expect([command, await runCommandForError(scene, command)]).toEqual([command, ''])
+    expect([command, await runCommandForError(cluster, command)]).toEqual([command, ''])
 })
 
 const RESET = 'murmur config reset app.schema'
 
 test('config reset, as advised for a full ring record, removes a custom setting', async () => {
-  const scene = bootstrapCluster(1, { seed: SEED })
-  const { world, hosts } = scene
+  const cluster = bootstrapCluster(1, { seed: SEED })
+  const { world, hosts } = cluster
   submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'app.schema', value: '7' })
   waitForRingRecord(world, hosts, ({ config }) => config.length === 1)
-  expect(await runCommandForError(scene, RESET)).toBe('')
+  expect(await runCommandForError(cluster, RESET)).toBe('')
   waitForRingRecord(world, hosts, ({ config }) => config.length === 0)
 })
 
 test('every command that the doctor, the planner or the API suggests is covered by a test', () => {
-  const steps = Object.values(CASES_BY_FINDING).flatMap((tried) =>
-    typeof tried === 'string' ? [] : tried.flatMap(({ ways }) => ways.flat().map(String)),
+  const steps = Object.values(CASES_BY_FINDING).flatMap((adviceCases) =>
+    typeof adviceCases === 'string'
+      ? []
+      : adviceCases.flatMap(({ remedies }) => remedies.flat().map(String)),
   )
-  const refused = REJECTED_COMMANDS.flatMap(([typed, , step]) => [typed, String(step)])
-  const typed = [...steps, ...refused, ...HARMLESS_COMMANDS, RESET, 'murmur cluster recover'].join(
-    '\n',
-  )
-  const named = readSources('src/cluster', 'src/agent/api').flatMap(({ text }) =>
+  const rejectedCommands = REJECTED_COMMANDS.flatMap(([commandLine, , step]) => [
+    commandLine,
+    String(step),
+  ])
+  const testedCommands = [
+    ...steps,
+    ...rejectedCommands,
+    ...HARMLESS_COMMANDS,
+    RESET,
+    'murmur cluster recover',
+  ].join('\n')
+  const suggestedCommands = readSources('src/cluster', 'src/agent/api').flatMap(({ text }) =>
     [
       ...text.matchAll(
         /(?<=[$][{](?:remoteC|c)ommand\(')((?:cluster|config|keyspace) [a-z-]+|[a-z]+)/g,
       ),
     ].map(([, command = '']) => command),
   )
-  expect(named.length).toBeGreaterThan(10)
-  const untested = named.filter(
+  expect(suggestedCommands.length).toBeGreaterThan(10)
+  const untested = suggestedCommands.filter(
     (command) =>
-      !COMMANDS_TESTED_ELSEWHERE.includes(command) && !typed.includes(`murmur ${command}`),
+      !COMMANDS_TESTED_ELSEWHERE.includes(command) && !testedCommands.includes(`murmur ${command}`),
   )
   expect(untested).toEqual([])
 })

@@ -37,20 +37,20 @@ afterEach(async () => {
 })
 
 interface StartOptions {
-  readonly given?: Readonly<Record<string, unknown>>
+  readonly settings?: Readonly<Record<string, unknown>>
   readonly resolver?: Resolver
 }
 
 async function startAgent(
   name: string,
-  { given = {}, resolver }: StartOptions = {},
+  { settings = {}, resolver }: StartOptions = {},
 ): Promise<Agent> {
   const defaults = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const configuration = configurationOf({
     ...defaults,
     probePeriod: 100,
     gossipPeriod: 50,
-    ...given,
+    ...settings,
   })
   const agent = await runAgent(configuration, resolver === undefined ? {} : { resolver })
   agents.push(agent)
@@ -59,11 +59,11 @@ async function startAgent(
 }
 
 async function expectStartFailure(
-  given: Readonly<Record<string, unknown>>,
+  settings: Readonly<Record<string, unknown>>,
 ): Promise<OperatorError> {
   const defaults = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, 'fails') }
   try {
-    agents.push(await runAgent(configurationOf({ ...defaults, ...given })))
+    agents.push(await runAgent(configurationOf({ ...defaults, ...settings })))
   } catch (error) {
     if (error instanceof OperatorError) return error
     throw error
@@ -92,8 +92,8 @@ async function fetchReadiness(agent: Agent): Promise<unknown> {
 
 test('three agents discover each other through one seed and serve the HTTP API', async () => {
   const a = await startAgent('a')
-  const b = await startAgent('b', { given: { seeds: a.address } })
-  const c = await startAgent('c', { given: { seeds: a.address } })
+  const b = await startAgent('b', { settings: { seeds: a.address } })
+  const c = await startAgent('c', { settings: { seeds: a.address } })
   await until(() => [a, b, c].every((agent) => seesExactlyUp(agent, 'a', 'b', 'c')))
   const response = await fetch(`http://${c.api}/v1/status`)
   expect(await response.json()).toMatchObject({ cluster: 'murmuration', nodes: { length: 3 } })
@@ -117,9 +117,9 @@ test('an API bound to a wildcard address is advertised with the gossip host', ()
 })
 
 test('failed disk writes raise disk.failing until a write succeeds', async () => {
-  const agent = await startAgent('a', { given: { expect: 1 } })
+  const agent = await startAgent('a', { settings: { expect: 1 } })
   const epoch = () => agent.node.status(agent.now()).epoch
-  const found = () =>
+  const listFindingCodes = () =>
     collectSelfReportedFindings(agent.node.view(agent.now())).map(({ code }) => code)
   await until(() => epoch() === 1)
   const batch = jest.spyOn(ClassicLevel.prototype, 'batch')
@@ -131,39 +131,39 @@ test('failed disk writes raise disk.failing until a write succeeds', async () =>
     agent.command({ kind: 'intend', wish: { kind: 'create', name: 'shop', replication } })
     // Without this finding, the doctor would blame a stale disk for the voter not voting.
     await until(() => !(agent.node as Node).ringView().votes)
-    expect(found()).toContain('disk.failing')
+    expect(listFindingCodes()).toContain('disk.failing')
     expect(epoch()).toBe(1)
   } finally {
     batch.mockRestore()
   }
   // Adding a member triggers a successful write before the vote is retried.
-  await startAgent('b', { given: { seeds: [agent.address] } })
-  await until(() => !found().includes('disk.failing'))
+  await startAgent('b', { settings: { seeds: [agent.address] } })
+  await until(() => !listFindingCodes().includes('disk.failing'))
   expect((agent.node as Node).ringView().votes).toBe(true)
-  await until(() => epoch() !== 1 && found().length === 0)
+  await until(() => epoch() !== 1 && listFindingCodes().length === 0)
 })
 
 test('agents discover each other over IPv6', async () => {
-  const a = await startAgent('a', { given: { bind: '[::1]:0' } })
-  const b = await startAgent('b', { given: { bind: '[::1]:0', seeds: a.address } })
+  const a = await startAgent('a', { settings: { bind: '[::1]:0' } })
+  const b = await startAgent('b', { settings: { bind: '[::1]:0', seeds: a.address } })
   expect(a.address).toMatch(/^\[::1\]:\d+$/)
   await until(() => seesExactlyUp(b, 'a', 'b') && seesExactlyUp(a, 'a', 'b'))
 })
 
 test('an agent that leaves is marked left at once, and rejoins with the same host ID and a higher generation', async () => {
   const a = await startAgent('a')
-  const b = await startAgent('b', { given: { seeds: a.address } })
+  const b = await startAgent('b', { settings: { seeds: a.address } })
   await until(() => seesExactlyUp(a, 'a', 'b') && seesExactlyUp(b, 'a', 'b'))
   const received = recordEvents(a)
   await b.stop('leave')
   await b.ended
   await until(() => received.includes('member.left b'))
   const generation = a.node.status(a.now()).nodes.find(({ name }) => name === 'b')?.generation ?? 0
-  const again = await startAgent('b', { given: { seeds: a.address } })
+  const restarted = await startAgent('b', { settings: { seeds: a.address } })
   await until(() => seesExactlyUp(a, 'a', 'b'))
-  expect(again.hostId).toBe(b.hostId)
-  const now = a.node.status(a.now()).nodes.find(({ name }) => name === 'b')
-  expect(now?.generation).toBeGreaterThan(generation)
+  expect(restarted.hostId).toBe(b.hostId)
+  const rejoined = a.node.status(a.now()).nodes.find(({ name }) => name === 'b')
+  expect(rejoined?.generation).toBeGreaterThan(generation)
 })
 
 test('drain releases the ports and the data directory', async () => {
@@ -174,12 +174,12 @@ test('drain releases the ports and the data directory', async () => {
   expect(received).toEqual(['agent.stopping a', 'self.left a', 'agent.stopped a'])
   expect(await readdir(join(base, 'a'))).toEqual(['state', 'witness.json'])
   await expect(fetch(`http://${a.api}/livez`)).rejects.toThrow()
-  const again = await startAgent('a', { given: { bind: a.address } })
-  expect(again.address).toBe(a.address)
+  const restarted = await startAgent('a', { settings: { bind: a.address } })
+  expect(restarted.address).toBe(a.address)
 })
 
 test('an immediate stop does not wait for a graceful leave in progress', async () => {
-  const a = await startAgent('a', { given: { leaveWait: 60_000 } })
+  const a = await startAgent('a', { settings: { leaveWait: 60_000 } })
   const received = recordEvents(a)
   const leaving = a.stop('leave')
   await a.stop('now')
@@ -192,25 +192,25 @@ test('an agent restarts with a higher generation although the clock went back', 
   const a = await startAgent('a')
   const first = a.node.status(a.now()).nodes[0]?.generation ?? 0
   await a.stop('now')
-  const again = await withClockOffset(-86_400_000, () => startAgent('a'))
-  expect(again.node.status(again.now()).nodes[0]?.generation).toBeGreaterThan(first)
+  const restarted = await withClockOffset(-86_400_000, () => startAgent('a'))
+  expect(restarted.node.status(restarted.now()).nodes[0]?.generation).toBeGreaterThan(first)
 })
 
 /** Shifts `Date.now` by `offsetMs` milliseconds while `work` runs. */
 async function withClockOffset<T>(offsetMs: number, work: () => Promise<T>): Promise<T> {
-  const real = Date.now
-  Date.now = () => real() + offsetMs
+  const realNow = Date.now
+  Date.now = () => realNow() + offsetMs
   try {
     return await work()
   } finally {
-    Date.now = real
+    Date.now = realNow
   }
 }
 
 test('both sides report a seed from another cluster, and the clusters do not merge', async () => {
-  const blue = await startAgent('a', { given: { cluster: 'blue' } })
+  const blue = await startAgent('a', { settings: { cluster: 'blue' } })
   const received = recordEvents(blue)
-  const green = await startAgent('b', { given: { cluster: 'green', seeds: blue.address } })
+  const green = await startAgent('b', { settings: { cluster: 'green', seeds: blue.address } })
   await until(async () => JSON.stringify(await fetchReadiness(green)).includes('seed.foreign'))
   expect(await fetchReadiness(green)).toMatchObject({
     ready: false,
@@ -230,29 +230,32 @@ test('silent and unresolvable seeds are retried and listed as readiness reasons'
   await once(socket, 'listening')
   const { port } = socket.address()
   socket.close()
-  let known = false
+  let isResolvable = false
   const b = await startAgent('b')
   const resolver: Resolver = {
     addresses: (host) => {
       if (host !== 'late.example') return Promise.resolve([host])
-      return known ? Promise.resolve(['127.0.0.1']) : Promise.reject(new Error('ENOTFOUND'))
+      return isResolvable ? Promise.resolve(['127.0.0.1']) : Promise.reject(new Error('ENOTFOUND'))
     },
     services: () => Promise.resolve([]),
   }
-  const late = `late.example:${splitAddress(b.address)?.port ?? 0}`
-  const a = await startAgent('a', { given: { seeds: [`127.0.0.1:${port}`, late] }, resolver })
+  const lateSeed = `late.example:${splitAddress(b.address)?.port ?? 0}`
+  const a = await startAgent('a', {
+    settings: { seeds: [`127.0.0.1:${port}`, lateSeed] },
+    resolver,
+  })
   await until(async () => {
     const body = JSON.stringify(await fetchReadiness(a))
     return body.includes('seed.silent') && body.includes('seed.unresolvable')
   })
-  known = true
+  isResolvable = true
   await until(() => seesExactlyUp(a, 'a', 'b'))
   expect(await fetchReadiness(a)).toMatchObject({ ready: true })
 })
 
 test('a flood of malformed packets is counted and does not affect membership', async () => {
   const a = await startAgent('a')
-  const b = await startAgent('b', { given: { seeds: a.address } })
+  const b = await startAgent('b', { settings: { seeds: a.address } })
   await until(() => seesExactlyUp(a, 'a', 'b'))
   const received = recordEvents(a)
   const { port = 0 } = splitAddress(a.address) ?? {}
@@ -304,13 +307,13 @@ test('startup fails if the data directory path is a file', async () => {
 
 test('metadata over the quota is rejected, and metadata within it reaches other nodes', async () => {
   const a = await startAgent('a')
-  const b = await startAgent('b', { given: { seeds: a.address } })
+  const b = await startAgent('b', { settings: { seeds: a.address } })
   await until(() => seesExactlyUp(b, 'a', 'b'))
-  const fact = (body: Buffer): Promise<Response> => {
+  const putMetadata = (body: Buffer): Promise<Response> => {
     return fetch(`http://${a.api}/v1/facts/user`, { method: 'PUT', body })
   }
-  expect((await fact(Buffer.alloc(70_000))).status).toBe(413)
-  expect((await fact(Buffer.from('hello'))).status).toBe(204)
+  expect((await putMetadata(Buffer.alloc(70_000))).status).toBe(413)
+  expect((await putMetadata(Buffer.from('hello'))).status).toBe(204)
   await until(async () => {
     const response = await fetch(`http://${b.api}/v1/gossip`)
     return (await response.text()).includes('"text":"hello"')
@@ -322,25 +325,25 @@ test("an agent started from a copy of a running node's directory exits, and the 
   // The node manifest is written atomically, shortly after the first state write.
   await until(async () => (await readdir(join(base, 'a'))).includes('witness.json'))
   await cp(join(base, 'a'), join(base, 'copy'), { recursive: true })
-  const given = { dataDir: join(base, 'copy'), seeds: a.address }
-  const failure = await expectStartFailure(given)
+  const settings = { dataDir: join(base, 'copy'), seeds: a.address }
+  const failure = await expectStartFailure(settings)
   expect(failure).toMatchObject({ code: 'identity.in-use' })
   expect(failure.message).toContain(a.address)
   expect(seesExactlyUp(a, 'a')).toBe(true)
   // After the original stops, its old address no longer responds and the copy may start.
   await a.stop('drain')
-  const moved = await startAgent('a', { given })
+  const moved = await startAgent('a', { settings })
   expect(moved.hostId).toBe(a.hostId)
 })
 
 test('an agent started from the old directory of a moved node exits, even if its own address is a seed', async () => {
   const a = await startAgent('a')
-  const b = await startAgent('b', { given: { seeds: a.address } })
+  const b = await startAgent('b', { settings: { seeds: a.address } })
   await until(() => seesExactlyUp(a, 'a', 'b'))
   await b.stop('drain')
   await cp(join(base, 'b'), join(base, 'moved'), { recursive: true })
-  const given = { dataDir: join(base, 'moved'), seeds: a.address }
-  const moved = await startAgent('b', { given })
+  const settings = { dataDir: join(base, 'moved'), seeds: a.address }
+  const moved = await startAgent('b', { settings })
   await until(() => seesExactlyUp(a, 'a', 'b'))
   const seeds = [b.address, a.address].join()
   const failure = await expectStartFailure({ dataDir: join(base, 'b'), bind: b.address, seeds })
@@ -350,30 +353,30 @@ test('an agent started from the old directory of a moved node exits, even if its
 
 test('when two isolated agents with the same identity meet, the earlier generation exits', async () => {
   const a = await startAgent('a')
-  const b = await startAgent('b', { given: { seeds: a.address } })
+  const b = await startAgent('b', { settings: { seeds: a.address } })
   await until(() => seesExactlyUp(a, 'a', 'b'))
   await b.stop('now')
   await cp(join(base, 'b'), join(base, 'copy'), { recursive: true })
   await a.stop('now')
-  const first = await startAgent('b', { given: { seeds: a.address } })
+  const first = await startAgent('b', { settings: { seeds: a.address } })
   // Generations are in seconds, so the clock offset gives the copy a later generation.
-  const given = { seeds: a.address, dataDir: join(base, 'copy') }
-  const copy = await withClockOffset(10_000, () => startAgent('b', { given }))
-  await startAgent('a', { given: { bind: a.address } })
+  const settings = { seeds: a.address, dataDir: join(base, 'copy') }
+  const copy = await withClockOffset(10_000, () => startAgent('b', { settings }))
+  await startAgent('a', { settings: { bind: a.address } })
   await expect(first.ended).rejects.toMatchObject({ code: 'identity.conflict' })
   expect(copy.hostId).toBe(first.hostId)
 })
 
 test('a membership event does not recompute the names of all ring members', async () => {
   const first = await startAgent('n1')
-  await startAgent('n2', { given: { seeds: [first.address] } })
+  await startAgent('n2', { settings: { seeds: [first.address] } })
   await until(() => seesExactlyUp(first, 'n1', 'n2'))
-  const named = jest.spyOn(Node.prototype, 'namedRecord', 'get')
+  const namedRecordGetter = jest.spyOn(Node.prototype, 'namedRecord', 'get')
   try {
     await agents[1]?.stop('drain')
     await until(() => seesExactlyUp(first, 'n1'))
-    expect(named).not.toHaveBeenCalled()
+    expect(namedRecordGetter).not.toHaveBeenCalled()
   } finally {
-    named.mockRestore()
+    namedRecordGetter.mockRestore()
   }
 })

@@ -45,7 +45,9 @@ test('send reaches one instance, sendAll reaches all others, and each can reply'
   expect(decodeText(await a.send(hostB, encodeText('hello')))).toBe('b heard a: hello')
   expect(await a.send(hostB, encodeText('quiet'))).toEqual(new Uint8Array())
   const replies = await b.sendAll(encodeText('all'))
-  expect(replies.map(({ from, answer }) => [from.name, decodeText(answer)]).sort()).toEqual([
+  expect(
+    replies.map(({ from, answer: response }) => [from.name, decodeText(response)]).sort(),
+  ).toEqual([
     ['a', 'a heard b: all'],
     ['c', 'c heard b: all'],
   ])
@@ -62,36 +64,36 @@ test('messages arrive in order regardless of their size', async () => {
 })
 
 test('the joined and left callbacks fire as instances come and go', async () => {
-  const seen: string[] = []
+  const callbacks: string[] = []
   const [, b] = (await openChannels('abc', ({ name }) =>
     name === 'a'
       ? {
-          joined: (instance) => seen.push(`${instance.name} joined`),
-          left: (instance) => seen.push(`${instance.name} left`),
+          joined: (instance) => callbacks.push(`${instance.name} joined`),
+          left: (instance) => callbacks.push(`${instance.name} left`),
         }
       : {},
   )) as [ProgramChannel, ProgramChannel]
-  await until(() => seen.length === 2)
+  await until(() => callbacks.length === 2)
   const [first, ...others] = getStartedAgents() as readonly [Agent, ...Agent[]]
-  const brief = others.map((agent) => agent.channel('brief'))
+  const otherChannels = others.map((agent) => agent.channel('brief'))
   const waiting = first.channel('brief')
-  await until(() => waiting.others.length === brief.length)
+  await until(() => waiting.others.length === otherChannels.length)
   waiting.close()
   // No callback fires after the channel is closed.
   let callbackCount = 0
-  const once = first.channel('brief', {
+  const selfClosing = first.channel('brief', {
     joined: () => {
       callbackCount++
-      once.close()
+      selfClosing.close()
     },
   })
   await until(() => callbackCount > 0)
   expect(callbackCount).toBe(1)
   b.close()
-  await until(() => seen.length === 3)
+  await until(() => callbacks.length === 3)
   await getStartedAgents()[2]?.stop('drain')
-  await until(() => seen.length === 4)
-  expect(seen).toEqual(['b joined', 'c joined', 'b left', 'c left'])
+  await until(() => callbacks.length === 4)
+  expect(callbacks).toEqual(['b joined', 'c joined', 'b left', 'c left'])
 })
 
 test('each send failure has its own error code, and a handler error names the instance', async () => {
@@ -112,8 +114,8 @@ test('each send failure has its own error code, and a handler error names the in
     code: 'channel.long',
   })
   // A Uint16Array would be truncated and a DataView would send nothing, so both are rejected.
-  for (const wrong of ['text', new Uint16Array([300]), new DataView(new ArrayBuffer(3))])
-    await expect(send(wrong as unknown as Uint8Array)).rejects.toThrow('Uint8Array')
+  for (const invalid of ['text', new Uint16Array([300]), new DataView(new ArrayBuffer(3))])
+    await expect(send(invalid as unknown as Uint8Array)).rejects.toThrow('Uint8Array')
   await expect(a.send(a.others[0] as never, encodeText('x'))).rejects.toThrow('`hostId`')
   await expect(a.sendAll(encodeText('x'), { wait: NaN })).rejects.toThrow(/^wait .*NaN/)
   expect(() => agent.channel('news')).toThrow(expect.objectContaining({ code: 'channel.twice' }))
@@ -139,8 +141,8 @@ test("an instance that reuses a dead instance's address does not receive its mes
   await until(() => a.others.length === 1)
   await dead.stop('now')
   const received: string[] = []
-  const next = await startAgent('c', { api: 'off', bind: dead.address, seeds: [] })
-  next.channel('news', { answer: (bytes) => void received.push(decodeText(bytes)) })
+  const successor = await startAgent('c', { api: 'off', bind: dead.address, seeds: [] })
+  successor.channel('news', { answer: (bytes) => void received.push(decodeText(bytes)) })
   const sent = a.send(dead.hostId, encodeText('for b'))
   await expect(sent).rejects.toMatchObject({ code: 'channel.absent' })
   expect(received).toEqual([])
@@ -159,37 +161,37 @@ test('messages to an unresponsive instance are bounded by channel.busy', async (
   const [a] = (await openChannels('ab', ({ name }) => ({
     answer: () => (name === 'b' ? new Promise(() => undefined) : undefined),
   }))) as [ProgramChannel]
-  const half = new Uint8Array(9_000_000)
-  const first = a.sendAll(half, { wait: 1000 })
-  const [second] = await a.sendAll(half)
+  const largeMessage = new Uint8Array(9_000_000)
+  const first = a.sendAll(largeMessage, { wait: 1000 })
+  const [second] = await a.sendAll(largeMessage)
   expect(second?.error?.code).toBe('channel.busy')
   expect((await first)[0]?.error?.code).toBe('channel.unsure')
   // The message that timed out has freed its share of the buffer.
-  const [third] = await a.sendAll(half, { wait: 100 })
+  const [third] = await a.sendAll(largeMessage, { wait: 100 })
   expect(third?.error?.code).toBe('channel.unsure')
 })
 
 test('each instance advertises the URL of its HTTP server', async () => {
   const server = createServer((_, response) => response.end('a')).listen(0, '127.0.0.1')
-  const late = createServer()
+  const lateServer = createServer()
   const a = await start('a', { server })
-  const b = await start('b', { server: late })
-  const [fromA, fromB] = [a.channel('news'), b.channel('news')]
-  const urlOf = ({ others }: ProgramChannel): string | undefined => others[0]?.url
-  await until(() => urlOf(fromB) !== undefined && fromA.others.length === 1)
-  expect(urlOf(fromB)).toBe(a.url)
+  const b = await start('b', { server: lateServer })
+  const [channelA, channelB] = [a.channel('news'), b.channel('news')]
+  const getPeerUrl = ({ others }: ProgramChannel): string | undefined => others[0]?.url
+  await until(() => getPeerUrl(channelB) !== undefined && channelA.others.length === 1)
+  expect(getPeerUrl(channelB)).toBe(a.url)
   expect(await (await fetch(`${a.url}`)).text()).toBe('a')
-  expect(urlOf(fromA)).toBeUndefined()
-  late.listen(0)
-  await until(() => urlOf(fromA) !== undefined)
+  expect(getPeerUrl(channelA)).toBeUndefined()
+  lateServer.listen(0)
+  await until(() => getPeerUrl(channelA) !== undefined)
   // The server listens on all addresses, so the URL uses the gossip host.
-  expect(urlOf(fromA)).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/)
+  expect(getPeerUrl(channelA)).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/)
   b.url = 'https://b.example.org'
-  await until(() => urlOf(fromA) === 'https://b.example.org')
+  await until(() => getPeerUrl(channelA) === 'https://b.example.org')
   expect(a.ownersOf('job 17').map(({ url }) => url)).toContain('https://b.example.org')
   expect(() => (b.url = 'b.example.org')).toThrow(/b\.example\.org.*http:/)
   server.close()
-  late.close()
+  lateServer.close()
 })
 
 test("the sender gets the handler's error message, and a huge message still gives channel.failed", async () => {

@@ -4,7 +4,7 @@ import { Driver } from '../../src/agent/driver.js'
 import { NEVER, type Effect, type Machine } from '../../src/base/machine.js'
 
 interface TestEvent {
-  readonly word: string
+  readonly label: string
 }
 
 class RecordingMachine implements Machine<string, TestEvent> {
@@ -21,12 +21,12 @@ class RecordingMachine implements Machine<string, TestEvent> {
     return this.record(`command ${command} at ${now}`)
   }
 
-  stored(ticket: number, ok: boolean, now: number): readonly Effect<TestEvent>[] {
-    return this.record(`stored ${ticket} ${String(ok)} at ${now}`)
+  stored(writeId: number, ok: boolean, now: number): readonly Effect<TestEvent>[] {
+    return this.record(`stored ${writeId} ${String(ok)} at ${now}`)
   }
 
-  closed(peer: string, why: string, now: number): readonly Effect<TestEvent>[] {
-    return this.record(`closed ${peer} ${why} at ${now}`)
+  closed(peer: string, reason: string, now: number): readonly Effect<TestEvent>[] {
+    return this.record(`closed ${peer} ${reason} at ${now}`)
   }
 
   wake(now: number): readonly Effect<TestEvent>[] {
@@ -46,11 +46,11 @@ function createDriver() {
   const outlets = {
     send: (to: string) => void performed.push(`send ${to}`),
     stream: (to: string) => void performed.push(`stream ${to}`),
-    persist: (ticket: number, key: string) => void performed.push(`persist ${ticket} ${key}`),
-    event: ({ word }: TestEvent) => void performed.push(`event ${word}`),
+    persist: (writeId: number, key: string) => void performed.push(`persist ${writeId} ${key}`),
+    event: ({ label }: TestEvent) => void performed.push(`event ${label}`),
   }
   const driver = new Driver(machine, outlets)
-  return { machine, done: performed, outlets, driver }
+  return { machine, performed, outlets, driver }
 }
 
 beforeEach(() => {
@@ -62,11 +62,11 @@ afterEach(() => {
 })
 
 test('effects are performed in order', () => {
-  const { machine, done: performed, driver } = createDriver()
+  const { machine, performed, driver } = createDriver()
   const bytes = new Uint8Array(1)
   machine.nextEffects = [
     { kind: 'send', to: 'a', bytes },
-    { kind: 'event', event: { word: 'x' } },
+    { kind: 'event', event: { label: 'x' } },
     { kind: 'persist', ticket: 1, key: 'k', bytes: null },
     { kind: 'stream', to: 'b', bytes },
   ]
@@ -75,16 +75,16 @@ test('effects are performed in order', () => {
 })
 
 test('a command issued from an effect runs after the remaining effects', () => {
-  const { machine, done: performed, outlets, driver } = createDriver()
-  outlets.event = ({ word }) => {
-    performed.push(`event ${word}`)
-    if (word !== 'first') return
-    machine.nextEffects = [{ kind: 'event', event: { word: 'inner' } }]
+  const { machine, performed, outlets, driver } = createDriver()
+  outlets.event = ({ label }) => {
+    performed.push(`event ${label}`)
+    if (label !== 'first') return
+    machine.nextEffects = [{ kind: 'event', event: { label: 'inner' } }]
     driver.command('inner')
   }
   machine.nextEffects = [
-    { kind: 'event', event: { word: 'first' } },
-    { kind: 'event', event: { word: 'second' } },
+    { kind: 'event', event: { label: 'first' } },
+    { kind: 'event', event: { label: 'second' } },
   ]
   driver.command('outer')
   expect(performed).toEqual(['event first', 'event second', 'event inner'])
@@ -158,12 +158,12 @@ test('nothing reaches the machine after the driver stopped', () => {
 })
 
 test('an outlet that throws blocks neither later effects nor the next deadline', () => {
-  const { machine, done: performed, outlets, driver } = createDriver()
+  const { machine, performed, outlets, driver } = createDriver()
   outlets.event = () => {
     throw new Error('nobody listens')
   }
   machine.nextEffects = [
-    { kind: 'event', event: { word: 'hello' } },
+    { kind: 'event', event: { label: 'hello' } },
     { kind: 'persist', ticket: 1, key: 'a', bytes: null },
   ]
   machine.wakeAt = performance.now() + 5

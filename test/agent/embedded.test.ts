@@ -58,16 +58,16 @@ test('joined resolves if another agent makes contact while seed resolution hangs
 })
 
 test('joined rejects if the agent stops before reaching a seed', async () => {
-  const gone = await startAgent('gone')
-  await gone.ready
-  await gone.stop('now')
-  const lonely = await startAgent('lonely', { seeds: [gone.address] })
-  await lonely.ready
-  const outcome = lonely.joined.then(
+  const stoppedSeed = await startAgent('gone')
+  await stoppedSeed.ready
+  await stoppedSeed.stop('now')
+  const joining = await startAgent('lonely', { seeds: [stoppedSeed.address] })
+  await joining.ready
+  const outcome = joining.joined.then(
     () => 'joined',
     (error: unknown) => String(error),
   )
-  await lonely.stop('now')
+  await joining.stop('now')
   expect(await outcome).toMatch(/stopped before/)
 })
 
@@ -85,12 +85,12 @@ test('ownersOf lists the owners of a key, live nodes first', async () => {
     expect(others).toHaveLength(2)
     expect(b.ownersOf(Buffer.from(key))).toEqual(a.ownersOf(key))
   }
-  const lost = keys.filter((key) => a.ownersOf(key)[0]?.name === 'c')
-  expect(lost.length).toBeGreaterThan(0)
+  const keysOfC = keys.filter((key) => a.ownersOf(key)[0]?.name === 'c')
+  expect(keysOfC.length).toBeGreaterThan(0)
   const down = new Promise((resolve) => a.on('member.down', resolve))
   await c.stop('drain')
   await down
-  for (const key of lost) {
+  for (const key of keysOfC) {
     const owners = a.ownersOf(key)
     expect(owners.map(({ liveness }) => liveness)).toEqual(['up', 'up', 'down'])
     expect(a.ring().ownerOfKey(key)?.id).toBe(c.hostId)
@@ -124,8 +124,8 @@ test('an application can read custom cluster settings and is notified of changes
 })
 
 test('invalid arguments throw, or only warn if released versions accepted them', async () => {
-  const plain = { api: 'off' } as unknown as Parameters<typeof runAgent>[0]
-  await expect(runAgent(plain)).rejects.toThrow('runAgent(configurationOf({ ... }))')
+  const rawSettings = { api: 'off' } as unknown as Parameters<typeof runAgent>[0]
+  await expect(runAgent(rawSettings)).rejects.toThrow('runAgent(configurationOf({ ... }))')
   const agent = await startAgent('a', { expect: 1 })
   await expect(agent.lead('a', undefined as never)).rejects.toThrow(/function, not undefined/)
   await expect(agent.lock(17 as never)).rejects.toThrow('the number 17')
@@ -160,10 +160,10 @@ test('a listener receives only its event type, until it unsubscribes', async () 
 test('stop defaults to drain and rejects an invalid mode without stopping', async () => {
   const agent = await startAgent('a')
   await agent.ready
-  const expected: string[] = []
-  agent.on('agent.stopping', ({ details }) => expected.push(details.how))
+  const stopModes: string[] = []
+  agent.on('agent.stopping', ({ details }) => stopModes.push(details.how))
   await expect(agent.stop('SIGTERM' as 'now')).rejects.toThrow(TypeError)
   await agent.stop()
   await agent.ended
-  expect(expected).toEqual(['drain'])
+  expect(stopModes).toEqual(['drain'])
 })

@@ -48,14 +48,14 @@ async function startCluster(
   settings: Readonly<Record<string, unknown>> = {},
 ): Promise<readonly [Agent, Agent]> {
   const a = await start('a', { ...settings, new: true })
-  const code = { ...settings, join: await a.joinCode() }
-  const b = await start('b', code)
-  await start('c', code)
+  const joinSettings = { ...settings, join: await a.joinCode() }
+  const b = await start('b', joinSettings)
+  await start('c', joinSettings)
   // A joining node already has the ring record, so also wait until all nodes are normal.
   await until(() => {
-    const seen = agents.map((agent) => agent.node.status(agent.now()))
-    const epochs = new Set(seen.map(({ epoch }) => epoch))
-    const hasJoined = seen.every(({ nodes }) => nodes.every(({ state }) => state === 'normal'))
+    const statuses = agents.map((agent) => agent.node.status(agent.now()))
+    const epochs = new Set(statuses.map(({ epoch }) => epoch))
+    const hasJoined = statuses.every(({ nodes }) => nodes.every(({ state }) => state === 'normal'))
     return epochs.size === 1 && !epochs.has(null) && hasJoined
   })
   return [a, b]
@@ -63,7 +63,7 @@ async function startCluster(
 
 test('--new does not bootstrap a second ring after the first node lost its disk or was removed', async () => {
   const [a, b] = await startCluster()
-  const first = { bind: a.address, new: true }
+  const firstNodeSettings = { bind: a.address, new: true }
   const rejection = { code: 'new.again' }
   await a.stop('now')
   renameSync(join(base, 'a'), join(base, 'kept'))
@@ -71,8 +71,11 @@ test('--new does not bootstrap a second ring after the first node lost its disk 
   rmSync(join(base, 'kept/witness.json'))
   // Nodes that have this address as a seed keep contacting it, even after the node is removed.
   const seedsAdvice = expect.stringMatching(/`seeds` or `join`.* another port/)
-  await expect(start('a', first)).rejects.toMatchObject({ ...rejection, next: seedsAdvice })
-  await expect(start('a', { ...first, replace: 'a' })).rejects.toMatchObject({
+  await expect(start('a', firstNodeSettings)).rejects.toMatchObject({
+    ...rejection,
+    next: seedsAdvice,
+  })
+  await expect(start('a', { ...firstNodeSettings, replace: 'a' })).rejects.toMatchObject({
     code: 'new.replace',
   })
   const remove = { kind: 'remove', hostIds: [a.hostId], loseData: true } as const
@@ -82,7 +85,7 @@ test('--new does not bootstrap a second ring after the first node lost its disk 
   writeFileSync(join(base, 'kept/witness.json'), manifest)
   // Now that the node is removed, only its old directory blocks a new cluster.
   const next = expect.stringContaining(`move ${join(base, 'kept')} out of its parent directory`)
-  await expect(start('a', first)).rejects.toMatchObject({ ...rejection, next })
+  await expect(start('a', firstNodeSettings)).rejects.toMatchObject({ ...rejection, next })
   await start('a', { bind: a.address, join: await b.joinCode() })
   await until(() => ringSize(b) === 3)
 })
@@ -92,8 +95,8 @@ test('--new does not bootstrap a second ring while the cluster is down, and leav
   await Promise.all(agents.map((agent) => agent.stop('now')))
   const [data, old] = [join(base, 'a'), join(base, 'a.old')]
   renameSync(data, old)
-  const first = { bind: a.address, new: true }
-  const rejection = await start('a', first).catch((error: unknown) => error)
+  const firstNodeSettings = { bind: a.address, new: true }
+  const rejection = await start('a', firstNodeSettings).catch((error: unknown) => error)
   expect(rejection).toMatchObject({ code: 'new.again', message: expect.stringContaining(old) })
   expect(rejection).toMatchObject({
     next: expect.stringContaining(`\`dataDir: ${old}\` and without`),
@@ -104,36 +107,39 @@ test('--new does not bootstrap a second ring while the cluster is down, and leav
   const manifest = readFileSync(join(old, 'witness.json'), 'utf8')
   writeFileSync(join(old, 'witness.json'), manifest.replace(/,"others":\[[^\]]*\]/, ''))
   const say = jest.fn<Log['say']>()
-  const another = await start('a', first, { log: { ...silentLog, say } })
+  const another = await start('a', firstNodeSettings, { log: { ...silentLog, say } })
   expect(say).toHaveBeenCalledWith('warn', expect.stringContaining(old), expect.anything())
   await another.stop('now')
-  const again = await start('a', { bind: a.address, dataDir: old })
-  expect(again.hostId).toBe(a.hostId)
+  const restarted = await start('a', { bind: a.address, dataDir: old })
+  expect(restarted.hostId).toBe(a.hostId)
 })
 
 test('a member restarted with an empty directory rejects a bootstrap request', async () => {
   const [, b] = await startCluster()
   await b.stop('now')
   renameSync(join(base, 'b'), join(base, 'b.away'))
-  const again = await start('b', { bind: b.address, api: '127.0.0.1:0' })
+  const restarted = await start('b', { bind: b.address, api: '127.0.0.1:0' })
   const body = JSON.stringify({ kind: 'found' })
-  const { status } = await fetch(`http://${again.api}/v1/changes`, { method: 'POST', body })
+  const { status } = await fetch(`http://${restarted.api}/v1/changes`, { method: 'POST', body })
   expect(status).toBe(409)
 })
 
 test('an empty directory next to that of a stopped member is detected, even with default address and cluster name', async () => {
   const [, b] = await startCluster({ cluster: 'orders' })
-  const bare = { dataDir: join(base, 'b.fresh') }
+  const emptyDirectory = { dataDir: join(base, 'b.fresh') }
   const findSibling = (settings: object): ReturnType<typeof findMemberOfPreviousRing> =>
-    findMemberOfPreviousRing(configurationOf({ ...bare, ...settings }), '127.0.0.1:7946')
+    findMemberOfPreviousRing(configurationOf({ ...emptyDirectory, ...settings }), '127.0.0.1:7946')
   // While all members are running, this is just another agent on the same machine.
   expect(await findSibling({})).toBeUndefined()
   await b.stop('now')
   const { steps } = createEmptyDirectoryFinding(
     assertDefined(await findSibling({}), 'a member'),
-    configurationOf(bare),
+    configurationOf(emptyDirectory),
   )
-  expect(steps).toContainEqual({ do: 'run', argv: ['mv', bare.dataDir, `${bare.dataDir}.away`] })
+  expect(steps).toContainEqual({
+    do: 'run',
+    argv: ['mv', emptyDirectory.dataDir, `${emptyDirectory.dataDir}.away`],
+  })
   expect(await findSibling({ bind: '127.0.0.1:7946' })).toBeUndefined()
 })
 
@@ -142,8 +148,8 @@ test('a member started with --replace for itself keeps running and warns', async
   await until(() => a.node.status(a.now()).epoch === 1)
   await a.stop('drain')
   const say = jest.fn<Log['say']>()
-  const again = await start('a', { replace: 'a' }, { log: { ...silentLog, say } })
-  expect(again.hostId).toBe(a.hostId)
+  const restarted = await start('a', { replace: 'a' }, { log: { ...silentLog, say } })
+  expect(restarted.hostId).toBe(a.hostId)
   // The only member holds the only replica, so the advice must not be to move its directory away.
   const steps = [expect.objectContaining({ do: 'mend' })]
   expect(say).toHaveBeenCalledWith('warn', expect.stringContaining(join(base, 'a')), steps)
@@ -153,11 +159,11 @@ test('rows.old-disk survives a restart, and the node can be replaced only from a
   const [a, b] = await startCluster({ kv: true })
   await a.stop('drain')
   await writeStaleDiskMarker(join(base, 'a'), 1)
-  const again = await start('a', { kv: true })
-  const codes = () =>
-    collectSelfReportedFindings(again.node.view(again.now())).map(({ code }) => code)
-  await until(() => codes().includes('rows.old-disk'))
-  await again.stop('drain')
+  const restarted = await start('a', { kv: true })
+  const listFindingCodes = () =>
+    collectSelfReportedFindings(restarted.node.view(restarted.now())).map(({ code }) => code)
+  await until(() => listFindingCodes().includes('rows.old-disk'))
+  await restarted.stop('drain')
   const replaceSettings = { kv: true, replace: 'a' }
   await expect(start('a', replaceSettings)).rejects.toMatchObject({
     code: 'replace.itself',
@@ -177,10 +183,10 @@ test('rows.old-disk survives a restart, and the node can be replaced only from a
 /** Starts a cluster whose feature level does not yet replace stale lock voters. */
 async function startClusterAtOldFeatureLevel(): Promise<readonly [Agent, Agent]> {
   await startCluster()
-  const former = agents.map(({ address }, i) => ({ name: 'abc'.charAt(i), bind: address }))
+  const previousAgents = agents.map(({ address }, i) => ({ name: 'abc'.charAt(i), bind: address }))
   await Promise.all(agents.map((agent) => agent.stop('now')))
   agents.length = 0
-  for (const { name } of former) {
+  for (const { name } of previousAgents) {
     const stopped = await openStoppedNode(join(base, name))
     const older = encodeRecord({
       ...stopped.record.record,
@@ -189,32 +195,33 @@ async function startClusterAtOldFeatureLevel(): Promise<readonly [Agent, Agent]>
     await stopped.replace(assertDefined(older, 'a record that fits'))
     await stopped.close()
   }
-  for (const { name, bind } of former) await start(name, { bind })
+  for (const { name, bind } of previousAgents) await start(name, { bind })
   const [a, b] = agents
   return [assertDefined(a, 'a'), assertDefined(b, 'b')]
 }
 
 test('a lock voter with a stale disk stops voting, also after a restart', async () => {
   const [a, b] = await startClusterAtOldFeatureLevel()
-  const findings = () => collectSelfReportedFindings(a.node.view(a.now())).map(({ code }) => code)
+  const listFindingCodes = () =>
+    collectSelfReportedFindings(a.node.view(a.now())).map(({ code }) => code)
   await b.stop('drain')
   cpSync(join(base, 'b'), join(base, 'backup'), { recursive: true })
-  const again = await start('b')
+  const restarted = await start('b')
   // With c stopped, a needs the vote of b.
   await agents[2]?.stop('now')
   for (const name of ['x', 'y', 'z']) await (await a.lock(name)).release()
-  await again.stop('now')
+  await restarted.stop('now')
   rmSync(join(base, 'b'), { recursive: true })
   renameSync(join(base, 'backup'), join(base, 'b'))
   const restored = await start('b')
   const granted = a.lock('x')
-  await until(() => findings().includes('locks.old-disk'))
+  await until(() => listFindingCodes().includes('locks.old-disk'))
   await start('c')
   await (await granted).release()
   await restored.stop('now')
-  await until(() => !findings().includes('locks.old-disk'))
+  await until(() => !listFindingCodes().includes('locks.old-disk'))
   await start('b')
-  await until(() => findings().includes('locks.old-disk'))
+  await until(() => listFindingCodes().includes('locks.old-disk'))
 })
 
 /**
@@ -234,18 +241,18 @@ test('a voter whose state log lost writes starts, reports state.lost, and stops 
   await until(() => (b.node as Node).lockStanding?.votes === true)
   await loseWrites(b)
   const say = jest.fn<Log['say']>()
-  const again = await start('b', { bind: b.address }, { log: { ...silentLog, say } })
-  expect((again.node as Node).lockStanding).toEqual({ votes: false, muted: true })
+  const restarted = await start('b', { bind: b.address }, { log: { ...silentLog, say } })
+  expect((restarted.node as Node).lockStanding).toEqual({ votes: false, muted: true })
   const warnings = say.mock.calls.flatMap(([level, text]) => (level === 'warn' ? [text] : []))
   expect(warnings).toContainEqual(expect.stringContaining(join(base, 'b')))
   await until(() =>
     collectSelfReportedFindings(a.node.view(a.now())).some(({ code }) => code === 'state.lost'),
   )
   expect([...findNonVotingMembers((a.node as Node).ringView())]).toEqual([b.hostId])
-  await again.stop('now')
-  const later = await openDataDirectory(join(base, 'b'), DEFAULT_CLUSTER_NAME)
-  await later.database.close()
-  expect(later).toMatchObject({ hasLostWrites: false, restoredRing: { hasStaleDisk: true } })
+  await restarted.stop('now')
+  const reopened = await openDataDirectory(join(base, 'b'), DEFAULT_CLUSTER_NAME)
+  await reopened.database.close()
+  expect(reopened).toMatchObject({ hasLostWrites: false, restoredRing: { hasStaleDisk: true } })
 })
 
 test('the only member keeps voting after losing writes, even if a start was interrupted', async () => {
@@ -272,9 +279,9 @@ test('a voter with a stale disk votes again after an offline replacement of its 
   const stopped = await openStoppedNode(directory)
   await stopped.replace(stopped.record)
   await stopped.close()
-  const again = await openDataDirectory(directory, DEFAULT_CLUSTER_NAME)
-  await again.database.close()
-  expect(again.restoredRing).toMatchObject({
+  const restarted = await openDataDirectory(directory, DEFAULT_CLUSTER_NAME)
+  await restarted.database.close()
+  expect(restarted.restoredRing).toMatchObject({
     hasStaleDisk: false,
     record: { record: { epoch: 1 } },
   })
@@ -301,14 +308,14 @@ test.each([
 ])('a new node that %s is advised to change its own settings', async (_, isClusterEncrypted) => {
   const keyring = join(base, 'keys')
   writeFileSync(keyring, `1 ${'1'.repeat(64)}`, { mode: 0o600 })
-  const keyringSettings = (settings: boolean) => (settings ? { keyring } : {})
+  const keyringSettings = (isEncrypted: boolean) => (isEncrypted ? { keyring } : {})
   const a = await start('a', { expect: 1, ...keyringSettings(isClusterEncrypted) })
   await until(() => a.node.status(a.now()).epoch === 1)
   const b = await start('b', { seeds: a.address, ...keyringSettings(!isClusterEncrypted) })
-  const findings = () =>
+  const findUdpBlocked = () =>
     collectSelfReportedFindings(b.node.view(b.now())).find(({ code }) => code === 'udp.blocked')
-  await until(() => findings() !== undefined)
-  expect(findings()?.next.includes('--keyring FILE')).toBe(isClusterEncrypted)
+  await until(() => findUdpBlocked() !== undefined)
+  expect(findUdpBlocked()?.next.includes('--keyring FILE')).toBe(isClusterEncrypted)
   await b.stop('now')
   await start('b', { seeds: a.address, ...keyringSettings(isClusterEncrypted) })
   await until(() => ringSize(a) === 2)

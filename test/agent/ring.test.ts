@@ -27,12 +27,14 @@ afterEach(async () => {
 async function startAgent(
   name: string,
   expect: number,
-  more: Readonly<Record<string, number | string>> = {},
+  overrides: Readonly<Record<string, number | string>> = {},
 ): Promise<Agent> {
   const defaults = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
   const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
-  const agent = await runAgent(configurationOf({ ...defaults, ...timing, ...more, seeds, expect }))
+  const agent = await runAgent(
+    configurationOf({ ...defaults, ...timing, ...overrides, seeds, expect }),
+  )
   agents.push(agent)
   await agent.ready
   return agent
@@ -40,8 +42,8 @@ async function startAgent(
 
 function describeMembers(agent: Agent): string {
   const { nodes, epoch } = agent.node.status(agent.now())
-  const there = nodes.filter(({ state }) => epoch !== null && state !== 'left')
-  return there
+  const members = nodes.filter(({ state }) => epoch !== null && state !== 'left')
+  return members
     .map(({ name, state }) => `${name} ${state}`)
     .sort()
     .join(', ')
@@ -79,8 +81,8 @@ test('three agents bootstrap a ring, a fourth joins, and one is decommissioned',
   })
 
   await startAgent('n4', 3)
-  const four = 'n1 normal, n2 normal, n3 normal, n4 normal'
-  await until(() => agents.every((agent) => describeMembers(agent) === four))
+  const fourMembers = 'n1 normal, n2 normal, n3 normal, n4 normal'
+  await until(() => agents.every((agent) => describeMembers(agent) === fourMembers))
 
   expect(await postChange(first, { ...leave, dry: true })).toMatchObject({
     status: 200,
@@ -89,13 +91,13 @@ test('three agents bootstrap a ring, a fourth joins, and one is decommissioned',
   expect((await postChange(first, leave)).status).toBe(202)
   const [n1, n2, n3, n4] = agents
   await n3?.ended
-  const stay = [n1, n2, n4].flatMap((agent) => agent ?? [])
+  const remaining = [n1, n2, n4].flatMap((agent) => agent ?? [])
   await until(() =>
-    stay.every((agent) => describeMembers(agent) === 'n1 normal, n2 normal, n4 normal'),
+    remaining.every((agent) => describeMembers(agent) === 'n1 normal, n2 normal, n4 normal'),
   )
 
-  const asked = await fetch(`http://${first.api}/v1/cluster`)
-  expect(await asked.json()).toMatchObject({
+  const clusterResponse = await fetch(`http://${first.api}/v1/cluster`)
+  expect(await clusterResponse.json()).toMatchObject({
     members: 3,
     banned: [{ name: 'n3', as: 'left' }],
     keyspaces: [{ name: 'shop', replication: 'NetworkTopologyStrategy {dc1=3}' }],
@@ -107,8 +109,8 @@ test('three agents bootstrap a ring, a fourth joins, and one is decommissioned',
   expect(await readFile(join(base, 'n3', 'left'), 'utf8')).toMatch(
     /^This node left the ring at epoch/,
   )
-  const again = await startAgent('n3', 3)
-  const ready = await fetch(`http://${again.api}/readyz`)
+  const restarted = await startAgent('n3', 3)
+  const ready = await fetch(`http://${restarted.api}/readyz`)
   expect(ready.status).toBe(503)
   expect(await ready.json()).toMatchObject({ reasons: [{ code: 'node.banned' }] })
 
@@ -117,16 +119,16 @@ test('three agents bootstrap a ring, a fourth joins, and one is decommissioned',
   const fetchDoctorText = async (): Promise<string> =>
     (await fetch(`http://${first.api}/v1/doctor`)).text()
   await until(async () => (await fetchDoctorText()).includes('node.banned'))
-  await again.stop('drain')
+  await restarted.stop('drain')
   await until(async () => !(await fetchDoctorText()).includes('n3 is still running'))
   expect(await fetchDoctorText()).not.toContain('node.banned')
 })
 
-/** Reads a server-sent event stream until `enough` returns true. */
+/** Reads a server-sent event stream until `isComplete` returns true. */
 async function readEventStream(
   agent: Agent,
   path: string,
-  enough: (text: string) => boolean,
+  isComplete: (text: string) => boolean,
 ): Promise<string> {
   const stop = new AbortController()
   const response = await fetch(`http://${agent.api}${path}`, { signal: stop.signal })
@@ -135,7 +137,7 @@ async function readEventStream(
   const chunks: AsyncIterable<Uint8Array> | null = response.body
   for await (const chunk of chunks ?? []) {
     text += decoder.decode(chunk)
-    if (enough(text)) break
+    if (isComplete(text)) break
   }
   stop.abort()
   return text
@@ -156,8 +158,8 @@ test('changes are validated and applied, and /v1/watch streams every record in o
     { kind: 'drop', keyspace: 'nosuch' },
     { kind: 'drop', keyspace: 'nosuch', dry: true },
   ]
-  const adviceToRun = (...words: string[]) => {
-    const argv = ['murmur', ...words]
+  const adviceToRun = (...args: string[]) => {
+    const argv = ['murmur', ...args]
     return { next: expect.stringContaining(argv.join(' ')), steps: [{ do: 'run', argv }] }
   }
   const responses: unknown[] = []
@@ -215,17 +217,17 @@ test('/v1/watch serves history after a restart, and gives 410 for trimmed epochs
   await until(() => first.node.status(0).epoch === 2)
   await first.stop('drain')
   agents = []
-  const again = await startAgent('n1', 0)
-  const streamText = await readEventStream(again, '/v1/watch?from=1', (text) =>
+  const restarted = await startAgent('n1', 0)
+  const streamText = await readEventStream(restarted, '/v1/watch?from=1', (text) =>
     text.includes('id: 2\n'),
   )
   expect(streamText.match(/^id: [12]$/gm)).toEqual(['id: 1', 'id: 2'])
-  expect((await fetch(`http://${again.api}/v1/watch?from=x`)).status).toBe(400)
-  await again.stop('drain')
+  expect((await fetch(`http://${restarted.api}/v1/watch?from=x`)).status).toBe(400)
+  await restarted.stop('drain')
   agents = []
-  const brief = await startAgent('n1', 0, { historyRecords: 1 })
-  const refused = await fetch(`http://${brief.api}/v1/watch?from=1`)
-  expect([refused.status, await refused.json()]).toMatchObject([
+  const withShortHistory = await startAgent('n1', 0, { historyRecords: 1 })
+  const trimmed = await fetch(`http://${withShortHistory.api}/v1/watch?from=1`)
+  expect([trimmed.status, await trimmed.json()]).toMatchObject([
     410,
     {
       error: {
@@ -242,8 +244,8 @@ test('a restarted agent uses its stored ring record', async () => {
   const { clusterId, digest } = first.node.status(first.now())
   await first.stop('drain')
   agents = []
-  const again = await startAgent('n1', 0)
-  expect(again.node.status(again.now())).toMatchObject({ clusterId, digest, epoch: 1 })
+  const restarted = await startAgent('n1', 0)
+  expect(restarted.node.status(restarted.now())).toMatchObject({ clusterId, digest, epoch: 1 })
 })
 
 test('bootstrap is rejected next to an existing ring that has no quorum', async () => {
@@ -269,9 +271,10 @@ test('the doctor on any agent explains why a node cannot join', async () => {
   const n1 = await startAgent('n1', 1)
   await until(() => describeMembers(n1) === 'n1 normal')
   await startAgent('n2', 0, { replace: 'n7' })
-  const findings = async (): Promise<unknown> => (await fetch(`http://${n1.api}/v1/doctor`)).json()
-  await until(async () => JSON.stringify(await findings()).includes('Cannot join'))
-  expect(await findings()).toMatchObject({
+  const fetchFindings = async (): Promise<unknown> =>
+    (await fetch(`http://${n1.api}/v1/doctor`)).json()
+  await until(async () => JSON.stringify(await fetchFindings()).includes('Cannot join'))
+  expect(await fetchFindings()).toMatchObject({
     findings: [
       {
         code: 'node.outside',

@@ -38,7 +38,7 @@ afterEach(async () => {
 
 async function startAgent(name: string, settings: AgentSettings = {}): Promise<Agent> {
   const seeds = agents.slice(0, 1).map(({ address }) => address)
-  const local = {
+  const defaults = {
     name,
     bind: '127.0.0.1:0',
     api: 'off',
@@ -47,7 +47,7 @@ async function startAgent(name: string, settings: AgentSettings = {}): Promise<A
     expect: 3,
   }
   const timing = { probePeriod: 100, gossipPeriod: 50, rankDelay: 100, lockTtl: 2000 }
-  const agent = await runAgent(configurationOf({ ...local, ...timing, ...settings }))
+  const agent = await runAgent(configurationOf({ ...defaults, ...timing, ...settings }))
   agents.push(agent)
   return agent
 }
@@ -56,26 +56,26 @@ function joinGroup(agent: Agent): Promise<Share> {
   const { name } = agent
   return agent.share('rooms', {
     parts: SHARD_COUNT,
-    start: (part) => {
-      const other = owners.get(part)
-      if (other !== undefined) ownershipConflicts.push(`${part}: ${other}, ${name}`)
-      owners.set(part, name)
+    start: (shard) => {
+      const other = owners.get(shard)
+      if (other !== undefined) ownershipConflicts.push(`${shard}: ${other}, ${name}`)
+      owners.set(shard, name)
     },
-    stop: (part) => void owners.delete(part),
-    answer: (_part, key) => new TextEncoder().encode(`${name} has ${key}`),
+    stop: (shard) => void owners.delete(shard),
+    answer: (_shard, key) => new TextEncoder().encode(`${name} has ${key}`),
   })
 }
 
 function isFullyAssigned(shares: readonly Share[]): boolean {
-  const local = shares.flatMap((share) => share.own)
-  return local.length === SHARD_COUNT && shares.every((share) => share.own.length > 0)
+  const ownedShards = shares.flatMap((share) => share.own)
+  return ownedShards.length === SHARD_COUNT && shares.every((share) => share.own.length > 0)
 }
 
 test("a failing answer or start callback is named in the requester's error", async () => {
   const agent = await startAgent('a', { expect: 1 })
   const silent = await agent.share('silent', { parts: 1, answer: () => undefined as never })
-  const ask = silent.ask('lobby', new Uint8Array())
-  await expect(ask).rejects.toMatchObject({
+  const request = silent.ask('lobby', new Uint8Array())
+  await expect(request).rejects.toMatchObject({
     code: 'share.failed',
     message: expect.stringMatching(/`answer`.* undefined/),
   })
@@ -83,8 +83,8 @@ test("a failing answer or start callback is named in the requester's error", asy
     parts: 1,
     start: () => Promise.reject(new Error('no disk')),
   })
-  const late = broken.ask('lobby', new Uint8Array(), { wait: 500 })
-  await expect(late).rejects.toMatchObject({
+  const timedOut = broken.ask('lobby', new Uint8Array(), { wait: 500 })
+  await expect(timedOut).rejects.toMatchObject({
     code: 'share.late',
     message: expect.stringMatching(/`start`.* 0 .*no disk/),
   })
@@ -117,15 +117,17 @@ test('metrics report held locks and owned shards, also without an API', async ()
       .split('\n')
       .filter((line) => /^#|_(locks|parts)_/.test(line))
       .sort()
-  const all = relevantLines(`${await agent.metrics()}# HELP own of the program\n# TYPE own gauge\n`)
-  expect(relevantLines(await registry.metrics())).toEqual(all)
+  const expectedLines = relevantLines(
+    `${await agent.metrics()}# HELP own of the program\n# TYPE own gauge\n`,
+  )
+  expect(relevantLines(await registry.metrics())).toEqual(expectedLines)
   await agent.lock('another')
   expect(await registry.metrics()).toContain('murmur_locks_held 5\n')
   await expect(agent.registerMetrics(registry)).rejects.toThrow('has the metrics of an agent')
-  const open = new Registry<OpenMetricsContentType>()
-  open.setContentType(Registry.OPENMETRICS_CONTENT_TYPE)
-  await agent.registerMetrics(open)
-  expect(await open.metrics()).toContain(
+  const openMetricsRegistry = new Registry<OpenMetricsContentType>()
+  openMetricsRegistry.setContentType(Registry.OPENMETRICS_CONTENT_TYPE)
+  await agent.registerMetrics(openMetricsRegistry)
+  expect(await openMetricsRegistry.metrics()).toContain(
     '\n# TYPE murmur_locks_granted counter\nmurmur_locks_granted_total 6\n',
   )
 })
@@ -137,8 +139,8 @@ test('a new agent takes over its shards, and a drained agent hands over all of i
   shares.push(await joinGroup(await startAgent('d')))
   await until(() => isFullyAssigned(shares))
   expect(ownershipConflicts).toEqual([])
-  const answers = await Promise.all(shares.map((share) => share.ask('lobby', new Uint8Array())))
-  expect(new Set(answers.map((answer) => new TextDecoder().decode(answer))).size).toBe(1)
+  const responses = await Promise.all(shares.map((share) => share.ask('lobby', new Uint8Array())))
+  expect(new Set(responses.map((response) => new TextDecoder().decode(response))).size).toBe(1)
 
   const [a] = agents
   await a?.stop('drain')

@@ -31,12 +31,12 @@ function listLeafCommands(
   command: Command,
   path: readonly string[] = [],
 ): (readonly [string, boolean])[] {
-  const own = command
+  const leaves = command
     .createHelp()
     .visibleCommands(command)
     .flatMap((each) => listLeafCommands(each, [...path, each.name()]))
   const takesApiFlag = command.options.some(({ long }) => long === '--api')
-  return own.length > 0 ? own : [[path.join(' '), takesApiFlag]]
+  return leaves.length > 0 ? leaves : [[path.join(' '), takesApiFlag]]
 }
 
 test.each(listLeafCommands(buildProgram(new FakeContext())))(
@@ -90,9 +90,9 @@ test('the --api value is extracted from the arguments, ignoring those after --',
 })
 
 test('an empty --api falls back to MURMUR_API', () => {
-  const world = new FakeContext()
-  world.env = { MURMUR_API: '10.0.0.1:7980' }
-  expect(resolveTargetUrl('', world)).toBe('http://10.0.0.1:7980')
+  const context = new FakeContext()
+  context.env = { MURMUR_API: '10.0.0.1:7980' }
+  expect(resolveTargetUrl('', context)).toBe('http://10.0.0.1:7980')
   expect(renderAdvice('See `murmur moves`.', '')).toBe('See `murmur moves`.')
 })
 
@@ -104,10 +104,10 @@ describe('--api in command output', () => {
   const adviceFields = { next: advice.next, steps: advice.steps.map(toApiStep) }
   const finding = { code: 'node.down', grave: false, what: 'n3 is down', ...adviceFields }
   const event = { time: '2026-03-01T12:00:00Z', event: 'command.refused', reason: advice.next }
-  const own = 'see `murmur ring`'
-  const changed = { ...event, event: 'ring.changed', reason: undefined, why: [own] }
+  const userText = 'see `murmur ring`'
+  const changed = { ...event, event: 'ring.changed', reason: undefined, why: [userText] }
   const holder = { name: 'n1', hostId: makeHostId('1') }
-  const lock = { name: 'a', holder, token: 1, since: event.time, waiting: 0, note: own }
+  const lock = { name: 'a', holder, token: 1, since: event.time, waiting: 0, note: userText }
   const row = {
     found: true,
     value: advice.next,
@@ -118,8 +118,8 @@ describe('--api in command output', () => {
     key: 'a',
     seen: '1',
   }
-  const answers: Readonly<Record<string, unknown>> = {
-    '/v1/status': { ...clusterStatus([nodeStatus(1, { tags: { help: own } })]), grave: 1 },
+  const responses: Readonly<Record<string, unknown>> = {
+    '/v1/status': { ...clusterStatus([nodeStatus(1, { tags: { help: userText } })]), grave: 1 },
     '/v1/doctor': { well: true, findings: [finding], mayFail: null, needed: [] },
     '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
     '/v1/locks': { locks: [], next: null },
@@ -133,64 +133,74 @@ describe('--api in command output', () => {
    * Runs a command and returns the commands quoted in its output, with the address replaced by API.
    * @param columns terminal width, or 0 for a pipe
    */
-  async function collectAdvisedCommands(words: string, columns: number): Promise<string[]> {
-    const world = new FakeContext()
-    Object.assign(world.out, { terminal: columns > 0, columns })
+  async function collectAdvisedCommands(commandLine: string, columns: number): Promise<string[]> {
+    const context = new FakeContext()
+    Object.assign(context.out, { terminal: columns > 0, columns })
     await withServer(
       ({ url = '' }, response) => {
-        const sentEvent = words === 'events --all' ? changed : event
-        const dataLine = words.startsWith('events') ? `data: ${JSON.stringify(sentEvent)}\n` : ''
+        const sentEvent = commandLine === 'events --all' ? changed : event
+        const dataLine = commandLine.startsWith('events')
+          ? `data: ${JSON.stringify(sentEvent)}\n`
+          : ''
         if (url === '/v1/events')
           return void response.writeHead(200).write(`id: 1-1\n${dataLine}\n`)
         if (url !== '/v1/changes')
-          return sendJson(response, answers[url], url === '/v1/repair' ? 202 : 200)
-        if (!words.endsWith('--dry-run'))
+          return sendJson(response, responses[url], url === '/v1/repair' ? 202 : 200)
+        if (!commandLine.endsWith('--dry-run'))
           return sendJson(response, { accepted: true, ...adviceFields }, 202)
-        const why = words.startsWith('config') ? own : 'n3 is down'
+        const why = commandLine.startsWith('config') ? userText : 'n3 is down'
         return sendJson(response, { verdict: 'waits', why, plan: null, ...adviceFields })
       },
       async (api) => {
-        const exitCode = runCli([...words.split(' '), '--api', api], world)
-        await until(() => world.out.text.includes('`'), 'the advice')
-        world.interrupt()
+        const exitCode = runCli([...commandLine.split(' '), '--api', api], context)
+        await until(() => context.out.text.includes('`'), 'the advice')
+        context.interrupt()
         expect(await exitCode).toBe(0)
       },
     )
-    const text = world.out.text.replace(/(\u001b\[[\d;?]*\w|\s)+/g, ' ')
+    const text = context.out.text.replace(/(\u001b\[[\d;?]*\w|\s)+/g, ' ')
     return [...new Set(text.replace(/127\.0\.0\.1:\d+/g, 'API').match(/`[^`]*`/g))]
   }
 
-  const both = ['`murmur remove n3 --api API`', '`murmur info`']
+  const doctorCommands = ['`murmur remove n3 --api API`', '`murmur info`']
 
-  const inTop = ['`murmur remove n3 --api API`', '`murmur doctor --api API`']
+  const topCommands = ['`murmur remove n3 --api API`', '`murmur doctor --api API`']
 
   test.each([
-    ['top', 0, inTop],
-    ['top', 80, inTop],
-    ['status', 0, ['`murmur doctor --api API`']],
-    ['status --watch', 80, ['`murmur doctor --api API`']],
-    ['doctor', 0, both],
-    ['events', 0, both],
-    ['services web', 0, ['`murmur services --api API`']],
-    ['events --json', 0, ['`murmur remove n3`', '`murmur info`']],
-    ['kv get shop a', 0, ['`murmur remove n3`', '`murmur info`']],
-    ['tag list', 0, ['`murmur ring`']],
-    ['locks --prefix a', 0, ['`murmur ring`']],
-    ['events --all', 0, ['`murmur ring`']],
-    ['config set app.help x --dry-run', 0, ['`murmur ring`', ...both]],
-    ['repair now', 0, ['`murmur repair status --api API`']],
-    ['rebalance --dry-run', 0, both],
-    ['rebalance', 0, ['`murmur moves --api API`', ...both]],
+    { commandLine: 'top', columns: 0, commands: topCommands },
+    { commandLine: 'top', columns: 80, commands: topCommands },
+    { commandLine: 'status', columns: 0, commands: ['`murmur doctor --api API`'] },
+    { commandLine: 'status --watch', columns: 80, commands: ['`murmur doctor --api API`'] },
+    { commandLine: 'doctor', columns: 0, commands: doctorCommands },
+    { commandLine: 'events', columns: 0, commands: doctorCommands },
+    { commandLine: 'services web', columns: 0, commands: ['`murmur services --api API`'] },
+    { commandLine: 'events --json', columns: 0, commands: ['`murmur remove n3`', '`murmur info`'] },
+    { commandLine: 'kv get shop a', columns: 0, commands: ['`murmur remove n3`', '`murmur info`'] },
+    { commandLine: 'tag list', columns: 0, commands: ['`murmur ring`'] },
+    { commandLine: 'locks --prefix a', columns: 0, commands: ['`murmur ring`'] },
+    { commandLine: 'events --all', columns: 0, commands: ['`murmur ring`'] },
+    {
+      commandLine: 'config set app.help x --dry-run',
+      columns: 0,
+      commands: ['`murmur ring`', ...doctorCommands],
+    },
+    { commandLine: 'repair now', columns: 0, commands: ['`murmur repair status --api API`'] },
+    { commandLine: 'rebalance --dry-run', columns: 0, commands: doctorCommands },
+    {
+      commandLine: 'rebalance',
+      columns: 0,
+      commands: ['`murmur moves --api API`', ...doctorCommands],
+    },
   ])(
-    'is added to advice but not to user data by murmur %s at %i columns',
-    async (words, columns, commands) => {
-      expect(await collectAdvisedCommands(words, columns)).toEqual(commands)
+    'is added to advice but not to user data by murmur $commandLine at $columns columns',
+    async ({ commandLine, columns, commands }) => {
+      expect(await collectAdvisedCommands(commandLine, columns)).toEqual(commands)
     },
   )
 
   test('is added by murmur doctor wherever the line wraps', async () => {
     for (let columns = 30; columns < 70; columns += 4)
-      expect(await collectAdvisedCommands('doctor', columns)).toEqual(both)
+      expect(await collectAdvisedCommands('doctor', columns)).toEqual(doctorCommands)
   })
 })
 
@@ -200,7 +210,7 @@ test.each([
   'config get --node n2',
 ])(
   "murmur %s suggests the full command for the target's host if its API is unreachable",
-  (words) => {
+  (commandLine) => {
     const member = {
       ...{ hostId: makeHostId('2'), name: 'n2', address: '10.0.0.2:7946', dc: 'dc1', rack: 'r1' },
       ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
@@ -217,9 +227,9 @@ test.each([
       ({ url }, response) =>
         sendJson(response, url === '/v1/gossip' ? { members: [member] } : explanation),
       async (api) => {
-        const world = new FakeContext()
-        expect(await runCli([...words.split(' '), '--api', api], world)).toBe(1)
-        expect(world.err.text).toContain(`Run \`murmur ${words}\` on its host`)
+        const context = new FakeContext()
+        expect(await runCli([...commandLine.split(' '), '--api', api], context)).toBe(1)
+        expect(context.err.text).toContain(`Run \`murmur ${commandLine}\` on its host`)
       },
     )
   },

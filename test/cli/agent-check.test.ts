@@ -37,22 +37,22 @@ test('agent --check prints addresses, resolved seeds, files and warnings, and cr
 })
 
 test('agent --check notes that the address may differ if --bind is not set', async () => {
-  const free = 'Note: If another agent is running on this host'
+  const note = 'Note: If another agent is running on this host'
   expect(await formatAgentCheck(configurationOf({}), [], resolver)).toEqual(
-    expect.arrayContaining([expect.stringContaining(free)]),
+    expect.arrayContaining([expect.stringContaining(note)]),
   )
 })
 
 test('agent --check warns that a node that left the ring cannot rejoin with its data directory', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'murmur-check-'))
-  const notes = async (): Promise<string[]> =>
+  const listNotes = async (): Promise<string[]> =>
     (
       await formatAgentCheck(configurationOf({ bind: '127.0.0.1:7000', dataDir }), [], resolver)
     ).filter((line) => line.startsWith('Note:'))
   try {
-    expect(await notes()).toEqual([])
+    expect(await listNotes()).toEqual([])
     await writeLeftMarker(dataDir)
-    expect(await notes()).toEqual([expect.stringMatching(/left the ring.*empty directory/)])
+    expect(await listNotes()).toEqual([expect.stringMatching(/left the ring.*empty directory/)])
   } finally {
     rmSync(dataDir, { recursive: true })
   }

@@ -37,7 +37,7 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 async function getStatusSeenBy(name: string, node: string): Promise<NodeStatus | undefined> {
-  return (await cluster.status(name)).nodes.find((one) => one.name === node)
+  return (await cluster.status(name)).nodes.find((each) => each.name === node)
 }
 
 describe('a local cluster of three agents', () => {
@@ -47,13 +47,13 @@ describe('a local cluster of three agents', () => {
     expect({ code, err }).toEqual({ code: 0, err: '' })
     expect(out).toContain('Cluster local: 3 up')
     await until(async () => {
-      const all = await Promise.all(ALL_NODES.map((name) => cluster.status(name)))
-      return all.every(({ settled }) => settled)
-    }, 'three who agree')
+      const statuses = await Promise.all(ALL_NODES.map((name) => cluster.status(name)))
+      return statuses.every(({ settled }) => settled)
+    }, 'all three agents have converged')
     for (const name of ALL_NODES) {
       const { nodes } = await cluster.status(name)
       expect(nodes.map((node) => `${node.name} ${node.liveness}`).sort()).toEqual(
-        ALL_NODES.map((one) => `${one} up`),
+        ALL_NODES.map((each) => `${each} up`),
       )
     }
     n2BeforeKill = await getStatusSeenBy('n1', 'n2')
@@ -73,15 +73,15 @@ describe('a local cluster of three agents', () => {
   })
 
   test('ring and endpoints print the same output from every agent', async () => {
-    const asked = [
+    const commands = [
       'ring -r',
       'ring ks --replication simple:2',
       'endpoints ks user:17',
       'ring --draw',
     ]
-    for (const command of asked) {
-      const ask = (name: string) => cluster.runInProcess(...command.split(' '), '--api', name)
-      const result = await Promise.all(ALL_NODES.map(ask))
+    for (const command of commands) {
+      const runOn = (name: string) => cluster.runInProcess(...command.split(' '), '--api', name)
+      const result = await Promise.all(ALL_NODES.map(runOn))
       expect(new Set(result.map(({ out }) => out)).size).toBe(1)
       expect(result.map(({ code }) => code)).toEqual([0, 0, 0])
     }
@@ -91,14 +91,14 @@ describe('a local cluster of three agents', () => {
     )
     expect(nodes.map(({ tokens }) => tokens.length)).toEqual([16, 16, 16])
     expect(nodes.reduce((sum, { owns }) => sum + (owns ?? 0), 0)).toBeCloseTo(1, 9)
-    const own = nodes.find(({ name }) => name === 'n2')?.tokens ?? []
+    const tokensOfN2 = nodes.find(({ name }) => name === 'n2')?.tokens ?? []
     const { out } = await cluster.runInProcess('info', '-T', '--api', 'n2')
     expect(out.match(/^Token +: .*$/gm)).toEqual(
-      own.map((token) => `Token                  : ${token}`),
+      tokensOfN2.map((token) => `Token                  : ${token}`),
     )
-    const wrong = await cluster.runInProcess('endpoints', 'ks', 'a', '--replication', 'dc9=1')
-    expect(wrong.code).toBe(2)
-    expect(wrong.err).toContain('datacenter dc9 has no nodes')
+    const rejected = await cluster.runInProcess('endpoints', 'ks', 'a', '--replication', 'dc9=1')
+    expect(rejected.code).toBe(2)
+    expect(rejected.err).toContain('datacenter dc9 has no nodes')
   })
 
   test('a second `local up` fails and lists the running agents', async () => {
@@ -118,8 +118,8 @@ describe('a local cluster of three agents', () => {
   })
 })
 
-const onLinux = existsSync('/dev/full') ? test : test.skip
-onLinux('a command reports ENOSPC if its output cannot be written', () => {
+const testWithDevFull = existsSync('/dev/full') ? test : test.skip
+testWithDevFull('a command reports ENOSPC if its output cannot be written', () => {
   const script = '"$0" "$1" --version > /dev/full'
   const { status, stderr } = spawnSync('sh', ['-c', script, process.execPath, cluster.program])
   expect(status).toBe(1)
@@ -144,9 +144,9 @@ describe('a killed agent', () => {
     const explanation = v.parse(responseSchemas.explanation, JSON.parse(result.out))
     expect(explanation).toMatchObject({ node: 'n2', hostId: n2BeforeKill?.hostId, verdict: 'down' })
     // On a busy machine, n2 may have been suspected earlier and refuted it.
-    const accused = findSuspicionReports(explanation.evidence)
-    expect(accused.length).toBeGreaterThan(0)
-    for (const { by, phi, time } of accused) {
+    const suspicions = findSuspicionReports(explanation.evidence)
+    expect(suspicions.length).toBeGreaterThan(0)
+    for (const { by, phi, time } of suspicions) {
       expect(SURVIVORS).toContain(by)
       expect(phi).toBeGreaterThan(0)
       expect(time).toBeGreaterThanOrEqual(start - 100)
@@ -198,10 +198,7 @@ describe('an agent that leaves', () => {
     expect((await cluster.murmur('local', 'restart', 'n2')).code).toBe(0)
     await events.waitForEvent(['n1'], 'member.up', 'n2')
     // Wait until gossip about n3 has reached n2.
-    await until(
-      async () => (await getStatusSeenBy('n2', 'n3')) !== undefined,
-      'n3 in the eyes of n2',
-    )
+    await until(async () => (await getStatusSeenBy('n2', 'n3')) !== undefined, 'n2 knows n3')
     for (const name of staying) {
       expect(await getStatusSeenBy(name, 'n3')).toMatchObject({ liveness: 'down', state: 'left' })
     }
@@ -222,25 +219,25 @@ describe('stopping a local cluster and restarting it on the same data', () => {
       out: 'Stopped 2 agents. Data and logs remain in .murmur.\n',
     })
     const port = Number(basePort) + 34
-    const asked = await cluster.runInProcess('status', '--api', `127.0.0.1:${port}`)
-    expect(asked.code).toBe(1)
-    expect(asked.out).toBe('')
-    expect(asked.err.trim().split('\n')).toHaveLength(1)
-    expect(asked.err).toContain(`127.0.0.1:${port} (connection refused)`)
+    const result = await cluster.runInProcess('status', '--api', `127.0.0.1:${port}`)
+    expect(result.code).toBe(1)
+    expect(result.out).toBe('')
+    expect(result.err.trim().split('\n')).toHaveLength(1)
+    expect(result.err).toContain(`127.0.0.1:${port} (connection refused)`)
   })
 
-  /** Runs `local up` in the foreground until its output contains `words`, then sends SIGINT. */
+  /** Runs `local up` in the foreground until it prints `expectedText`, then sends SIGINT. */
   async function runUpUntilOutput(
-    words: string,
+    expectedText: string,
     ...flags: readonly string[]
   ): Promise<CommandResult> {
     const child = cluster.start('local', 'up', ...flags)
     const ended = waitForExit(child)
     let output = ''
     child.stdout?.on('data', (chunk) => (output += String(chunk)))
-    await until(() => output.includes(words), words)
+    await until(() => output.includes(expectedText), expectedText)
     child.kill('SIGINT')
-    return awaitWithTimeout(ended, 'the end of all')
+    return awaitWithTimeout(ended, 'the exit of local up')
   }
 
   test('local up restarts the same nodes and prints the final status on Ctrl-C', async () => {
@@ -285,8 +282,8 @@ describe('stopping a local cluster and restarting it on the same data', () => {
     expect(out).toContain('Starting 1 agent ...')
     expect(out).toContain('local add ')
     expect(out).not.toMatch(/local kill|explain/)
-    const again = await cluster.murmur('local', 'restart', 'n1')
-    expect(again.out).toContain('n1 is up again (process')
+    const restarted = await cluster.murmur('local', 'restart', 'n1')
+    expect(restarted.out).toContain('n1 is up again (process')
     await cluster.murmur('local', 'down')
   })
 

@@ -14,11 +14,13 @@ let folder = ''
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'murmur-tab-'))
-  const world = new FakeContext()
-  expect(await runCli(['completion', 'bash'], world)).toBe(0)
-  writeFileSync(join(folder, 'murmur.bash'), world.out.text)
-  const answers = ['--json\\tas JSON', '--watch', 'lan\\tquick', 'n3', 'doc:17', ':4'].join('\\n')
-  const stub = `#!/bin/sh\nprintf '<%s>' "$@" >"$0.asked"\nprintf -- '${answers}\\n'\n`
+  const context = new FakeContext()
+  expect(await runCli(['completion', 'bash'], context)).toBe(0)
+  writeFileSync(join(folder, 'murmur.bash'), context.out.text)
+  const candidates = ['--json\\tas JSON', '--watch', 'lan\\tquick', 'n3', 'doc:17', ':4'].join(
+    '\\n',
+  )
+  const stub = `#!/bin/sh\nprintf '<%s>' "$@" >"$0.args"\nprintf -- '${candidates}\\n'\n`
   writeFileSync(join(folder, 'murmur'), stub)
   chmodSync(join(folder, 'murmur'), 0o755)
 })
@@ -34,7 +36,7 @@ afterAll(() => rmSync(folder, { recursive: true }))
 function pressTab(
   words: readonly string[],
   joinedWord?: string,
-): { offered: string[]; asked: string } {
+): { offered: string[]; receivedArgs: string } {
   const script = `
     PATH=$PWD:$PATH
     . ./murmur.bash
@@ -47,16 +49,16 @@ function pressTab(
   const { stdout, stderr } = spawnSync('bash', ['-c', script, 'bash', ...words], options)
   expect(stderr).toBe('')
   const offered = stdout.split('\n').filter((word) => word !== '')
-  return { offered, asked: readFileSync(join(folder, 'murmur.asked'), 'utf8') }
+  return { offered, receivedArgs: readFileSync(join(folder, 'murmur.args'), 'utf8') }
 }
 
 test('completion offers candidates with the typed prefix and passes the preceding words to murmur', () => {
-  const { offered, asked } = pressTab(['murmur', 'status', '--j'])
+  const { offered, receivedArgs } = pressTab(['murmur', 'status', '--j'])
   expect(offered).toEqual(['--json'])
-  expect(asked).toBe('<complete><--><status><--j>')
+  expect(receivedArgs).toBe('<complete><--><status><--j>')
   expect(pressTab(['murmur', 'explain', ''])).toEqual({
     offered: ['--json', '--watch', 'lan', 'n3', 'doc:17'],
-    asked: '<complete><--><explain><>',
+    receivedArgs: '<complete><--><explain><>',
   })
   expect(pressTab(['murmur', 'agent', '--profile', '=', 'la']).offered).toEqual(['lan'])
   expect(pressTab(['murmur', 'agent', '--profile', '=']).offered).toContain('lan')
@@ -78,7 +80,7 @@ test('completion does not evaluate substitutions, globs or redirections', () => 
     ['murmur', 'explain', '*', '--j'],
   ]
   for (const line of lines) expect(pressTab(line).offered).toEqual(['--json'])
-  expect(pressTab(lines[3] ?? []).asked).toBe('<complete><--><explain><*><--j>')
+  expect(pressTab(lines[3] ?? []).receivedArgs).toBe('<complete><--><explain><*><--j>')
   expect(readFileSync(join(folder, 'old.txt'), 'utf8')).toBe('precious')
   expect(readdirSync(folder)).toEqual(before)
 })

@@ -57,10 +57,10 @@ test('the compose file starts five agents in two racks that form an encrypted ri
   for (const name of Object.keys(volumes)) mkdirSync(join(base, name))
   /** Maps a path in a container to a path on this machine. */
   const toHostPath = (path: string, mounts: readonly string[]): string => {
-    const [volume = '', at = ''] =
+    const [volume = '', mountPoint = ''] =
       mounts.map((each) => each.split(':')).find(([, to = '']) => path.startsWith(to)) ?? []
     expect(Object.keys(volumes)).toContain(volume)
-    return join(base, volume, path.slice(at.length))
+    return join(base, volume, path.slice(mountPoint.length))
   }
 
   const murmur = `#!/bin/sh\nexec ${process.execPath} ${process.cwd()}/dist/murmur.js "$@"\n`
@@ -68,17 +68,17 @@ test('the compose file starts five agents in two racks that form an encrypted ri
   const [shell, ...args] = key.entrypoint
   const cwd = toHostPath(readDockerfileInstruction('WORKDIR'), key.volumes)
   const env = { ...process.env, PATH: `${base}:${process.env['PATH'] ?? ''}` }
-  const makeKey = (): string => {
+  const runKeyService = (): string => {
     const { status, stderr } = spawnSync(shell, args, { cwd, env, encoding: 'utf8' })
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
     return readFileSync(join(cwd, 'keyring'), 'utf8')
   }
   // Every `docker compose up` reruns the key service, so it must not change an existing keyring.
-  expect(makeKey()).toBe(makeKey())
+  expect(runKeyService()).toBe(runKeyService())
 
   const port = await freeBasePort()
   const names = Object.keys(nodes)
-  const addressOf = (host: string): string => `127.0.0.1:${port + names.indexOf(host)}`
+  const getAddress = (host: string): string => `127.0.0.1:${port + names.indexOf(host)}`
   for (const [name, { environment, volumes: mounts }] of Object.entries(nodes)) {
     const { MURMUR_BIND, MURMUR_SEEDS = '', MURMUR_DATA_DIR = '', ...otherEnv } = environment
     expect([MURMUR_BIND, otherEnv['MURMUR_NAME']]).toEqual(['0.0.0.0:7946', name])
@@ -88,8 +88,8 @@ test('the compose file starts five agents in two racks that form an encrypted ri
       flags: {},
       env: {
         ...otherEnv,
-        MURMUR_BIND: addressOf(name),
-        MURMUR_SEEDS: MURMUR_SEEDS.replace(/(\w+):7946/g, (_, host: string) => addressOf(host)),
+        MURMUR_BIND: getAddress(name),
+        MURMUR_SEEDS: MURMUR_SEEDS.replace(/(\w+):7946/g, (_, host: string) => getAddress(host)),
         MURMUR_DATA_DIR: toHostPath(MURMUR_DATA_DIR, mounts),
         MURMUR_KEYRING: toHostPath(otherEnv['MURMUR_KEYRING'] ?? '', mounts),
         MURMUR_AGENT_API: 'off',

@@ -53,26 +53,26 @@ describe('ring diagram layout', () => {
     'gives every node a positive arc with %i single-node racks',
     (count) => {
       const nodes = Array.from({ length: count }, (_, i) => {
-        const place = { dc: `dc${i % 2}`, rack: `host${i}` }
+        const location = { dc: `dc${i % 2}`, rack: `host${i}` }
         return {
           hostId: `h${i}`,
           name: `n${i}`,
-          ...place,
+          ...location,
           liveness: 'up',
           state: 'normal',
         } as const
       })
-      const seats = layOutSectors(groupByRack(nodes), new Map())
-      const taken = seats.map(({ from, to }) => to - from)
-      expect(Math.min(...taken)).toBeGreaterThan(0)
-      expect(taken.reduce((a, b) => a + b, 0)).toBeGreaterThan(0.7)
-      expect(seats.at(-1)?.to).toBeLessThanOrEqual(1 + 1e-9)
+      const sectors = layOutSectors(groupByRack(nodes), new Map())
+      const arcs = sectors.map(({ from, to }) => to - from)
+      expect(Math.min(...arcs)).toBeGreaterThan(0)
+      expect(arcs.reduce((a, b) => a + b, 0)).toBeGreaterThan(0.7)
+      expect(sectors.at(-1)?.to).toBeLessThanOrEqual(1 + 1e-9)
     },
   )
 })
 
 describe('dashboard headline', () => {
-  const thin = finding('ranges.degraded', 'Keyspace shop: 9 of 80 ranges miss a copy')
+  const degraded = finding('ranges.degraded', 'Keyspace shop: 9 of 80 ranges miss a copy')
   const frozen = finding('ring.frozen', 'ring frozen at epoch 3', true)
   const [n2, n3] = ['n2', 'n3'].map((node) => ({
     ...finding('node.down', `${node} is down`),
@@ -81,13 +81,13 @@ describe('dashboard headline', () => {
 
   test.each([
     ['nothing', [], 'No problems found.'],
-    ['one finding', [thin], 'Keyspace shop: 9 of 80 ranges miss a copy.'],
-    ['an effect and its cause', [thin, n3], 'n3 is down.'],
-    ['two causes', [thin, n3, n2], 'n2 and n3 are down.'],
-    ['a critical finding before others', [thin, n3, frozen], 'ring frozen at epoch 3.'],
-  ])('summarizes %s', (_, findings, says) => {
-    const given = findings.filter((each) => each !== undefined)
-    expect(createHeadline(doctor({ findings: given }), { moves: [] }).cause).toBe(says)
+    ['one finding', [degraded], 'Keyspace shop: 9 of 80 ranges miss a copy.'],
+    ['an effect and its cause', [degraded, n3], 'n3 is down.'],
+    ['two causes', [degraded, n3, n2], 'n2 and n3 are down.'],
+    ['a critical finding before others', [degraded, n3, frozen], 'ring frozen at epoch 3.'],
+  ])('summarizes %s', (_, findings, headline) => {
+    const present = findings.filter((each) => each !== undefined)
+    expect(createHeadline(doctor({ findings: present }), { moves: [] }).cause).toBe(headline)
   })
 
   test('does not advise restarting a node that is being replaced', () => {
@@ -106,11 +106,11 @@ describe('dashboard headline', () => {
         copies: [],
       }
     })
-    const headlineFor = (findings: readonly (typeof thin | undefined)[], under = moves) =>
+    const headlineFor = (findings: readonly (typeof degraded | undefined)[], activeMoves = moves) =>
       createHeadline(doctor({ findings: findings.filter((each) => each !== undefined) }), {
-        moves: under,
+        moves: activeMoves,
       })
-    expect(headlineFor([thin, n3])).toMatchObject({
+    expect(headlineFor([degraded, n3])).toMatchObject({
       cause: 'n3 is down, and n8 is replacing it.',
       advice: expect.stringContaining('No action is needed'),
     })
@@ -119,14 +119,14 @@ describe('dashboard headline', () => {
     )
     // The usual advice returns if a down node has no replacement, streaming is stalled, or the move
     // is rolled back.
-    const copy = finding('copy.waits', 'n8 copies rows, and waits')
-    const back = moves.map((move) => ({ ...move, stage: 'back' }))
-    for (const said of [
+    const streamingStalled = finding('copy.waits', 'n8 copies rows, and waits')
+    const rolledBack = moves.map((move) => ({ ...move, stage: 'back' }))
+    for (const headline of [
       headlineFor([n2, n3], moves.slice(1)),
-      headlineFor([n2, n3, copy]),
-      headlineFor([n2, n3], back),
+      headlineFor([n2, n3, streamingStalled]),
+      headlineFor([n2, n3], rolledBack),
     ])
-      expect(said).toMatchObject({ cause: 'n2 and n3 are down.', advice: 'Do it.' })
+      expect(headline).toMatchObject({ cause: 'n2 and n3 are down.', advice: 'Do it.' })
   })
 
   test('is followed by the failure tolerance and the nodes that must not be stopped', () => {
@@ -164,36 +164,36 @@ test.each([
   ['one node', ['murmur-rack1-0'], 'mu…k1-0'],
   ['names that already fit', ['n-1', 'n-2'], 'n-1 n-2'],
   ['emoji', ['a🐦🐦🐦🐦🐦🐦🐦'], 'a🐦…🐦🐦🐦🐦'],
-])('shortened node names stay distinct: %s', (_, names, short) => {
-  expect([...abbreviateNames(names).values()].join(' ')).toBe(short)
+])('shortened node names stay distinct: %s', (_, names, expected) => {
+  expect([...abbreviateNames(names).values()].join(' ')).toBe(expected)
 })
 
 test('the timeline draws intervals in proportion to their duration', () => {
-  const at = (clock: string): number => Date.parse(`2026-03-01T${clock}Z`)
-  const said = (event: string, clock: string): DisplayEvent => {
+  const parseClock = (clock: string): number => Date.parse(`2026-03-01T${clock}Z`)
+  const createEvent = (event: string, clock: string): DisplayEvent => {
     return { time: `2026-03-01T${clock}Z`, event, node: 'n3', hostId: 'n3', id: clock }
   }
-  const moments = buildHistory([
-    said('member.up', '12:00:00.000'),
-    said('member.suspect', '15:00:00.000'),
-    said('member.down', '15:00:00.500'),
-    said('member.up', '15:03:00.500'),
+  const history = buildHistory([
+    createEvent('member.up', '12:00:00.000'),
+    createEvent('member.suspect', '15:00:00.000'),
+    createEvent('member.down', '15:00:00.500'),
+    createEvent('member.up', '15:03:00.500'),
   ])
-  const now = at('15:05:00.000')
-  const runs = findUnavailableIntervals(moments, 'n3', now)
-  expect(runs.map(({ liveness, from, to }) => [liveness, to - from])).toEqual([
+  const now = parseClock('15:05:00.000')
+  const intervals = findUnavailableIntervals(history, 'n3', now)
+  expect(intervals.map(({ liveness, from, to }) => [liveness, to - from])).toEqual([
     ['suspect', 500],
     ['down', 180_000],
   ])
   // The last change is recent, so the window is ten minutes. It widens to include the selected
   // event.
-  const line = createTimeline(moments, now, undefined, undefined)
-  expect(line.from).toBe(at('14:55:00.000'))
-  expect(line.toPosition(at('15:00:00.000'))).toBe(0.5)
-  expect(createTimeline(moments, now, undefined, moments[0]).from).toBe(at('12:00:00.000'))
+  const timeline = createTimeline(history, now, undefined, undefined)
+  expect(timeline.from).toBe(parseClock('14:55:00.000'))
+  expect(timeline.toPosition(parseClock('15:00:00.000'))).toBe(0.5)
+  expect(createTimeline(history, now, undefined, history[0]).from).toBe(parseClock('12:00:00.000'))
   // A tick at 15:04 would overlap the label "now".
-  const ticks = computeTicks(line, now)
-  expect(ticks.map(({ time }) => time - at('15:00:00.000'))).toEqual([
+  const ticks = computeTicks(timeline, now)
+  expect(ticks.map(({ time }) => time - parseClock('15:00:00.000'))).toEqual([
     -240_000, -120_000, 0, 120_000,
   ])
 })
@@ -206,8 +206,8 @@ test.each([
   process.env['TZ'] = 'Europe/Berlin'
   try {
     const [from, now] = [Date.parse(first), Date.parse(last)]
-    const placeOf = (time: number): number => (time - from) / (now - from)
-    const ticks = computeTicks({ span: now - from, from, toPosition: placeOf }, now)
+    const toPosition = (time: number): number => (time - from) / (now - from)
+    const ticks = computeTicks({ span: now - from, from, toPosition }, now)
     expect(ticks.map(({ time }) => new Date(time).getHours())).toEqual([0, 0, 0, 0, 0])
     expect(new Set(ticks.map(({ label }) => label)).size).toBe(5)
   } finally {
@@ -217,57 +217,61 @@ test.each([
 })
 
 test('the history survives an agent restart, but resets if another agent takes the address', () => {
-  const said = (agent: string, id: string): DisplayEvent => {
+  const createEvent = (agent: string, id: string): DisplayEvent => {
     return { time: '2026-03-01T15:00:00.000Z', event: 'member.up', agent, id }
   }
-  const [first, second, other] = [said('n1', '1-1'), said('n1', '2-1'), said('n2', '1-1')]
+  const [first, second, other] = [
+    createEvent('n1', '1-1'),
+    createEvent('n1', '2-1'),
+    createEvent('n2', '1-1'),
+  ]
   // The second event is from n1 after a restart.
   expect(appendEvents([first], [second])).toEqual([first, second])
   expect(appendEvents([first, second], [other])).toEqual([other])
 })
 
 test('the history records epoch and liveness per event, and merges repeated events', () => {
-  const said = (event: string, node: string, more = {}): DisplayEvent => {
-    return { time: '2026-03-01T15:00:00.000Z', event, node, hostId: node, id: event, ...more }
+  const createEvent = (event: string, node: string, fields = {}): DisplayEvent => {
+    return { time: '2026-03-01T15:00:00.000Z', event, node, hostId: node, id: event, ...fields }
   }
-  const moments = buildHistory([
-    said('ring.changed', 'n1', { epoch: 4 }),
-    said('member.down', 'n3'),
-    said('node.stalled', 'n1', { id: 'first' }),
-    said('node.stalled', 'n1', { id: 'second' }),
-    said('member.up', 'n3'),
+  const history = buildHistory([
+    createEvent('ring.changed', 'n1', { epoch: 4 }),
+    createEvent('member.down', 'n3'),
+    createEvent('node.stalled', 'n1', { id: 'first' }),
+    createEvent('node.stalled', 'n1', { id: 'second' }),
+    createEvent('member.up', 'n3'),
   ])
   // The page selects a history entry by ID, so merging a repeated event must keep the first ID.
-  expect(moments[2]?.id).toBe('first')
-  expect(moments.map(({ event, repeatCount, epoch }) => [event, repeatCount, epoch])).toEqual([
+  expect(history[2]?.id).toBe('first')
+  expect(history.map(({ event, repeatCount, epoch }) => [event, repeatCount, epoch])).toEqual([
     ['ring.changed', 1, 4],
     ['member.down', 1, 4],
     ['node.stalled', 2, 4],
     ['member.up', 1, 4],
   ])
-  expect(moments.map(({ livenesses }) => livenesses.get('n3'))).toEqual([
+  expect(history.map(({ livenesses }) => livenesses.get('n3'))).toEqual([
     ...['up', 'down', 'down', 'up'],
   ])
 })
 
 test.each([
-  ['comes back', 'member.up', 0],
-  ['is removed', 'member.removed', 0],
-  ['has left without giving its ranges up', 'member.left', 1],
+  { change: 'comes back', event: 'member.up', historyIndex: 0 },
+  { change: 'is removed', event: 'member.removed', historyIndex: 0 },
+  { change: 'has left without giving its ranges up', event: 'member.left', historyIndex: 1 },
 ])(
-  'the past view shows a replica as down before it %s, and omits later joiners',
-  (_, event, at) => {
+  'the past view shows a replica as down before it $change, and omits later joiners',
+  ({ event, historyIndex }) => {
     const time = '2026-03-01T15:00:00.000Z'
-    const moment = buildHistory([
+    const entry = buildHistory([
       { time, event: 'agent.ready' },
       { time, event, hostId: 'n3' },
       { time, event: 'member.up', hostId: 'n4' },
-    ])[at]
+    ])[historyIndex]
     const nodes = ['n3', 'n4'].map((name) => {
       return { hostId: name, name, dc: 'dc1', rack: '', liveness: 'up', state: 'normal' } as const
     })
-    const then = moment && getNodesAt(moment, { epoch: 2, nodes: nodes.slice(0, 1) }, nodes)
-    expect(then).toEqual([{ ...nodes[0], liveness: 'down' }])
+    const pastNodes = entry && getNodesAt(entry, { epoch: 2, nodes: nodes.slice(0, 1) }, nodes)
+    expect(pastNodes).toEqual([{ ...nodes[0], liveness: 'down' }])
   },
 )
 
@@ -279,9 +283,15 @@ test('forget is offered for a node outside the ring, but not for a joining membe
 })
 
 test('an absence lasts from the first down event until the node is up again', () => {
-  const line = (time: number, kind: string) => ({ time, kind, by: 'n1', phi: null, detail: kind })
+  const createEvidence = (time: number, kind: string) => ({
+    time,
+    kind,
+    by: 'n1',
+    phi: null,
+    detail: kind,
+  })
   const kinds = ['up', 'suspect', 'down', 'down', 'up', 'suspect', 'refuted', 'left']
-  expect(findOutages(kinds.map((kind, time) => line(time, kind)))).toEqual([
+  expect(findOutages(kinds.map((kind, time) => createEvidence(time, kind)))).toEqual([
     { from: 2, to: 4, cause: 'down' },
     { from: 7, to: null, cause: 'left' },
   ])
@@ -315,29 +325,45 @@ describe('cancel button for a blocked change', () => {
     ],
     intents: [{ id: 'c3', what: 'remove n5', why: 'no majority' }],
   }
-  const named = (code: string, id: string) => ({
+  const cancellableFinding = (code: string, id: string) => ({
     ...finding(code, `the change ${id} waits`),
     steps: [{ do: 'run', argv: ['murmur', 'cancel', id], says: '' }],
   })
   test.each([
-    ['a change request', named('intent.waits', 'c3'), 'Cancel: remove n5'],
-    ['a movement', named('movement.waits', 'b2'), 'Cancel: n4 joins'],
-    ['a movement that is already rolling back', finding('movement.waits', 'a1 waits'), undefined],
-    ['a movement that has finished', named('movement.waits', 'd4'), undefined],
-  ])('is offered only for a cancellable change: %s', (_, said, title) => {
-    expect(findSuggestedDraft(said, moves)?.title).toBe(title)
+    {
+      scenario: 'a change request',
+      blocking: cancellableFinding('intent.waits', 'c3'),
+      title: 'Cancel: remove n5',
+    },
+    {
+      scenario: 'a movement',
+      blocking: cancellableFinding('movement.waits', 'b2'),
+      title: 'Cancel: n4 joins',
+    },
+    {
+      scenario: 'a movement that is already rolling back',
+      blocking: finding('movement.waits', 'a1 waits'),
+      title: undefined,
+    },
+    {
+      scenario: 'a movement that has finished',
+      blocking: cancellableFinding('movement.waits', 'd4'),
+      title: undefined,
+    },
+  ])('is offered only for a cancellable change: $scenario', ({ blocking, title }) => {
+    expect(findSuggestedDraft(blocking, moves)?.title).toBe(title)
   })
 })
 
 test('a generated command uses the host ID if two nodes share a name', () => {
-  const old = { hostId: 'f00', name: 'n3', hasDuplicateName: true }
+  const namesake = { hostId: 'f00', name: 'n3', hasDuplicateName: true }
   const input = { values: { by: 'n9' }, isRiskAccepted: false }
   const all = [
-    drafts.decommissionDraft(old),
-    drafts.removeDraft([old]),
-    drafts.replaceDraft(old, []),
+    drafts.decommissionDraft(namesake),
+    drafts.removeDraft([namesake]),
+    drafts.replaceDraft(namesake, []),
   ]
-  for (const draft of [...all, drafts.forgetDraft(old)])
+  for (const draft of [...all, drafts.forgetDraft(namesake)])
     expect(draft.request(input).command.split(' ')[2]).toBe('f00')
 })
 
@@ -411,12 +437,19 @@ describe('a dashboard form sends the same request as its CLI command', () => {
   ])('$command', async ({ command, build }) => {
     const { method, path, body = '' } = build(false)
     let received: unknown
-    const answer = { keyspace: 'shop', key: '', level: 'QUORUM', stamp: '', seen: '', missed: [] }
+    const responseBody = {
+      keyspace: 'shop',
+      key: '',
+      level: 'QUORUM',
+      stamp: '',
+      seen: '',
+      missed: [],
+    }
     await withServer(
       (request, response) =>
         void text(request).then((sent) => {
           received = [request.method, request.url, sent]
-          sendJson(response, answer)
+          sendJson(response, responseBody)
         }),
       async (api) => {
         const [, kv = '', verb = '', ...words] = command.split(' ')
@@ -429,10 +462,10 @@ describe('a dashboard form sends the same request as its CLI command', () => {
 })
 
 test("the keyspace form rejects invalid replication with the CLI's error message", () => {
-  const problemOf = (replication: string): string | undefined =>
+  const getProblem = (replication: string): string | undefined =>
     drafts
       .keyspaceDraft('alter', 'shop', '')
       .request({ values: { replication }, isRiskAccepted: false }).problem
-  for (const wrong of ['3', 'dc1=3=4', '']) expect(problemOf(wrong)).toMatch(/dc1=3,dc2=2/)
-  for (const right of ['SIMPLE:3', ' dc1 = 3, dc2=2']) expect(problemOf(right)).toBeUndefined()
+  for (const invalid of ['3', 'dc1=3=4', '']) expect(getProblem(invalid)).toMatch(/dc1=3,dc2=2/)
+  for (const valid of ['SIMPLE:3', ' dc1 = 3, dc2=2']) expect(getProblem(valid)).toBeUndefined()
 })

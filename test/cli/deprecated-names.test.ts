@@ -34,7 +34,7 @@ const renamedSettings = Object.entries<Setting>(agentSettings).flatMap(([key, se
         ? setting.min
         : setting.max
       : defaultValue !== true
-  return [{ key, name: setting.name, value, usual: defaultValue }]
+  return [{ key, name: setting.name, value, defaultValue }]
 })
 
 async function load(
@@ -49,10 +49,10 @@ async function load(
 }
 
 async function parseAgentFlags(values: SettingValues): Promise<SettingValues> {
-  const world = new FakeContext()
-  const program = createBaseProgram(world)
+  const context = new FakeContext()
+  const program = createBaseProgram(context)
   let parsed: SettingValues = {}
-  addAgentCommand(program, world, (flags) => {
+  addAgentCommand(program, context, (flags) => {
     parsed = flags
     return Promise.resolve()
   })
@@ -117,7 +117,7 @@ describe.each(SOURCES)('renamed settings in %s', (_, table, apply) => {
 })
 
 test('every renamed setting reports a conflict under its former name', () => {
-  for (const { key, name, value, usual: defaultValue } of renamedSettings) {
+  for (const { key, name, value, defaultValue } of renamedSettings) {
     const { problems } = resolveSettings(agentSettings, { [key]: value, [name]: defaultValue })
     expect(problems.map(({ setting }) => setting)).toEqual([key])
   }
@@ -144,8 +144,8 @@ test('a documented name overrides the profile, and has a type', () => {
 
 test.each(['streamThroughput', 'copyRate'])('a running agent sets and resets %s', (name) => {
   const rates: number[] = []
-  const followers = { logLevel: undefined, copyRate: (rate: number) => void rates.push(rate) }
-  const live = new LiveSettings({ logLevel: 'info', copyRate: 32 }, followers)
+  const listeners = { logLevel: undefined, copyRate: (rate: number) => void rates.push(rate) }
+  const live = new LiveSettings({ logLevel: 'info', copyRate: 32 }, listeners)
   expect([live.set(name, '200'), live.set(name, undefined)]).toEqual([undefined, undefined])
   expect(rates).toEqual([200, 32])
   expect(live.list()).toMatchObject([{ name: 'copyRate', value: 32 }])
@@ -164,7 +164,7 @@ describe.each([
   ['kv get', '--consistency', '--level', { level: 'ALL' }, 'ALL', 'ONE'],
   ['kv put', '--fencing-token', '--fence', { fence: 'a:1' }, 'a:1', 'a:2'],
   ['snapshot restore', '--consistency', '--level', { level: 'ALL' }, 'ALL', 'ONE'],
-])('%s %s', (path, flag, former, expected, value, other) => {
+])('%s %s', (path, flag, former, expected, value, otherValue) => {
   test(`has the same effect as ${former}`, () => {
     for (const args of [
       [flag, value],
@@ -178,7 +178,7 @@ describe.each([
   })
 
   test(`is a usage error together with a different ${former}`, () => {
-    const parse = (): unknown => findCommand(path).parseOptions([flag, value, former, other])
+    const parse = (): unknown => findCommand(path).parseOptions([flag, value, former, otherValue])
     expect(parse).toThrow(expect.objectContaining({ exitCode: 2 }))
   })
 
@@ -192,9 +192,9 @@ test.each([
   ['join-token', 'code'],
 ])('cluster %s is also listed and accepted as cluster %s', async (name, former) => {
   const help = async (...words: string[]): Promise<string> => {
-    const world = new FakeContext()
-    expect(await runCli(['cluster', ...words, '--help'], world)).toBe(0)
-    return world.out.text
+    const context = new FakeContext()
+    expect(await runCli(['cluster', ...words, '--help'], context)).toBe(0)
+    return context.out.text
   }
   expect(await help(former)).toBe(await help(name))
   for (const word of [name, former]) expect(await help()).toContain(`\n  ${word} `)

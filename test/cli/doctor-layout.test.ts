@@ -25,18 +25,18 @@ const RANGES = {
 const DEGRADED = createFinding('ranges.degraded', { ...RANGES, unavailable: 0, atRisk: 25 }, STEPS)
 const DOWN = createFinding('node.down', { node: 'n5', hostId: 'h5', isNameShared: false }, STEPS)
 
-function print(found: readonly Finding[], columns: number, api?: string): string[] {
-  const findings = found.map(({ evidence, steps, ...finding }) => ({
+function renderFindings(reported: readonly Finding[], columns: number, api?: string): string[] {
+  const findings = reported.map(({ evidence, steps, ...finding }) => ({
     ...finding,
     evidence: { ...evidence },
     steps: steps.map(toApiStep).map(({ says, saysParts }) => ({ do: 'mend', says, saysParts })),
   }))
-  const answer = { well: true, findings, mayFail: 0, needed: [] }
-  return formatDoctorReport(answer, URL, { columns, style: createCommandStyle(api) })
+  const response = { well: true, findings, mayFail: 0, needed: [] }
+  return formatDoctorReport(response, URL, { columns, style: createCommandStyle(api) })
 }
 
 test('doctor shows impact, causes, numbered steps and the runbook link within 80 columns', () => {
-  expect(print([DEGRADED, DOWN], 80, 'n1')).toEqual([
+  expect(renderFindings([DEGRADED, DOWN], 80, 'n1')).toEqual([
     'Impact: Reads and writes at QUORUM still work in keyspace shop. Another failure',
     '        could stop 25 of 80 ranges.',
     'Cause:',
@@ -58,22 +58,24 @@ test('doctor shows impact, causes, numbered steps and the runbook link within 80
 test('doctor does not say that requests still work while another keyspace is unavailable', () => {
   const evidence = { ...RANGES, keyspace: 'logs', unavailable: 16, atRisk: 0 }
   const unavailable = createFinding('ranges.unavailable', evidence, STEPS)
-  expect(print([DEGRADED, unavailable, DOWN], Infinity)[0]).toBe(`Impact: ${unavailable.impact}`)
+  expect(renderFindings([DEGRADED, unavailable, DOWN], Infinity)[0]).toBe(
+    `Impact: ${unavailable.impact}`,
+  )
 })
 
 test('doctor shows a finding of version 0.1.0, and adds --api only to its local commands', () => {
   const next = 'Run `murmur remove n3`, or `murmur info` on its host.'
   const findings = [{ code: 'node.down', grave: false, what: 'n3 is down', next }]
-  const answer = { well: true, findings, mayFail: null, needed: [] }
-  expect(formatDoctorReport(answer, URL, { columns: 80, style: createCommandStyle('n1') })).toEqual(
-    [
-      'Cause:',
-      ' - n3 is down (node.down)',
-      'Steps:',
-      ' 1. Run `murmur remove n3 --api n1`, or `murmur info` on its host.',
-      'Runbook: http://127.0.0.1:7980/runbook#nodedown',
-    ],
-  )
+  const response = { well: true, findings, mayFail: null, needed: [] }
+  expect(
+    formatDoctorReport(response, URL, { columns: 80, style: createCommandStyle('n1') }),
+  ).toEqual([
+    'Cause:',
+    ' - n3 is down (node.down)',
+    'Steps:',
+    ' 1. Run `murmur remove n3 --api n1`, or `murmur info` on its host.',
+    'Runbook: http://127.0.0.1:7980/runbook#nodedown',
+  ])
 })
 
 test('wrapping loses no word, breaks no command, and exceeds the width only for a single item', () => {

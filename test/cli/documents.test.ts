@@ -84,22 +84,25 @@ test('docs/coming-from.md lists every foreign command that the CLI recognizes, w
 test('every command in docs/coming-from.md exists, or prints the equivalent that the page gives', async () => {
   const [commands = ''] = read('docs/coming-from.md').split('## Libraries')
   const rows = commands.matchAll(/^\| (`.+?) \| (.+) \|$/gm)
-  for (const [, there = '', here = ''] of rows)
-    for (const [, typed = ''] of there.matchAll(/`([a-z][^`]*)`/g)) {
-      const words = typed.split(' ')
+  for (const [, foreignCell = '', murmurCell = ''] of rows)
+    for (const [, commandLine = ''] of foreignCell.matchAll(/`([a-z][^`]*)`/g)) {
+      const words = commandLine.split(' ')
       if (
         program.commands.some(
           (each) => each.name() === words[0] && !FOREIGN_COMMANDS.has(each.name()),
         )
       )
         continue
-      const world = new FakeContext()
-      expect([typed, await runCli(words, world)]).toEqual([typed, 2])
-      const [command] = /(?<=`murmur )[a-z]+/.exec(here) ?? [
-        here === 'none' ? 'no equivalent' : 'murmur',
+      const context = new FakeContext()
+      expect([commandLine, await runCli(words, context)]).toEqual([commandLine, 2])
+      const [command] = /(?<=`murmur )[a-z]+/.exec(murmurCell) ?? [
+        murmurCell === 'none' ? 'no equivalent' : 'murmur',
       ]
-      expect([typed, world.err.text]).toEqual([typed, expect.stringContaining(command)])
-      expect(world.err.text).not.toContain('did you mean')
+      expect([commandLine, context.err.text]).toEqual([
+        commandLine,
+        expect.stringContaining(command),
+      ])
+      expect(context.err.text).not.toContain('did you mean')
     }
 })
 
@@ -172,8 +175,8 @@ function readSourceFile(name: string): string {
 function checkCommandLine(words: readonly string[]): string {
   let command: Command = program
   // For `lock` and `on`, the words after `--` are the user's command, not murmur's.
-  const runs = words[0] === 'lock' || words[0] === 'on'
-  let rest = runs && words.includes('--') ? words.slice(0, words.indexOf('--')) : words
+  const runsUserCommand = words[0] === 'lock' || words[0] === 'on'
+  let rest = runsUserCommand && words.includes('--') ? words.slice(0, words.indexOf('--')) : words
   for (;;) {
     const next = command.commands.find((each) =>
       [each.name(), ...each.aliases()].includes(rest[0] ?? ''),
@@ -241,12 +244,12 @@ test('docs/runbook.md has a section with a check and a fix for every finding', (
     ])
     return [code, text] as const
   })
-  const found = Object.entries(FINDINGS).map(([code, words]) => [
+  const expected = Object.entries(FINDINGS).map(([code, words]) => [
     code,
     expect.stringContaining(`${words.slice(0, 1).toUpperCase()}${words.slice(1)}.`),
   ])
-  expect(Object.fromEntries(summaries)).toEqual(Object.fromEntries(found))
-  expect(summaries).toHaveLength(found.length)
+  expect(Object.fromEntries(summaries)).toEqual(Object.fromEntries(expected))
+  expect(summaries).toHaveLength(expected.length)
 })
 
 test('docs/runbook.md has the commands that agents advise for nodes that are down, in order', () => {
@@ -274,6 +277,6 @@ test('docs/runbook.md has the commands that agents advise for nodes that are dow
 
 test('deploy/prometheus has an alert for every finding, and one for all agents being unreachable', () => {
   const alerts = [...read('deploy/prometheus/rules.yaml').matchAll(/^ +- alert: (.+)$/gm)]
-  const wanted = [...Object.keys(FINDINGS), 'agents.silent']
-  expect(alerts.map(([, code]) => code).sort()).toEqual(wanted.sort())
+  const expected = [...Object.keys(FINDINGS), 'agents.silent']
+  expect(alerts.map(([, code]) => code).sort()).toEqual(expected.sort())
 })

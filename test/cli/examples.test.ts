@@ -46,8 +46,8 @@ describe('sharding over a live ring', () => {
 
   test('shard.ts moves only the words of a node that joins or leaves', async () => {
     await buildCommand()
-    const base = String(await freeBasePort())
-    await cluster.murmur('local', 'up', '-n', '3', '--detach', '--base-port', base)
+    const basePort = String(await freeBasePort())
+    await cluster.murmur('local', 'up', '-n', '3', '--detach', '--base-port', basePort)
     const api = cluster.url('n1').replace('http://', '')
     const args = [fileURLToPath(await bundleTestProgram('examples/shard.ts')), api, 'docs/api.md']
     shard = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'ignore'] })
@@ -55,16 +55,16 @@ describe('sharding over a live ring', () => {
     const [, words = ''] = await output.match(/^(\d+) words over 3 nodes$/m)
     expect(Number(words)).toBeGreaterThan(300)
     await cluster.murmur('local', 'add')
-    const moves = (change: string, then: string): RegExp =>
+    const createMovePattern = (change: string, nodeCount: string): RegExp =>
       new RegExp(
-        `^${change}: (\\d+) of \\d+ words move.*\\n((?: {2}.*\\n)+)\\d+ words over ${then}`,
+        `^${change}: (\\d+) of \\d+ words move.*\\n((?: {2}.*\\n)+)\\d+ words over ${nodeCount}`,
         'm',
       )
-    const [, joined, toJoiner = ''] = await output.match(moves('n4 joined', '4 nodes'))
+    const [, joined, toJoiner = ''] = await output.match(createMovePattern('n4 joined', '4 nodes'))
     expect(toJoiner).toMatch(/^( {2}n[123] → n4 .*\n)+$/)
     expect(sumMovedWords(toJoiner)).toBe(Number(joined))
     await cluster.murmur('leave', '--api', 'n2')
-    const [, left, fromLeaver = ''] = await output.match(moves('n2 left', '3 nodes'))
+    const [, left, fromLeaver = ''] = await output.match(createMovePattern('n2 left', '3 nodes'))
     expect(fromLeaver).toMatch(/^( {2}n2 → n[134] .*\n)+$/)
     expect(sumMovedWords(fromLeaver)).toBe(Number(left))
   })
@@ -92,18 +92,18 @@ class OutputMatcher {
 test('the example configuration is valid, with and without its commented-out settings', async () => {
   const text = readFileSync(`${root}examples/agent.yaml`, 'utf8')
   const uncommented = text.replace(/^# (?=[a-zA-Z]+:( \S+)?$| {2}- )/gm, '')
-  const loaded = (content: string) =>
+  const load = (content: string) =>
     loadConfiguration({
       flags: { config: 'agent.yaml' },
       env: {},
       readFile: () => Promise.resolve(content),
     })
   const configuration = { join: '/etc/murmur/join', dataDir: '/var/lib/murmur' }
-  expect(await loaded(text)).toMatchObject({ kind: 'settled', configuration, warnings: [] })
-  const more = { name: 'db1', cluster: 'orders', rack: 'r1', bind: '10.0.0.1:7946' }
-  expect(await loaded(uncommented)).toMatchObject({
+  expect(await load(text)).toMatchObject({ kind: 'settled', configuration, warnings: [] })
+  const uncommentedSettings = { name: 'db1', cluster: 'orders', rack: 'r1', bind: '10.0.0.1:7946' }
+  expect(await load(uncommented)).toMatchObject({
     kind: 'settled',
-    configuration: { ...configuration, ...more, seeds: { length: 3 } },
+    configuration: { ...configuration, ...uncommentedSettings, seeds: { length: 3 } },
     warnings: [],
   })
 })

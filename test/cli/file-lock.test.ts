@@ -43,14 +43,26 @@ test('concurrent updates lose no write and leave no lock file', async () => {
 })
 
 test.each([
-  ['of a process that has ended', () => `${spawnSync('true').pid} ${hostname()}`, 0],
-  ['of an earlier process with the same PID', () => `${process.pid} ${hostname()} former`, 0],
-  ['whose PID was reused by another process', () => `${process.ppid} ${hostname()} former`, 61_000],
-  ['of another host, from long ago', () => '1 elsewhere', 61_000],
-])('a stale lock file %s is removed and does not block', async (_, text, age) => {
+  {
+    owner: 'of a process that has ended',
+    text: () => `${spawnSync('true').pid} ${hostname()}`,
+    ageMs: 0,
+  },
+  {
+    owner: 'of an earlier process with the same PID',
+    text: () => `${process.pid} ${hostname()} former`,
+    ageMs: 0,
+  },
+  {
+    owner: 'whose PID was reused by another process',
+    text: () => `${process.ppid} ${hostname()} former`,
+    ageMs: 61_000,
+  },
+  { owner: 'of another host, from long ago', text: () => '1 elsewhere', ageMs: 61_000 },
+])('a stale lock file $owner is removed and does not block', async ({ text, ageMs }) => {
   writeFileSync(`${file}.murmur-lock`, text())
-  const then = new Date(Date.now() - age)
-  utimesSync(`${file}.murmur-lock`, then, then)
+  const modifiedAt = new Date(Date.now() - ageMs)
+  utimesSync(`${file}.murmur-lock`, modifiedAt, modifiedAt)
   await Promise.all(Array.from({ length: 5 }, () => withFileLock(file, addOne)))
   expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual(['5', ['file']])
 })
@@ -58,8 +70,8 @@ test.each([
 test.each<[string, (path: string) => void]>([
   ['a file of another program', (path) => writeFileSync(path, '# of a package manager\n')],
   ['a folder', (path) => mkdirSync(path)],
-])('%s at the lock path is left in place and does not block', async (_, make) => {
-  make(`${file}.murmur-lock`)
+])('%s at the lock path is left in place and does not block', async (_, create) => {
+  create(`${file}.murmur-lock`)
   utimesSync(`${file}.murmur-lock`, 0, 0)
   await withFileLock(file, addOne)
   expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual([
@@ -76,33 +88,45 @@ test("a script's flock file is left in place and does not block", async () => {
 
 test('concurrent `key new` commands produce one valid keyring', async () => {
   const keyring = join(dir, 'keyring')
-  const make = () => runCli(['key', 'new', keyring], new FakeContext())
-  expect(await Promise.all(Array.from({ length: 5 }, make))).toEqual([0, 0, 0, 0, 0])
-  const world = new FakeContext()
-  expect([await runCli(['key', 'check', keyring, '--json'], world), world.err.text]).toEqual([
+  const runKeyNew = () => runCli(['key', 'new', keyring], new FakeContext())
+  expect(await Promise.all(Array.from({ length: 5 }, runKeyNew))).toEqual([0, 0, 0, 0, 0])
+  const context = new FakeContext()
+  expect([await runCli(['key', 'check', keyring, '--json'], context), context.err.text]).toEqual([
     0,
     '',
   ])
-  expect(JSON.parse(world.out.text)).toMatchObject({ keys: [1, 2, 3, 4, 5].map((id) => ({ id })) })
+  expect(JSON.parse(context.out.text)).toMatchObject({
+    keys: [1, 2, 3, 4, 5].map((id) => ({ id })),
+  })
 })
 
 const CREATE_DATA_DIR_SCRIPT =
   "require('fs').mkdirSync(process.argv[process.argv.indexOf('--data-dir') + 1])"
 
 test.each([
-  ['concurrently are all recorded', 4, CREATE_DATA_DIR_SCRIPT, ['n1', 'n2', 'n3', 'n4', 'n5']],
-  ['with flags that prevent startup are not recorded', 1, '', ['n1']],
-])('local add: agents added %s', async (_, count, agent, names) => {
+  {
+    scenario: 'concurrently are all recorded',
+    count: 4,
+    agentSource: CREATE_DATA_DIR_SCRIPT,
+    names: ['n1', 'n2', 'n3', 'n4', 'n5'],
+  },
+  {
+    scenario: 'with flags that prevent startup are not recorded',
+    count: 1,
+    agentSource: '',
+    names: ['n1'],
+  },
+])('local add: agents added $scenario', async ({ count, agentSource, names }) => {
   const { argv } = process
   const script = join(dir, 'ends-at-once.cjs')
-  writeFileSync(script, agent)
+  writeFileSync(script, agentSource)
   process.argv = [process.execPath, script]
-  const local = (...words: string[]) =>
+  const runLocal = (...words: string[]) =>
     runCli(['local', ...words, '--dir', join(dir, 'l')], new FakeContext())
   try {
     const base = String(await findFreeBasePort(20_000, 5))
-    await local('up', '-n', '1', '--base-port', base, '--detach')
-    await Promise.all(Array.from({ length: count }, () => local('add')))
+    await runLocal('up', '-n', '1', '--base-port', base, '--detach')
+    await Promise.all(Array.from({ length: count }, () => runLocal('add')))
   } finally {
     process.argv = argv
   }

@@ -23,10 +23,13 @@ describe('EventParser', () => {
   })
 
   test('gives the same events wherever the stream is split', () => {
-    for (let cut = 0; cut <= STREAM.length; cut++) {
+    for (let splitAt = 0; splitAt <= STREAM.length; splitAt++) {
       const parser = new EventParser()
-      const got = [...parser.feed(STREAM.slice(0, cut)), ...parser.feed(STREAM.slice(cut))]
-      expect(got).toEqual(EXPECTED_EVENTS)
+      const events = [
+        ...parser.feed(STREAM.slice(0, splitAt)),
+        ...parser.feed(STREAM.slice(splitAt)),
+      ]
+      expect(events).toEqual(EXPECTED_EVENTS)
     }
   })
 })
@@ -46,23 +49,23 @@ describe('following an event stream', () => {
       },
       async (address) => {
         const stop = new AbortController()
-        const lost: string[] = []
+        const disconnects: string[] = []
         const received: string[] = []
-        const following = {
+        const followOptions = {
           url: `http://${address}`,
           path: '/v1/events',
           stop: stop.signal,
           reconnectDelayMs: 1,
-          onDisconnect: (why: Error) => void lost.push(why.message),
+          onDisconnect: (error: Error) => void disconnects.push(error.message),
         }
-        for await (const { data } of followAgent(following)) {
+        for await (const { data } of followAgent(followOptions)) {
           received.push(data)
           if (received.length === 3) stop.abort()
           else connection?.destroy()
         }
         expect(received).toEqual(['number 1', 'number 2', 'number 3'])
         expect(requests).toEqual([undefined, '7-1', '7-2'])
-        expect(lost).toHaveLength(2)
+        expect(disconnects).toHaveLength(2)
       },
     )
   })
@@ -77,20 +80,20 @@ describe('following an event stream', () => {
       },
       async (address) => {
         const stop = new AbortController()
-        const lost: string[] = []
+        const disconnects: string[] = []
         const options = { stop: stop.signal, reconnectDelayMs: 1, idleTimeoutMs: 100 }
-        const onLost = (why: Error): void => void lost.push(why.message)
+        const onDisconnect = (error: Error): void => void disconnects.push(error.message)
         const received: string[] = []
-        const following = {
+        const followOptions = {
           url: `http://${address}`,
           path: '/v1/events',
           ...options,
-          onDisconnect: onLost,
+          onDisconnect,
         }
-        for await (const { data } of followAgent(following))
+        for await (const { data } of followAgent(followOptions))
           if (received.push(data) === 2) stop.abort()
         expect(received).toEqual(['number 1', 'number 2'])
-        expect(lost).toEqual([expect.stringContaining('for 100 ms')])
+        expect(disconnects).toEqual([expect.stringContaining('for 100 ms')])
       },
     )
   })
@@ -119,11 +122,11 @@ describe('following an event stream', () => {
       async (address) => {
         const stop = new AbortController().signal
         const received: string[] = []
-        const lost: string[] = []
+        const disconnects: string[] = []
         const options = {
           stop,
           reconnectDelayMs: 1,
-          onDisconnect: (why: Error) => void lost.push(why.message),
+          onDisconnect: (error: Error) => void disconnects.push(error.message),
         }
         const read = async (): Promise<void> => {
           for await (const { data } of followAgent({
@@ -135,7 +138,7 @@ describe('following an event stream', () => {
         }
         await expect(read()).rejects.toThrow('Epoch 2 is forgotten: From 9.')
         expect(received).toEqual(['one'])
-        expect(lost).toHaveLength(1)
+        expect(disconnects).toHaveLength(1)
       },
     )
   })

@@ -26,14 +26,24 @@ const ROWS = 1500
 const VALUE_REPEATS = 2000
 
 let cluster: LiveCluster
-let base = 0
+let basePort = 0
 let joiningAgent: ChildProcess | undefined
 
 beforeAll(async () => {
   await buildCommand()
   cluster = new LiveCluster()
-  base = await freeBasePort()
-  const up = ['local', 'up', '-n', '3', '--expect', '3', '--base-port', String(base), '--detach']
+  basePort = await freeBasePort()
+  const up = [
+    'local',
+    'up',
+    '-n',
+    '3',
+    '--expect',
+    '3',
+    '--base-port',
+    String(basePort),
+    '--detach',
+  ]
   expect(await cluster.murmur(...up, '--', ...FLAGS)).toMatchObject({ code: 0 })
 })
 
@@ -46,7 +56,7 @@ afterAll(async () => {
  * Starts an agent with a file size limit of 128 KiB, less than one batch, to simulate a full disk.
  */
 function startAgentWithFileSizeLimit(): ChildProcess {
-  const ports = getAgentPorts(base, 3)
+  const ports = getAgentPorts(basePort, 3)
   const args = [
     ...['agent', '--name', 'n4', '--cluster', LOCAL_CLUSTER_NAME, ...FLAGS],
     ...['--bind', toLoopbackAddress(ports.gossip), '--api', toLoopbackAddress(ports.api)],
@@ -74,14 +84,16 @@ test('a joining node with a full disk reports the problem and resumes once space
   expect(await cluster.murmur('kv', 'import', 'shop', 'rows.csv')).toMatchObject({ code: 0 })
 
   joiningAgent = startAgentWithFileSizeLimit()
-  const doctor = () => callAgent(cluster.url('n1'), 'GET /v1/doctor', {})
-  const full = /^n4 .*Cannot use the store/
-  await until('the doctor knows', async () => {
-    const { findings } = await doctor()
-    return findings.some(({ grave, what }) => grave && full.test(what))
+  const fetchDoctorReport = () => callAgent(cluster.url('n1'), 'GET /v1/doctor', {})
+  const fullDiskPattern = /^n4 .*Cannot use the store/
+  await until('the doctor reports the full disk', async () => {
+    const { findings } = await fetchDoctorReport()
+    return findings.some(({ grave, what }) => grave && fullDiskPattern.test(what))
   })
-  const found = (await doctor()).findings.find(({ what }) => full.test(what))
-  expect(found?.next).toMatch(/^Free disk space on that node\./)
+  const finding = (await fetchDoctorReport()).findings.find(({ what }) =>
+    fullDiskPattern.test(what),
+  )
+  expect(finding?.next).toMatch(/^Free disk space on that node\./)
   // The ring keeps serving requests, including writes that also go to the joining node.
   expect(await cluster.murmur('kv', 'put', 'shop', 'late', 'row')).toMatchObject({ code: 0 })
   expect((await cluster.status('n1')).nodes.find(({ name }) => name === 'n4')?.state).toBe(

@@ -11,10 +11,10 @@ import {
   withServer,
 } from './fake-context.js'
 
-async function call(words: string): Promise<{ code: number; out: string; err: string }> {
-  const world = new FakeContext()
-  const code = await runCli(words.split(' '), world)
-  return { code, out: world.out.text, err: world.err.text }
+async function runCommand(words: string): Promise<{ code: number; out: string; err: string }> {
+  const context = new FakeContext()
+  const code = await runCli(words.split(' '), context)
+  return { code, out: context.out.text, err: context.err.text }
 }
 
 const READY = { ready: true, reasons: [] }
@@ -51,23 +51,23 @@ interface Member {
 
 /**
  * Runs `health --all` against n1.
- * @param more members in addition to n1 and n2, which are both reachable
+ * @param extraMembers members in addition to n1 and n2, which are both reachable
  */
 async function runHealthAll(
-  second: typeof READY | typeof NOT_READY,
-  more: readonly Member[] = [],
+  n2Readiness: typeof READY | typeof NOT_READY,
+  extraMembers: readonly Member[] = [],
   flags = '',
-): ReturnType<typeof call> {
+): ReturnType<typeof runCommand> {
   let result = { code: -1, out: '', err: '' }
-  await withServer(createStubAgent([], second), async (two) => {
+  await withServer(createStubAgent([], n2Readiness), async (n2Api) => {
     const nodes: Member[] = [
-      { node: nodeStatus(2), api: two },
+      { node: nodeStatus(2), api: n2Api },
       { node: nodeStatus(1), api: '', self: true },
-      ...more,
+      ...extraMembers,
     ]
-    await withServer(createStubAgent(nodes, READY), async (one) => {
-      result = await call(`health --all --api ${one}${flags}`)
-      result.out = result.out.replaceAll(one, 'ONE').replaceAll(two, 'TWO')
+    await withServer(createStubAgent(nodes, READY), async (n1Api) => {
+      result = await runCommand(`health --all --api ${n1Api}${flags}`)
+      result.out = result.out.replaceAll(n1Api, 'ONE').replaceAll(n2Api, 'TWO')
     })
   })
   return result
@@ -81,11 +81,11 @@ describe('health --all', () => {
   })
 
   test('exits with 1 and names the agents that are not ready, down or unreachable', async () => {
-    const more = [
+    const extraMembers = [
       { node: nodeStatus(3, { liveness: 'down' }), api: '127.0.0.1:2' },
       { node: nodeStatus(4), api: '127.0.0.1:2' },
     ] as const
-    const { code, out, err } = await runHealthAll(NOT_READY, more)
+    const { code, out, err } = await runHealthAll(NOT_READY, extraMembers)
     expect(code).toBe(1)
     expect(out).toMatch(/^n2 +TWO +unhealthy +A seed is silent\.$/m)
     expect(out).toMatch(/^n3 +- +unhealthy +down$/m)
@@ -94,8 +94,11 @@ describe('health --all', () => {
   })
 
   test("falls back to gossip, with a note, if an agent's API listens only on loopback", async () => {
-    const far = { node: nodeStatus(3, { address: '10.0.0.3:7946' }), api: '127.0.0.1:7980' }
-    const { code, out } = await runHealthAll(READY, [far], ' --json')
+    const remoteMember = {
+      node: nodeStatus(3, { address: '10.0.0.3:7946' }),
+      api: '127.0.0.1:7980',
+    }
+    const { code, out } = await runHealthAll(READY, [remoteMember], ' --json')
     expect(code).toBe(0)
     const [, , third] = JSON.parse(out) as unknown[]
     const says = expect.stringMatching(/^up according to gossip; .* only on loopback/)
@@ -111,12 +114,12 @@ describe('health --all', () => {
 
 test('health works without a token against an agent that requires one', async () => {
   const missing = { code: 'token.missing', message: 'A token is missing.', next: 'Show one.' }
-  const guarded = (request: IncomingMessage, response: ServerResponse): void =>
+  const requireToken = (request: IncomingMessage, response: ServerResponse): void =>
     request.url === '/readyz'
       ? sendJson(response, READY)
       : sendJson(response, { error: missing }, 401)
-  await withServer(guarded, async (api) => {
-    const { code, out } = await call(`health --api ${api}`)
+  await withServer(requireToken, async (api) => {
+    const { code, out } = await runCommand(`health --api ${api}`)
     expect([code, out]).toEqual([0, `${api}  ${api}  healthy  0 ms\n`])
   })
 })
@@ -125,14 +128,14 @@ describe('doctor --exit-code', () => {
   const finding = { code: 'ring.frozen', what: 'the ring is frozen', next: 'Bring nodes back.' }
 
   test.each([
-    [true, '', 0],
-    [true, ' --exit-code', 1],
-    [false, ' --exit-code', 0],
-  ])('with critical=%s and flags "%s" exits with %i', async (grave, flag, code) => {
+    { grave: true, flag: '', code: 0 },
+    { grave: true, flag: ' --exit-code', code: 1 },
+    { grave: false, flag: ' --exit-code', code: 0 },
+  ])('with critical=$grave and flags "$flag" exits with $code', async ({ grave, flag, code }) => {
     await withServer(
       (_, response) => sendJson(response, { well: !grave, findings: [{ ...finding, grave }] }),
       async (api) => {
-        const result = await call(`doctor --api ${api}${flag}`)
+        const result = await runCommand(`doctor --api ${api}${flag}`)
         expect(result).toMatchObject({ code, err: '' })
         expect(result.out).toContain('the ring is frozen')
       },

@@ -49,14 +49,14 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-async function said(...args: readonly string[]): Promise<string> {
-  const world = new FakeContext()
-  world.cwd = folder
-  await runCli(args, world)
-  return world.out.text + world.err.text
+async function runForOutput(...args: readonly string[]): Promise<string> {
+  const context = new FakeContext()
+  context.cwd = folder
+  await runCli(args, context)
+  return context.out.text + context.err.text
 }
 
-const api = (): string => agents[0]?.api ?? ''
+const getApi = (): string => agents[0]?.api ?? ''
 
 const COMMANDS_LISTING_MEMBERS = ['status', 'ring', 'explain', 'gossipinfo', 'remove']
 
@@ -75,20 +75,20 @@ test.each([
   ['doctor'],
   ['info'],
 ])('%s %s escapes a hostile node name', async (...args) => {
-  const text = await said(...args, '--api', api())
+  const text = await runForOutput(...args, '--api', getApi())
   expect(text).not.toMatch(UNESCAPED_PATTERN)
   if (COMMANDS_LISTING_MEMBERS.includes(args[0]))
     expect(text).toContain('n9\\u001b[31m\\u009b5m\\u202e\\u000aUN  forged-row')
 })
 
 test('JSON preserves a hostile name, while the log and the metrics escape it', async () => {
-  const status = JSON.parse(await said('status', '--json', '--api', api())) as {
+  const status = JSON.parse(await runForOutput('status', '--json', '--api', getApi())) as {
     nodes: { name: string }[]
   }
   expect(status.nodes.map(({ name }) => name).sort()).toEqual(['n1', HOSTILE_NAME].sort())
   expect(log).toContain('member.up n9\\u001b[31m')
   expect(log).not.toMatch(UNESCAPED_PATTERN)
-  expect(await (await fetch(`http://${api()}/metrics`)).text()).not.toMatch(UNESCAPED_PATTERN)
+  expect(await (await fetch(`http://${getApi()}/metrics`)).text()).not.toMatch(UNESCAPED_PATTERN)
 })
 
 test('plan escapes a hostile name from a topology file in text, SVG and HTML', async () => {
@@ -98,11 +98,11 @@ test('plan escapes a hostile name from a topology file in text, SVG and HTML', a
   }))
   const file = join(folder, 'topology.json')
   writeFileSync(file, JSON.stringify({ strategy: 'SimpleStrategy', replication: 1, nodes }))
-  const drawn = ['--svg', 'ring.svg', '--html', 'ring.html', '--write', 'after.json']
+  const outputFlags = ['--svg', 'ring.svg', '--html', 'ring.html', '--write', 'after.json']
   const texts = [
-    await said('plan', 'replicas', '--topology', file),
-    await said('plan', 'ownership', '--topology', file),
-    await said('plan', 'change', '--topology', file, '--add', 'new:dc1:r1', ...drawn),
+    await runForOutput('plan', 'replicas', '--topology', file),
+    await runForOutput('plan', 'ownership', '--topology', file),
+    await runForOutput('plan', 'change', '--topology', file, '--add', 'new:dc1:r1', ...outputFlags),
     ...['ring.svg', 'ring.html'].map((name) => readFileSync(join(folder, name), 'utf8')),
   ]
   for (const text of texts) {
@@ -114,13 +114,18 @@ test('plan escapes a hostile name from a topology file in text, SVG and HTML', a
 })
 
 test('completion never prints a hostile name unescaped', async () => {
-  const one = { name: HOSTILE_NAME, pid: null, bind: '127.0.0.1:1', api: '127.0.0.1:2' }
-  const written = jest.spyOn(console, 'log').mockImplementation(() => undefined)
-  const state = { format: 1, basePort: 1, flags: [], agents: [{ ...one, name: 'n7' }, one] }
+  const hostileAgent = { name: HOSTILE_NAME, pid: null, bind: '127.0.0.1:1', api: '127.0.0.1:2' }
+  const consoleLog = jest.spyOn(console, 'log').mockImplementation(() => undefined)
+  const state = {
+    format: 1,
+    basePort: 1,
+    flags: [],
+    agents: [{ ...hostileAgent, name: 'n7' }, hostileAgent],
+  }
   mkdirSync(join(folder, '.murmur'))
   writeFileSync(join(folder, '.murmur', 'cluster.json'), JSON.stringify(state))
-  await said('complete', '--', 'explain', '')
-  expect(written.mock.calls.length).toBeGreaterThan(0)
-  expect(written.mock.calls.join('\n')).not.toMatch(UNESCAPED_PATTERN)
-  written.mockRestore()
+  await runForOutput('complete', '--', 'explain', '')
+  expect(consoleLog.mock.calls.length).toBeGreaterThan(0)
+  expect(consoleLog.mock.calls.join('\n')).not.toMatch(UNESCAPED_PATTERN)
+  consoleLog.mockRestore()
 })

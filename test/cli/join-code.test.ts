@@ -20,15 +20,21 @@ import {
 const folder = mkdtempSync(join(tmpdir(), 'murmur-code-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
+interface StubOptions {
+  /** Whether the agents manage the keyring themselves. Older agents do not report it. */
+  readonly ownKeys?: boolean
+  readonly hasKeys?: boolean
+  /** The encryption mode. */
+  readonly mode?: string
+}
+
 /**
  * Creates a keyring file.
  * @returns the request handler of an agent that uses it
  */
 async function createStubAgent(
   keyring: string,
-  ownKeys?: boolean,
-  hasKeys = true,
-  mode = 'require',
+  { ownKeys, hasKeys = true, mode = 'require' }: StubOptions = {},
 ) {
   expect(await runCli(['key', 'new', keyring], new FakeContext())).toBe(0)
   const text = `${mode} ${formatKeyLabel((await openKeyring(keyring)).keys[0])}`
@@ -41,7 +47,7 @@ async function createStubAgent(
       { key: 'keeps', version: 2, size: 2, text: 'kv' },
     ],
   }
-  const answers: Readonly<Record<string, unknown>> = {
+  const responses: Readonly<Record<string, unknown>> = {
     '/v1/info': {
       ...agentInfo({ keyring: hasKeys ? keyring : null, address: member.address }),
       ownKeys,
@@ -50,7 +56,7 @@ async function createStubAgent(
     '/v1/status': clusterStatus([nodeStatus(1)]),
   }
   return ({ url = '' }: IncomingMessage, response: ServerResponse): void =>
-    sendJson(response, answers[url])
+    sendJson(response, responses[url])
 }
 
 test.each([
@@ -59,12 +65,15 @@ test.each([
 ])(
   '--exchange reports whether the agents rotate the key themselves (agent-managed keys: %s)',
   async (ownKeys, expected) => {
-    await withServer(await createStubAgent(join(folder, String(ownKeys)), ownKeys), async (api) => {
-      const world = new FakeContext()
-      expect(await runCli(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
-      expect(world.out.text + world.err.text).toMatch(new RegExp(`^${expected}`))
-      expect(world.out.text + world.err.text).not.toMatch(/`murmur [a-z ]+`/)
-    })
+    await withServer(
+      await createStubAgent(join(folder, String(ownKeys)), { ownKeys }),
+      async (api) => {
+        const context = new FakeContext()
+        expect(await runCli(['cluster', 'code', '--exchange', '--api', api], context)).toBe(0)
+        expect(context.out.text + context.err.text).toMatch(new RegExp(`^${expected}`))
+        expect(context.out.text + context.err.text).not.toMatch(/`murmur [a-z ]+`/)
+      },
+    )
   },
 )
 
@@ -75,11 +84,11 @@ test.each([
   'the printed command for new hosts has all required flags (keyring: %s)',
   async (hasKeys, line) => {
     await withServer(
-      await createStubAgent(join(folder, `line-${hasKeys}`), true, hasKeys),
+      await createStubAgent(join(folder, `line-${hasKeys}`), { ownKeys: true, hasKeys }),
       async (api) => {
-        const world = new FakeContext()
-        await runCli(['cluster', 'code', '--api', api], world)
-        expect(world.out.text + world.err.text).toMatch(line)
+        const context = new FakeContext()
+        await runCli(['cluster', 'code', '--api', api], context)
+        expect(context.out.text + context.err.text).toMatch(line)
       },
     )
   },
@@ -87,11 +96,11 @@ test.each([
 
 test('the printed command includes --encryption accept while the cluster is in that mode', async () => {
   await withServer(
-    await createStubAgent(join(folder, 'accept'), true, true, 'accept'),
+    await createStubAgent(join(folder, 'accept'), { ownKeys: true, mode: 'accept' }),
     async (api) => {
-      const world = new FakeContext()
-      await runCli(['cluster', 'code', '--api', api], world)
-      expect(world.out.text).toMatch(/murmur agent --join \S+ --encryption accept --kv\n/)
+      const context = new FakeContext()
+      await runCli(['cluster', 'code', '--api', api], context)
+      expect(context.out.text).toMatch(/murmur agent --join \S+ --encryption accept --kv\n/)
     },
   )
 })
@@ -99,15 +108,18 @@ test('the printed command includes --encryption accept while the cluster is in t
 test('--json prints JSON, with a null code after --exchange', async () => {
   const keyring = join(folder, 'keyring')
   await withServer(await createStubAgent(keyring), async (api) => {
-    const code = async (...flags: readonly string[]): Promise<unknown> => {
-      const world = new FakeContext()
-      const status = await runCli(['cluster', 'code', '--json', '--api', api, ...flags], world)
-      expect([status, world.err.text]).toEqual([0, ''])
-      return JSON.parse(world.out.text)
+    const fetchToken = async (...flags: readonly string[]): Promise<unknown> => {
+      const context = new FakeContext()
+      const status = await runCli(['cluster', 'code', '--json', '--api', api, ...flags], context)
+      expect([status, context.err.text]).toEqual([0, ''])
+      return JSON.parse(context.out.text)
     }
-    const rest = { cluster: 'demo', seeds: ['10.0.0.1:7946'] }
-    expect(await code()).toEqual({ code: expect.stringMatching(/^murmur1-/), ...rest })
-    expect(await code('--exchange')).toEqual({ code: null, ...rest })
+    const commonFields = { cluster: 'demo', seeds: ['10.0.0.1:7946'] }
+    expect(await fetchToken()).toEqual({
+      code: expect.stringMatching(/^murmur1-/),
+      ...commonFields,
+    })
+    expect(await fetchToken('--exchange')).toEqual({ code: null, ...commonFields })
   })
   expect((await openKeyring(keyring)).keys).toHaveLength(2)
 })
@@ -115,9 +127,9 @@ test('--json prints JSON, with a null code after --exchange', async () => {
 test('key new accepts an empty file, and access new warns if its file is a keyring', async () => {
   const keyring = join(folder, 'empty')
   writeFileSync(keyring, '', { mode: 0o600 })
-  const world = new FakeContext()
-  expect(await runCli(['key', 'new', keyring], world)).toBe(0)
+  const context = new FakeContext()
+  expect(await runCli(['key', 'new', keyring], context)).toBe(0)
   expect((await openKeyring(keyring)).keys).toHaveLength(1)
-  expect(await runCli(['access', 'new', keyring, 'alice'], world)).toBe(0)
-  expect(world.err.text).toContain('delete the line just added')
+  expect(await runCli(['access', 'new', keyring, 'alice'], context)).toBe(0)
+  expect(context.err.text).toContain('delete the line just added')
 })

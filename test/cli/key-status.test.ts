@@ -13,17 +13,17 @@ test('key status lists a stopped member, but not one that left the ring', async 
     ...{ hostId, name, address, dc, rack, liveness, gone: liveness === 'up' ? null : 'left' },
     ...{ generation: 1, incarnation: 0, phi: null, version: 1, ring: null, self: false, facts: [] },
   }))
-  const answers: Readonly<Record<string, unknown>> = {
+  const responses: Readonly<Record<string, unknown>> = {
     '/v1/gossip': { members },
     '/v1/doctor': { well: true, findings: [], mayFail: null, needed: [] },
     '/v1/status': clusterStatus(nodes),
   }
-  const world = new FakeContext()
+  const context = new FakeContext()
   await withServer(
-    ({ url = '' }, response) => sendJson(response, answers[url]),
+    ({ url = '' }, response) => sendJson(response, responses[url]),
     async (api) => {
-      expect(await runCli(['key', 'status', '--json', '--api', api], world)).toBe(0)
+      expect(await runCli(['key', 'status', '--json', '--api', api], context)).toBe(0)
     },
   )
-  expect(JSON.parse(world.out.text)).toMatchObject({ nodes: [{ name: 'n1' }, { name: 'n2' }] })
+  expect(JSON.parse(context.out.text)).toMatchObject({ nodes: [{ name: 'n1' }, { name: 'n2' }] })
 })

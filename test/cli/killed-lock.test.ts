@@ -28,7 +28,7 @@ afterAll(async () => {
 })
 
 test.each([
-  ['breaks', () => agent.holder?.destroy()],
+  ['disconnect', () => agent.holder?.destroy()],
   ['silence', () => (agent.sendsHeartbeats = false)],
   [
     'loss',
@@ -38,18 +38,18 @@ test.each([
   'after murmur lock is killed, the command gets SIGTERM when the lock is lost: %s',
   async (name, loseLock) => {
     const file = join(folder, name)
-    const traps = `trap "echo told >>${file}; exit" TERM; trap "echo heard >>${file}" HUP`
-    const work = `${traps}; echo on >${file}; while :; do sleep 0.05; done`
-    const words = ['lock', 'a', '--api', agent.api, '--', 'sh', '-c', work]
-    const murmur = spawn(process.execPath, ['dist/murmur.js', ...words])
+    const traps = `trap "echo got-term >>${file}; exit" TERM; trap "echo got-hup >>${file}" HUP`
+    const script = `${traps}; echo on >${file}; while :; do sleep 0.05; done`
+    const args = ['lock', 'a', '--api', agent.api, '--', 'sh', '-c', script]
+    const murmur = spawn(process.execPath, ['dist/murmur.js', ...args])
     await until(() => existsSync(file))
     // Wait until murmur forwards signals, which shows that it has finished starting the command.
-    await until(() => murmur.kill('SIGHUP') && readFileSync(file, 'utf8').includes('heard'))
+    await until(() => murmur.kill('SIGHUP') && readFileSync(file, 'utf8').includes('got-hup'))
     murmur.kill('SIGKILL')
     await new Promise((resolve) => murmur.once('exit', resolve))
     expect(agent.holder?.writable).toBe(true)
     loseLock()
-    await until(() => readFileSync(file, 'utf8').endsWith('told\n'))
+    await until(() => readFileSync(file, 'utf8').endsWith('got-term\n'))
     await until(() => agent.streams.length === 0)
   },
 )
@@ -59,8 +59,8 @@ const isLinux = process.platform === 'linux'
   'the watcher releases the lock when the command has become a zombie',
   async () => {
     const server = createServer((socket) => {
-      const beat = setInterval(() => socket.write('{"event":"beat"}\n'), 100)
-      socket.on('close', () => clearInterval(beat)).on('error', () => undefined)
+      const heartbeatTimer = setInterval(() => socket.write('{"event":"beat"}\n'), 100)
+      socket.on('close', () => clearInterval(heartbeatTimer)).on('error', () => undefined)
     })
     await new Promise<void>((resolve) => server.listen(join(folder, 'beats'), resolve))
     const connection = new Socket().connect(join(folder, 'beats'))
@@ -72,13 +72,13 @@ const isLinux = process.platform === 'linux'
     const watcher = spawn(process.execPath, ['dist/lock-watcher.js', String(output[0]).trim()], {
       stdio,
     })
-    const first = await Promise.race([
+    const firstToExit = await Promise.race([
       once(watcher, 'exit').then(() => 'watcher'),
       once(idleParent, 'exit').then(() => 'idle'),
     ])
     for (const each of [watcher, idleParent]) each.kill()
     connection.destroy()
     server.close()
-    expect(first).toBe('watcher')
+    expect(firstToExit).toBe('watcher')
   },
 )

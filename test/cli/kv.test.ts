@@ -26,22 +26,22 @@ function withBody(
 }
 
 /** Runs a `kv` command against a stub agent backed by the given map. Returns the exit code. */
-async function runKvWithStore(store: Map<string, string>, world: FakeContext, words: string[]) {
+async function runKvWithStore(store: Map<string, string>, context: FakeContext, args: string[]) {
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
   let code = -1
   await withServer(
     withBody((body, response) => {
       const { put, get = [] } = v.parse(batchSchema, JSON.parse(body))
       for (const [key, value] of put ?? []) store.set(key, value)
-      const wrote = put?.map(([key]) => ({ ...row, key, missed: [] }))
-      const read = get.map((key) => {
+      const writeResults = put?.map(([key]) => ({ ...row, key, missed: [] }))
+      const readResults = get.map((key) => {
         const value = store.get(key) ?? null
         return { ...row, key, found: value !== null, value, encoding: 'utf8' }
       })
-      response.end(JSON.stringify({ results: wrote ?? read }))
+      response.end(JSON.stringify({ results: writeResults ?? readResults }))
     }),
     async (api) => {
-      code = await runCli(['kv', ...words, '--api', api], world)
+      code = await runCli(['kv', ...args, '--api', api], context)
     },
   )
   return code
@@ -51,30 +51,30 @@ const folder = mkdtempSync(join(tmpdir(), 'murmur-kv-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 test('import retries after a broken connection with the earlier timestamp, so newer writes survive', async () => {
-  const asked: string[] = []
-  const stamps: (string | null)[] = []
+  const requests: string[] = []
+  const timestamps: (string | null)[] = []
   const file = join(folder, 'rows.csv')
   writeFileSync(file, 'a,1\n')
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
-  const answer = JSON.stringify({ results: [{ ...row, missed: [] }], seen: '7.1' })
-  const world = new FakeContext()
+  const responseBody = JSON.stringify({ results: [{ ...row, missed: [] }], seen: '7.1' })
+  const context = new FakeContext()
   await withServer(
     (request, response) => {
-      stamps.push(new URL(`http://agent${request.url}`).searchParams.get('stamp'))
-      request.on('data', (chunk) => asked.push(String(chunk)))
+      timestamps.push(new URL(`http://agent${request.url}`).searchParams.get('stamp'))
+      request.on('data', (chunk) => requests.push(String(chunk)))
       request.on('end', () => {
-        if (asked.length === 2) request.socket.destroy()
-        else response.end(answer)
+        if (requests.length === 2) request.socket.destroy()
+        else response.end(responseBody)
       })
     },
     async (api) => {
-      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], context)).toBe(0)
     },
   )
-  expect(world.out.text).toBe('1 of 1 rows written.\n')
+  expect(context.out.text).toBe('1 of 1 rows written.\n')
   const put = JSON.stringify({ put: [['a', '1']] })
-  expect(asked).toEqual([JSON.stringify({ get: ['a'] }), put, put])
-  expect(stamps).toEqual([null, null, '7.1'])
+  expect(requests).toEqual([JSON.stringify({ get: ['a'] }), put, put])
+  expect(timestamps).toEqual([null, null, '7.1'])
 })
 
 test('import retries rejected rows with a new timestamp, and rows in doubt with the earlier one', async () => {
@@ -82,23 +82,25 @@ test('import retries rejected rows with a new timestamp, and rows in doubt with 
   writeFileSync(file, 'done,1\nundone,1\ndoubtful,1\n')
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
   const puts: unknown[] = []
-  const world = new FakeContext()
+  const context = new FakeContext()
   await withServer(
     withBody((body, response, request) => {
       const { put = [] } = v.parse(batchSchema, JSON.parse(body))
       const stamp = new URL(`http://agent${request.url}`).searchParams.get('stamp')
       const keys = put.map(([key]) => key)
       if (keys.length > 0) puts.push([keys, stamp])
-      const error = { code: 'kv.refused', message: 'It is so.' }
+      const error = { code: 'kv.refused', message: 'Some cause.' }
       const results = keys.map((key) => {
         if (keys.length < 3 || key === 'done') return { ...row, key }
         return { error: key === 'doubtful' ? { ...error, stamp: '8.0@a' } : error }
       })
-      const found = { ...row, key: 'done', found: false, value: null, encoding: 'utf8' }
-      response.end(JSON.stringify({ results: put.length > 0 ? results : [found], seen: '7.1' }))
+      const missingRow = { ...row, key: 'done', found: false, value: null, encoding: 'utf8' }
+      response.end(
+        JSON.stringify({ results: put.length > 0 ? results : [missingRow], seen: '7.1' }),
+      )
     }),
     async (api) => {
-      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], context)).toBe(0)
     },
   )
   expect(puts).toEqual([
@@ -109,24 +111,24 @@ test('import retries rejected rows with a new timestamp, and rows in doubt with 
 })
 
 test.each([
-  ['kv.guarded', 'It is so. Locks guard 1 of them, so those were not changed.'],
-  ['kv.too-long', 'It is so. Write less.'],
-  ['kv.unavailable', 'It is so. Run the import again.'],
+  ['kv.guarded', 'Some cause. Locks guard 1 of them, so those were not changed.'],
+  ['kv.too-long', 'Some cause. Write less.'],
+  ['kv.unavailable', 'Some cause. Run the import again.'],
 ])('import suggests a retry after error %s only if that can help', async (code, expected) => {
   const file = join(folder, 'refused.csv')
   writeFileSync(file, 'a,1\n')
-  const world = new FakeContext()
+  const context = new FakeContext()
   await withServer(
     (request, response) => {
       request.resume()
-      const error = { code, message: 'It is so.', next: 'Write less.' }
+      const error = { code, message: 'Some cause.', next: 'Write less.' }
       request.on('end', () => response.end(JSON.stringify({ results: [{ error }] })))
     },
     async (api) => {
-      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], context)).toBe(1)
     },
   )
-  expect(world.err.text).toBe(`murmur: 1 row failed. First error: ${expected}\n`)
+  expect(context.err.text).toBe(`murmur: 1 row failed. First error: ${expected}\n`)
 })
 
 test('import starts no further batches after a failure', async () => {
@@ -136,21 +138,21 @@ test('import starts no further batches after a failure', async () => {
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
   const pendingResponses: (() => void)[] = []
   const startedBatches: (string | undefined)[] = []
-  const world = new FakeContext()
+  const context = new FakeContext()
   await withServer(
     withBody((body, response, request) => {
       const { put, get } = v.parse(batchSchema, JSON.parse(body))
       const keys = get ?? put?.map(([key]) => key) ?? []
       const results = keys.map((key) => ({ ...row, key }))
-      const answer = (): void => void response.end(JSON.stringify({ results }))
-      if (get !== undefined) return answer()
+      const responseBody = (): void => void response.end(JSON.stringify({ results }))
+      if (get !== undefined) return responseBody()
       startedBatches.push(keys[0])
       if (keys[0] === 'k0') request.socket.destroy()
-      else pendingResponses.push(answer)
+      else pendingResponses.push(responseBody)
     }),
     async (api) => {
-      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
-      for (const answer of pendingResponses.splice(0)) answer()
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], context)).toBe(1)
+      for (const respond of pendingResponses.splice(0)) respond()
       await sleep(200)
     },
   )
@@ -190,40 +192,43 @@ test('import gives up on an unresponsive agent after two minutes', async () => {
 })
 
 test.each(['', '.', '..'])('put rejects the key "%s" without sending a request', async (key) => {
-  const world = new FakeContext()
-  expect(await runCli(['kv', 'put', 'shop', key, 'x', '--api', '127.0.0.1:1'], world)).toBe(2)
-  expect(world.err.text).toBe(
+  const context = new FakeContext()
+  expect(await runCli(['kv', 'put', 'shop', key, 'x', '--api', '127.0.0.1:1'], context)).toBe(2)
+  expect(context.err.text).toBe(
     `murmur: The key ${JSON.stringify(key)} cannot be used in a URL path. Choose another key.\n`,
   )
 })
 
 test("put --seen passes the client's latest timestamp to the agent", async () => {
-  const asked: string[] = []
+  const requests: string[] = []
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
   await withServer(
     (request, response) => {
-      asked.push(request.url ?? '')
+      requests.push(request.url ?? '')
       response.end(JSON.stringify({ ...row, missed: [] }))
     },
     async (api) => {
-      const words = ['kv', 'put', 'shop', 'a', '1', '--seen', '7.1', '--api', api]
-      expect(await runCli(words, new FakeContext())).toBe(0)
+      const args = ['kv', 'put', 'shop', 'a', '1', '--seen', '7.1', '--api', api]
+      expect(await runCli(args, new FakeContext())).toBe(0)
     },
   )
-  expect(asked).toEqual(['/v1/kv/shop/a?level=QUORUM&seen=7.1'])
+  expect(requests).toEqual(['/v1/kv/shop/a?level=QUORUM&seen=7.1'])
 })
 
 test('get prints a binary value in base64, with a note on stderr', async () => {
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
-  const world = new FakeContext()
+  const context = new FakeContext()
   await withServer(
     (_, response) =>
       void response.end(JSON.stringify({ ...row, found: true, value: '/wD+', encoding: 'base64' })),
     async (api) => {
-      expect(await runCli(['kv', 'get', 'shop', 'a', '--api', api], world)).toBe(0)
+      expect(await runCli(['kv', 'get', 'shop', 'a', '--api', api], context)).toBe(0)
     },
   )
-  expect([world.out.text, world.err.text]).toEqual(['/wD+\n', expect.stringContaining('base64')])
+  expect([context.out.text, context.err.text]).toEqual([
+    '/wD+\n',
+    expect.stringContaining('base64'),
+  ])
 })
 
 test('import splits large rows to fit the request limit, and the last row of a key wins', async () => {
@@ -234,7 +239,7 @@ test('import splits large rows to fit the request limit, and the last row of a k
   const sizes: number[] = []
   const store = new Map<string, string>()
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
-  const world = new FakeContext()
+  const context = new FakeContext()
   await withServer(
     withBody((body, response, request) => {
       sizes.push(Buffer.byteLength(body))
@@ -248,27 +253,27 @@ test('import splits large rows to fit the request limit, and the last row of a k
       response.end(JSON.stringify({ results: put.map(([key]) => ({ ...row, key })) }))
     }),
     async (api) => {
-      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], context)).toBe(0)
     },
   )
-  expect(world.out.text).toBe('191 of 191 rows written.\n')
+  expect(context.out.text).toBe('191 of 191 rows written.\n')
   expect(Math.max(...sizes)).toBeLessThanOrEqual(MAX_BODY_BYTES)
   expect([store.get('k3'), store.get('quoted')]).toEqual(['193'.repeat(7000), quoted])
 })
 
 test('import warns about a possible header before it writes, and continues', async () => {
   writeFileSync(join(folder, 'open.csv'), 'name,price\napple,1\n')
-  const world = new FakeContext()
-  world.cwd = folder
+  const context = new FakeContext()
+  context.cwd = folder
   const store = new Map<string, string>()
   let rowsAtWarning: number | undefined
-  const write = world.err.write.bind(world.err)
-  world.err.write = (text) => {
+  const write = context.err.write.bind(context.err)
+  context.err.write = (text) => {
     rowsAtWarning ??= store.size
     write(text)
   }
-  expect(await runKvWithStore(store, world, ['import', 'shop', 'open.csv'])).toBe(0)
-  expect(world.err.text).toMatch(/open\.csv: .*"name", "price".*--header/)
+  expect(await runKvWithStore(store, context, ['import', 'shop', 'open.csv'])).toBe(0)
+  expect(context.err.text).toMatch(/open\.csv: .*"name", "price".*--header/)
   expect(rowsAtWarning).toBe(0)
   expect([...store]).toEqual([
     ['name', 'price'],
@@ -277,10 +282,10 @@ test('import warns about a possible header before it writes, and continues', asy
 })
 
 test('import reads standard input', async () => {
-  const world = new FakeContext()
-  world.input = Readable.from([Buffer.from('apple,'), Buffer.from('1\npear,2')])
+  const context = new FakeContext()
+  context.input = Readable.from([Buffer.from('apple,'), Buffer.from('1\npear,2')])
   const store = new Map<string, string>()
-  expect(await runKvWithStore(store, world, ['import', 'shop', '-'])).toBe(0)
+  expect(await runKvWithStore(store, context, ['import', 'shop', '-'])).toBe(0)
   expect([...store]).toEqual([
     ['apple', '1'],
     ['pear', '2'],
@@ -290,12 +295,12 @@ test('import reads standard input', async () => {
 test.each(['import', 'verify'])(
   '%s exits on an error without waiting for the end of its input',
   async (subcommand) => {
-    const world = new FakeContext()
+    const context = new FakeContext()
     const input = new Readable({ read: () => undefined })
     input.push('apple,1\n'.repeat(10_000))
-    world.input = input
+    context.input = input
     expect(
-      await runKvWithStore(new Map(), world, [subcommand, 'shop', '-', '--columns', '3']),
+      await runKvWithStore(new Map(), context, [subcommand, 'shop', '-', '--columns', '3']),
     ).toBe(2)
     expect(input.destroyed).toBe(true)
   },
@@ -303,48 +308,50 @@ test.each(['import', 'verify'])(
 
 test('verify accepts and lists rows stored as version 0.1.0 parsed them', async () => {
   writeFileSync(join(folder, 'old.csv'), '\uFEFFapple,"a, b"\npear,"c"\nplum,1\nfig,"2"\n')
-  const world = new FakeContext()
-  world.cwd = folder
+  const context = new FakeContext()
+  context.cwd = folder
   const store = new Map([
     ['\uFEFFapple', '"a, b"'],
     ['pear', '"c"'],
     ['plum', '1'],
     ['fig', '"3"'],
   ])
-  expect(await runKvWithStore(store, world, ['verify', 'shop', 'old.csv', '--json'])).toBe(1)
-  expect(JSON.parse(world.out.text)).toMatchObject({
+  expect(await runKvWithStore(store, context, ['verify', 'shop', 'old.csv', '--json'])).toBe(1)
+  expect(JSON.parse(context.out.text)).toMatchObject({
     ...{ rows: 4, found: 3, missing: [], different: ['fig'], failed: [] },
     earlier: ['apple', 'pear'],
   })
   store.set('fig', '2')
-  const again = new FakeContext()
-  again.cwd = folder
-  expect(await runKvWithStore(store, again, ['verify', 'shop', 'old.csv'])).toBe(0)
-  expect(again.out.text).toMatch(/^4 of 4 rows match.*\n.*quotes.*: apple, pear\n$/)
+  const secondRun = new FakeContext()
+  secondRun.cwd = folder
+  expect(await runKvWithStore(store, secondRun, ['verify', 'shop', 'old.csv'])).toBe(0)
+  expect(secondRun.out.text).toMatch(/^4 of 4 rows match.*\n.*quotes.*: apple, pear\n$/)
 })
 
 test('verify escapes control characters in keys, except in JSON', async () => {
   const key = 'b\u001b[31m\nUN  forged\u202e'
   writeFileSync(join(folder, 'hostile.csv'), `a,1\n"${key}",2\n`)
-  const verified = async (...more: string[]): Promise<string> => {
-    const world = new FakeContext()
-    world.cwd = folder
+  const runVerify = async (...flags: string[]): Promise<string> => {
+    const context = new FakeContext()
+    context.cwd = folder
     const store = new Map([['a', '1']])
-    expect(await runKvWithStore(store, world, ['verify', 'shop', 'hostile.csv', ...more])).toBe(1)
-    return world.out.text
+    expect(await runKvWithStore(store, context, ['verify', 'shop', 'hostile.csv', ...flags])).toBe(
+      1,
+    )
+    return context.out.text
   }
-  expect(await verified()).toContain('missing: b\\u001b[31m\\u000aUN  forged\\u202e\n')
-  expect(JSON.parse(await verified('--json'))).toMatchObject({ missing: [key] })
+  expect(await runVerify()).toContain('missing: b\\u001b[31m\\u000aUN  forged\\u202e\n')
+  expect(JSON.parse(await runVerify('--json'))).toMatchObject({ missing: [key] })
 })
 
 test('Ctrl-C during an import restores the cursor before the process exits', async () => {
   writeFileSync(join(folder, 'stopped.csv'), 'apple,1\n')
-  const world = new FakeContext()
-  world.cwd = folder
-  world.err.terminal = true
+  const context = new FakeContext()
+  context.cwd = folder
+  context.err.terminal = true
   const store = new Map<string, string>()
   jest.spyOn(store, 'set').mockImplementation(() => {
-    world.interrupt()
+    context.interrupt()
     return store
   })
   const wasTty = process.stderr.isTTY
@@ -356,7 +363,7 @@ test('Ctrl-C during an import restores the cursor before the process exits', asy
     return true
   })
   try {
-    await runKvWithStore(store, world, ['import', 'shop', 'stopped.csv'])
+    await runKvWithStore(store, context, ['import', 'shop', 'stopped.csv'])
     expect(kill.mock.calls).toEqual([[process.pid, 'SIGINT']])
     expect(shown.filter((text) => /\[\?(25|7)/.test(text))).toEqual([
       ...['\u001b[?25l', '\u001b[?7l'],
@@ -372,18 +379,18 @@ test('Ctrl-C during an import restores the cursor before the process exits', asy
 test.each([
   ['a file', 'bar.csv', /2 of 2 rows/],
   ['a pipe', '-', /2 rows in /],
-])('import progress for %s shows a total only if the size is known', async (_, name, shows) => {
+])('import progress for %s shows a total only if the size is known', async (_, name, expected) => {
   writeFileSync(join(folder, 'bar.csv'), 'apple,1\npear,2\n')
-  const world = new FakeContext()
-  world.cwd = folder
-  world.input = Readable.from([Buffer.from('apple,1\npear,2\n')])
-  world.err.terminal = true
+  const context = new FakeContext()
+  context.cwd = folder
+  context.input = Readable.from([Buffer.from('apple,1\npear,2\n')])
+  context.err.terminal = true
   const wasTty = process.stderr.isTTY
   process.stderr.isTTY = true
   const write = jest.spyOn(process.stderr, 'write').mockReturnValue(true)
   try {
-    expect(await runKvWithStore(new Map(), world, ['import', 'shop', name])).toBe(0)
-    expect(write.mock.calls.map(([text]) => String(text)).join('')).toMatch(shows)
+    expect(await runKvWithStore(new Map(), context, ['import', 'shop', name])).toBe(0)
+    expect(write.mock.calls.map(([text]) => String(text)).join('')).toMatch(expected)
   } finally {
     write.mockRestore()
     process.stderr.isTTY = wasTty
@@ -399,16 +406,16 @@ test('put warns about an empty --fence, as from an unset variable', async () => 
     seen: '1.0',
     missed: [],
   }
-  const world = new FakeContext()
+  const context = new FakeContext()
   await withServer(
     (_, response) => void response.end(JSON.stringify(row)),
     async (api) => {
       expect(
-        await runCli(['kv', 'put', 'shop', 'a', 'b', '--fence', '', '--api', api], world),
+        await runCli(['kv', 'put', 'shop', 'a', 'b', '--fence', '', '--api', api], context),
       ).toBe(0)
     },
   )
-  expect(world.err.text).toContain('--fencing-token is empty')
+  expect(context.err.text).toContain('--fencing-token is empty')
 })
 
 test('alternating text and binary rows are sent as one request per encoding', async () => {

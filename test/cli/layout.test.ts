@@ -195,7 +195,7 @@ describe('explain', () => {
   })
 
   test('lists each suspecting node once, counting from the last refutation', () => {
-    expect(findSuspicionReports(explanation.evidence).map((accuser) => accuser.by)).toEqual([
+    expect(findSuspicionReports(explanation.evidence).map((report) => report.by)).toEqual([
       'n2',
       'n4',
     ])
@@ -218,9 +218,9 @@ describe('explain', () => {
 
 describe('event line', () => {
   const time = new Date(NOON + 123).toISOString()
-  const line = (event: object): string => {
-    const read = parseDisplayEvent(JSON.stringify(event))
-    return read === undefined ? 'no event' : formatEventLine(read)
+  const formatLine = (event: object): string => {
+    const parsed = parseDisplayEvent(JSON.stringify(event))
+    return parsed === undefined ? 'no event' : formatEventLine(parsed)
   }
 
   test('lists the suspecting nodes with their phi for member events', () => {
@@ -229,27 +229,34 @@ describe('event line', () => {
       { name: 'n4', hostId: makeHostId('4'), phi: 7 },
     ]
     expect(
-      line({ time, event: 'member.down', node: 'n3', hostId: makeHostId('3'), agent: 'n1', by }),
+      formatLine({
+        time,
+        event: 'member.down',
+        node: 'n3',
+        hostId: makeHostId('3'),
+        agent: 'n1',
+        by,
+      }),
     ).toBe('12:00:00.123  member.down      n3      suspected by n1 (phi 8.2), n4 (phi 7.0)')
-    expect(line({ time, event: 'member.suspect', node: 'n3', by: by[0] })).toBe(
+    expect(formatLine({ time, event: 'member.suspect', node: 'n3', by: by[0] })).toBe(
       '12:00:00.123  member.suspect   n3      suspected by n1 (phi 8.2)',
     )
   })
 
   test('prints the fields of other events', () => {
     expect(
-      line({ time, event: 'seed.silent', node: 'n1', address: '10.0.0.1:7946', tries: 3 }),
+      formatLine({ time, event: 'seed.silent', node: 'n1', address: '10.0.0.1:7946', tries: 3 }),
     ).toBe('12:00:00.123  seed.silent      n1      address 10.0.0.1:7946  tries 3')
   })
 
   test('keeps columns aligned for wide characters', () => {
-    expect(line({ time, event: 'member.up', node: '節点', generation: 7 })).toBe(
+    expect(formatLine({ time, event: 'member.up', node: '節点', generation: 7 })).toBe(
       '12:00:00.123  member.up        節点    generation 7',
     )
   })
 
   test('is not produced for a gap notice or invalid JSON', () => {
-    expect(line({ event: 'gap', after: '1-2' })).toBe('no event')
+    expect(formatLine({ event: 'gap', after: '1-2' })).toBe('no event')
     expect(parseDisplayEvent('{')).toBeUndefined()
   })
 })
@@ -286,39 +293,49 @@ test('names and addresses sort in natural order', () => {
 })
 
 test('config lists the default settings if there is no ring', () => {
-  const one = {
+  const setting = {
     name: 'autoReplace',
     value: false,
     default: false,
     values: 'true or false',
     why: '',
   }
-  const none = 'There is no ring yet. These are the defaults.'
-  const settings = [one, { ...one, name: 'other' }]
+  const noRingNote = 'There is no ring yet. These are the defaults.'
+  const settings = [setting, { ...setting, name: 'other' }]
   const lines = formatClusterSettings({ epoch: null, features: null, settings })
   expect(lines).toEqual([
     expect.stringMatching(/^Setting +Value/),
     expect.stringMatching(/^autoReplace +false/),
     expect.stringMatching(/^other +false/),
-    none,
+    noRingNote,
   ])
 })
 
 test('truncating a value does not split a surrogate pair', () => {
   const value = `${'a'.repeat(59)}😀😀😀`
-  const own = { name: 'app.a', default: '', values: 'text', why: '', value: value.slice(23) }
-  const config = { epoch: 1, features: 2, settings: [own, { ...own, name: 'app.b' }] }
+  const customSetting = {
+    name: 'app.a',
+    default: '',
+    values: 'text',
+    why: '',
+    value: value.slice(23),
+  }
+  const config = {
+    epoch: 1,
+    features: 2,
+    settings: [customSetting, { ...customSetting, name: 'app.b' }],
+  }
   expect(formatClusterSettings(config)[1]).toContain(`${'a'.repeat(36)}...`)
   const replica = { hostId: 'a', name: 'n1', why: null, newest: true, found: true, value }
-  const answer = { ...replica, encoding: 'utf8', stamp: '1.0@a' } as const
-  const [, line] = formatReplicas({ keyspace: 'shop', key: 'k', replicas: [answer] })
+  const response = { ...replica, encoding: 'utf8', stamp: '1.0@a' } as const
+  const [, line] = formatReplicas({ keyspace: 'shop', key: 'k', replicas: [response] })
   expect(line).toMatch(/ a{59}…$/)
 })
 
 test('moves shows the state and age of each change request', () => {
   const at = (ago: number): string => new Date(NOON - ago).toISOString()
   const move = { id: 'm1', what: 'join n4', stage: 'prepare', share: 0.2, waitsFor: null }
-  const answer: MovesResponse = {
+  const response: MovesResponse = {
     ...{ epoch: 3, frozen: false },
     moves: [{ ...move, since: 3, stageSince: at(250_000), copies: [] }],
     intents: [
@@ -327,7 +344,7 @@ test('moves shows the state and age of each change request', () => {
     ],
     ended: [{ id: 'c2', why: 'remove n5 was cancelled', at: at(3_600_000) }],
   }
-  expect(formatMoves(answer, NOON).map((line) => line.replace(/ +/g, ' ').trim())).toEqual([
+  expect(formatMoves(response, NOON).map((line) => line.replace(/ +/g, ' ').trim())).toEqual([
     'Movement Change Stage Since Streams Blocked by',
     'm1 join n4 prepare epoch 3, 4 min 10 s ago 20.0% -',
     'Pending change c0 (leave n2), told 12.0 s ago: n3 is down',
@@ -338,12 +355,21 @@ test('moves shows the state and age of each change request', () => {
 })
 
 test('moves shows streaming progress, the remainder and what blocks it', () => {
-  const copy = { node: 'n4', ranges: 9, rangesDone: 5, fraction: 0.62, bytes: 1.5 * 2 ** 30 }
-  const going = { ...copy, bytesLeft: 700 * 2 ** 20, secondsLeft: 95, waitsFor: [] }
-  const waiting = { ...copy, node: 'n5', bytesLeft: null, secondsLeft: null, waitsFor: ['room'] }
+  const progress = { node: 'n4', ranges: 9, rangesDone: 5, fraction: 0.62, bytes: 1.5 * 2 ** 30 }
+  const progressing = { ...progress, bytesLeft: 700 * 2 ** 20, secondsLeft: 95, waitsFor: [] }
+  const waiting = {
+    ...progress,
+    node: 'n5',
+    bytesLeft: null,
+    secondsLeft: null,
+    waitsFor: ['room'],
+  }
   const move = { id: 'm1', what: 'join n4', stage: 'prepare', since: 3, share: 0.2, waitsFor: null }
-  const answer = { epoch: 3, frozen: false, intents: [] }
-  const lines = formatMoves({ ...answer, moves: [{ ...move, copies: [going, waiting] }] }, NOON)
+  const response = { epoch: 3, frozen: false, intents: [] }
+  const lines = formatMoves(
+    { ...response, moves: [{ ...move, copies: [progressing, waiting] }] },
+    NOON,
+  )
   expect(lines.slice(2, 5)).toEqual([
     'Streaming to n4 for m1: 62%, 5 of 9 ranges, 1.5 GiB received, 700 MiB and about 1 min 35 s left',
     'Streaming to n5 for m1: 62%, 5 of 9 ranges, 1.5 GiB received',

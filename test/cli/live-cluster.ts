@@ -42,19 +42,19 @@ export class LiveCluster {
   /** Runs `murmur` as a child process in the test directory and waits for it to exit. */
   async murmur(...args: readonly string[]): Promise<CommandResult> {
     const child = this.start(...args)
-    const what = `the end of murmur ${args.join(' ')}`
-    return awaitWithTimeout(waitForExit(child), what, this.timeoutMs).finally(() =>
+    const description = `the end of murmur ${args.join(' ')}`
+    return awaitWithTimeout(waitForExit(child), description, this.timeoutMs).finally(() =>
       child.kill('SIGKILL'),
     )
   }
 
   /** Runs a read-only command in this process, which saves about 300 ms of process startup. */
   async runInProcess(...args: readonly string[]): Promise<CommandResult> {
-    const world = new FakeContext()
-    world.cwd = this.folder
-    world.time = Date.now()
-    const code = await runCli(args, world)
-    return { code, out: world.out.text, err: world.err.text }
+    const context = new FakeContext()
+    context.cwd = this.folder
+    context.time = Date.now()
+    const code = await runCli(args, context)
+    return { code, out: context.out.text, err: context.err.text }
   }
 
   start(...args: readonly string[]): ChildProcess {
@@ -102,7 +102,7 @@ export function waitForExit(child: ChildProcess): Promise<CommandResult> {
 export class EventRecorder {
   private readonly stop = new AbortController()
   /** All received events; bounded by the length of one test. */
-  private readonly received: { readonly by: string; readonly event: DisplayEvent }[] = []
+  private readonly received: { readonly agent: string; readonly event: DisplayEvent }[] = []
 
   /** Subscribes to an agent's events. Resolves once the stream is open. */
   open(name: string, url: string): Promise<void> {
@@ -112,19 +112,19 @@ export class EventRecorder {
 
   private async listen(name: string, url: string, open: () => void): Promise<void> {
     const { signal: stop } = this.stop
-    const lost = (): undefined => undefined
+    const ignoreDisconnect = (): undefined => undefined
     for await (const { data } of followAgent({
       url,
       path: '/v1/events',
       stop,
       includeEmptyEvents: true,
-      onDisconnect: lost,
+      onDisconnect: ignoreDisconnect,
       reconnectDelayMs: 50,
     })) {
       open()
       const event = parseDisplayEvent(data)
       if (event === undefined) continue
-      this.received.push({ by: name, event })
+      this.received.push({ agent: name, event })
     }
   }
 
@@ -132,15 +132,15 @@ export class EventRecorder {
   waitForEvent(names: readonly string[], kind: string, node: string): Promise<void> {
     const hasEmitted = (name: string): boolean =>
       this.received.some(
-        ({ by, event }) => by === name && event.event === kind && event.node === node,
+        ({ agent, event }) => agent === name && event.event === kind && event.node === node,
       )
     return until(() => names.every(hasEmitted), `${kind} of ${node} from ${names.join(', ')}`)
   }
 
-  /** Returns the kinds of the events that agent `by` emitted about `node`, in order. */
-  listEventKinds(by: string, node: string): string[] {
+  /** Returns the kinds of the events that agent `agent` emitted about `node`, in order. */
+  listEventKinds(agent: string, node: string): string[] {
     return this.received
-      .filter((one) => one.by === by && one.event.node === node)
+      .filter((entry) => entry.agent === agent && entry.event.node === node)
       .map(({ event }) => event.event)
   }
 

@@ -71,13 +71,13 @@ afterEach(() => {
  * Spawns an idle process whose command line looks like an agent's.
  * @returns its PID
  */
-function spawnFakeAgent(at = dir, name = 'n1'): number | null {
+function spawnFakeAgent(clusterDir = dir, name = 'n1'): number | null {
   const args = [
     '-e',
     'setInterval(Date, 1000)',
     'agent',
     '--data-dir',
-    getAgentPaths(at, name).data,
+    getAgentPaths(clusterDir, name).data,
   ]
   const child = spawn(process.execPath, args, { stdio: 'ignore' })
   children.push(child)
@@ -140,16 +140,16 @@ describe('the state file', () => {
 
 test('agents keep their individual flags when the cluster is restarted', () => {
   const previous = [agent(1, 11), { ...agent(2, 22), flags: ['--rack', 'rack2'] }]
-  const again = [agent(1), { ...agent(2), flags: ['--rack', 'rack2'] }]
-  expect(planAgents(7946, 1, previous)).toEqual(again)
-  expect(planAgents(7946, 3, previous)).toEqual([...again, agent(3)])
+  const expected = [agent(1), { ...agent(2), flags: ['--rack', 'rack2'] }]
+  expect(planAgents(7946, 1, previous)).toEqual(expected)
+  expect(planAgents(7946, 3, previous)).toEqual([...expected, agent(3)])
 })
 
 test('a failed spawn leaves a readable state file', () => {
   const state = stateWith(agent(1))
   writeLocalState(dir, state)
-  const call = { program: join(dir, 'none'), args: [] }
-  recordAgentPid(dir, 'n1', spawnAgent(state, agent(1), dir, call))
+  const invocation = { program: join(dir, 'none'), args: [] }
+  recordAgentPid(dir, 'n1', spawnAgent(state, agent(1), dir, invocation))
   expect(readLocalState(dir)).toEqual(state)
 })
 
@@ -164,11 +164,12 @@ describe('ports', () => {
   })
 
   test('ports in use are reported, and a free base port is found above them', async () => {
-    const free = (port: number): Promise<boolean> => Promise.resolve(port !== 7947 && port !== 8046)
-    expect(await findTakenPorts(7946, [0, 1], free)).toEqual([
+    const isFree = (port: number): Promise<boolean> =>
+      Promise.resolve(port !== 7947 && port !== 8046)
+    expect(await findTakenPorts(7946, [0, 1], isFree)).toEqual([
       { name: 'n2', port: 7947, use: 'gossip' },
     ])
-    expect(await findFreeBasePort(7946, 3, free)).toBe(8146)
+    expect(await findFreeBasePort(7946, 3, isFree)).toBe(8146)
   })
 
   test('startup fails with a clear error if a port is in use', async () => {
@@ -245,32 +246,32 @@ describe('concurrent local commands', () => {
     '%s waits for a restart in progress and stops the new process',
     async (...words) => {
       writeLocalState(dir, stateWith(agent(1)))
-      const world = new FakeContext()
-      const [ending] = await withFileLock(dir, async () => {
-        const begun = runCli(['local', ...words, '--dir', dir], world)
-        await Promise.race([begun, sleep(100)])
+      const context = new FakeContext()
+      const [exitCode] = await withFileLock(dir, async () => {
+        const running = runCli(['local', ...words, '--dir', dir], context)
+        await Promise.race([running, sleep(100)])
         recordAgentPid(dir, 'n1', spawnFakeAgent())
-        return [begun]
+        return [running]
       })
-      expect([await ending, listLocalAgents(dir)[0]?.running]).toEqual([0, false])
+      expect([await exitCode, listLocalAgents(dir)[0]?.running]).toEqual([0, false])
     },
   )
 
   test('an agent that is named twice is killed once', async () => {
     writeLocalState(dir, stateWith(agent(1, spawnFakeAgent())))
-    const world = new FakeContext()
+    const context = new FakeContext()
     expect([
-      await runCli(['local', 'kill', 'n1', 'n1', '--dir', dir], world),
-      world.err.text,
+      await runCli(['local', 'kill', 'n1', 'n1', '--dir', dir], context),
+      context.err.text,
     ]).toEqual([0, ''])
   })
 })
 
 describe('a PID in the state file', () => {
-  const ours = ['node', 'murmur.js', 'agent', '--name', 'n1', '--data-dir']
+  const agentArgv = ['node', 'murmur.js', 'agent', '--name', 'n1', '--data-dir']
 
   test('counts as running if it is an agent on this data directory', () => {
-    const line = [...ours, getAgentPaths(dir, 'n1').data]
+    const line = [...agentArgv, getAgentPaths(dir, 'n1').data]
     expect(isRunning(agent(1, 4711), dir, () => line)).toBe(true)
     expect(isRunning(agent(1, 4711), dir, () => [line.join(' ')])).toBe(true)
     expect(isRunning(agent(2, 4711), dir, () => line)).toBe(false)
@@ -280,15 +281,18 @@ describe('a PID in the state file', () => {
   test('counts as running if the directory is reached through a symlink', () => {
     mkdirSync(join(dir, 'real'))
     symlinkSync('real', join(dir, 'link'))
-    const by = (name: string) => () => [...ours, getAgentPaths(join(dir, name), 'n1').data]
-    expect(isRunning(agent(1, 4711), join(dir, 'real'), by('link'))).toBe(true)
-    expect(isRunning(agent(1, 4711), join(dir, 'link'), by('real'))).toBe(true)
-    expect(isRunning(agent(1, 4711), join(dir, 'link'), by('other'))).toBe(false)
+    const commandLineVia = (name: string) => () => [
+      ...agentArgv,
+      getAgentPaths(join(dir, name), 'n1').data,
+    ]
+    expect(isRunning(agent(1, 4711), join(dir, 'real'), commandLineVia('link'))).toBe(true)
+    expect(isRunning(agent(1, 4711), join(dir, 'link'), commandLineVia('real'))).toBe(true)
+    expect(isRunning(agent(1, 4711), join(dir, 'link'), commandLineVia('other'))).toBe(false)
   })
 
   test('counts as stopped if its command line differs or is missing', () => {
     expect(isRunning(agent(1, 4711), dir, () => ['vim', 'agent', '--data-dir'])).toBe(false)
-    expect(isRunning(agent(1, 4711), dir, () => [...ours, '/elsewhere/n1/data'])).toBe(false)
+    expect(isRunning(agent(1, 4711), dir, () => [...agentArgv, '/elsewhere/n1/data'])).toBe(false)
     expect(isRunning(agent(1, 4711), dir, () => [])).toBe(false)
   })
 
@@ -297,20 +301,20 @@ describe('a PID in the state file', () => {
     expect(readCommandLine(process.pid).length).toBeGreaterThan(0)
     expect(signalAgent(agent(1, process.pid), dir, 'SIGKILL')).toBe(false)
     expect(listLocalAgents(dir)).toMatchObject([{ name: 'n1', running: false, pid: null }])
-    const world = new FakeContext()
-    expect(await runCli(['local', 'kill', 'n1', '--dir', dir], world)).toBe(1)
-    expect(world.err.text).toBe(
+    const context = new FakeContext()
+    expect(await runCli(['local', 'kill', 'n1', '--dir', dir], context)).toBe(1)
+    expect(context.err.text).toBe(
       `murmur: n1 is not running. Start it with \`murmur local restart n1 --dir ${dir}\`.\n`,
     )
-    expect(await runCli(['local', 'down', '--dir', dir], world)).toBe(0)
+    expect(await runCli(['local', 'down', '--dir', dir], context)).toBe(0)
   })
 })
 
 describe('agents that another user started', () => {
   test('give a clear error if their logs are not writable', () => {
     writeFileSync(join(dir, 'n1'), '')
-    const call = { program: process.execPath, args: [] }
-    const start = (): unknown => spawnAgent(stateWith(agent(1)), agent(1), dir, call)
+    const invocation = { program: process.execPath, args: [] }
+    const start = (): unknown => spawnAgent(stateWith(agent(1)), agent(1), dir, invocation)
     expect(start).toThrow('/log (')
   })
 
@@ -321,9 +325,9 @@ describe('agents that another user started', () => {
       throw error
     })
     try {
-      const world = new FakeContext()
-      expect(await runCli(['local', 'down', '--dir', dir], world)).toBe(1)
-      expect(world.err.text).toMatch(/^murmur: .* n1 \(kill EPERM\)/)
+      const context = new FakeContext()
+      expect(await runCli(['local', 'down', '--dir', dir], context)).toBe(1)
+      expect(context.err.text).toMatch(/^murmur: .* n1 \(kill EPERM\)/)
     } finally {
       kill.mockRestore()
     }
@@ -332,17 +336,17 @@ describe('agents that another user started', () => {
 
 test('an agent gets two other agents as seeds, preferring running ones', () => {
   const state = stateWith(agent(1, 4711), agent(2, 4712), agent(3, 4713), agent(4, 4714))
-  const seeds = (of: LocalAgent, ...running: readonly string[]): string | undefined => {
+  const getSeeds = (target: LocalAgent, ...running: readonly string[]): string | undefined => {
     const lines = running.map((name) => ['agent', '--data-dir', getAgentPaths(dir, name).data, ''])
-    const lineOf = (pid: number): string[] =>
+    const readFakeCommandLine = (pid: number): string[] =>
       lines.find((line) => line.includes(getAgentPaths(dir, `n${pid - 4710}`).data)) ?? []
-    const args = buildAgentArguments(state, of, dir, lineOf)
+    const args = buildAgentArguments(state, target, dir, readFakeCommandLine)
     return args[args.indexOf('--seeds') + 1]
   }
-  expect(seeds(agent(1))).toBe('127.0.0.1:7947,127.0.0.1:7948')
-  expect(seeds(agent(3))).toBe('127.0.0.1:7946,127.0.0.1:7947')
-  expect(seeds(agent(2), 'n4')).toBe('127.0.0.1:7949,127.0.0.1:7946')
-  expect(seeds(agent(2), 'n3', 'n4')).toBe('127.0.0.1:7948,127.0.0.1:7949')
+  expect(getSeeds(agent(1))).toBe('127.0.0.1:7947,127.0.0.1:7948')
+  expect(getSeeds(agent(3))).toBe('127.0.0.1:7946,127.0.0.1:7947')
+  expect(getSeeds(agent(2), 'n4')).toBe('127.0.0.1:7949,127.0.0.1:7946')
+  expect(getSeeds(agent(2), 'n3', 'n4')).toBe('127.0.0.1:7948,127.0.0.1:7949')
   const alone = buildAgentArguments(stateWith(agent(1)), agent(1), dir)
   expect(alone).not.toContain('--seeds')
   expect(alone.slice(-2)).toEqual(['--profile', 'calm'])
@@ -351,9 +355,9 @@ test('an agent gets two other agents as seeds, preferring running ones', () => {
 describe('local commands', () => {
   test('list --json has a stable shape', async () => {
     writeLocalState(dir, stateWith(agent(1, 99_999_999)))
-    const world = new FakeContext()
-    expect(await runCli(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
-    expect(JSON.parse(world.out.text)).toEqual([
+    const context = new FakeContext()
+    expect(await runCli(['local', 'list', '--json', '--dir', dir], context)).toBe(0)
+    expect(JSON.parse(context.out.text)).toEqual([
       {
         name: 'n1',
         pid: null,
@@ -366,9 +370,9 @@ describe('local commands', () => {
   })
 
   test('without a cluster, list is empty and other commands suggest local up', async () => {
-    const world = new FakeContext()
-    expect(await runCli(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
-    expect(JSON.parse(world.out.text)).toEqual([])
+    const context = new FakeContext()
+    expect(await runCli(['local', 'list', '--json', '--dir', dir], context)).toBe(0)
+    expect(JSON.parse(context.out.text)).toEqual([])
     for (const command of [['down'], ['kill', 'n1'], ['restart', 'n1'], ['add']]) {
       const other = new FakeContext()
       expect(await runCli(['local', ...command, '--dir', dir], other)).toBe(1)
@@ -380,19 +384,19 @@ describe('local commands', () => {
 
   test('up gives a clear error if the directory cannot be created', async () => {
     writeFileSync(join(dir, 'file'), '')
-    const world = new FakeContext()
-    const under = join(dir, 'file', 'here')
-    expect(await runCli(['local', 'up', '--secure', '--dir', under], world)).toBe(1)
-    expect(world.err.text).toMatch(/^murmur: Cannot write the keyring /)
+    const context = new FakeContext()
+    const belowFile = join(dir, 'file', 'here')
+    expect(await runCli(['local', 'up', '--secure', '--dir', belowFile], context)).toBe(1)
+    expect(context.err.text).toMatch(/^murmur: Cannot write the keyring /)
   })
 
   test('an unreadable state file does not mask a connection error', async () => {
     mkdirSync(join(dir, '.murmur'))
     writeFileSync(join(dir, '.murmur', 'cluster.json'), '{')
-    const world = new FakeContext()
-    world.cwd = dir
-    expect(await runCli(['status', '--api', '127.0.0.1:2'], world)).toBe(1)
-    expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at 127\.0\.0\.1:2 /)
+    const context = new FakeContext()
+    context.cwd = dir
+    expect(await runCli(['status', '--api', '127.0.0.1:2'], context)).toBe(1)
+    expect(context.err.text).toMatch(/^murmur: Cannot reach an agent at 127\.0\.0\.1:2 /)
   })
 
   test('an unknown agent name gets a suggestion and the list of agents', () => {
@@ -442,7 +446,7 @@ test('the error for a running cluster in another directory suggests its API addr
 test("the error log excerpt covers only the agent's latest start", async () => {
   for (const words of ['before', 'now']) {
     spawnAgent(stateWith(), agent(1), dir, { program: 'sh', args: ['-c', `echo ${words} >&2`] })
-    await until(() => readStderrTail(dir, 'n1').endsWith(words), 'it has spoken')
+    await until(() => readStderrTail(dir, 'n1').endsWith(words), 'the output of the agent')
   }
   expect(readStderrTail(dir, 'n1')).toBe('now')
 })
@@ -462,14 +466,14 @@ test('startup continues if a replaced node exits, but fails if any other node ex
       const { err } = getAgentPaths(dir, 'n2')
       mkdirSync(join(err, '..'), { recursive: true })
       const messages: string[] = []
-      const formed = () =>
+      const waitForStart = () =>
         waitForClusterStart(dir, agents, new AbortController().signal, (line) =>
           messages.push(line),
         )
       writeFileSync(err, 'error The disk is full. (data.unwritable)\n')
-      await expect(formed()).rejects.toThrow('n2 exited')
+      await expect(waitForStart()).rejects.toThrow('n2 exited')
       writeFileSync(err, 'error This node was replaced. (self.banned)\n')
-      expect((await formed())?.nodes).toHaveLength(1)
+      expect((await waitForStart())?.nodes).toHaveLength(1)
       expect(messages).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
     },
   ))
@@ -509,27 +513,27 @@ test('the advice for a rejected new agent includes the API address of its cluste
   ))
 
 test('advice includes --api if a command without it could reach another cluster', () => {
-  const usual = join(dir, '.murmur')
-  writeLocalState(usual, stateWith(agent(1, spawnFakeAgent(usual))))
-  expect(findRequiredApi(usual, dir, {})).toBeUndefined()
-  expect(findRequiredApi(usual, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
+  const defaultDir = join(dir, '.murmur')
+  writeLocalState(defaultDir, stateWith(agent(1, spawnFakeAgent(defaultDir))))
+  expect(findRequiredApi(defaultDir, dir, {})).toBeUndefined()
+  expect(findRequiredApi(defaultDir, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
   // From another directory, a local cluster there would take precedence over the default port.
-  expect(findRequiredApi(usual, '/elsewhere', {})).toBe('127.0.0.1:7980')
+  expect(findRequiredApi(defaultDir, '/elsewhere', {})).toBe('127.0.0.1:7980')
 })
 
 test('local kill suggests querying a surviving agent, or reports that none is left', async () => {
   writeLocalState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, spawnFakeAgent(dir, `n${i}`)))))
-  const [some, last] = [new FakeContext(), new FakeContext()]
-  expect(await runCli(['local', 'kill', 'n1', 'n2', '--dir', dir], some)).toBe(0)
-  expect(some.out.text.match(/--api [\d.:]+/g)).toEqual(Array(2).fill(`--api ${agent(3).api}`))
-  expect(await runCli(['local', 'kill', 'n3', 'n1', '--dir', dir], last)).toBe(1)
-  expect(last.out.text).toMatch(/^Killed n3 \(process \d+\); no agent is left\.\n$/)
+  const [firstKill, lastKill] = [new FakeContext(), new FakeContext()]
+  expect(await runCli(['local', 'kill', 'n1', 'n2', '--dir', dir], firstKill)).toBe(0)
+  expect(firstKill.out.text.match(/--api [\d.:]+/g)).toEqual(Array(2).fill(`--api ${agent(3).api}`))
+  expect(await runCli(['local', 'kill', 'n3', 'n1', '--dir', dir], lastKill)).toBe(1)
+  expect(lastKill.out.text).toMatch(/^Killed n3 \(process \d+\); no agent is left\.\n$/)
 })
 
 test("startup fails at once if an agent's API port is blocked for HTTP clients", async () => {
   const agents = [{ ...agent(1), api: '127.0.0.1:10080' }]
-  const formed = waitForClusterStart(dir, agents, AbortSignal.timeout(3000), () => undefined)
-  await expect(formed).rejects.toThrow(/n1 .*another --base-port/)
+  const starting = waitForClusterStart(dir, agents, AbortSignal.timeout(3000), () => undefined)
+  await expect(starting).rejects.toThrow(/n1 .*another --base-port/)
 })
 
 test('startup polls again if critical findings are reported while agents start', async () => {

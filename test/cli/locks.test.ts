@@ -46,23 +46,23 @@ function handleRequest(request: IncomingMessage, response: ServerResponse): void
   sendJson(response, isFirst ? { locks: [held], next: 'doc:1' } : { locks: [other], next: null })
 }
 
-async function call(
-  words: string,
-  whileRunning?: (world: FakeContext) => Promise<void>,
+async function runCommand(
+  commandLine: string,
+  whileRunning?: (context: FakeContext) => Promise<void>,
 ): Promise<FakeContext> {
-  const world = new FakeContext()
+  const context = new FakeContext()
   requestedUrls.length = 0
   await withServer(handleRequest, async (api) => {
-    const code = runCli([...words.split(' '), '--api', api], world)
-    await whileRunning?.(world)
+    const code = runCli([...commandLine.split(' '), '--api', api], context)
+    await whileRunning?.(context)
     expect(await code).toBe(0)
   })
-  expect(world.err.text).toBe('')
-  return world
+  expect(context.err.text).toBe('')
+  return context
 }
 
 test('locks prints all pages as one table and escapes control characters', async () => {
-  const { out } = await call('locks --holder n3 --prefix d')
+  const { out } = await runCommand('locks --holder n3 --prefix d')
   expect(out.text).toBe(
     [
       'Lock     Holder  Token  Since       Waiting  Note',
@@ -75,14 +75,14 @@ test('locks prints all pages as one table and escapes control characters', async
     '/v1/locks?holder=n3&prefix=d',
     '/v1/locks?holder=n3&prefix=d&after=doc%3A1',
   ])
-  const all = JSON.parse((await call('locks --json')).out.text) as unknown
+  const all = JSON.parse((await runCommand('locks --json')).out.text) as unknown
   expect(all).toEqual({ locks: [held, other], next: null })
 })
 
 test('locks --watch prints changes until Ctrl-C', async () => {
-  const { out } = await call('locks --watch', async (world) => {
-    await until(() => world.out.text.includes('free'))
-    world.interrupt()
+  const { out } = await runCommand('locks --watch', async (context) => {
+    await until(() => context.out.text.includes('free'))
+    context.interrupt()
   })
   const lines = out.text.trimEnd().split('\n')
   expect(lines.map((line) => line.replace(/^\S+ +/, ''))).toEqual([
@@ -92,18 +92,18 @@ test('locks --watch prints changes until Ctrl-C', async () => {
 })
 
 test('locks --watch fails with a one-line error if the agent disconnects', async () => {
-  const world = new FakeContext()
+  const context = new FakeContext()
   await withServer(
     (_, response) => void response.write('{"event":"beat"}\n', () => response.destroy()),
     async (api) => {
-      expect(await runCli(['locks', '--watch', '--api', api], world)).toBe(1)
+      expect(await runCli(['locks', '--watch', '--api', api], context)).toBe(1)
     },
   )
-  expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at .*\n$/)
+  expect(context.err.text).toMatch(/^murmur: Cannot reach an agent at .*\n$/)
 })
 
 test('explain lock prints a summary and the state of each lock voter', async () => {
-  const { out } = await call('explain lock doc:1')
+  const { out } = await runCommand('explain lock doc:1')
   const [head, wait, ...rest] = out.text.split('\n')
   expect(head).toMatch(/^doc:1 is held by n3 since .* \(10\.0 s ago\), token 41 \(pid 7\\u001b/)
   expect(wait).toMatch(/^Waiting: n1, n2\. It becomes free when n3 releases it/)
@@ -113,12 +113,12 @@ test('explain lock prints a summary and the state of each lock voter', async () 
     'n2     n3           41     0.31 s ago        n1',
     'n3     no response',
   ])
-  expect(JSON.parse((await call('explain lock doc:1 --json')).out.text)).toEqual(explanation)
+  expect(JSON.parse((await runCommand('explain lock doc:1 --json')).out.text)).toEqual(explanation)
 })
 
 test('explain lock without a name explains the node called lock', async () => {
-  expect((await call('explain lock')).out.text).toMatch(/^lock has been up since /)
-  const world = new FakeContext()
-  expect(await runCli(['explain', 'n3', 'n4'], world)).toBe(2)
-  expect(world.err.text).toContain('lock NAME')
+  expect((await runCommand('explain lock')).out.text).toMatch(/^lock has been up since /)
+  const context = new FakeContext()
+  expect(await runCli(['explain', 'n3', 'n4'], context)).toBe(2)
+  expect(context.err.text).toContain('lock NAME')
 })

@@ -21,8 +21,8 @@ test('on --once runs the command exactly once per event of a burst', async () =>
   jest.useFakeTimers()
   const held = new Set<string>()
   const acquire = async ({ name, wait = 0 }: LockCommandRequest): Promise<AgentLock> => {
-    for (let left = wait; held.has(name); left -= RETRY_INTERVAL_MS) {
-      if (left <= 0) throw Object.assign(new CommandFailure('held'), { code: 'lock.held' })
+    for (let remainingMs = wait; held.has(name); remainingMs -= RETRY_INTERVAL_MS) {
+      if (remainingMs <= 0) throw Object.assign(new CommandFailure('held'), { code: 'lock.held' })
       await abortableSleep(RETRY_INTERVAL_MS, undefined)
     }
     held.add(name)
@@ -33,7 +33,7 @@ test('on --once runs the command exactly once per event of a burst', async () =>
     return { held: { release } } as unknown as AgentLock
   }
   const runs: string[] = []
-  const host = async (): Promise<void> => {
+  const runSubscriber = async (): Promise<void> => {
     const runner = new OncePerClusterRunner('', new FakeContext(), {
       acquire,
       runGuarded: (_, { input = '' }) => {
@@ -53,7 +53,7 @@ test('on --once runs the command exactly once per event of a burst', async () =>
       await runner.handle({ event, job: { command: ['true'], env: {}, input } })
     }
   }
-  const hosts = [host(), host()]
+  const hosts = [runSubscriber(), runSubscriber()]
   await jest.runAllTimersAsync()
   await Promise.all(hosts)
   expect([runs.length, new Set(runs).size]).toEqual([EVENT_COUNT, EVENT_COUNT])

@@ -19,22 +19,25 @@ afterAll(async () => {
 })
 
 interface RunningCommand {
-  readonly world: FakeContext
-  readonly ended: Promise<number>
+  readonly context: FakeContext
+  readonly exitCode: Promise<number>
 }
 
 /** Starts `murmur on` and resolves once it has subscribed to events. */
 async function startOn(script: string, ...flags: readonly string[]): Promise<RunningCommand> {
-  const world = new FakeContext()
-  world.cwd = folder
-  world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
+  const context = new FakeContext()
+  context.cwd = folder
+  context.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
   const before = agent.subscriptionCount
-  const ended = runCli(['on', 'member.*,view.changed', ...flags, '--', 'sh', '-c', script], world)
+  const exitCode = runCli(
+    ['on', 'member.*,view.changed', ...flags, '--', 'sh', '-c', script],
+    context,
+  )
   await until(() => agent.subscriptionCount > before)
-  return { world, ended }
+  return { context, exitCode }
 }
 
-const read = (name: string): string =>
+const readOutput = (name: string): string =>
   existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8') : ''
 const downEvent = (digit: string): object => ({
   node: `n${digit}`,
@@ -44,17 +47,17 @@ const downEvent = (digit: string): object => ({
 
 test('on passes each event to the command, one at a time', async () => {
   const script = 'echo "$MURMUR_EVENT $MURMUR_NODE $MURMUR_HOST_ID $(cat)" >>each; exit 3'
-  const { world, ended } = await startOn(script)
+  const { context, exitCode } = await startOn(script)
   agent.emitEvent('member.down', { ...downEvent('2'), node: 'n2\u001b[31m' })
   agent.emitEvent('member.up', downEvent('3'))
-  await until(() => world.err.text.split('\n').length === 3)
-  world.interrupt()
-  expect(await ended).toBe(0)
-  const [first = '', second = ''] = read('each').split('\n')
+  await until(() => context.err.text.split('\n').length === 3)
+  context.interrupt()
+  expect(await exitCode).toBe(0)
+  const [first = '', second = ''] = readOutput('each').split('\n')
   expect(first).toMatch(`member.down n2\\u001b[31m ${makeHostId('2')} {`)
   expect(JSON.parse(first.slice(first.indexOf('{')))).toMatchObject({ node: 'n2\u001b[31m' })
   expect(second).toMatch(/^member\.up n3 /)
-  expect(world.err.text).toMatch(/^member\.down n2\\u001b\[31m: sh exited with 3 after /)
+  expect(context.err.text).toMatch(/^member\.down n2\\u001b\[31m: sh exited with 3 after /)
   expect(agent.requests).toEqual([])
 })
 
@@ -62,86 +65,86 @@ test('--once: only one of two subscribers runs the command, and the other takes 
   const script = 'echo $MURMUR_NODE >>once; sleep 0.2'
   const [one, other] = [await startOn(script, '--once'), await startOn(script, '--once')]
   agent.emitEvent('member.down', downEvent('4'))
-  await until(() => [one, other].some(({ world }) => world.err.text.includes('exited with 0')))
-  expect(read('once')).toBe('n4\n')
+  await until(() => [one, other].some(({ context }) => context.err.text.includes('exited with 0')))
+  expect(readOutput('once')).toBe('n4\n')
   expect(new Set(agent.requests).size).toBe(1)
   expect(agent.requests).toHaveLength(2)
 
   // Free the lock, as if the first runner had died.
-  const [runner, standby] = one.world.err.text === '' ? [other, one] : [one, other]
+  const [runner, standby] = one.context.err.text === '' ? [other, one] : [one, other]
   agent.holder?.destroy()
   agent.releaseLock()
-  await until(() => standby.world.err.text.includes('exited with 0'))
-  expect(read('once')).toBe('n4\nn4\n')
-  for (const { world } of [runner, standby]) {
-    world.interrupt()
-    world.interrupt()
+  await until(() => standby.context.err.text.includes('exited with 0'))
+  expect(readOutput('once')).toBe('n4\nn4\n')
+  for (const { context } of [runner, standby]) {
+    context.interrupt()
+    context.interrupt()
   }
-  expect(await Promise.all([runner.ended, standby.ended])).toEqual([0, 0])
+  expect(await Promise.all([runner.exitCode, standby.exitCode])).toEqual([0, 0])
 })
 
 test('--once: the same event with different per-agent IDs runs once', async () => {
-  const { world, ended } = await startOn('echo $MURMUR_EVENT >>shared', '--once')
+  const { context, exitCode } = await startOn('echo $MURMUR_EVENT >>shared', '--once')
   agent.emitEvent('view.changed', { id: 'a-1', size: 4, joined: ['n4', 'n5'], gone: [] })
   agent.emitEvent('view.changed', { id: 'b-9', size: 5, joined: ['n5', 'n4'], gone: [] })
   await until(() => agent.requests.length === 2)
   expect(new Set(agent.requests).size).toBe(1)
-  await until(() => world.err.text.includes('exited with 0'))
-  expect(read('shared')).toBe('view.changed\n')
-  world.interrupt()
-  world.interrupt()
-  expect(await ended).toBe(0)
+  await until(() => context.err.text.includes('exited with 0'))
+  expect(readOutput('shared')).toBe('view.changed\n')
+  context.interrupt()
+  context.interrupt()
+  expect(await exitCode).toBe(0)
 })
 
 test('--once: a second failover to the same primary within a minute is a new event', async () => {
-  const { world, ended } = await startOn('echo $MURMUR_EVENT >>changes', '--once')
+  const { context, exitCode } = await startOn('echo $MURMUR_EVENT >>changes', '--once')
   const change = { namespace: 'service', database: 'shop', primary: 'pg2', before: 'pg1' }
   for (const since of ['2026-01-01T00:00:00.000Z', '2026-01-01T00:00:20.000Z'])
     agent.emitEvent('database.primary', { id: since, ...change, since })
   await until(() => agent.requests.length === 2)
   expect(new Set(agent.requests).size).toBe(2)
-  world.interrupt()
-  world.interrupt()
-  expect(await ended).toBe(0)
+  context.interrupt()
+  context.interrupt()
+  expect(await exitCode).toBe(0)
 })
 
 test.each(['service.up', 'service.down'])(
   '--once: %s uses one lock per service, whichever agent reports it',
   async (event) => {
-    const { world, ended } = await startOn('true', '--once')
+    const { context, exitCode } = await startOn('true', '--once')
     for (const [index, serviceId] of ['web:80', 'web:80', 'db:5432'].entries())
       agent.emitEvent(event, { id: `${index}-1`, node: 'n2', hostId: makeHostId('2'), serviceId })
     await until(() => agent.requests.length === 3)
     const names = new Set(agent.requests)
-    world.interrupt()
-    world.interrupt()
-    expect([await ended, names.size]).toEqual([0, 2])
+    context.interrupt()
+    context.interrupt()
+    expect([await exitCode, names.size]).toEqual([0, 2])
   },
 )
 
 test('--once: without a lock quorum, the command is skipped and the reason is printed', async () => {
   agent.hasQuorum = false
-  const { world, ended } = await startOn('true', '--once')
+  const { context, exitCode } = await startOn('true', '--once')
   agent.emitEvent('member.down', downEvent('5'))
-  await until(() => world.err.text !== '')
-  world.interrupt()
-  await ended
-  expect(world.err.text).toMatch(/^member\.down n5: not run here\. Too few voters/)
+  await until(() => context.err.text !== '')
+  context.interrupt()
+  await exitCode
+  expect(context.err.text).toMatch(/^member\.down n5: not run here\. Too few voters/)
 })
 
 test('on exits with 127 before subscribing if the command does not exist', async () => {
-  const world = new FakeContext()
-  world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
+  const context = new FakeContext()
+  context.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
   const before = agent.subscriptionCount
-  expect(await runCli(['on', 'member.down', '--', 'no-such-command'], world)).toBe(127)
+  expect(await runCli(['on', 'member.down', '--', 'no-such-command'], context)).toBe(127)
   expect(agent.subscriptionCount).toBe(before)
 })
 
 test('on reports unknown event names and suggests a correction', async () => {
-  const world = new FakeContext()
-  world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: '127.0.0.1:2' }
-  await runCli(['on', 'member.dwon,member.*,ring.changed,x,y.*', '--', 'true'], world)
-  expect(world.err.text.match(/(?<=Unknown event ).*/g)).toEqual([
+  const context = new FakeContext()
+  context.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: '127.0.0.1:2' }
+  await runCli(['on', 'member.dwon,member.*,ring.changed,x,y.*', '--', 'true'], context)
+  expect(context.err.text.match(/(?<=Unknown event ).*/g)).toEqual([
     'member.dwon: did you mean member.down?',
     'x: docs/api.md lists the events.',
     'y.*: docs/api.md lists the events.',
@@ -149,36 +152,44 @@ test('on reports unknown event names and suggests a correction', async () => {
 })
 
 test('on drops queued events after a signal', async () => {
-  const { world, ended } = await startOn('echo $MURMUR_NODE >>waited; exec sleep 2')
+  const { context, exitCode } = await startOn('echo $MURMUR_NODE >>waited; exec sleep 2')
   for (const digit of ['1', '2', '3']) agent.emitEvent('member.down', downEvent(digit))
-  await until(() => read('waited') !== '')
-  world.interrupt()
-  expect(await ended).toBe(0)
-  expect(read('waited')).toBe('n1\n')
+  await until(() => readOutput('waited') !== '')
+  context.interrupt()
+  expect(await exitCode).toBe(0)
+  expect(readOutput('waited')).toBe('n1\n')
 })
 
 test.each([
-  ['ring.founded', { clusterId: 'c' }, { clusterId: 'c' }, 1],
-  ['ring.foreign', { clusterId: 'c', by: 'x' }, { clusterId: 'c', by: 'y' }, 1],
-  ['ring.decommissioned', { epoch: 9 }, { epoch: 9 }, 2],
-  ['ring.copy', { epoch: 9 }, { epoch: 9 }, 2],
-])('--once: %s of two agents with %j and %j has %d locks', async (event, first, second, locks) => {
-  const { world, ended } = await startOn('true', '--once')
-  agent.emitEvent(event, { id: 'a-1', hostId: makeHostId('1'), ...first })
-  agent.emitEvent(event, { id: 'b-9', hostId: makeHostId('2'), ...second })
-  await until(() => agent.requests.length === 2)
-  const lockRequests = new Set(agent.requests)
-  world.interrupt()
-  world.interrupt()
-  await ended
-  expect(lockRequests.size).toBe(locks)
-})
+  { event: 'ring.founded', first: { clusterId: 'c' }, second: { clusterId: 'c' }, lockCount: 1 },
+  {
+    event: 'ring.foreign',
+    first: { clusterId: 'c', by: 'x' },
+    second: { clusterId: 'c', by: 'y' },
+    lockCount: 1,
+  },
+  { event: 'ring.decommissioned', first: { epoch: 9 }, second: { epoch: 9 }, lockCount: 2 },
+  { event: 'ring.copy', first: { epoch: 9 }, second: { epoch: 9 }, lockCount: 2 },
+])(
+  '--once: $event of two agents with $first and $second has $lockCount locks',
+  async ({ event, first, second, lockCount }) => {
+    const { context, exitCode } = await startOn('true', '--once')
+    agent.emitEvent(event, { id: 'a-1', hostId: makeHostId('1'), ...first })
+    agent.emitEvent(event, { id: 'b-9', hostId: makeHostId('2'), ...second })
+    await until(() => agent.requests.length === 2)
+    const lockRequests = new Set(agent.requests)
+    context.interrupt()
+    context.interrupt()
+    await exitCode
+    expect(lockRequests.size).toBe(lockCount)
+  },
+)
 
 test('on exits with 126 if the command is not executable', async () => {
-  const world = new FakeContext()
-  world.cwd = folder
-  world.env = { MURMUR_API: agent.api }
+  const context = new FakeContext()
+  context.cwd = folder
+  context.env = { MURMUR_API: agent.api }
   writeFileSync(join(folder, 'page.sh'), 'true\n')
-  expect(await runCli(['on', 'member.down', '--', './page.sh'], world)).toBe(126)
-  expect(world.err.text).toContain('Cannot run ./page.sh')
+  expect(await runCli(['on', 'member.down', '--', './page.sh'], context)).toBe(126)
+  expect(context.err.text).toContain('Cannot run ./page.sh')
 })

@@ -17,11 +17,11 @@ import { FakeContext } from './fake-context.js'
 const folder = mkdtempSync(join(tmpdir(), 'murmur-others-'))
 const agents = new Map<string, Agent>()
 
-async function start(name: string, expects: number): Promise<Agent> {
+async function startAgent(name: string, expectedNodes: number): Promise<Agent> {
   const seeds = agents.get('a')?.address ?? ''
   const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
   const timing = { probePeriod: 100, gossipPeriod: 50 }
-  const settings = { name, seeds, expect: expects, tokens: 4 }
+  const settings = { name, seeds, expect: expectedNodes, tokens: 4 }
   const agent = await runAgent(configurationOf({ ...addresses, ...timing, ...settings }))
   agents.set(name, agent)
   await agent.ready
@@ -29,11 +29,11 @@ async function start(name: string, expects: number): Promise<Agent> {
 }
 
 /** Runs a command against agent a. */
-async function ask(words: string): Promise<{ code: number; out: string; err: string }> {
-  const world = new FakeContext()
+async function runOnA(commandLine: string): Promise<{ code: number; out: string; err: string }> {
+  const context = new FakeContext()
   const api = assertDefined(agents.get('a'), 'a').api
-  const code = await runCli([...words.split(' '), '--api', api], world)
-  return { code, out: world.out.text, err: world.err.text }
+  const code = await runCli([...commandLine.split(' '), '--api', api], context)
+  return { code, out: context.out.text, err: context.err.text }
 }
 
 const getStateSeenByA = (name: string): string | undefined => {
@@ -44,16 +44,16 @@ const getStateSeenByA = (name: string): string | undefined => {
 
 /** Returns each node's tokens and ownership, as seen by agent a. */
 async function fetchTokenOwners(): Promise<unknown> {
-  const { out } = await ask('ring --json')
+  const { out } = await runOnA('ring --json')
   const { nodes } = JSON.parse(out) as RingStatus
   return nodes.map(({ name, tokens, owns }) => ({ name, tokens, owns }))
 }
 
 beforeAll(async () => {
-  for (const name of ['a', 'b', 'c']) await start(name, 3)
+  for (const name of ['a', 'b', 'c']) await startAgent(name, 3)
   await until(() => ['a', 'b', 'c'].every((name) => getStateSeenByA(name) === 'up normal'))
-  await until(async () => (await ask('status')).out.includes('3 up; settled'))
-  await until(async () => /epoch [1-9]/.test((await ask('ring')).out))
+  await until(async () => (await runOnA('status')).out.includes('3 up; settled'))
+  await until(async () => /epoch [1-9]/.test((await runOnA('ring')).out))
 })
 
 afterAll(async () => {
@@ -63,38 +63,36 @@ afterAll(async () => {
 
 test('health --all queries every agent at its advertised API address', async () => {
   await until(
-    async () => (await ask('health --all')).out.match(/127\.0\.0\.1:\d+ +healthy/g)?.length === 3,
+    async () =>
+      (await runOnA('health --all')).out.match(/127\.0\.0\.1:\d+ +healthy/g)?.length === 3,
   )
-  expect((await ask('health --all')).code).toBe(0)
+  expect((await runOnA('health --all')).code).toBe(0)
 })
 
 test('services looks up a name case-insensitively, like DNS', async () => {
-  expect((await ask('service add Web:1')).code).toBe(0)
-  await until(async () => (await ask('services')).out.includes('Web'))
-  expect((await ask('services wEB')).out).toContain('Web')
-  expect((await ask('service remove Web:1')).code).toBe(0)
+  expect((await runOnA('service add Web:1')).code).toBe(0)
+  await until(async () => (await runOnA('services')).out.includes('Web'))
+  expect((await runOnA('services wEB')).out).toContain('Web')
+  expect((await runOnA('service remove Web:1')).code).toBe(0)
 })
 
 test.each([
-  ['drain', 'b', 'down normal'],
-  ['leave', 'c', 'down normal'],
-])(
-  '%s %s stops only that agent and changes no token owner',
-  async (command, name, expectedState) => {
-    const before = await fetchTokenOwners()
-    expect((await ask(`${command} ${name}`)).code).toBe(0)
-    await assertDefined(agents.get(name), name).ended
-    await until(() => getStateSeenByA(name) === expectedState)
-    expect(getStateSeenByA('a')).toBe('up normal')
-    expect(await fetchTokenOwners()).toEqual(before)
-  },
-)
+  { command: 'drain', name: 'b' },
+  { command: 'leave', name: 'c' },
+])('$command $name stops only that agent and changes no token owner', async ({ command, name }) => {
+  const before = await fetchTokenOwners()
+  expect((await runOnA(`${command} ${name}`)).code).toBe(0)
+  await assertDefined(agents.get(name), name).ended
+  await until(() => getStateSeenByA(name) === 'down normal')
+  expect(getStateSeenByA('a')).toBe('up normal')
+  expect(await fetchTokenOwners()).toEqual(before)
+})
 
 test('with two agents stopped, health --all fails and forget rejects a ring member', async () => {
-  const { code, err } = await ask('health --all')
+  const { code, err } = await runOnA('health --all')
   expect(code).toBe(1)
   expect(err).toContain('2 of 3 agents not healthy (b, c)')
-  const forget = await ask('forget b')
+  const forget = await runOnA('forget b')
   expect(forget.code).toBe(1)
   expect(forget.err).toContain(
     'is a member of the ring: Start b and c again with their existing data directories.',

@@ -95,16 +95,16 @@ test('Ctrl-C during contract leaves no rows in the engine under test', async () 
 })
 
 test('a deleted working directory fails only the commands that need it', () => {
-  const gone = 'mkdir gone; cd gone; rmdir ../gone;'
-  expect(runBash(`${gone} murmur token a && murmur local list`)).toEqual({
+  const deleteCwd = 'mkdir gone; cd gone; rmdir ../gone;'
+  expect(runBash(`${deleteCwd} murmur token a && murmur local list`)).toEqual({
     status: 1,
     out: expect.stringContaining(' a\n'),
     err: 'murmur: The working directory has been deleted. Change to another directory.\n',
   })
 })
 
-const onLinux = existsSync('/dev/full') ? test : test.skip
-onLinux('a command succeeds even if stderr cannot be written', () => {
+const testWithDevFull = existsSync('/dev/full') ? test : test.skip
+testWithDevFull('a command succeeds even if stderr cannot be written', () => {
   const { status, out } = runBash('murmur access new tokens alice 2> /dev/full')
   expect([status, out]).toEqual([0, expect.stringMatching(/^murmur_[\w-]+\n$/)])
 })
@@ -128,10 +128,10 @@ test('a full disk neither destroys existing files nor leaves partial ones', () =
   const { status, err } = runBash(`trap '' XFSZ; ulimit -f 1; murmur ${change}`)
   expect([status, err]).toEqual([1, expect.stringContaining('cannot write ring.json')])
   expect(readFileSync(topology, 'utf8')).toBe(original)
-  for (const words of ['key new fresh', 'access new fresh alice', 'local up'])
-    expect(runBash(`trap '' XFSZ; ulimit -f 0; murmur ${words}`).status).toBe(1)
-  const left = readdirSync(cluster.folder, { recursive: true })
-  expect(left.sort()).toEqual([...names, '.murmur'].sort())
+  for (const commandLine of ['key new fresh', 'access new fresh alice', 'local up'])
+    expect(runBash(`trap '' XFSZ; ulimit -f 0; murmur ${commandLine}`).status).toBe(1)
+  const remainingFiles = readdirSync(cluster.folder, { recursive: true })
+  expect(remainingFiles.sort()).toEqual([...names, '.murmur'].sort())
   expect(runBash(`murmur ${change}`).status).toBe(0)
   expect(readFileSync(topology, 'utf8')).not.toContain('"n3"')
 })
@@ -163,13 +163,13 @@ threading.Thread(target=read, daemon=True).start()
 print(os.waitpid(pid, 0)[1])
 `
 
-const withPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
-withPython('Ctrl-Z suspends `top` in raw mode and restores the terminal', async () => {
+const testWithPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
+testWithPython('Ctrl-Z suspends `top` in raw mode and restores the terminal', async () => {
   const doctor = { well: true, findings: [], mayFail: null, needed: [] }
   const moves = { epoch: null, frozen: false, moves: [], intents: [], mine: [], drop: null }
-  const all = { ...clusterStatus([nodeStatus(1)]), ...doctor, ...moves }
+  const combinedResponse = { ...clusterStatus([nodeStatus(1)]), ...doctor, ...moves }
   await withServer(
-    (_, response) => sendJson(response, all),
+    (_, response) => sendJson(response, combinedResponse),
     async (api) => {
       const top = [process.execPath, cluster.program, 'top', '--api', api]
       const env = { ...process.env, TERM: 'xterm', COLUMNS: '100' }

@@ -22,7 +22,10 @@ const PackOutput = v.tuple([
 const PackageLock = v.object({
   packages: v.record(v.string(), v.object({ dev: v.optional(v.boolean()) })),
 })
-const Manifest = v.object({ dependencies: v.record(v.string(), v.string()), exports: v.record(v.string(), v.object({ types: v.string() })) })
+const Manifest = v.object({
+  dependencies: v.record(v.string(), v.string()),
+  exports: v.record(v.string(), v.object({ types: v.string() })),
+})
 
 /** What `tsc` writes to dist/. */
 const LIBRARY_FILES =
@@ -37,8 +40,8 @@ let files: readonly string[] = []
 /** Creates a checkout like the one npm gets from a git URL: sources without the built library. */
 function createUnbuiltCheckout(): string {
   const directory = join(folder, 'checkout')
-  const listed = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
-  const sources = execFileSync('git', listed, { encoding: 'utf8' }).split('\0')
+  const gitArgs = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
+  const sources = execFileSync('git', gitArgs, { encoding: 'utf8' }).split('\0')
   for (const path of sources.filter((each) => each !== ''))
     cpSync(path, join(directory, path), { force: true })
   for (const name of readdirSync('dist').filter((each) => !LIBRARY_FILES.test(each)))
@@ -123,7 +126,9 @@ describe('the package', () => {
       output += String(chunk)
       if (output === 'leads\n') program.kill()
     })
-    const signal = await new Promise((resolve) => program.on('close', (_, how) => resolve(how)))
+    const signal = await new Promise((resolve) =>
+      program.on('close', (_, exitSignal) => resolve(exitSignal)),
+    )
     expect([output, signal]).toEqual(['leads\nhands over\n', 'SIGTERM'])
   })
 
@@ -202,7 +207,7 @@ describe('the package', () => {
 
   test('includes every file that its pages link to, and no source maps', () => {
     const pages = files.filter((path) => path.endsWith('.md'))
-    const dead = pages.flatMap((page) =>
+    const brokenLinks = pages.flatMap((page) =>
       [...read(join(installed, page)).matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
         .map(([, link = '']) => link)
         .filter((link) => !/^https?:/.test(link))
@@ -213,7 +218,7 @@ describe('the package', () => {
         .map((link) => `${page}: ${link}`),
     )
     expect(pages).toContain('README.md')
-    expect(dead).toEqual([])
+    expect(brokenLinks).toEqual([])
     expect(files.filter((path) => /\.map$|^dist\/\.|^test\//.test(path))).toEqual([])
   })
 

@@ -33,15 +33,15 @@ afterAll(async () => {
 })
 
 async function runCli(...args: string[]): Promise<string> {
-  const world = new FakeContext()
-  world.cwd = folder
+  const context = new FakeContext()
+  context.cwd = folder
   const program = new Command('murmur')
     .exitOverride()
     .configureOutput({ writeErr: () => undefined })
-  addTokenCommand(program, world)
-  for (const addCommands of planner.groups?.Plan ?? []) addCommands(program, world)
+  addTokenCommand(program, context)
+  for (const addCommands of planner.groups?.Plan ?? []) addCommands(program, context)
   await program.parseAsync(args, { from: 'user' })
-  return world.out.text
+  return context.out.text
 }
 
 async function runExpectingFailure(...args: string[]): Promise<CommandFailure> {
@@ -65,8 +65,8 @@ describe('token', () => {
 })
 
 describe('plan', () => {
-  const plan = (what: string, ...args: string[]): Promise<string> =>
-    runCli('plan', what, '--topology', 'ring.json', ...args)
+  const plan = (subcommand: string, ...args: string[]): Promise<string> =>
+    runCli('plan', subcommand, '--topology', 'ring.json', ...args)
 
   test('replicas lists every range', async () => {
     const text: unknown = JSON.parse(await plan('replicas', '--json'))
@@ -106,10 +106,10 @@ describe('plan', () => {
   })
 
   test('change warns that a node removed and added again is assumed to keep its rows', async () => {
-    const again = (name: string): Promise<string> =>
+    const planReAdd = (name: string): Promise<string> =>
       plan('change', '--remove', 'n1', '--add', `${name}:dc1:r1`)
-    expect(await again('n1')).toMatch(/^Warning: n1 is removed and added again.*another name/m)
-    expect(await again('n7')).not.toMatch(/comes again/)
+    expect(await planReAdd('n1')).toMatch(/^Warning: n1 is removed and added again.*another name/m)
+    expect(await planReAdd('n7')).not.toMatch(/comes again/)
   })
 
   test('change counts the streaming between remaining replicas when the replication factor drops', async () => {
@@ -134,10 +134,16 @@ describe('plan', () => {
     [['change'], /--add, --remove/],
     [['change', '--remove', 'n9'], /there is no node n9, did you mean n1\?$/],
   ])('%j is a usage error', async (args, expected) => {
-    const [what = '', ...rest] = args
-    const failed = await runExpectingFailure('plan', what, '--topology', 'ring.json', ...rest)
-    expect(failed.message).toMatch(expected)
-    expect(failed.exitCode).toBe(2)
+    const [subcommand = '', ...rest] = args
+    const failure = await runExpectingFailure(
+      'plan',
+      subcommand,
+      '--topology',
+      'ring.json',
+      ...rest,
+    )
+    expect(failure.message).toMatch(expected)
+    expect(failure.exitCode).toBe(2)
   })
 
   test("a topology written after removing a datacenter's last node can be read back", async () => {
@@ -149,8 +155,11 @@ describe('plan', () => {
   })
 
   test('a node added without a rack gets the same default rack as in a topology file', async () => {
-    for (const place of ['n9:dc1', 'n9:dc1:', 'n9:dc1::2']) {
-      const { nodes } = v.parse(Change, JSON.parse(await plan('change', '--json', '--add', place)))
+    for (const nodeSpec of ['n9:dc1', 'n9:dc1:', 'n9:dc1::2']) {
+      const { nodes } = v.parse(
+        Change,
+        JSON.parse(await plan('change', '--json', '--add', nodeSpec)),
+      )
       expect(nodes).toContainEqual(expect.objectContaining({ name: 'n9', rack: 'rack1' }))
     }
   })
@@ -160,10 +169,10 @@ describe('plan', () => {
     const nodes = [name, 'c'].map((each, i) => ({ name: each, tokens: [`${i}`] }))
     const topology = { strategy: 'SimpleStrategy', replication: 1, nodes }
     await writeFile(join(folder, 'unseen.json'), JSON.stringify(topology))
-    for (const more of [[], ['--json']]) {
+    for (const flags of [[], ['--json']]) {
       const change = ['change', '--topology', 'unseen.json', '--remove', name]
-      expect(await runCli('plan', ...change, ...more)).toContain(
-        more.length === 0 ? 'u200db' : name,
+      expect(await runCli('plan', ...change, ...flags)).toContain(
+        flags.length === 0 ? 'u200db' : name,
       )
     }
   })
@@ -175,9 +184,9 @@ describe('plan', () => {
 
   test('an invalid topology file lists all its problems, and a missing one is named', async () => {
     await writeFile(join(folder, 'bad.json'), '{ "strategy": "X", "nodes": [], "more": 1 }')
-    const failed = await runExpectingFailure('plan', 'replicas', '--topology', 'bad.json')
-    expect(failed).toMatchObject({ exitCode: 2 })
-    expect(failed.message.split('\n')).toHaveLength(4)
+    const failure = await runExpectingFailure('plan', 'replicas', '--topology', 'bad.json')
+    expect(failure).toMatchObject({ exitCode: 2 })
+    expect(failure.message.split('\n')).toHaveLength(4)
     expect(
       (await runExpectingFailure('plan', 'replicas', '--topology', 'no.json')).message,
     ).toContain('no.json')
@@ -198,7 +207,7 @@ describe('plan', () => {
 })
 
 test('a plan does not depend on how the topology path is spelled', async () => {
-  const planned = (path: string): Promise<string> =>
+  const planWithPath = (path: string): Promise<string> =>
     runCli('plan', 'change', '--topology', path, '--add', 'n7:dc2:r1', '--rf', 'dc2=1', '--json')
-  expect(await planned('./ring.json')).toBe(await planned('ring.json'))
+  expect(await planWithPath('./ring.json')).toBe(await planWithPath('ring.json'))
 })

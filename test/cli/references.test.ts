@@ -30,9 +30,9 @@ describe.each([
 })
 
 test('the references name every command and every flag that the CLI accepts', () => {
-  const world = new FakeContext()
-  const program = buildProgram(world)
-  addSimulations(program, world)
+  const context = new FakeContext()
+  const program = buildProgram(context)
+  addSimulations(program, context)
   const pages = read('docs/cli.md') + read('docs/settings.md')
   const findMissing = (command: Command, name: string): string[] => {
     if (FOREIGN_COMMANDS.has(name.replace('murmur ', ''))) return []

@@ -56,11 +56,11 @@ class RecordedAgent {
         const eventLines = this.output
           .split('\n')
           .filter((line) => line.includes(`"event":"${event}"`))
-        const named = (node: string): boolean =>
+        const isLoggedFor = (node: string): boolean =>
           eventLines.some((line) => line.includes(`"node":"${node}"`))
-        return eventLines.length > 0 && nodes.every(named)
+        return eventLines.length > 0 && nodes.every(isLoggedFor)
       },
-      `${this.name} says ${event} of ${nodes.join(', ')}`,
+      `${this.name} logs ${event} for ${nodes.join(', ')}`,
     )
   }
 }
@@ -69,10 +69,10 @@ let cluster: LiveCluster
 const agents: RecordedAgent[] = []
 
 function start(name: string, port: number, seed: number): RecordedAgent {
-  const place = ['--name', name, '--bind', `127.0.0.1:${port}`, '--seeds', `127.0.0.1:${seed}`]
+  const addresses = ['--name', name, '--bind', `127.0.0.1:${port}`, '--seeds', `127.0.0.1:${seed}`]
   const files = ['--data-dir', name, '--record', `${name}.rec`]
   const rest = ['--api', 'off', '--log-format', 'json']
-  return new RecordedAgent(name, cluster.start('agent', ...place, ...files, ...rest))
+  return new RecordedAgent(name, cluster.start('agent', ...addresses, ...files, ...rest))
 }
 
 beforeAll(async () => {
@@ -103,20 +103,20 @@ test('a time without a zone is parsed as local time, even if it is only a date',
 
 describe('recorded agents', () => {
   test('form a cluster, detect a killed node and exit cleanly', async () => {
-    await Promise.all(agents.map((one) => one.waitForEvent('member.up', ALL_NODES)))
+    await Promise.all(agents.map((agent) => agent.waitForEvent('member.up', ALL_NODES)))
     const n3 = assertDefined(agents[2], 'n3')
     // This event fires once the view has been stable for a while, so steps have been recorded by
     // then.
     await n3.waitForEvent('view.changed', [])
     n3.process.kill('SIGKILL')
     const others = agents.filter(({ name }) => name !== 'n3')
-    await Promise.all(others.map((one) => one.waitForEvent('member.down', ['n3'])))
+    await Promise.all(others.map((agent) => agent.waitForEvent('member.down', ['n3'])))
     for (const { process } of others) process.kill('SIGTERM')
-    const ends = await awaitWithTimeout(
-      Promise.all(others.map((one) => one.ended)),
-      'the end of all',
+    const results = await awaitWithTimeout(
+      Promise.all(others.map((agent) => agent.ended)),
+      'the exit of all survivors',
     )
-    expect(ends.map(({ code }) => code)).toEqual(SURVIVORS.map(() => 0))
+    expect(results.map(({ code }) => code)).toEqual(SURVIVORS.map(() => 0))
   })
 
   test.each(SURVIVORS)('%s replays to its recorded hash', async (name) => {
@@ -158,41 +158,71 @@ describe('recorded agents', () => {
 })
 
 describe('replay errors', () => {
-  const put = (name: string, bytes: Uint8Array | string): void =>
+  const writeInCluster = (name: string, bytes: Uint8Array | string): void =>
     writeFileSync(join(cluster.folder, name), bytes)
 
   test.each([
-    ['of a missing file', ['no.rec'], 1, 'cannot read no.rec: '],
-    ['of an empty file', ['empty.rec'], 1, 'empty.rec is empty.'],
-    ['of a foreign file', ['letter.rec'], 1, 'letter.rec is not an agent recording.'],
-    ['without a file', [], 2, "missing required argument 'FILE'"],
-    ['until an invalid time', ['n1.rec', '--until', 'noon'], 2, '+SECONDS or a time'],
-    [
-      'until a time before the recording',
-      ['n1.rec', '--until', '2001-01-01'],
-      1,
-      'the file begins at ',
-    ],
-    [
-      'with both --until and --until-event',
-      ['n1.rec', '--until', '+1', '--until-event', 'x'],
-      2,
-      '--until and --until-event',
-    ],
-    ['until an event that never occurred', ['n1.rec', '--until-event', 'x'], 1, 'no x event'],
-  ])('a replay %s fails with a one-line error', async (_, args, exitCode, sentence) => {
-    put('empty.rec', '')
-    put('letter.rec', 'Dear Sir or Madam')
+    {
+      scenario: 'of a missing file',
+      args: ['no.rec'],
+      exitCode: 1,
+      expectedText: 'cannot read no.rec: ',
+    },
+    {
+      scenario: 'of an empty file',
+      args: ['empty.rec'],
+      exitCode: 1,
+      expectedText: 'empty.rec is empty.',
+    },
+    {
+      scenario: 'of a foreign file',
+      args: ['letter.rec'],
+      exitCode: 1,
+      expectedText: 'letter.rec is not an agent recording.',
+    },
+    {
+      scenario: 'without a file',
+      args: [],
+      exitCode: 2,
+      expectedText: "missing required argument 'FILE'",
+    },
+    {
+      scenario: 'until an invalid time',
+      args: ['n1.rec', '--until', 'noon'],
+      exitCode: 2,
+      expectedText: '+SECONDS or a time',
+    },
+    {
+      scenario: 'until a time before the recording',
+      args: ['n1.rec', '--until', '2001-01-01'],
+      exitCode: 1,
+      expectedText: 'the file begins at ',
+    },
+    {
+      scenario: 'with both --until and --until-event',
+      args: ['n1.rec', '--until', '+1', '--until-event', 'x'],
+      exitCode: 2,
+      expectedText: '--until and --until-event',
+    },
+    {
+      scenario: 'until an event that never occurred',
+      args: ['n1.rec', '--until-event', 'x'],
+      exitCode: 1,
+      expectedText: 'no x event',
+    },
+  ])('a replay $scenario fails with a one-line error', async ({ args, exitCode, expectedText }) => {
+    writeInCluster('empty.rec', '')
+    writeInCluster('letter.rec', 'Dear Sir or Madam')
     const { code, err } = await replay(...args)
-    expect({ code, err }).toEqual({ code: exitCode, err: expect.stringContaining(sentence) })
+    expect({ code, err }).toEqual({ code: exitCode, err: expect.stringContaining(expectedText) })
     expect(err.trim().split('\n')).toHaveLength(1)
   })
 
   test('a corrupt recording is replayed up to its last intact step', async () => {
     const bytes = readFileSync(join(cluster.folder, 'n2.rec'))
-    const place = bytes.length - 2000
-    bytes[place] = (bytes[place] ?? 0) ^ 0xff
-    put('damaged.rec', bytes)
+    const offset = bytes.length - 2000
+    bytes[offset] = (bytes[offset] ?? 0) ^ 0xff
+    writeInCluster('damaged.rec', bytes)
     const { code, out, err } = await replay('damaged.rec')
     expect(code).toBe(1)
     expect(out).toContain('The file is corrupt after this step')

@@ -15,12 +15,25 @@ import { makeHostId, nodeStatus } from './fake-context.js'
 
 type RingNode = RingResponse['nodes'][number]
 
-function createRingAnswer(
+function createRingResponse(
   nodes: readonly RingNode[],
   overrides: Partial<RingResponse> = {},
 ): RingResponse {
-  const none = { clusterId: null, epoch: null, digest: null, keyspace: null, replication: null }
-  return { cluster: 'demo', ...none, waitingFor: [], nodes: [...nodes], clashes: [], ...overrides }
+  const emptyFields = {
+    clusterId: null,
+    epoch: null,
+    digest: null,
+    keyspace: null,
+    replication: null,
+  }
+  return {
+    cluster: 'demo',
+    ...emptyFields,
+    waitingFor: [],
+    nodes: [...nodes],
+    clashes: [],
+    ...overrides,
+  }
 }
 
 function node(number: number, tokens: string[], overrides: object = {}): RingNode {
@@ -37,7 +50,7 @@ const HEADER_ROW = formatRow('Address', 'Rack', 'Status', 'State', 'Load', 'Owns
 
 describe('ring', () => {
   test('prints the last token, then one row per token in order, then the warning', () => {
-    const ring = createRingAnswer([
+    const ring = createRingResponse([
       node(1, ['-5', '12'], { owns: 0.25, load: 103546.88 }),
       node(2, ['3'], { owns: 0.75, liveness: 'down', state: 'leaving' }),
     ])
@@ -60,7 +73,7 @@ describe('ring', () => {
 
   test('prints one table per datacenter, ? for suspects, and no warning for single tokens', () => {
     const lines = formatRing(
-      createRingAnswer([
+      createRingResponse([
         node(1, ['9223372036854775807'], { dc: 'dc10' }),
         node(2, ['-9223372036854775808'], { dc: 'dc2', liveness: 'suspect' }),
         node(3, ['0'], { dc: 'dc2', state: 'joining' }),
@@ -78,7 +91,7 @@ describe('ring', () => {
   })
 
   test('can print names, and ends with the keyspace, pending nodes and token conflicts', () => {
-    const ring = createRingAnswer([node(1, ['1']), node(2, [])], {
+    const ring = createRingResponse([node(1, ['1']), node(2, [])], {
       keyspace: 'ks',
       replication: 'SimpleStrategy {2}',
       waitingFor: [{ name: 'n2', hostId: makeHostId('2'), for: 'its tokens' }],
@@ -95,13 +108,13 @@ describe('ring', () => {
   })
 
   test('prints the epoch once the ring has one', () => {
-    expect(formatRing(createRingAnswer([node(1, ['1'])], { epoch: 7 })).at(-1)).toBe(
+    expect(formatRing(createRingResponse([node(1, ['1'])], { epoch: 7 })).at(-1)).toBe(
       'Cluster demo: 1 tokens of 1 nodes, epoch 7',
     )
   })
 
   test('prints no table for an empty ring', () => {
-    expect(formatRing(createRingAnswer([]))).toEqual([
+    expect(formatRing(createRingResponse([]))).toEqual([
       '',
       'Cluster demo: 0 tokens of 0 nodes, provisional until the ring is bootstrapped',
     ])
@@ -109,17 +122,19 @@ describe('ring', () => {
 
   test('--draw prints one row per node, sorted by name, at terminal width', () => {
     const down = { ...node(10, ['9223372036854775807']), liveness: 'down', owns: 0.5 } as const
-    expect(drawRingStrip(createRingAnswer([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual([
-      'n2  │█████████         │  50.0%',
-      'n10 │         █████████│  50.0% down',
-      '     -2^63         2^63',
-    ])
+    expect(drawRingStrip(createRingResponse([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual(
+      [
+        'n2  │█████████         │  50.0%',
+        'n10 │         █████████│  50.0% down',
+        '     -2^63         2^63',
+      ],
+    )
   })
 
   test('fits 80 columns without truncating tokens', () => {
     const tokens = ['-9223372036854775807', '9223372036854775807']
     const wide = { ...node(1, tokens), address: '192.168.100.100:7946', load: 103547, owns: 1 }
-    const lines = formatRing(createRingAnswer([wide]), false, 80)
+    const lines = formatRing(createRingResponse([wide]), false, 80)
     expect(lines.filter((line) => line.length > 80)).toEqual([])
     expect(lines.flatMap((line) => /-?\d{19}$/.exec(line) ?? [])).toEqual(tokens)
   })
@@ -128,7 +143,7 @@ describe('ring', () => {
 test('endpoints prints one row per replica, and a note on the replication used', () => {
   const one = nodeStatus(1)
   const two = nodeStatus(12, { liveness: 'down', dc: 'dc2', state: 'moving' })
-  const answer = {
+  const response = {
     keyspace: 'ks',
     replication: 'SimpleStrategy {2}',
     replicationFrom: 'default',
@@ -136,18 +151,18 @@ test('endpoints prints one row per replica, and a note on the replication used',
     waitingFor: [{ name: 'n3', hostId: makeHostId('3'), for: 'its tokens' }],
     endpoints: [{ ...one }, { ...two }],
   }
-  expect(formatEndpoints(answer)).toEqual([
+  expect(formatEndpoints(response)).toEqual([
     '127.0.0.1:7946  UN  n1   dc1  rack1',
     '127.0.0.1:7957  DM  n12  dc2  rack1',
   ])
-  expect(formatEndpointsNote(answer)).toBe(
+  expect(formatEndpointsNote(response)).toBe(
     'ks: SimpleStrategy {2} (default; change it with --replication); token 42; ' +
       'waiting for the tokens of n3',
   )
 })
 
 test('describering prints one row per range with its replicas, by address or name', () => {
-  const answer = {
+  const response = {
     keyspace: 'ks',
     replication: 'SimpleStrategy {2}',
     replicationFrom: 'record',
@@ -159,12 +174,12 @@ test('describering prints one row per range with its replicas, by address or nam
       { range: ['-5', '12'] as [string, string], replicas: [makeHostId('2'), makeHostId('1')] },
     ],
   }
-  expect(formatRanges(answer)).toEqual([
+  expect(formatRanges(response)).toEqual([
     'After  Up to  Replicas',
     '12     -5     127.0.0.1:7946 127.0.0.1:7947',
     '-5     12     127.0.0.1:7947 127.0.0.1:7946',
     '',
     'Keyspace ks: SimpleStrategy {2}, 2 ranges, epoch 7',
   ])
-  expect(formatRanges(answer, true)[2]).toBe('-5     12     n2 n1')
+  expect(formatRanges(response, true)[2]).toBe('-5     12     n2 n1')
 })

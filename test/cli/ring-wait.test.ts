@@ -59,13 +59,13 @@ function createClusterResponse({
   return { cluster: 'demo', clusterId: 'c', why: [`epoch ${epoch}`], ...numbers, ...lists }
 }
 
-/** @param isOld whether to omit `decided`, as older agents do */
-function createRecordEvent(poll: PollState, isOld: boolean) {
+/** @param isOldAgent whether to omit `decided`, as older agents do */
+function createRecordEvent(poll: PollState, isOldAgent: boolean) {
   const decided = Object.entries(poll.decided ?? {}).map(([id, outcome]) => {
-    return { id, outcome, why: outcome === 'done' ? null : 'it is so' }
+    return { id, outcome, why: outcome === 'done' ? null : 'some reason' }
   })
   const record = { epoch: poll.epoch, digest: 'd', why: [`epoch ${poll.epoch}`], members: [] }
-  return { ...record, moves: listMoves(poll), ...(!isOld && { decided }) }
+  return { ...record, moves: listMoves(poll), ...(!isOldAgent && { decided }) }
 }
 
 interface StubOptions {
@@ -73,7 +73,7 @@ interface StubOptions {
   /** IDs of the change requests. Undefined simulates an older agent that returns none. */
   readonly ids?: readonly string[] | undefined
   /** If true, the agent stops responding after the last poll. Otherwise the last state repeats. */
-  readonly ends?: boolean
+  readonly exitsAfterLastPoll?: boolean
   readonly until?: 'done'
 }
 
@@ -82,10 +82,10 @@ interface StubOptions {
  * the change.
  */
 async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
-  const { change = { kind: 'leave', node: 'n1' }, ends = false } = options
+  const { change = { kind: 'leave', node: 'n1' }, exitsAfterLastPoll = false } = options
   const ids = 'ids' in options ? options.ids : ['a']
-  const world = new FakeContext()
-  let seen = 0
+  const context = new FakeContext()
+  let pollCount = 0
   let text = ''
   await withServer(
     (request, response) => {
@@ -109,9 +109,10 @@ async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
           )
         return
       }
-      if (url === '/v1/moves') seen++
-      const poll = polls[Math.min(seen, polls.length - 1)] ?? { epoch: 0 }
-      if (poll.unresponsive || (ends && seen >= polls.length)) request.socket.destroy()
+      if (url === '/v1/moves') pollCount++
+      const poll = polls[Math.min(pollCount, polls.length - 1)] ?? { epoch: 0 }
+      if (poll.unresponsive || (exitsAfterLastPoll && pollCount >= polls.length))
+        request.socket.destroy()
       else
         sendJson(
           response,
@@ -122,14 +123,14 @@ async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
       const [first = { epoch: 0 }] = polls
       const changes = new ChangeTracker(createMovesResponse(first))
       changes.add(change, ids)
-      const waiting = waitForRing(`http://${address}`, changes, world, {
+      const waiting = waitForRing(`http://${address}`, changes, context, {
         pollIntervalMs: 1,
         until: options.until ?? 'settled',
       })
       text = await waiting.then(({ why }) => why.join(), String)
     },
   )
-  return { text, said: world.err.text }
+  return { text, stderr: context.err.text }
 }
 
 const SUCCESSFUL_LEAVE: readonly PollState[] = [
@@ -146,7 +147,7 @@ const SUCCESSFUL_LEAVE: readonly PollState[] = [
 test('--wait returns once the change is complete and all nodes have the new record', async () => {
   expect(await waitFor(SUCCESSFUL_LEAVE)).toEqual({
     text: 'epoch 7',
-    said:
+    stderr:
       'decommission n1 (a): waits for its turn\n' +
       'decommission n1: streaming to the new replicas, n2 at 5\n' +
       'decommission n1: switching reads to the new replicas, n2 at 6\n' +
@@ -188,7 +189,7 @@ test.each<[string, RegExp, readonly PollState[]]>([
   ],
   [
     'rejected because another change came first',
-    /refused: it is so \(epoch 5\)/,
+    /refused: some reason \(epoch 5\)/,
     [
       { epoch: 4 },
       { epoch: 4, intents: { a: 7 } },
@@ -212,23 +213,25 @@ test.each<[string, RegExp, readonly PollState[]]>([
 })
 
 test('--wait follows a change that the agent resubmits under a new ID', async () => {
-  const again: PollState[] = [
+  const resubmitted: PollState[] = [
     ...SUCCESSFUL_LEAVE.slice(0, 5),
     { epoch: 6, intents: { b: 7 } },
     { epoch: 7, moves: { b: 'read-new' }, decided: { b: 'done' } },
     { epoch: 8 },
   ]
-  expect(await waitFor(again)).toMatchObject({ text: 'epoch 8' })
+  expect(await waitFor(resubmitted)).toMatchObject({ text: 'epoch 8' })
 })
 
 test('--wait follows an identical change from another requester that superseded its own', async () => {
-  const theirs: PollState[] = [
+  const superseded: PollState[] = [
     { epoch: 4 },
     { epoch: 4, intents: { a: 7 } },
     { epoch: 5, moves: { b: 'prepare' }, decided: { b: 'done', a: 'void' } },
     { epoch: 6 },
   ]
-  expect((await waitFor(theirs)).text).toMatch('The change was not applied: leave n1: cancelled')
+  expect((await waitFor(superseded)).text).toMatch(
+    'The change was not applied: leave n1: cancelled',
+  )
 })
 
 test.each<[string, RegExp, readonly PollState[]]>([
@@ -254,38 +257,38 @@ test.each<[string, RegExp, readonly PollState[]]>([
 
 test('--wait succeeds if the agent exits after the record that removes its node', async () => {
   const polls = SUCCESSFUL_LEAVE.slice(0, 7)
-  expect(await waitFor(polls, { ends: true })).toMatchObject({ text: 'epoch 7' })
+  expect(await waitFor(polls, { exitsAfterLastPoll: true })).toMatchObject({ text: 'epoch 7' })
 })
 
 test.each([
-  ['before the change is decided', 2],
-  ['while its ranges are streaming', 5],
-  ['while reads switch to the new replicas', 6],
-])('--wait fails if the agent exits %s', async (_, seen) => {
-  const { text } = await waitFor(SUCCESSFUL_LEAVE.slice(0, seen), { ends: true })
+  { when: 'before the change is decided', pollCount: 2 },
+  { when: 'while its ranges are streaming', pollCount: 5 },
+  { when: 'while reads switch to the new replicas', pollCount: 6 },
+])('--wait fails if the agent exits $when', async ({ pollCount }) => {
+  const { text } = await waitFor(SUCCESSFUL_LEAVE.slice(0, pollCount), { exitsAfterLastPoll: true })
   expect(text).toMatch(/^CommandFailure: Cannot reach an agent at/)
 })
 
 /** Runs `cluster found --wait` against an agent that bootstraps after the given number of polls. */
 async function runBootstrapWait(polls: number) {
-  const world = new FakeContext()
-  let seen = 0
+  const context = new FakeContext()
+  let pollCount = 0
   await withServer(
     (request, response) => {
       if (request.url === '/v1/changes') return sendJson(response, { accepted: true, ids: [] }, 202)
-      const poll = { epoch: seen < polls ? null : 1, agreed: seen >= polls }
-      if (request.url === '/v1/cluster') seen++
+      const poll = { epoch: pollCount < polls ? null : 1, agreed: pollCount >= polls }
+      if (request.url === '/v1/cluster') pollCount++
       sendJson(
         response,
         request.url === '/v1/moves' ? createMovesResponse(poll) : createClusterResponse(poll),
       )
     },
     async (api) => {
-      const code = await runCli(['cluster', 'found', '--wait', '--api', api], world)
-      expect([code, world.err.text]).toEqual([0, ''])
+      const code = await runCli(['cluster', 'found', '--wait', '--api', api], context)
+      expect([code, context.err.text]).toEqual([0, ''])
     },
   )
-  return world.out.text
+  return context.out.text
 }
 
 test('`cluster found --wait` returns once the ring is bootstrapped', async () => {
@@ -293,9 +296,9 @@ test('`cluster found --wait` returns once the ring is bootstrapped', async () =>
 })
 
 test('--wait cannot be combined with --dry-run', async () => {
-  const world = new FakeContext()
-  expect(await runCli(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], world)).toBe(2)
-  expect(world.err.text).toMatch(/'--wait' cannot be used with option '--dry-run'/)
+  const context = new FakeContext()
+  expect(await runCli(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], context)).toBe(2)
+  expect(context.err.text).toMatch(/'--wait' cannot be used with option '--dry-run'/)
 })
 
 test('waiting until done needs all nodes to apply the change, but ignores other pending changes', async () => {
@@ -306,6 +309,6 @@ test('waiting until done needs all nodes to apply the change, but ignores other 
     { epoch: 5, intents, agreed: false },
     { epoch: 5, intents },
   ]
-  const { text, said } = await waitFor(polls, { until: 'done', ends: true })
-  expect([text, said]).toEqual(['epoch 5', expect.stringMatching(/apply the new epoch\.\n$/)])
+  const { text, stderr } = await waitFor(polls, { until: 'done', exitsAfterLastPoll: true })
+  expect([text, stderr]).toEqual(['epoch 5', expect.stringMatching(/apply the new epoch\.\n$/)])
 })

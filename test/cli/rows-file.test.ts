@@ -26,94 +26,122 @@ async function parseFile(
   content: string | Uint8Array,
   options: FileOptions = {},
 ): Promise<ParsedFile> {
-  const world = new FakeContext()
-  world.cwd = folder
-  if (name === '-') world.input = Readable.from([Buffer.from(content)])
+  const context = new FakeContext()
+  context.cwd = folder
+  if (name === '-') context.input = Readable.from([Buffer.from(content)])
   else writeFileSync(join(folder, name), content)
-  const { rows, size, notices } = await openRowsFile(name, options, world)
-  const all: [string, string][] = []
-  for await (const some of rows) for (const { key, value } of some) all.push([key, value])
-  return { rows: all, size, notices }
+  const { rows, size, notices } = await openRowsFile(name, options, context)
+  const pairs: [string, string][] = []
+  for await (const batch of rows) for (const { key, value } of batch) pairs.push([key, value])
+  return { rows: pairs, size, notices }
 }
 
 const utf16be = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()
 
-const fruit = [
+const FRUIT_ROWS = [
   ['apple', '0.80'],
   ['grüne Birne', '1.20'],
 ]
 
 describe('import file formats', () => {
-  test.each<[string, string, string | Uint8Array, FileOptions?]>([
-    ['plain', 'a.csv', 'apple,0.80\ngrüne Birne,1.20\n'],
-    ['a byte-order mark', 'a.csv', '\uFEFFapple,0.80\r\ngrüne Birne,1.20\r\n'],
-    ['a byte-order mark and quotes', 'a.csv', '\uFEFF"apple","0.80"\r\n"grüne Birne","1.20"'],
-    ['UTF-16, as "Unicode text"', 'a.csv', utf16be('apple\t0.80\ngrüne Birne\t1.20')],
-    [
-      'UTF-16 without a byte-order mark',
-      'a.csv',
-      Buffer.from('apple,0.80\ngrüne Birne,1.20', 'utf16le'),
-    ],
-    [
-      'UTF-8, to which PowerShell added a line',
-      'a.csv',
-      Buffer.concat([Buffer.from('apple,0.80\n'), Buffer.from('grüne Birne,1.20\r\n', 'utf16le')]),
-    ],
-    ['CR alone', 'a.csv', 'apple,0.80\rgrüne Birne,1.20\r'],
-    ['a semicolon', 'a.csv', 'apple;0.80\ngrüne Birne;1.20\n'],
-    ['a tab', 'a.tsv', 'apple\t0.80\ngrüne Birne\t1.20\n'],
-    ['a tab in a .csv', 'a.csv', 'apple\t0.80\ngrüne Birne\t1.20\n'],
-    ['empty rows of a spreadsheet', 'a.csv', ',\napple,0.80\n,,\n\ngrüne Birne,1.20\n,\n'],
-    ['empty columns of a spreadsheet', 'a.csv', 'apple,0.80,,\ngrüne Birne,1.20,,\n'],
-    ['a line of blanks', 'a.csv', 'apple,0.80\n   \ngrüne Birne,1.20\n'],
-    ['a line for Excel', 'a.csv', 'sep=|\napple|0.80\ngrüne Birne|1.20\n'],
-    ['any delimiter', 'a.txt', 'apple|0.80\ngrüne Birne|1.20\n', { delimiter: '|' }],
-    [
-      'another encoding',
-      'a.csv',
-      Buffer.from('apple,0.80\ngrüne Birne,1.20\n', 'latin1'),
-      { encoding: 'windows-1252' },
-    ],
-    [
-      'the name of a column with a letter that Latin-1 lacks',
-      'a.csv',
-      Buffer.from('name,\x80\napple,0.80\ngrüne Birne,1.20\n', 'latin1'),
-      { encoding: 'windows-1252', columns: 'name,€' },
-    ],
-    [
-      'more columns and a header',
-      'a.csv',
-      'name,colour,price\napple,red,0.80\ngrüne Birne,"a, b",1.20\n',
-      { columns: 'name,price' },
-    ],
-    [
-      'a title above the header',
-      'a.csv',
-      'Prices of March\n\nprice,name\n0.80,apple\n1.20,grüne Birne\n',
-      { columns: 'name,price' },
-    ],
-    [
-      'columns by number',
-      'a.csv',
-      'name,colour,price\napple,red,0.80\ngrüne Birne,green,1.20\n',
-      { columns: '1,3', header: true },
-    ],
-    [
-      'columns in another order, beside empty ones',
-      'a.csv',
-      '0.80,apple,,\n1.20,grüne Birne,,\n',
-      { columns: '2,1' },
-    ],
-    [
-      'a first column without a name, as pandas writes it',
-      'a.csv',
-      ',price\napple,0.80\ngrüne Birne,1.20\n',
-      { header: true },
-    ],
-    ['standard input', '-', 'apple,0.80\ngrüne Birne,1.20\n'],
-  ])('parses the same rows from: %s', async (_, name, content, options = {}) => {
+  test.each<{ format: string; name: string; content: string | Uint8Array; options?: FileOptions }>([
+    { format: 'plain', name: 'a.csv', content: 'apple,0.80\ngrüne Birne,1.20\n' },
+    {
+      format: 'a byte-order mark',
+      name: 'a.csv',
+      content: '\uFEFFapple,0.80\r\ngrüne Birne,1.20\r\n',
+    },
+    {
+      format: 'a byte-order mark and quotes',
+      name: 'a.csv',
+      content: '\uFEFF"apple","0.80"\r\n"grüne Birne","1.20"',
+    },
+    {
+      format: 'UTF-16, as "Unicode text"',
+      name: 'a.csv',
+      content: utf16be('apple\t0.80\ngrüne Birne\t1.20'),
+    },
+    {
+      format: 'UTF-16 without a byte-order mark',
+      name: 'a.csv',
+      content: Buffer.from('apple,0.80\ngrüne Birne,1.20', 'utf16le'),
+    },
+    {
+      format: 'UTF-8, to which PowerShell added a line',
+      name: 'a.csv',
+      content: Buffer.concat([
+        Buffer.from('apple,0.80\n'),
+        Buffer.from('grüne Birne,1.20\r\n', 'utf16le'),
+      ]),
+    },
+    { format: 'CR alone', name: 'a.csv', content: 'apple,0.80\rgrüne Birne,1.20\r' },
+    { format: 'a semicolon', name: 'a.csv', content: 'apple;0.80\ngrüne Birne;1.20\n' },
+    { format: 'a tab', name: 'a.tsv', content: 'apple\t0.80\ngrüne Birne\t1.20\n' },
+    { format: 'a tab in a .csv', name: 'a.csv', content: 'apple\t0.80\ngrüne Birne\t1.20\n' },
+    {
+      format: 'empty rows of a spreadsheet',
+      name: 'a.csv',
+      content: ',\napple,0.80\n,,\n\ngrüne Birne,1.20\n,\n',
+    },
+    {
+      format: 'empty columns of a spreadsheet',
+      name: 'a.csv',
+      content: 'apple,0.80,,\ngrüne Birne,1.20,,\n',
+    },
+    { format: 'a line of blanks', name: 'a.csv', content: 'apple,0.80\n   \ngrüne Birne,1.20\n' },
+    { format: 'a line for Excel', name: 'a.csv', content: 'sep=|\napple|0.80\ngrüne Birne|1.20\n' },
+    {
+      format: 'any delimiter',
+      name: 'a.txt',
+      content: 'apple|0.80\ngrüne Birne|1.20\n',
+      options: { delimiter: '|' },
+    },
+    {
+      format: 'another encoding',
+      name: 'a.csv',
+      content: Buffer.from('apple,0.80\ngrüne Birne,1.20\n', 'latin1'),
+      options: { encoding: 'windows-1252' },
+    },
+    {
+      format: 'the name of a column with a letter that Latin-1 lacks',
+      name: 'a.csv',
+      content: Buffer.from('name,\x80\napple,0.80\ngrüne Birne,1.20\n', 'latin1'),
+      options: { encoding: 'windows-1252', columns: 'name,€' },
+    },
+    {
+      format: 'more columns and a header',
+      name: 'a.csv',
+      content: 'name,colour,price\napple,red,0.80\ngrüne Birne,"a, b",1.20\n',
+      options: { columns: 'name,price' },
+    },
+    {
+      format: 'a title above the header',
+      name: 'a.csv',
+      content: 'Prices of March\n\nprice,name\n0.80,apple\n1.20,grüne Birne\n',
+      options: { columns: 'name,price' },
+    },
+    {
+      format: 'columns by number',
+      name: 'a.csv',
+      content: 'name,colour,price\napple,red,0.80\ngrüne Birne,green,1.20\n',
+      options: { columns: '1,3', header: true },
+    },
+    {
+      format: 'columns in another order, beside empty ones',
+      name: 'a.csv',
+      content: '0.80,apple,,\n1.20,grüne Birne,,\n',
+      options: { columns: '2,1' },
+    },
+    {
+      format: 'a first column without a name, as pandas writes it',
+      name: 'a.csv',
+      content: ',price\napple,0.80\ngrüne Birne,1.20\n',
+      options: { header: true },
+    },
+    { format: 'standard input', name: '-', content: 'apple,0.80\ngrüne Birne,1.20\n' },
+  ])('parses the same rows from: $format', async ({ name, content, options = {} }) => {
     const { rows, notices } = await parseFile(name, content, options)
-    expect(rows).toEqual(fruit)
+    expect(rows).toEqual(FRUIT_ROWS)
     expect(notices).toEqual([])
   })
 })
@@ -148,7 +176,7 @@ describe('a value in an import file', () => {
 })
 
 /** The rows that each database export below encodes. */
-const exported = [
+const EXPORTED_ROWS = [
   ['1', 'plain'],
   ['2', 'a 3" pipe'],
   ['3', 'C:\\temp, "new"'],
@@ -157,45 +185,48 @@ const exported = [
 ]
 
 describe('database exports', () => {
-  test.each<[string, string, string, FileOptions?]>([
-    [
-      'Cassandra, COPY TO',
-      'notes.csv',
-      '1,plain\r\n2,a 3\\" pipe\r\n3,"C:\\\\temp, \\"new\\""\r\n4,two\\nlines\\tand a tab\r\n5,\r\n',
-    ],
-    [
-      'Cassandra, all in quotes',
-      'notes.csv',
-      '"1","plain"\n"2","a 3\\" pipe"\n"3","C:\\\\temp, \\"new\\""\n"4","two\nlines\tand a tab"\n"5",""\n',
-    ],
-    [
-      'PostgreSQL, COPY as text',
-      'notes.tsv',
-      '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\nlines\\tand a tab\n5\t\\N\n',
-    ],
-    [
-      'PostgreSQL, as CSV',
-      'notes.csv',
-      '1,plain\n2,"a 3"" pipe"\n3,"C:\\temp, ""new"""\n4,"two\nlines\tand a tab"\n5,\n',
-      { escapes: false },
-    ],
-    [
-      'MySQL, INTO OUTFILE and mysqldump --tab',
-      'notes.txt',
-      '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\\nlines\\\tand a tab\n5\t\\N\n',
-      { delimiter: 'tab' },
-    ],
-    [
-      'MySQL, --batch',
-      'notes.tsv',
-      '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\nlines\\tand a tab\n5\t\n',
-      { escapes: true },
-    ],
-  ])('are parsed to the original values: %s', async (_, name, content, options = {}) => {
+  test.each<{ exporter: string; name: string; content: string; options?: FileOptions }>([
+    {
+      exporter: 'Cassandra, COPY TO',
+      name: 'notes.csv',
+      content:
+        '1,plain\r\n2,a 3\\" pipe\r\n3,"C:\\\\temp, \\"new\\""\r\n4,two\\nlines\\tand a tab\r\n5,\r\n',
+    },
+    {
+      exporter: 'Cassandra, all in quotes',
+      name: 'notes.csv',
+      content:
+        '"1","plain"\n"2","a 3\\" pipe"\n"3","C:\\\\temp, \\"new\\""\n"4","two\nlines\tand a tab"\n"5",""\n',
+    },
+    {
+      exporter: 'PostgreSQL, COPY as text',
+      name: 'notes.tsv',
+      content: '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\nlines\\tand a tab\n5\t\\N\n',
+    },
+    {
+      exporter: 'PostgreSQL, as CSV',
+      name: 'notes.csv',
+      content: '1,plain\n2,"a 3"" pipe"\n3,"C:\\temp, ""new"""\n4,"two\nlines\tand a tab"\n5,\n',
+      options: { escapes: false },
+    },
+    {
+      exporter: 'MySQL, INTO OUTFILE and mysqldump --tab',
+      name: 'notes.txt',
+      content:
+        '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\\nlines\\\tand a tab\n5\t\\N\n',
+      options: { delimiter: 'tab' },
+    },
+    {
+      exporter: 'MySQL, --batch',
+      name: 'notes.tsv',
+      content: '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\nlines\\tand a tab\n5\t\n',
+      options: { escapes: true },
+    },
+  ])('are parsed to the original values: $exporter', async ({ name, content, options = {} }) => {
     const { rows, notices } = await parseFile(name, content, options)
-    expect(rows).toEqual(exported)
-    const guess = expect.stringContaining('--no-escapes')
-    expect(notices).toEqual(options.escapes === undefined ? [guess] : [])
+    expect(rows).toEqual(EXPORTED_ROWS)
+    const escapesNotice = expect.stringContaining('--no-escapes')
+    expect(notices).toEqual(options.escapes === undefined ? [escapesNotice] : [])
   })
 
   test('are unescaped even if only the end of a long file reveals the escaping', async () => {
@@ -257,22 +288,42 @@ describe('a word list', () => {
 })
 
 describe('ambiguous import files', () => {
-  test.each<[string, string, string, FileOptions]>([
-    ['a header', 'name,price\napple,1\n', '--header', { header: false }],
-    ['more columns than two', 'apple,5,1\npear,,2\n', '--columns', { columns: '1,2' }],
-    [
-      'a title',
-      'Prices of March\nname,price\napple,1\n',
-      'Use --header',
-      { columns: 'name,price' },
-    ],
-    ['two delimiters', 'a;x,1\nc;y,2\n', "--delimiter ';'", { delimiter: ',' }],
-    ['decimal commas', 'apple;0,80\npear;1,20\n', "--delimiter ','", { delimiter: ';' }],
+  test.each<{ ambiguity: string; content: string; flag: string; explicitOptions: FileOptions }>([
+    {
+      ambiguity: 'a header',
+      content: 'name,price\napple,1\n',
+      flag: '--header',
+      explicitOptions: { header: false },
+    },
+    {
+      ambiguity: 'more columns than two',
+      content: 'apple,5,1\npear,,2\n',
+      flag: '--columns',
+      explicitOptions: { columns: '1,2' },
+    },
+    {
+      ambiguity: 'a title',
+      content: 'Prices of March\nname,price\napple,1\n',
+      flag: 'Use --header',
+      explicitOptions: { columns: 'name,price' },
+    },
+    {
+      ambiguity: 'two delimiters',
+      content: 'a;x,1\nc;y,2\n',
+      flag: "--delimiter ';'",
+      explicitOptions: { delimiter: ',' },
+    },
+    {
+      ambiguity: 'decimal commas',
+      content: 'apple;0,80\npear;1,20\n',
+      flag: "--delimiter ','",
+      explicitOptions: { delimiter: ';' },
+    },
   ])(
-    'get a warning that names the deciding flag for %s',
-    async (_, content, flag, explicitOptions) => {
-      const open = await parseFile('open.csv', content)
-      expect(open.notices).toEqual([expect.stringContaining(flag)])
+    'get a warning that names the deciding flag for $ambiguity',
+    async ({ content, flag, explicitOptions }) => {
+      const ambiguous = await parseFile('open.csv', content)
+      expect(ambiguous.notices).toEqual([expect.stringContaining(flag)])
       expect((await parseFile('open.csv', content, explicitOptions)).notices).toEqual([])
     },
   )
@@ -367,35 +418,62 @@ describe('ambiguous import files', () => {
 describe('an unreadable import file', () => {
   const latin = Buffer.from(`${'apple,1\n'.repeat(50_000)}grün,2\n`, 'latin1')
 
-  test.each<[string, string, string | Uint8Array, RegExp, FileOptions?]>([
-    ['gzip-compressed', 'a.csv.gz', gzipSync('a,1\n'), /not a text file/],
-    ['invalid UTF-8', 'a.csv', latin, /line 50001\b.*--encoding windows-1252/],
-    ['a workbook', 'a.xlsx', Buffer.from('PK\x03\x04\xff\xfe', 'latin1'), /workbook.*CSV UTF-8/],
-    [
-      'no such column',
-      'a.csv',
-      'name,price\na,1\n',
-      /did you mean price/,
-      { columns: 'name,prize' },
-    ],
-    ['no such encoding', 'a.csv', 'a,1\n', /--encoding latin-one/, { encoding: 'latin-one' }],
-    [
-      'an invalid delimiter',
-      'a.csv',
-      'a,1\n',
-      /--delimiter "::" .*tab or none/,
-      { delimiter: '::' },
-    ],
+  test.each<{
+    fault: string
+    name: string
+    content: string | Uint8Array
+    expected: RegExp
+    options?: FileOptions
+  }>([
+    {
+      fault: 'gzip-compressed',
+      name: 'a.csv.gz',
+      content: gzipSync('a,1\n'),
+      expected: /not a text file/,
+    },
+    {
+      fault: 'invalid UTF-8',
+      name: 'a.csv',
+      content: latin,
+      expected: /line 50001\b.*--encoding windows-1252/,
+    },
+    {
+      fault: 'a workbook',
+      name: 'a.xlsx',
+      content: Buffer.from('PK\x03\x04\xff\xfe', 'latin1'),
+      expected: /workbook.*CSV UTF-8/,
+    },
+    {
+      fault: 'no such column',
+      name: 'a.csv',
+      content: 'name,price\na,1\n',
+      expected: /did you mean price/,
+      options: { columns: 'name,prize' },
+    },
+    {
+      fault: 'no such encoding',
+      name: 'a.csv',
+      content: 'a,1\n',
+      expected: /--encoding latin-one/,
+      options: { encoding: 'latin-one' },
+    },
+    {
+      fault: 'an invalid delimiter',
+      name: 'a.csv',
+      content: 'a,1\n',
+      expected: /--delimiter "::" .*tab or none/,
+      options: { delimiter: '::' },
+    },
   ])(
-    'is rejected before any row is returned: %s',
-    async (_, name, content, expected, options = {}) => {
+    'is rejected before any row is returned: $fault',
+    async ({ name, content, expected, options = {} }) => {
       await expect(parseFile(name, content, options)).rejects.toThrow(expected)
     },
   )
 
   test('is rejected if it is a directory or does not exist', async () => {
-    const world = new FakeContext()
-    await expect(openRowsFile(folder, {}, world)).rejects.toThrow(/is a directory/)
-    await expect(openRowsFile('none.csv', {}, world)).rejects.toThrow(/not found: .*none\.csv/)
+    const context = new FakeContext()
+    await expect(openRowsFile(folder, {}, context)).rejects.toThrow(/is a directory/)
+    await expect(openRowsFile('none.csv', {}, context)).rejects.toThrow(/not found: .*none\.csv/)
   })
 })

@@ -22,9 +22,12 @@ interface CliResult {
   readonly err: string
 }
 
-async function call(args: readonly string[], world = new FakeContext()): Promise<CliResult> {
-  const code = await runCli(args, world)
-  return { code, out: world.out.text, err: world.err.text }
+async function runCommand(
+  args: readonly string[],
+  context = new FakeContext(),
+): Promise<CliResult> {
+  const code = await runCli(args, context)
+  return { code, out: context.out.text, err: context.err.text }
 }
 
 const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'down' })])
@@ -55,48 +58,50 @@ function handleRequest(request: IncomingMessage, response: ServerResponse): void
 describe('commands against an agent', () => {
   test("status prints a table, and --json prints the agent's response unchanged", () =>
     withServer(handleRequest, async (address) => {
-      const text = await call(['status', '--api', address])
+      const text = await runCommand(['status', '--api', address])
       expect(text).toMatchObject({ code: 0, err: '' })
       expect(text.out).toContain('DN  127.0.0.1:7947')
       expect(text.out).toMatch(/\nCluster demo: 1 up, 1 down \(n2\); run .*doctor.*\n$/)
-      const asJson = await call(['status', '--api', `http://${address}/`, '--json'])
+      const asJson = await runCommand(['status', '--api', `http://${address}/`, '--json'])
       expect(JSON.parse(asJson.out)).toEqual({ ...status, added: 'later' })
     }))
 
   test('MURMUR_API selects the agent, and --api overrides it', () =>
     withServer(handleRequest, async (address) => {
-      const world = new FakeContext()
-      world.env = { MURMUR_API: address }
-      expect((await call(['status'], world)).code).toBe(0)
-      expect((await call(['status', '--api', '127.0.0.1:2'], world)).code).toBe(1)
+      const context = new FakeContext()
+      context.env = { MURMUR_API: address }
+      expect((await runCommand(['status'], context)).code).toBe(0)
+      expect((await runCommand(['status', '--api', '127.0.0.1:2'], context)).code).toBe(1)
     }))
 
   test('output is coloured only on a terminal without NO_COLOR', () =>
     withServer(handleRequest, async (address) => {
       const terminal = new FakeContext()
       terminal.out.terminal = true
-      expect((await call(['status', '--api', address], terminal)).out).toContain('\u001b[32mUN')
+      expect((await runCommand(['status', '--api', address], terminal)).out).toContain(
+        '\u001b[32mUN',
+      )
       const noColor = new FakeContext()
       noColor.out.terminal = true
       noColor.env = { NO_COLOR: '1' }
-      expect((await call(['status', '--api', address], noColor)).out).not.toContain('\u001b')
-      expect((await call(['status', '--api', address])).out).not.toContain('\u001b')
+      expect((await runCommand(['status', '--api', address], noColor)).out).not.toContain('\u001b')
+      expect((await runCommand(['status', '--api', address])).out).not.toContain('\u001b')
     }))
 
   test('--watch without a terminal prints once', () =>
     withServer(handleRequest, async (address) => {
-      const { code, out } = await call(['status', '--watch', '--api', address])
+      const { code, out } = await runCommand(['status', '--watch', '--api', address])
       expect(code).toBe(0)
       expect(out).not.toContain('\u001b')
     }))
 
   test("explain prints the node's history, and --json keeps the original times", () =>
     withServer(handleRequest, async (address) => {
-      const result = await call(['explain', 'n2', '--api', address])
+      const result = await runCommand(['explain', 'n2', '--api', address])
       expect(result.out).toContain('n2 has been down since')
       expect(result.out).toContain('(10.0 s ago)')
       expect(result.out).toContain('Suspected by n1 at')
-      const asJson = await call(['explain', 'n2', '--api', address, '--json'])
+      const asJson = await runCommand(['explain', 'n2', '--api', address, '--json'])
       expect(JSON.parse(asJson.out)).toEqual(explanation)
     }))
 
@@ -108,11 +113,11 @@ describe('commands against an agent', () => {
         response.write(`event: gap\ndata: ${JSON.stringify(gap)}\n\n`)
       },
       async (address) => {
-        const world = new FakeContext()
-        const called = call(['events', '--since', '1-1', '--api', address], world)
-        await until(() => world.err.text !== '', 'a word on what is missing')
-        world.interrupt()
-        expect(await called).toEqual({
+        const context = new FakeContext()
+        const running = runCommand(['events', '--since', '1-1', '--api', address], context)
+        await until(() => context.err.text !== '', 'the warning about the gap')
+        context.interrupt()
+        expect(await running).toEqual({
           code: 0,
           out: '',
           err: 'murmur: Some events were missed: the agent no longer has them in its buffer.\n',
@@ -122,7 +127,7 @@ describe('commands against an agent', () => {
 
   test('an unknown node gives an error with a next step', () =>
     withServer(handleRequest, async (address) => {
-      expect(await call(['explain', 'n9', '--api', address])).toEqual({
+      expect(await runCommand(['explain', 'n9', '--api', address])).toEqual({
         code: 1,
         out: '',
         err: `murmur: No node called n9 is known here: \`murmur status -r --api ${address}\` lists the node names.\n`,
@@ -140,7 +145,7 @@ describe('commands against an agent', () => {
         )
       },
       async (address) => {
-        const { code, err } = await call(['describering', 'shop', '--api', address])
+        const { code, err } = await runCommand(['describering', 'shop', '--api', address])
         expect(code).toBe(1)
         expect(err).toContain('nothing at GET /v1/ranges: this agent is older')
       },
@@ -148,7 +153,7 @@ describe('commands against an agent', () => {
 
   test('leave confirms that the agent is leaving', () =>
     withServer(handleRequest, async (address) => {
-      const { code, out } = await call(['leave', '--api', address])
+      const { code, out } = await runCommand(['leave', '--api', address])
       expect(code).toBe(0)
       expect(out).toBe(
         `The agent at ${address} is leaving and will exit. The other nodes are notified.\n`,
@@ -159,7 +164,7 @@ describe('commands against an agent', () => {
     withServer(
       (_, response) => sendJson(response, { hello: 'world' }),
       async (address) => {
-        const { code, err } = await call(['status', '--api', address])
+        const { code, err } = await runCommand(['status', '--api', address])
         expect(code).toBe(1)
         expect(err).toContain('to /v1/status (')
       },
@@ -170,7 +175,7 @@ describe('commands against an agent', () => {
       (_, response) => sendJson(response, {}),
       async (address) => {
         for (const words of ['tag set role=db', 'drain', 'repair now', 'join 127.0.0.1:1'])
-          expect(await call([...words.split(' '), '--api', address])).toEqual({
+          expect(await runCommand([...words.split(' '), '--api', address])).toEqual({
             code: 1,
             out: '',
             err: `murmur: ${address} responded with HTTP status 200. Check that it is a murmur agent.\n`,
@@ -182,7 +187,7 @@ describe('commands against an agent', () => {
     withServer(
       (_, response) => void response.writeHead(500).end('<html>'),
       async (address) => {
-        const { code, err } = await call(['info', '--api', address])
+        const { code, err } = await runCommand(['info', '--api', address])
         expect(code).toBe(1)
         expect(err).toBe(
           `murmur: ${address} responded with HTTP status 500. Check that it is a murmur agent.\n`,
@@ -194,7 +199,7 @@ describe('commands against an agent', () => {
 describe('an unreachable agent', () => {
   const commands = ['status', 'info', 'gossipinfo', 'failuredetector', 'events', 'leave']
   test.each(commands)('makes %s fail with a one-line error and exit code 1', async (command) => {
-    const { code, out, err } = await call([command, '--api', '127.0.0.1:2'])
+    const { code, out, err } = await runCommand([command, '--api', '127.0.0.1:2'])
     expect(code).toBe(1)
     expect(out).toBe('')
     expect(err).toBe(
@@ -208,7 +213,7 @@ describe('an unreachable agent', () => {
     async (command) => {
       process.env['MURMUR_TOKEN_FILE'] = '/nowhere/at/all/token'
       try {
-        const { code, err } = await call([command, '--api', '127.0.0.1:2'])
+        const { code, err } = await runCommand([command, '--api', '127.0.0.1:2'])
         expect(code).toBe(1)
         expect(err).toMatch(/^murmur: Cannot read the API token in \/nowhere\/at\/all\/token: /)
       } finally {
@@ -218,7 +223,7 @@ describe('an unreachable agent', () => {
   )
 
   test('is reported as a DNS failure if its name does not resolve', async () => {
-    const { code, err } = await call(['status', '--api', 'nowhere.invalid:7980'])
+    const { code, err } = await runCommand(['status', '--api', 'nowhere.invalid:7980'])
     expect(code).toBe(1)
     expect(err).toMatch(/nowhere\.invalid:7980 \((unknown host|temporary DNS)/)
   })
@@ -246,7 +251,7 @@ describe('usage errors', () => {
     ['a base port that is too high', ['local', 'up', '--base-port', '65530'], '65497'],
   ]
   test.each(cases)('print one line and exit with 2 for %s', async (_, args, expected) => {
-    const { code, out, err } = await call(args)
+    const { code, out, err } = await runCommand(args)
     expect(code).toBe(2)
     expect(out).toBe('')
     expect(err).toContain(expected)
@@ -255,7 +260,15 @@ describe('usage errors', () => {
   })
 
   test('list all invalid agent settings at once, with their valid ranges', async () => {
-    const { code, err } = await call(['agent', '--tokens', '0', '--bind', 'here', '--profile', 'x'])
+    const { code, err } = await runCommand([
+      'agent',
+      '--tokens',
+      '0',
+      '--bind',
+      'here',
+      '--profile',
+      'x',
+    ])
     expect(code).toBe(2)
     expect(err).toContain('3 settings are invalid')
     expect(err).toContain('--tokens: "0" is not valid; expected 1 to 1024 tokens')
@@ -264,13 +277,13 @@ describe('usage errors', () => {
   })
 
   test('warn that --for has no effect with --detach', async () => {
-    const words = ['local', 'up', '--detach', '--for', '9', '--base-port', '65530']
-    const { err } = await call(words)
+    const args = ['local', 'up', '--detach', '--for', '9', '--base-port', '65530']
+    const { err } = await runCommand(args)
     expect(err).toMatch(/^--for has no effect with --detach.* local down`\.\n/)
   })
 
   test('print the help on stderr if no command is given', async () => {
-    const { code, out, err } = await call([])
+    const { code, out, err } = await runCommand([])
     expect({ code, out }).toEqual({ code: 2, out: '' })
     expect(err).toContain('Usage: murmur')
   })
@@ -281,20 +294,26 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
   const others = ['members', 'monitor', 'force-leave', 'nodes', 'tags', 'get', 'endpoint']
 
   test.each([...names, ...others])('%s suggests an existing murmur command', async (name) => {
-    const { code, out, err } = await call([name])
+    const { code, out, err } = await runCommand([name])
     expect({ code, out }).toEqual({ code: 2, out: '' })
     const [, words = ''] = /^murmur: `[\w-]+` is `murmur ([^`]+)` here/.exec(err) ?? []
     const [command = '', sub = ''] = words.split(' ')
-    const help = await call([command, ...(['kv', 'tag'].includes(command) ? [sub] : []), '--help'])
+    const help = await runCommand([
+      command,
+      ...(['kv', 'tag'].includes(command) ? [sub] : []),
+      '--help',
+    ])
     expect(help.code).toBe(0)
     expect(help.out).toContain(`Usage: murmur ${command}`)
   })
 
   test('the suggestion includes the node that was named', async () => {
-    expect((await call(['removenode', 'n3'])).err).toContain('`murmur remove n3`')
-    expect((await call(['force-leave', 'n3'])).err).toContain('`murmur forget n3`')
-    expect((await call(['force-leave', '-prune', 'n3'])).err).toContain('`murmur forget NODE`')
-    expect((await call(['removenode', 'status'])).err).toContain('`murmur remove NODE`')
+    expect((await runCommand(['removenode', 'n3'])).err).toContain('`murmur remove n3`')
+    expect((await runCommand(['force-leave', 'n3'])).err).toContain('`murmur forget n3`')
+    expect((await runCommand(['force-leave', '-prune', 'n3'])).err).toContain(
+      '`murmur forget NODE`',
+    )
+    expect((await runCommand(['removenode', 'status'])).err).toContain('`murmur remove NODE`')
   })
 
   const misplacedAddressCases: readonly (readonly [string, string])[] = [
@@ -310,81 +329,83 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
     ['-rpc-addr=10.0.0.1:7980 members', 'status -r --api 10.0.0.1:7980'],
   ]
   test.each(misplacedAddressCases)('murmur %s suggests the --api form', async (input, words) => {
-    const { code, out, err } = await call(input.split(' '))
+    const { code, out, err } = await runCommand(input.split(' '))
     expect({ code, out }).toEqual({ code: 2, out: '' })
     expect(err).toBe(`murmur: Name the agent after the command: \`murmur ${words}\`.\n`)
   })
 
   test('-h still prints help, before or after a command', async () => {
     for (const args of [['-h'], ['-h', 'status'], ['-h', '10.0.0.1'], ['-h', 'local', 'up']])
-      expect(await call(args)).toMatchObject({ code: 0, err: '' })
-    expect((await call(['status', '-h'])).out).toContain('Usage: murmur status')
+      expect(await runCommand(args)).toMatchObject({ code: 0, err: '' })
+    expect((await runCommand(['status', '-h'])).out).toContain('Usage: murmur status')
   })
 
   test('two-word commands get their own suggestion', async () => {
-    expect((await call(['member', 'remove', 'n3'])).err).toContain('`murmur remove n3`')
-    expect((await call(['tags', '-delete', 'role'])).err).toContain('`murmur tag delete KEY`')
-    expect((await call(['snapshot', 'status', 'x'])).err).toContain('`murmur snapshot list FILE`')
-    expect((await call(['lease', 'grant', '5'])).err).toContain('no equivalent of `lease`')
+    expect((await runCommand(['member', 'remove', 'n3'])).err).toContain('`murmur remove n3`')
+    expect((await runCommand(['tags', '-delete', 'role'])).err).toContain('`murmur tag delete KEY`')
+    expect((await runCommand(['snapshot', 'status', 'x'])).err).toContain(
+      '`murmur snapshot list FILE`',
+    )
+    expect((await runCommand(['lease', 'grant', '5'])).err).toContain('no equivalent of `lease`')
   })
 
   test('flags before the command get a corrected command line', async () => {
-    expect(await call(['--json', 'status', '-r'])).toEqual({
+    expect(await runCommand(['--json', 'status', '-r'])).toEqual({
       code: 2,
       out: '',
       err: 'murmur: Put flags after the command: `murmur status -r --json`.\n',
     })
-    expect((await call('--try lock a -- ls'.split(' '))).err).toContain('lock a --try -- ls`')
-    const quoted = await call(['--json', 'kv', 'put', 'shop', "it's", 'a -- b'])
+    expect((await runCommand('--try lock a -- ls'.split(' '))).err).toContain('lock a --try -- ls`')
+    const quoted = await runCommand(['--json', 'kv', 'put', 'shop', "it's", 'a -- b'])
     expect(quoted.err).toContain(`shop 'it'\\''s' 'a -- b' --json`)
-    expect((await call(['--jsn', 'status'])).err).toContain("unknown option '--jsn'")
+    expect((await runCommand(['--jsn', 'status'])).err).toContain("unknown option '--jsn'")
   })
 
   test('foreign commands are not listed in the help', async () => {
-    const { out } = await call(['--help'])
+    const { out } = await runCommand(['--help'])
     expect(out).not.toMatch(/removenode|force-leave/)
   })
 })
 
 describe('help and version', () => {
   test('`help COMMAND` succeeds as `COMMAND --help` does', async () => {
-    expect(await call(['help', 'status'])).toEqual(await call(['status', '--help']))
-    expect((await call(['help', 'statsu'])).code).toBe(2)
+    expect(await runCommand(['help', 'status'])).toEqual(await runCommand(['status', '--help']))
+    expect((await runCommand(['help', 'statsu'])).code).toBe(2)
   })
 
   test('every command has help with an example', async () => {
     const words = ['agent', 'local', 'local up', 'status', 'explain', 'info', 'gossipinfo']
     for (const name of [...words, 'failuredetector', 'events', 'leave', 'drain', 'completion']) {
-      const { code, out } = await call([...name.split(' '), '--help'])
+      const { code, out } = await runCommand([...name.split(' '), '--help'])
       expect(code).toBe(0)
       expect(out).toContain('Examples:')
     }
   })
 
   test('agent --help lists the common settings, and --help-all the rest', async () => {
-    const short = await call(['agent', '--help'])
+    const short = await runCommand(['agent', '--help'])
     expect(short.out).toContain('--data-dir <DIR>')
     expect(short.out).toContain('--profile <lan|calm|wan>')
     // Normalize whitespace, because the help text is wrapped.
     expect(short.out.replace(/\s+/g, ' ')).toContain('(1 to 1024 tokens; default 16)')
     expect(short.out).not.toContain('--probe-period')
-    const long = await call(['agent', '--help-all'])
+    const long = await runCommand(['agent', '--help-all'])
     expect(long.code).toBe(0)
     expect(long.out).toContain('--probe-period <ms>')
   })
 
   test('version prints the bare version on stdout and the feature level on stderr', async () => {
-    const { code, out, err } = await call(['version'])
+    const { code, out, err } = await runCommand(['version'])
     expect(code).toBe(0)
     expect(out).toMatch(/^\d+\.\d+\.\d+\n$/)
-    expect(JSON.parse((await call(['version', '--json'])).out)).toEqual({
+    expect(JSON.parse((await runCommand(['version', '--json'])).out)).toEqual({
       version: out.trim(),
       commit: null,
       featureLevel: MAX_FEATURE_LEVEL,
       node: process.version,
     })
     expect(err).toContain(String(MAX_FEATURE_LEVEL))
-    expect((await call(['--version'])).out).toBe(out)
+    expect((await runCommand(['--version'])).out).toBe(out)
   })
 })
 
@@ -394,7 +415,7 @@ describe('completion', () => {
     const log = jest.spyOn(console, 'log').mockImplementation((text: unknown) => {
       printed.push(String(text).split('\t')[0] ?? '')
     })
-    await call(['complete', '--', ...words])
+    await runCommand(['complete', '--', ...words])
     log.mockRestore()
     return printed.filter((word) => !word.startsWith(':'))
   }
@@ -408,14 +429,14 @@ describe('completion', () => {
 
   test.each(['bash', 'zsh', 'fish'])('prints a script for %s', async (shell) => {
     const log = jest.spyOn(console, 'log').mockImplementation(() => undefined)
-    const { code, out } = await call(['completion', shell])
+    const { code, out } = await runCommand(['completion', shell])
     expect(code).toBe(0)
     expect(out + String(log.mock.calls[0]?.[0])).toContain('murmur complete -- ')
     log.mockRestore()
   })
 
   test('has no script for other shells', async () => {
-    const { code, err } = await call(['completion', 'tcsh'])
+    const { code, err } = await runCommand(['completion', 'tcsh'])
     expect(code).toBe(2)
     expect(err).toContain('Allowed choices are zsh, bash, fish')
   })

@@ -14,9 +14,11 @@ test.each(['add', 'drain', 'resume', 'remove'])('service %s --json prints JSON',
   withServer(
     (_, response) => void response.writeHead(204).end(),
     async (api) => {
-      const world = new FakeContext()
-      expect(await runCli(['service', subcommand, 'web:80', '--json', '--api', api], world)).toBe(0)
-      expect(JSON.parse(world.out.text)).toEqual({ id: 'web:80' })
+      const context = new FakeContext()
+      expect(await runCli(['service', subcommand, 'web:80', '--json', '--api', api], context)).toBe(
+        0,
+      )
+      expect(JSON.parse(context.out.text)).toEqual({ id: 'web:80' })
     },
   ),
 )
@@ -37,17 +39,17 @@ test('services --watch reports a service that fails right after the initial list
       for (const stream of eventStreams) sendEvent(stream, 'service.down', 'web')
     },
     async (api) => {
-      const world = new FakeContext()
-      const exitCode = runCli(['services', '--watch', '--api', api], world)
+      const context = new FakeContext()
+      const exitCode = runCli(['services', '--watch', '--api', api], context)
       await until(
-        () => eventStreams.length > 0 && world.out.text.includes('10.0.0.1:80'),
+        () => eventStreams.length > 0 && context.out.text.includes('10.0.0.1:80'),
         'the list',
       )
       for (const stream of eventStreams) sendEvent(stream, 'service.up', 'db')
-      await until(() => world.out.text.includes('service db'), 'a later event')
-      world.interrupt()
+      await until(() => context.out.text.includes('service db'), 'a later event')
+      context.interrupt()
       expect(await exitCode).toBe(0)
-      expect(world.out.text).toMatch(/\nweb +up .*\n.*service\.down +service web\n/)
+      expect(context.out.text).toMatch(/\nweb +up .*\n.*service\.down +service web\n/)
     },
   )
 })

@@ -16,10 +16,10 @@ beforeEach(() => {
 afterAll(() => rmSync(rootDir, { recursive: true }))
 
 async function save(api: string, ...file: readonly string[]): Promise<readonly [number, string]> {
-  const world = new FakeContext()
-  world.cwd = folder
-  const code = await runCli(['snapshot', 'save', ...file, '--api', api], world)
-  return [code, world.out.text + world.err.text]
+  const context = new FakeContext()
+  context.cwd = folder
+  const code = await runCli(['snapshot', 'save', ...file, '--api', api], context)
+  return [code, context.out.text + context.err.text]
 }
 
 const createSnapshotBody = (row: string): string =>
@@ -27,12 +27,13 @@ const createSnapshotBody = (row: string): string =>
 
 test('of two concurrent saves to one file, one succeeds and the other reports the conflict', async () => {
   // Wait for both requests, then give each a different row.
-  const waiting: ServerResponse[] = []
-  const agent = (_: IncomingMessage, response: ServerResponse): void => {
-    if (waiting.push(response) < 2) return
-    for (const [i, each] of waiting.entries()) each.end(createSnapshotBody(String(i).repeat(1 + i)))
+  const pendingResponses: ServerResponse[] = []
+  const handleRequest = (_: IncomingMessage, response: ServerResponse): void => {
+    if (pendingResponses.push(response) < 2) return
+    for (const [i, each] of pendingResponses.entries())
+      each.end(createSnapshotBody(String(i).repeat(1 + i)))
   }
-  await withServer(agent, async (api) => {
+  await withServer(handleRequest, async (api) => {
     const results = await Promise.all([save(api, 'a.snapshot'), save(api, 'a.snapshot')])
     expect([...results].sort(([one], [other]) => one - other)).toEqual([
       [0, expect.stringMatching(/^1 rows saved to a\.snapshot /)],
@@ -48,11 +49,11 @@ test('a slash in the cluster name is replaced in the default file name', async (
   const numbers = { epoch: 1, agreed: true, features: 1, generation: 0, members: 1 }
   const lists = { versions: [], voters: [], banned: [], keyspaces: [], unreachable: [] }
   const cluster = { cluster: 'prod/eu', clusterId: 'c', why: [], ...numbers, ...lists }
-  const agent = ({ url }: IncomingMessage, response: ServerResponse): void => {
+  const handleRequest = ({ url }: IncomingMessage, response: ServerResponse): void => {
     if (url === '/v1/cluster') sendJson(response, cluster)
     else response.end(createSnapshotBody('v'))
   }
-  await withServer(agent, async (api) => {
+  await withServer(handleRequest, async (api) => {
     const name = 'prod-eu-20260301-120000.snapshot'
     expect(await save(api)).toEqual([0, expect.stringContaining(`saved to ${name} `)])
     expect(readdirSync(folder)).toEqual([name])

@@ -44,12 +44,15 @@ beforeAll(async () => {
   await runOrThrow('kv', 'delete', 'shop', 'k0')
   await runOrThrow('kv', 'put', 'shop', 'k1', 'changed')
   const bytes = { method: 'PUT', body: Uint8Array.of(255, 0, 254) }
-  expect((await fetch(`http://${api()}/v1/kv/shop/bytes`, bytes)).status).toBe(200)
+  expect((await fetch(`http://${getApi()}/v1/kv/shop/bytes`, bytes)).status).toBe(200)
   // This key must stay distinct from k0, which was deleted.
-  const marked = await fetch(`http://${api()}/v1/kv/shop/${BOM_KEY}`, { method: 'PUT', body: 'x' })
-  expect(marked.status).toBe(200)
+  const bomResponse = await fetch(`http://${getApi()}/v1/kv/shop/${BOM_KEY}`, {
+    method: 'PUT',
+    body: 'x',
+  })
+  expect(bomResponse.status).toBe(200)
   expect(
-    (await fetch(`http://${api()}/v1/kv/shop/long`, { method: 'PUT', body: LONG_VALUE })).ok,
+    (await fetch(`http://${getApi()}/v1/kv/shop/long`, { method: 'PUT', body: LONG_VALUE })).ok,
   ).toBe(true)
 })
 
@@ -68,8 +71,8 @@ async function bootstrapCluster(cluster: string, count: number): Promise<void> {
     }
     const seeds = agents.slice(0, 1).map(({ address }) => address)
     const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
-    const own = { name: `${cluster}${i}`, cluster, kv: true, dataReserve: 1, expect: count }
-    agents.push(await runAgent(configurationOf({ ...own, ...addresses, ...timing, seeds })))
+    const settings = { name: `${cluster}${i}`, cluster, kv: true, dataReserve: 1, expect: count }
+    agents.push(await runAgent(configurationOf({ ...settings, ...addresses, ...timing, seeds })))
   }
   const isSettled = (agent: Agent): boolean => {
     const { nodes, epoch, settled } = agent.node.status(agent.now())
@@ -89,18 +92,20 @@ async function stopAgents(count = agents.length): Promise<void> {
   await Promise.all(agents.splice(-count, count).map((agent) => agent.stop('now')))
 }
 
-const api = (): string => agents[0]?.api ?? ''
+const getApi = (): string => agents[0]?.api ?? ''
 
-async function called(...words: readonly string[]): Promise<{ code: number; world: FakeContext }> {
-  const world = new FakeContext()
-  world.cwd = folder
-  return { code: await runCli(words, world), world }
+async function runCommand(
+  ...args: readonly string[]
+): Promise<{ code: number; context: FakeContext }> {
+  const context = new FakeContext()
+  context.cwd = folder
+  return { code: await runCli(args, context), context }
 }
 
-async function runOrThrow(...words: readonly string[]): Promise<string> {
-  const { code, world } = await called(...words, '--api', api())
-  if (code !== 0) throw new Error(`murmur ${words.join(' ')}: ${world.err.text}`)
-  return world.out.text
+async function runOrThrow(...args: readonly string[]): Promise<string> {
+  const { code, context } = await runCommand(...args, '--api', getApi())
+  if (code !== 0) throw new Error(`murmur ${args.join(' ')}: ${context.err.text}`)
+  return context.out.text
 }
 
 test('a snapshot restores every row into a cluster of a different size', async () => {
@@ -131,14 +136,14 @@ test('a snapshot restores every row into a cluster of a different size', async (
   expect(await runOrThrow('snapshot', 'restore', 'all.snapshot')).toBe(
     'Created keyspace empty.\nCreated keyspace shop.\nSet autoReplaceAfter to 7200.\n302 rows written.\n',
   )
-  const row = async (key: string): Promise<unknown> =>
-    (await fetch(`http://${api()}/v1/kv/shop/${key}`)).json()
-  expect(await row('k0')).toMatchObject({ found: false })
-  expect(await row(BOM_KEY)).toMatchObject({ value: 'x' })
-  expect(await row('k1')).toMatchObject({ value: 'changed' })
-  expect(await row('k299')).toMatchObject({ value: 'v299' })
-  expect(await row('bytes')).toMatchObject({ value: '/wD+', encoding: 'base64' })
-  expect(await row('long')).toMatchObject({ value: LONG_VALUE })
+  const fetchRow = async (key: string): Promise<unknown> =>
+    (await fetch(`http://${getApi()}/v1/kv/shop/${key}`)).json()
+  expect(await fetchRow('k0')).toMatchObject({ found: false })
+  expect(await fetchRow(BOM_KEY)).toMatchObject({ value: 'x' })
+  expect(await fetchRow('k1')).toMatchObject({ value: 'changed' })
+  expect(await fetchRow('k299')).toMatchObject({ value: 'v299' })
+  expect(await fetchRow('bytes')).toMatchObject({ value: '/wD+', encoding: 'base64' })
+  expect(await fetchRow('long')).toMatchObject({ value: LONG_VALUE })
   expect(await runOrThrow('keyspace', 'list')).toBe(
     'empty  SimpleStrategy {2}\nshop  NetworkTopologyStrategy {dc1=3}\n',
   )
@@ -149,13 +154,19 @@ test('a snapshot restores every row into a cluster of a different size', async (
 })
 
 test('a restore into other datacenters succeeds after running the suggested command', async () => {
-  const from = { snapshot: 1, cluster: 'far', at: '2026-03-01T08:32:12.000Z', epoch: 1, members: 1 }
+  const header = {
+    snapshot: 1,
+    cluster: 'far',
+    at: '2026-03-01T08:32:12.000Z',
+    epoch: 1,
+    members: 1,
+  }
   const keyspaces = [{ name: 'far', replication: { fra1: '3' } }]
-  const lines = [{ ...from, away: [], keyspaces, config: {} }, ['far', 'k', 'v'], { rows: 1 }]
+  const lines = [{ ...header, away: [], keyspaces, config: {} }, ['far', 'k', 'v'], { rows: 1 }]
   const text = lines.map((line) => `${JSON.stringify(line)}\n`).join('')
   writeFileSync(join(folder, 'far.snapshot'), gzipSync(text))
-  const { world } = await called('snapshot', 'restore', 'far.snapshot', '--api', api())
-  const [, create = ''] = /fra1.*`murmur (.*)`/.exec(world.err.text) ?? []
+  const { context } = await runCommand('snapshot', 'restore', 'far.snapshot', '--api', getApi())
+  const [, create = ''] = /fra1.*`murmur (.*)`/.exec(context.err.text) ?? []
   await runOrThrow(...create.replace('DC=N', 'dc1=2').split(' '), '--wait')
   expect(await runOrThrow('snapshot', 'restore', 'far.snapshot')).toBe('1 rows written.\n')
   await runOrThrow('keyspace', 'drop', 'far', '--wait')
@@ -163,8 +174,8 @@ test('a restore into other datacenters succeeds after running the suggested comm
 
 /** Builds a snapshot file with gzip level 0, so that tests can find and alter its text. */
 function createSnapshotFile(config: object, ...rows: readonly string[][]): Buffer {
-  const from = { snapshot: 1, cluster: 'old', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1 }
-  const lines = [{ ...from, away: [], keyspaces: [], config }, ...rows, { rows: rows.length }]
+  const header = { snapshot: 1, cluster: 'old', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1 }
+  const lines = [{ ...header, away: [], keyspaces: [], config }, ...rows, { rows: rows.length }]
   return gzipSync(lines.map((line) => `${JSON.stringify(line)}\n`).join(''), { level: 0 })
 }
 
@@ -184,8 +195,8 @@ test('restore writes nothing from a file with a corrupt byte', async () => {
   const bytes = createSnapshotFile({}, ['shop', 'k2', 'right'], ...filling)
   bytes.write('s', bytes.indexOf('right'))
   writeFileSync(join(folder, 'bit.snapshot'), bytes)
-  const { world } = await called('snapshot', 'restore', 'bit.snapshot', '--api', api())
-  expect(world.err.text).toContain('is corrupt')
+  const { context } = await runCommand('snapshot', 'restore', 'bit.snapshot', '--api', getApi())
+  expect(context.err.text).toContain('is corrupt')
   expect(await runOrThrow('kv', 'get', 'shop', 'k2')).toBe('v2\n')
 })
 
@@ -200,9 +211,15 @@ test.each([
     ['shop', 'cut3', 'third'],
   )
   writeFileSync(join(folder, 'cut.snapshot'), cut(bytes))
-  const { code, world } = await called('snapshot', 'restore', 'cut.snapshot', '--api', api())
-  expect([code, world.out.text]).toEqual([1, '2 rows written.\n'])
-  expect(world.err.text).toContain('truncated after 2 rows')
+  const { code, context } = await runCommand(
+    'snapshot',
+    'restore',
+    'cut.snapshot',
+    '--api',
+    getApi(),
+  )
+  expect([code, context.out.text]).toEqual([1, '2 rows written.\n'])
+  expect(context.err.text).toContain('truncated after 2 rows')
   expect(await runOrThrow('kv', 'get', 'shop', 'cut2')).toBe(`${name}\n`)
   for (const key of ['cut1', 'cut2']) await runOrThrow('kv', 'delete', 'shop', key)
 })
@@ -210,15 +227,18 @@ test.each([
 test('corruption is detected if the checksum is in a later chunk than the last line', async () => {
   /** Files are read in chunks of this size. The gzip checksum and length are the last 8 bytes. */
   const chunkBytes = 64 * 1024
-  const of = (length: number): Buffer => createSnapshotFile({}, ['shop', 'k', 'x'.repeat(length)])
+  const createFileWithValue = (length: number): Buffer =>
+    createSnapshotFile({}, ['shop', 'k', 'x'.repeat(length)])
   const near = chunkBytes - 1000
   const bytes = [-5, 0, 5]
-    .map((headers) => of(near + chunkBytes + 8 - of(near).length + headers))
+    .map((headers) =>
+      createFileWithValue(near + chunkBytes + 8 - createFileWithValue(near).length + headers),
+    )
     .find(({ length }) => length === chunkBytes + 8)
   bytes?.write('y', 1000)
   writeFileSync(join(folder, 'late.snapshot'), bytes ?? '')
-  const { world } = await called('snapshot', 'list', 'late.snapshot')
-  expect(world.err.text).toContain('is corrupt')
+  const { context } = await runCommand('snapshot', 'list', 'late.snapshot')
+  expect(context.err.text).toContain('is corrupt')
 })
 
 test("restore and import write 200 KB values under the key '..' and under a 20 KB key", async () => {
@@ -230,7 +250,7 @@ test("restore and import write 200 KB values under the key '..' and under a 20 K
   expect(await runOrThrow('snapshot', 'restore', 'odd.snapshot')).toBe('2 rows written.\n')
   const batch = async (body: object): Promise<unknown> => {
     const request = { method: 'POST', body: JSON.stringify(body) }
-    return (await fetch(`http://${api()}/v1/kv/shop`, request)).json()
+    return (await fetch(`http://${getApi()}/v1/kv/shop`, request)).json()
   }
   expect(await batch({ get: keys })).toMatchObject({
     results: [{ value: LONG_VALUE }, { value: LONG_VALUE }],
@@ -249,46 +269,52 @@ test.each([
   ['config get app.x', '`murmur config set app.x VALUE --api 127.0.0.1:'],
   ['repair now none', '`murmur keyspace list --api 127.0.0.1:'],
   ['keyspace create x --replication dc1=1,prototype=1 --dry-run', 'prototype'],
-])('murmur %s fails with an actionable message', async (words, expected) => {
-  await expect(runOrThrow(...words.split(' '))).rejects.toThrow(expected)
+])('murmur %s fails with an actionable message', async (commandLine, expected) => {
+  await expect(runOrThrow(...commandLine.split(' '))).rejects.toThrow(expected)
 })
 
 test('snapshot list prints the contents, and reports a truncated file', async () => {
   const file = join(folder, 'all.snapshot')
-  const { code, world } = await called('snapshot', 'list', 'all.snapshot')
+  const { code, context } = await runCommand('snapshot', 'list', 'all.snapshot')
   expect(code).toBe(0)
-  expect(world.out.text).toMatch(
+  expect(context.out.text).toMatch(
     /all\.snapshot {2}old {6}.* 5, without old5 {2}empty 0, shop 302\n$/,
   )
   const lines = gunzipSync(readFileSync(file)).toString().trimEnd().split('\n')
   expect(lines.at(-1)).toBe('{"rows":302}')
   truncateSync(file, 3000)
-  const cut = await called('snapshot', 'list', 'all.snapshot')
-  expect([cut.code, cut.world.err.text]).toEqual([1, expect.stringContaining('truncated')])
+  const cut = await runCommand('snapshot', 'list', 'all.snapshot')
+  expect([cut.code, cut.context.err.text]).toEqual([1, expect.stringContaining('truncated')])
 })
 
 test.each([
   ['{"snapshot":2}', 'newer version'],
   ['{"rows":1}', '`murmur snapshot save --api '],
-])('restore rejects the header %s with a next step', async (line, why) => {
+])('restore rejects the header %s with a next step', async (line, expected) => {
   writeFileSync(join(folder, 'other.snapshot'), gzipSync(`${line}\n`))
-  const { code, world } = await called('snapshot', 'restore', 'other.snapshot', '--api', api())
-  expect([code, world.err.text]).toEqual([2, expect.stringContaining(why)])
+  const { code, context } = await runCommand(
+    'snapshot',
+    'restore',
+    'other.snapshot',
+    '--api',
+    getApi(),
+  )
+  expect([code, context.err.text]).toEqual([2, expect.stringContaining(expected)])
 })
 
 test('save fails if too many replicas are down, unless --partial is given', async () => {
   await stopAgents(2)
   await until(() => countDownNodes() === 2, 'two are down')
-  const { code, world } = await called('snapshot', 'save', 'less.snapshot', '--api', api())
-  expect([code, world.err.text]).toEqual([
+  const { code, context } = await runCommand('snapshot', 'save', 'less.snapshot', '--api', getApi())
+  expect([code, context.err.text]).toEqual([
     1,
     expect.stringMatching(/^murmur: .* empty, shop .* new2, new3\b.* --partial/),
   ])
   expect(await runOrThrow('snapshot', 'save', 'less.snapshot', '--partial')).toContain(
     '302 rows saved',
   )
-  const listed = await called('snapshot', 'list', 'less.snapshot')
-  expect(listed.world.out.text).toContain(
+  const listed = await runCommand('snapshot', 'list', 'less.snapshot')
+  expect(listed.context.out.text).toContain(
     'empty 0 (some may be missing), shop 302 (some may be missing)',
   )
 })
@@ -319,8 +345,8 @@ test('a snapshot records that it lacks corrupt rows, and stays readable by relea
       await engine.write([{ key, value: Buffer.from('not what was written') }])
 
   // Released CLIs accept only this exact trailer in a response, and stop reading a file at it.
-  const answer = await fetch(`http://${api()}/v1/snapshot?partial=true`)
-  expect(await answer.text()).toMatch(/\n\["shop","good","1"\]\n\{"rows":1\}\n$/)
+  const response = await fetch(`http://${getApi()}/v1/snapshot?partial=true`)
+  expect(await response.text()).toMatch(/\n\["shop","good","1"\]\n\{"rows":1\}\n$/)
   await runOrThrow('snapshot', 'save', 'damaged.snapshot', '--partial')
   const text = gunzipSync(readFileSync(join(folder, 'damaged.snapshot'))).toString()
   expect(text).toContain('\n["shop","good","1"]\n{"rows":1}\n')
@@ -328,6 +354,6 @@ test('a snapshot records that it lacks corrupt rows, and stays readable by relea
   expect(await runOrThrow('snapshot', 'restore', 'damaged.snapshot')).toContain(
     'shop may be missing',
   )
-  const { world } = await called('snapshot', 'list', 'damaged.snapshot', '--json')
-  expect(JSON.parse(world.out.text)).toMatchObject([{ short: ['shop'] }])
+  const { context } = await runCommand('snapshot', 'list', 'damaged.snapshot', '--json')
+  expect(JSON.parse(context.out.text)).toMatchObject([{ short: ['shop'] }])
 })

@@ -130,7 +130,7 @@ describe('status on a terminal', () => {
 
   test('fits 80 columns even with long values, and wraps the summary without loss', () => {
     for (const overrides of [{}, { load: 103547, owns: 0.25 }, { ...long, tags: { role: 'db' } }]) {
-      const many = clusterStatus(
+      const largeStatus = clusterStatus(
         nodes.map((node) => ({ ...node, ...overrides })),
         {
           settled: false,
@@ -138,11 +138,11 @@ describe('status on a terminal', () => {
         },
       )
       const options = { isEffectiveOwnership: true, showTags: true }
-      const lines = formatFittedStatus(many, options, 80)
+      const lines = formatFittedStatus(largeStatus, options, 80)
       expect(lines.filter((line) => line.length > 80)).toEqual([])
       expect(lines.filter((line) => /^[UD]N /.test(line))).toHaveLength(100)
-      const end = lines.slice(lines.lastIndexOf('') + 1).join(' ')
-      expect(end).toBe(formatStatusSummary(many))
+      const summary = lines.slice(lines.lastIndexOf('') + 1).join(' ')
+      expect(summary).toBe(formatStatusSummary(largeStatus))
     }
   })
 
@@ -159,17 +159,19 @@ describe('status on a terminal', () => {
     ['five', (i: number) => ({ dc: `dc${i % 5}` })],
   ])('shows the down nodes and the summary in 24 rows for 100 nodes in %s', (_, overrides) => {
     const status = clusterStatus(nodes.map((node, i) => ({ ...node, ...overrides(i) })))
-    const seen = { status, agentAddress: 'a:1', events: [], error: undefined }
-    const picture = {
+    const cluster = { status, agentAddress: 'a:1', events: [], error: undefined }
+    const view = {
       title: 'T',
-      cluster: seen,
+      cluster,
       showNames: true,
       footer: ['Advice', 'Ctrl-C ends.'],
     }
-    const lines = renderLiveView(picture, 80, 24, NO_COLOURS)
+    const lines = renderLiveView(view, 80, 24, NO_COLOURS)
     expect(lines.length).toBeLessThanOrEqual(24)
-    const dead = lines.filter((line) => line.startsWith('DN')).map((line) => line.split(/ +/)[1])
-    expect(dead).toEqual(['n18', 'n45', 'n91'])
+    const downNames = lines
+      .filter((line) => line.startsWith('DN'))
+      .map((line) => line.split(/ +/)[1])
+    expect(downNames).toEqual(['n18', 'n45', 'n91'])
     expect(lines.find((line) => line.startsWith('and '))).toMatch(/^and (\d\d) more: \1 up$/)
     expect(lines).toContain('Cluster demo: 97 up, 3 down (n18, n45, n91); run `murmur doctor`')
     expect(lines.at(-1)).toBe('Ctrl-C ends.')

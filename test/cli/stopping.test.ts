@@ -12,101 +12,106 @@ const reasons = [{ code: 'ring.frozen', what: 'the ring would be frozen' }]
 /** @param status HTTP status of the safety check; 404 simulates an agent without that route */
 async function runWithDrainStatus(
   status: number,
-  ...words: readonly string[]
+  ...args: readonly string[]
 ): Promise<{ code: number; out: string; err: string; requests: string[] }> {
   const requests: string[] = []
-  const world = new FakeContext()
+  const context = new FakeContext()
   let code = -1
   await withServer(
     (request, response) => {
       requests.push(`${request.method ?? ''} ${request.url ?? ''}`)
       response.statusCode = request.method === 'POST' ? 202 : status
-      const answer = { safe: status === 200, node: 'n5', reasons: status === 200 ? [] : reasons }
+      const safety = { safe: status === 200, node: 'n5', reasons: status === 200 ? [] : reasons }
       const error = { code: 'route.unknown', message: 'There is nothing.', next: 'See the routes.' }
-      response.end(JSON.stringify(status === 404 && request.method === 'GET' ? { error } : answer))
+      response.end(JSON.stringify(status === 404 && request.method === 'GET' ? { error } : safety))
     },
     async (api) => {
-      code = await runCli([...words, '--api', api], world)
+      code = await runCli([...args, '--api', api], context)
     },
   )
-  return { code, out: world.out.text, err: world.err.text, requests }
+  return { code, out: context.out.text, err: context.err.text, requests }
 }
 
 test('drain --check reports safety through its exit status and stops nothing', async () => {
-  const [may, not] = [
+  const [safeResult, unsafeResult] = [
     await runWithDrainStatus(200, 'drain', '--check'),
     await runWithDrainStatus(503, 'drain', '--check'),
   ]
-  expect(may).toMatchObject({ code: 0, out: 'n5 is safe to stop.\n' })
-  expect(not).toMatchObject({ code: 1, err: expect.stringContaining('would be frozen') })
-  expect([...may.requests, ...not.requests]).toEqual(Array(2).fill('GET /v1/drain'))
+  expect(safeResult).toMatchObject({ code: 0, out: 'n5 is safe to stop.\n' })
+  expect(unsafeResult).toMatchObject({ code: 1, err: expect.stringContaining('would be frozen') })
+  expect([...safeResult.requests, ...unsafeResult.requests]).toEqual(Array(2).fill('GET /v1/drain'))
   const json = await runWithDrainStatus(503, 'drain', '--check', '--json')
   expect([json.code, JSON.parse(json.out)]).toMatchObject([1, { safe: false, reasons }])
 })
 
 test('drain --check lists the locks that stopping would release', async () => {
-  const world = new FakeContext()
+  const context = new FakeContext()
   const locks = { count: 3, names: ['backup', 'nightly'] }
   await withServer(
     (_, response) => sendJson(response, { safe: true, node: 'n5', reasons: [], locks }),
     async (api) => {
-      expect(await runCli(['drain', '--check', '--api', api], world)).toBe(0)
+      expect(await runCli(['drain', '--check', '--api', api], context)).toBe(0)
     },
   )
-  expect(world.out.text).toContain('backup, nightly and 1 more')
+  expect(context.out.text).toContain('backup, nightly and 1 more')
 })
 
 test('drain --wait polls until stopping is safe, and prints the reason for waiting', async () => {
-  const world = new FakeContext()
-  let asked = 0
-  const server = (_: IncomingMessage, response: ServerResponse): void => {
-    const safe = ++asked === 2
+  const context = new FakeContext()
+  let requestCount = 0
+  const handleRequest = (_: IncomingMessage, response: ServerResponse): void => {
+    const safe = ++requestCount === 2
     sendJson(response, { safe, node: 'n5', reasons: safe ? [] : reasons }, safe ? 200 : 503)
   }
-  await withServer(server, async (api) => {
-    expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
-    expect([asked, world.err.text, world.out.text]).toEqual([
+  await withServer(handleRequest, async (api) => {
+    expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], context)).toBe(0)
+    expect([requestCount, context.err.text, context.out.text]).toEqual([
       2,
       'Not safe yet: the ring would be frozen.\n',
       'n5 is safe to stop.\n',
     ])
-    expect(await runCli(['drain', '--check', '--wait', '0.01', '--api', api], world)).toBe(1)
-    expect(asked).toBe(4)
-    expect(await runCli(['drain', '--wait', '60', '--api', api], world)).toBe(2)
-    expect(asked).toBe(4)
+    expect(await runCli(['drain', '--check', '--wait', '0.01', '--api', api], context)).toBe(1)
+    expect(requestCount).toBe(4)
+    expect(await runCli(['drain', '--wait', '60', '--api', api], context)).toBe(2)
+    expect(requestCount).toBe(4)
   })
 })
 
 test('drain --wait tolerates one failed request, but fails if the agent stays unreachable', async () => {
-  const world = new FakeContext()
-  let [asked, dropsLeft] = [0, 1]
-  const server = (_: IncomingMessage, response: ServerResponse): void => {
-    const isBroken = ++asked > 1 && dropsLeft-- > 0
+  const context = new FakeContext()
+  let [requestCount, dropsLeft] = [0, 1]
+  const handleRequest = (_: IncomingMessage, response: ServerResponse): void => {
+    const isBroken = ++requestCount > 1 && dropsLeft-- > 0
     if (isBroken) response.destroy()
-    else sendJson(response, { safe: asked > 2, node: 'n5', reasons }, asked > 2 ? 200 : 503)
+    else
+      sendJson(
+        response,
+        { safe: requestCount > 2, node: 'n5', reasons },
+        requestCount > 2 ? 200 : 503,
+      )
   }
-  await withServer(server, async (api) => {
-    expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
-    expect([asked, world.out.text]).toEqual([3, 'n5 is safe to stop.\n'])
-    ;[asked, dropsLeft] = [0, Infinity]
-    expect(await runCli(['drain', '--check', '--wait', '0.6', '--api', api], world)).toBe(1)
-    expect(world.err.text).toContain('Cannot reach an agent')
+  await withServer(handleRequest, async (api) => {
+    expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], context)).toBe(0)
+    expect([requestCount, context.out.text]).toEqual([3, 'n5 is safe to stop.\n'])
+    ;[requestCount, dropsLeft] = [0, Infinity]
+    expect(await runCli(['drain', '--check', '--wait', '0.6', '--api', api], context)).toBe(1)
+    expect(context.err.text).toContain('Cannot reach an agent')
   })
 })
 
 test('Ctrl-C during the safety check stops no node', async () => {
-  const world = new FakeContext()
+  const context = new FakeContext()
   const requests: string[] = []
-  const server = ({ method = '' }: IncomingMessage, response: ServerResponse): void => {
+  const handleRequest = ({ method = '' }: IncomingMessage, response: ServerResponse): void => {
     requests.push(method)
-    world.interrupt()
+    context.interrupt()
     sendJson(response, { safe: true, node: 'n5', reasons: [] })
   }
-  await withServer(server, async (api) => {
-    expect(await runCli(['drain', '--if-safe', '--api', api], world)).toBe(1)
+  await withServer(handleRequest, async (api) => {
+    expect(await runCli(['drain', '--if-safe', '--api', api], context)).toBe(1)
   })
   expect(requests).toEqual(['GET'])
-  expect(world.err.text).toBe('murmur: Interrupted. The node was not stopped.\n')
+  expect(context.err.text).toBe('murmur: Interrupted. The node was not stopped.\n')
 })
 
 test.each(['drain', 'leave'])(
@@ -153,19 +158,26 @@ describe('drain or leave with a node name', () => {
    * @returns the result and the requests that n2 received
    */
   async function stopOtherNode(
-    words: string,
+    commandLine: string,
     target: TargetNode = {},
   ): Promise<{ code: number; out: string; err: string; requests: string[] }> {
     const requests: string[] = []
-    const world = new FakeContext()
+    const context = new FakeContext()
     const {
       liveness = 'up',
       address = '127.0.0.1:7947',
       hostId = makeHostId('2'),
       name = 'n2',
     } = target
-    const about = { dc: 'dc1', rack: 'r1', gone: null, generation: 1, incarnation: 0, phi: null }
-    const member = { ...about, version: 1, ring: null, facts: [], self: false }
+    const memberFields = {
+      dc: 'dc1',
+      rack: 'r1',
+      gone: null,
+      generation: 1,
+      incarnation: 0,
+      phi: null,
+    }
+    const member = { ...memberFields, version: 1, ring: null, facts: [], self: false }
     let code = -1
     await withServer(
       (request, response) => {
@@ -181,12 +193,12 @@ describe('drain or leave with a node name', () => {
         const memory = { uptime: 1, rss: 1, heapUsed: 1, heapTotal: 1, health: 0, pid: 7 }
         const ring = { epoch: null, digest: null, members: { up: 2, suspect: 0, down: 0 } }
         const rest = { ...memory, ...ring, tokens: 1, gossipActive: true, release: '1', address }
-        sendJson(response, { ...about, ...rest, hostId, name: 'n2', cluster: 'demo' })
+        sendJson(response, { ...memberFields, ...rest, hostId, name: 'n2', cluster: 'demo' })
       },
-      (two) =>
+      (n2Api) =>
         withServer(
           (request, response) => {
-            const api = target.api ?? two
+            const api = target.api ?? n2Api
             const fact = { key: 'apiAddress', version: 1, size: api.length, text: api }
             const n1 = { ...member, hostId: makeHostId('1'), name: 'n1', address: '127.0.0.1:7946' }
             const n2 = {
@@ -210,12 +222,12 @@ describe('drain or leave with a node name', () => {
             }
             sendJson(response, explanation)
           },
-          async (one) => {
-            code = await runCli([...words.split(' '), '--api', one], world)
+          async (n1Api) => {
+            code = await runCli([...commandLine.split(' '), '--api', n1Api], context)
           },
         ),
     )
-    return { code, out: world.out.text, err: world.err.text, requests }
+    return { code, out: context.out.text, err: context.err.text, requests }
   }
 
   test('stops the named node, not the contacted one', async () => {
@@ -247,9 +259,11 @@ describe('drain or leave with a node name', () => {
 
   test.each(['drain --if-safe', 'leave --if-safe --wait 60', 'drain --check --wait 60'])(
     "keeps the safety flags in the command suggested for the node's host: %s",
-    async (words) => {
-      const { err } = await stopOtherNode(`${words} n2`, { address: '10.0.0.2:7946' })
-      expect(err).toContain(`Run \`murmur ${words}\` on its host, or \`murmur ${words} --api HOST`)
+    async (commandLine) => {
+      const { err } = await stopOtherNode(`${commandLine} n2`, { address: '10.0.0.2:7946' })
+      expect(err).toContain(
+        `Run \`murmur ${commandLine}\` on its host, or \`murmur ${commandLine} --api HOST`,
+      )
     },
   )
 

@@ -19,13 +19,13 @@ interface CliResult {
   readonly requests: readonly string[]
 }
 
-async function call(words: string, answer = status): Promise<CliResult> {
-  const world = new FakeContext()
+async function runCommand(commandLine: string, statusResponse = status): Promise<CliResult> {
+  const context = new FakeContext()
   const requests: string[] = []
   let code = -1
   await withServer(
     (request, response) => {
-      if (request.method === 'GET') return sendJson(response, answer)
+      if (request.method === 'GET') return sendJson(response, statusResponse)
       let body = ''
       request.on('data', (chunk) => (body += String(chunk)))
       request.on('end', () => {
@@ -34,34 +34,34 @@ async function call(words: string, answer = status): Promise<CliResult> {
       })
     },
     async (api) => {
-      code = await runCli([...words.split(' '), '--api', api], world)
+      code = await runCli([...commandLine.split(' '), '--api', api], context)
     },
   )
-  return { code, out: world.out.text, err: world.err.text, requests }
+  return { code, out: context.out.text, err: context.err.text, requests }
 }
 
 const listNodeRows = ({ out }: CliResult): string[] =>
   out.split('\n').filter((line) => /^[UD?][NLJM] /.test(line))
 
 test('tag set and tag delete update the metadata of the contacted agent', async () => {
-  expect(await call('tag set role=db expr=a=b')).toMatchObject({
+  expect(await runCommand('tag set role=db expr=a=b')).toMatchObject({
     code: 0,
     requests: ['PUT /v1/facts/tag.role db', 'PUT /v1/facts/tag.expr a=b'],
   })
-  const deleted = await call('tag delete role')
+  const deleted = await runCommand('tag delete role')
   expect(deleted).toMatchObject({ code: 0, requests: ['DELETE /v1/facts/tag.role'] })
 })
 
 test.each(['tag set role', 'tag set role=db a/b=1', 'tag set =db', 'tag delete ro/le'])(
   '%s is a usage error and publishes nothing',
-  async (words) => {
-    expect(await call(words)).toMatchObject({ code: 2, out: '', requests: [] })
+  async (commandLine) => {
+    expect(await runCommand(commandLine)).toMatchObject({ code: 2, out: '', requests: [] })
   },
 )
 
 test('tag list prints the tags of every node that has not left', async () => {
-  expect((await call('tag list')).out).toBe('n1  role=db zone=a\nn2  role=db\nn3  role=web\n')
-  expect(JSON.parse((await call('tag list --json')).out)).toMatchObject([
+  expect((await runCommand('tag list')).out).toBe('n1  role=db zone=a\nn2  role=db\nn3  role=web\n')
+  expect(JSON.parse((await runCommand('tag list --json')).out)).toMatchObject([
     { name: 'n1', tags: { role: 'db', zone: 'a' } },
     { name: 'n2', tags: { role: 'db' } },
     { name: 'n3', tags: { role: 'web' } },
@@ -69,75 +69,75 @@ test('tag list prints the tags of every node that has not left', async () => {
 })
 
 test('status filters rows by tag and state, but its summary counts all nodes', async () => {
-  const found = await call('status --tag role=db --state down')
-  expect(listNodeRows(found)).toEqual([
+  const result = await runCommand('status --tag role=db --state down')
+  expect(listNodeRows(result)).toEqual([
     expect.stringMatching(/^DN {2}127\.0\.0\.1:7947 .* role=db$/),
   ])
-  expect(found.out).toContain('Cluster demo: 1 up, 2 down (n2, n3)')
-  expect(listNodeRows(await call('status --tag role'))).toHaveLength(3)
-  expect(listNodeRows(await call('status --tag role=db --tag zone=a'))).toHaveLength(1)
-  expect(listNodeRows(await call('status --state up --state down'))).toHaveLength(3)
-  expect(listNodeRows(await call('status --state left'))).toEqual([
+  expect(result.out).toContain('Cluster demo: 1 up, 2 down (n2, n3)')
+  expect(listNodeRows(await runCommand('status --tag role'))).toHaveLength(3)
+  expect(listNodeRows(await runCommand('status --tag role=db --tag zone=a'))).toHaveLength(1)
+  expect(listNodeRows(await runCommand('status --state up --state down'))).toHaveLength(3)
+  expect(listNodeRows(await runCommand('status --state left'))).toEqual([
     expect.stringMatching(/^DL .*7949/),
   ])
-  expect((await call('status --tag role=queue')).out).toMatch(/^No node matches\.\n\nCluster/)
+  expect((await runCommand('status --tag role=queue')).out).toMatch(/^No node matches\.\n\nCluster/)
 })
 
 test('status --json applies the filters, and is unchanged without them', async () => {
-  const { out } = await call('status --json --tag role=db --state down')
+  const { out } = await runCommand('status --json --tag role=db --state down')
   expect(JSON.parse(out)).toMatchObject({ cluster: 'demo', nodes: [{ name: 'n2' }] })
-  expect(JSON.parse((await call('status --json')).out)).toEqual(status)
+  expect(JSON.parse((await runCommand('status --json')).out)).toEqual(status)
 })
 
 test('tag commands fail if the agent is too old to support tags', async () => {
-  const old = clusterStatus([nodeStatus(1)])
-  expect(await call('status --tag role=db', old)).toMatchObject({ code: 1 })
-  expect((await call('tag list', old)).err).toContain('too old to support tags')
+  const oldStatus = clusterStatus([nodeStatus(1)])
+  expect(await runCommand('status --tag role=db', oldStatus)).toMatchObject({ code: 1 })
+  expect((await runCommand('tag list', oldStatus)).err).toContain('too old to support tags')
 })
 
 test('status --tag matches a value that is displayed escaped', async () => {
   const team = 'a\u200cb'
-  const found = await call(
+  const result = await runCommand(
     `status --tag team=${team}`,
     clusterStatus([nodeStatus(1, { tags: { team } })]),
   )
-  expect(listNodeRows(found)).toEqual([expect.stringContaining('team=a\\u200cb')])
+  expect(listNodeRows(result)).toEqual([expect.stringContaining('team=a\\u200cb')])
 })
 
 test('status --watch --tag exits and closes its streams if the agent is too old', () => {
   let [opened, closed] = [0, 0]
   let isFirst = true
-  const waiting: (() => void)[] = []
+  const pendingResponses: (() => void)[] = []
   return withServer(
     ({ url }, response) => {
-      const answer = (): void => sendJson(response, clusterStatus([nodeStatus(1)]))
+      const respond = (): void => sendJson(response, clusterStatus([nodeStatus(1)]))
       if (url === '/v1/events') {
         response.on('close', () => closed++).writeHead(200)
         response.write('id: 1-0\n\n')
         // The first stream is opened only to get the current event position.
-        if (++opened === 2) for (const each of waiting) each()
-      } else if (isFirst || opened >= 2) answer()
-      else waiting.push(answer)
+        if (++opened === 2) for (const each of pendingResponses) each()
+      } else if (isFirst || opened >= 2) respond()
+      else pendingResponses.push(respond)
       isFirst = false
     },
     async (api) => {
-      const world = new FakeContext()
-      world.out.terminal = true
-      expect(await runCli(['status', '--watch', '--tag', 'role', '--api', api], world)).toBe(1)
-      expect(world.err.text).toContain('too old to support tags')
+      const context = new FakeContext()
+      context.out.terminal = true
+      expect(await runCli(['status', '--watch', '--tag', 'role', '--api', api], context)).toBe(1)
+      expect(context.err.text).toContain('too old to support tags')
       await until(() => closed === opened, 'the end of the streams')
     },
   )
 })
 
 test('an unknown --state is rejected with the list of valid states', async () => {
-  const { code, err } = await call('status --state dead')
+  const { code, err } = await runCommand('status --state dead')
   expect(code).toBe(2)
   expect(err).toContain('Allowed choices are up, suspect, down, normal')
 })
 
 test.each(['prototype', 'constructor', '__proto__'])('a tag may be called %s', async (key) => {
   const tagged = clusterStatus([nodeStatus(1, { tags: Object.fromEntries([[key, 'yes']]) })])
-  expect((await call('tag list', tagged)).out).toBe(`n1  ${key}=yes\n`)
-  expect(listNodeRows(await call(`status --tag ${key}=yes`, tagged))).toHaveLength(1)
+  expect((await runCommand('tag list', tagged)).out).toBe(`n1  ${key}=yes\n`)
+  expect(listNodeRows(await runCommand(`status --tag ${key}=yes`, tagged))).toHaveLength(1)
 })

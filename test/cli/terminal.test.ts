@@ -64,31 +64,31 @@ describe('a screen', () => {
   })
 
   test('does not erase after a full-width line, which would remove its last character', () => {
-    const world = new FakeContext()
-    world.out.resize(6, 2)
-    new Screen(world).show(() => [`${RED}murmur${RESET_COLOUR}`])
-    expect(world.out.chunks.at(-1)).toBe(`\u001b[1;1H${RED}murmur${RESET_COLOUR}`)
+    const context = new FakeContext()
+    context.out.resize(6, 2)
+    new Screen(context).show(() => [`${RED}murmur${RESET_COLOUR}`])
+    expect(context.out.chunks.at(-1)).toBe(`\u001b[1;1H${RED}murmur${RESET_COLOUR}`)
   })
 
   test('uses the alternate screen and restores the terminal on close', () => {
-    const world = new FakeContext()
-    const screen = new Screen(world)
+    const context = new FakeContext()
+    const screen = new Screen(context)
     screen.show(() => ['one', 'two'])
     screen.close()
     screen.close()
     screen.show(() => ['too late'])
-    expect(world.out.chunks[0]).toBe('\u001b[?1049h\u001b[?25l\u001b[2J')
-    expect(world.out.chunks.at(-1)).toBe('\u001b[?25h\u001b[?1049l')
-    expect(world.out.text).not.toContain('too late')
+    expect(context.out.chunks[0]).toBe('\u001b[?1049h\u001b[?25l\u001b[2J')
+    expect(context.out.chunks.at(-1)).toBe('\u001b[?25h\u001b[?1049l')
+    expect(context.out.text).not.toContain('too late')
   })
 
   test('repaints within the new size after a resize', () => {
-    const world = new FakeContext()
-    const screen = new Screen(world)
+    const context = new FakeContext()
+    const screen = new Screen(context)
     screen.show((columns, rows) => [`${columns} by ${rows}`, 'second', 'third'])
-    const before = world.out.chunks.length
-    world.out.resize(6, 2)
-    const after = world.out.chunks.slice(before).join('')
+    const before = context.out.chunks.length
+    context.out.resize(6, 2)
+    const after = context.out.chunks.slice(before).join('')
     expect(after).toContain('\u001b[2J')
     expect(after).toContain('6 by 2')
     expect(after).toContain('second')
@@ -97,14 +97,14 @@ describe('a screen', () => {
   })
 
   test('restores the terminal on Ctrl-Z and repaints on resume', () => {
-    const world = new FakeContext()
-    const screen = new Screen(world)
+    const context = new FakeContext()
+    const screen = new Screen(context)
     screen.show(() => ['one'])
-    const before = world.out.chunks.length
-    world.halt(true)
-    expect(world.out.chunks.slice(before)).toEqual(['\u001b[?25h\u001b[?1049l'])
-    world.halt(false)
-    expect(world.out.chunks.slice(before + 1).join('')).toBe(
+    const before = context.out.chunks.length
+    context.halt(true)
+    expect(context.out.chunks.slice(before)).toEqual(['\u001b[?25h\u001b[?1049l'])
+    context.halt(false)
+    expect(context.out.chunks.slice(before + 1).join('')).toBe(
       '\u001b[?1049h\u001b[?25l\u001b[2J\u001b[1;1Hone\u001b[K',
     )
     screen.close()
@@ -139,16 +139,16 @@ describe('the live status view', () => {
   const status = clusterStatus([nodeStatus(1), nodeStatus(2)])
   const time = new Date(2026, 2, 1, 12).toISOString()
   const events = Array.from({ length: 40 }, (_, i) => ({ time, event: `e${i + 1}` }))
-  const seen = { status, agentAddress: 'a:1', events, error: undefined }
-  const picture = {
+  const cluster = { status, agentAddress: 'a:1', events, error: undefined }
+  const view = {
     title: 'T',
-    cluster: seen,
+    cluster,
     showNames: true,
     footer: ['Try this:', 'one', 'Ctrl-C ends.'],
   }
 
   test('fills the spare rows with the newest events and keeps the footer', () => {
-    const lines = renderLiveView(picture, 100, 30, NO_COLOURS)
+    const lines = renderLiveView(view, 100, 30, NO_COLOURS)
     expect(lines.length).toBe(30)
     expect(lines[0]).toBe('T')
     expect(lines.at(-1)).toBe('Ctrl-C ends.')
@@ -157,7 +157,7 @@ describe('the live status view', () => {
   })
 
   test('drops the hints if rows are scarce, and shortens host IDs if columns are', () => {
-    const lines = renderLiveView(picture, 60, 16, NO_COLOURS)
+    const lines = renderLiveView(view, 60, 16, NO_COLOURS)
     expect(lines.length).toBeLessThanOrEqual(16)
     expect(lines.at(-1)).toBe('Ctrl-C ends.')
     expect(lines).not.toContain('one')
@@ -165,13 +165,15 @@ describe('the live status view', () => {
   })
 
   test('shows if it is out of date, and a waiting message before the first response', () => {
-    const late = { ...picture, cluster: { ...seen, error: 'no agent is running' } }
-    expect(renderLiveView(late, 100, 40, NO_COLOURS)).toContain('Out of date: no agent is running')
-    const none = {
-      ...picture,
+    const outdated = { ...view, cluster: { ...cluster, error: 'no agent is running' } }
+    expect(renderLiveView(outdated, 100, 40, NO_COLOURS)).toContain(
+      'Out of date: no agent is running',
+    )
+    const beforeFirstResponse = {
+      ...view,
       placeholder: 'Starting n1 ...',
-      cluster: { ...seen, status: undefined },
+      cluster: { ...cluster, status: undefined },
     }
-    expect(renderLiveView(none, 100, 40, NO_COLOURS)).toContain('Starting n1 ...')
+    expect(renderLiveView(beforeFirstResponse, 100, 40, NO_COLOURS)).toContain('Starting n1 ...')
   })
 })

@@ -83,8 +83,8 @@ test('concurrent increments under a lock from three nodes lose no update', async
 })
 
 test('killing murmur lock does not release the lock while its command runs', async () => {
-  const work = 'echo on >working; until [ -e over ]; do sleep 0.05; done; echo first >>order'
-  const killed = cluster.start('lock', 'job', '--api', 'n1', '--', 'sh', '-c', work)
+  const script = 'echo on >working; until [ -e over ]; do sleep 0.05; done; echo first >>order'
+  const killed = cluster.start('lock', 'job', '--api', 'n1', '--', 'sh', '-c', script)
   await until(() => existsSync(file('working')))
   killed.kill('SIGKILL')
   const after = ['sh', '-c', 'echo second >>order']
@@ -115,46 +115,52 @@ test('a lock is available to other nodes as soon as its command exits', async ()
     })
 })
 
-const lacks = missing.map((name) => `: ${name} is missing`).join()
-
-testIfInstalled(`the examples send the API token, not the fencing token${lacks}`, async () => {
-  const authHeaders: (string | undefined)[] = []
-  await withServer(
-    ({ headers }, response) => {
-      authHeaders.push(headers.authorization)
-      response.writeHead(200).write(': hello\n\n')
-    },
-    async (agent) => {
-      for (const name of languages)
-        if (name === 'Go') startExample(buildGoExample(), agent)
-        else startExample('python3', PYTHON_EXAMPLE, agent)
-      await until(() => authHeaders.length === languages.length)
-      expect(authHeaders).toEqual(languages.map(() => 'Bearer word'))
-    },
-  )
-})
-
-testIfInstalled(`the examples reconnect after a stopping agent rejects them${lacks}`, async () => {
-  const error = { code: 'api.closed', message: 'This agent stops.', next: '' }
-  let asked = 0
-  await withServer(
-    (_, response) => {
-      if (++asked <= languages.length) sendJson(response, { error }, 408)
-      else response.writeHead(200).write(': hello\n\n')
-    },
-    async (agent) => {
-      const outputs = languages.map((name) =>
-        name === 'Go'
-          ? startExample(buildGoExample(), agent)
-          : startExample('python3', PYTHON_EXAMPLE, agent),
-      )
-      await until(() => outputs.every((readOutput) => readOutput().includes('listening to')))
-    },
-  )
-})
+const missingNote = missing.map((name) => `: ${name} is missing`).join()
 
 testIfInstalled(
-  `the examples in ${languages.join(' and ')} each append to one row when a node dies${lacks}`,
+  `the examples send the API token, not the fencing token${missingNote}`,
+  async () => {
+    const authHeaders: (string | undefined)[] = []
+    await withServer(
+      ({ headers }, response) => {
+        authHeaders.push(headers.authorization)
+        response.writeHead(200).write(': hello\n\n')
+      },
+      async (agent) => {
+        for (const name of languages)
+          if (name === 'Go') startExample(buildGoExample(), agent)
+          else startExample('python3', PYTHON_EXAMPLE, agent)
+        await until(() => authHeaders.length === languages.length)
+        expect(authHeaders).toEqual(languages.map(() => 'Bearer word'))
+      },
+    )
+  },
+)
+
+testIfInstalled(
+  `the examples reconnect after a stopping agent rejects them${missingNote}`,
+  async () => {
+    const error = { code: 'api.closed', message: 'This agent stops.', next: '' }
+    let requestCount = 0
+    await withServer(
+      (_, response) => {
+        if (++requestCount <= languages.length) sendJson(response, { error }, 408)
+        else response.writeHead(200).write(': hello\n\n')
+      },
+      async (agent) => {
+        const outputs = languages.map((name) =>
+          name === 'Go'
+            ? startExample(buildGoExample(), agent)
+            : startExample('python3', PYTHON_EXAMPLE, agent),
+        )
+        await until(() => outputs.every((readOutput) => readOutput().includes('listening to')))
+      },
+    )
+  },
+)
+
+testIfInstalled(
+  `the examples in ${languages.join(' and ')} each append to one row when a node dies${missingNote}`,
   async () => {
     const agents = ['n1', 'n2'].map((name) => cluster.url(name).replace('http://', ''))
     const create = 'keyspace create notes --replication dc1=3 --wait --api n1'.split(' ')

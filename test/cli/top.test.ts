@@ -44,7 +44,7 @@ const MOVE = {
   ],
 }
 
-function createDoctorAnswer(...findings: TopDetails['doctor']['findings']): TopDetails['doctor'] {
+function createDoctorResponse(...findings: TopDetails['doctor']['findings']): TopDetails['doctor'] {
   const reasons = [{ code: 'ring.frozen', what: 'it votes' }]
   const needed = [{ name: 'n1', hostId: makeHostId('1'), reasons }]
   return { well: findings.every(({ grave }) => !grave), findings, mayFail: 1, needed }
@@ -56,23 +56,23 @@ function createLock(number: number): TopDetails['locks'][number] {
   return { name: `lock-${number}`, token: number, holder, since, note: 'pid 7', waiting: 2 }
 }
 
-function createView(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}): TopView {
-  const seen = {
+function createView(nodes: readonly NodeStatus[], overrides: Partial<TopDetails> = {}): TopView {
+  const cluster = {
     status: clusterStatus(nodes, { epoch: 7 }),
     agentAddress: 'a:1',
     events: [],
     error: undefined,
   }
-  const answers = {
-    doctor: createDoctorAnswer(),
+  const details = {
+    doctor: createDoctorResponse(),
     moves: { moves: [], intents: [] },
     locks: [],
     notUpSince: [],
-    ...more,
+    ...overrides,
   }
   return {
-    cluster: seen,
-    details: answers,
+    cluster,
+    details,
     now: NOW,
     order: 's',
     isReversed: false,
@@ -85,7 +85,7 @@ const threeNodes = [nodeStatus(1), nodeStatus(2, { liveness: 'down' }), nodeStat
 describe('the top view', () => {
   test('shows the most severe finding and its fix, then nodes, ring changes and locks', () => {
     const input = {
-      doctor: createDoctorAnswer(DOWN, FROZEN),
+      doctor: createDoctorResponse(DOWN, FROZEN),
       moves: { moves: [MOVE], intents: [] },
       locks: [createLock(1)],
       notUpSince: [[makeHostId('2'), NOW - 250_000]] as const,
@@ -111,35 +111,38 @@ describe('the top view', () => {
   })
 
   test.each([
-    [3, 24],
-    [300, 24],
-    [300, 12],
-  ])('fits %i nodes into 80 columns and %i rows, with down nodes first', (count, rows) => {
-    const nodes = Array.from({ length: count }, (_, i) =>
-      nodeStatus(i + 1, { hostId: `h${i}`, ...(i === count - 1 && { liveness: 'down' }) }),
-    )
-    const input = {
-      doctor: createDoctorAnswer({ ...DOWN, what: 'a long sentence '.repeat(20) }),
-      moves: { moves: Array.from({ length: 9 }, () => MOVE), intents: [] },
-      locks: Array.from({ length: 40 }, (_, i) => createLock(i)),
-    }
-    const lines = renderTop(createView(nodes, input), 80, rows, NO_COLOURS)
-    expect(lines).toHaveLength(rows)
-    expect(lines.filter((line) => visibleLength(line) > 80)).toEqual([])
-    expect(lines.find((line) => /^[UD]N /.test(line))).toContain(`n${count}`)
-    expect(lines.some((line) => line.includes(`of ${count} nodes`))).toBe(count > 3)
-  })
+    { count: 3, rows: 24 },
+    { count: 300, rows: 24 },
+    { count: 300, rows: 12 },
+  ])(
+    'fits $count nodes into 80 columns and $rows rows, with down nodes first',
+    ({ count, rows }) => {
+      const nodes = Array.from({ length: count }, (_, i) =>
+        nodeStatus(i + 1, { hostId: `h${i}`, ...(i === count - 1 && { liveness: 'down' }) }),
+      )
+      const input = {
+        doctor: createDoctorResponse({ ...DOWN, what: 'a long sentence '.repeat(20) }),
+        moves: { moves: Array.from({ length: 9 }, () => MOVE), intents: [] },
+        locks: Array.from({ length: 40 }, (_, i) => createLock(i)),
+      }
+      const lines = renderTop(createView(nodes, input), 80, rows, NO_COLOURS)
+      expect(lines).toHaveLength(rows)
+      expect(lines.filter((line) => visibleLength(line) > 80)).toEqual([])
+      expect(lines.find((line) => /^[UD]N /.test(line))).toContain(`n${count}`)
+      expect(lines.some((line) => line.includes(`of ${count} nodes`))).toBe(count > 3)
+    },
+  )
 
   test('shows no health or restart claims once the agent is unreachable', () => {
     const input = createView(threeNodes)
-    const trouble = 'No agent answers at a:1, connection refused'
+    const connectionError = 'No agent answers at a:1, connection refused'
     const lines = renderTop(
-      { ...input, cluster: { ...input.cluster, error: trouble } },
+      { ...input, cluster: { ...input.cluster, error: connectionError } },
       80,
       24,
       NO_COLOURS,
     )
-    expect(lines[0]).toBe(`Out of date: ${trouble}.`)
+    expect(lines[0]).toBe(`Out of date: ${connectionError}.`)
     expect(lines.join(' ')).toContain('as last seen by a:1: 2 up, 1 down')
     expect(lines.join(' ')).not.toMatch(/well|restart/)
   })
@@ -153,9 +156,9 @@ describe('the top view', () => {
 })
 
 describe('murmur top', () => {
-  const answers: Readonly<Record<string, unknown>> = {
+  const responses: Readonly<Record<string, unknown>> = {
     '/v1/status': clusterStatus(threeNodes, { epoch: 7 }),
-    '/v1/doctor': createDoctorAnswer(DOWN),
+    '/v1/doctor': createDoctorResponse(DOWN),
     '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
     '/v1/locks': { locks: [createLock(1)], next: null },
   }
@@ -163,28 +166,28 @@ describe('murmur top', () => {
   const explanation = { node: 'n2', hostId: makeHostId('2'), verdict: 'down', since, evidence: [] }
   const handleRequest = ({ url = '' }: IncomingMessage, response: ServerResponse): void => {
     if (url === '/v1/events') response.writeHead(200).write('id: 1-0\n\n')
-    else sendJson(response, answers[url] ?? explanation)
+    else sendJson(response, responses[url] ?? explanation)
   }
 
   test.each(['q', '\u0003'])(
     'sorts on key presses, quits on %j and restores the terminal',
     (quitKey) =>
       withServer(handleRequest, async (address) => {
-        const world = new FakeContext()
-        world.out.terminal = true
-        const exitCode = runCli(['top', '--api', address], world)
-        await until(() => world.out.text.includes('for 9 s'), 'the picture')
-        const first = (): string | undefined =>
-          /\u001b\[8;1H(?:\u001b\[\d+m)*(..)/.exec(last())?.[1]
-        const last = (): string => world.out.chunks.at(-1) ?? ''
-        world.press('n')
-        expect(first()).toBe('UN')
-        world.press('n')
-        expect(last()).toContain('↑')
-        world.press(quitKey)
+        const context = new FakeContext()
+        context.out.terminal = true
+        const exitCode = runCli(['top', '--api', address], context)
+        await until(() => context.out.text.includes('for 9 s'), 'the first frame')
+        const getFirstRowState = (): string | undefined =>
+          /\u001b\[8;1H(?:\u001b\[\d+m)*(..)/.exec(getLastChunk())?.[1]
+        const getLastChunk = (): string => context.out.chunks.at(-1) ?? ''
+        context.press('n')
+        expect(getFirstRowState()).toBe('UN')
+        context.press('n')
+        expect(getLastChunk()).toContain('↑')
+        context.press(quitKey)
         expect(await exitCode).toBe(0)
-        expect(world.out.chunks.at(-1)).toBe('\u001b[?25h\u001b[?1049l')
-        expect(world.hasStopListener).toBe(false)
+        expect(context.out.chunks.at(-1)).toBe('\u001b[?25h\u001b[?1049l')
+        expect(context.hasStopListener).toBe(false)
       }),
   )
 
@@ -197,51 +200,51 @@ describe('murmur top', () => {
         return sendJson(response, { error }, 503)
       },
       async (address) => {
-        const world = new FakeContext()
-        world.out.terminal = true
-        const exitCode = runCli(['top', '--api', address], world)
-        await until(() => world.out.text.includes('n2 is down.'), 'the picture')
+        const context = new FakeContext()
+        context.out.terminal = true
+        const exitCode = runCli(['top', '--api', address], context)
+        await until(() => context.out.text.includes('n2 is down.'), 'the first frame')
         isBusy = true
-        await until(() => world.out.text.includes('Out of date'), 'the warning')
-        const { length } = world.out.chunks
+        await until(() => context.out.text.includes('Out of date'), 'the warning')
+        const { length } = context.out.chunks
         await new Promise((resolve) => setTimeout(resolve, 2500))
-        world.press('q')
+        context.press('q')
         expect(await exitCode).toBe(0)
-        expect(world.out.chunks.slice(length).join('')).not.toContain('sees it')
+        expect(context.out.chunks.slice(length).join('')).not.toContain('sees it')
       },
     )
   })
 
   test('stays up to date if the agent rejects the event subscription', () => {
-    let refused = 0
+    let rejectionCount = 0
     return withServer(
       (request, response) => {
         if (request.url !== '/v1/events') return handleRequest(request, response)
-        refused++
+        rejectionCount++
         return sendJson(response, { error: { code: 'events.full', message: 'No room.' } }, 503)
       },
       async (address) => {
-        const world = new FakeContext()
-        world.out.terminal = true
-        const exitCode = runCli(['top', '--api', address], world)
-        await until(() => world.out.text.includes('n2 is down.'), 'the picture')
-        const before = refused
-        await until(() => refused > before + 1, 'further refusals')
-        world.press('q')
+        const context = new FakeContext()
+        context.out.terminal = true
+        const exitCode = runCli(['top', '--api', address], context)
+        await until(() => context.out.text.includes('n2 is down.'), 'the first frame')
+        const before = rejectionCount
+        await until(() => rejectionCount > before + 1, 'further rejections')
+        context.press('q')
         expect(await exitCode).toBe(0)
-        expect(world.out.text).not.toContain('Out of date')
+        expect(context.out.text).not.toContain('Out of date')
       },
     )
   })
 
   test('prints once if the output is not a terminal', () =>
     withServer(handleRequest, async (address) => {
-      const world = new FakeContext()
-      expect(await runCli(['top', '--api', address], world)).toBe(0)
-      expect(world.out.text).toMatch(
+      const context = new FakeContext()
+      expect(await runCli(['top', '--api', address], context)).toBe(0)
+      expect(context.out.text).toMatch(
         /^n2 is down\.\nStart it again\.\nData and the ring .*\n.*\n\n--.*\nDN {2}n2 .* for 9 s\n/,
       )
-      expect(world.out.text).not.toContain('Sort')
+      expect(context.out.text).not.toContain('Sort')
     }))
 
   test('still lists a down node if the explain request for it fails', () =>
@@ -253,9 +256,9 @@ describe('murmur top', () => {
         return sendJson(response, { error }, 404)
       },
       async (address) => {
-        const world = new FakeContext()
-        expect(await runCli(['top', '--api', address], world)).toBe(0)
-        expect(world.out.text).toMatch(/\nDN {2}n2 /)
+        const context = new FakeContext()
+        expect(await runCli(['top', '--api', address], context)).toBe(0)
+        expect(context.out.text).toMatch(/\nDN {2}n2 /)
       },
     ))
 })

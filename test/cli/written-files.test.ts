@@ -25,34 +25,35 @@ import { createTestScope } from '../agent/test-scope.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-written-'))
 const file = (name: string): string => join(folder, name)
-let world: FakeContext
+let context: FakeContext
 
 beforeEach(() => {
-  world = new FakeContext()
-  world.cwd = folder
+  context = new FakeContext()
+  context.cwd = folder
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 
-const call = (words: string): Promise<number> => runCli(words.split(' '), world)
+const runCommand = (words: string): Promise<number> => runCli(words.split(' '), context)
 const crlf = (text: string): string => text.replaceAll('\n', '\r\n')
 /**
  * How each shell encodes a file whose first part is written with `>` and whose second is appended
  * with `>>`.
  */
-const shells: readonly (readonly [string, (first: string, more?: string) => Buffer])[] = [
-  ['PowerShell', (text, more = '') => Buffer.from(`\ufeff${crlf(text + more)}`, 'utf16le')],
+const shells: readonly (readonly [string, (first: string, appended?: string) => Buffer])[] = [
+  ['PowerShell', (text, appended = '') => Buffer.from(`\ufeff${crlf(text + appended)}`, 'utf16le')],
   [
     'an editor, then PowerShell',
-    (text, more = '') => Buffer.concat([Buffer.from(text), Buffer.from(crlf(more), 'utf16le')]),
+    (text, appended = '') =>
+      Buffer.concat([Buffer.from(text), Buffer.from(crlf(appended), 'utf16le')]),
   ],
   [
     'PowerShell, then cmd',
-    (text, more = '') =>
-      Buffer.concat([Buffer.from(`\ufeff${crlf(text)}`, 'utf16le'), Buffer.from(crlf(more))]),
+    (text, appended = '') =>
+      Buffer.concat([Buffer.from(`\ufeff${crlf(text)}`, 'utf16le'), Buffer.from(crlf(appended))]),
   ],
   [
     'an editor that adds a byte-order mark',
-    (text, more = '') => Buffer.from(`\ufeff${crlf(text)}\ufeff${crlf(more)}`),
+    (text, appended = '') => Buffer.from(`\ufeff${crlf(text)}\ufeff${crlf(appended)}`),
   ],
 ]
 
@@ -66,23 +67,23 @@ function load(config: string): Promise<Loaded> {
 
 describe.each(shells)('files written by %s', (_, encode) => {
   test('are accepted as a configuration', async () => {
-    for (const [name, text, more] of [
+    for (const [name, text, appended] of [
       ['a.yaml', 'name: Zoë\n', 'rack: r7\n'],
       ['a.json', '{ "name": "Zoë",\n', '"rack": "r7" }\n'],
     ] as const) {
-      writeFileSync(file(name), encode(text, more))
+      writeFileSync(file(name), encode(text, appended))
       expect(await load(name)).toMatchObject({ configuration: { name: 'Zoë', rack: 'r7' } })
     }
   })
 
   test('are accepted as a keyring or tokens file, and can be appended to', async () => {
-    const [one, two] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
-    writeFileSync(file('keyring'), encode(one ?? '', two), { mode: 0o600 })
-    expect(await call(`key new ${file('keyring')}`)).toBe(0)
+    const [key1, key2] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
+    writeFileSync(file('keyring'), encode(key1 ?? '', key2), { mode: 0o600 })
+    expect(await runCommand(`key new ${file('keyring')}`)).toBe(0)
     expect((await openKeyring(file('keyring'))).keys.map(({ id }) => id)).toEqual([1, 2, 3])
     const [alice, bob] = ['alice', 'bob'].map((name) => `${name} rows ${'a'.repeat(64)}\n`)
     writeFileSync(file('tokens'), encode(alice ?? '', bob))
-    expect(await call(`access new ${file('tokens')} carol`)).toBe(0)
+    expect(await runCommand(`access new ${file('tokens')} carol`)).toBe(0)
     const { grants, problems } = parseGrants(decodeTextFile(readFileSync(file('tokens'))))
     expect([grants.map(({ name }) => name), problems]).toEqual([['alice', 'bob', 'carol'], []])
   })
@@ -99,7 +100,7 @@ describe.each(shells)('files written by %s', (_, encode) => {
 
   test('are accepted as a scenario and a topology', async () => {
     writeFileSync(file('s.yaml'), encode('nodes: 2\n', 'steps: []\ntrouble: 1s\ncalm: 1s\n'))
-    expect([await call('simulate s.yaml'), world.err.text]).toEqual([0, ''])
+    expect([await runCommand('simulate s.yaml'), context.err.text]).toEqual([0, ''])
     writeFileSync(
       file('t.json'),
       encode(
@@ -107,17 +108,20 @@ describe.each(shells)('files written by %s', (_, encode) => {
         '"nodes": [{ "name": "a", "tokens": ["0"] }] }\n',
       ),
     )
-    expect([await call('plan ownership --topology t.json'), world.err.text]).toEqual([0, ''])
+    expect([await runCommand('plan ownership --topology t.json'), context.err.text]).toEqual([
+      0,
+      '',
+    ])
   })
 })
 
 test.each([
   ['snapshot save plain/x --api 127.0.0.1:2', 'Cannot reach an agent'],
   ['key new FOLDER', 'is a directory'],
-])('murmur %s fails with a clear message', async (call, expected) => {
+])('murmur %s fails with a clear message', async (commandLine, expected) => {
   writeFileSync(file('plain'), '')
-  const words = call.split(' ').map((word) => (word === 'FOLDER' ? folder : word))
-  expect([await runCli(words, world), world.err.text]).toEqual([
+  const words = commandLine.split(' ').map((word) => (word === 'FOLDER' ? folder : word))
+  expect([await runCli(words, context), context.err.text]).toEqual([
     1,
     expect.stringContaining(expected),
   ])
@@ -126,9 +130,11 @@ test.each([
 test('a tokens file that is not UTF-8 gets an error with the fix', async () => {
   writeFileSync(file('latin'), Buffer.from('zoë read\n', 'latin1'))
   for (const words of ['list', 'new'])
-    expect(await call(`access ${words} ${file('latin')}${words === 'new' ? ' al' : ''}`)).toBe(1)
+    expect(
+      await runCommand(`access ${words} ${file('latin')}${words === 'new' ? ' al' : ''}`),
+    ).toBe(1)
   const expected = /ISO 8859-1\. Save it as UTF-8\.\n/g
-  expect(world.err.text.match(expected)).toHaveLength(2)
+  expect(context.err.text.match(expected)).toHaveLength(2)
 })
 
 describe('a file that would exhaust the parser', () => {
@@ -166,14 +172,14 @@ describe('a file that would exhaust the parser', () => {
       problems: [expect.stringContaining(`bad.yaml: ${expected}`)],
     })
     if (expected.startsWith('it is larger')) return
-    expect(await call('simulate bad.yaml')).toBe(2)
-    expect(world.err.text).toContain(expected)
+    expect(await runCommand('simulate bad.yaml')).toBe(2)
+    expect(context.err.text).toContain(expected)
   })
 
   test('is rejected if it is deeply nested JSON', async () => {
     writeFileSync(file('bad.json'), `{ "a": ${nested}${']'.repeat(200_000)} }`)
     expect(await load('bad.json')).toMatchObject({ kind: 'refused' })
-    expect(await call('plan ownership --topology bad.json')).toBe(2)
-    expect(world.err.text).toContain('nested more than 100 levels')
+    expect(await runCommand('plan ownership --topology bad.json')).toBe(2)
+    expect(context.err.text).toContain('nested more than 100 levels')
   })
 })

@@ -13,12 +13,12 @@ import { Client } from '../../src/client/index.js'
  * connection error.
  */
 const BEHAVIOURS = {
-  answers: undefined,
-  'is new': [409, 'ring.none'],
-  'keeps no rows': [409, 'kv.off'],
+  'is healthy': undefined,
+  'has no ring': [409, 'ring.none'],
+  'has no store': [409, 'kv.off'],
   'is full': [503, 'api.full'],
   'is busy': [503, 'kv.busy'],
-  'is gone': 'ECONNREFUSED',
+  'is down': 'ECONNREFUSED',
 } as const
 type Behaviour = keyof typeof BEHAVIOURS
 
@@ -33,17 +33,31 @@ function createGossipResponse(
 ): object {
   const member = (index: number): object => {
     const text = `127.0.0.1:${index + 1}`
-    const known = { hostId: `${index}`, name: `${index}`, address: text, dc: 'd', rack: 'r' }
-    const seen = { liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null }
+    const identity = { hostId: `${index}`, name: `${index}`, address: text, dc: 'd', rack: 'r' }
+    const status = { liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null }
     const facts = [{ key: API_METADATA_KEY, version: 1, size: text.length, text }]
-    const all = { ...known, ...seen, version: 1, ring: null, self: index === selfIndex, facts }
-    return { ...all, ...overrides[index] }
+    const fields = {
+      ...identity,
+      ...status,
+      version: 1,
+      ring: null,
+      self: index === selfIndex,
+      facts,
+    }
+    return { ...fields, ...overrides[index] }
   }
   return { members: Array.from({ length: count }, (_, index) => member(index)) }
 }
 
-const row = { keyspace: 'k', key: 'x', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
-const read = { ...row, found: true, value: 'v', encoding: 'utf8' }
+const writeResult = {
+  keyspace: 'k',
+  key: 'x',
+  level: 'QUORUM',
+  stamp: '1.0@a',
+  seen: '1.0',
+  missed: [],
+}
+const readResult = { ...writeResult, found: true, value: 'v', encoding: 'utf8' }
 
 /** Stub agents on ports 1, 2 and so on, served through a fake `fetch`. */
 class StubCluster {
@@ -58,9 +72,9 @@ class StubCluster {
   readonly fetch = (url: string | URL | Request, init?: RequestInit): Promise<Response> => {
     const { port, pathname } = new URL(url instanceof Request ? url.url : url)
     const index = Number(port) - 1
-    const mood = BEHAVIOURS[this.behaviours[index] ?? 'is gone']
-    if (typeof mood === 'string') {
-      const cause = Object.assign(new Error(mood), { code: mood, syscall: 'connect' })
+    const failure = BEHAVIOURS[this.behaviours[index] ?? 'is down']
+    if (typeof failure === 'string') {
+      const cause = Object.assign(new Error(failure), { code: failure, syscall: 'connect' })
       return Promise.reject(new TypeError('fetch failed', { cause }))
     }
     const expectedHostId = new Headers(init?.headers).get(HOST_ID_HEADER)
@@ -75,13 +89,13 @@ class StubCluster {
           createGossipResponse(this.behaviours.length, index, this.gossipOverrides),
         ),
       )
-    if (mood !== undefined) {
-      const [status, code] = mood
+    if (failure !== undefined) {
+      const [status, code] = failure
       return Promise.resolve(jsonResponse(status, { error: { code, message: code, next: '' } }))
     }
-    if (init?.method !== 'PUT') return Promise.resolve(jsonResponse(200, read))
+    if (init?.method !== 'PUT') return Promise.resolve(jsonResponse(200, readResult))
     this.writers.push(Number(port))
-    return Promise.resolve(jsonResponse(200, row))
+    return Promise.resolve(jsonResponse(200, writeResult))
   }
 }
 
@@ -89,19 +103,21 @@ const behaviourArbitrary = fc.constantFrom(...(Object.keys(BEHAVIOURS) as Behavi
 
 test('a request succeeds if any known agent can serve it, and a write is applied once', async () => {
   const round = fc.record({
-    all: fc.array(behaviourArbitrary, { minLength: 4, maxLength: 4 }),
-    able: fc.nat(3),
+    behaviours: fc.array(behaviourArbitrary, { minLength: 4, maxLength: 4 }),
+    healthyIndex: fc.nat(3),
   })
   await fc.assert(
     fc.asyncProperty(fc.array(round, { minLength: 1, maxLength: 6 }), async (rounds) => {
       const stubs = new StubCluster()
-      stubs.behaviours = Array.from({ length: 4 }, () => 'answers')
+      stubs.behaviours = Array.from({ length: 4 }, () => 'is healthy')
       const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })
       await client.get('k', 'x')
       // Let the client finish discovering the other agents in the background.
       await new Promise((resolve) => setImmediate(resolve))
-      for (const { all, able: healthyIndex } of rounds) {
-        stubs.behaviours = all.map((each, index) => (index === healthyIndex ? 'answers' : each))
+      for (const { behaviours, healthyIndex } of rounds) {
+        stubs.behaviours = behaviours.map((each, index) =>
+          index === healthyIndex ? 'is healthy' : each,
+        )
         expect((await client.get('k', 'x')).value).toBe('v')
         const before = stubs.writers.length
         await client.put('k', 'x', 'v')
@@ -113,7 +129,7 @@ test('a request succeeds if any known agent can serve it, and a write is applied
 
 test("if all agents fail, an agent's own error is reported in preference to a connection error", async () => {
   const stubs = new StubCluster()
-  stubs.behaviours = ['is new', 'is gone']
+  stubs.behaviours = ['has no ring', 'is down']
   const client = new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch: stubs.fetch })
   await expect(client.get('k', 'x')).rejects.toMatchObject({ code: 'ring.none' })
 })
@@ -128,7 +144,7 @@ test('api.full is thrown even on a route where 503 is a normal response', async 
 test('the request timeout extends to cover a longer replica timeout', async () => {
   const slow: typeof fetch = (_, init) =>
     new Promise((resolve, reject) => {
-      setTimeout(() => resolve(jsonResponse(200, row)), 25_000)
+      setTimeout(() => resolve(jsonResponse(200, writeResult)), 25_000)
       init?.signal?.addEventListener('abort', () => reject(new Error('aborted')))
     })
   jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
@@ -136,7 +152,7 @@ test('the request timeout extends to cover a longer replica timeout', async () =
     const client = new Client({ agents: '127.0.0.1:1', fetch: slow })
     const written = client.put('k', 'x', 'v', { timeout: 30_000 }).catch((error: unknown) => error)
     await jest.advanceTimersByTimeAsync(26_000)
-    expect(await written).toEqual(row)
+    expect(await written).toEqual(writeResult)
   } finally {
     jest.useRealTimers()
   }
@@ -165,26 +181,26 @@ test('a remembered timestamp that is too far ahead fails only one write', async 
       return Promise.resolve(jsonResponse(200, createGossipResponse(1, 0)))
     const error = { code: 'kv.clock', message: 'It is ahead.', next: 'Set the clocks.' }
     return Promise.resolve(
-      searchParams.has('seen') ? jsonResponse(409, { error }) : jsonResponse(200, row),
+      searchParams.has('seen') ? jsonResponse(409, { error }) : jsonResponse(200, writeResult),
     )
   }
   const client = new Client({ agents: ['127.0.0.1:1'], fetch })
   await client.put('k', 'x', 'v')
   await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ code: 'kv.clock' })
-  expect(await client.put('k', 'x', 'v')).toMatchObject(row)
+  expect(await client.put('k', 'x', 'v')).toMatchObject(writeResult)
 })
 
 /** Creates a client for two agents: `first` serves port 1, and a healthy stub serves port 2. */
 function createTwoAgentClient(first: typeof fetch, timeout?: number): Client {
   const stubs = new StubCluster()
-  stubs.behaviours = ['answers', 'answers']
-  const both: typeof fetch = (url, init) => {
+  stubs.behaviours = ['is healthy', 'is healthy']
+  const routeByPort: typeof fetch = (url, init) => {
     const { port, pathname } = new URL(url instanceof Request ? url.url : url)
     if (port === '1') return first(url, init)
     if (!pathname.startsWith('/v1/locks/')) return stubs.fetch(url, init)
     return Promise.resolve(new Response('{"event":"granted","token":2}\n'))
   }
-  return new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch: both, timeout })
+  return new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch: routeByPort, timeout })
 }
 
 const hangingFetch: typeof fetch = (_, init) =>
@@ -195,7 +211,7 @@ const hangingFetch: typeof fetch = (_, init) =>
 test('after a write times out, the next write goes to another agent', async () => {
   const client = createTwoAgentClient(hangingFetch, 1)
   await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ code: 'agent.silent' })
-  expect(await client.put('k', 'x', 'v')).toEqual(row)
+  expect(await client.put('k', 'x', 'v')).toEqual(writeResult)
 })
 
 test.each([
@@ -209,7 +225,7 @@ test.each([
   const client = createTwoAgentClient(() =>
     Promise.reject(new TypeError('fetch failed', { cause })),
   )
-  expect(await client.put('k', 'x', 'v')).toEqual(row)
+  expect(await client.put('k', 'x', 'v')).toEqual(writeResult)
 })
 
 test('a lock request fails over if the agent disconnects before reporting on it', async () => {
@@ -235,40 +251,51 @@ test("a lock wait beyond the agent's maximum is sent as unlimited", async () => 
   expect(first.mock.calls[0]?.[0]).toBe('http://127.0.0.1:1/v1/locks/a')
 })
 
-test.each([
-  ['not to a different node at a discovered address', { hostIds: ['0', 'stranger'] }, 3],
-  ['to one of the same datacenter first', { gossipOverrides: [{}, { dc: 'far' }] }, 3],
-  [
-    'to one on another address of loopback',
-    { gossipOverrides: [{}, { address: '127.0.0.2:2' }] },
-    2,
-  ],
-  [
-    'even if that agent saw all others as down',
-    { gossipOverrides: [{}, { liveness: 'down' }, { liveness: 'down' }] },
-    2,
-  ],
-])('the client fails over from an unreachable agent: %s', async (_, setup, port) => {
-  const stubs = Object.assign(new StubCluster(), setup)
-  stubs.behaviours = ['answers', 'answers', 'answers']
-  const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })
-  await client.get('k', 'x')
-  await new Promise((resolve) => setImmediate(resolve))
-  stubs.behaviours = ['is gone', 'answers', 'answers']
-  await client.put('k', 'x', 'v')
-  expect(stubs.writers).toEqual([port])
-})
+test.each<{ scenario: string; setup: Partial<StubCluster>; writerPort: number }>([
+{
+scenario: 'not to a different node at a discovered address',
+    setup: { hostIds: ['0', 'stranger'] },
+    writerPort: 3,
+  },
+  {
+    scenario: 'to one of the same datacenter first',
+    setup: { gossipOverrides: [{}, { dc: 'far' }] },
+    writerPort: 3,
+  },
+  {
+    scenario: 'to one on another address of loopback',
+    setup: { gossipOverrides: [{}, { address: '127.0.0.2:2' }] },
+    writerPort: 2,
+  },
+  {
+    scenario: 'even if that agent saw all others as down',
+    setup: { gossipOverrides: [{}, { liveness: 'down' }, { liveness: 'down' }] },
+    writerPort: 2,
+  },
+])(
+  'the client fails over from an unreachable agent: $scenario',
+  async ({ setup, writerPort }) => {
+    const stubs = Object.assign(new StubCluster(), setup)
+    stubs.behaviours = ['is healthy', 'is healthy', 'is healthy']
+    const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })
+    await client.get('k', 'x')
+    await new Promise((resolve) => setImmediate(resolve))
+    stubs.behaviours = ['is down', 'is healthy', 'is healthy']
+    await client.put('k', 'x', 'v')
+    expect(stubs.writers).toEqual([writerPort])
+  },
+)
 
 test('a client also discovers the agents that its first agent sees as down', async () => {
   const stubs = new StubCluster()
-  stubs.behaviours = ['answers', 'answers', 'answers', 'answers']
+  stubs.behaviours = ['is healthy', 'is healthy', 'is healthy', 'is healthy']
   stubs.gossipOverrides = [{}, { liveness: 'down' }, { liveness: 'down' }]
   const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })
   await client.get('k', 'x')
   await new Promise((resolve) => setImmediate(resolve))
-  stubs.behaviours = ['is gone', 'answers', 'answers', 'answers']
+  stubs.behaviours = ['is down', 'is healthy', 'is healthy', 'is healthy']
   await client.put('k', 'x', 'v')
-  stubs.behaviours = ['is gone', 'answers', 'answers', 'is gone']
+  stubs.behaviours = ['is down', 'is healthy', 'is healthy', 'is down']
   await client.put('k', 'x', 'v')
   expect(stubs.writers).toEqual([4, 2])
 })
@@ -279,42 +306,45 @@ const httpsMetadata = [
 ]
 
 test.each([
-  ['advertises its scheme', { facts: httpsMetadata }, 2],
-  ['is too old to advertise its scheme', {}, 3],
-])('no token is sent in plain text to an HTTPS agent that %s', async (_, overrides, port) => {
-  const stubs = new StubCluster()
-  stubs.behaviours = ['answers', 'answers', 'answers']
-  stubs.gossipOverrides = [{}, overrides]
-  const readable: unknown[] = []
-  const fetch: typeof globalThis.fetch = (url, init) => {
-    if (typeof url !== 'string' || !url.startsWith('http://127.0.0.1:2/'))
-      return stubs.fetch(url, init)
-    readable.push(new Headers(init?.headers).get('authorization') ?? [])
-    return Promise.reject(new TypeError('fetch failed'))
-  }
-  const client = new Client({ agents: '127.0.0.1:1', token: 'secret', fetch })
-  await client.get('k', 'x')
-  await new Promise((resolve) => setImmediate(resolve))
-  stubs.behaviours = ['is gone', 'answers', 'answers']
-  await client.put('k', 'x', 'v').catch(() => undefined)
-  expect([readable.flat(), stubs.writers]).toEqual([[], [port]])
-})
+  { scenario: 'advertises its scheme', overrides: { facts: httpsMetadata }, writerPort: 2 },
+  { scenario: 'is too old to advertise its scheme', overrides: {}, writerPort: 3 },
+])(
+  'no token is sent in plain text to an HTTPS agent that $scenario',
+  async ({ overrides, writerPort }) => {
+    const stubs = new StubCluster()
+    stubs.behaviours = ['is healthy', 'is healthy', 'is healthy']
+    stubs.gossipOverrides = [{}, overrides]
+    const plainTextTokens: unknown[] = []
+    const fetch: typeof globalThis.fetch = (url, init) => {
+      if (typeof url !== 'string' || !url.startsWith('http://127.0.0.1:2/'))
+        return stubs.fetch(url, init)
+      plainTextTokens.push(new Headers(init?.headers).get('authorization') ?? [])
+      return Promise.reject(new TypeError('fetch failed'))
+    }
+    const client = new Client({ agents: '127.0.0.1:1', token: 'secret', fetch })
+    await client.get('k', 'x')
+    await new Promise((resolve) => setImmediate(resolve))
+    stubs.behaviours = ['is down', 'is healthy', 'is healthy']
+    await client.put('k', 'x', 'v').catch(() => undefined)
+    expect([plainTextTokens.flat(), stubs.writers]).toEqual([[], [writerPort]])
+  },
+)
 
 test('a reinstalled agent with no peers does not make the client forget the other agents', async () => {
   const stubs = new StubCluster()
-  stubs.behaviours = ['answers', 'answers']
+  stubs.behaviours = ['is healthy', 'is healthy']
   stubs.gossipOverrides = [{ ring: { epoch: 1, digest: 'd' } }]
   const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })
-  const ask = async (): Promise<void> => {
+  const requestAndDiscover = async (): Promise<void> => {
     await client.description()
     await new Promise((resolve) => setImmediate(resolve))
   }
-  await ask()
-  stubs.behaviours = ['answers']
+  await requestAndDiscover()
+  stubs.behaviours = ['is healthy']
   stubs.gossipOverrides = []
   const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 61_000)
-  await ask().finally(() => clock.mockRestore())
-  stubs.behaviours = ['is new', 'answers']
+  await requestAndDiscover().finally(() => clock.mockRestore())
+  stubs.behaviours = ['has no ring', 'is healthy']
   await client.put('k', 'x', 'v')
   expect(stubs.writers).toEqual([2])
 })
@@ -324,12 +354,12 @@ test('a watch continues while a restarted agent briefly has no ring', async () =
     new Response(
       `id: ${epoch}\nevent: record\ndata: ${JSON.stringify({ epoch, digest: '', why: [], members: [] })}\n\n`,
     )
-  const ringless = jsonResponse(409, { error: { code: 'ring.none', message: '', next: '' } })
-  const answers = [recordResponse(1), ringless, recordResponse(2)]
+  const noRingResponse = jsonResponse(409, { error: { code: 'ring.none', message: '', next: '' } })
+  const responses = [recordResponse(1), noRingResponse, recordResponse(2)]
   const fetch = (url: string | URL | Request): Promise<Response> => {
     const isWatch = typeof url === 'string' && url.endsWith('/v1/watch')
     return Promise.resolve(
-      (isWatch ? answers.shift() : undefined) ?? jsonResponse(200, createGossipResponse(1, 0)),
+      (isWatch ? responses.shift() : undefined) ?? jsonResponse(200, createGossipResponse(1, 0)),
     )
   }
   const records = new Client({ agents: '127.0.0.1:1', fetch }).watch()
@@ -341,32 +371,41 @@ test('a watch continues while a restarted agent briefly has no ring', async () =
 test.each(['ring.none', 'kv.busy'])(
   'a batch fails over only if all its rows fail with %s',
   async (code) => {
-    const refused = { error: { code, message: '', next: '' } }
-    const runBatch = (...answers: readonly object[][]) => {
+    const failedRow = { error: { code, message: '', next: '' } }
+    const runBatch = (...responses: readonly object[][]) => {
       const fetch = (url: string | URL | Request): Promise<Response> => {
         const { port } = new URL(url instanceof Request ? url.url : url)
-        return Promise.resolve(jsonResponse(200, { results: answers[Number(port) - 1] }))
+        return Promise.resolve(jsonResponse(200, { results: responses[Number(port) - 1] }))
       }
       const client = new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch })
       return client.batch('k', { delete: ['x', 'y'] })
     }
-    expect(await runBatch([refused, refused], [row, row])).toEqual([row, row])
-    expect(await runBatch([refused, refused], [refused, refused])).toEqual([refused, refused])
-    expect(await runBatch([refused, row], [row, row])).toEqual([refused, row])
+    expect(await runBatch([failedRow, failedRow], [writeResult, writeResult])).toEqual([
+      writeResult,
+      writeResult,
+    ])
+    expect(await runBatch([failedRow, failedRow], [failedRow, failedRow])).toEqual([
+      failedRow,
+      failedRow,
+    ])
+    expect(await runBatch([failedRow, writeResult], [writeResult, writeResult])).toEqual([
+      failedRow,
+      writeResult,
+    ])
   },
 )
 
 test('after a proxy error, a read is retried on another agent but a write is not', async () => {
   const proxy = (): Promise<Response> => Promise.resolve(new Response('Gone', { status: 502 }))
-  expect(await createTwoAgentClient(proxy).get('k', 'x')).toEqual(read)
+  expect(await createTwoAgentClient(proxy).get('k', 'x')).toEqual(readResult)
   const client = createTwoAgentClient(proxy)
   await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ status: 502 })
-  expect(await client.put('k', 'x', 'v')).toEqual(row)
+  expect(await client.put('k', 'x', 'v')).toEqual(writeResult)
 })
 
 test('a client that only follows events discovers agents that join later', async () => {
   const stubs = new StubCluster()
-  stubs.behaviours = ['answers']
+  stubs.behaviours = ['is healthy']
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
   const [first, up] = [writable.getWriter(), 'data: {"event":"member.up"}\n\n']
   const fetch: typeof stubs.fetch = (url, init) => {
@@ -381,11 +420,11 @@ test('a client that only follows events discovers agents that join later', async
     void events.next().then(onEvent)
     for (let beats = 0; beats < 5; beats++) {
       await jest.advanceTimersByTimeAsync(15_000)
-      stubs.behaviours = ['answers', 'answers']
+      stubs.behaviours = ['is healthy', 'is healthy']
       await first.write(Buffer.from(': still here\n\n'))
     }
     await jest.advanceTimersByTimeAsync(1000)
-    stubs.behaviours = ['is gone', 'answers']
+    stubs.behaviours = ['is down', 'is healthy']
     await first.abort()
     await jest.advanceTimersByTimeAsync(1000)
     expect(onEvent).toHaveBeenCalledWith({

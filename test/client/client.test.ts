@@ -127,16 +127,16 @@ test('keys and lock names that cannot be URL path segments are rejected', async 
 
 test('values other than strings and bytes are stored as released clients stored them', async () => {
   const client = new Client({ agents: getApiAddress(0) })
-  const written = async (value: unknown): Promise<string | undefined> => {
+  const roundTrip = async (value: unknown): Promise<string | undefined> => {
     await client.put('shop', 'any', value as string)
     const read = await client.get('shop', 'any')
     return read.value ?? undefined
   }
   const bytes = new TextEncoder().encode('as bytes')
-  expect(await written(bytes.buffer)).toBe('as bytes')
-  expect(await written(new DataView(bytes.buffer, 3))).toBe('bytes')
-  expect(await written(new Blob(['a blob']))).toBe('a blob')
-  expect(await written(17)).toBe('17')
+  expect(await roundTrip(bytes.buffer)).toBe('as bytes')
+  expect(await roundTrip(new DataView(bytes.buffer, 3))).toBe('bytes')
+  expect(await roundTrip(new Blob(['a blob']))).toBe('a blob')
+  expect(await roundTrip(17)).toBe('17')
 })
 
 test('each kind of type mistake by a JavaScript caller causes one warning and no error', async () => {
@@ -168,12 +168,14 @@ test('a lock request ends immediately on abort, whatever the abort reason', asyn
   server.closeAllConnections()
   server.close()
   const stop = new AbortController()
-  const gone = await client.alive().catch((error: unknown) => error)
-  expect(isAgentAbsent(gone)).toBe(true)
+  const absentError = await client.alive().catch((error: unknown) => error)
+  expect(isAgentAbsent(absentError)).toBe(true)
   // Without the abort, this would keep waiting for the agent to restart.
-  const waits = client.lock('nightly', { signal: stop.signal })
-  setTimeout(() => stop.abort(gone), 50)
-  expect(await Promise.race([waits.catch(() => 'given up'), sleep(3000, 'waits')])).toBe('given up')
+  const pendingLock = client.lock('nightly', { signal: stop.signal })
+  setTimeout(() => stop.abort(absentError), 50)
+  expect(
+    await Promise.race([pendingLock.catch(() => 'aborted'), sleep(3000, 'still pending')]),
+  ).toBe('aborted')
 })
 
 test("calls that share a signal add one listener, avoiding Node's leak warning", async () => {
@@ -181,17 +183,17 @@ test("calls that share a signal add one listener, avoiding Node's leak warning",
   const stop = new AbortController()
   const held = await client.lock('shared')
   const { signal } = stop
-  const waits = Array.from({ length: 12 }, () =>
+  const pendingLock = Array.from({ length: 12 }, () =>
     Promise.all([
-      client.lock('shared', { signal }).catch(() => 'given up'),
+      client.lock('shared', { signal }).catch(() => 'aborted'),
       at(agents, 1)
         .lock('shared', { signal })
-        .catch(() => 'given up'),
+        .catch(() => 'aborted'),
     ]),
   )
   expect(getEventListeners(signal, 'abort')).toHaveLength(1)
   stop.abort()
-  expect((await Promise.all(waits)).flat()).toEqual(Array(24).fill('given up'))
+  expect((await Promise.all(pendingLock)).flat()).toEqual(Array(24).fill('aborted'))
   expect(getEventListeners(signal, 'abort')).toHaveLength(0)
   await held.release()
 })
@@ -212,12 +214,12 @@ test('a lock excludes other clients until it is released', async () => {
 
 describe('the client against stub agents', () => {
   /**
-   * Runs `work` against a stub server and passes it the list of received requests. If `answer`
+   * Runs `work` against a stub server and passes it the list of received requests. If `respond`
    * returns undefined, the connection is dropped.
    */
   async function withStubServer(
-    place: string | number,
-    answer: (request: IncomingMessage) => object | undefined,
+    portOrPath: string | number,
+    respond: (request: IncomingMessage) => object | undefined,
     work: (address: string, requests: string[]) => Promise<void>,
   ): Promise<void> {
     const requests: string[] = []
@@ -225,11 +227,15 @@ describe('the client against stub agents', () => {
       requests.push(
         `${request.method} ${request.url} ${request.headers.authorization ?? ''}`.trim(),
       )
-      const body = answer(request)
+      const body = respond(request)
       if (body === undefined) request.socket.destroy()
       else response.end(JSON.stringify(body))
     })
-    server.listen(typeof place === 'number' ? { port: place, host: '127.0.0.1' } : { path: place })
+    server.listen(
+      typeof portOrPath === 'number'
+        ? { port: portOrPath, host: '127.0.0.1' }
+        : { path: portOrPath },
+    )
     await once(server, 'listening')
     const address = server.address()
     await work(
@@ -284,14 +290,14 @@ describe('the client against stub agents', () => {
     await withStubServer(
       0,
       () => undefined,
-      async (broken, requests) => {
-        const client = new Client({ agents: [broken, getApiAddress(1)] })
+      async (brokenAgent, requests) => {
+        const client = new Client({ agents: [brokenAgent, getApiAddress(1)] })
         // The agent may have applied the write, so it is not retried.
         await expect(client.put('shop', 'once', '1')).rejects.toMatchObject({
           code: 'agent.silent',
           next: 'A write may have succeeded. Check before you retry it.',
         })
-        const reader = new Client({ agents: [broken, getApiAddress(1)] })
+        const reader = new Client({ agents: [brokenAgent, getApiAddress(1)] })
         expect((await reader.get('shop', 'once')).found).toBe(false)
         expect(requests.map((each) => each.split(' ')[0])).toEqual(['PUT', 'GET'])
         await expect(client.info()).rejects.toMatchObject({ code: 'agent.silent' })
@@ -306,13 +312,13 @@ describe('the client against stub agents', () => {
         .write('{"nodes"', () => response.destroy())
     }).listen(0, '127.0.0.1')
     await once(server, 'listening')
-    const place = server.address()
-    const broken = `127.0.0.1:${typeof place === 'object' ? place?.port : ''}`
-    expect((await new Client({ agents: [broken, getApiAddress(1)] }).status()).nodes).toHaveLength(
-      3,
-    )
-    const silent = { name: 'ClientError', code: 'agent.silent' }
-    await expect(new Client({ agents: broken }).metrics()).rejects.toMatchObject(silent)
+    const address = server.address()
+    const brokenAgent = `127.0.0.1:${typeof address === 'object' ? address?.port : ''}`
+    expect(
+      (await new Client({ agents: [brokenAgent, getApiAddress(1)] }).status()).nodes,
+    ).toHaveLength(3)
+    const silentError = { name: 'ClientError', code: 'agent.silent' }
+    await expect(new Client({ agents: brokenAgent }).metrics()).rejects.toMatchObject(silentError)
     server.close()
   })
 
@@ -320,8 +326,10 @@ describe('the client against stub agents', () => {
     await withStubServer(
       0,
       () => undefined,
-      async (broken) =>
-        expect(await new Client({ agents: [broken, getApiAddress(1)] }).services()).toEqual([]),
+      async (brokenAgent) =>
+        expect(await new Client({ agents: [brokenAgent, getApiAddress(1)] }).services()).toEqual(
+          [],
+        ),
     )
   })
 
@@ -343,12 +351,13 @@ test('no request is lost while an agent restarts', async () => {
   const { address: bind, api } = third
   const client = new Client({ agents: [api, getApiAddress(1)] })
   const done = new AbortController()
-  const lost: unknown[] = []
+  const lostRequests: unknown[] = []
   const writers = Array.from({ length: 8 }, async (_, row) => {
-    for (let turn = 0; !done.signal.aborted; turn++)
-      await client.put('shop', `row ${row}`, String(turn)).catch((error: unknown) => {
+    for (let version = 0; !done.signal.aborted; version++)
+      await client.put('shop', `row ${row}`, String(version)).catch((error: unknown) => {
         // `kv.*` errors come from the replicas, so the request itself was not lost.
-        if (!(error instanceof ClientError && error.code.startsWith('kv.'))) lost.push(error)
+        if (!(error instanceof ClientError && error.code.startsWith('kv.')))
+          lostRequests.push(error)
       })
   })
   await third.stop('drain')
@@ -363,7 +372,7 @@ test('no request is lost while an agent restarts', async () => {
   agents[2] = await runAgent(configurationOf({ ...settings, ...timing, kv: true }))
   done.abort()
   await Promise.all(writers)
-  expect(lost).toEqual([])
+  expect(lostRequests).toEqual([])
 })
 
 test('a waiting lock request fails over when its agent stops', async () => {
@@ -373,18 +382,18 @@ test('a waiting lock request fails over when its agent stops', async () => {
   try {
     await Promise.all([first, second].map(({ api }) => new Client({ agents: api }).lock('moved')))
     const client = new Client({ agents: [first.api, second.api, getApiAddress(1)] })
-    const waits = client.lock('moved', { wait: 60_000 })
+    const pendingLock = client.lock('moved', { wait: 60_000 })
     // The first agent dies, and the second reports that it is stopping.
     const hasReceivedRequest = ({ requests }: StubAgent): boolean =>
       requests.filter((each) => each.startsWith('POST')).length === 2
     await until(() => hasReceivedRequest(first))
     await first.close()
-    await Promise.race([waits, until(() => hasReceivedRequest(second))])
+    await Promise.race([pendingLock, until(() => hasReceivedRequest(second))])
     const error = { code: 'lock.closed', message: 'This agent stops.', next: '' }
     for (const stream of second.streams) sendJsonLine(stream, { event: 'refused', error })
     await second.close()
     await held.release()
-    const lock = await waits
+    const lock = await pendingLock
     expect(lock.token).toBeGreaterThan(held.token)
     await lock.release()
   } finally {
@@ -397,14 +406,14 @@ test('a lock request fails over if its agent stops before the first status messa
   await stopping.listen()
   try {
     ;[stopping.hasQuorum, stopping.sendsHeartbeats] = [false, false]
-    const waits = new Client({ agents: [stopping.api, getApiAddress(1)] }).lock('asked early')
-    await Promise.race([waits, until(() => stopping.streams.length === 1)])
+    const pendingLock = new Client({ agents: [stopping.api, getApiAddress(1)] }).lock('asked early')
+    await Promise.race([pendingLock, until(() => stopping.streams.length === 1)])
     const error = { code: 'lock.closed', message: 'This agent stops.', next: '' }
     for (const stream of stopping.streams)
       stream.end(`${JSON.stringify({ event: 'refused', error })}\n`)
-    await Promise.race([waits, until(() => stopping.streams.length === 0)])
+    await Promise.race([pendingLock, until(() => stopping.streams.length === 0)])
     await stopping.close()
-    const lock = await waits
+    const lock = await pendingLock
     await lock.release()
   } finally {
     await stopping.close()

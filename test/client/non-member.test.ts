@@ -18,9 +18,9 @@ let member: Agent
 /** Runs without --kv, so it receives the ring record but may not join. */
 let nonMember: Agent
 
-async function start(name: string, more: UsualSettings = {}): Promise<Agent> {
+async function start(name: string, overrides: UsualSettings = {}): Promise<Agent> {
   const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
-  const agent = await runAgent(configurationOf({ ...settings, ...more }))
+  const agent = await runAgent(configurationOf({ ...settings, ...overrides }))
   agents.push(agent)
   return agent
 }
@@ -40,16 +40,16 @@ afterAll(async () => {
 test('a lock request fails over from an agent that has no ring', async () => {
   const alone = await start('alone')
   await (await new Client({ agents: [alone.api, member.api] }).lock('far')).release()
-  const only = new Client({ agents: alone.api }).lock('far', { wait: 100 })
-  await expect(only).rejects.toMatchObject({ code: 'lock.ring' })
+  const withoutFailover = new Client({ agents: alone.api }).lock('far', { wait: 100 })
+  await expect(withoutFailover).rejects.toMatchObject({ code: 'lock.ring' })
 })
 
 test('an agent without the key-value store rejects a snapshot request', async () => {
-  const answer = await fetch(`http://${nonMember.api}/v1/snapshot`)
-  expect(await answer.text()).toContain('"code":"kv.off"')
+  const response = await fetch(`http://${nonMember.api}/v1/snapshot`)
+  expect(await response.text()).toContain('"code":"kv.off"')
 })
 
 test('a repair request fails over from a non-member to a member', async () => {
-  const { told } = await new Client({ agents: [nonMember.api, member.api] }).repairNow()
-  expect(told).toEqual(['member'])
+  const { told: notified } = await new Client({ agents: [nonMember.api, member.api] }).repairNow()
+  expect(notified).toEqual(['member'])
 })

@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 agent_timeout=300
 for_arm() { sed 's/x64/arm64/; s/amd64/arm64/' <<<"$1"; }
-unpack_archive() { in=/release on "$1" "$(for_arm "$(said docs/install.md 'tar -xzf murmur-0.2.0-linux-x64.tar')"); $(for_arm "$(said docs/install.md 'ln -sf /opt/murmur-0.2.0-linux-x64/')")"; }
+unpack_archive() { in=/release on "$1" "$(for_arm "$(doc_command docs/install.md 'tar -xzf murmur-0.2.0-linux-x64.tar')"); $(for_arm "$(doc_command docs/install.md 'ln -sf /opt/murmur-0.2.0-linux-x64/')")"; }
 
 hosts debian:bookworm-slim --interactive --init
 unpack_archive 1
@@ -19,7 +19,7 @@ check 'the archive is unpacked' unpack_archive 1
 check 'the bundled Node is for arm64' on 1 '/opt/murmur-*/lib/node -p process.arch | grep -x arm64'
 check 'the archive prints its version' on 1 'murmur --version | grep "^0[.]2[.]0"'
 check 'an agent from the archive keeps a row across a restart' row_survives_restart 1
-in=/release check 'the .deb is installed' on 2 "$(for_arm "$(said docs/install.md 'dpkg --install')"); id murmur"
+in=/release check 'the .deb is installed' on 2 "$(for_arm "$(doc_command docs/install.md 'dpkg --install')"); id murmur"
 check 'the .deb prints its version' on 2 'murmur --version | grep "^0[.]2[.]0"'
 check 'an agent from the .deb keeps a row across a restart' row_survives_restart 2
 print_summary

@@ -43,7 +43,7 @@ upgrade_is_rejected() { # REASON ARGS...: the upgrade fails early with this reas
   shift
   before=$(pods; murmur status --json | grep '"epoch"')
   ! upgrade "$@" && [ $((SECONDS - from)) -lt 180 ] &&
-    run_in_cluster "$(said docs/kubernetes.md 'kubectl logs job/orders-shrink')" | grep -- "$why" &&
+    run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl logs job/orders-shrink')" | grep -- "$why" &&
     [ "$(pods; murmur status --json | grep '"epoch"')" = "$before" ]
 }
 one_pod_at_a_time() { # COMMAND...: at most one pod is unavailable at a time while it runs
@@ -57,7 +57,7 @@ one_pod_at_a_time() { # COMMAND...: at most one pod is unavailable at a time whi
   wait $busy && [ -z "$most" ] || ! echo "$most"
 }
 stop_all_pods() {
-  run_in_cluster "$(said docs/kubernetes.md 'kubectl get pods --selector')" || true
+  run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl get pods --selector')" || true
   within 90 eval '[ -z "$(pods)" ]'
 }
 
@@ -75,10 +75,10 @@ set_up() {
   done
   racks a=2 b=1
   echo 'patience: 30' >>"$folder/racks.yaml"
-  check 'the keys and the Secret are created' run_in_cluster "$(said docs/kubernetes.md 'murmur key new'); $(said docs/kubernetes.md 'murmur access new')
-    $(said docs/kubernetes.md 'kubectl create secret')"
-  check 'the chart installs' run_in_cluster "$(said docs/kubernetes.md 'helm install')"
-  check 'three agents have one ring' within 120 run_in_cluster "$(said docs/kubernetes.md 'kubectl exec orders-a-0 -- murmur status') | grep '3 up; settled'"
+  check 'the keys and the Secret are created' run_in_cluster "$(doc_command docs/kubernetes.md 'murmur key new'); $(doc_command docs/kubernetes.md 'murmur access new')
+    $(doc_command docs/kubernetes.md 'kubectl create secret')"
+  check 'the chart installs' run_in_cluster "$(doc_command docs/kubernetes.md 'helm install')"
+  check 'three agents have one ring' within 120 run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl exec orders-a-0 -- murmur status') | grep '3 up; settled'"
   check 'bootstrap advice in the logs mentions that the chart does it' eval \
     '! kube logs --selector murmur/rack --container agent --tail -1 | grep "cluster bootstrap" | grep -v "With the Helm chart"'
   ready 120 >/dev/null
@@ -101,7 +101,7 @@ END
 }
 
 changes() {
-  check 'a new image rolls out one pod at a time, and no request fails' no_request_fails one_pod_at_a_time run_in_cluster "$(said docs/kubernetes.md 'helm upgrade orders')"
+  check 'a new image rolls out one pod at a time, and no request fails' no_request_fails one_pod_at_a_time run_in_cluster "$(doc_command docs/kubernetes.md 'helm upgrade orders')"
   check 'all pods run the new image when Helm exits' eval "[ \$(kube get pods -o wide -o jsonpath='{..spec.containers[*].image}' | grep -o 0.2.1 | wc -l) = 3 ]"
   one_pod() { kube delete pod orders-a-1 && ready 120; }
   check 'a deleted pod comes back, and no request fails' no_request_fails one_pod
@@ -115,7 +115,7 @@ wrong() {
     before=$(pods | grep -v a-1)
     # The timeout exceeds the longest time that a pod waits before it stops.
     ! upgrade 'a=2 b=1' --set resources.requests.cpu=500 --timeout 100s && [ "$(pods | grep -v a-1)" = "$before" ] &&
-      run_in_cluster "$(said docs/kubernetes.md 'kubectl logs job/orders-found')" | grep 'Waiting until all pods of orders-a'
+      run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl logs job/orders-found')" | grep 'Waiting until all pods of orders-a'
   }
   check 'the rollout halts at a pod that cannot start, and no request fails' no_request_fails rollout_halts
   repair_rollout() { upgrade 'a=2 b=1' && ready 120 && status_shows '3 up; settled'; }
@@ -132,7 +132,7 @@ back() {
   from_released() {
     git -C "$CHECKOUT" archive --prefix released/ 1ad6ef40:deploy/helm | tar -xf - -C "$folder" &&
       CHART=$folder/released upgrade 'a=2 b=1' --set image=$image:0.2.0 && ready 300 &&
-      one_pod_at_a_time run_in_cluster "$(said docs/kubernetes.md 'helm upgrade orders')"
+      one_pod_at_a_time run_in_cluster "$(doc_command docs/kubernetes.md 'helm upgrade orders')"
   }
   check 'a release of the previous chart is upgraded one pod at a time' no_request_fails from_released
 }
@@ -146,11 +146,11 @@ sizes() {
   shrink() { upgrade 'a=2 b=1 c=1' && ready 300 && status_shows '4 up.*settled' && within 120 eval '! pods | grep b-1'; }
   check 'scaling down removes a node, and no request fails' no_request_fails shrink
   check 'doctor reports no problem after scaling down' within 20 eval 'murmur doctor | grep -v ring.uneven | (! grep "^ - \|^!!")'
-  check 'the volume of the removed pod is deleted' run_in_cluster "$(said docs/kubernetes.md 'kubectl delete pvc data-')"
-  scale_to_zero() { run_in_cluster "$(said docs/kubernetes.md 'kubectl scale statefulset --selector')" && stop_all_pods; }
+  check 'the volume of the removed pod is deleted' run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl delete pvc data-')"
+  scale_to_zero() { run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl scale statefulset --selector')" && stop_all_pods; }
   check 'scaling to zero stops all pods' scale_to_zero
   scale_back_up() {
-    run_in_cluster "$(said docs/kubernetes.md 'kubectl scale statefulset orders-a')" && kube scale statefulset orders-b orders-c --replicas=1 &&
+    run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl scale statefulset orders-a')" && kube scale statefulset orders-b orders-c --replicas=1 &&
       ready 180 && status_shows '4 up.*settled' && murmur kv get shop k7
   }
   check 'scaling back up restores the same nodes and their rows' scale_back_up
@@ -163,7 +163,7 @@ zone() {
   }
   check 'losing a zone takes its node down' lose_zone
   check 'an upgrade without the lost zone fails early and advises murmur remove' upgrade_is_rejected 'murmur remove orders-c-0' 'a=2 b=1'
-  remove_lost_node() { run_in_cluster "$(said docs/kubernetes.md 'kubectl exec orders-a-0 -- murmur remove')" && upgrade 'a=2 b=1' && status_shows '3 up; settled'; }
+  remove_lost_node() { run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl exec orders-a-0 -- murmur remove')" && upgrade 'a=2 b=1' && status_shows '3 up; settled'; }
   check 'the upgrade succeeds after murmur remove' no_request_fails remove_lost_node
 }
 
@@ -197,7 +197,7 @@ few() {
   murmur keyspace create pairs --replication dc1=2 --wait >/dev/null 2>&1 || true
   check 'pods restart one at a time even if none can stop safely' one_pod_at_a_time upgrade 'a=2 b=1' --set podAnnotations.few=yes,patience=5
   release_held_racks() {
-    ! upgrade 'a=2 b=1' --set patience=5 --timeout 20s && run_in_cluster "$(said docs/kubernetes.md 'kubectl get statefulsets')" | grep 'orders-b patched$' &&
+    ! upgrade 'a=2 b=1' --set patience=5 --timeout 20s && run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl get statefulsets')" | grep 'orders-b patched$' &&
       ready 180
   }
   check 'racks that an upgrade holds back can be released manually' release_held_racks
@@ -207,7 +207,7 @@ trap '"$scripts/cluster.sh" down' EXIT
 set_up
 [ $# -gt 0 ] || set -- changes wrong back sizes zone secure few
 for part; do "$part"; done
-check 'the chart uninstalls' run_in_cluster "$(said docs/kubernetes.md 'helm uninstall')"
+check 'the chart uninstalls' run_in_cluster "$(doc_command docs/kubernetes.md 'helm uninstall')"
 check 'the documented command stops the remaining pods' stop_all_pods
-check 'all volumes are deleted' run_in_cluster "$(said docs/kubernetes.md 'kubectl delete pvc --selector')"
+check 'all volumes are deleted' run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl delete pvc --selector')"
 print_summary

@@ -28,10 +28,10 @@ within 10 test -S "$WORK/podman.sock"
 checks=$!
 podman tag localhost/murmur:0.2.0 docker.io/library/murmur
 from=$SECONDS
-check 'the services start and become healthy' eval "$(said docs/kubernetes.md 'docker compose --file deploy/compose.yaml up')"
+check 'the services start and become healthy' eval "$(doc_command docs/kubernetes.md 'docker compose --file deploy/compose.yaml up')"
 echo "after $((SECONDS - from)) s"
 compose ps --all
-check 'five nodes form a ring' within 30 eval "$(said docs/kubernetes.md 'docker compose --file deploy/compose.yaml exec') | grep '5 up; settled'"
+check 'five nodes form a ring' within 30 eval "$(doc_command docs/kubernetes.md 'docker compose --file deploy/compose.yaml exec') | grep '5 up; settled'"
 agent n1 murmur status || true
 agent n1 murmur doctor || true
 from=$SECONDS

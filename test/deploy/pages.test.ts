@@ -20,24 +20,24 @@ const SETTINGS_LINE = /^(racks:|- \{ name)/
 
 const scripts = readdirSync('test/deploy').filter((name) => name.endsWith('.sh'))
 const calls = scripts.flatMap((name) => [
-  ...read(`test/deploy/${name}`).matchAll(/said (\S+\.md) (?:'([^']+)'|"([^"]+)")/g),
+  ...read(`test/deploy/${name}`).matchAll(/doc_command (\S+\.md) (?:'([^']+)'|"([^"]+)")/g),
 ])
 
 test.each(Object.entries(NOT_RUN))(
   'every command in %s is run by a deployment test script',
-  (page, others) => {
+  (page, exceptions) => {
     const text = read(page).replace(/^```[^]*?^```$/gm, '')
-    const run = calls
-      .filter(([, of]) => of === page)
+    const tested = calls
+      .filter(([, calledPage]) => calledPage === page)
       .flatMap(([, , plain, quoted = '']) =>
         plain === undefined ? ['1', '2', '3'].map((i) => quoted.replace('$i', i)) : [plain],
       )
     const [table = ''] = /^\| Platform \| Commands \|$[^]*?\n\n/m.exec(text) ?? []
     const shown = [...text.matchAll(/^ {4,}(\S.*)$/gm), ...table.matchAll(/(?:\| |<br>)`([^`]+)`/g)]
     const lines = shown.map(([, line = '']) => line)
-    const known = [...run, ...others]
-    const untested = lines.filter((line) => !known.some((beginning) => line.startsWith(beginning)))
+    const known = [...tested, ...exceptions]
+    const untested = lines.filter((line) => !known.some((prefix) => line.startsWith(prefix)))
     expect(untested.filter((line) => !SETTINGS_LINE.test(line))).toEqual([])
-    expect(known.filter((beginning) => !text.includes(beginning))).toEqual([])
+    expect(known.filter((prefix) => !text.includes(prefix))).toEqual([])
   },
 )

@@ -6,10 +6,10 @@
 suite=$1
 version=$([ "$suite" = bookworm ] && echo 15 || echo 17)
 control='patronictl -c /etc/patroni/config.yml'
-list() { on 1 "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml list')"; }
+list() { on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml list')"; }
 with_role() { list | sed -n "s/^| pg\([123]\) .*| $1 .*\(running\|streaming\).*/\1/p" | grep .; }
 await_all_roles() { within 180 eval 'with_role Leader && with_role "Sync Standby" && with_role Replica' || ! list; }
-url=$(said docs/postgresql.md 'postgresql://')
+url=$(doc_command docs/postgresql.md 'postgresql://')
 sql() { on "${by:-1}" "PGPASSWORD=secret PGCONNECT_TIMEOUT=3 timeout 10 psql '$url' -XAtc '$1'"; }
 write() { sql 'insert into sold values (1)'; }
 doctor() { on "$1" 'murmur doctor' | grep -m 1 '^!! \|^ - ' | grep "$2"; }
@@ -17,18 +17,18 @@ doctor() { on "$1" 'murmur doctor' | grep -m 1 '^!! \|^ - ' | grep "$2"; }
 doctor_is_clean() { on "$1" 'murmur doctor >report || true; grep "No problems found\|node.stalled" report && ! grep "^ - \|^!!" report | grep -v node.stalled'; }
 
 build_systemd_image "$suite"
-image_with "postgresql-$suite" "host-$suite" "$(said docs/postgresql.md 'apt install postgresql')"
-image_with "stores-$suite" "postgresql-$suite" "$(said docs/postgresql.md 'apt install python3-consul') python3-etcd"
+image_with "postgresql-$suite" "host-$suite" "$(doc_command docs/postgresql.md 'apt install postgresql')"
+image_with "stores-$suite" "postgresql-$suite" "$(doc_command docs/postgresql.md 'apt install python3-consul') python3-etcd"
 # An agent must restart within 10 s. On a busy machine that requires a higher CPU share.
 hosts "stores-$suite" --systemd always --cpu-shares 8192
 within 60 on_all 'systemctl is-system-running' >/dev/null
 
 start_agents() {
-  in=/release on_all "$(said docs/install.md 'dpkg --install')" || return
-  on 1 "$(said docs/install.md 'murmur cluster join-token --first')"
+  in=/release on_all "$(doc_command docs/install.md 'dpkg --install')" || return
+  on 1 "$(doc_command docs/install.md 'murmur cluster join-token --first')"
   for i in 2 3; do on 1 'cat join' | on $i 'cat >join'; done
-  on_all "echo '$(said docs/postgresql.md 'consul: ')' >>/etc/murmur/agent.yaml
-    $(said docs/install.md 'install -D -m 600'); $(said docs/install.md 'systemctl enable')" || return
+  on_all "echo '$(doc_command docs/postgresql.md 'consul: ')' >>/etc/murmur/agent.yaml
+    $(doc_command docs/install.md 'install -D -m 600'); $(doc_command docs/install.md 'systemctl enable')" || return
   within 120 on 1 'murmur status | grep "3 up"' && on 1 'murmur cluster found --wait'
 }
 check 'three agents form a ring' start_agents
@@ -41,29 +41,29 @@ install_config() { # FILE
   done
 }
 start_servers() {
-  on_all "$(said docs/postgresql.md 'pg_dropcluster' | sed "s/15/$version/")" || return
+  on_all "$(doc_command docs/postgresql.md 'pg_dropcluster' | sed "s/15/$version/")" || return
   install_config "$CHECKOUT/examples/postgresql/patroni.yml"
-  on_all "$(said docs/postgresql.md 'systemctl enable --now patroni')" && await_all_roles
+  on_all "$(doc_command docs/postgresql.md 'systemctl enable --now patroni')" && await_all_roles
 }
 check 'Patroni starts a leader and two replicas' start_servers
 create_account() {
   local primary
   primary=$(with_role Leader)
-  printf 'secret\nsecret\n' | on "$primary" "$(said docs/postgresql.md 'sudo -u postgres createuser')
-    $(said docs/postgresql.md 'sudo -u postgres createdb')" && sql 'create table sold (n int)' && write
+  printf 'secret\nsecret\n' | on "$primary" "$(doc_command docs/postgresql.md 'sudo -u postgres createuser')
+    $(doc_command docs/postgresql.md 'sudo -u postgres createdb')" && sql 'create table sold (n int)' && write
 }
 check 'a new account can write to a new database through the documented URL' create_account
 
 switchover() {
   local next
   next=$(with_role 'Sync Standby')
-  on 1 "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml switchover')" && await_all_roles || return
+  on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml switchover')" && await_all_roles || return
   [ "$(with_role Leader)" = "$next" ] && write &&
-    on 1 "$(said docs/postgresql.md 'murmur explain database shop')" | grep "^shop: pg$next takes writes"
+    on 1 "$(doc_command docs/postgresql.md 'murmur explain database shop')" | grep "^shop: pg$next takes writes"
 }
 check 'a switchover promotes the synchronous standby' switchover
 if [ "$(with_role Leader)" = 3 ]; then switchover >/dev/null 2>&1 || true; fi
-reinit() { on 1 "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml reinit')" | grep 'completed' && await_all_roles; }
+reinit() { on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml reinit')" | grep 'completed' && await_all_roles; }
 check 'a replica is reinitialized' reinit
 
 no_write_fails() { # COMMAND...: succeeds if no write fails while it runs
@@ -72,11 +72,11 @@ no_write_fails() { # COMMAND...: succeeds if no write fails while it runs
   while kill -0 $busy 2>/dev/null; do write >/dev/null || lost=1; sleep 1; done
   wait $busy && [ $lost = 0 ]
 }
-check 'the agents restart, and no write fails' no_write_fails on_all "$(said docs/postgresql.md 'murmur drain --check')"
+check 'the agents restart, and no write fails' no_write_fails on_all "$(doc_command docs/postgresql.md 'murmur drain --check')"
 stop_agents_while_paused() {
-  on 1 "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml pause')" && on_all 'systemctl stop murmur' || return
+  on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml pause')" && on_all 'systemctl stop murmur' || return
   sleep 40
-  on_all 'systemctl start murmur' && await_all_roles && on 1 "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml resume')" && await_all_roles
+  on_all 'systemctl start murmur' && await_all_roles && on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml resume')" && await_all_roles
 }
 check 'with Patroni paused, all agents stop for 40 s and no write fails' no_write_fails stop_agents_while_paused
 
@@ -104,17 +104,17 @@ check 'doctor reports a missing primary if no replica may take over, and a resta
 back_up_and_restore() {
   local primary rows
   primary=$(with_role Leader) rows=$(sql 'select count(*) from sold')
-  on "$primary" "$(said docs/postgresql.md '(umask 077; sudo'); $(said docs/postgresql.md '(umask 077; tar')
-    $(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml show-config')
+  on "$primary" "$(doc_command docs/postgresql.md '(umask 077; sudo'); $(doc_command docs/postgresql.md '(umask 077; tar')
+    $(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml show-config')
     sudo -u postgres dropdb shop; sudo -u postgres dropuser shop; $control edit-config --force --set ttl=40
-    $(said docs/postgresql.md 'sudo -u postgres psql')
-    $(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml edit-config')
+    $(doc_command docs/postgresql.md 'sudo -u postgres psql')
+    $(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml edit-config')
     $control show-config | grep -x 'ttl: 30'" && [ "$(sql 'select count(*) from sold')" = "$rows" ]
 }
 check 'restoring a backup recovers rows, account and settings' back_up_and_restore
 add_second_database() {
-  on_all "$(said docs/postgresql.md "sed 's/shop/stock/"); $(said docs/postgresql.md 'printf')
-    $(said docs/postgresql.md 'systemctl enable --now patroni@')" &&
+  on_all "$(doc_command docs/postgresql.md "sed 's/shop/stock/"); $(doc_command docs/postgresql.md 'printf')
+    $(doc_command docs/postgresql.md 'systemctl enable --now patroni@')" &&
     within 180 on 1 '[ "$(murmur explain database | grep -c ": pg. takes writes")" = 2 ]' &&
     on 1 'systemctl show patroni@stock --property After | grep murmur' && write
 }
@@ -124,13 +124,13 @@ on_all 'systemctl disable --now patroni@stock' 2>/dev/null || true
 migrate_store() { # SECTION HOST: switches Patroni to this configuration store
   local primary i
   primary=$(with_role Leader)
-  on 1 "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml pause')" || return
+  on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml pause')" || return
   for i in $primary $(tr -d "$primary" <<<'1 2 3'); do
     on "$i" "sed -i -E '/^(consul|etcd3):/ { s/.*/$1:/; n; s/host: .*/host: $2/ }' /etc/patroni/config.yml; systemctl restart patroni" &&
-      within 60 on "$i" "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml list') | grep '^| pg$i '" || return
+      within 60 on "$i" "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml list') | grep '^| pg$i '" || return
   done
-  within 30 eval "list | grep '$(said docs/postgresql.md 'Maintenance mode')'" &&
-    [ "$(with_role Leader)" = "$primary" ] && on 1 "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml resume')" && await_all_roles && [ "$(with_role Leader)" = "$primary" ]
+  within 30 eval "list | grep '$(doc_command docs/postgresql.md 'Maintenance mode')'" &&
+    [ "$(with_role Leader)" = "$primary" ] && on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml resume')" && await_all_roles && [ "$(with_role Leader)" = "$primary" ]
 }
 podman cp "$WORK/env/bin/etcd" "$space-1:/usr/local/bin/"
 start_in_background 1 'etcd --listen-client-urls http://10.0.0.1:2379 --advertise-client-urls http://10.0.0.1:2379'
@@ -148,8 +148,8 @@ check 'the previously released patroni.yml admits any local user' use_released_c
 require_authentication() {
   for i in 1 2 3; do
     on $i "sed -i 's/^restapi:/&\n  authentication: { username: patroni, password: secret }/' /etc/patroni/config.yml
-      $(said docs/postgresql.md "sed -i '/^local/")
-      $(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml reload' | sed s/pg1/pg$i/)" &&
+      $(doc_command docs/postgresql.md "sed -i '/^local/")
+      $(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml reload' | sed s/pg1/pg$i/)" &&
       within 60 eval "{ connect_as_nobody $i 2>&1 || true; } | grep 'Peer authentication failed'" || return
   done
   write && switchover

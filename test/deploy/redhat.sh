@@ -42,7 +42,7 @@ fi
 test_glibc 2.39
 
 hosts redhat-2.39 --interactive --init
-install=$(said docs/install.md 'rpm --upgrade')
+install=$(doc_command docs/install.md 'rpm --upgrade')
 needs() { [ "$(in=/release on 1 "$install 2>&1 || true" | awk '/is needed by/ { print $1 }' | xargs)" = '/bin/sh glibc libstdc++ shadow-utils' ]; }
 check 'the .rpm requires sh, glibc, libstdc++ and shadow-utils' needs
 # Use --nodeps, because the dependencies were not installed through rpm.

@@ -3,7 +3,7 @@
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 cd "$CHECKOUT"
-check 'the release builds' eval "$(said docs/install.md 'npm run release')"
+check 'the release builds' eval "$(doc_command docs/install.md 'npm run release')"
 rebuild_matches() {
   rm -rf "$WORK/again" && copy_source "$WORK/again" && cp -a node_modules "$WORK/again/" &&
     (cd "$WORK/again" && npm run release) && diff {.,"$WORK/again"}/release/SHA256SUMS && rm -rf "$WORK/again"

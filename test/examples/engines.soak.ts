@@ -52,10 +52,10 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-async function murmur(...args: readonly string[]): Promise<string> {
-  const world = new FakeContext()
-  const code = await runCli(args, world)
-  return `${world.out.text}${world.err.text}${code}`
+async function runCommand(...args: readonly string[]): Promise<string> {
+  const context = new FakeContext()
+  const code = await runCli(args, context)
+  return `${context.out.text}${context.err.text}${code}`
 }
 
 /**
@@ -65,9 +65,9 @@ async function murmur(...args: readonly string[]): Promise<string> {
 function findContractViolations(storage: string): string[] {
   const command = ['dist/murmur.js', 'contract', storage]
   const { stdout, stderr, status } = spawnSync(process.execPath, command, { encoding: 'utf8' })
-  const others = stdout.split('\n').filter((line) => !/^(PASS|Not tested)|^$/.test(line))
-  expect([stderr, status]).toEqual(others.length === 0 ? ['', 0] : [expect.any(String), 1])
-  return others
+  const violations = stdout.split('\n').filter((line) => !/^(PASS|Not tested)|^$/.test(line))
+  expect([stderr, status]).toEqual(violations.length === 0 ? ['', 0] : [expect.any(String), 1])
+  return violations
 }
 
 for (const [name, { program, storage }] of Object.entries(engines)) {
@@ -124,12 +124,14 @@ test('the contract detects an engine with non-atomic batches', () => {
   ])
 })
 
-async function start(name: string, storage: string, more: object = {}): Promise<Agent> {
+async function start(name: string, storage: string, overrides: object = {}): Promise<Agent> {
   const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
   const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
   const data = { kv: true, dataReserve: 1, storage }
-  const agent = await runAgent(configurationOf({ ...settings, ...timing, ...data, seeds, ...more }))
+  const agent = await runAgent(
+    configurationOf({ ...settings, ...timing, ...data, seeds, ...overrides }),
+  )
   agents.push(agent)
   await agent.ready
   return agent
@@ -139,9 +141,9 @@ test('a cluster with mixed engines streams all rows to a replacement node', asyn
   const storages = availableEngines.map(([, { storage }]) => storage)
   const first = await start('n1', storages[0] ?? '', { expect: 3 })
   await start('n2', storages[1] ?? '', { expect: 3 })
-  const lost = await start('n3', storages[2] ?? '', { expect: 3 })
+  const crashed = await start('n3', storages[2] ?? '', { expect: 3 })
   const runCli = (...args: readonly string[]): Promise<string> =>
-    murmur(...args, '--api', first.api)
+    runCommand(...args, '--api', first.api)
   await until(async () => /"epoch": \d/.test(await runCli('moves', '--json')), 'a ring')
   const created = await runCli('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
   expect(created).toMatch(/0$/)
@@ -150,9 +152,9 @@ test('a cluster with mixed engines streams all rows to a replacement node', asyn
     expect(await runCli('kv', 'put', 'shop', key, `value of ${key}`, '--level', 'ALL')).toMatch(
       /0$/,
     )
-  await lost.stop('now')
+  await crashed.stop('now')
   await start('n4', '', { replace: 'n3' })
-  const replaced = (): boolean => {
+  const isReplaced = (): boolean => {
     const { nodes, settled } = first.node.status(first.now())
     const normal = nodes.filter(({ state, tokens }) => state === 'normal' && tokens > 0)
     return (
@@ -163,7 +165,7 @@ test('a cluster with mixed engines streams all rows to a replacement node', asyn
         .join() === 'n1,n2,n4'
     )
   }
-  await until(replaced, 'replaced')
+  await until(isReplaced, 'replaced')
   for (const key of keys)
     expect(await runCli('kv', 'get', 'shop', key, '--level', 'ALL')).toContain(`value of ${key}`)
 })

@@ -22,14 +22,14 @@ const describeWithBrowser = browserPath === undefined ? describe.skip : describe
 describeWithBrowser(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
   const cluster = new LiveCluster()
   let browser: Browser
-  let base = 0
+  let basePort = 0
 
   beforeAll(async () => {
     await buildCommand()
-    base = await freeBasePort()
-    const own = ['--kv', '--lock-ttl', '2000', '--program', PROGRAM]
-    const up = ['up', '-n', '3', '--detach', '--expect', '3', '--base-port', String(base)]
-    const { code, err } = await cluster.murmur('local', ...up, '--', ...own)
+    basePort = await freeBasePort()
+    const agentFlags = ['--kv', '--lock-ttl', '2000', '--program', PROGRAM]
+    const up = ['up', '-n', '3', '--detach', '--expect', '3', '--base-port', String(basePort)]
+    const { code, err } = await cluster.murmur('local', ...up, '--', ...agentFlags)
     expect({ code, err }).toEqual({ code: 0, err: '' })
     const executablePath = assertDefined(browserPath, 'a browser')
     browser = await chromium.launch({
@@ -48,7 +48,7 @@ describeWithBrowser(`rooms${browserPath === undefined ? ': Chromium is missing' 
   async function openPage(process: number): Promise<Page> {
     const page = await browser.newPage()
     page.setDefaultTimeout(TEST_TIMEOUT_MS)
-    await page.goto(`http://127.0.0.1:${base + PAGE_PORT_OFFSET + process}/#lobby`)
+    await page.goto(`http://127.0.0.1:${basePort + PAGE_PORT_OFFSET + process}/#lobby`)
     await page.getByText('This room lives in').waitFor()
     return page
   }
@@ -58,8 +58,8 @@ describeWithBrowser(`rooms${browserPath === undefined ? ': Chromium is missing' 
   const readText = (page: Page): Promise<string> => page.getByRole('textbox').inputValue()
 
   async function fetchLobbyOwner(): Promise<string> {
-    const answer = await fetch(`http://127.0.0.1:${base + PAGE_PORT_OFFSET}/where?room=lobby`)
-    const [[, owner] = []] = v.parse(OwnersResponse, await answer.json()).owners
+    const response = await fetch(`http://127.0.0.1:${basePort + PAGE_PORT_OFFSET}/where?room=lobby`)
+    const [[, owner] = []] = v.parse(OwnersResponse, await response.json()).owners
     return assertDefined(owner ?? undefined, 'the owner')
   }
 
@@ -76,9 +76,9 @@ describeWithBrowser(`rooms${browserPath === undefined ? ': Chromium is missing' 
       await page.getByText('All is safe.').waitFor()
     }
     await until(async () => (await readText(a)) === (await readText(b)))
-    const letters = (text: string): string => text.split(/(?:)/u).sort().join('')
-    expect(letters(await readText(a))).toBe(
-      letters('The herons are back. Two of them. By the pier.'),
+    const sortLetters = (text: string): string => text.split(/(?:)/u).sort().join('')
+    expect(sortLetters(await readText(a))).toBe(
+      sortLetters('The herons are back. Two of them. By the pier.'),
     )
     await a.evaluate(axe)
     const violations = await a.evaluate(

@@ -14,39 +14,41 @@ const LONE_SURROGATE = /[\uD800-\uDFFF]/u
 const anyText = fc.string({ maxLength: 12, unit: fc.constantFrom('a', 'b', 'c', '\n', '🐦') })
 
 /** Generates a random edit of the text, made of retain, delete and insert steps. */
-function anyChange(of: string): fc.Arbitrary<text.Change> {
+function anyChange(base: string): fc.Arbitrary<text.Change> {
   const step = fc.oneof(anyText, fc.integer({ min: -4, max: 4 }))
   return fc.array(step, { maxLength: 6 }).map((steps) => {
-    let left = of.length
+    let remaining = base.length
     return steps.filter((each) => {
       if (typeof each === 'string') return each !== ''
-      left -= Math.abs(each)
-      return left >= 0 && each !== 0
+      remaining -= Math.abs(each)
+      return remaining >= 0 && each !== 0
     })
   })
 }
 
-const twoChanges = anyText.chain((of) => fc.tuple(fc.constant(of), anyChange(of), anyChange(of)))
+const twoChanges = anyText.chain((base) =>
+  fc.tuple(fc.constant(base), anyChange(base), anyChange(base)),
+)
 
 describe('two concurrent edits', () => {
   test('converge in either order', () => {
     fc.assert(
-      fc.property(twoChanges, ([of, a, b]) => {
+      fc.property(twoChanges, ([base, a, b]) => {
         const [afterB, afterA] = past(a, b)
-        expect(applied(applied(of, b), afterB)).toBe(applied(applied(of, a), afterA))
+        expect(applied(applied(base, b), afterB)).toBe(applied(applied(base, a), afterA))
       }),
     )
   })
 
   test('preserve all inserted text', () => {
     fc.assert(
-      fc.property(twoChanges, ([of, a, b]) => {
-        const put = (change: text.Change): string[] =>
+      fc.property(twoChanges, ([base, a, b]) => {
+        const listInsertions = (change: text.Change): string[] =>
           change.filter((step) => typeof step === 'string')
         const [afterB] = past(a, b)
-        expect(put(afterB).join('')).toBe(put(a).join(''))
-        expect(applied(applied(of, b), afterB).length).toBeGreaterThanOrEqual(
-          put(a).join('').length + put(b).join('').length,
+        expect(listInsertions(afterB).join('')).toBe(listInsertions(a).join(''))
+        expect(applied(applied(base, b), afterB).length).toBeGreaterThanOrEqual(
+          listInsertions(a).join('').length + listInsertions(b).join('').length,
         )
       }),
     )
@@ -60,17 +62,19 @@ describe('two concurrent edits', () => {
 })
 
 test('an edit transformed against a sequence of edits converges', () => {
-  const three = anyText.chain((of) => {
-    const follow = (change: text.Change) =>
-      fc.tuple(fc.constant(change), anyChange(applied(of, change)))
-    return fc.tuple(fc.constant(of), anyChange(of), anyChange(of).chain(follow))
+  const editAndSequence = anyText.chain((base) => {
+    const withNextEdit = (change: text.Change) =>
+      fc.tuple(fc.constant(change), anyChange(applied(base, change)))
+    return fc.tuple(fc.constant(base), anyChange(base), anyChange(base).chain(withNextEdit))
   })
   fc.assert(
-    fc.property(three, ([of, change, others]) => {
-      const [moved, rest] = pastAll(change, others)
-      const all = (from: string, changes: readonly text.Change[]): string =>
+    fc.property(editAndSequence, ([base, change, others]) => {
+      const [transformed, transformedOthers] = pastAll(change, others)
+      const applyAll = (from: string, changes: readonly text.Change[]): string =>
         changes.reduce(applied, from)
-      expect(applied(all(of, others), moved)).toBe(all(applied(of, change), rest))
+      expect(applied(applyAll(base, others), transformed)).toBe(
+        applyAll(applied(base, change), transformedOthers),
+      )
     }),
   )
 })

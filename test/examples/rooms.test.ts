@@ -74,11 +74,11 @@ class RoomSimulation {
   private type(writer: Writer): void {
     const letters = splitLetters(writer.shown)
     const position = this.random.int(letters.length + 1)
-    const cut = this.random.int(4) === 0 ? letters.splice(position, this.random.int(3)) : []
-    const put = String.fromCharCode(FIRST_LETTER + this.count++)
-    letters.splice(position, 0, put)
-    this.letters.add(put)
-    for (const letter of cut) this.letters.delete(letter)
+    const deleted = this.random.int(4) === 0 ? letters.splice(position, this.random.int(3)) : []
+    const inserted = String.fromCharCode(FIRST_LETTER + this.count++)
+    letters.splice(position, 0, inserted)
+    this.letters.add(inserted)
+    for (const letter of deleted) this.letters.delete(letter)
     writer.type(letters.join(''))
   }
 
@@ -126,12 +126,12 @@ test.each(['', '.', '..'])(
 )
 
 test("reading a room's row is retried after a broken connection", async () => {
-  let request = 0
-  const answer = (_: IncomingMessage, response: ServerResponse): void => {
-    if (++request === 1) response.destroy()
+  let requestCount = 0
+  const handleRequest = (_: IncomingMessage, response: ServerResponse): void => {
+    if (++requestCount === 1) response.destroy()
     else sendJson(response, { value: 'text' })
   }
-  await withServer(answer, async (api) => {
+  await withServer(handleRequest, async (api) => {
     const { signal } = new AbortController()
     const rows = rowsOf({ api }, 'lobby', { lock: 'rooms/1', token: 1, signal })
     expect(await rows.read()).toBe('text')
@@ -141,8 +141,8 @@ test("reading a room's row is retried after a broken connection", async () => {
 test('a fatal agent error causes no unhandled rejection in the rooms server', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'murmur-rooms-'))
   const api = `127.0.0.1:${await freeBasePort()}`
-  const own = { name: 'a', bind: '127.0.0.1:0', api, dataDir, expect: 1 }
-  const agent = await runAgent(configurationOf(own), { log: silentLog })
+  const settings = { name: 'a', bind: '127.0.0.1:0', api, dataDir, expect: 1 }
+  const agent = await runAgent(configurationOf(settings), { log: silentLog })
   await agent.ready
   const ended = deferred<undefined>()
   const get = (target: Agent, name: string): unknown =>
@@ -158,14 +158,14 @@ test('a fatal agent error causes no unhandled rejection in the rooms server', as
 
 test('no typed letter is lost or duplicated while the room moves between owners', async () => {
   for (let seed = 1; seed <= RUNS; seed++) {
-    const house = new RoomSimulation(seed)
-    for (let i = 0; i < STEPS; i++) await house.step()
-    await house.syncAll()
-    const [text = '', ...others] = house.writers.map(({ shown }) => shown)
+    const simulation = new RoomSimulation(seed)
+    for (let i = 0; i < STEPS; i++) await simulation.step()
+    await simulation.syncAll()
+    const [text = '', ...others] = simulation.writers.map(({ shown }) => shown)
     expect({ seed, others }).toEqual({ seed, others: [text, text] })
     expect({ seed, letters: splitLetters(text).sort() }).toEqual({
       seed,
-      letters: [...house.letters].sort(),
+      letters: [...simulation.letters].sort(),
     })
   }
 })

@@ -33,16 +33,16 @@ const storeUrls = new Map<string, string>()
 /** Starts a word store connected to its own stub agent. */
 async function startStoreWithStubAgent(name: string) {
   const posted: string[] = []
-  let looks = 0
+  let gossipRequests = 0
   let stream: ServerResponse | undefined
   let watch: ServerResponse | undefined
-  const said: string[] = []
+  const epochReports: string[] = []
   const agent: Server = createServer((request, response) => {
     let body = ''
     request.on('data', (chunk) => (body += String(chunk)))
     request.on('end', () => {
       if (request.method === 'GET' && request.url === '/v1/gossip') {
-        looks++
+        gossipRequests++
         const members = [...storeUrls].map(([hostId, text]) => {
           return { hostId, facts: [{ key: 'words', text }] }
         })
@@ -52,7 +52,7 @@ async function startStoreWithStubAgent(name: string) {
         return response.end(JSON.stringify({ epoch: ring.epoch, served: [ring] }))
       if (request.url === '/v1/watch') return (watch = response).write(RECORD_EVENT)
       if (request.method === 'GET') return (stream = response).write(': here\n\n')
-      if (request.url === '/v1/store') return said.push(body) && response.end()
+      if (request.url === '/v1/store') return epochReports.push(body) && response.end()
       if (request.method === 'PUT') storeUrls.set(name, body)
       else posted.push(`${request.url} ${body}`)
       return response.end()
@@ -70,20 +70,28 @@ async function startStoreWithStubAgent(name: string) {
     agent.close()
     agent.closeAllConnections()
   })
-  const tell = (event: string, data: object): void => {
+  const sendEvent = (event: string, data: object): void => {
     stream?.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`)
   }
-  const news = (): unknown => watch?.write(RECORD_EVENT)
-  return { store, posted, tell, news, said, looks: () => looks, stream: () => stream }
+  const announceRecord = (): unknown => watch?.write(RECORD_EVENT)
+  return {
+    store,
+    posted,
+    sendEvent,
+    announceRecord,
+    epochReports,
+    countGossipRequests: () => gossipRequests,
+    stream: () => stream,
+  }
 }
 
 /** Starts a stub of a peer store. */
 async function startStubStore(
   hostId: string,
-  answer: (url: URL, response: ServerResponse) => void,
+  respond: (url: URL, response: ServerResponse) => void,
 ) {
   const server = createServer(({ url }, response) => {
-    answer(new URL(url ?? '', 'http://store'), response)
+    respond(new URL(url ?? '', 'http://store'), response)
   })
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -104,9 +112,13 @@ test('a tombstone is purged after repair, and the deleted word cannot be resurre
   // b misses these writes.
   a.store.write(['old', 200, 'deleted'])
   a.store.write(['new', 300, 'there'])
-  const part = { epoch: 1, range: FULL_RANGE, upTo: new Date(1000).toISOString() }
+  const segment = { epoch: 1, range: FULL_RANGE, upTo: new Date(1000).toISOString() }
   const other = { hostId: 'a', liveness: 'up' }
-  b.tell('promise', { ...part, round: '1', replicas: [other, { ...other, hostId: 'gone' }] })
+  b.sendEvent('promise', {
+    ...segment,
+    round: '1',
+    replicas: [other, { ...other, hostId: 'gone' }],
+  })
   await until(() => b.posted.length > 0)
   expect(b.posted).toEqual(['/v1/repair/1/compared {"reached":["a"]}'])
   expect([b.store.has('old'), b.store.has('new')]).toEqual([false, true])
@@ -115,13 +127,13 @@ test('a tombstone is purged after repair, and the deleted word cannot be resurre
   expect(a.store.write(['new', 300, 'there'])).toBe(true)
 
   const rows = [['new', 300, 'there']]
-  for (const { tell } of [a, b]) tell('raise', part)
-  const settled = { promise: 1000, floor: 1000, rows }
+  for (const { sendEvent } of [a, b]) sendEvent('raise', segment)
+  const repaired = { promise: 1000, floor: 1000, rows }
   for (const name of ['a', 'b'])
-    await until(async () => JSON.stringify(await exchangeRows(name)) === JSON.stringify(settled))
+    await until(async () => JSON.stringify(await exchangeRows(name)) === JSON.stringify(repaired))
   // A replica with a stale disk offers the deleted word again.
   expect(await exchangeRows('a', { promise: 0, floor: 0, rows: [['old', 100, 'there']] })).toEqual(
-    settled,
+    repaired,
   )
   expect(a.store.write(['old', 1001, 'there'])).toBe(true)
 })
@@ -133,10 +145,10 @@ test('a write reaches all write replicas, and requests with the wrong epoch are 
     await startStoreWithStubAgent('c'),
   ]
   ring = { epoch: 2, range: FULL_RANGE, writes: [['a', 'b'], ['c']], reads: ['a', 'b'], since: 2 }
-  for (const { news, said } of [a, b, c]) {
-    news()
-    await until(() => said.length > 1)
-    expect(said).toEqual(['{"epoch":1}', '{"epoch":2}'])
+  for (const { announceRecord, epochReports } of [a, b, c]) {
+    announceRecord()
+    await until(() => epochReports.length > 1)
+    expect(epochReports).toEqual(['{"epoch":1}', '{"epoch":2}'])
   }
   const write = (epoch: number): Promise<Response> =>
     fetch(`${storeUrls.get('b')}?word=old&epoch=${epoch}`, {
@@ -161,8 +173,8 @@ test("a write supersedes an earlier one even if the coordinator's clock is behin
 test('replicas resolve two writes with equal timestamps the same way in either order', async () => {
   const [a, b] = [await startStoreWithStubAgent('a'), await startStoreWithStubAgent('b')]
   const rows = [['word', 100, 'there'] as const, ['word', 100, 'deleted'] as const]
-  for (const [word, time, what] of rows) a.store.write([word, time, what])
-  for (const [word, time, what] of rows.reverse()) b.store.write([word, time, what])
+  for (const [word, time, state] of rows) a.store.write([word, time, state])
+  for (const [word, time, state] of rows.reverse()) b.store.write([word, time, state])
   expect([a, b].map(({ store }) => store.has('word'))).toEqual([false, false])
 })
 
@@ -171,9 +183,9 @@ test('a write made while a range is handed over is not dropped', async () => {
   a.store.write(['old', 100, 'there'])
   a.store.write(['changed', 100, 'there'])
   const owners = [{ hostId: 'owner', liveness: 'up' }]
-  a.tell('drop', { epoch: 1, ranges: [{ range: FULL_RANGE, owners }] })
+  a.sendEvent('drop', { epoch: 1, ranges: [{ range: FULL_RANGE, owners }] })
   // Once it looks up the owner, which has no address yet, the store has already read its rows.
-  await until(() => a.looks() > 0)
+  await until(() => a.countGossipRequests() > 0)
   a.store.write(['changed', 200, 'there'])
   storeUrls.set('owner', String(storeUrls.get('b')))
   await until(() => a.posted.length > 0)
@@ -192,11 +204,11 @@ test('an unreachable streaming source does not block later moves', async () => {
     others: [],
     quorums: [{ of: ['nobody'], needed: 1 }],
   }
-  a.tell('copy', { move: 'm1', epoch: 1, tasks: [task] })
+  a.sendEvent('copy', { move: 'm1', epoch: 1, tasks: [task] })
   await until(() => a.stream() !== first)
   // The old stream must be closed, because an agent allows only a few.
   expect(first?.destroyed).toBe(true)
-  a.tell('copy', { move: 'm2', epoch: 1, tasks: [] })
+  a.sendEvent('copy', { move: 'm2', epoch: 1, tasks: [] })
   await until(() => a.posted.length > 0)
   expect(a.posted).toEqual(['/v1/moves/m2/copied '])
 })
@@ -216,9 +228,9 @@ test('interrupted streaming resumes after the ranges already received', async ()
     { ...task, range: ['0', '7'] },
     { ...task, range: ['7', '0'] },
   ]
-  a.tell('copy', { move: 'm1', epoch: 1, tasks })
+  a.sendEvent('copy', { move: 'm1', epoch: 1, tasks })
   await until(() => a.stream() !== first)
-  a.tell('copy', { move: 'm1', epoch: 1, tasks })
+  a.sendEvent('copy', { move: 'm1', epoch: 1, tasks })
   await until(() => a.posted.length > 0)
   expect(requestedRanges).toEqual(['0', '7', '7'])
 })
@@ -235,24 +247,24 @@ test('a range is streamed from a majority if its previous owner is down', async 
   const [source, ...others] = ['away', 'b', 'c'].map((hostId) => ({ hostId, liveness: 'up' }))
   const quorums = [{ of: ['away', 'b', 'c'], needed: 2 }]
   const task = { keyspace: 'words@2', range: FULL_RANGE, source, others, quorums }
-  a.tell('copy', { move: 'm1', epoch: 1, tasks: [task] })
+  a.sendEvent('copy', { move: 'm1', epoch: 1, tasks: [task] })
   await until(() => a.posted.length > 0)
   expect([a.store.has('one'), a.store.has('two')]).toEqual([true, true])
 })
 
 test("streaming a range drops local rows below the source's purge watermark, unless it is a refill", async () => {
   const [a, b] = [await startStoreWithStubAgent('a'), await startStoreWithStubAgent('b')]
-  const part = { epoch: 1, range: FULL_RANGE, upTo: new Date(1000).toISOString() }
-  a.tell('raise', part)
+  const segment = { epoch: 1, range: FULL_RANGE, upTo: new Date(1000).toISOString() }
+  a.sendEvent('raise', segment)
   await until(async () => JSON.stringify(await exchangeRows('a')).includes('"floor":1000'))
   b.store.write(['deleted', 100, 'there'])
   b.store.write(['new', 1100, 'there'])
   const source = { hostId: 'a', liveness: 'up' }
   const task = { keyspace: 'words@2', range: FULL_RANGE, source, others: [], quorums: [] }
-  b.tell('copy', { move: 'm1', epoch: 1, tasks: [{ ...task, refills: true }] })
+  b.sendEvent('copy', { move: 'm1', epoch: 1, tasks: [{ ...task, refills: true }] })
   await until(() => b.posted.length > 0)
   expect([b.store.has('deleted'), b.store.has('new')]).toEqual([true, true])
-  b.tell('copy', { move: 'm2', epoch: 1, tasks: [task] })
+  b.sendEvent('copy', { move: 'm2', epoch: 1, tasks: [task] })
   await until(() => b.posted.length > 1)
   expect([b.store.has('deleted'), b.store.has('new')]).toEqual([false, true])
 })

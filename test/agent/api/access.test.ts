@@ -34,9 +34,9 @@ const tokens: Record<string, string> = {}
 beforeEach(async () => {
   base = await mkdtemp(join(tmpdir(), 'murmur-access-'))
   tokensFile = join(base, 'tokens')
-  const made = ROLES.map((role) => ({ role, ...createGrant(`some-${role}`, role) }))
-  for (const { role, token } of made) tokens[role] = token
-  await writeFile(tokensFile, `# who may what\n${made.map(({ line }) => line).join('\n')}\n`)
+  const grants = ROLES.map((role) => ({ role, ...createGrant(`some-${role}`, role) }))
+  for (const { role, token } of grants) tokens[role] = token
+  await writeFile(tokensFile, `# API tokens\n${grants.map(({ line }) => line).join('\n')}\n`)
   events = []
   logLines = []
   agent = await startAgent({})
@@ -49,7 +49,7 @@ afterEach(async () => {
   await rm(base, { recursive: true, force: true })
 })
 
-async function startAgent(given: Readonly<Record<string, unknown>>): Promise<Agent> {
+async function startAgent(settings: Readonly<Record<string, unknown>>): Promise<Agent> {
   const defaults = {
     name: 'a',
     bind: '127.0.0.1:0',
@@ -57,7 +57,7 @@ async function startAgent(given: Readonly<Record<string, unknown>>): Promise<Age
     dataDir: join(base, 'data'),
   }
   const log = { ...silentLog, say: (_: unknown, text: string) => void logLines.push(text) }
-  const started = await runAgent(configurationOf({ ...defaults, tokensFile, ...given }), { log })
+  const started = await runAgent(configurationOf({ ...defaults, tokensFile, ...settings }), { log })
   await started.ready
   return started
 }
@@ -75,12 +75,17 @@ async function sendRequest(
   body?: string,
 ): Promise<AuthResult> {
   const headers = role === undefined ? {} : { authorization: `Bearer ${tokens[role] ?? role}` }
-  const stop = new AbortController()
-  const init = { method, headers, signal: stop.signal, ...(body !== undefined && { body }) }
+  const abortController = new AbortController()
+  const init = {
+    method,
+    headers,
+    signal: abortController.signal,
+    ...(body !== undefined && { body }),
+  }
   const response = await fetch(`http://${agent.api}${path}`, init)
-  const refused = response.status === 401 || response.status === 403
-  const { error } = (refused ? await response.json() : {}) as { error?: { message: string } }
-  stop.abort()
+  const isDenied = response.status === 401 || response.status === 403
+  const { error } = (isDenied ? await response.json() : {}) as { error?: { message: string } }
+  abortController.abort()
   return { status: response.status, message: error?.message ?? '' }
 }
 
@@ -112,11 +117,11 @@ describe('route authorization', () => {
       for (const other of ROLES.filter(
         (each) => role !== 'none' && role !== 'read' && each !== role,
       )) {
-        const lacking = { status: 403, message: expect.stringContaining(`role ${role}`) }
+        const forbidden = { status: 403, message: expect.stringContaining(`role ${role}`) }
         expect([route, other, await sendRequest(method, path, other)]).toEqual([
           route,
           other,
-          lacking,
+          forbidden,
         ])
       }
     }
@@ -128,7 +133,7 @@ describe('route authorization', () => {
 })
 
 test('removing a token from the file revokes it and closes its streams', async () => {
-  const open = async (method: string, path: string, role: string): Promise<() => boolean> => {
+  const openStream = async (method: string, path: string, role: string): Promise<() => boolean> => {
     const headers = { authorization: `Bearer ${tokens[role] ?? ''}` }
     const { body } = await fetch(`http://${agent.api}${path}`, { method, headers })
     let ended = false
@@ -141,14 +146,14 @@ test('removing a token from the file revokes it and closes its streams', async (
       .finally(() => (ended = true))
     return () => ended
   }
-  const events = await open('GET', '/v1/events', 'read')
-  const session = await open('POST', '/v1/sessions', 'rows')
-  const staying = await open('GET', '/v1/watch?from=1', 'operate')
-  expect(staying()).toBe(false)
+  const hasEventStreamEnded = await openStream('GET', '/v1/events', 'read')
+  const hasSessionEnded = await openStream('POST', '/v1/sessions', 'rows')
+  const hasWatchEnded = await openStream('GET', '/v1/watch?from=1', 'operate')
+  expect(hasWatchEnded()).toBe(false)
   const text = await readFile(tokensFile, 'utf8')
-  const left = text.split('\n').filter((line) => !/some-(read|rows)/.test(line))
-  await writeFile(tokensFile, left.join('\n'))
-  await until(() => events() && session())
+  const remainingLines = text.split('\n').filter((line) => !/some-(read|rows)/.test(line))
+  await writeFile(tokensFile, remainingLines.join('\n'))
+  await until(() => hasEventStreamEnded() && hasSessionEnded())
   expect((await sendRequest('GET', '/v1/status', 'read')).status).toBe(401)
   expect((await sendRequest('GET', '/v1/status', 'operate')).status).toBe(200)
   // An unreadable tokens file revokes nothing.
@@ -172,24 +177,24 @@ test('operator changes are logged with the name of the token', async () => {
 })
 
 test('murmur access new creates a token that the CLI and applications can use', async () => {
-  const world = new FakeContext()
+  const context = new FakeContext()
   const path = join(base, 'home', 'token')
-  world.env = { MURMUR_TOKEN_FILE: path }
+  context.env = { MURMUR_TOKEN_FILE: path }
   process.env['MURMUR_TOKEN_FILE'] = path
-  const call = (line: string): Promise<number> => runCli(line.split(' '), world)
-  expect(await call(`access new ${tokensFile} alice --role rows,operate --save`)).toBe(0)
+  const runCommand = (line: string): Promise<number> => runCli(line.split(' '), context)
+  expect(await runCommand(`access new ${tokensFile} alice --role rows,operate --save`)).toBe(0)
   expect(((await stat(path)).mode & 0o777).toString(8)).toBe('600')
-  expect(world.out.text).toBe('')
+  expect(context.out.text).toBe('')
   expect(await readFile(tokensFile, 'utf8')).not.toContain((await readFile(path, 'utf8')).trim())
-  await until(async () => (await call(`status --api ${agent.api}`)) === 0)
-  expect(await call(`tag set role=db --api ${agent.api}`)).toBe(0)
+  await until(async () => (await runCommand(`status --api ${agent.api}`)) === 0)
+  expect(await runCommand(`tag set role=db --api ${agent.api}`)).toBe(0)
   const status = await fetch(`http://${agent.api}/v1/status`, { headers: apiHeaders() })
   expect(status.status).toBe(200)
-  expect(await call(`access list ${tokensFile}`)).toBe(0)
-  expect(world.out.text).toMatch(/alice +rows,operate +[0-9a-f]{8}\n/)
+  expect(await runCommand(`access list ${tokensFile}`)).toBe(0)
+  expect(context.out.text).toMatch(/alice +rows,operate +[0-9a-f]{8}\n/)
   await rm(path)
-  expect(await call(`status --api ${agent.api}`)).toBe(1)
-  expect(world.err.text).toContain(`${path}: ENOENT`)
+  expect(await runCommand(`status --api ${agent.api}`)).toBe(1)
+  expect(context.err.text).toContain(`${path}: ENOENT`)
 })
 
 test('with a tokens file, a new node may bind its API to all interfaces', async () => {
@@ -204,8 +209,13 @@ test('with a tokens file, a new node may bind its API to all interfaces', async 
 
 test('an invalid tokens file reports the bad lines and prevents startup', async () => {
   const { line } = createGrant('bob', 'read')
-  const bad = ['bob', `bob reads ${'0'.repeat(64)}`, `b/b read ${'0'.repeat(64)}`, `${line}0`]
-  const { grants, problems } = parseGrants(`${bad.join('\n')}\n${line} # his\r\n\n`)
+  const invalidLines = [
+    'bob',
+    `bob reads ${'0'.repeat(64)}`,
+    `b/b read ${'0'.repeat(64)}`,
+    `${line}0`,
+  ]
+  const { grants, problems } = parseGrants(`${invalidLines.join('\n')}\n${line} # his\r\n\n`)
   expect(grants).toHaveLength(1)
   expect(problems.map((each) => each.slice(0, 7))).toEqual([
     'line 1:',
@@ -215,7 +225,7 @@ test('an invalid tokens file reports the bad lines and prevents startup', async 
   ])
   expect(validateGrant('bob', 'read,rows')).toBeUndefined()
   await agent.stop('now')
-  await writeFile(tokensFile, bad.join('\n'))
+  await writeFile(tokensFile, invalidLines.join('\n'))
   await expect(startAgent({})).rejects.toMatchObject({ code: 'tokens.damaged' })
   await expect(startAgent({ tokensFile: `${tokensFile}.none` })).rejects.toMatchObject({
     code: 'tokens.unreadable',

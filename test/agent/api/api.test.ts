@@ -128,21 +128,21 @@ let journal: Journal
 let commands: NodeCommand[] = []
 let stops: string[] = []
 let ready = true
-let refusal: string | undefined
+let rejectionReason: string | undefined
 let externalStore: StoreReplica | undefined
 let voters: FakeVoters
-let hasten: FakeSources['triggerRepair']
+let triggerRepair: FakeSources['triggerRepair']
 
 beforeEach(async () => {
   journal = new Journal({ name: 'n1', hostId: view.self }, () => START_TIME_MS, 4)
   commands = []
   stops = []
   ready = true
-  refusal = undefined
+  rejectionReason = undefined
   ring = noRing
   record = undefined
   voters = new FakeVoters()
-  hasten = undefined
+  triggerRepair = undefined
   sources = {
     view: () => currentView,
     record: () => record,
@@ -172,12 +172,12 @@ beforeEach(async () => {
       return externalStore
     },
     get triggerRepair() {
-      return hasten
+      return triggerRepair
     },
     traffic: () => [{ name: 'datagrams_sent', value: 7 }],
     command: (command) => {
       commands.push(command)
-      return refusal === undefined ? undefined : { reason: refusal }
+      return rejectionReason === undefined ? undefined : { reason: rejectionReason }
     },
     addSeeds: () => undefined,
     auditOperatorAction: () => undefined,
@@ -213,18 +213,18 @@ async function sendRequest(
 async function readEventStream(
   path: string,
   headers: Record<string, string>,
-  events: number,
-  then: () => void = () => undefined,
+  eventCount: number,
+  onFirstChunk: () => void = () => undefined,
 ): Promise<string> {
   const stop = new AbortController()
   const response = await fetch(`http://${api.address}${path}`, { headers, signal: stop.signal })
   let text = ''
   const decoder = new TextDecoder()
   if (response.body === null) return text
-  for await (const piece of response.body) {
-    if (text === '') then()
-    text += decoder.decode(v.parse(v.instance(Uint8Array), piece), { stream: true })
-    if (text.split('\ndata: ').length > events) break
+  for await (const chunk of response.body) {
+    if (text === '') onFirstChunk()
+    text += decoder.decode(v.parse(v.instance(Uint8Array), chunk), { stream: true })
+    if (text.split('\ndata: ').length > eventCount) break
   }
   stop.abort()
   return text
@@ -236,10 +236,10 @@ function emitEvents(...events: string[]): void {
 
 test('/v1/status, /v1/gossip and /v1/info return the expected fields', async () => {
   const status = createClusterStatus(view)
-  const more = { since: new Date(START_TIME_MS).toISOString(), api: null }
+  const addedFields = { since: new Date(START_TIME_MS).toISOString(), api: null }
   expect((await sendRequest('/v1/status')).body).toEqual({
     ...{ ...status, next: null, steps: [], grave: 0 },
-    nodes: status.nodes.map((node) => ({ ...node, ...more })),
+    nodes: status.nodes.map((node) => ({ ...node, ...addedFields })),
   })
   expect((await sendRequest('/v1/gossip')).body).toMatchObject({
     cluster: 'blue',
@@ -271,8 +271,8 @@ test('/v1/status, /v1/gossip and /v1/info return the expected fields', async () 
 })
 
 test('/v1/explain finds a node by name, host ID or address and returns the evidence', async () => {
-  for (const called of ['n2', createMember(2, '').hostId, '127.0.0.1:7002']) {
-    expect(await sendRequest(`/v1/explain/${encodeURIComponent(called)}`)).toEqual({
+  for (const identifier of ['n2', createMember(2, '').hostId, '127.0.0.1:7002']) {
+    expect(await sendRequest(`/v1/explain/${encodeURIComponent(identifier)}`)).toEqual({
       status: 200,
       body: {
         node: 'n2',
@@ -297,8 +297,8 @@ test('/v1/explain finds a node by name, host ID or address and returns the evide
 
 test('/v1/explain reports a ring member unknown to gossip as down', async () => {
   record = bootstrapRing('n7')
-  for (const called of ['n7', hostIdFor('n7'), '10.0.0.7:7946'])
-    expect(await sendRequest(`/v1/explain/${encodeURIComponent(called)}`)).toMatchObject({
+  for (const identifier of ['n7', hostIdFor('n7'), '10.0.0.7:7946'])
+    expect(await sendRequest(`/v1/explain/${encodeURIComponent(identifier)}`)).toMatchObject({
       status: 200,
       body: {
         node: 'n7',
@@ -373,10 +373,10 @@ test('/v1/facts sets and deletes metadata, and returns the reason for a rejectio
     { kind: 'publish', key: 'load', value: Buffer.from('x y') },
     { kind: 'publish', key: 'load', value: null },
   ])
-  refusal = 'the facts of this node would take 70000 bytes, its quota is 65536'
+  rejectionReason = 'the facts of this node would take 70000 bytes, its quota is 65536'
   expect(await sendRequest('/v1/facts/load', { method: 'PUT', body: 'x' })).toMatchObject({
     status: 413,
-    body: { error: { code: 'fact.refused', message: refusal } },
+    body: { error: { code: 'fact.refused', message: rejectionReason } },
   })
 })
 
@@ -403,34 +403,34 @@ test('a key that is too long for the URL gets a hint to use POST', async () => {
 })
 
 test.each([
-  ['renewed', 200],
-  ['lost', 503],
+  { outcome: 'renewed', status: 200 },
+  { outcome: 'lost', status: 503 },
 ])(
-  'the response for a lock with an expiring lease waits until the lease is %s',
-  async (fate, status) => {
+  'the response for a lock with an expiring lease waits until the lease is $outcome',
+  async ({ outcome, status }) => {
     const lease = jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
-    const answer = fetch(`http://${api.address}/v1/locks/a?wait=0`, { method: 'POST' })
-    const told = jest.fn()
-    void answer.then(told)
+    const response = fetch(`http://${api.address}/v1/locks/a?wait=0`, { method: 'POST' })
+    const onResponse = jest.fn()
+    void response.then(onResponse)
     await until(() => lease.mock.calls.length > 2)
-    expect(told).not.toHaveBeenCalled()
-    if (fate === 'lost') voters.expireLease('a')
+    expect(onResponse).not.toHaveBeenCalled()
+    if (outcome === 'lost') voters.expireLease('a')
     else lease.mockRestore()
-    expect((await answer).status).toBe(status)
+    expect((await response).status).toBe(status)
     await sendRequest('/v1/locks/a?token=1', { method: 'DELETE' })
-    await (await answer).text()
+    await (await response).text()
   },
 )
 
 test('a waiter keeps waiting if the lock is lost before the grant was sent', async () => {
   const lease = jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
-  const answer = await fetch(`http://${api.address}/v1/locks/a`, { method: 'POST' })
+  const response = await fetch(`http://${api.address}/v1/locks/a`, { method: 'POST' })
   await until(() => lease.mock.calls.length > 2)
   lease.mockRestore()
   voters.expireLease('a')
   await until(() => voters.openRequestCount === 1)
   await sendRequest('/v1/locks/a?token=2', { method: 'DELETE' })
-  expect(await answer.text()).toContain('"granted"')
+  expect(await response.text()).toContain('"granted"')
 })
 
 test('a lock whose lease is always about to expire is released with lock.majority', async () => {
@@ -441,7 +441,7 @@ test('a lock whose lease is always about to expire is released with lock.majorit
 })
 
 test('/v1/repair gives ring.none if the agent has no ring', async () => {
-  hasten = () => Promise.resolve({ notified: [], unreachable: [] })
+  triggerRepair = () => Promise.resolve({ notified: [], unreachable: [] })
   for (const body of ['{}', '{"keyspace":"shop"}'])
     expect(await sendRequest('/v1/repair', { method: 'POST', body })).toMatchObject({
       status: 409,
@@ -463,9 +463,9 @@ test('loopback agents are scrape targets only for a local requester', () => {
     const facts = [{ key: 'apiAddress', version: 1, value: Buffer.from(`127.0.0.${i}:7980`) }]
     return createMember(i, `n${i}`, { address: `127.0.0.${i}:7946`, facts })
   })
-  const from = (isNear: boolean) =>
+  const listTargets = (isNear: boolean) =>
     listScrapeTargets({ ...view, members }, { isNear, isSecure: false })
-  expect([from(true).length, from(false).length]).toEqual([2, 0])
+  expect([listTargets(true).length, listTargets(false).length]).toEqual([2, 0])
 })
 
 test('an HTTPS agent is listed as an HTTPS scrape target, even over plain HTTP', () => {
@@ -494,11 +494,11 @@ test.each([
 })
 
 test.each([
-  ['10.0.0.7', true],
-  ['2001:db8::1', true],
-  ['10.0.0.7:8080', false],
-])('the service host %s is accepted: %s', (host, isTaken) => {
-  expect(v.is(requestSchemas.service, { name: 'web', port: 80, host })).toBe(isTaken)
+  { host: '10.0.0.7', isAccepted: true },
+  { host: '2001:db8::1', isAccepted: true },
+  { host: '10.0.0.7:8080', isAccepted: false },
+])('the service host $host is accepted: $isAccepted', ({ host, isAccepted }) => {
+  expect(v.is(requestSchemas.service, { name: 'web', port: 80, host })).toBe(isAccepted)
 })
 
 test('a 1 MiB name in the URL gives request.too-long with the limit', async () => {
@@ -555,9 +555,12 @@ test('/v1/events filters by the types parameter', async () => {
 
 test('/v1/events disconnects a client whose unread data exceeds the limit', async () => {
   const [host, port] = api.address.split(':')
-  const asked = request({ host, port, path: '/v1/events' }).end()
-  asked.on('error', () => undefined)
-  const [response] = v.parse(v.tuple([v.instance(IncomingMessage)]), await once(asked, 'response'))
+  const clientRequest = request({ host, port, path: '/v1/events' }).end()
+  clientRequest.on('error', () => undefined)
+  const [response] = v.parse(
+    v.tuple([v.instance(IncomingMessage)]),
+    await once(clientRequest, 'response'),
+  )
   response.on('error', () => undefined)
   const closed = new Promise((resolve) => response.on('close', resolve))
   const filler = 'x'.repeat(60_000)
@@ -566,7 +569,7 @@ test('/v1/events disconnects a client whose unread data exceeds the limit', asyn
     if (i % 10 === 0) await sleep(1)
   }
   let size = 0
-  response.on('data', (piece: Buffer) => (size += piece.length))
+  response.on('data', (chunk: Buffer) => (size += chunk.length))
   await closed
   expect(response.complete).toBe(false)
   expect(size).toBeLessThan(400 * filler.length)
@@ -589,8 +592,8 @@ function fetchStatusCode(
 }
 
 test('requests with a foreign Origin or Host header are rejected', async () => {
-  const evil = { origin: 'http://evil.example' }
-  expect(await fetchStatusCode('POST', '/v1/leave', evil)).toBe(403)
+  const foreignOrigin = { origin: 'http://evil.example' }
+  expect(await fetchStatusCode('POST', '/v1/leave', foreignOrigin)).toBe(403)
   expect(await fetchStatusCode('GET', '/v1/status', { host: 'evil.example' })).toBe(403)
   expect(await fetchStatusCode('POST', '/v1/leave', { origin: `http://${api.address}` })).toBe(202)
   expect(await fetchStatusCode('GET', '/v1/status', { host: 'localhost:7980' })).toBe(200)
@@ -607,10 +610,10 @@ describe('forgetting a dead node', () => {
   })
 
   test.each([
-    ['n1', 409, 'change.refused', /n1\b.* up\b/],
-    ['twin', 409, 'node.ambiguous', /^2 .* twin: /],
-    ['n9', 404, 'node.unknown', /\bn9\b/],
-  ])('rejects %s and runs no command', async (node, status, code, message) => {
+    { node: 'n1', status: 409, code: 'change.refused', message: /n1\b.* up\b/ },
+    { node: 'twin', status: 409, code: 'node.ambiguous', message: /^2 .* twin: / },
+    { node: 'n9', status: 404, code: 'node.unknown', message: /\bn9\b/ },
+  ])('rejects $node and runs no command', async ({ node, status, code, message }) => {
     const error = { code, message: expect.stringMatching(message) }
     expect(await forget(node)).toMatchObject({ status, body: { error } })
     expect(commands).toEqual([])
@@ -618,11 +621,15 @@ describe('forgetting a dead node', () => {
 })
 
 test('metadata keys with the prefix "tag." appear as node tags', async () => {
-  const fact = (key: string, value: string): MetadataEntryView => ({
+  const createEntry = (key: string, value: string): MetadataEntryView => ({
     ...{ key, version: 1 },
     value: Buffer.from(value),
   })
-  const facts = [fact('tag.zone', 'a=b'), fact('load', '7'), fact('tag.role', 'db')]
+  const facts = [
+    createEntry('tag.zone', 'a=b'),
+    createEntry('load', '7'),
+    createEntry('tag.role', 'db'),
+  ]
   currentView = { ...view, members: [createMember(1, 'n1', { facts }), createMember(2, 'n2')] }
   const nodes = [{ tags: { role: 'db', zone: 'a=b' } }, { tags: {} }]
   expect((await sendRequest('/v1/status')).body).toMatchObject({ nodes })
@@ -643,7 +650,7 @@ describe('ring and endpoints', () => {
     list.forEach((token, i) => new DataView(value.buffer).setBigInt64(i * 8, token))
     return { key: 'tokens', version: 1, value }
   }
-  const owning: GossipView = {
+  const viewWithTokens: GossipView = {
     ...view,
     members: [
       createMember(1, 'n1', { tokenCount: 1, facts: [tokens(-(2n ** 62n))] }),
@@ -651,7 +658,7 @@ describe('ring and endpoints', () => {
     ],
   }
 
-  beforeEach(() => void (currentView = owning))
+  beforeEach(() => void (currentView = viewWithTokens))
   afterEach(() => void (currentView = view))
 
   test('return the expected fields, and ownership counts the replicas of a keyspace', async () => {
@@ -666,11 +673,11 @@ describe('ring and endpoints', () => {
       ],
       clashes: [],
     })
-    const copies = { nodes: [{ owns: 1 }, { owns: 1 }] }
+    const fullOwnership = { nodes: [{ owns: 1 }, { owns: 1 }] }
     expect((await sendRequest('/v1/ring?keyspace=ks&replication=dc1%3D2')).body).toMatchObject(
-      copies,
+      fullOwnership,
     )
-    expect((await sendRequest('/v1/status?keyspace=ks')).body).toMatchObject(copies)
+    expect((await sendRequest('/v1/status?keyspace=ks')).body).toMatchObject(fullOwnership)
     // The published token of the key "123" is -7468325962851647638.
     for (const key of ['key=123', 'hex=313233']) {
       expect((await sendRequest(`/v1/endpoints?keyspace=ks&${key}`)).body).toMatchObject({
@@ -740,8 +747,8 @@ describe('API for an external data plane', () => {
   }
   const pending = { move: 'm1', epoch: 7, tasks: [task] }
   const bounds = ['-9223372036854775808', '0']
-  const from = { name: 'n2', address: createMember(2, 'n2').address, liveness: 'down' }
-  const told = { ...pending, tasks: [{ keyspace: 'shop', range: bounds, source: from }] }
+  const source = { name: 'n2', address: createMember(2, 'n2').address, liveness: 'down' }
+  const expectedStream = { ...pending, tasks: [{ keyspace: 'shop', range: bounds, source }] }
 
   const { record } = withKeyspace(bootstrapRing('n1', 'n2'), 2)
 
@@ -783,7 +790,7 @@ describe('API for an external data plane', () => {
     ring = { ...noRing, copies: [pending] }
     expect((await sendRequest('/v1/moves')).body).toMatchObject({
       moves: [],
-      mine: [told],
+      mine: [expectedStream],
       drop: null,
       cleaned: 3,
     })
@@ -791,9 +798,9 @@ describe('API for an external data plane', () => {
 
   test('/v1/moves/events sends the current state on connect, then changes', async () => {
     ring = { ...noRing, copies: [pending] }
-    const spare = { keyspace: 'shop', range: half, owners: [createMember(1, 'n1').hostId] }
+    const obsoleteRange = { keyspace: 'shop', range: half, owners: [createMember(1, 'n1').hostId] }
     const text = await readEventStream('/v1/moves/events', {}, 3, () => {
-      ring = { ...noRing, drop: { epoch: 9, spares: [spare], keyspaces: ['shop'] } }
+      ring = { ...noRing, drop: { epoch: 9, spares: [obsoleteRange], keyspaces: ['shop'] } }
       emitEvents('member.up', 'ring.changed')
       emitEvents('ring.changed')
     })
@@ -801,7 +808,7 @@ describe('API for an external data plane', () => {
       ([, event, data]): unknown => [event, JSON.parse(data ?? '')],
     )
     expect(events).toMatchObject([
-      ['copy', told],
+      ['copy', expectedStream],
       ['over', { move: 'm1' }],
       ['drop', { epoch: 9, ranges: [{ range: bounds, owners: [{ name: 'n1' }] }] }],
     ])
@@ -836,9 +843,9 @@ describe('API for an external data plane', () => {
   describe('PUT /v1/store with the served epoch', () => {
     const put = (body: object) =>
       sendRequest('/v1/store', { method: 'PUT', body: JSON.stringify(body) })
-    const refused = (status: number, code: string, more: object = {}) => ({
+    const errorResponse = (status: number, code: string, addedFields: object = {}) => ({
       status,
-      body: { error: expect.objectContaining({ code, ...more }) },
+      body: { error: expect.objectContaining({ code, ...addedFields }) },
     })
 
     beforeEach(() => {
@@ -849,46 +856,46 @@ describe('API for an external data plane', () => {
     })
 
     test('returns 204 once the epoch is persisted', async () => {
-      const answer = put({ epoch: 7 })
+      const response = put({ epoch: 7 })
       await until(() => commands.length > 0)
       expect(commands).toEqual([{ kind: 'served', epoch: 7 }])
       ring = { ...noRing, served: 7 }
       emitEvents('ring.served')
-      expect((await answer).status).toBe(204)
+      expect((await response).status).toBe(204)
     })
 
     test('returns 503 if the epoch is not persisted in time', async () => {
       jest.useFakeTimers({
         doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask', 'performance'],
       })
-      const answer = put({ epoch: 7 })
+      const response = put({ epoch: 7 })
       while (commands.length === 0) await new Promise(setImmediate)
       jest.advanceTimersByTime(5000)
-      expect(await answer).toEqual(refused(503, 'store.failed', {}))
+      expect(await response).toEqual(errorResponse(503, 'store.failed', {}))
     })
 
     test('rejects a malformed epoch, a mismatched epoch, and an agent without an external store', async () => {
-      expect(await put({})).toEqual(refused(400, 'store.malformed'))
-      expect(await put({ epoch: '7' })).toEqual(refused(400, 'store.malformed'))
+      expect(await put({})).toEqual(errorResponse(400, 'store.malformed'))
+      expect(await put({ epoch: '7' })).toEqual(errorResponse(400, 'store.malformed'))
       expect(commands).toEqual([])
-      refusal = 'this node is at epoch 6 itself'
+      rejectionReason = 'this node is at epoch 6 itself'
       const message = expect.stringContaining('epoch 6')
       const next = expect.stringContaining('GET /v1/ranges')
-      expect(await put({ epoch: 7 })).toEqual(refused(409, 'epoch.other', { message, next }))
+      expect(await put({ epoch: 7 })).toEqual(errorResponse(409, 'epoch.other', { message, next }))
       externalStore = undefined
       await api.close()
       api = await openFakeApi()
-      const none = { next: expect.stringContaining('--external-data') }
-      expect(await put({ epoch: 7 })).toEqual(refused(409, 'store.none', none))
+      const externalDataHint = { next: expect.stringContaining('--external-data') }
+      expect(await put({ epoch: 7 })).toEqual(errorResponse(409, 'store.none', externalDataHint))
     })
   })
 
   test('an external store can take part in repair and acknowledge dropped ranges', async () => {
-    const [piece] = computeRepairSegments({ ...record, features: 2 }, hostIdFor('n1'), 1)
-    const { keyspace, range } = assertDefined(piece, 'a repair segment')
+    const [segment] = computeRepairSegments({ ...record, features: 2 }, hostIdFor('n1'), 1)
+    const { keyspace, range } = assertDefined(segment, 'a repair segment')
     const cleaned: number[] = []
-    const door = createStoreReplica(cleaned)
-    externalStore = door
+    const replica = createStoreReplica(cleaned)
+    externalStore = replica
     const round = {
       epoch: record.epoch,
       keyspace,
@@ -897,20 +904,22 @@ describe('API for an external data plane', () => {
       upTo: START_TIME_MS,
       purgeWatermark: 0,
     }
-    const asked = { ...round, leader: hostIdFor('n2'), to: hostIdFor('n1'), sessionId: 0 }
+    const roundFields = { ...round, leader: hostIdFor('n2'), to: hostIdFor('n1'), sessionId: 0 }
     ring = { ...noRing, drop: { epoch: 9, spares: [], keyspaces: ['shop'] } }
     let reply: Promise<unknown> | undefined
     const text = await readEventStream('/v1/moves/events?repair=true', {}, 2, () => {
-      const question = { ...asked, operation: { kind: 'sketch', buckets: 1 } } as const
-      reply = new Promise((resolve) => door.handleRequest(question, resolve))
+      const repairRequest = { ...roundFields, operation: { kind: 'sketch', buckets: 1 } } as const
+      reply = new Promise((resolve) => replica.handleRequest(repairRequest, resolve))
     })
-    const told: unknown = JSON.parse(/^event: promise\ndata: (.*)$/m.exec(text)?.[1] ?? '{}')
+    const barrierEvent: unknown = JSON.parse(
+      /^event: promise\ndata: (.*)$/m.exec(text)?.[1] ?? '{}',
+    )
     const upTo = new Date(START_TIME_MS).toISOString()
-    expect(told).toMatchObject({ keyspace, upTo, replicas: [{ hostId: hostIdFor('n2') }] })
+    expect(barrierEvent).toMatchObject({ keyspace, upTo, replicas: [{ hostId: hostIdFor('n2') }] })
     // The round ends because the event stream was closed.
     expect(await reply).toBe(undefined)
-    const late = { method: 'POST', body: '{ "reached": [] }' }
-    expect(await sendRequest('/v1/repair/1-1/compared', late)).toMatchObject({
+    const comparedRequest = { method: 'POST', body: '{ "reached": [] }' }
+    expect(await sendRequest('/v1/repair/1-1/compared', comparedRequest)).toMatchObject({
       status: 404,
       body: { error: { code: 'repair.unknown' } },
     })
@@ -927,15 +936,15 @@ describe('API for an external data plane', () => {
       ...{ bytesLeft: 3000, secondsLeft: 12, waitsFor: ['n2 to come back'] },
     }
     const value = assertDefined(encodeStreamProgress([progress]), 'the encoded progress')
-    const copying = createMember(6, 'n6', {
+    const streamingMember = createMember(6, 'n6', {
       facts: [{ key: STREAMING_METADATA_KEY, version: 1, value }],
     })
-    expect(listStreamProgress({ ...view, members: [copying] })).toEqual([
-      { name: 'n6', hostId: copying.hostId, ...progress, causes: [] },
+    expect(listStreamProgress({ ...view, members: [streamingMember] })).toEqual([
+      { name: 'n6', hostId: streamingMember.hostId, ...progress, causes: [] },
     ])
-    const junk = { key: STREAMING_METADATA_KEY, version: 1, value: Uint8Array.of(255, 1) }
+    const malformed = { key: STREAMING_METADATA_KEY, version: 1, value: Uint8Array.of(255, 1) }
     expect(
-      listStreamProgress({ ...view, members: [createMember(6, 'n6', { facts: [junk] })] }),
+      listStreamProgress({ ...view, members: [createMember(6, 'n6', { facts: [malformed] })] }),
     ).toEqual([])
   })
 })
@@ -943,9 +952,9 @@ describe('API for an external data plane', () => {
 test('/v1/events gives events.full beyond the configured number of streams', async () => {
   const [host, port] = api.address.split(':')
   for (const path of ['/v1/events', '/v1/events']) {
-    const asked = request({ host, port, path }).on('error', () => undefined)
-    const [answer] = (await once(asked.end(), 'response')) as IncomingMessage[]
-    expect(answer?.statusCode).toBe(200)
+    const clientRequest = request({ host, port, path }).on('error', () => undefined)
+    const [response] = (await once(clientRequest.end(), 'response')) as IncomingMessage[]
+    expect(response?.statusCode).toBe(200)
   }
   expect(await sendRequest('/v1/events')).toMatchObject({
     status: 503,

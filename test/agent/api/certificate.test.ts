@@ -45,7 +45,7 @@ async function writePemFiles({ cert, key }: Pem): Promise<void> {
   await writeFile(join(base, 'cert.pem'), cert)
 }
 
-async function startAgent(given: Readonly<Record<string, unknown>> = {}): Promise<Agent> {
+async function startAgent(settings: Readonly<Record<string, unknown>> = {}): Promise<Agent> {
   const defaults = {
     name: 'a',
     bind: '127.0.0.1:0',
@@ -54,7 +54,9 @@ async function startAgent(given: Readonly<Record<string, unknown>> = {}): Promis
   }
   const files = { apiCert: join(base, 'cert.pem'), apiKey: join(base, 'key.pem') }
   const log = { ...silentLog, say: (_: unknown, text: string) => void logLines.push(text) }
-  agent = await runAgent(configurationOf({ ...defaults, ...files, expect: 1, ...given }), { log })
+  agent = await runAgent(configurationOf({ ...defaults, ...files, expect: 1, ...settings }), {
+    log,
+  })
   await agent.ready
   return agent
 }
@@ -86,10 +88,10 @@ test('the doctor, a metric and the log report an expired certificate until it is
   const started = await startAgent()
   if (!(started instanceof RunningAgent)) throw new TypeError('not run here')
   const { sources } = started
-  const found = (): Finding<string>[] =>
+  const listFindings = (): Finding<string>[] =>
     createDoctorReport(sources).findings.filter(({ code }) => code.startsWith('certificate.'))
-  await until(() => found().length === 1)
-  expect(found()).toMatchObject([
+  await until(() => listFindings().length === 1)
+  expect(listFindings()).toMatchObject([
     {
       code: 'certificate.ends',
       node: 'a',
@@ -97,28 +99,28 @@ test('the doctor, a metric and the log report an expired certificate until it is
       what: expect.stringContaining('2025-01-01'),
     },
   ])
-  const end = 'murmur_api_certificate_end_timestamp_seconds'
-  expect(await renderMetrics(sources)).toContain(`\n${end} ${Date.UTC(2025, 0, 1) / 1000}\n`)
+  const metric = 'murmur_api_certificate_end_timestamp_seconds'
+  expect(await renderMetrics(sources)).toContain(`\n${metric} ${Date.UTC(2025, 0, 1) / 1000}\n`)
   expect(logLines.filter((each) => each.includes('2025-01-01'))).toHaveLength(1)
   await writeFile(join(base, 'key.pem'), 'no key')
-  await until(() => found().some(({ code }) => code === 'certificate.refused'))
+  await until(() => listFindings().some(({ code }) => code === 'certificate.refused'))
   await writePemFiles(renewedPem)
-  await until(() => found().length === 0)
+  await until(() => listFindings().length === 0)
 })
 
 test('the expiry warning starts 14 days ahead and becomes critical after expiry', async () => {
   const files = { apiCert: join(base, 'cert.pem'), apiKey: join(base, 'key.pem') }
   const DAY = 86_400_000
-  const findingAt = async (end: number, days: number): Promise<unknown> => {
+  const findingAt = async (end: number, daysLeft: number): Promise<unknown> => {
     let finding: Finding | undefined
     const certificate = await openCertificate(
       createTestScope(),
       files,
       () => undefined,
-      () => end - days * DAY,
+      () => end - daysLeft * DAY,
     )
     certificate.startReporting({
-      report: (found) => (finding = found),
+      report: (reported) => (finding = reported),
       clear: () => (finding = undefined),
     })
     certificate.close()
@@ -159,8 +161,8 @@ test('a key of the wrong algorithm is logged and does not replace a working pair
 })
 
 test('an agent gossips its HTTPS scheme unless the API is on a Unix socket', async () => {
-  const metadataKeys = (of: Agent): string[] =>
-    of.node.view(of.now()).members.flatMap(({ facts }) => facts.map(({ key }) => key))
+  const metadataKeys = (target: Agent): string[] =>
+    target.node.view(target.now()).members.flatMap(({ facts }) => facts.map(({ key }) => key))
   const secure = await startAgent()
   expect(metadataKeys(secure)).toContain('apiScheme')
   await secure.stop('now')
@@ -175,21 +177,21 @@ test('the CLI reads status and holds locks over HTTPS with an API token', async 
   await writeFile(join(base, 'token'), token)
   const started = await startAgent({ tokensFile: join(base, 'tokens') })
   await until(() => started.node.status(started.now()).epoch !== null)
-  const call = async (...args: readonly string[]): Promise<string> => {
+  const runCommand = async (...args: readonly string[]): Promise<string> => {
     const env = {
       ...process.env,
       MURMUR_API: `https://${started.api}`,
       MURMUR_TOKEN_FILE: join(base, 'token'),
       NODE_EXTRA_CA_CERTS: join(base, 'cert.pem'),
     }
-    const all = ['dist/murmur.js', ...args]
-    const { stdout } = await promisify(execFile)(process.execPath, all, { cwd: root, env })
+    const nodeArgs = ['dist/murmur.js', ...args]
+    const { stdout } = await promisify(execFile)(process.execPath, nodeArgs, { cwd: root, env })
     return stdout
   }
-  expect(JSON.parse(await call('status', '--json'))).toMatchObject({ nodes: [{ name: 'a' }] })
+  expect(JSON.parse(await runCommand('status', '--json'))).toMatchObject({ nodes: [{ name: 'a' }] })
   // The child process inherits the connection. The lock must still be granted and released.
-  expect(await call('lock', 'nightly', '--', 'sh', '-c', 'echo held $MURMUR_LOCK')).toBe(
+  expect(await runCommand('lock', 'nightly', '--', 'sh', '-c', 'echo held $MURMUR_LOCK')).toBe(
     'held nightly\n',
   )
-  expect(JSON.parse(await call('locks', '--json'))).toMatchObject({ locks: [] })
+  expect(JSON.parse(await runCommand('locks', '--json'))).toMatchObject({ locks: [] })
 })

@@ -9,11 +9,14 @@ import { until } from '../../until.js'
 const cleanups: (() => unknown)[] = []
 
 afterEach(async () => {
-  for (const step of cleanups.splice(0)) await step()
+  for (const cleanup of cleanups.splice(0)) await cleanup()
 })
 
 /** Starts a server and returns its port. The response to /slow never ends. */
-async function startServer(maxConnections: number, closesSilently = false): Promise<number> {
+async function startServer(
+  maxConnections: number,
+  { closesSilently = false } = {},
+): Promise<number> {
   const server = createServer()
   new ConnectionGate(
     server,
@@ -45,7 +48,7 @@ async function fetchRoot(port: number): Promise<{ status: number | undefined; te
   return new Promise((resolve, reject) => {
     get({ port, host: '127.0.0.1', path: '/', agent: false }, (response) => {
       let text = ''
-      response.on('data', (piece) => (text += String(piece)))
+      response.on('data', (chunk) => (text += String(chunk)))
       response.on('end', () => resolve({ status: response.statusCode, text }))
     }).on('error', reject)
   })
@@ -68,7 +71,7 @@ test('a client beyond the limit gets api.full if all connections are busy', asyn
 })
 
 test('in terse mode, a client beyond the limit is reset without a response', async () => {
-  const port = await startServer(1, true)
+  const port = await startServer(1, { closesSilently: true })
   const slow = connectAndWrite(port, 'GET /slow HTTP/1.1\r\nhost: a\r\n\r\n')
   await once(slow, 'data')
   await expect(fetchRoot(port)).rejects.toMatchObject({ code: 'ECONNRESET' })
@@ -76,18 +79,18 @@ test('in terse mode, a client beyond the limit is reset without a response', asy
 
 test('pipelined responses are closed when their connection closes', async () => {
   const server = createServer()
-  let open = 0
-  const answer: RequestListener = (_, response) => {
-    open++
-    response.on('close', () => open--).write('here')
+  let openResponses = 0
+  const handleRequest: RequestListener = (_, response) => {
+    openResponses++
+    response.on('close', () => openResponses--).write('here')
   }
-  new ConnectionGate(server, answer)
+  new ConnectionGate(server, handleRequest)
   await once(server.listen(0, '127.0.0.1'), 'listening')
   cleanups.push(() => server.close())
   const { port } = server.address() as AddressInfo
   const socket = connectAndWrite(port, 'GET /slow HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(3))
-  await until(() => open === 3)
+  await until(() => openResponses === 3)
   socket.destroy()
-  await until(() => open < 3)
-  expect(open).toBe(0)
+  await until(() => openResponses < 3)
+  expect(openResponses).toBe(0)
 })

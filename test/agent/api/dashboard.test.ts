@@ -74,17 +74,17 @@ describeWithBrowser(
       return opened
     }
 
-    const waitForText = (text: string | RegExp, on = page): Promise<void> =>
-      on.getByText(text).first().waitFor()
-    const clickButton = (name: string | RegExp, on = page): Promise<void> =>
-      on.getByRole('button', { name, exact: true }).click()
+    const waitForText = (text: string | RegExp, target = page): Promise<void> =>
+      target.getByText(text).first().waitFor()
+    const clickButton = (name: string | RegExp, target = page): Promise<void> =>
+      target.getByRole('button', { name, exact: true }).click()
 
     /**
-     * Waits until `count` rows of the node table show `answer` in the last column (safe to stop).
+     * Waits until `count` rows of the node table show `response` in the last column (safe to stop).
      */
-    const waitForCanStop = (on: Page, answer: 'yes' | 'no', count: number): Promise<void> =>
-      on
-        .getByRole('row', { name: new RegExp(`^n\\d .* ${answer}$`) })
+    const waitForCanStop = (target: Page, expected: 'yes' | 'no', count: number): Promise<void> =>
+      target
+        .getByRole('row', { name: new RegExp(`^n\\d .* ${expected}$`) })
         .nth(count - 1)
         .waitFor()
     const waitForFigure = (title: string, value: RegExp): Promise<void> =>
@@ -93,8 +93,8 @@ describeWithBrowser(
     /** Returns a key that has a replica on the node. */
     async function findKeyReplicatedOn(node: string): Promise<string> {
       for (let i = 0; ; i++) {
-        const answer = await fetch(`${cluster.url('n1')}/v1/endpoints?keyspace=shop&key=row${i}`)
-        if ((await answer.text()).includes(`"${node}"`)) return `row${i}`
+        const response = await fetch(`${cluster.url('n1')}/v1/endpoints?keyspace=shop&key=row${i}`)
+        if ((await response.text()).includes(`"${node}"`)) return `row${i}`
       }
     }
 
@@ -127,8 +127,8 @@ describeWithBrowser(
     })
 
     test('writes a row and shows the version on each replica', async () => {
-      const versions = (pattern: RegExp) => page.getByRole('row', { name: pattern })
-      await versions(/^n\d, n\d, n\d \D+$/).waitFor()
+      const findVersionRow = (pattern: RegExp) => page.getByRole('row', { name: pattern })
+      await findVersionRow(/^n\d, n\d, n\d \D+$/).waitFor()
       await clickButton('Write user:17')
       const dialog = page.getByRole('dialog')
       await dialog.getByLabel('Value').fill('Ada')
@@ -141,15 +141,15 @@ describeWithBrowser(
       await (await put.promise).continue()
       await waitForText('Row written.')
       await clickButton('Close')
-      await versions(/^n\d, n\d, n\d .*, written [\d:]+ Ada$/).waitFor()
+      await findVersionRow(/^n\d, n\d, n\d .*, written [\d:]+ Ada$/).waitFor()
       // Writes by other clients appear too.
       await fetch(`${cluster.url('n2')}/v1/kv/shop/user:17`, { method: 'PUT', body: 'Grace' })
       await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
-      await versions(/ Grace$/).waitFor()
+      await findVersionRow(/ Grace$/).waitFor()
     })
 
     test('edits a multi-line setting without corrupting it', async () => {
-      const value = async (): Promise<unknown> =>
+      const readSetting = async (): Promise<unknown> =>
         JSON.parse(
           (await cluster.runInProcess('config', 'get', 'app.flags', '--json', '--api', 'n1')).out,
         )
@@ -166,23 +166,26 @@ describeWithBrowser(
       await clickButton('Preview', tab)
       await dialog.getByRole('button', { name: 'Set app.flags' }).click()
       await clickButton('Close', tab)
-      const wanted = flags.replace('true', 'false')
-      await until(async () => JSON.stringify(await value()).includes('false'), 'the new value')
-      expect(await value()).toMatchObject({ value: wanted })
+      const expected = flags.replace('true', 'false')
+      await until(
+        async () => JSON.stringify(await readSetting()).includes('false'),
+        'the new value',
+      )
+      expect(await readSetting()).toMatchObject({ value: expected })
       await tab.close()
     })
 
     test('retries the ranges request after api.full', async () => {
       const tab = await browser.newPage()
-      let refusals = 0
+      let requestCount = 0
       await tab.route(/v1\/ranges/, async (route) => {
-        if (++refusals > 1) return route.continue()
+        if (++requestCount > 1) return route.continue()
         const error = { code: 'api.full', message: 'The agent has no room.', next: 'Ask again.' }
         await route.fulfill({ status: 503, json: { error } })
       })
       await tab.goto(cluster.url('n1'))
       await tab.locator('svg.ring[aria-label*=" ranges"]:not([aria-label*=" 0 ranges"])').waitFor()
-      expect(refusals).toBeGreaterThan(1)
+      expect(requestCount).toBeGreaterThan(1)
       await tab.close()
     })
 
@@ -209,8 +212,8 @@ describeWithBrowser(
     })
 
     test('reports missing responses as unknown, shows old dates in full, and tolerates a wrong browser clock', async () => {
-      const silent = { hostId: 'n9', name: 'n9', why: 'down', newest: false, stamp: null }
-      const replicas = [{ ...silent, found: false, value: null, encoding: 'utf8' }]
+      const silentReplica = { hostId: 'n9', name: 'n9', why: 'down', newest: false, stamp: null }
+      const replicas = [{ ...silentReplica, found: false, value: null, encoding: 'utf8' }]
       const intents = [
         { id: 'c3', what: 'drop cart', why: 'no', stateSince: '2020-03-15T12:00:00Z' },
       ]
@@ -228,12 +231,12 @@ describeWithBrowser(
       await tab.getByRole('searchbox', { name: 'Key' }).fill('a')
       await clickButton('Find', tab)
       await clickButton('Write a', tab)
-      const said = await tab.getByRole('dialog').locator('.words').textContent()
+      const hint = await tab.getByRole('dialog').locator('.words').textContent()
       await tab.getByRole('dialog').getByRole('button', { name: 'Write a' }).click()
       const outcome = await tab.getByRole('dialog').locator('.grave').textContent()
       const node = await tab.locator('tr.up').first().textContent()
       await tab.close()
-      expect([outcome, node, said, since]).toEqual([
+      expect([outcome, node, hint, since]).toEqual([
         expect.stringContaining('may have been applied'),
         expect.stringMatching(/for \d+ (s|min)/),
         expect.stringMatching(/^No replica responded/),
@@ -246,11 +249,11 @@ describeWithBrowser(
       await clickButton('n1', tab)
       await clickButton('Stop n1 for a restart', tab)
       await tab.locator('input[name=confirm]').fill('n1')
-      const other = cluster.url('n2')
+      const otherAgentUrl = cluster.url('n2')
       await tab.route(/v1\/drain/, async (route) => {
         const { pathname, search } = new URL(route.request().url())
-        const headers = { ...(await route.request().allHeaders()), origin: other }
-        const response = await route.fetch({ url: `${other}${pathname}${search}`, headers })
+        const headers = { ...(await route.request().allHeaders()), origin: otherAgentUrl }
+        const response = await route.fetch({ url: `${otherAgentUrl}${pathname}${search}`, headers })
         await route.fulfill({ response })
       })
       await tab.getByRole('dialog').locator('button[type=submit]').click()
@@ -278,15 +281,16 @@ describeWithBrowser(
     })
 
     test('submits a change only once, and only after its preview was shown', async () => {
-      const sent: string[] = []
-      const hold = async (route: Route): Promise<void> => {
+      const writeRequests: string[] = []
+      const recordWrites = async (route: Route): Promise<void> => {
         const request = route.request()
-        if (request.method() !== 'GET') sent.push(`${request.method()} ${request.postData() ?? ''}`)
+        if (request.method() !== 'GET')
+          writeRequests.push(`${request.method()} ${request.postData() ?? ''}`)
         // Keeps the request in flight long enough for a second key press.
         if (request.method() === 'DELETE') await sleep(500)
         await route.continue()
       }
-      await page.route('**/v1/**', hold)
+      await page.route('**/v1/**', recordWrites)
       await clickButton('Create a keyspace')
       const dialog = page.getByRole('dialog')
       await dialog.getByLabel('Name').fill('unwanted')
@@ -303,18 +307,18 @@ describeWithBrowser(
     })()`)
       await dialog.getByRole('status').getByText('unseen').waitFor()
       await clickButton('Cancel')
-      expect(sent.length).toBeGreaterThan(0)
-      expect(sent.filter((body) => !body.includes('"dry":true'))).toEqual([])
+      expect(writeRequests.length).toBeGreaterThan(0)
+      expect(writeRequests.filter((body) => !body.includes('"dry":true'))).toEqual([])
 
-      sent.length = 0
+      writeRequests.length = 0
       await clickButton('Delete user:17')
       await dialog.getByLabel('To confirm').fill('user:17')
       await page.keyboard.press('Enter')
       await page.keyboard.press('Enter')
       await dialog.getByText('Row deleted.').waitFor()
       await clickButton('Close')
-      expect(sent).toEqual(['DELETE '])
-      await page.unroute('**/v1/**', hold)
+      expect(writeRequests).toEqual(['DELETE '])
+      await page.unroute('**/v1/**', recordWrites)
     })
 
     test('shows which nodes are unsafe to restart during an outage, and its cause afterwards', async () => {
@@ -405,10 +409,10 @@ describeWithBrowser(
       const tab = await browser.newPage()
       const streams: Route[] = []
       await tab.route(/v1\/events/, (route) => void streams.push(route))
-      const sendEvent = async (number: number, said: object): Promise<void> => {
+      const sendEvent = async (number: number, event: object): Promise<void> => {
         await until(() => streams.length === number)
         const id = `1-${number}`
-        const data = JSON.stringify({ id, time: new Date().toISOString(), agent: 'n1', ...said })
+        const data = JSON.stringify({ id, time: new Date().toISOString(), agent: 'n1', ...event })
         await streams.at(-1)?.fulfill({ body: `id: ${id}\ndata: ${data}\n\n` })
       }
       await tab.goto(cluster.url('n1'))
@@ -440,15 +444,15 @@ describeWithBrowser(
     ])(
       'has no accessibility violations and no horizontal overflow %s',
       async (_, contextOptions) => {
-        const other = await openPage(cluster.url('n2'), contextOptions)
-        await clickButton('n1', other)
-        await waitForText('n1 has been up since n2 first saw it.', other)
-        await other.evaluate(axe)
-        const found = await other.evaluate(`axe.run().then(({ violations }) =>
+        const tab = await openPage(cluster.url('n2'), contextOptions)
+        await clickButton('n1', tab)
+        await waitForText('n1 has been up since n2 first saw it.', tab)
+        await tab.evaluate(axe)
+        const violations = await tab.evaluate(`axe.run().then(({ violations }) =>
       violations.map(({ id, nodes }) => id + ': ' + nodes.map(({ html }) => html.slice(0, 120)).join()))`)
-        expect(found).toEqual([])
-        expect(await other.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
-        await other.close()
+        expect(violations).toEqual([])
+        expect(await tab.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
+        await tab.close()
       },
     )
 
@@ -469,25 +473,25 @@ describeWithBrowser(
     test('groups 300 nodes by rack and lists those that are down by name', async () => {
       const ring = createLargeRingSources(300, ['n7', 'n44'])
       const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(withFeatures(ring)))
-      const other = await openPage(`http://${api.address}/`, PHONE)
-      await other.getByRole('heading', { name: 'n7 and n44 are down.' }).waitFor()
-      const nodes = other.getByRole('row', { name: /^n\d+ / })
+      const tab = await openPage(`http://${api.address}/`, PHONE)
+      await tab.getByRole('heading', { name: 'n7 and n44 are down.' }).waitFor()
+      const nodes = tab.getByRole('row', { name: /^n\d+ / })
       const names = async (): Promise<string[]> =>
         (await nodes.allTextContents()).map((text) => /^n\d+/.exec(text)?.[0] ?? '')
       expect(await names()).toEqual(['n7', 'n44'])
-      await other.getByRole('searchbox', { name: 'Find nodes' }).fill('n217')
+      await tab.getByRole('searchbox', { name: 'Find nodes' }).fill('n217')
       await until(async () => (await names()).join() === 'n217')
-      await clickButton('n217', other)
-      await other.getByRole('searchbox', { name: 'Find nodes' }).fill('')
+      await clickButton('n217', tab)
+      await tab.getByRole('searchbox', { name: 'Find nodes' }).fill('')
       // The URL restores the selected node.
-      const sent = await openPage(other.url(), PHONE)
-      await sent.getByRole('button', { name: 'n217', expanded: true }).waitFor()
-      await sent.close()
-      await clickButton('n217', other)
-      await clickButton('dc1 / rack1', other)
+      const reopened = await openPage(tab.url(), PHONE)
+      await reopened.getByRole('button', { name: 'n217', expanded: true }).waitFor()
+      await reopened.close()
+      await clickButton('n217', tab)
+      await clickButton('dc1 / rack1', tab)
       await nodes.nth(34).waitFor()
-      expect(await other.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
-      await other.close()
+      expect(await tab.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
+      await tab.close()
       await api.close()
     })
 
@@ -496,41 +500,47 @@ describeWithBrowser(
       const [reader, operator] = [createGrant('ann', 'read'), createGrant('bob', 'operate')]
       const tokensFile = join(folder, 'tokens')
       await writeFile(tokensFile, `${reader.line}\n${operator.line}\n`)
-      const tab = { name: 'a', bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: folder, expect: 1 }
-      const agent = await runAgent(configurationOf({ ...tab, tokensFile }), { log: silentLog })
-      const other = await openPage(`http://${agent.api}/`)
-      const signIn = async (token: string): Promise<void> => {
-        await other.getByLabel('Token').fill(token)
-        await clickButton('Sign in', other)
+      const settings = {
+        name: 'a',
+        bind: '127.0.0.1:0',
+        api: '127.0.0.1:0',
+        dataDir: folder,
+        expect: 1,
       }
-      await waitForText('requires an API token.', other)
-      const waiting = await browser.newPage()
-      await waiting.clock.install()
-      await waiting.goto(`http://${agent.api}/`)
-      await waitForText('requires an API token.', waiting)
+      const agent = await runAgent(configurationOf({ ...settings, tokensFile }), { log: silentLog })
+      const tab = await openPage(`http://${agent.api}/`)
+      const signIn = async (token: string): Promise<void> => {
+        await tab.getByLabel('Token').fill(token)
+        await clickButton('Sign in', tab)
+      }
+      await waitForText('requires an API token.', tab)
+      const signedOutPage = await browser.newPage()
+      await signedOutPage.clock.install()
+      await signedOutPage.goto(`http://${agent.api}/`)
+      await waitForText('requires an API token.', signedOutPage)
       let requests = 0
-      waiting.on('request', () => requests++)
-      await waiting.clock.runFor(20_000)
+      signedOutPage.on('request', () => requests++)
+      await signedOutPage.clock.runFor(20_000)
       // The event stream may retry once if it was rejected before the page learned that it needs a
       // token.
       expect(requests).toBeLessThanOrEqual(1)
-      await waiting.close()
+      await signedOutPage.close()
       // A token pasted from a chat may end in a zero-width space, which is invalid in a header.
       await signIn('wrong\u200b')
-      await waitForText(/does not recognize/, other)
+      await waitForText(/does not recognize/, tab)
       await signIn(reader.token)
-      await waitForText(/^ann \(/, other)
-      const rebalance = other.getByRole('button', { name: 'Rebalance the ring' })
+      await waitForText(/^ann \(/, tab)
+      const rebalance = tab.getByRole('button', { name: 'Rebalance the ring' })
       expect(await rebalance.count()).toBe(0)
-      await clickButton('Sign out', other)
-      await until(async () => (await other.title()).startsWith('Sign in'))
+      await clickButton('Sign out', tab)
+      await until(async () => (await tab.title()).startsWith('Sign in'))
       await signIn(operator.token)
       await rebalance.waitFor()
       // This cluster has no data store, keyspaces or locks, so the page leaves them out.
-      const titles = await other.locator('h2, dt').allTextContents()
+      const titles = await tab.locator('h2, dt').allTextContents()
       expect(titles).toEqual(['Nodes up', 'Gossip traffic (a)', 'Nodes', 'Ring', 'Events'])
-      await until(async () => !(await other.title()).startsWith('Sign in'))
-      await other.close()
+      await until(async () => !(await tab.title()).startsWith('Sign in'))
+      await tab.close()
       await agent.stop('now')
       await rm(folder, { recursive: true, force: true })
     })

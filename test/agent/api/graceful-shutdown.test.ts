@@ -18,7 +18,7 @@ let commands: NodeCommand[]
 
 beforeEach(async () => {
   commands = []
-  const command = (given: NodeCommand): undefined => void commands.push(given)
+  const command = (received: NodeCommand): undefined => void commands.push(received)
   const journal = { localNode: { name: 'n1' } }
   const sources = Promise.resolve({ command, journal, log: silentLog } as unknown as FakeSources)
   api = await openApi({ host: '127.0.0.1', port: 0 }, sources.then(withFeatures))
@@ -42,18 +42,18 @@ async function readToEnd(socket: Socket): Promise<string> {
 }
 
 test('shutdown completes requests in flight and rejects later ones without effect', async () => {
-  const [early, crossing] = [await openKeepAliveConnection(), await openKeepAliveConnection()]
+  const [early, concurrent] = [await openKeepAliveConnection(), await openKeepAliveConnection()]
   early.write(formatPutHeaders('early'))
   // This round trip ensures that the server has read the headers of `early`.
   const idle = await openKeepAliveConnection()
-  const retired = api.drain()
-  crossing.write(`${formatPutHeaders('crossing')}one`)
+  const drained = api.drain()
+  concurrent.write(`${formatPutHeaders('crossing')}one`)
   early.write('one')
   expect(await readToEnd(early)).toMatch(/^HTTP\/1.1 204 .*connection: close/is)
-  await retired
+  await drained
   const late = connect(splitAddress(api.address) ?? { port: 0 }).setEncoding('utf8')
   late.write(`${formatPutHeaders('late')}one`)
-  for (const socket of [crossing, idle, late])
+  for (const socket of [concurrent, idle, late])
     expect(await readToEnd(socket)).toMatch(/^HTTP\/1.1 408 .*"code":"api.closed"/s)
   expect(commands).toMatchObject([{ kind: 'publish', key: 'early' }])
 })
@@ -68,25 +68,25 @@ test('a client that disconnects during startup gets no lock and does not delay s
   await api.close()
   api = await openApi({ host: '127.0.0.1', port: 0 }, pendingSources.promise.then(withFeatures))
   const address = splitAddress(api.address) ?? { port: 0 }
-  const gone = connect(address)
-  gone.write('POST /v1/locks/nightly?wait=0 HTTP/1.1\r\nhost: localhost\r\n\r\n')
-  const stays = connect(address).setEncoding('utf8')
-  stays.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n')
+  const disconnected = connect(address)
+  disconnected.write('POST /v1/locks/nightly?wait=0 HTTP/1.1\r\nhost: localhost\r\n\r\n')
+  const connected = connect(address).setEncoding('utf8')
+  connected.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n')
   await sleep(200)
-  gone.destroy()
+  disconnected.destroy()
   await sleep(100)
   pendingSources.resolve({ locks, journal, log: silentLog } as unknown as FakeSources)
-  expect(String(await once(stays, 'data'))).toMatch(/^HTTP\/1.1 200 /)
+  expect(String(await once(connected, 'data'))).toMatch(/^HTTP\/1.1 200 /)
   expect(requestedLocks).toEqual([])
-  const from = performance.now()
+  const startedAt = performance.now()
   await api.drain()
-  expect(performance.now() - from).toBeLessThan(2000)
+  expect(performance.now() - startedAt).toBeLessThan(2000)
 })
 
 test('shutdown waits for a chunked response to finish', async () => {
-  const moment = { millis: 1, counter: 0 }
+  const clockTime = { millis: 1, counter: 0 }
   const kv = {
-    clockTime: moment,
+    clockTime,
     get: async () => {
       await sleep(150)
       return { kind: 'done', outcome: { kind: 'row', value: null } }

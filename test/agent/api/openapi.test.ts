@@ -77,9 +77,9 @@ function sendRequest(method: string, path: string, body?: unknown): Promise<Resp
 function forbidExtraProperties(schema: unknown): unknown {
   if (Array.isArray(schema)) return schema.map(forbidExtraProperties)
   if (typeof schema !== 'object' || schema === null) return schema
-  const all = Object.entries(schema).map(([key, value]) => [key, forbidExtraProperties(value)])
+  const entries = Object.entries(schema).map(([key, value]) => [key, forbidExtraProperties(value)])
   const isObject = 'type' in schema && schema.type === 'object' && 'properties' in schema
-  return Object.fromEntries(isObject ? [['additionalProperties', false], ...all] : all)
+  return Object.fromEntries(isObject ? [['additionalProperties', false], ...entries] : entries)
 }
 
 /** Compiles the schema of a route's response, or of each stream item if `part` is 'x-item'. */
@@ -91,9 +91,18 @@ function compileValidator(
 ): ValidateFunction {
   const [method = '', path = ''] = route.replaceAll(/:(\w+)/g, '{$1}').split(' ')
   const { responses } = assertDefined(document.paths[path]?.[method.toLowerCase()], route)
-  const at = String(status) in responses ? String(status) : 'default'
-  const place = ['paths', path, method.toLowerCase(), 'responses', at, 'content', type, part]
-  const pointer = place.map((each) => each.replaceAll('~', '~0').replaceAll('/', '~1')).join('/')
+  const statusKey = String(status) in responses ? String(status) : 'default'
+  const segments = [
+    'paths',
+    path,
+    method.toLowerCase(),
+    'responses',
+    statusKey,
+    'content',
+    type,
+    part,
+  ]
+  const pointer = segments.map((each) => each.replaceAll('~', '~0').replaceAll('/', '~1')).join('/')
   return ajv.compile({ $ref: `api#/${encodeURI(pointer)}` })
 }
 
@@ -102,9 +111,9 @@ async function validateResponse(route: string, path: string, body?: unknown): Pr
   const response = await sendRequest(method, path, body)
   const { status } = response
   if (status === 204) return '204 as described'
-  const check = compileValidator(route, status, 'application/json')
-  const isRight = check(await response.json())
-  return `${status} ${isRight ? 'as described' : ajv.errorsText(check.errors)}`
+  const validate = compileValidator(route, status, 'application/json')
+  const isValid = validate(await response.json())
+  return `${status} ${isValid ? 'as described' : ajv.errorsText(validate.errors)}`
 }
 
 test('/v1/openapi.json is a valid OpenAPI document', async () => {
@@ -115,14 +124,19 @@ test('/v1/openapi.json is a valid OpenAPI document', async () => {
  * Returns the paths of all values of the old document that are missing or changed in the new one.
  * Prose is ignored.
  */
-function findBreakingChanges(before: unknown, now: unknown, place = ''): readonly string[] {
-  if (/\/(description|summary|title|version)$/.test(place)) return []
-  if (/\/requestBody\/.*\/pattern$/.test(place) && acceptsAllMatches(now, before)) return []
-  if (typeof before !== 'object' || before === null)
-    return before === now ? [] : [`${place}: ${String(before)}`]
-  const [old, current] = [before, now].map((each) => new Map(toKeyedEntries(each)))
+function findBreakingChanges(
+  oldValue: unknown,
+  newValue: unknown,
+  pointer = '',
+): readonly string[] {
+  if (/\/(description|summary|title|version)$/.test(pointer)) return []
+  if (/\/requestBody\/.*\/pattern$/.test(pointer) && acceptsAllMatches(newValue, oldValue))
+    return []
+  if (typeof oldValue !== 'object' || oldValue === null)
+    return oldValue === newValue ? [] : [`${pointer}: ${String(oldValue)}`]
+  const [old, current] = [oldValue, newValue].map((each) => new Map(toKeyedEntries(each)))
   return [...(old ?? [])].flatMap(([name, value]) =>
-    findBreakingChanges(value, current?.get(name), `${place}/${name}`),
+    findBreakingChanges(value, current?.get(name), `${pointer}/${name}`),
   )
 }
 
@@ -170,7 +184,7 @@ test('the comparison with a released API accepts a wider request pattern, and re
 })
 
 describe('responses match the OpenAPI document', () => {
-  const plain = Object.entries<RouteDeclaration>(routes).filter(
+  const jsonRoutes = Object.entries<RouteDeclaration>(routes).filter(
     ([route, { responses }]) =>
       /^GET [^:]+$/.test(route) &&
       [responses[200]].flat().every((each) => each && !('media' in each)),
@@ -181,32 +195,52 @@ describe('responses match the OpenAPI document', () => {
     '/v1/ring': '?keyspace=shop',
   }
 
-  test.each(plain.map(([route]) => route))('%s', async (route) => {
+  test.each(jsonRoutes.map(([route]) => route))('%s', async (route) => {
     const path = route.slice('GET '.length)
     expect(await validateResponse(route, `${path}${queries[path] ?? ''}`)).toMatch(
       /^(200|503) as described$/,
     )
   })
 
-  test.each<[route: string, path: string, body: unknown, status: number]>([
-    ['GET /v1/explain/:node', '/v1/explain/n1', undefined, 200],
-    ['GET /v1/explain/:node', '/v1/explain/n9', undefined, 404],
-    ['GET /v1/databases/:name', '/v1/databases/shop', undefined, 404],
-    ['POST /v1/changes', '/v1/changes', { kind: 'drop', keyspace: 'shop', dry: true }, 200],
-    ['POST /v1/changes', '/v1/changes', { kind: 'configure', name: 'app.a', value: '1' }, 202],
-    ['POST /v1/join', '/v1/join', { seeds: ['127.0.0.1:1'] }, 202],
-    ['POST /v1/repair', '/v1/repair', {}, 202],
-    ['PUT /v1/facts/:key', '/v1/facts/a', 'one', 204],
-    ['DELETE /v1/facts/:key', '/v1/facts/a', undefined, 204],
-    ['PUT /v1/kv/:keyspace/:key', '/v1/kv/shop/a', 'one', 200],
-    ['GET /v1/kv/:keyspace/:key', '/v1/kv/shop/a', undefined, 200],
-    ['GET /v1/kv/:keyspace/:key', '/v1/kv/shop/none', undefined, 200],
-    ['GET /v1/kv/:keyspace/:key/replicas', '/v1/kv/shop/a/replicas', undefined, 200],
-    ['DELETE /v1/kv/:keyspace/:key', '/v1/kv/shop/a', undefined, 200],
-    ['POST /v1/kv/:keyspace', '/v1/kv/shop', { put: [['a', 'b']] }, 200],
-    ['POST /v1/kv/:keyspace', '/v1/kv/shop', { get: ['a', 'b'] }, 200],
-    ['GET /v1/locks/:name', '/v1/locks/a', undefined, 200],
-  ])('%s: %s %j', async (route, path, body, status) => {
+  test.each<{ route: string; path: string; body: unknown; status: number }>([
+    { route: 'GET /v1/explain/:node', path: '/v1/explain/n1', body: undefined, status: 200 },
+    { route: 'GET /v1/explain/:node', path: '/v1/explain/n9', body: undefined, status: 404 },
+    { route: 'GET /v1/databases/:name', path: '/v1/databases/shop', body: undefined, status: 404 },
+    {
+      route: 'POST /v1/changes',
+      path: '/v1/changes',
+      body: { kind: 'drop', keyspace: 'shop', dry: true },
+      status: 200,
+    },
+    {
+      route: 'POST /v1/changes',
+      path: '/v1/changes',
+      body: { kind: 'configure', name: 'app.a', value: '1' },
+      status: 202,
+    },
+    { route: 'POST /v1/join', path: '/v1/join', body: { seeds: ['127.0.0.1:1'] }, status: 202 },
+    { route: 'POST /v1/repair', path: '/v1/repair', body: {}, status: 202 },
+    { route: 'PUT /v1/facts/:key', path: '/v1/facts/a', body: 'one', status: 204 },
+    { route: 'DELETE /v1/facts/:key', path: '/v1/facts/a', body: undefined, status: 204 },
+    { route: 'PUT /v1/kv/:keyspace/:key', path: '/v1/kv/shop/a', body: 'one', status: 200 },
+    { route: 'GET /v1/kv/:keyspace/:key', path: '/v1/kv/shop/a', body: undefined, status: 200 },
+    { route: 'GET /v1/kv/:keyspace/:key', path: '/v1/kv/shop/none', body: undefined, status: 200 },
+    {
+      route: 'GET /v1/kv/:keyspace/:key/replicas',
+      path: '/v1/kv/shop/a/replicas',
+      body: undefined,
+      status: 200,
+    },
+    { route: 'DELETE /v1/kv/:keyspace/:key', path: '/v1/kv/shop/a', body: undefined, status: 200 },
+    {
+      route: 'POST /v1/kv/:keyspace',
+      path: '/v1/kv/shop',
+      body: { put: [['a', 'b']] },
+      status: 200,
+    },
+    { route: 'POST /v1/kv/:keyspace', path: '/v1/kv/shop', body: { get: ['a', 'b'] }, status: 200 },
+    { route: 'GET /v1/locks/:name', path: '/v1/locks/a', body: undefined, status: 200 },
+  ])('$route: $path $body', async ({ route, path, body, status }) => {
     expect(await validateResponse(route, path, body)).toBe(`${status} as described`)
   })
 
@@ -221,23 +255,43 @@ describe('responses match the OpenAPI document', () => {
   })
 
   test.each([
-    ['GET /v1/events', 'text/event-stream', '/v1/events?after=0-0', 3],
-    ['GET /v1/watch', 'text/event-stream', '/v1/watch?from=1', 2],
-    ['POST /v1/locks/:name', 'application/x-ndjson', '/v1/locks/b?wait=1000', 3],
-    ['GET /v1/snapshot', 'application/x-ndjson', '/v1/snapshot', 2],
-    ['POST /v1/sessions', 'application/x-ndjson', '/v1/sessions', 2],
-    ['GET /v1/locks', 'application/x-ndjson', '/v1/locks?watch=true', 1],
-  ])('%s, a stream of %s', async (route, type, path, count) => {
-    const check = compileValidator(route, 200, type, 'x-item')
+    {
+      route: 'GET /v1/events',
+      type: 'text/event-stream',
+      path: '/v1/events?after=0-0',
+      itemCount: 3,
+    },
+    { route: 'GET /v1/watch', type: 'text/event-stream', path: '/v1/watch?from=1', itemCount: 2 },
+    {
+      route: 'POST /v1/locks/:name',
+      type: 'application/x-ndjson',
+      path: '/v1/locks/b?wait=1000',
+      itemCount: 3,
+    },
+    { route: 'GET /v1/snapshot', type: 'application/x-ndjson', path: '/v1/snapshot', itemCount: 2 },
+    {
+      route: 'POST /v1/sessions',
+      type: 'application/x-ndjson',
+      path: '/v1/sessions',
+      itemCount: 2,
+    },
+    {
+      route: 'GET /v1/locks',
+      type: 'application/x-ndjson',
+      path: '/v1/locks?watch=true',
+      itemCount: 1,
+    },
+  ])('$route, a stream of $type', async ({ route, type, path, itemCount: count }) => {
+    const validate = compileValidator(route, 200, type, 'x-item')
     const { body } = await sendRequest(route.split(' ')[0] ?? '', path)
     const decoder = new TextDecoder()
     let text = ''
     const items = (): string[] => text.match(/(?<=^(data: )?)[{[].*(?=\n)/gm) ?? []
-    for await (const piece of (body ?? []) as AsyncIterable<Uint8Array>) {
-      text += decoder.decode(piece, { stream: true })
+    for await (const chunk of (body ?? []) as AsyncIterable<Uint8Array>) {
+      text += decoder.decode(chunk, { stream: true })
       if (items().length >= count) break
     }
-    const wrong = items().filter((item) => !check(JSON.parse(item)))
-    expect([wrong, ajv.errorsText(check.errors)]).toEqual([[], 'No errors'])
+    const invalidItems = items().filter((item) => !validate(JSON.parse(item)))
+    expect([invalidItems, ajv.errorsText(validate.errors)]).toEqual([[], 'No errors'])
   })
 })

@@ -42,9 +42,11 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'murmur-prometheus-'))
-    const start = (name: string, more: object): Promise<Agent> => {
-      const places = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
-      return runAgent(configurationOf({ name, cluster: 'blue', kv: true, ...places, ...more }))
+    const start = (name: string, overrides: object): Promise<Agent> => {
+      const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
+      return runAgent(
+        configurationOf({ name, cluster: 'blue', kv: true, ...addresses, ...overrides }),
+      )
     }
     const first = await start('n1', { rack: 'r1' })
     agents = [first, await start('n2', { rack: 'r2', seeds: [first.address] })]
@@ -88,14 +90,14 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
       .result
 
   test('discovers all agents and scrapes each once', async () => {
-    const seen = async (): Promise<unknown[]> => {
+    const listScrapedTargets = async (): Promise<unknown[]> => {
       const all = (await callPrometheus('targets?state=active', targets))?.data.activeTargets ?? []
-      const up = all.filter(({ health }) => health === 'up').map(({ labels }) => labels)
-      return up.sort((a, b) => ((a['agent'] ?? '') < (b['agent'] ?? '') ? -1 : 1))
+      const healthy = all.filter(({ health }) => health === 'up').map(({ labels }) => labels)
+      return healthy.sort((a, b) => ((a['agent'] ?? '') < (b['agent'] ?? '') ? -1 : 1))
     }
-    await until(async () => (await seen()).length === 2, 'both agents are scraped')
+    await until(async () => (await listScrapedTargets()).length === 2, 'both agents are scraped')
     const common = { job: 'murmur', cluster: 'blue', dc: 'dc1' }
-    expect(await seen()).toEqual(
+    expect(await listScrapedTargets()).toEqual(
       agents.map(({ name, api }, i) => {
         return { ...common, agent: name, instance: api, rack: `r${i + 1}` }
       }),
@@ -103,17 +105,17 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
   })
 
   test('has a series for each finding until the finding clears', async () => {
-    const none = 'count(murmur_findings{code="ring.none",grave="false"}) == 2'
-    await until(async () => (await query(none))?.length === 1, 'both say that there is no ring')
+    const countQuery = 'count(murmur_findings{code="ring.none",grave="false"}) == 2'
+    await until(async () => (await query(countQuery))?.length === 1, 'both agents report ring.none')
     agents[0]?.command({ kind: 'found' })
-    const any = 'murmur_findings{code="ring.none"}'
-    await until(async () => (await query(any))?.length === 0, 'nobody says so any more')
+    const seriesQuery = 'murmur_findings{code="ring.none"}'
+    await until(async () => (await query(seriesQuery))?.length === 0, 'ring.none has cleared')
   })
 
   test('labels a finding with the affected node', async () => {
     await agents.pop()?.stop('now')
-    const down = 'murmur_findings{code="node.down",node="n2"}'
-    await until(async () => (await query(down))?.length === 1, 'n2 is said to be down')
+    const downQuery = 'murmur_findings{code="node.down",node="n2"}'
+    await until(async () => (await query(downQuery))?.length === 1, 'n2 is reported as down')
   })
 
   test('accepts every query of the Grafana dashboard, and its metrics exist', async () => {
@@ -121,8 +123,8 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
     const { panels } = v.parse(grafanaDashboard, JSON.parse(text))
     const metrics = await (await fetch(`http://${agents[0]?.api ?? ''}/metrics`)).text()
     expect(panels.length).toBeGreaterThan(5)
-    for (const { targets: asked } of panels) {
-      for (const { expr } of asked) {
+    for (const { targets: panelTargets } of panels) {
+      for (const { expr } of panelTargets) {
         const expression = expr.replaceAll('$cluster', 'blue').replaceAll('$__rate_interval', '1m')
         expect([expression, await query(expression)]).toEqual([expression, expect.any(Array)])
         for (const [name] of expr.matchAll(/murmur_\w+/g))
@@ -136,10 +138,10 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
     const { panels } = v.parse(grafanaDashboard, JSON.parse(text))
     const queries = panels.flatMap((panel) => panel.targets)
     const eventsQuery = queries.find(({ expr }) => expr.includes('murmur_events_total'))
-    const asked = eventsQuery?.expr
+    const expression = eventsQuery?.expr
       .replaceAll('$cluster', 'blue')
       .replaceAll('$__rate_interval', '5m')
-    expect(JSON.stringify(await query(`${asked} >= 1`))).toContain('"event":"member.down"')
+    expect(JSON.stringify(await query(`${expression} >= 1`))).toContain('"event":"member.down"')
   })
 
   test('fires an alert with a runbook link for every finding', () => {
@@ -180,14 +182,14 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
   })
 
   test.each([
-    ['all agents of a cluster are silent', 0, [{ cluster: 'blue' }]],
-    ['one of them answers', 1, []],
-  ])('evaluates the agents.silent alert when %s', (_, up, silent) => {
+    { scenario: 'all agents of a cluster are silent', up: 0, alertLabels: [{ cluster: 'blue' }] },
+    { scenario: 'one of them answers', up: 1, alertLabels: [] },
+  ])('evaluates the agents.silent alert when $scenario', ({ up, alertLabels }) => {
     const series = (agent: string, value: number) => {
       return { series: `up{job="murmur",cluster="blue",agent="${agent}"}`, values: `${value}x20` }
     }
-    const others = { series: 'murmur_info{cluster="green"}', values: '1x20' }
-    const exp_alerts = silent.map((labels) => ({
+    const otherCluster = { series: 'murmur_info{cluster="green"}', values: '1x20' }
+    const exp_alerts = alertLabels.map((labels) => ({
       exp_labels: { ...labels, severity: 'critical' },
       exp_annotations: {
         summary: 'Prometheus cannot scrape any agent, so no other alert can fire',
@@ -199,7 +201,7 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
       tests: [
         {
           interval: '1m',
-          input_series: [series('n1', 0), series('n2', up), others],
+          input_series: [series('n1', 0), series('n2', up), otherCluster],
           alert_rule_test: [{ alertname: 'agents.silent', eval_time: '10m', exp_alerts }],
         },
       ],
@@ -226,8 +228,8 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
  */
 function expectedSubjectLabels(code: string): Readonly<Record<string, string>> {
   if (code === 'database.unwritable') return { database: 'shop' }
-  const isOwn = /^(seed\.foreign|program\.too-old|ring\.(none|several|founding|too-large))$/
-  return isOwn.test(code) ? { agent: 'n1' } : { node: 'n3' }
+  const localCodes = /^(seed\.foreign|program\.too-old|ring\.(none|several|founding|too-large))$/
+  return localCodes.test(code) ? { agent: 'n1' } : { node: 'n3' }
 }
 
 /** Picks a port in advance, because Prometheus does not report an ephemeral port that it chose. */

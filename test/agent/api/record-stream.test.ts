@@ -22,38 +22,38 @@ function withNewKeyspace(record: EncodedRecord, name: string): EncodedRecord {
 
 // Three of five nodes reached epoch 5 and were lost. The other two were at epoch 3, and recovery
 // gives them a new epoch 4.
-const second = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
-const third = withNewKeyspace(second, 'a')
-const recovery = recoverRing(third, ['n1', 'n2'].map(hostIdFor))
-const fourth = assertDefined(
+const epoch2 = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
+const epoch3 = withNewKeyspace(epoch2, 'a')
+const recovery = recoverRing(epoch3, ['n1', 'n2'].map(hostIdFor))
+const recoveredEpoch4 = assertDefined(
   recovery.kind === 'recovered' ? recovery.encoded : undefined,
   'a recovered record',
 )
 const lostHistory = [
-  second,
-  third,
-  withNewKeyspace(third, 'b'),
-  withNewKeyspace(withNewKeyspace(third, 'b'), 'c'),
+  epoch2,
+  epoch3,
+  withNewKeyspace(epoch3, 'b'),
+  withNewKeyspace(withNewKeyspace(epoch3, 'b'), 'c'),
 ]
 
 let history: readonly EncodedRecord[] = []
-let recalls = false
+let isFetchingHistory = false
 const journal = new Journal({ name: 'n1', hostId: hostIdFor('n1') }, () => 0)
 const stream = new RecordStream(createTestScope(), journal, () => ({
   history,
-  isFetchingHistory: recalls,
+  isFetchingHistory,
 }))
 let server: Server
 let url = ''
 
 beforeAll(async () => {
   server = createServer(({ headers, url: path = '' }, response) => {
-    const last = headers['last-event-id']
+    const lastEventId = headers['last-event-id']
     const from = new URL(path, 'http://n1').searchParams.get('from')
-    const wanted = from === null ? undefined : Number(from)
+    const fromEpoch = from === null ? undefined : Number(from)
     const oldest = stream.serve(
       response,
-      typeof last === 'string' ? parseWatchPosition(last) : wanted,
+      typeof lastEventId === 'string' ? parseWatchPosition(lastEventId) : fromEpoch,
     )
     if (oldest !== undefined) response.writeHead(410).end()
   })
@@ -68,11 +68,12 @@ afterAll(() => {
 })
 
 /** Returns the event IDs in the first chunk of the stream, or ['trimmed'] on 410. */
-async function fetchEventIds(query: string, last?: string): Promise<readonly string[]> {
-  const headers: Record<string, string> = last === undefined ? {} : { 'last-event-id': last }
-  const answer = await fetch(url + query, { headers })
-  if (answer.status === 410) return ['trimmed']
-  for await (const text of streamText(answer, 5000))
+async function fetchEventIds(query: string, lastEventId?: string): Promise<readonly string[]> {
+  const headers: Record<string, string> =
+    lastEventId === undefined ? {} : { 'last-event-id': lastEventId }
+  const response = await fetch(url + query, { headers })
+  if (response.status === 410) return ['trimmed']
+  for await (const text of streamText(response, 5000))
     return (text.match(/^id: \d+$/gm) ?? []).map((line) => line.slice(4))
   return []
 }
@@ -80,7 +81,7 @@ async function fetchEventIds(query: string, last?: string): Promise<readonly str
 test('a watcher that saw lost epochs receives the records that reuse their numbers', async () => {
   history = lostHistory
   expect(await fetchEventIds('?from=2')).toEqual(['1', '2', '3', '4', '5'])
-  history = [second, third, fourth]
+  history = [epoch2, epoch3, recoveredEpoch4]
   expect(await fetchEventIds('', '5')).toEqual(['3', '04'])
   expect(await fetchEventIds('', '3')).toEqual(['3', '04'])
   // These watchers have already seen the recovery, or start from the current history.
@@ -96,7 +97,7 @@ test('an agent unaware of a recovery sends no old records to a watcher that saw 
 })
 
 test('if the history starts at the recovery, a watcher receives all records since then', async () => {
-  history = [fourth]
+  history = [recoveredEpoch4]
   expect(await fetchEventIds('', '3')).toEqual(['3', '04'])
   expect(await fetchEventIds('', '5')).toEqual(['3', '04'])
   expect(await fetchEventIds('', '2')).toEqual(['trimmed'])
@@ -104,38 +105,38 @@ test('if the history starts at the recovery, a watcher receives all records sinc
 })
 
 test('a watcher waits while the agent fetches history, and misses no record after the recovery', async () => {
-  const [fifth, sixth] = [
-    withNewKeyspace(fourth, 'd'),
-    withNewKeyspace(withNewKeyspace(fourth, 'd'), 'e'),
+  const [epoch5, epoch6] = [
+    withNewKeyspace(recoveredEpoch4, 'd'),
+    withNewKeyspace(withNewKeyspace(recoveredEpoch4, 'd'), 'e'),
   ]
-  recalls = true
-  history = [fifth]
+  isFetchingHistory = true
+  history = [epoch5]
   expect(await fetchEventIds('', '2')).toEqual(['2'])
-  const answer = await fetch(url, { headers: { 'last-event-id': '5' } })
+  const response = await fetch(url, { headers: { 'last-event-id': '5' } })
   const ids: string[] = []
-  for await (const text of streamText(answer, 5000)) {
+  for await (const text of streamText(response, 5000)) {
     ids.push(...(text.match(/^id: \d+$/gm) ?? []).map((line) => line.slice(4)))
     if (ids.includes('06')) break
-    history = [fifth, sixth]
+    history = [epoch5, epoch6]
     journal.emit({ level: 'info', event: 'ring.changed', details: {} })
-    recalls = false
-    history = [second, third, fourth, fifth, sixth]
+    isFetchingHistory = false
+    history = [epoch2, epoch3, recoveredEpoch4, epoch5, epoch6]
     journal.emit({ level: 'info', event: 'ring.recalled', details: {} })
   }
   expect(ids).toEqual(['4', '04', '05', '06'])
 })
 
 test('a watcher of an epoch that is still being fetched starts there, not at the recovery', async () => {
-  const fifth = withNewKeyspace(fourth, 'd')
-  recalls = true
-  history = [withNewKeyspace(fifth, 'e')]
-  const answer = await fetch(`${url}?from=5`)
+  const epoch5 = withNewKeyspace(recoveredEpoch4, 'd')
+  isFetchingHistory = true
+  history = [withNewKeyspace(epoch5, 'e')]
+  const response = await fetch(`${url}?from=5`)
   const ids: string[] = []
-  for await (const text of streamText(answer, 5000)) {
+  for await (const text of streamText(response, 5000)) {
     ids.push(...(text.match(/^id: \d+$/gm) ?? []).map((line) => line.slice(4)))
     if (ids.includes('06')) break
-    recalls = false
-    history = [second, third, fourth, fifth, ...history]
+    isFetchingHistory = false
+    history = [epoch2, epoch3, recoveredEpoch4, epoch5, ...history]
     journal.emit({ level: 'info', event: 'ring.recalled', details: {} })
   }
   expect(ids).toEqual(['4', '05', '06'])

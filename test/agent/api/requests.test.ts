@@ -24,11 +24,11 @@ let currentRecord: EncodedRecord | undefined
 /** The values of the rows that were written. */
 let values: string[] = []
 
-function recordAction(what: string): undefined {
-  actions.push(what)
+function recordAction(action: string): undefined {
+  actions.push(action)
 }
 
-const busy = Promise.resolve({ kind: 'busy' })
+const busyResult = Promise.resolve({ kind: 'busy' })
 
 let logged: string[] = []
 const LOG = { say: (_: string, text: string) => void logged.push(text), writes: () => false }
@@ -65,14 +65,14 @@ beforeEach(async () => {
       put: ({ value }: { value: Uint8Array | null }) => {
         if (value !== null) values.push(Buffer.from(value).toString())
         recordAction(value === null ? 'delete' : 'put')
-        return busy
+        return busyResult
       },
       putAll: (rows: readonly { value: Uint8Array | null }[]) => {
         for (const { value } of rows) values.push(Buffer.from(value ?? []).toString())
         recordAction('put')
-        return Promise.all(rows.map(() => busy))
+        return Promise.all(rows.map(() => busyResult))
       },
-      get: () => (recordAction('get'), busy),
+      get: () => (recordAction('get'), busyResult),
       clockTime: { millis: 1, counter: 0 },
     },
   }
@@ -97,12 +97,12 @@ function send(
 ): Promise<RawResponse> {
   const [host, port] = api.address.split(':')
   return new Promise((resolve, reject) => {
-    const asked = request({ host, port, path, method, headers }, (response) => {
+    const clientRequest = request({ host, port, path, method, headers }, (response) => {
       let text = ''
-      response.on('data', (piece) => (text += String(piece)))
+      response.on('data', (chunk) => (text += String(chunk)))
       response.on('end', () => resolve({ status: response.statusCode ?? 0, text }))
     })
-    asked.on('error', reject).end(body)
+    clientRequest.on('error', reject).end(body)
   })
 }
 
@@ -122,7 +122,7 @@ const changes = [
   { kind: 'upgrade' },
 ]
 
-test.each<[string, string, unknown, number]>([
+test.each<[method: string, path: string, body: unknown, status: number]>([
   ['POST', '/v1/changes', { kind: 'found' }, 202],
   // 409 shows that the request was parsed: it fails only because there is no ring.
   ...changes.flatMap((change): [string, string, unknown, number][] => [
@@ -170,9 +170,9 @@ describe('unsupported input gives a 400 that names it, and has no effect', () =>
     ['POST', '/v1/moves/m1/copied?dry=true', {}, '', 'dry'],
     ['PUT', '/v1/kv/shop/%ff', {}, '1', '%ff'],
     ['DELETE', '/v1/kv/shop/%ff', {}, '', '%ff'],
-  ] as const)('%s %s %j %s', async (method, path, headers, body, named) => {
+  ] as const)('%s %s %j %s', async (method, path, headers, body, expectedText) => {
     const response = await send(method, path, body, headers)
-    expect(response).toMatchObject({ status: 400, text: expect.stringContaining(named) })
+    expect(response).toMatchObject({ status: 400, text: expect.stringContaining(expectedText) })
     expect(actions).toEqual([])
   })
 })
@@ -296,37 +296,40 @@ describe('a body with a Content-Encoding', () => {
 test.each(ROUTES_WITH_BODY)('%s %s gives 413 from Content-Length alone', async (method, path) => {
   const [host, port] = api.address.split(':')
   const headers = { 'content-length': 2 ** 40 }
-  const asked = request({ host, port, path, method, headers }).on('error', () => undefined)
-  asked.write('the beginning, and no more')
-  const [answer] = (await once(asked, 'response')) as IncomingMessage[]
-  expect(answer?.statusCode).toBe(413)
-  asked.destroy()
+  const clientRequest = request({ host, port, path, method, headers }).on('error', () => undefined)
+  clientRequest.write('the beginning, and no more')
+  const [response] = (await once(clientRequest, 'response')) as IncomingMessage[]
+  expect(response?.statusCode).toBe(413)
+  clientRequest.destroy()
 })
 
 test('Expect: 100-continue gets 413 for an oversized body and 100 otherwise', async () => {
   const [host, port] = api.address.split(':')
-  const sent = async (size: number): Promise<unknown[]> => {
+  const sendWithExpect = async (size: number): Promise<unknown[]> => {
     const headers = { expect: '100-continue', 'content-length': size }
-    const place = { host, port, path: '/v1/kv/shop/a', method: 'PUT', headers }
-    const asked = request(place)
+    const options = { host, port, path: '/v1/kv/shop/a', method: 'PUT', headers }
+    const clientRequest = request(options)
     let gotContinue = false
-    asked.on('continue', () => {
+    clientRequest.on('continue', () => {
       gotContinue = true
-      asked.end(Buffer.alloc(size))
+      clientRequest.end(Buffer.alloc(size))
     })
-    asked.flushHeaders()
-    const [answer] = (await once(asked, 'response')) as IncomingMessage[]
-    asked.destroy()
-    return [gotContinue, answer?.statusCode]
+    clientRequest.flushHeaders()
+    const [response] = (await once(clientRequest, 'response')) as IncomingMessage[]
+    clientRequest.destroy()
+    return [gotContinue, response?.statusCode]
   }
-  expect(await sent(2_000_000)).toEqual([false, 413])
-  expect(await sent(2000)).toEqual([true, 503])
+  expect(await sendWithExpect(2_000_000)).toEqual([false, 413])
+  expect(await sendWithExpect(2000)).toEqual([true, 503])
 })
 
 test('the error for an oversized batch states the limit', async () => {
   const get = Array.from({ length: 1001 }, () => 'a')
-  const many = await send('POST', '/v1/kv/shop', JSON.stringify({ get }))
-  expect(many).toMatchObject({ status: 400, text: expect.stringMatching(/\b1001\b.*\b1000\b/) })
+  const tooManyKeys = await send('POST', '/v1/kv/shop', JSON.stringify({ get }))
+  expect(tooManyKeys).toMatchObject({
+    status: 400,
+    text: expect.stringMatching(/\b1001\b.*\b1000\b/),
+  })
   const long = await send('POST', '/v1/kv/shop', Buffer.alloc(1_048_577, 'a'))
   expect(long).toMatchObject({
     status: 413,
@@ -336,7 +339,7 @@ test('the error for an oversized batch states the limit', async () => {
 
 test('error responses truncate long input', async () => {
   const long = 'a'.repeat(1_000_000)
-  const sent = [
+  const requests = [
     ['POST', '/v1/join', { seeds: [long] }],
     ['POST', '/v1/join', { [long]: 1 }],
     ['POST', '/v1/changes', { kind: long }],
@@ -346,7 +349,7 @@ test('error responses truncate long input', async () => {
     ['POST', '/v1/kv/shop', { [long]: 1 }],
     ['POST', '/v1/kv/shop', { get: [long] }],
   ] as const
-  for (const [method, path, body] of sent) {
+  for (const [method, path, body] of requests) {
     const { text } = await send(method, path, JSON.stringify(body))
     expect([path, text.length]).toEqual([path, expect.any(Number)])
     expect(text.length).toBeLessThan(1000)
@@ -368,8 +371,9 @@ describe('keyspace validation', () => {
       status: 400,
       text: expect.stringContaining('Did you mean shop?'),
     })
-    const asked = [`keyspace=shop`, `keyspace=shap&replication=2`]
-    for (const each of asked) expect((await send('GET', `/v1/${route}${each}`)).status).toBe(200)
+    const validQueries = [`keyspace=shop`, `keyspace=shap&replication=2`]
+    for (const each of validQueries)
+      expect((await send('GET', `/v1/${route}${each}`)).status).toBe(200)
     currentRecord = bootstrapRing('n1', 'n2', 'n3')
     expect((await send('GET', `/v1/${route}keyspace=shap`)).status).toBe(200)
   })
@@ -388,9 +392,13 @@ describe('keyspace validation', () => {
 })
 
 describe('Host and Origin checks', () => {
-  const open = { boundToLoopback: false, names: ['db1', 'murmur.example'], anyName: true }
-  const isAllowed = (host: string, origin?: string, method = 'POST', policy = open): boolean =>
-    checkHostAndOrigin({ method, host, origin }, policy) === undefined
+  const openPolicy = { boundToLoopback: false, names: ['db1', 'murmur.example'], anyName: true }
+  const isAllowed = (
+    host: string,
+    origin?: string,
+    method = 'POST',
+    policy = openPolicy,
+  ): boolean => checkHostAndOrigin({ method, host, origin }, policy) === undefined
 
   test('reject a page that uses DNS rebinding', () => {
     expect(isAllowed('evil.example:7980', 'http://evil.example:7980')).toBe(false)
@@ -407,15 +415,15 @@ describe('Host and Origin checks', () => {
   })
 
   test('allow an --api-hosts name with a trailing dot', () => {
-    const policy = { ...open, names: ['murmur.example.'] }
+    const policy = { ...openPolicy, names: ['murmur.example.'] }
     expect(isAllowed('murmur.example.', 'http://murmur.example.', 'POST', policy)).toBe(true)
   })
 
   test('reject a read by an unknown host name even without an Origin header', () => {
-    const closed = { ...open, anyName: false }
-    expect(isAllowed('evil.example:7980', undefined, 'GET', closed)).toBe(false)
+    const strictPolicy = { ...openPolicy, anyName: false }
+    expect(isAllowed('evil.example:7980', undefined, 'GET', strictPolicy)).toBe(false)
     for (const host of ['10.0.0.5:7980', '[fd00::5]', 'localhost', 'db1', 'murmur.example'])
-      expect([host, isAllowed(host, undefined, 'GET', closed)]).toEqual([host, true])
+      expect([host, isAllowed(host, undefined, 'GET', strictPolicy)]).toEqual([host, true])
   })
 
   test('allow any host name without Origin on a legacy open API, unless it is bound to loopback', () => {
@@ -435,11 +443,11 @@ describe('Host and Origin checks', () => {
       journal,
     } as unknown as FakeSources).then(withFeatures)
     api = await openApi({ host: '0.0.0.0', port: 0 }, sources, { names: ['ok.example'] })
-    const asked = async (host: string): Promise<number> =>
+    const postFromHost = async (host: string): Promise<number> =>
       (await send('POST', '/v1/leave?dry=1', '', { host, origin: `http://${host}` })).status
     // A 400 for the unknown parameter shows that the request passed the Host check.
-    expect(await asked('evil.example')).toBe(403)
-    expect([await asked('ok.example'), await asked(hostname())]).toEqual([400, 400])
+    expect(await postFromHost('evil.example')).toBe(403)
+    expect([await postFromHost('ok.example'), await postFromHost(hostname())]).toEqual([400, 400])
   })
 })
 
@@ -449,10 +457,10 @@ test.each([
   ['POST', '/v1/changes'],
 ])('%s %s logs no error if the client disconnects during the body', async (method, path) => {
   const [host, port] = api.address.split(':')
-  const asked = request({ host, port, path, method, headers: { 'content-length': 100 } })
-  asked.on('error', () => undefined).write('{"kind":')
+  const clientRequest = request({ host, port, path, method, headers: { 'content-length': 100 } })
+  clientRequest.on('error', () => undefined).write('{"kind":')
   await sleep(100)
-  asked.destroy()
+  clientRequest.destroy()
   await sleep(100)
   expect(logged).toEqual([])
   expect(actions).toEqual([])

@@ -115,8 +115,8 @@ test('a variable that released builds ignored gives only a warning if it resembl
       '1',
     ],
   )
-  const found = await loadProblems({ env: Object.fromEntries(nearMisses) })
-  expect(found).toHaveLength(93)
+  const problems = await loadProblems({ env: Object.fromEntries(nearMisses) })
+  expect(problems).toHaveLength(93)
 })
 
 test('an unknown flag is rejected with a suggestion', async () => {
@@ -212,29 +212,36 @@ test('spaces in lists and quotes around variable values are stripped', async () 
 })
 
 test('~ expands to the home directory unless a directory with that literal name exists', async () => {
-  const at = async (dataDir: string): Promise<Loaded> => load({ env: { MURMUR_DATA_DIR: dataDir } })
-  expect(await at('~/murmur')).toMatchObject({
+  const loadDataDir = async (dataDir: string): Promise<Loaded> =>
+    load({ env: { MURMUR_DATA_DIR: dataDir } })
+  expect(await loadDataDir('~/murmur')).toMatchObject({
     configuration: { dataDir: join(homedir(), 'murmur') },
   })
   // This applies to every path setting, including `join`, which may name a token file.
-  const places = await load({ flags: { join: '~/code' }, env: { MURMUR_HEALTH_FILE: '~/health' } })
+  const withPaths = await load({
+    flags: { join: '~/code' },
+    env: { MURMUR_HEALTH_FILE: '~/health' },
+  })
   const [code, healthFile] = [join(homedir(), 'code'), join(homedir(), 'health')]
-  expect(places).toMatchObject({ configuration: { join: code, healthFile } })
-  expect(await at('~other/x')).toMatchObject({ configuration: { dataDir: '~other/x' } })
-  const [before, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), 'murmur-home-'))]
+  expect(withPaths).toMatchObject({ configuration: { join: code, healthFile } })
+  expect(await loadDataDir('~other/x')).toMatchObject({ configuration: { dataDir: '~other/x' } })
+  const [originalCwd, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), 'murmur-home-'))]
   mkdirSync(join(folder, '~/murmur'), { recursive: true })
   process.chdir(folder)
   try {
     const warnings = [expect.stringContaining('named ~/murmur')]
-    expect(await at('~/murmur')).toMatchObject({ configuration: { dataDir: '~/murmur' }, warnings })
+    expect(await loadDataDir('~/murmur')).toMatchObject({
+      configuration: { dataDir: '~/murmur' },
+      warnings,
+    })
   } finally {
-    process.chdir(before)
+    process.chdir(originalCwd)
     rmSync(folder, { recursive: true })
   }
 })
 
 test('service variables injected by an orchestrator are ignored', async () => {
-  const set = (prefix: string): [string, string][] =>
+  const createVariables = (prefix: string): [string, string][] =>
     [
       'SERVICE_HOST',
       'SERVICE_PORT',
@@ -249,7 +256,7 @@ test('service variables injected by an orchestrator are ignored', async () => {
     'MURMUR_SEED',
     'MURMUR_NAMES',
     'MURMUR_EXPECT',
-  ].flatMap(set)
+  ].flatMap(createVariables)
   expect(await loadProblems({ env: Object.fromEntries(services) })).toEqual([])
   expect(await loadProblems({ env: { MURMUR_SEED: 'n1:7' } })).toHaveLength(1)
 })

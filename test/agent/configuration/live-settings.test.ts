@@ -35,27 +35,30 @@ afterAll(async () => {
 })
 
 async function runCli(line: string): Promise<string> {
-  const world = new FakeContext()
-  world.env = { MURMUR_API: agent.api }
-  await run(line.split(' '), world)
-  return world.out.text + world.err.text
+  const context = new FakeContext()
+  context.env = { MURMUR_API: agent.api }
+  await run(line.split(' '), context)
+  return context.out.text + context.err.text
 }
 
 test('logLevel debug logs requests with their IDs until the setting is reset', async () => {
   const sendRequest = (id: string) =>
     fetch(`http://${agent.api}/livez`, { headers: { 'x-request-id': id } })
-  await sendRequest('unheard')
+  await sendRequest('not-logged')
   expect(await runCli('config set log-level debug --node n1')).toBe(
     'logLevel on n1 is debug until the agent restarts.\n',
   )
-  expect((await sendRequest('of-mine')).headers.get('x-request-id')).toBe('of-mine')
+  expect((await sendRequest('custom-id')).headers.get('x-request-id')).toBe('custom-id')
   expect((await sendRequest('no id')).headers.get('x-request-id')).toMatch(/^[0-9a-f]{16}$/)
-  await until(() => /debug Request of-mine: GET \/livez, 200 after \d+ ms/.test(logged), 'the line')
+  await until(
+    () => /debug Request custom-id: GET \/livez, 200 after \d+ ms/.test(logged),
+    'the line',
+  )
   expect(await runCli('config reset logLevel --node n1')).toBe(
     'logLevel on n1 is info again, its value at startup.\n',
   )
-  await sendRequest('unheard')
-  expect(logged).not.toContain('unheard')
+  await sendRequest('not-logged')
+  expect(logged).not.toContain('not-logged')
 })
 
 test('an invalid setting or value is rejected with the valid choices', async () => {

@@ -36,6 +36,6 @@ test.each([
   [setting('dc', '[::]:7946'), '`dc: "[::]:7946"` in a.yaml'],
   [setting('dc'), '`dc` in a.yaml'],
 ])('the value of %s is quoted as its origin requires', (message, expected) => {
-  const of = { dc: { file: 'a.yaml' }, tokens: { variable: 'MURMUR_TOKENS' } }
-  expect(renderForOrigins({ usual: 'flag', of }, message)).toBe(expected)
+  const bySetting = { dc: { file: 'a.yaml' }, tokens: { variable: 'MURMUR_TOKENS' } }
+  expect(renderForOrigins({ usual: 'flag', of: bySetting }, message)).toBe(expected)
 })

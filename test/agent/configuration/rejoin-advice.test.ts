@@ -13,9 +13,9 @@ import { checkReplaceSetting } from '../../../src/agent/configuration/replace-se
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { createFatalError } from '../../../src/agent/process/fatal.js'
 
-const KEYLESS = { dataDir: '/data', seeds: [], join: '', keyring: '', new: false }
-const KEYED = { ...KEYLESS, keyring: getManagedKeyringPath('/data') }
-const OTHERS = ['10.0.0.1:7946', '10.0.0.2:7946']
+const UNENCRYPTED = { dataDir: '/data', seeds: [], join: '', keyring: '', new: false }
+const ENCRYPTED = { ...UNENCRYPTED, keyring: getManagedKeyringPath('/data') }
+const PEER_ADDRESSES = ['10.0.0.1:7946', '10.0.0.2:7946']
 
 let base = ''
 beforeEach(() => {
@@ -24,18 +24,38 @@ beforeEach(() => {
 afterEach(() => rmSync(base, { recursive: true, force: true }))
 
 test.each([
-  ['--seeds if the cluster is unencrypted', KEYLESS, ['--seeds 10.0.0.1:7946,10.0.0.2:7946']],
-  ['--join if the key was in the data directory', KEYED, ['--join TOKEN']],
-  [
-    '--join and --new if the node had bootstrapped the ring',
-    { ...KEYED, new: true },
-    ['--join TOKEN', '--new'],
-  ],
-  ['only --replace if seeds are set', { ...KEYLESS, seeds: OTHERS }, []],
-  ['only --replace if a join token is set', { ...KEYED, seeds: OTHERS, join: 'murmur1-a' }, []],
-  ['--join if the seeds require a key', { ...KEYED, seeds: OTHERS }, ['--join TOKEN']],
-])('rejoin advice names %s', (_, settings, flags) => {
-  const step = adviseRejoin(settings, { peerAddresses: OTHERS, replaces: 'n3' })
+  {
+    scenario: '--seeds if the cluster is unencrypted',
+    settings: UNENCRYPTED,
+    flags: ['--seeds 10.0.0.1:7946,10.0.0.2:7946'],
+  },
+  {
+    scenario: '--join if the key was in the data directory',
+    settings: ENCRYPTED,
+    flags: ['--join TOKEN'],
+  },
+  {
+    scenario: '--join and --new if the node had bootstrapped the ring',
+    settings: { ...ENCRYPTED, new: true },
+    flags: ['--join TOKEN', '--new'],
+  },
+  {
+    scenario: 'only --replace if seeds are set',
+    settings: { ...UNENCRYPTED, seeds: PEER_ADDRESSES },
+    flags: [],
+  },
+  {
+    scenario: 'only --replace if a join token is set',
+    settings: { ...ENCRYPTED, seeds: PEER_ADDRESSES, join: 'murmur1-a' },
+    flags: [],
+  },
+  {
+    scenario: '--join if the seeds require a key',
+    settings: { ...ENCRYPTED, seeds: PEER_ADDRESSES },
+    flags: ['--join TOKEN'],
+  },
+])('rejoin advice names $scenario', ({ settings, flags }) => {
+  const step = adviseRejoin(settings, { peerAddresses: PEER_ADDRESSES, replaces: 'n3' })
   const advice = step.do === 'mend' ? step.how : ''
   expect(advice.match(/--[a-z]+( [\w.:,]+)?/g)).toEqual(
     ['--replace n3', ...flags].map((flag) => expect.stringContaining(flag)),
@@ -43,7 +63,7 @@ test.each([
 })
 
 test('the only node of a ring needs no extra flags to bootstrap again', () => {
-  const step = adviseRejoin({ ...KEYED, new: true }, { peerAddresses: [], replaces: 'n1' })
+  const step = adviseRejoin({ ...ENCRYPTED, new: true }, { peerAddresses: [], replaces: 'n1' })
   expect(step).toMatchObject({ how: expect.not.stringContaining('--') })
 })
 
@@ -51,7 +71,7 @@ test('the old data directory is moved to an unused path', () => {
   const dataDir = join(base, 'n1')
   mkdirSync(dataDir)
   for (const name of ['n1.away', 'n1.away-2']) {
-    expect(adviseFreshStart({ ...KEYED, dataDir })[0]).toMatchObject({
+    expect(adviseFreshStart({ ...ENCRYPTED, dataDir })[0]).toMatchObject({
       argv: ['mv', dataDir, join(base, name)],
     })
     mkdirSync(join(base, name))
@@ -61,7 +81,7 @@ test('the old data directory is moved to an unused path', () => {
 test('a removed node is not advised to use --replace', () => {
   const settings = configurationOf({ dataDir: join(base, 'n1'), seeds: '10.0.0.1:7946' })
   const banned = createFatalError({ kind: 'self.banned', as: 'removed' }, settings, {
-    peerAddresses: OTHERS,
+    peerAddresses: PEER_ADDRESSES,
     replaces: 'n1',
   })
   expect(banned).toMatchObject({ code: 'self.banned', steps: [{ do: 'run' }, { do: 'mend' }] })
@@ -75,7 +95,7 @@ test('a data directory on another file system is emptied, also through a symlink
     mkdirSync(join(disk, 'lost+found'), { mode: 0 })
     const dataDir = join(base, 'data')
     symlinkSync(disk, dataDir)
-    const [step] = adviseFreshStart({ ...KEYLESS, dataDir })
+    const [step] = adviseFreshStart({ ...UNENCRYPTED, dataDir })
     const [command = '', ...args] = step?.do === 'run' ? step.argv : []
     execFileSync(command, args)
     expect(existsSync(join(dataDir, 'rows'))).toBe(false)
@@ -86,10 +106,12 @@ test('a data directory on another file system is emptied, also through a symlink
 })
 
 test('--replace without seeds or a join token gives a warning', () => {
-  const fresh = { restored: null, restoredRing: { record: null }, isStale: false }
-  const settings = { ...KEYLESS, replace: 'n3' }
-  expect(checkReplaceSetting(settings, fresh)?.steps).toMatchObject([
+  const emptyDirectory = { restored: null, restoredRing: { record: null }, isStale: false }
+  const settings = { ...UNENCRYPTED, replace: 'n3' }
+  expect(checkReplaceSetting(settings, emptyDirectory)?.steps).toMatchObject([
     { how: expect.stringContaining('--join TOKEN') },
   ])
-  expect(checkReplaceSetting({ ...settings, seeds: OTHERS }, fresh)).toBeUndefined()
+  expect(
+    checkReplaceSetting({ ...settings, seeds: PEER_ADDRESSES }, emptyDirectory),
+  ).toBeUndefined()
 })

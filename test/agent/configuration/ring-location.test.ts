@@ -57,8 +57,8 @@ async function bootstrapAndStop(): Promise<void> {
 /** Makes the node manifest look like that of a version that did not store these settings. */
 async function removeLocationFromManifest(): Promise<void> {
   const path = join(dataDir, 'witness.json')
-  const { place, ...rest } = JSON.parse(await readFile(path, 'utf8')) as Json
-  expect(place).toEqual({ dc: 'dc1', rack: 'rack1', tokens: 16 })
+  const { place: location, ...rest } = JSON.parse(await readFile(path, 'utf8')) as Json
+  expect(location).toEqual({ dc: 'dc1', rack: 'rack1', tokens: 16 })
   await writeFile(path, JSON.stringify(rest))
 }
 
@@ -101,29 +101,29 @@ test("a member whose settings already differed at upgrade uses the ring's values
 test("an agent with another host's data directory is warned, and not advised to adopt its rack", () => {
   const encoded = bootstrapRing('n1', 'n2')
   const members = encoded.record.members.map((each, i) => ({ ...each, rack: `r${i + 1}` }))
-  const [one, two] = [assertDefined(members[0], 'n1'), assertDefined(members[1], 'n2')]
-  const place = { dc: one.dc, rack: one.rack, tokens: weightToTokenCount(one.weight) }
+  const [n1, n2] = [assertDefined(members[0], 'n1'), assertDefined(members[1], 'n2')]
+  const location = { dc: n1.dc, rack: n1.rack, tokens: weightToTokenCount(n1.weight) }
   const restoredRing = { record: { ...encoded, record: { ...encoded.record, members } } }
-  const start = (address: string) => () =>
-    checkPlacementUnchanged({ ...place, rack: 'r2' }, address, {
-      ...{ restored: one, restoredRing, manifest: { place } },
+  const checkStartAt = (address: string) => () =>
+    checkPlacementUnchanged({ ...location, rack: 'r2' }, address, {
+      ...{ restored: n1, restoredRing, manifest: { place: location } },
     })
-  expect(start(two.address)).toThrow(
+  expect(checkStartAt(n2.address)).toThrow(
     expect.objectContaining({
       code: 'place.changed',
       message: expect.stringContaining('belongs to n1'),
       next: expect.not.stringContaining('--rack'),
     }),
   )
-  expect(start('10.0.0.99:7946')).toThrow(
+  expect(checkStartAt('10.0.0.99:7946')).toThrow(
     expect.objectContaining({ next: expect.stringContaining('Start it with --rack r1') }),
   )
 })
 
 test("a member's local datacenter comes from the ring, not from its settings", () => {
-  const around = { trusted: true, isPresent: () => true, addressOf: () => undefined }
+  const membership = { trusted: true, isPresent: () => true, addressOf: () => undefined }
   const createView = (records: readonly EncodedRecord[]): ClusterView =>
-    new ClusterView({ ...around, records, time: (now) => now }, hostIdFor('n1'), 'dc2')
+    new ClusterView({ ...membership, records, time: (now) => now }, hostIdFor('n1'), 'dc2')
   expect(createView([bootstrapRing('n1')]).dc).toBe('dc1')
   expect(createView([bootstrapRing('n2')]).dc).toBe('dc2')
 })

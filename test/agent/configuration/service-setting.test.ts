@@ -55,8 +55,8 @@ test('a service mapping keeps every value unchanged, whatever characters it cont
     texts: fc.record({ note: text }),
     command: text.filter((command) => command.trim() !== ''),
   })
-  const property = fc.property(fields, (given) => {
-    const service = { name: 'web', host: 'fd00::1', port: 80, ...given }
+  const property = fc.property(fields, (values) => {
+    const service = { name: 'web', host: 'fd00::1', port: 80, ...values }
     expect(parseServices([service])).toEqual([{ ...service, every: 5 }])
   })
   fc.assert(property, { seed: 1, numRuns: 200 })

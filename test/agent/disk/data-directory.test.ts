@@ -42,12 +42,12 @@ afterEach(() => rm(base, { recursive: true, force: true }))
  * Simulates one run of an agent: opens the directory, stores a generation and some entries, and
  * closes it.
  */
-async function simulateRun(generation: number, entries = 0): Promise<void> {
+async function simulateRun(generation: number, entryCount = 0): Promise<void> {
   const opened = await openDataDirectory(directory, 'blue')
   const store = new StateStore(opened.database, () => undefined)
   store.persist(1, GOSSIP_STORAGE_KEYS.node, encodeNodeHeader('blue', HOST_ID))
   store.persist(2, GOSSIP_STORAGE_KEYS.generation, encodeStoredNumber(generation))
-  for (let i = 0; i < entries; i++) store.persist(3 + i, `x/${i}`, Buffer.alloc(500, i))
+  for (let i = 0; i < entryCount; i++) store.persist(3 + i, `x/${i}`, Buffer.alloc(500, i))
   await store.flush()
   await writeNodeManifest(directory, {
     cluster: 'blue',
@@ -59,11 +59,14 @@ async function simulateRun(generation: number, entries = 0): Promise<void> {
 }
 
 /**
- * @param untouched also checks that no data file changed. Only valid for errors found before
- *   LevelDB opens, because opening rearranges its files.
+ * With `expectUnchanged`, also checks that no data file changed. That holds only for errors found
+ * before LevelDB opens, because opening rearranges its files.
  */
-async function expectOpenFailure(cluster = 'blue', untouched = false): Promise<OperatorError> {
-  const before = untouched ? await hashDataFiles() : {}
+async function expectOpenFailure({
+  cluster = 'blue',
+  expectUnchanged = false,
+} = {}): Promise<OperatorError> {
+  const before = expectUnchanged ? await hashDataFiles() : {}
   try {
     const opened = await openDataDirectory(directory, cluster)
     await opened.database.close()
@@ -71,7 +74,7 @@ async function expectOpenFailure(cluster = 'blue', untouched = false): Promise<O
     if (!(error instanceof OperatorError)) throw error
     expect(error.message.startsWith('The data directory ')).toBe(true)
     expect(error.message).toContain(directory)
-    if (untouched) expect(await hashDataFiles()).toEqual(before)
+    if (expectUnchanged) expect(await hashDataFiles()).toEqual(before)
     return error
   }
   throw new Error('the directory opened')
@@ -109,7 +112,7 @@ test('the host ID and generation are restored', async () => {
 
 test('the directory of another cluster is rejected with both cluster names', async () => {
   await simulateRun(1)
-  const error = await expectOpenFailure('green', true)
+  const error = await expectOpenFailure({ cluster: 'green', expectUnchanged: true })
   expect(error.code).toBe('data.foreign')
   expect(error.message).toMatch(/blue.*green/)
 })
@@ -125,7 +128,7 @@ test('a directory in use is rejected with the PID of its holder', async () => {
 test('the directory of another cluster is rejected even without the node manifest', async () => {
   await simulateRun(1)
   await rm(join(directory, 'witness.json'))
-  expect((await expectOpenFailure('green')).code).toBe('data.foreign')
+  expect((await expectOpenFailure({ cluster: 'green' })).code).toBe('data.foreign')
   const { restored, database } = await openDataDirectory(directory, 'blue')
   await database.close()
   expect(restored).toMatchObject({ hostId: HOST_ID, generation: 1 })
@@ -142,10 +145,10 @@ test.each([
   ['EMFILE', DISK_FAULTS['open-file-limit'].remedy],
   ['EACCES', /`sudo chown -R \S+ \/tmp`/],
   ['EROFS', DISK_FAULTS['read-only'].remedy],
-])('the error %s comes with matching advice', (code, next) => {
+])('the error %s comes with matching advice', (code, advice) => {
   const cause = Object.assign(new Error('it failed'), { code })
   expect(describeDataDirRemedy(new Error('the store cannot be used', { cause }), '/tmp')).toMatch(
-    next,
+    advice,
   )
 })
 
@@ -162,18 +165,18 @@ test('a directory with a newer format is rejected', async () => {
 test('a ring at an unsupported feature level is rejected', async () => {
   await simulateRun(1)
   const { record } = createFirstRecord([createJoiningNode('n1')], 0)
-  const sealed = assertDefined(
+  const encoded = assertDefined(
     encodeRecord({ ...record, features: MAX_FEATURE_LEVEL + 1 }),
     'a record that fits',
   )
   const opened = await openDataDirectory(directory, 'blue')
   const store = new StateStore(opened.database, () => undefined)
-  store.persist(1, ringKeys.record, sealed.bytes)
+  store.persist(1, ringKeys.record, encoded.bytes)
   await store.close()
-  const { code, message, next } = await expectOpenFailure()
+  const { code, message, next: advice } = await expectOpenFailure()
   expect(code).toBe('data.newer')
   expect(message).toContain(`feature level ${MAX_FEATURE_LEVEL + 1}`)
-  expect(next).toBe('Run that version or a later one.')
+  expect(advice).toBe('Run that version or a later one.')
 })
 
 test.each([
@@ -183,22 +186,22 @@ test.each([
 ])('%s is reported as corruption', async (_what, file, offset) => {
   await simulateRun(1, 40)
   await flipBit(await findStateFile(file), offset)
-  expect((await expectOpenFailure('blue', true)).code).toBe('data.damaged')
+  expect((await expectOpenFailure({ expectUnchanged: true })).code).toBe('data.damaged')
 })
 
 test.each([0, 1])(
   'a record length beyond the end of the log is corruption, with %i records after it',
-  async (more) => {
+  async (laterRecords) => {
     await simulateRun(1)
     const opened = await openDataDirectory(directory, 'blue')
-    for (let i = 0; i <= more; i++)
+    for (let i = 0; i <= laterRecords; i++)
       await opened.database.write([{ key: `x/${i}`, bytes: Buffer.of(1) }])
     await opened.database.close()
     const bytes = await readFile(await findStateFile(/\.log$/))
     // The upper byte of the length of the first record.
     bytes.writeUInt8(bytes.readUInt8(5) ^ 0x10, 5)
     await writeFile(await findStateFile(/\.log$/), bytes)
-    expect((await expectOpenFailure('blue', true)).code).toBe('data.damaged')
+    expect((await expectOpenFailure({ expectUnchanged: true })).code).toBe('data.damaged')
   },
 )
 
@@ -252,9 +255,9 @@ test('a log truncated in its last record opens with the earlier records', async 
   await store.close()
   const log = await findStateFile(/\.log$/)
   await truncate(log, (await readFile(log)).length - 1000)
-  const again = await openDataDirectory(directory, 'blue')
-  await again.database.close()
-  expect(again.restored).toMatchObject({ hostId: HOST_ID, generation: 1 })
+  const reopened = await openDataDirectory(directory, 'blue')
+  await reopened.database.close()
+  expect(reopened.restored).toMatchObject({ hostId: HOST_ID, generation: 1 })
 })
 
 test('a database restored from an older backup is detected', async () => {

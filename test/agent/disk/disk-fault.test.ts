@@ -20,21 +20,28 @@ const STRERROR = {
   EIO: 'Input/output error',
 }
 
-test.each<[keyof typeof STRERROR, keyof typeof FILE_SYSTEMS, DiskFault | undefined]>([
-  ['ENOSPC', 'out of inodes', 'no-inodes'],
-  ['ENOENT', 'out of inodes', 'no-inodes'],
-  ['ENOSPC', 'full, with dynamic inodes', 'no-space'],
-  ['ENOSPC', 'without an inode count', 'no-space'],
-  ['ENOSPC', 'unreadable', 'no-space'],
-  ['EROFS', 'unreadable', 'read-only'],
-  ['ENOENT', 'read-only', 'read-only'],
-  ['EMFILE', 'out of inodes', 'open-file-limit'],
-  ['ENOENT', 'healthy', undefined],
-  ['EIO', 'out of inodes', undefined],
-])('%s on a file system that is %s is diagnosed as %s', (code, fileSystem, fault) => {
-  const fromNode = Object.assign(new Error('mkdir failed'), { code })
-  const cause = new Error(`IO error: 000003.log: ${STRERROR[code]}`)
-  const fromLevelDb = new Error('Database failed to open', { cause })
-  for (const error of [fromNode, fromLevelDb])
-    expect(diagnoseDiskFault(error, '/data', () => FILE_SYSTEMS[fileSystem])).toBe(fault)
-})
+test.each<{
+  code: keyof typeof STRERROR
+  fileSystem: keyof typeof FILE_SYSTEMS
+  fault: DiskFault | undefined
+}>([
+  { code: 'ENOSPC', fileSystem: 'out of inodes', fault: 'no-inodes' },
+  { code: 'ENOENT', fileSystem: 'out of inodes', fault: 'no-inodes' },
+  { code: 'ENOSPC', fileSystem: 'full, with dynamic inodes', fault: 'no-space' },
+  { code: 'ENOSPC', fileSystem: 'without an inode count', fault: 'no-space' },
+  { code: 'ENOSPC', fileSystem: 'unreadable', fault: 'no-space' },
+  { code: 'EROFS', fileSystem: 'unreadable', fault: 'read-only' },
+  { code: 'ENOENT', fileSystem: 'read-only', fault: 'read-only' },
+  { code: 'EMFILE', fileSystem: 'out of inodes', fault: 'open-file-limit' },
+  { code: 'ENOENT', fileSystem: 'healthy', fault: undefined },
+  { code: 'EIO', fileSystem: 'out of inodes', fault: undefined },
+])(
+  '$code on a file system that is $fileSystem is diagnosed as $fault',
+  ({ code, fileSystem, fault }) => {
+    const fromNode = Object.assign(new Error('mkdir failed'), { code })
+    const cause = new Error(`IO error: 000003.log: ${STRERROR[code]}`)
+    const fromLevelDb = new Error('Database failed to open', { cause })
+    for (const error of [fromNode, fromLevelDb])
+      expect(diagnoseDiskFault(error, '/data', () => FILE_SYSTEMS[fileSystem])).toBe(fault)
+  },
+)

@@ -79,7 +79,7 @@ function failNextWriteAfterPersisting(): void {
   const createBatch = Reflect.get(ClassicLevel.prototype, 'batch') as () => ReturnType<
     LevelDatabase['batch']
   >
-  const refused = function (this: LevelDatabase): ReturnType<LevelDatabase['batch']> {
+  const createFailingBatch = function (this: LevelDatabase): ReturnType<LevelDatabase['batch']> {
     const batch = Reflect.apply(createBatch, this, [])
     const write = batch.write.bind(batch)
     batch.write = async () => {
@@ -88,7 +88,7 @@ function failNextWriteAfterPersisting(): void {
     }
     return batch
   }
-  jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(refused as never)
+  jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(createFailingBatch as never)
 }
 
 test('the state database stays valid if a write that reported failure reached the disk', async () => {
@@ -99,8 +99,8 @@ test('the state database stays valid if a write that reported failure reached th
   expect(await persist(store, results, 'refused')).toBe(false)
   expect(await persist(store, results, 'after')).toBe(true)
   await store.close()
-  const { database: again, stored } = await StateDatabase.open(directory)
-  await again.close()
+  const { database: reopened, stored } = await StateDatabase.open(directory)
+  await reopened.close()
   expect(stored.has('after')).toBe(true)
 })
 
@@ -110,10 +110,10 @@ test('the write-ahead log drops a failed append and keeps later ones', async () 
   await expect(wal.append([1, 2, 3].map((n) => Uint8Array.of(n)))).rejects.toThrow(/disk failed/)
   expect(await wal.append([Uint8Array.of(9)])).toBe(0)
   await wal.close()
-  const again = await LevelWal.open(directory)
+  const reopened = await LevelWal.open(directory)
   const records: number[][] = []
-  for await (const { record } of again.read(0)) records.push([...record])
-  await again.close()
+  for await (const { record } of reopened.read(0)) records.push([...record])
+  await reopened.close()
   expect(records).toEqual([[9]])
 })
 
@@ -121,11 +121,11 @@ test('the write-ahead log drops a failed append and keeps later ones', async () 
  * Makes the sync of the next batch fail. The batch is in LevelDB's log and appears when the
  * database is reopened.
  */
-function failNextSync(why = 'Input/output error'): void {
+function failNextSync(errorText = 'Input/output error'): void {
   const createBatch = Reflect.get(ClassicLevel.prototype, 'batch') as () => ReturnType<
     LevelDatabase['batch']
   >
-  const unsynced = function (this: LevelDatabase): ReturnType<LevelDatabase['batch']> {
+  const createUnsyncedBatch = function (this: LevelDatabase): ReturnType<LevelDatabase['batch']> {
     const batch = Reflect.apply(createBatch, this, [])
     const write = batch.write.bind(batch)
     const close = this.close.bind(this)
@@ -133,35 +133,37 @@ function failNextSync(why = 'Input/output error'): void {
       await write({ sync: true })
       await close()
     }
-    batch.write = () => Promise.reject(new Error(`IO error: 000003.log: ${why}`))
+    batch.write = () => Promise.reject(new Error(`IO error: 000003.log: ${errorText}`))
     return batch
   }
-  jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(unsynced as never)
+  jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(createUnsyncedBatch as never)
 }
 
 test('a row whose sync failed is visible immediately or never', async () => {
   const storage = await LevelStorage.open(directory)
-  const [refused, next] = [Buffer.from('refused'), Buffer.from('next')]
+  const [failedKey, nextKey] = [Buffer.from('refused'), Buffer.from('next')]
   failNextSync()
-  await expect(storage.write([{ key: refused, value: refused }])).rejects.toThrow(/output error/)
-  const found = await storage.get(refused)
-  await storage.write([{ key: next, value: next }])
+  await expect(storage.write([{ key: failedKey, value: failedKey }])).rejects.toThrow(
+    /output error/,
+  )
+  const valueAfterFailure = await storage.get(failedKey)
+  await storage.write([{ key: nextKey, value: nextKey }])
   const keys: string[] = []
   for await (const batch of storage.scan({ from: new Uint8Array(), to: null }))
     keys.push(...batch.map(({ key }) => Buffer.from(key).toString()))
   await storage.close()
-  expect(keys).toEqual(found === undefined ? ['next'] : ['next', 'refused'])
+  expect(keys).toEqual(valueAfterFailure === undefined ? ['next'] : ['next', 'refused'])
 })
 
 test('rows stay readable while the disk is too full to reopen the store', async () => {
-  let free = 1e9
-  const storage = await LevelStorage.open(directory, { free: () => Promise.resolve(free) })
+  let freeBytes = 1e9
+  const storage = await LevelStorage.open(directory, { free: () => Promise.resolve(freeBytes) })
   const key = Buffer.from('key')
   await storage.write([{ key, value: key }])
-  free = 0
-  const why = 'No space left on device'
-  failNextSync(why)
-  const opening = jest.spyOn(ClassicLevel.prototype, 'open').mockRejectedValue(new Error(why))
+  freeBytes = 0
+  const errorText = 'No space left on device'
+  failNextSync(errorText)
+  const opening = jest.spyOn(ClassicLevel.prototype, 'open').mockRejectedValue(new Error(errorText))
   for (let i = 0; i < 2; i++) {
     await expect(storage.write([{ key, value: null }])).rejects.toMatchObject({ trouble: 'full' })
     expect(await storage.get(key)).toEqual(new Uint8Array(key))
@@ -184,8 +186,10 @@ test('a state log that da68b56 continued after a partial record opens with all i
   // again, contains all four.
   expect(opened.restoredRing.requests).toHaveLength(4)
   expect(output).toEqual([expect.stringContaining('state/000003.log')])
-  const again = await openDataDirectory(directory, tornState.cluster, (text) => output.push(text))
-  await again.database.close()
+  const reopened = await openDataDirectory(directory, tornState.cluster, (text) =>
+    output.push(text),
+  )
+  await reopened.database.close()
   expect(output).toHaveLength(1)
 })
 

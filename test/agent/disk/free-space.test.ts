@@ -10,27 +10,50 @@ const MIB = 1024 * 1024
 const noStatCommand = (): Promise<number> => Promise.reject(new Error('stat: not found'))
 
 test.each([
-  ['virtiofs with Node 24', { bavail: 100, bsize: MIB, frsize: 4096 }, noStatCommand, 409_600],
-  ['virtiofs with Node 20', { bavail: 100, bsize: MIB }, () => Promise.resolve(4096), 409_600],
-  ['a disk whose blocks are pages', { bavail: 100, bsize: 4096 }, noStatCommand, 409_600],
-  ['a system without the stat command', { bavail: 100, bsize: MIB }, noStatCommand, 100 * MIB],
-  [
-    'a stat command with unexpected output',
-    { bavail: 9, bsize: MIB },
-    () => Promise.resolve(NaN),
-    9 * MIB,
-  ],
-])('free space is computed correctly for %s', async (_, statfs, fragment, free) => {
-  expect(
-    await getFreeBytes('/data', {
-      statfs: () => Promise.resolve(statfs),
-      getFragmentSize: fragment,
-    }),
-  ).toBe(free)
-})
+  {
+    scenario: 'virtiofs with Node 24',
+    statfs: { bavail: 100, bsize: MIB, frsize: 4096 },
+    getFragmentSize: noStatCommand,
+    freeBytes: 409_600,
+  },
+  {
+    scenario: 'virtiofs with Node 20',
+    statfs: { bavail: 100, bsize: MIB },
+    getFragmentSize: () => Promise.resolve(4096),
+    freeBytes: 409_600,
+  },
+  {
+    scenario: 'a disk whose blocks are pages',
+    statfs: { bavail: 100, bsize: 4096 },
+    getFragmentSize: noStatCommand,
+    freeBytes: 409_600,
+  },
+  {
+    scenario: 'a system without the stat command',
+    statfs: { bavail: 100, bsize: MIB },
+    getFragmentSize: noStatCommand,
+    freeBytes: 100 * MIB,
+  },
+  {
+    scenario: 'a stat command with unexpected output',
+    statfs: { bavail: 9, bsize: MIB },
+    getFragmentSize: () => Promise.resolve(NaN),
+    freeBytes: 9 * MIB,
+  },
+])(
+  'free space is computed correctly for $scenario',
+  async ({ statfs, getFragmentSize, freeBytes }) => {
+    expect(
+      await getFreeBytes('/data', {
+        statfs: () => Promise.resolve(statfs),
+        getFragmentSize,
+      }),
+    ).toBe(freeBytes)
+  },
+)
 
 test('free space on this machine agrees with df', async () => {
   const output = execFileSync('df', ['--output=avail', '--block-size=1', '.'], { encoding: 'utf8' })
-  const free = Number(output.split('\n')[1])
-  expect(Math.abs((await getFreeBytes('.')) - free)).toBeLessThan(free / 10)
+  const freeBytes = Number(output.split('\n')[1])
+  expect(Math.abs((await getFreeBytes('.')) - freeBytes)).toBeLessThan(freeBytes / 10)
 })

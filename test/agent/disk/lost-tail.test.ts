@@ -69,8 +69,8 @@ beforeAll(async () => {
     commits.push({ logLength: log.length, counter: readFileSync(getCounterPath(original)) })
   }
   await database.close()
-  const witness = { cluster: CLUSTER, hostId: HOST_ID, generation: 2, keepsRows: false }
-  await writeNodeManifest(original, witness)
+  const manifest = { cluster: CLUSTER, hostId: HOST_ID, generation: 2, keepsRows: false }
+  await writeNodeManifest(original, manifest)
 })
 
 afterAll(() => rmSync(base, { recursive: true, force: true }))
@@ -114,7 +114,7 @@ async function reopen() {
 }
 
 const HEALTHY = { warnings: 0, isReported: false, isVoting: true, generation: 2 }
-const MUTED = { warnings: 1, isReported: true, isVoting: false, generation: 2 }
+const NON_VOTING = { warnings: 1, isReported: true, isVoting: false, generation: 2 }
 const WARNED = { warnings: 1, isReported: true, isVoting: true, generation: 2 }
 
 test('an intact state log opens without a warning', async () => {
@@ -133,7 +133,10 @@ describe.each([
 ])('a state log whose acknowledged end is %s', (_, damage) => {
   test('opens with a warning, and the node stops voting', async () => {
     for (const position of soaking ? listAllPositions() : listBoundaryPositions())
-      expect({ position, ...(await openWith(damage(position))) }).toEqual({ position, ...MUTED })
+      expect({ position, ...(await openWith(damage(position))) }).toEqual({
+        position,
+        ...NON_VOTING,
+      })
   })
 
   test('is reported once, and the node does not vote after a further restart', async () => {
@@ -162,13 +165,13 @@ describe('a crash during the last write, which was not acknowledged,', () => {
 
 test('zeros that cover several batches stop the voting even if the counter is behind', async () => {
   const { logLength, counter } = at(commits, 2)
-  expect(await openWith(zeroFrom(logLength + LOG_HEADER_BYTES), counter)).toEqual(MUTED)
+  expect(await openWith(zeroFrom(logLength + LOG_HEADER_BYTES), counter)).toEqual(NON_VOTING)
 })
 
 test('without a commit counter, as older versions leave it, zeros are still reported', async () => {
   const { logLength } = at(commits, commits.length - 2)
   expect(await openWith(zeroFrom(logLength), null)).toEqual(WARNED)
-  expect(await openWith(zeroFrom(logLength + LOG_HEADER_BYTES), null)).toEqual(MUTED)
+  expect(await openWith(zeroFrom(logLength + LOG_HEADER_BYTES), null)).toEqual(NON_VOTING)
 })
 
 test('a corrupt commit counter is ignored', async () => {
@@ -204,6 +207,6 @@ describe('after a batch of an older version, which has no number,', () => {
     await database.write([{ key: 'x/newer', bytes: Buffer.from('newer') }])
     await database.close()
     writeFileSync(findLog(copy), '')
-    expect(await reopen()).toEqual(MUTED)
+    expect(await reopen()).toEqual(NON_VOTING)
   })
 })

@@ -22,16 +22,16 @@ const [disk, copy] = [join(folder, 'disk'), join(folder, 'copy')]
  * The long commit interval leaves only explicit syncs. A periodic journal commit could persist
  * unsynced data by chance.
  */
-function mount(image: string, at: string): boolean {
-  return spawnSync('mount', ['-o', 'loop,commit=300', image, at]).status === 0
+function mount(image: string, mountPoint: string): boolean {
+  return spawnSync('mount', ['-o', 'loop,commit=300', image, mountPoint]).status === 0
 }
 
 function canMount(): boolean {
   if (process.getuid?.() !== 0) return false
-  const made = spawnSync('sh', ['-c', `truncate -s 128M ${disk} && mkfs.ext4 -q ${disk}`])
+  const mkfs = spawnSync('sh', ['-c', `truncate -s 128M ${disk} && mkfs.ext4 -q ${disk}`])
   const probe = join(folder, 'probe')
   mkdirSync(probe)
-  return made.status === 0 && mount(disk, probe) && spawnSync('umount', [probe]).status === 0
+  return mkfs.status === 0 && mount(disk, probe) && spawnSync('umount', [probe]).status === 0
 }
 
 const testWithLoopMount = canMount() ? test : test.skip
@@ -46,20 +46,21 @@ testWithLoopMount('acknowledged writes survive a power failure on all agents', a
   }
   try {
     expect(mount(disk, cluster.folder)).toBe(true)
-    const base = String(await freeBasePort())
-    const up = ['local', 'up', '-n', '3', '--expect', '3', '--base-port', base, '--detach']
+    const basePort = String(await freeBasePort())
+    const up = ['local', 'up', '-n', '3', '--expect', '3', '--base-port', basePort, '--detach']
     await runCli(...up, '--', '--kv', '--data-reserve', '1')
     await runCli('keyspace', 'create', 'shop', '--replication', 'dc1=3')
-    const urlOf = (name: string, key: string): string => `${cluster.url(name)}/v1/kv/shop/${key}`
+    const getRowUrl = (name: string, key: string): string =>
+      `${cluster.url(name)}/v1/kv/shop/${key}`
     const acknowledged = new Map<string, string>()
     const write = async (client: string, name: string): Promise<void> => {
       for (let version = 0; ; version++) {
         // Each row is written several times.
         const key = `${client}-${version % 5}`
         const put = { method: 'PUT', body: String(version) }
-        const answer = await fetch(urlOf(name, key), put).catch(() => undefined)
-        if (answer === undefined) return
-        if (answer.ok) acknowledged.set(key, String(version))
+        const response = await fetch(getRowUrl(name, key), put).catch(() => undefined)
+        if (response === undefined) return
+        if (response.ok) acknowledged.set(key, String(version))
       }
     }
     const clients = NAMES.flatMap((name) =>
@@ -79,7 +80,7 @@ testWithLoopMount('acknowledged writes survive a power failure on all agents', a
     expect(existsSync(unsyncedFile)).toBe(false)
     await runCli('local', 'restart', ...NAMES)
     for (const [key, version] of acknowledged) {
-      const read = async (): Promise<Response> => fetch(urlOf('n1', key))
+      const read = async (): Promise<Response> => fetch(getRowUrl('n1', key))
       await until(async () => (await read()).ok, `an answer for ${key}`)
       // A write that was in flight may also have been applied.
       const { value } = (await (await read()).json()) as { value: string }

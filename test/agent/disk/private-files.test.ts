@@ -13,9 +13,9 @@ import { tornState, writeTornState } from './torn-state.js'
 function listNonPrivate(directory: string): string[] {
   const names = ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })]
   return names.flatMap((name) => {
-    const found = statSync(join(directory, name))
-    const mode = (found.mode & 0o777).toString(8)
-    return mode === (found.isDirectory() ? '700' : '600') ? [] : [`${name} ${mode}`]
+    const stats = statSync(join(directory, name))
+    const mode = (stats.mode & 0o777).toString(8)
+    return mode === (stats.isDirectory() ? '700' : '600') ? [] : [`${name} ${mode}`]
   })
 }
 
@@ -24,15 +24,15 @@ test('data directories and recordings of released builds are made private at the
   // The umask of released builds. `murmur agent` now uses 077.
   const previousUmask = process.umask(0o022)
   try {
-    const data = join(base, 'data')
-    await writeTornState(data)
-    const rows = await LevelStorage.open(join(data, 'rows'))
+    const dataDir = join(base, 'data')
+    await writeTornState(dataDir)
+    const rows = await LevelStorage.open(join(dataDir, 'rows'))
     await rows.close()
     for (const name of ['record', 'record.1']) writeFileSync(join(base, name), MAGIC)
-    chmodSync(data, 0o755)
+    chmodSync(dataDir, 0o755)
     expect(listNonPrivate(base).length).toBeGreaterThan(8)
     process.umask(0o077)
-    const { database } = await openDataDirectory(data, tornState.cluster)
+    const { database } = await openDataDirectory(dataDir, tornState.cluster)
     const files = await RecordingFiles.open(join(base, 'record'), 4, () => undefined)
     await files.close()
     expect(listNonPrivate(base)).toEqual([])
@@ -51,24 +51,24 @@ test.each([
 ])(
   'a directory with mode %s and files %j counts as shared and keeps its mode',
   async (mode, names) => {
-    const data = mkdtempSync(join(tmpdir(), 'murmur-private-'))
+    const dataDir = mkdtempSync(join(tmpdir(), 'murmur-private-'))
     try {
       for (const name of [...names, 'missed.json']) {
-        writeFileSync(join(data, name), '')
-        chmodSync(join(data, name), 0o644)
+        writeFileSync(join(dataDir, name), '')
+        chmodSync(join(dataDir, name), 0o644)
       }
-      chmodSync(data, mode)
-      const modeOf = (name: string): string =>
-        (statSync(join(data, name)).mode & 0o7777).toString(8)
+      chmodSync(dataDir, mode)
+      const getMode = (name: string): string =>
+        (statSync(join(dataDir, name)).mode & 0o7777).toString(8)
       // The system may not let this user set all of these bits.
-      const before = modeOf('.')
-      const { database } = await openDataDirectory(data, 'blue')
+      const before = getMode('.')
+      const { database } = await openDataDirectory(dataDir, 'blue')
       await database.close()
-      expect(['.', 'missed.json'].map(modeOf)).toEqual([before, '600'])
-      expect(statSync(join(data, 'state')).mode & 0o777).toBe(0o700)
-      for (const name of names) expect(modeOf(name)).toBe('644')
+      expect(['.', 'missed.json'].map(getMode)).toEqual([before, '600'])
+      expect(statSync(join(dataDir, 'state')).mode & 0o777).toBe(0o700)
+      for (const name of names) expect(getMode(name)).toBe('644')
     } finally {
-      rmSync(data, { recursive: true })
+      rmSync(dataDir, { recursive: true })
     }
   },
 )

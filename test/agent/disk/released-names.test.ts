@@ -22,7 +22,7 @@ afterEach(() => rm(dataDir, { recursive: true }))
 
 const BASE_SETTINGS = { bind: '127.0.0.1:0', api: 'off' }
 
-async function startWithConfigFile(file: string): Promise<{ agent: Agent; said: string[] }> {
+async function startWithConfigFile(file: string): Promise<{ agent: Agent; logLines: string[] }> {
   const loaded = await loadConfiguration({
     flags: { ...BASE_SETTINGS, dataDir, config: 'agent.yaml' },
     env: {},
@@ -33,7 +33,7 @@ async function startWithConfigFile(file: string): Promise<{ agent: Agent; said: 
   const log = { ...silentLog, say: (_: string, text: string) => void logLines.push(text) }
   const agent = await runAgent(loaded.configuration, { log, misread: loaded.misread })
   await agent.ready
-  return { agent, said: logLines }
+  return { agent, logLines }
 }
 
 test('an existing node keeps its misparsed names and warns about each', async () => {
@@ -43,7 +43,7 @@ test('an existing node keeps its misparsed names and warns about each', async ()
   await until(() => first.node.status(first.now()).epoch !== null)
   await first.stop('drain')
 
-  const { agent, said: logLines } = await startWithConfigFile(
+  const { agent, logLines } = await startWithConfigFile(
     'cluster: 007\nname: n1\nrack: 1.10\ndc: 1e3\n',
   )
   try {
@@ -61,9 +61,7 @@ test('an existing node keeps its misparsed names and warns about each', async ()
 })
 
 test('a new node uses the names exactly as written', async () => {
-  const { agent, said: logLines } = await startWithConfigFile(
-    'cluster: 007\nname: n1\nrack: 1.10\n',
-  )
+  const { agent, logLines } = await startWithConfigFile('cluster: 007\nname: n1\nrack: 1.10\n')
   expect(agent.node.view(agent.now())).toMatchObject({
     cluster: '007',
     members: [{ rack: '1.10' }],

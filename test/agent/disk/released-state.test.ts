@@ -22,8 +22,8 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 test('a data directory of da68b56 opens, and new ring records keep its format', async () => {
-  const stored = join(process.cwd(), 'test/released/data-da68b56.tgz')
-  execFileSync('tar', ['xzf', stored, '-C', directory])
+  const archive = join(process.cwd(), 'test/released/data-da68b56.tgz')
+  execFileSync('tar', ['xzf', archive, '-C', directory])
   const data = join(directory, '.murmur/n3/data')
   const { cluster } = assertDefined(await readNodeManifest(data), 'a node manifest')
   const opened = await openDataDirectory(data, cluster)
@@ -39,10 +39,10 @@ test('a data directory of da68b56 opens, and new ring records keep its format', 
 
 test('the node manifest locks out older versions only from feature level 2', async () => {
   const manifest = { cluster: 'blue', hostId: 'x', generation: 1, keepsRows: false }
-  const formatAt = async (features: number): Promise<unknown> => {
+  const writeManifestAtLevel = async (features: number): Promise<unknown> => {
     await writeNodeManifest(directory, manifest, features)
     return JSON.parse(readFileSync(join(directory, 'witness.json'), 'utf8'))
   }
-  expect(await formatAt(1)).toMatchObject({ format: 1 })
-  expect(await formatAt(2)).toMatchObject({ format: 2 })
+  expect(await writeManifestAtLevel(1)).toMatchObject({ format: 1 })
+  expect(await writeManifestAtLevel(2)).toMatchObject({ format: 2 })
 })

@@ -43,14 +43,14 @@ class FakeDatabase {
 function createStore() {
   const database = new FakeDatabase()
   const results: (readonly [number, boolean])[] = []
-  const store = new StateStore(database, (ticket, ok) => results.push([ticket, ok]))
-  return { database, answers: results, store }
+  const store = new StateStore(database, (writeId, ok) => results.push([writeId, ok]))
+  return { database, results, store }
 }
 
 const bytes = new Uint8Array([1, 2, 3])
 
 test('writes in one tick form one batch and are acknowledged in order', async () => {
-  const { database, answers: results, store } = createStore()
+  const { database, results, store } = createStore()
   store.persist(1, 'a', bytes)
   store.persist(2, 'b', null)
   expect(database.batches).toHaveLength(0)
@@ -65,7 +65,7 @@ test('writes in one tick form one batch and are acknowledged in order', async ()
 })
 
 test('writes that arrive during a batch form the next batch', async () => {
-  const { database, answers: results, store } = createStore()
+  const { database, results, store } = createStore()
   store.persist(1, 'a', bytes)
   await turn()
   store.persist(2, 'b', bytes)
@@ -77,11 +77,11 @@ test('writes that arrive during a batch form the next batch', async () => {
   await turn()
   expect(database.keys(1)).toEqual(['b', 'c'])
   await database.finish(true)
-  expect(results.map(([ticket]) => ticket)).toEqual([1, 2, 3])
+  expect(results.map(([writeId]) => writeId)).toEqual([1, 2, 3])
 })
 
 test('large writes in one tick are split into several batches, in order', async () => {
-  const { database, answers: results, store } = createStore()
+  const { database, results, store } = createStore()
   const half = new Uint8Array(MAX_STATE_BATCH_BYTES / 2 - 1)
   const sizes = [half, half, half, new Uint8Array(2 * MAX_STATE_BATCH_BYTES), null, half]
   sizes.forEach((each, i) => store.persist(i, String(i), each))
@@ -91,11 +91,11 @@ test('large writes in one tick are split into several batches, in order', async 
   }
   await store.flush()
   expect(database.batches.map((_, i) => database.keys(i))).toEqual([['0', '1'], ['2'], ['3'], ['4', '5']]) // prettier-ignore
-  expect(results.map(([ticket, ok]) => [ticket, ok])).toEqual(sizes.map((_, i) => [i, true]))
+  expect(results.map(([writeId, ok]) => [writeId, ok])).toEqual(sizes.map((_, i) => [i, true]))
 })
 
 test('a failed batch is reported, and the next batch is still written', async () => {
-  const { database, answers: results, store } = createStore()
+  const { database, results, store } = createStore()
   store.persist(1, 'a', bytes)
   await turn()
   await database.finish(false)
@@ -110,7 +110,7 @@ test('a failed batch is reported, and the next batch is still written', async ()
 })
 
 test('a write that overflows the queue of a hung disk fails in order', async () => {
-  const { database, answers: results, store } = createStore()
+  const { database, results, store } = createStore()
   store.persist(1, 'a', bytes)
   await turn()
   store.persist(2, 'b', new Uint8Array(16 * 1024 * 1024))
@@ -126,12 +126,12 @@ test('a write that overflows the queue of a hung disk fails in order', async () 
 })
 
 test('a write that overflowed during a failed batch can be retried', async () => {
-  const { database, answers: results, store } = createStore()
+  const { database, results, store } = createStore()
   store.persist(1, 'a', bytes)
   store.persist(2, 'b', new Uint8Array(16 * 1024 * 1024))
   await turn()
   await database.finish(false)
-  // The ring retries a failed write with the same ticket.
+  // The ring retries a failed write with the same write ID.
   store.persist(2, 'b', bytes)
   await turn()
   expect(database.keys(1)).toEqual(['b'])
@@ -155,10 +155,10 @@ test('closing waits until everything is written', async () => {
 })
 
 test('an incrementally updated checksum equals a freshly computed one', () => {
-  const grown = StateChecksum.fromEntries(new Map([['a', bytes]]))
-  grown.set('b', new Uint8Array([9]))
-  grown.set('a', null)
-  expect(grown.encode()).toEqual(
+  const incremental = StateChecksum.fromEntries(new Map([['a', bytes]]))
+  incremental.set('b', new Uint8Array([9]))
+  incremental.set('a', null)
+  expect(incremental.encode()).toEqual(
     StateChecksum.fromEntries(new Map([['b', new Uint8Array([9])]])).encode(),
   )
 })
@@ -189,25 +189,25 @@ test('the checksum detects a changed value, a lost entry and swapped values', ()
 test('a hung disk is reported once, and its late acknowledgement still counts', async () => {
   const database = new FakeDatabase()
   const results: boolean[] = []
-  let hung = 0
+  let hangReports = 0
   const store = new StateStore(
     database,
     (_, ok) => results.push(ok),
-    () => hung++,
+    () => hangReports++,
     5,
   )
   store.persist(1, 'a', bytes)
-  await until(() => hung > 0, 'told')
+  await until(() => hangReports > 0, 'the report of the hung disk')
   expect(results).toEqual([])
   await database.finish(true)
   expect(results).toEqual([true])
-  expect(hung).toBe(1)
+  expect(hangReports).toBe(1)
 })
 
 test('the checksum of an empty value does not depend on its backing buffer', () => {
-  const checksumOf = (bytes: Uint8Array) =>
+  const computeChecksum = (bytes: Uint8Array) =>
     StateChecksum.fromEntries(new Map([['a', bytes]])).encode()
-  expect(checksumOf(new Uint8Array(new ArrayBuffer(0)))).toEqual(
-    checksumOf(new Uint8Array(4).subarray(4)),
+  expect(computeChecksum(new Uint8Array(new ArrayBuffer(0)))).toEqual(
+    computeChecksum(new Uint8Array(4).subarray(4)),
   )
 })

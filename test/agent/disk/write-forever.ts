@@ -14,8 +14,8 @@ import {
 export async function writeForever(directory: string, hostId: string): Promise<void> {
   const { database, restored } = await openDataDirectory(directory, 'blue')
   let generation = restored?.generation ?? 0
-  const store = new StateStore(database, (ticket, ok) => {
-    if (ok && ticket > 0) process.stdout.write(`${ticket}\n`)
+  const store = new StateStore(database, (writeId, ok) => {
+    if (ok && writeId > 0) process.stdout.write(`${writeId}\n`)
   })
   store.persist(0, GOSSIP_STORAGE_KEYS.node, encodeNodeHeader('blue', hostId))
   for (;;) {

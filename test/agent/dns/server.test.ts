@@ -15,7 +15,7 @@ let server: DnsServer
 let port = 0
 const resolver = new Resolver()
 
-const names: DnsZoneData = {
+const zoneData: DnsZoneData = {
   zone: 'murmur.internal',
   getSelf: () => ({ node: 'n1', dc: 'dc1', dcs: ['dc1'] }),
   getInstances: () => [],
@@ -23,7 +23,7 @@ const names: DnsZoneData = {
 }
 
 beforeAll(async () => {
-  server = await openDns({ host: '127.0.0.1', port: 0 }, Promise.resolve(names))
+  server = await openDns({ host: '127.0.0.1', port: 0 }, Promise.resolve(zoneData))
   port = splitAddress(server.address)?.port ?? 0
   resolver.setServers([server.address])
 })
@@ -33,25 +33,25 @@ function encodeQuery(name: string): Buffer {
 }
 
 test('a TCP client that half-closes after its query gets the response, even during startup', async () => {
-  const namesReady = deferred<DnsZoneData>()
-  const starting = await openDns({ host: '127.0.0.1', port: 0 }, namesReady.promise)
+  const zoneReady = deferred<DnsZoneData>()
+  const starting = await openDns({ host: '127.0.0.1', port: 0 }, zoneReady.promise)
   const socket = connect(splitAddress(starting.address)?.port ?? 0, '127.0.0.1')
   const closed = once(socket, 'close')
   const query = encodeQuery('n1.node.murmur.internal')
   await once(socket.resume().end(Buffer.concat([Uint8Array.of(0, query.length), query])), 'finish')
   // A round trip to the other server gives this one time to see the half-close.
   await resolver.resolve4('n1.node.murmur.internal')
-  namesReady.resolve(names)
+  zoneReady.resolve(zoneData)
   await closed
   starting.close()
   expect(socket.bytesRead).toBeGreaterThan(query.length)
 })
 
 test('a query during startup waits until the names are known', async () => {
-  const namesReady = deferred<DnsZoneData>()
-  const starting = await openDns({ host: '127.0.0.1', port: 0 }, namesReady.promise)
+  const zoneReady = deferred<DnsZoneData>()
+  const starting = await openDns({ host: '127.0.0.1', port: 0 }, zoneReady.promise)
   const client = createSocket('udp4')
-  const answered = new Promise<Buffer>((resolve) => client.once('message', resolve))
+  const firstResponse = new Promise<Buffer>((resolve) => client.once('message', resolve))
   client.send(
     encodeQuery('n1.node.murmur.internal'),
     splitAddress(starting.address)?.port,
@@ -59,36 +59,40 @@ test('a query during startup waits until the names are known', async () => {
   )
   // A round trip to the other server gives this one time to receive the query.
   await resolver.resolve4('n1.node.murmur.internal')
-  namesReady.resolve(names)
-  expect(decode(await answered).answers).toMatchObject([{ data: '10.0.0.1' }])
+  zoneReady.resolve(zoneData)
+  expect(decode(await firstResponse).answers).toMatchObject([{ data: '10.0.0.1' }])
   client.close()
   starting.close()
 })
 
 test('malformed queries are ignored and do not affect valid ones', async () => {
-  const good = encodeQuery('n1.node.murmur.internal')
-  const [many, notText, dotted] = [Buffer.from(good), Buffer.from(good), Buffer.from(good)]
-  many.writeUInt16BE(65_535, 4)
-  notText.fill(0xff, 13, 15)
-  dotted.write('.', 14)
+  const valid = encodeQuery('n1.node.murmur.internal')
+  const [wrongQuestionCount, invalidUtf8, dotInLabel] = [
+    Buffer.from(valid),
+    Buffer.from(valid),
+    Buffer.from(valid),
+  ]
+  wrongQuestionCount.writeUInt16BE(65_535, 4)
+  invalidUtf8.fill(0xff, 13, 15)
+  dotInLabel.write('.', 14)
   const client = createSocket('udp4')
-  const answers: Buffer[] = []
-  client.on('message', (answer) => answers.push(answer))
-  const long = Buffer.concat([good, Buffer.alloc(9000)])
+  const responses: Buffer[] = []
+  client.on('message', (response) => responses.push(response))
+  const oversized = Buffer.concat([valid, Buffer.alloc(9000)])
   for (const malformed of [
     Buffer.alloc(0),
     Buffer.alloc(5),
-    good.subarray(0, 20),
-    many,
-    notText,
-    dotted,
-    long,
+    valid.subarray(0, 20),
+    wrongQuestionCount,
+    invalidUtf8,
+    dotInLabel,
+    oversized,
   ])
     client.send(malformed, port, '127.0.0.1')
-  client.send(good, port, '127.0.0.1')
-  await until(() => answers.length > 0)
+  client.send(valid, port, '127.0.0.1')
+  await until(() => responses.length > 0)
   expect(await resolver.resolve4('n1.node.murmur.internal')).toEqual(['10.0.0.1'])
-  expect(answers).toHaveLength(1)
+  expect(responses).toHaveLength(1)
   client.close()
 })
 
@@ -96,7 +100,7 @@ test('malformed queries are ignored and do not affect valid ones', async () => {
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 
 testOnLinux('a wildcard listener responds from the address that was queried', async () => {
-  const wildcard = await openDns({ host: '0.0.0.0', port: 0 }, Promise.resolve(names))
+  const wildcard = await openDns({ host: '0.0.0.0', port: 0 }, Promise.resolve(zoneData))
   const client = createSocket('udp4')
   const sources: string[] = []
   for (const address of ['127.0.0.1', '127.0.0.2']) {
@@ -116,14 +120,14 @@ test('TCP queries may be fragmented and pipelined, and close ends the connection
   const size = Buffer.alloc(2)
   size.writeUInt16BE(query.length)
   const twoQueries = Buffer.concat([size, query, size, query])
-  let got = 0
-  socket.on('data', (piece) => (got += piece.length))
+  let receivedBytes = 0
+  socket.on('data', (chunk) => (receivedBytes += chunk.length))
   socket.write(twoQueries.subarray(0, 7))
   await once(socket, 'connect')
   socket.write(twoQueries.subarray(7))
   // Each response has a length prefix, the query, and one A record with a compressed name.
   const expected = 2 * (2 + query.length + 2 + 10 + 4)
-  await until(() => got === expected)
+  await until(() => receivedBytes === expected)
   server.close()
   await once(socket, 'close')
 })

@@ -96,10 +96,10 @@ test('a new node without expect also reports an old key, and joins with the new 
 
 test('a ring member that restarts with an old key and no seeds reports key.unknown', async () => {
   // Nodes that store rows connect to each other for repair.
-  const rows = { kv: true, dataReserve: 1, api: '127.0.0.1:0' }
+  const kvSettings = { kv: true, dataReserve: 1, api: '127.0.0.1:0' }
   for (const name of ['a', 'b', 'c']) {
     const seeds = agents[0]?.address ?? []
-    await start(name, { keyring: writeKeyring(name, KEY_1), seeds, expect: 3, ...rows })
+    await start(name, { keyring: writeKeyring(name, KEY_1), seeds, expect: 3, ...kvSettings })
   }
   await until(() => agents.every(({ node }) => node.status(0).epoch === 1))
   const [a, , c] = agents
@@ -113,10 +113,14 @@ test('a ring member that restarts with an old key and no seeds reports key.unkno
       a !== undefined &&
       gossipedKeyIds(a).filter((reported) => reported === 'require 2').length === 2,
   )
-  const again = await start('c', { keyring: writeKeyring('c', KEY_1), bind: c?.address, ...rows })
-  const findings = (): string[] =>
-    collectSelfReportedFindings(again.node.view(again.now())).map(({ code }) => code)
-  await until(() => findings().includes('key.unknown'))
+  const restarted = await start('c', {
+    keyring: writeKeyring('c', KEY_1),
+    bind: c?.address,
+    ...kvSettings,
+  })
+  const listFindings = (): string[] =>
+    collectSelfReportedFindings(restarted.node.view(restarted.now())).map(({ code }) => code)
+  await until(() => listFindings().includes('key.unknown'))
 })
 
 test('a bootstrapping node does not wait for hung seed resolution once a seed accepts its key', async () => {
@@ -135,12 +139,12 @@ test('an encrypted node reports a peer that sends plaintext', async () => {
   const a = await start('a', { keyring: writeKeyring('a', KEY_1), expect: 1 })
   await until(() => a.ring().members.length === 1)
   const b = await start('b', { seeds: a.address })
-  const findings = (): string[] =>
+  const listFindings = (): string[] =>
     collectSelfReportedFindings(a.node.view(a.now())).flatMap(({ code, what }) =>
       code === 'key.unknown' ? [what] : [],
     )
   await until(() =>
-    findings().some((what) => what.includes(`${b.address} sends unencrypted messages`)),
+    listFindings().some((what) => what.includes(`${b.address} sends unencrypted messages`)),
   )
 })
 
@@ -155,30 +159,36 @@ test('a conflicting key is rejected on some hosts without isolating them, and ac
   }
   const [a] = agents
   if (a === undefined) throw new Error('no agent')
-  const findings = (): string[] =>
+  const listFindings = (): string[] =>
     collectSelfReportedFindings(a.node.view(a.now())).map(({ code, node }) => `${code} ${node}`)
   await until(() => agents.every((agent) => agent.ring().members.length === 3))
   rmSync(join(base, 'b.keys'))
-  await until(() => findings().includes('keyring.refused b'))
-  const other = `1 ${'3'.repeat(64)}`
-  const fingerprints = new Set<string>()
-  const ownKeyState = (agent: Agent): string => {
+  await until(() => listFindings().includes('keyring.refused b'))
+  const conflictingKey = `1 ${'3'.repeat(64)}`
+  const countKeyStates = new Set<string>()
+  const getLocalKeyState = (agent: Agent): string => {
     const { members, self } = agent.node.view(agent.now())
     const facts = members.find(({ hostId }) => hostId === self)?.facts ?? []
     return Buffer.from(
       facts.find(({ key }) => key === ENCRYPTION_METADATA_KEY)?.value ?? [],
     ).toString()
   }
-  for (const agent of agents) fingerprints.add(ownKeyState(agent))
-  expect(fingerprints.size).toBe(1)
+  for (const agent of agents) countKeyStates.add(getLocalKeyState(agent))
+  expect(countKeyStates.size).toBe(1)
   for (const name of ['b', 'a']) {
-    writeKeyring(name, other)
-    await until(() => findings().includes(`keyring.refused ${name}`))
+    writeKeyring(name, conflictingKey)
+    await until(() => listFindings().includes(`keyring.refused ${name}`))
   }
-  expect(agents.map(ownKeyState)).toEqual([...fingerprints, ...fingerprints, ...fingerprints])
-  writeKeyring('c', other)
+  expect(agents.map(getLocalKeyState)).toEqual([
+    ...countKeyStates,
+    ...countKeyStates,
+    ...countKeyStates,
+  ])
+  writeKeyring('c', conflictingKey)
   await until(
-    () => agents.every((agent) => !fingerprints.has(ownKeyState(agent))) && findings().length === 0,
+    () =>
+      agents.every((agent) => !countKeyStates.has(getLocalKeyState(agent))) &&
+      listFindings().length === 0,
   )
   expect(events.filter((each) => /member\.down|key\.unknown/.test(each))).toEqual([])
 })
@@ -210,10 +220,10 @@ test('in accept mode, a host with a different key adopts the copied keyring imme
   }
   const [a] = agents
   if (a === undefined) throw new Error('no agent')
-  const fingerprints = (): number => new Set(gossipedKeyStates(a)).size
-  await until(() => a.ring().members.length === 3 && fingerprints() === 2)
+  const countKeyStates = (): number => new Set(gossipedKeyStates(a)).size
+  await until(() => a.ring().members.length === 3 && countKeyStates() === 2)
   writeKeyring('b', accept, KEY_1)
-  await until(() => fingerprints() === 1)
+  await until(() => countKeyStates() === 1)
   expect(collectSelfReportedFindings(a.node.view(a.now()))).toEqual([])
 })
 

@@ -12,8 +12,8 @@ const fromHex = (hex: string): Buffer => Buffer.from(hex.replace(/\s/g, ''), 'he
 const rfcVector = {
   key: Buffer.from(Array.from({ length: 32 }, (_, i) => 0x80 + i)),
   nonce: fromHex('07000000 4041424344454647'),
-  head: fromHex('50515253 c0c1c2c3 c4c5c6c7'),
-  content: Buffer.from(
+  header: fromHex('50515253 c0c1c2c3 c4c5c6c7'),
+  plaintext: Buffer.from(
     "Ladies and Gentlemen of the class of '99: If I could offer you only one tip for the future, sunscreen would be it.",
   ),
   sealed: fromHex(`50515253 c0c1c2c3 c4c5c6c7
@@ -25,33 +25,35 @@ const rfcVector = {
 }
 
 const key = fromHex('00112233445566778899aabbccddeeff'.repeat(2))
-const head = fromHex('e101c0ffee0123456789abcdef00000000000000')
+const header = fromHex('e101c0ffee0123456789abcdef00000000000000')
 /** Encrypted with HACL*, the implementation that released agents use. */
 const releasedVectors = [
-  { content: '', rest: '6e8f99b77ceb0cdf50535e0226a08b6e' },
-  { content: 'ping', rest: 'c0433073 bda15deb93e392f5b8716b5742238d33' },
+  { plaintext: '', ciphertext: '6e8f99b77ceb0cdf50535e0226a08b6e' },
+  { plaintext: 'ping', ciphertext: 'c0433073 bda15deb93e392f5b8716b5742238d33' },
   {
-    content:
+    plaintext:
       'a rumor of more than one block of the cipher, so that its counter moves on: n7 is alive again at 10.0.0.7:7946',
-    rest: `d10a2c611752835e9c3f74bc8165733fcef417b2a3161938b6d06be2aeecbcf0
+    ciphertext: `d10a2c611752835e9c3f74bc8165733fcef417b2a3161938b6d06be2aeecbcf0
       5aabe86cbd1498372106789283eba32fcf3ee41d9723f582774e87830b999e27
       bae385d48ac46997445942073225c83562ab3f43df612ef71993f5cd383de8fc
       03e2f893b982688fae30344f4aa3d81d837df41a50e364c89664810de6bd`,
   },
-].map(({ content, rest }) => ({
-  ...{ key, head, nonce: head.subarray(8), content: Buffer.from(content) },
-  sealed: Buffer.concat([head, fromHex(rest)]),
+].map(({ plaintext, ciphertext }) => ({
+  ...{ key, header, nonce: header.subarray(8), plaintext: Buffer.from(plaintext) },
+  sealed: Buffer.concat([header, fromHex(ciphertext)]),
 }))
 
 test.each([rfcVector, ...releasedVectors])(
   'test vector %# encrypts and decrypts correctly, and fails with a wrong key',
   (vector) => {
-    expect(aeadSeal(vector.key, vector.nonce, vector.head, vector.content)).toEqual(vector.sealed)
-    expect(aeadOpen(vector.key, vector.nonce, vector.head.length, vector.sealed)).toEqual(
-      vector.content,
+    expect(aeadSeal(vector.key, vector.nonce, vector.header, vector.plaintext)).toEqual(
+      vector.sealed,
+    )
+    expect(aeadOpen(vector.key, vector.nonce, vector.header.length, vector.sealed)).toEqual(
+      vector.plaintext,
     )
     expect(
-      aeadOpen(randomBytes(32), vector.nonce, vector.head.length, vector.sealed),
+      aeadOpen(randomBytes(32), vector.nonce, vector.header.length, vector.sealed),
     ).toBeUndefined()
   },
 )

@@ -7,13 +7,13 @@ test('a burst of 1,000 handshakes runs at most four per tick', async () => {
   let done = 0
   for (let i = 0; i < 1000; i++) queue.enqueue(() => done++)
   expect(done).toBe(0)
-  const steps: number[] = []
+  const perTick: number[] = []
   while (done < 1000) {
     const before = done
     await new Promise(setImmediate)
-    steps.push(done - before)
+    perTick.push(done - before)
   }
-  expect(Math.max(...steps)).toBeLessThanOrEqual(4)
+  expect(Math.max(...perTick)).toBeLessThanOrEqual(4)
 })
 
 test('a task queued by another task runs exactly once', async () => {
@@ -23,6 +23,6 @@ test('a task queued by another task runs exactly once', async () => {
     done.push('first')
     queue.enqueue(() => done.push('second'))
   })
-  for (let turn = 0; turn < 4; turn++) await new Promise(setImmediate)
+  for (let tick = 0; tick < 4; tick++) await new Promise(setImmediate)
   expect(done).toEqual(['first', 'second'])
 })

@@ -31,8 +31,8 @@ const createAgent = (keys: Keyring['keys']): ModelAgent => ({
   peers: new Map(),
 })
 
-const canDecrypt = ({ keys }: ModelAgent, by: Key): boolean =>
-  keys.some(({ bytes }) => bytes.equals(by.bytes))
+const canDecrypt = ({ keys }: ModelAgent, key: Key): boolean =>
+  keys.some(({ bytes }) => bytes.equals(key.bytes))
 
 function createMetadata({ keys, offer }: ModelAgent): readonly MetadataEntryView[] {
   const labels = keys.map(({ id, mark }) => `${id}:${mark}`)
@@ -45,10 +45,10 @@ function createView(
   self: number,
   peers: ReadonlyMap<number, PeerState>,
 ): Pick<GossipView, 'members' | 'self'> {
-  const place = { address: '', dc: '', rack: '', generation: 1, incarnation: 0, observers: [] }
-  const seen = { liveness: 'up', tokenCount: 1, phi: 0, rtt: 1, since: 0, version: 1 } as const
+  const identity = { address: '', dc: '', rack: '', generation: 1, incarnation: 0, observers: [] }
+  const status = { liveness: 'up', tokenCount: 1, phi: 0, rtt: 1, since: 0, version: 1 } as const
   const members = [...peers].map(([i, state]) => {
-    return { hostId: `${i}`, name: `${i}`, ...place, ...seen, ...state, self: false }
+    return { hostId: `${i}`, name: `${i}`, ...identity, ...status, ...state, self: false }
   })
   return { self: `${self}`, members }
 }
@@ -57,11 +57,11 @@ function createView(
 function runStep(
   agents: readonly ModelAgent[],
   i: number,
-  ring: readonly string[] | undefined,
+  ringMembers: readonly string[] | undefined,
 ): void {
   const agent = assertDefined(agents[i], 'an agent')
   if (agent.peers === null) return
-  const { keys, offer } = computeRotationStep(agent.keys, createView(i, agent.peers), ring)
+  const { keys, offer } = computeRotationStep(agent.keys, createView(i, agent.peers), ringMembers)
   agent.offer = offer === null ? undefined : encodeKeyOffer(offer, agent.keys[0])
   if (keys !== undefined) agent.keys = keys
 }
@@ -82,7 +82,7 @@ function broadcastState(
 const RING_MEMBERS = ['0', '1', '2']
 const AGENT_INDEXES = [0, 1, 2]
 const CONVERGENCE_ROUNDS = 8
-const ACTIONS = ['step', 'step', 'tell', 'tell', 'power', 'leave', 'start'] as const
+const ACTIONS = ['step', 'step', 'gossip', 'gossip', 'crash', 'leave', 'start'] as const
 
 test('key rotation converges on one new key in any order, and all agents can always decrypt each other', () => {
   const anyActions = fc.array(fc.tuple(fc.nat(2), fc.constantFrom(...ACTIONS)), { maxLength: 40 })
@@ -106,11 +106,11 @@ test('key rotation converges on one new key in any order, and all agents can alw
         // Several operators may start a rotation at once.
         for (const i of initiators)
           assertDefined(agents[i], 'an agent').keys = [first, generateKey([first.id])]
-        const act = (i: number, action: (typeof ACTIONS)[number]): void => {
+        const applyAction = (i: number, action: (typeof ACTIONS)[number]): void => {
           const agent = assertDefined(agents[i], 'an agent')
           if (action === 'step') runStep(agents, i, RING_MEMBERS)
           else if (action === 'start') agent.peers ??= new Map()
-          else if (action === 'tell') broadcastState(agents, i)
+          else if (action === 'gossip') broadcastState(agents, i)
           else {
             if (action === 'leave') broadcastState(agents, i, 'left')
             agent.peers = null
@@ -119,13 +119,13 @@ test('key rotation converges on one new key in any order, and all agents can alw
           const allCanDecrypt = agents.every(({ keys: [primaryKey] }) =>
             agents.every((each) => canDecrypt(each, primaryKey)),
           )
-          if (!allCanDecrypt) throw new Error('one seals with a key that another lacks')
+          if (!allCanDecrypt) throw new Error('an agent encrypts with a key that another lacks')
         }
-        for (const [i, action] of scenario) act(i, action)
-        for (const i of AGENT_INDEXES) act(i, 'start')
+        for (const [i, action] of scenario) applyAction(i, action)
+        for (const i of AGENT_INDEXES) applyAction(i, 'start')
         for (let round = 0; round < CONVERGENCE_ROUNDS; round++)
-          for (const action of ['tell', 'step'] as const)
-            for (const i of AGENT_INDEXES) act(i, action)
+          for (const action of ['gossip', 'step'] as const)
+            for (const i of AGENT_INDEXES) applyAction(i, action)
         const keyLabels = agents.map(({ keys }) =>
           keys.map(({ id, mark }) => `${id}:${mark}`).join(),
         )

@@ -34,9 +34,9 @@ afterEach(() => {
 })
 
 async function runCli(...args: string[]): Promise<{ code: number; out: string; err: string }> {
-  const world = new FakeContext()
-  const code = await run(args, world)
-  return { code, out: world.out.text, err: world.err.text }
+  const context = new FakeContext()
+  const code = await run(args, context)
+  return { code, out: context.out.text, err: context.err.text }
 }
 
 const [KEY_A, KEY_B] = ['a'.repeat(64), 'b'.repeat(64)]
@@ -101,11 +101,11 @@ test('a keyring that other users can access is rejected by agents and the CLI', 
     chmodSync(file, mode)
     await expect(openKeyring(file)).rejects.toMatchObject({ code: 'keyring.open' })
   }
-  const spaced = `${file} 2`
-  writeFileSync(spaced, '')
-  chmodSync(spaced, 0o640)
-  const next = expect.stringContaining(`chmod 600 '${spaced}'`)
-  await expect(openKeyring(spaced)).rejects.toMatchObject({ next })
+  const pathWithSpace = `${file} 2`
+  writeFileSync(pathWithSpace, '')
+  chmodSync(pathWithSpace, 0o640)
+  const next = expect.stringContaining(`chmod 600 '${pathWithSpace}'`)
+  await expect(openKeyring(pathWithSpace)).rejects.toMatchObject({ next })
   expect(await runCli('key', 'check', file)).toMatchObject({
     code: 1,
     err: expect.stringContaining(`chmod 600 ${file}`),
@@ -121,11 +121,11 @@ test('a keyring that other users can access is rejected by agents and the CLI', 
 test('a root-owned keyring may be group-readable if the agent is not root', async () => {
   writeFileSync(file, `1 ${KEY_A}\n`)
   chmodSync(file, 0o440)
-  const ownUser = jest.spyOn(process, 'getuid').mockReturnValue(7946)
+  const getuid = jest.spyOn(process, 'getuid').mockReturnValue(7946)
   const opened = openKeyring(file)
   if (statSync(file).uid === 0) await expect(opened).resolves.toHaveProperty('keys')
   else await expect(opened).rejects.toMatchObject({ code: 'keyring.open' })
-  ownUser.mockRestore()
+  getuid.mockRestore()
 })
 
 test('the watcher sees in-place edits and renames, and reports an invalid file', async () => {
@@ -164,17 +164,17 @@ test('the keyring is polled every 30 s in case no file event fires', async () =>
     onError: ({ code }) => notifications.push(code),
   })
   /** Advances to the next poll and returns notification number `count`. */
-  const next = async (count: number): Promise<string | undefined> => {
+  const pollAndGet = async (count: number): Promise<string | undefined> => {
     jest.advanceTimersByTime(30_000)
     await until(() => notifications.length >= count)
     return notifications[count - 1]
   }
   try {
-    expect(await next(1)).toBe('1')
+    expect(await pollAndGet(1)).toBe('1')
     writeFileSync(real, 'no key')
-    expect(await next(2)).toBe('keyring.damaged')
+    expect(await pollAndGet(2)).toBe('keyring.damaged')
     writeFileSync(real, `2 ${KEY_B}\n`)
-    expect(await next(3)).toBe('2')
+    expect(await pollAndGet(3)).toBe('2')
   } finally {
     await scope.close()
     jest.useRealTimers()

@@ -15,31 +15,31 @@ test('a TLS session ticket is rejected after its key is removed', async () => {
     socket.once('data', (first) =>
       tunnels.accept(socket, first, {
         onStarted: (inner) => void inner.on('data', () => inner.end('heard')),
-        onAuthenticated: () => void outcomes.push('proved'),
-        onFailed: (why) => void outcomes.push(why),
+        onAuthenticated: () => void outcomes.push('authenticated'),
+        onFailed: (reason) => void outcomes.push(reason),
       }),
     )
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo
   /** @returns the last session ticket received, if any */
-  const connectOnce = (more: ConnectionOptions): Promise<Buffer | undefined> =>
+  const connectOnce = (options: ConnectionOptions): Promise<Buffer | undefined> =>
     new Promise((resolve) => {
       let ticket: Buffer | undefined
       const socket = connect({
         ...{ port, host: '127.0.0.1', ciphers: 'TLS_AES_128_GCM_SHA256:PSK' },
         ...{ minVersion: 'TLSv1.3', ecdhCurve: 'X25519', rejectUnauthorized: false },
-        ...more,
+        ...options,
       })
-      socket.on('session', (given) => (ticket = given))
+      socket.on('session', (received) => (ticket = received))
       socket.on('secureConnect', () => socket.write('hello'))
       socket.on('error', () => undefined).on('close', () => resolve(ticket))
       socket.resume()
     })
   const session = await connectOnce({ pskCallback: () => ({ psk: key.tlsPsk, identity: '7' }) })
-  expect([outcomes, session]).toEqual([['proved'], expect.anything()])
+  expect([outcomes, session]).toEqual([['authenticated'], expect.anything()])
   keys = []
   await connectOnce({ session })
-  expect(outcomes).toEqual(['proved', 'unknownKey'])
+  expect(outcomes).toEqual(['authenticated', 'unknownKey'])
   server.close()
 })

@@ -33,20 +33,20 @@ function missedEventNames(journal: Journal, id: string | undefined): readonly st
 test('an event emitted by a listener is delivered and logged after its cause', () => {
   const journal = createJournal(0)
   const [received, written]: string[][] = [[], []]
-  const announce = (event: string): void => {
+  const emit = (event: string): void => {
     journal.emit({ level: 'info', event, details: {} }, (emitted) => written?.push(emitted.event))
   }
   journal.subscribe(({ event }) => {
-    if (event === 'cause') announce('effect')
+    if (event === 'cause') emit('effect')
   })
   journal.subscribe(({ event }) => received?.push(event))
-  announce('cause')
-  announce('later')
+  emit('cause')
+  emit('later')
   const all = ['cause', 'effect', 'later']
   expect([received, written]).toEqual([all, all])
 })
 
-test('since returns the events after the given ID', () => {
+test('getEventsSince returns the events after the given ID', () => {
   const journal = createJournal(3)
   expect(missedEventNames(journal, `${START_TIME_MS}-1`)).toEqual(['e2', 'e3'])
   expect(journal.getEventsSince(`${START_TIME_MS}-1`)).toMatchObject({
@@ -55,7 +55,7 @@ test('since returns the events after the given ID', () => {
   })
 })
 
-test('since returns nothing for the latest ID or no ID', () => {
+test('getEventsSince returns nothing for the latest ID or no ID', () => {
   const journal = createJournal(3)
   expect(journal.getEventsSince(`${START_TIME_MS}-3`)).toEqual({
     missed: [],
@@ -69,7 +69,7 @@ test('since returns nothing for the latest ID or no ID', () => {
   })
 })
 
-test('since reports a gap if missed events were evicted', () => {
+test('getEventsSince reports a gap if missed events were evicted', () => {
   const journal = createJournal(10)
   expect(missedEventNames(journal, `${START_TIME_MS}-3`)).toEqual(['e7', 'e8', 'e9', 'e10'])
   expect(journal.getEventsSince(`${START_TIME_MS}-3`)).toMatchObject({
@@ -80,7 +80,7 @@ test('since reports a gap if missed events were evicted', () => {
 })
 
 test.each([`${START_TIME_MS - 1}-2`, `${START_TIME_MS}-99`, 'junk', ''])(
-  'since reports a gap for the unknown ID %j and returns all retained events',
+  'getEventsSince reports a gap for the unknown ID %j and returns all retained events',
   (id) => {
     const journal = createJournal(2)
     expect(journal.getEventsSince(id)).toMatchObject({ gap: true, at: `${START_TIME_MS}-0` })
@@ -91,9 +91,9 @@ test.each([`${START_TIME_MS - 1}-2`, `${START_TIME_MS}-99`, 'junk', ''])(
 test('a listener receives events until it unsubscribes', () => {
   const journal = createJournal(0)
   const received: string[] = []
-  const stop = journal.subscribe(({ event }) => received.push(event))
+  const unsubscribe = journal.subscribe(({ event }) => received.push(event))
   journal.emit({ level: 'info', event: 'a', details: {} })
-  stop()
+  unsubscribe()
   journal.emit({ level: 'info', event: 'b', details: {} })
   expect(received).toEqual(['a'])
   expect([...journal.counts]).toEqual([
@@ -106,7 +106,7 @@ test("a listener's exception is rethrown later and does not affect other listene
   const deferredTasks: (() => void)[] = []
   const spy = jest
     .spyOn(globalThis, 'queueMicrotask')
-    .mockImplementation((act) => deferredTasks.push(act))
+    .mockImplementation((task) => deferredTasks.push(task))
   const journal = createJournal(0)
   const received: string[] = []
   journal.subscribe(() => {

@@ -114,9 +114,9 @@ test('events and messages are written in order, and errors also go to stderr', a
   const [out, err] = [new PassThrough(), new PassThrough()]
   const file = { path, size: 0, days: 0, keep: 1 }
   const log = openLog({ format: 'text', level: 'info', out, err, file })
-  const about = { node: 'n1', hostId: 'a', agent: 'n1', time: 'now', id: '1-1' }
+  const eventFields = { node: 'n1', hostId: 'a', agent: 'n1', time: 'now', id: '1-1' }
   log.say('warn', 'first')
-  log.event({ ...about, level: 'info', event: 'second', details: {} })
+  log.event({ ...eventFields, level: 'info', event: 'second', details: {} })
   log.say('error', 'third')
   await log.close()
   expect(readFileSync(path, 'utf8').replace(/^\d{4}\S+/gm, 'now')).toBe(
@@ -141,8 +141,10 @@ test('the log file is complete even if stderr dropped lines', async () => {
   for (let line = 0; line < 20; line++) log.say('error', 'x'.repeat(100_000))
   const accepted = 20 - log.dropped
   expect(accepted).toBeLessThan(20)
-  let seen = 0
-  await new Promise<void>((resolve) => err.on('data', () => ++seen === accepted && resolve()))
+  let receivedLines = 0
+  await new Promise<void>((resolve) =>
+    err.on('data', () => ++receivedLines === accepted && resolve()),
+  )
   await log.close()
   const lines = readFileSync(path, 'utf8').trim().split('\n')
   expect(lines.filter((line) => !line.endsWith('xxx'))).toEqual([])

@@ -58,8 +58,8 @@ function createFifo(): { readonly reader: () => number; readonly output: NodeJS.
 }
 
 function createEvent(number: number): Announcement {
-  const about = { node: 'n1', hostId: 'h', agent: 'n1', time: 'now', id: `1-${number}` }
-  return { ...about, level: 'info', event: 'test', details: { number, filler: 'x'.repeat(900) } }
+  const fields = { node: 'n1', hostId: 'h', agent: 'n1', time: 'now', id: `1-${number}` }
+  return { ...fields, level: 'info', event: 'test', details: { number, filler: 'x'.repeat(900) } }
 }
 
 interface LogLine {
@@ -69,18 +69,18 @@ interface LogLine {
 }
 
 /** Returns the number of bytes read, or 0 if none are available. */
-function readAvailable(fd: number, into: Buffer): number {
+function readAvailable(fd: number, buffer: Buffer): number {
   try {
-    return readSync(fd, into)
+    return readSync(fd, buffer)
   } catch {
     return 0
   }
 }
 
 /** Closes the log, drains the pipe and parses all lines. */
-async function closeAndReadLines(fd: number, log: Log, before = ''): Promise<LogLine[]> {
+async function closeAndReadLines(fd: number, log: Log, alreadyRead = ''): Promise<LogLine[]> {
   const bytes = Buffer.alloc(65_536)
-  let text = before
+  let text = alreadyRead
   const closing = { isOver: false }
   void log.close().then(() => (closing.isOver = true))
   for (let isLast = false; !isLast;) {
@@ -150,9 +150,9 @@ test('a reader that reconnects receives the buffered lines and later ones', asyn
   log.event(createEvent(2))
   log.event(createEvent(3))
   await sleep(0)
-  const again = openFd(join(directory, 'pipe'), constants.O_RDONLY | constants.O_NONBLOCK)
+  const newReader = openFd(join(directory, 'pipe'), constants.O_RDONLY | constants.O_NONBLOCK)
   log.event(createEvent(4))
-  expect((await closeAndReadLines(again, log)).map(({ number }) => number)).toEqual([2, 3, 4])
+  expect((await closeAndReadLines(newReader, log)).map(({ number }) => number)).toEqual([2, 3, 4])
   expect(log.dropped).toBe(0)
 })
 
@@ -209,8 +209,8 @@ test('nothing is written after close, because the descriptor may have been reuse
   const log = openLog({ format: 'text', level: 'info', out: output, err: output })
   log.event(createEvent(1))
   await log.close()
-  const taken = (): number => readSync(fd, Buffer.alloc(4096))
-  expect(taken()).toBeGreaterThan(0)
+  const readBytes = (): number => readSync(fd, Buffer.alloc(4096))
+  expect(readBytes()).toBeGreaterThan(0)
   log.event(createEvent(2))
-  expect(taken).toThrow(/EAGAIN/)
+  expect(readBytes).toThrow(/EAGAIN/)
 })

@@ -31,8 +31,8 @@ function captureJsonLines(): {
 } {
   let text = ''
   const stream = new Writable({
-    write: (piece, _, done) => {
-      text += String(piece)
+    write: (chunk, _, done) => {
+      text += String(chunk)
       done()
     },
   })
@@ -50,15 +50,19 @@ function createWinstonLogger(
 ): winston.Logger {
   // Winston types its transports as interfaces.
   // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment
-  const to: winston.transport = new winston.transports.Stream({ stream })
-  return winston.createLogger({ ...options, format: winston.format.json(), transports: [to] })
+  const transport: winston.transport = new winston.transports.Stream({ stream })
+  return winston.createLogger({
+    ...options,
+    format: winston.format.json(),
+    transports: [transport],
+  })
 }
 
 async function writeSampleLog(shared: Log): Promise<void> {
   const log = shared.child?.({ name: 'n1', hostId: 'a' }) ?? shared
   log.event(DOWN_EVENT)
-  log.say('info', 'It is told.')
-  log.say('debug', 'Nobody asked.')
+  log.say('info', 'An info message.')
+  log.say('debug', 'A debug message.')
   await new Promise(setImmediate)
 }
 
@@ -70,7 +74,7 @@ const EXPECTED_LINES = [
     ...{ node: 'n2', hostId: 'b', agent: 'n1', id: '7-1' },
     ...DOWN_EVENT.details,
   },
-  { level: 'info', message: 'It is told.', node: 'n1', hostId: 'a', agent: 'n1' },
+  { level: 'info', message: 'An info message.', node: 'n1', hostId: 'a', agent: 'n1' },
 ]
 
 test.each<readonly [string, (stream: Writable) => Log | WinstonLogger]>([
@@ -79,9 +83,9 @@ test.each<readonly [string, (stream: Writable) => Log | WinstonLogger]>([
     'the built-in log',
     (stream) => openLog({ format: 'json', level: 'info', out: stream, err: stream }),
   ],
-])('JSON log lines have the standard fields with %s', async (_, make) => {
+])('JSON log lines have the standard fields with %s', async (_, createLogger) => {
   const { stream, lines } = captureJsonLines()
-  await writeSampleLog(adaptLogger(make(stream)))
+  await writeSampleLog(adaptLogger(createLogger(stream)))
   const time = expect.stringMatching(/^\d{4}-\d\d-\d\dT.*Z$/)
   expect(lines()).toEqual(EXPECTED_LINES.map((line) => ({ ...line, time })))
 })
@@ -90,7 +94,9 @@ test('agents that share a log each write under their own name', async () => {
   const { stream, lines } = captureJsonLines()
   const shared = openLog({ format: 'json', level: 'info', out: stream, err: stream })
   const joiningNode: LogIdentity = { name: 'n2', hostId: null }
-  const [first, second] = [{ name: 'n1', hostId: 'a' }, joiningNode].map((of) => shared.child?.(of))
+  const [first, second] = [{ name: 'n1', hostId: 'a' }, joiningNode].map((identity) =>
+    shared.child?.(identity),
+  )
   first?.say('info', 'one')
   second?.say('info', 'two')
   joiningNode.hostId = 'b'
@@ -129,7 +135,7 @@ test("a logger's exception is rethrown later and does not interrupt the agent", 
   const deferredTasks: (() => void)[] = []
   const spy = jest
     .spyOn(globalThis, 'queueMicrotask')
-    .mockImplementation((act) => deferredTasks.push(act))
+    .mockImplementation((task) => deferredTasks.push(task))
   const log = adaptLogger({
     log: () => {
       throw new Error('full')
@@ -143,8 +149,8 @@ test("a logger's exception is rethrown later and does not interrupt the agent", 
 
 test.each([{}, 'text', null, { log: true }])(
   '%j is rejected as a logger, with the supported kinds',
-  (given) => {
-    expect(() => adaptLogger(given as unknown as Log)).toThrow(/winston.*pino/)
+  (candidate) => {
+    expect(() => adaptLogger(candidate as unknown as Log)).toThrow(/winston.*pino/)
   },
 )
 

@@ -53,8 +53,8 @@ async function stopAgent(): Promise<void> {
   agent = undefined
 }
 
-function listFindings(of: Agent): readonly string[] {
-  return collectSelfReportedFindings(of.node.view(of.now())).map(
+function listFindings(target: Agent): readonly string[] {
+  return collectSelfReportedFindings(target.node.view(target.now())).map(
     ({ code, grave }) => `${code} ${grave}`,
   )
 }
@@ -68,15 +68,15 @@ async function removeOpenApiFromManifest(): Promise<void> {
 }
 
 test('a new node exposes its API to other hosts only with apiOpen', async () => {
-  const refused = { code: 'api.open', next: expect.stringContaining('`apiOpen`') }
-  await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(refused)
+  const expectedError = { code: 'api.open', next: expect.stringContaining('`apiOpen`') }
+  await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(expectedError)
   // Exit code 2 tells supervisors not to restart the agent.
   expect(getExitCode('api.open')).toBe(2)
   await startAgent({})
   await stopAgent()
-  await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(refused)
-  const open = await startAgent({ api: ALL_INTERFACES, apiOpen: true })
-  expect(listFindings(open)).toEqual([])
+  await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(expectedError)
+  const exposed = await startAgent({ api: ALL_INTERFACES, apiOpen: true })
+  expect(listFindings(exposed)).toEqual([])
 })
 
 test.each([
@@ -103,9 +103,9 @@ test('an existing node with an exposed API keeps starting, with a critical api.o
   await stopAgent()
   await removeOpenApiFromManifest()
   for (let starts = 0; starts < 2; starts++) {
-    const open = await startAgent({ api: ALL_INTERFACES })
-    await until(() => listFindings(open).length > 0)
-    expect(listFindings(open)).toEqual(['api.open true'])
+    const exposed = await startAgent({ api: ALL_INTERFACES })
+    await until(() => listFindings(exposed).length > 0)
+    expect(listFindings(exposed)).toEqual(['api.open true'])
     await stopAgent()
   }
 })
@@ -127,25 +127,25 @@ test('the CLI works over a Unix socket with mode 660', async () => {
   const path = join(base, 'api.sock')
   expect((await startAgent({ api: `unix:${path}` })).api).toBe(`unix:${path}`)
   expect(((await stat(path)).mode & 0o777).toString(8)).toBe('660')
-  const world = new FakeContext()
-  expect(await runCli(['status', '--json', '--api', `unix:${path}`], world)).toBe(0)
-  expect(JSON.parse(world.out.text)).toMatchObject({ nodes: [{ name: 'a' }] })
-  expect(await runCli(['tag', 'set', 'role=db', '--api', `unix:${path}`], world)).toBe(0)
-  expect(await runCli(['status', '--api', `unix:${path}.none`], world)).toBe(1)
-  expect(world.err.text).toContain('no such socket')
+  const context = new FakeContext()
+  expect(await runCli(['status', '--json', '--api', `unix:${path}`], context)).toBe(0)
+  expect(JSON.parse(context.out.text)).toMatchObject({ nodes: [{ name: 'a' }] })
+  expect(await runCli(['tag', 'set', 'role=db', '--api', `unix:${path}`], context)).toBe(0)
+  expect(await runCli(['status', '--api', `unix:${path}.none`], context)).toBe(1)
+  expect(context.err.text).toContain('no such socket')
 })
 
 test('murmur lock works over a Unix socket', async () => {
   const path = join(base, 'api.sock')
   const started = await startAgent({ api: `unix:${path}`, expect: 1 })
   await until(() => started.node.status(started.now()).epoch !== null)
-  const world = new FakeContext()
-  world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: `unix:${path}` }
-  world.cwd = base
+  const context = new FakeContext()
+  context.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: `unix:${path}` }
+  context.cwd = base
   expect(
-    await runCli(['lock', 'nightly', '--', 'sh', '-c', 'test $MURMUR_LOCK = nightly'], world),
+    await runCli(['lock', 'nightly', '--', 'sh', '-c', 'test $MURMUR_LOCK = nightly'], context),
   ).toBe(0)
-  expect(world.err.text).toBe('')
+  expect(context.err.text).toBe('')
 })
 
 test('a stale socket file is replaced, but a live socket or regular file is not', async () => {

@@ -29,17 +29,17 @@ afterEach(() => rmSync(base, { recursive: true, force: true }))
 const noop = (): void => undefined
 
 /**
- * Replaces the file with `wrong` (or removes it) and waits for the finding, then restores the file
- * and waits for the finding to clear.
+ * Replaces the file with `invalidContent` (or removes it) and waits for the finding. Then
+ * restores the file and waits for the finding to clear.
  */
 async function expectFindingWhileBroken(
   code: string,
   path: string,
-  wrong: string | undefined,
+  invalidContent: string | undefined,
 ): Promise<void> {
   const backup = `${path}.kept`
   renameSync(path, backup)
-  if (wrong !== undefined) writeFileSync(path, wrong, { mode: 0o600 })
+  if (invalidContent !== undefined) writeFileSync(path, invalidContent, { mode: 0o600 })
   await until(() => {
     reloadWatchedFiles()
     return activeCodes.has(code)
@@ -75,22 +75,22 @@ const encryptionDeps = {
 }
 
 test('a peer with an unknown key raises key.unknown until the key is added', async () => {
-  const [one, two] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
-  const [path, theirs] = [join(base, 'ours'), join(base, 'theirs')]
-  writeFileSync(path, one ?? '', { mode: 0o600 })
-  writeFileSync(theirs, two ?? '', { mode: 0o600 })
+  const [key1, key2] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
+  const [path, peerPath] = [join(base, 'ours'), join(base, 'theirs')]
+  writeFileSync(path, key1 ?? '', { mode: 0o600 })
+  writeFileSync(peerPath, key2 ?? '', { mode: 0o600 })
   const settings = { encryption: 'require', cluster: 'c' } as const
-  const listeners = process.listenerCount('SIGCONT')
+  const listenerCount = process.listenerCount('SIGCONT')
   const scope = createTestScope()
   const encryption = await Encryption.open(scope, { ...settings, keyring: path }, noop)
-  const peer = await Encryption.open(scope, { ...settings, keyring: theirs }, noop)
+  const peer = await Encryption.open(scope, { ...settings, keyring: peerPath }, noop)
   encryption.start({ ...encryptionDeps, isPeer: () => true })
   try {
     // All agents share one SIGCONT listener. With one each, Node.js would warn of a leak.
-    expect(process.listenerCount('SIGCONT')).toBe(listeners + 1)
+    expect(process.listenerCount('SIGCONT')).toBe(listenerCount + 1)
     encryption.shield.open(peer.shield.seal(Buffer.from('hello')), '127.0.0.1:1')
     await until(() => activeCodes.has('key.unknown'))
-    writeFileSync(path, two ?? '')
+    writeFileSync(path, key2 ?? '')
     await encryption.reloadKeyring()
     expect(activeCodes.has('key.unknown')).toBe(false)
   } finally {

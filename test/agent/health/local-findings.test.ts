@@ -21,10 +21,10 @@ const diskFinding = createFinding('disk.failing', { error: 'ENOSPC' })
 
 function decodeFindings(
   value: Uint8Array | null,
-  more: Partial<MemberView> = {},
+  overrides: Partial<MemberView> = {},
 ): Finding<string>[] {
   const facts = value === null ? [] : [{ key: FINDINGS_METADATA_KEY, version: 1, value }]
-  const member = { name: 'n3', gone: null, liveness: 'up', facts, ...more }
+  const member = { name: 'n3', gone: null, liveness: 'up', facts, ...overrides }
   return collectSelfReportedFindings({ members: [member as MemberView] })
 }
 
@@ -103,8 +103,8 @@ test('a finding rejected by the metadata quota is published again later', () => 
 test('malformed findings and those of down or removed nodes are ignored', () => {
   expect(decodeFindings(Uint8Array.of(3, 9, 255))).toEqual([])
   const bytes = Uint8Array.of(1, 1, 97, 0, 1, 98, 1, 99)
-  const found = { code: 'a', node: 'n3', grave: false, what: 'n3: b', next: 'c' }
-  expect(decodeFindings(bytes)).toMatchObject([found])
+  const finding = { code: 'a', node: 'n3', grave: false, what: 'n3: b', next: 'c' }
+  expect(decodeFindings(bytes)).toMatchObject([finding])
   expect(decodeFindings(bytes, { liveness: 'down' })).toEqual([])
   expect(decodeFindings(bytes, { gone: 'removed' })).toEqual([])
 })
@@ -123,36 +123,47 @@ test('steps are gossiped as structured data from their feature level, and as tex
     { do: 'start', nodes: ['n2'] },
     { do: 'replace', node: 'n2', tokens: 8, seeds: ['10.0.0.1:7946'], when: 'gone' },
   ]
-  const found = { code: 'node.outside', grave: false, what: '', ...createAdvice(...steps) } as const
-  const read = (features: number) =>
-    decodeFindings(assertDefined(encodeFindings([found], features), 'bytes'))
-  expect(read(FEATURE_LEVELS.findingSteps)).toMatchObject([{ next: found.next, steps }])
-  expect(read(FEATURE_LEVELS.findingSteps - 1)).toMatchObject([
-    { next: found.next, steps: [{ do: 'mend' }] },
+  const finding = {
+    code: 'node.outside',
+    grave: false,
+    what: '',
+    ...createAdvice(...steps),
+  } as const
+  const roundTripAtLevel = (features: number) =>
+    decodeFindings(assertDefined(encodeFindings([finding], features), 'bytes'))
+  expect(roundTripAtLevel(FEATURE_LEVELS.findingSteps)).toMatchObject([
+    { next: finding.next, steps },
+  ])
+  expect(roundTripAtLevel(FEATURE_LEVELS.findingSteps - 1)).toMatchObject([
+    { next: finding.next, steps: [{ do: 'mend' }] },
   ])
 })
 
 test('evidence, commands and settings are gossiped from feature level 5, and version 0.1.0 can skip them', () => {
-  const found = createFinding('bind.loopback', { bind: '127.0.0.1:7946', seed: '10.0.0.2:7946' })
-  const encode = (features: number) => assertDefined(encodeFindings([found], features), 'bytes')
-  const [before, after] = [
+  const finding = createFinding('bind.loopback', { bind: '127.0.0.1:7946', seed: '10.0.0.2:7946' })
+  const encode = (features: number) => assertDefined(encodeFindings([finding], features), 'bytes')
+  const [withoutEvidence, withEvidence] = [
     encode(FEATURE_LEVELS.findingSteps),
     encode(FEATURE_LEVELS.findingEvidence),
   ]
-  expect(decodeFindings(after)).toEqual([{ ...found, node: 'n3', what: `n3: ${found.what}` }])
-  expect(decodeFindings(before)[0]?.evidence).toEqual({})
-  expect(after.slice(0, before.length)).toEqual(before)
+  expect(decodeFindings(withEvidence)).toEqual([
+    { ...finding, node: 'n3', what: `n3: ${finding.what}` },
+  ])
+  expect(decodeFindings(withoutEvidence)[0]?.evidence).toEqual({})
+  expect(withEvidence.slice(0, withoutEvidence.length)).toEqual(withoutEvidence)
 })
 
 test('findings too large for their evidence are gossiped without it', () => {
   const failures = [{ address: 'a:1', error: 'e'.repeat(1000) }]
   const steps: AdvisedStep[] = [{ do: 'stop', node: 'n'.repeat(700) }, { do: 'join' }]
-  const all = Array.from({ length: 12 }, () => createFinding('address.shut', { failures }, steps))
-  const read = decodeFindings(
-    assertDefined(encodeFindings(all, FEATURE_LEVELS.findingEvidence), 'bytes'),
+  const findings = Array.from({ length: 12 }, () =>
+    createFinding('address.shut', { failures }, steps),
   )
-  expect(read.map(({ code, evidence }) => [code, evidence])).toEqual(
-    all.map(({ code }) => [code, {}]),
+  const decoded = decodeFindings(
+    assertDefined(encodeFindings(findings, FEATURE_LEVELS.findingEvidence), 'bytes'),
+  )
+  expect(decoded.map(({ code, evidence }) => [code, evidence])).toEqual(
+    findings.map(({ code }) => [code, {}]),
   )
 })
 
@@ -181,33 +192,36 @@ test.each([
 })
 
 test('only a node whose join was rejected is advised to correct its settings', () => {
-  const first = (
+  const getFirstStep = (
     kind: 'ring.refused' | 'ring.withdrawn',
     steps?: readonly AdvisedStep[],
   ): unknown => {
-    const found: Finding[] = []
-    const findings = { report: (finding: Finding) => found.push(finding), clear: () => undefined }
+    const reported: Finding[] = []
+    const findings = {
+      report: (finding: Finding) => reported.push(finding),
+      clear: () => undefined,
+    }
     const event = {
       kind,
       wish: 'join',
       code: 'cancelled',
-      reason: 'it cannot be',
+      reason: 'some reason',
       ...(steps && { steps }),
     } as const
     reportRejection(event, 'n3', () => undefined, findings)
-    return found[0]?.steps[0]
+    return reported[0]?.steps[0]
   }
-  const corrected = first('ring.refused')
+  const defaultStep = getFirstStep('ring.refused')
   // Steps that come with the rejection take precedence.
   const suggestedStep: AdvisedStep = { do: 'run', argv: ['murmur', 'replace', 'n3'] }
-  expect(first('ring.refused', [suggestedStep])).toEqual(suggestedStep)
-  expect(corrected).toMatchObject({ do: 'mend' })
-  expect(first('ring.withdrawn')).not.toEqual(corrected)
+  expect(getFirstStep('ring.refused', [suggestedStep])).toEqual(suggestedStep)
+  expect(defaultStep).toMatchObject({ do: 'mend' })
+  expect(getFirstStep('ring.withdrawn')).not.toEqual(defaultStep)
 })
 
 test('the advice for a rejected join contains a complete murmur forget command', () => {
-  const event = { kind: 'ring.refused', wish: 'join', reason: 'it cannot be' } as const
-  const tell = jest.fn<(finding: Finding) => void>()
-  reportRejection(event, 'a1b2', () => undefined, { report: tell, clear: () => undefined })
-  expect(tell.mock.calls[0]?.[0].next).toContain('`murmur forget a1b2`')
+  const event = { kind: 'ring.refused', wish: 'join', reason: 'some reason' } as const
+  const report = jest.fn<(finding: Finding) => void>()
+  reportRejection(event, 'a1b2', () => undefined, { report, clear: () => undefined })
+  expect(report.mock.calls[0]?.[0].next).toContain('`murmur forget a1b2`')
 })

@@ -27,13 +27,13 @@ test('three long pauses in five minutes raise node.stalled, which updates once a
     },
     Date.now,
   )
-  const stall = (millis: number): void => {
+  const pauseFor = (millis: number): void => {
     jest.advanceTimersByTime(5000)
     recordPause(millis)
   }
-  for (const millis of [900, 1500, 300, 1600, 900]) stall(millis)
+  for (const millis of [900, 1500, 300, 1600, 900]) pauseFor(millis)
   expect(reports).toEqual([])
-  for (const millis of [1500, 2000, 2500]) stall(millis)
+  for (const millis of [1500, 2000, 2500]) pauseFor(millis)
   expect(reports).toEqual([{ pauses: 3, longestMs: 1600 }])
   jest.advanceTimersByTime(MINUTE)
   expect(reports).toEqual([reports[0], { pauses: 5, longestMs: 2500 }])

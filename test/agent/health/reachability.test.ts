@@ -20,13 +20,19 @@ const member = {
   ...{ rtt: 1, facts: [], self: false },
 } as unknown as MemberView
 
+interface FixtureOptions {
+  /** The number of recent suspicions that `member` has refuted. Above 0, the agent is a member. */
+  readonly refutations?: number
+  readonly overrides?: Partial<MemberView>
+  /** The result of probing a silent seed for one-sided encryption. */
+  readonly keyProbeResult?: KeyringOwner
+}
+
 function createFixture(
   address: string,
-  refutations = 0,
-  overrides: Partial<MemberView> = {},
-  keyProbeResult?: KeyringOwner,
+  { refutations = 0, overrides = {}, keyProbeResult }: FixtureOptions = {},
 ) {
-  const keys = { with: keyProbeResult }
+  const keyProbe = { result: keyProbeResult }
   const selfAddresses = new Set<string>()
   const findings = new Map<FindingCode, Finding>()
   const logLines: string[] = []
@@ -35,7 +41,7 @@ function createFixture(
   const evidence = Array.from({ length: refutations }, (_, i): Evidence => {
     return { time: NOW - i * 10_000, kind: 'refuted', by: 'n3', phi: null, detail: '' }
   })
-  const reach = new ConnectivityMonitor({
+  const monitor = new ConnectivityMonitor({
     address,
     findings: {
       report: (finding) => findings.set(finding.code, finding),
@@ -51,30 +57,30 @@ function createFixture(
     canSendTo: (to) => new EndpointParser(4).getEndpoint(to) !== null,
     isRejectedBy: () => Promise.resolve(false),
     routesToSelf: (seed) => Promise.resolve(selfAddresses.has(seed)),
-    detectOneSidedEncryption: () => Promise.resolve(keys.with),
+    detectOneSidedEncryption: () => Promise.resolve(keyProbe.result),
     isMember: () => refutations > 0,
   })
-  return { reach, found: findings, said: logLines, seeds, view, evidence, keys, own: selfAddresses }
+  return { monitor, findings, logLines, seeds, view, evidence, keyProbe, selfAddresses }
 }
 
 test('bind.loopback is raised while an agent on loopback has remote seeds', async () => {
-  const { reach, found: findings, said: logLines } = createFixture('127.0.0.1:7946')
-  reach.checkSeedAddresses(['127.0.0.2:7946'])
+  const { monitor, findings, logLines } = createFixture('127.0.0.1:7946')
+  monitor.checkSeedAddresses(['127.0.0.2:7946'])
   expect([...findings]).toEqual([])
-  reach.checkSeedAddresses(['127.0.0.2:7946', '10.0.0.2:7946'])
-  reach.checkSeedAddresses(['10.0.0.2:7946'])
+  monitor.checkSeedAddresses(['127.0.0.2:7946', '10.0.0.2:7946'])
+  monitor.checkSeedAddresses(['10.0.0.2:7946'])
   expect([...findings.keys()]).toEqual(['bind.loopback'])
   expect(logLines).toEqual([expect.stringMatching(/10\.0\.0\.2:7946 .* --bind 0\.0\.0\.0:/)])
   // The loopback bind explains the silent seed, so no other finding is added.
-  await reach.diagnoseSilentSeed('10.0.0.2:7946')
+  await monitor.diagnoseSilentSeed('10.0.0.2:7946')
   expect([...findings.keys()]).toEqual(['bind.loopback'])
-  reach.checkSeedAddresses([])
+  monitor.checkSeedAddresses([])
   expect([...findings]).toEqual([])
 })
 
 test('an IPv6 seed of an IPv4 agent is diagnosed as an address family mismatch', async () => {
-  const { reach, found: findings } = createFixture('10.0.0.1:8301')
-  await reach.diagnoseSilentSeed('[2001:db8::1]:7946')
+  const { monitor, findings } = createFixture('10.0.0.1:8301')
+  await monitor.diagnoseSilentSeed('[2001:db8::1]:7946')
   expect(findings.get('udp.blocked')?.evidence).toMatchObject({ reason: 'ipv6-seed' })
   // The advice keeps the port, which is in the seed lists and firewalls of other nodes.
   expect(findings.get('udp.blocked')?.next).toContain("--bind '[::]:8301'")
@@ -90,24 +96,27 @@ async function startSilentServer(): Promise<{ address: string; close: () => void
 }
 
 describe('a member that refutes three suspicions in five minutes', () => {
-  const codes = ({ reach, view }: ReturnType<typeof createFixture>, now = NOW) =>
-    checkFlappingMembers(view, reach, now).map(({ code }) => code)
+  const listFlappingCodes = ({ monitor, view }: ReturnType<typeof createFixture>, now = NOW) =>
+    checkFlappingMembers(view, monitor, now).map(({ code }) => code)
 
   async function afterThreeRefutations(
     overrides: Partial<MemberView>,
   ): Promise<ReturnType<typeof createFixture>> {
-    const fixture = createFixture('127.0.0.2:7946', 3, overrides)
-    await Promise.all([fixture.reach.handleRefutation('h3'), fixture.reach.handleRefutation('h3')])
+    const fixture = createFixture('127.0.0.2:7946', { refutations: 3, overrides })
+    await Promise.all([
+      fixture.monitor.handleRefutation('h3'),
+      fixture.monitor.handleRefutation('h3'),
+    ])
     return fixture
   }
 
   test('is reported as unreachable only if a test connection was refused', async () => {
-    const untried = createFixture('127.0.0.2:7946', 3)
-    expect(codes(untried)).toEqual(['member.suspected'])
+    const notProbed = createFixture('127.0.0.2:7946', { refutations: 3 })
+    expect(listFlappingCodes(notProbed)).toEqual(['member.suspected'])
     const fixture = await afterThreeRefutations({})
-    expect(codes(fixture)).toEqual(['member.unreached'])
-    expect(codes(fixture, NOW + 300_000)).toEqual([])
-    expect(fixture.said).toEqual([
+    expect(listFlappingCodes(fixture)).toEqual(['member.unreached'])
+    expect(listFlappingCodes(fixture, NOW + 300_000)).toEqual([])
+    expect(fixture.logLines).toEqual([
       expect.stringMatching(
         /^n3 was suspected 3 times .* 127\.0\.0\.1:1 are refused\. Open port 1 /,
       ),
@@ -118,9 +127,9 @@ describe('a member that refutes three suspicions in five minutes', () => {
     const { address, close } = await startSilentServer()
     const fixture = await afterThreeRefutations({ address })
     close()
-    expect(codes(fixture)).toEqual(['member.suspected'])
-    expect(fixture.said.join()).toMatch(/^n3 was suspected.*: it responds late\./)
-    expect(fixture.said.join()).not.toMatch(/port/i)
+    expect(listFlappingCodes(fixture)).toEqual(['member.suspected'])
+    expect(fixture.logLines.join()).toMatch(/^n3 was suspected.*: it responds late\./)
+    expect(fixture.logLines.join()).not.toMatch(/port/i)
   })
 
   test('is not diagnosed if it reports its own process pauses', async () => {
@@ -130,119 +139,114 @@ describe('a member that refutes three suspicions in five minutes', () => {
     const fixture = await afterThreeRefutations({
       facts: [{ key: FINDINGS_METADATA_KEY, version: 1, value }],
     })
-    expect([codes(fixture), fixture.said]).toEqual([[], []])
+    expect([listFlappingCodes(fixture), fixture.logLines]).toEqual([[], []])
   })
 
   test('is not reported after only two refutations', async () => {
-    const few = createFixture('127.0.0.2:7946', 2)
-    await few.reach.handleRefutation('h3')
-    expect([few.said, codes(few)]).toEqual([[], []])
+    const fixture = createFixture('127.0.0.2:7946', { refutations: 2 })
+    await fixture.monitor.handleRefutation('h3')
+    expect([fixture.logLines, listFlappingCodes(fixture)]).toEqual([[], []])
   })
 })
 
 test('a seed that accepts TCP but ignores UDP raises udp.blocked with its port', async () => {
-  const { reach, found: findings, said: logLines, seeds } = createFixture('127.0.0.1:7946')
+  const { monitor, findings, logLines, seeds } = createFixture('127.0.0.1:7946')
   const { address, close } = await startSilentServer()
   const port = address.split(':')[1]
   seeds.push({ address, state: 'trying' })
-  await reach.diagnoseSilentSeed(address)
+  await monitor.diagnoseSilentSeed(address)
   close()
   expect(logLines).toEqual([expect.stringContaining(`UDP port ${port}`)])
   expect(findings.get('udp.blocked')?.evidence).toEqual({ seed: address, reason: 'no-udp-reply' })
   expect([...findings.keys()]).toEqual(['udp.blocked'])
   // Meeting a different node does not clear the finding.
-  reach.clearResolvedFindings()
+  monitor.clearResolvedFindings()
   expect([...findings.keys()]).toEqual(['udp.blocked'])
   seeds.splice(0, 1, { address, state: 'joined' })
-  reach.clearResolvedFindings()
+  monitor.clearResolvedFindings()
   expect([...findings]).toEqual([])
 })
 
 test('udp.blocked is not raised if the seed responds or is this agent itself', async () => {
-  const {
-    reach,
-    found: findings,
-    said: logLines,
-    seeds,
-    own: selfAddresses,
-  } = createFixture('127.0.0.1:7946')
+  const { monitor, findings, logLines, seeds, selfAddresses } = createFixture('127.0.0.1:7946')
   const { address, close } = await startSilentServer()
   seeds.push({ address, state: 'trying', tries: 0 })
-  await reach.diagnoseSilentSeed(address)
+  await monitor.diagnoseSilentSeed(address)
   seeds.splice(0, 1, { address, state: 'trying', tries: 1 })
   selfAddresses.add(address)
-  await reach.diagnoseSilentSeed(address)
-  await reach.diagnoseSilentSeed(address)
+  await monitor.diagnoseSilentSeed(address)
+  await monitor.diagnoseSilentSeed(address)
   close()
   expect([...findings]).toEqual([])
   expect(logLines).toEqual([expect.stringContaining('resolves to this agent itself')])
-  expect(reach.view().seeds).toMatchObject([{ leadsTo: 'self' }])
+  expect(monitor.view().seeds).toMatchObject([{ leadsTo: 'self' }])
   // The address no longer leads anywhere.
-  await reach.diagnoseSilentSeed(address)
-  expect(reach.view().seeds).toEqual(seeds)
+  await monitor.diagnoseSilentSeed(address)
+  expect(monitor.view().seeds).toEqual(seeds)
 })
 
 test('udp.blocked clears if the seed turns out to belong to another ring', async () => {
-  const { reach, found: findings, seeds } = createFixture('127.0.0.1:7946')
+  const { monitor, findings, seeds } = createFixture('127.0.0.1:7946')
   const { address, close } = await startSilentServer()
   seeds.push({ address, state: 'trying' })
-  await reach.diagnoseSilentSeed(address)
+  await monitor.diagnoseSilentSeed(address)
   expect([...findings.keys()]).toEqual(['udp.blocked'])
   seeds.splice(0, 1, { address, state: 'foreign' })
-  await reach.diagnoseSilentSeed(address)
+  await monitor.diagnoseSilentSeed(address)
   close()
   expect([...findings]).toEqual([])
 })
 
 test.each([
-  ['a new node', 0, 'udp.blocked'],
-  ['a member', 1, 'key.unknown'],
+  { node: 'a new node', refutations: 0, code: 'udp.blocked' },
+  { node: 'a member', refutations: 1, code: 'key.unknown' },
 ])(
-  '%s that lacks the keys of a silent seed gets the matching finding',
-  async (_, refutations, code) => {
-    const {
-      reach,
-      found: findings,
-      seeds,
-    } = createFixture('127.0.0.1:7946', refutations, {}, 'the seed')
+  '$node that lacks the keys of a silent seed gets the matching finding',
+  async ({ refutations, code }) => {
+    const { monitor, findings, seeds } = createFixture('127.0.0.1:7946', {
+      refutations,
+      keyProbeResult: 'the seed',
+    })
     const { address, close } = await startSilentServer()
     seeds.push({ address, state: 'trying' })
-    await reach.diagnoseSilentSeed(address)
+    await monitor.diagnoseSilentSeed(address)
     close()
     expect([...findings.keys()]).toEqual([code])
     seeds.splice(0, 1, { address, state: 'joined' })
-    reach.clearResolvedFindings()
+    monitor.clearResolvedFindings()
     expect([...findings]).toEqual([])
   },
 )
 
 test('a silent seed of another cluster raises only seed.foreign', async () => {
-  const {
-    reach,
-    found: findings,
-    seeds,
-  } = createFixture('127.0.0.1:7946', 1, {}, 'another cluster')
+  const { monitor, findings, seeds } = createFixture('127.0.0.1:7946', {
+    refutations: 1,
+    keyProbeResult: 'another cluster',
+  })
   const { address, close } = await startSilentServer()
   seeds.push({ address, state: 'trying' })
-  await reach.diagnoseSilentSeed(address)
+  await monitor.diagnoseSilentSeed(address)
   close()
   expect([...findings.keys()]).toEqual(['seed.foreign'])
 })
 
 test('two silent seeds get separate findings that clear independently', async () => {
-  const { reach, found: findings, seeds, keys } = createFixture('127.0.0.1:7946', 1, {}, 'the seed')
-  const [sealed, blocked] = [await startSilentServer(), await startSilentServer()]
-  for (const { address } of [sealed, blocked]) seeds.push({ address, state: 'trying' })
-  await reach.diagnoseSilentSeed(sealed.address)
-  keys.with = undefined
-  await reach.diagnoseSilentSeed(blocked.address)
-  sealed.close()
+  const { monitor, findings, seeds, keyProbe } = createFixture('127.0.0.1:7946', {
+    refutations: 1,
+    keyProbeResult: 'the seed',
+  })
+  const [encrypted, blocked] = [await startSilentServer(), await startSilentServer()]
+  for (const { address } of [encrypted, blocked]) seeds.push({ address, state: 'trying' })
+  await monitor.diagnoseSilentSeed(encrypted.address)
+  keyProbe.result = undefined
+  await monitor.diagnoseSilentSeed(blocked.address)
+  encrypted.close()
   blocked.close()
   expect([...findings.keys()]).toEqual(['key.unknown', 'udp.blocked'])
   seeds.splice(0, 1)
-  reach.clearResolvedFindings()
+  monitor.clearResolvedFindings()
   expect([...findings.keys()]).toEqual(['udp.blocked'])
   seeds.splice(0, 1)
-  reach.clearResolvedFindings()
+  monitor.clearResolvedFindings()
   expect([...findings]).toEqual([])
 })

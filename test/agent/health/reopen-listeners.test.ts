@@ -47,7 +47,10 @@ function fetchText({ api }: Agent, path: string): Promise<string> {
     ? { socketPath: api.slice('unix:'.length) }
     : { host: '127.0.0.1', port: api.split(':')[1] }
   return new Promise((resolve, reject) => {
-    request({ ...target, path, agent: false }, (answer) => void text(answer).then(resolve, reject))
+    request(
+      { ...target, path, agent: false },
+      (response) => void text(response).then(resolve, reject),
+    )
       .on('error', reject)
       .end()
   })
@@ -72,8 +75,8 @@ const BoundAddress = v.looseObject({ port: v.number() })
  */
 function closeSocketsOnPort(port: number): number {
   const active: unknown = Reflect.get(process, '_getActiveHandles')
-  const all: unknown = typeof active === 'function' ? Reflect.apply(active, process, []) : []
-  const found = (Array.isArray(all) ? all : []).filter(isHandle).filter((handle) => {
+  const handles: unknown = typeof active === 'function' ? Reflect.apply(active, process, []) : []
+  const matching = (Array.isArray(handles) ? handles : []).filter(isHandle).filter((handle) => {
     try {
       const target = handle.address()
       return v.is(BoundAddress, target) && target.port === port
@@ -81,16 +84,16 @@ function closeSocketsOnPort(port: number): number {
       return false
     }
   })
-  for (const handle of found) handle.close()
-  return found.length
+  for (const handle of matching) handle.close()
+  return matching.length
 }
 
 const getPort = (address: string): number => Number(address.split(':').at(-1))
 async function countReceivedDatagrams(): Promise<number> {
-  const found = /^murmur_datagrams_received_total (\d+)$/m.exec(
+  const match = /^murmur_datagrams_received_total (\d+)$/m.exec(
     await fetchText(tcpAgent, '/metrics'),
   )
-  return Number(found?.[1])
+  return Number(match?.[1])
 }
 
 test('closed UDP, TCP, API and Unix sockets are reopened', async () => {
@@ -102,14 +105,14 @@ test('closed UDP, TCP, API and Unix sockets are reopened', async () => {
   await expect(fetchText(tcpAgent, '/livez')).rejects.toMatchObject({ code: 'ECONNREFUSED' })
   await expect(fetchText(unixAgent, '/livez')).rejects.toMatchObject({ code: 'ENOENT' })
   await until(() => reopenedAddresses.length === 4)
-  const all = [
+  const addresses = [
     `UDP ${tcpAgent.address}`,
     `TCP ${tcpAgent.address}`,
     `HTTP ${tcpAgent.api} (API)`,
     unixAgent.api,
   ].sort()
-  expect(closedAddresses.sort()).toEqual(all)
-  expect(reopenedAddresses.sort()).toEqual(all)
+  expect(closedAddresses.sort()).toEqual(addresses)
+  expect(reopenedAddresses.sort()).toEqual(addresses)
   expect(await fetchText(unixAgent, '/livez')).toBe('{"alive":true}')
   const before = await countReceivedDatagrams()
   await until(async () => (await countReceivedDatagrams()) > before)
@@ -118,10 +121,10 @@ test('closed UDP, TCP, API and Unix sockets are reopened', async () => {
 test('a socket that cannot be reopened raises address.shut until it can', async () => {
   closedAddresses = []
   reopenedAddresses = []
-  const findings = async (): Promise<boolean> =>
+  const hasFinding = async (): Promise<boolean> =>
     (await fetchText(tcpAgent, '/v1/doctor')).includes('"address.shut"')
   renameSync(socketDir, `${socketDir}-away`)
-  await until(findings)
+  await until(hasFinding)
   expect(await fetchText(tcpAgent, '/v1/doctor')).toContain(
     `near: No longer listening on ${unixAgent.api} (`,
   )
@@ -130,7 +133,7 @@ test('a socket that cannot be reopened raises address.shut until it can', async 
     '`murmur drain --check NODE` on another host',
   )
   mkdirSync(socketDir)
-  await until(async () => !(await findings()))
+  await until(async () => !(await hasFinding()))
   expect([closedAddresses, reopenedAddresses]).toEqual([[unixAgent.api], [unixAgent.api]])
   expect(await fetchText(unixAgent, '/livez')).toBe('{"alive":true}')
 })
@@ -143,13 +146,13 @@ test('address.shut also clears if the socket file is restored', async () => {
     reopen: () => Promise.reject(new Error('taken')),
   }
   const calls: string[] = []
-  const say = (what: string) => () => void calls.push(what)
-  const findings = { report: say('found'), clear: say('over') }
+  const recordCall = (label: string) => () => void calls.push(label)
+  const findings = { report: recordCall('found'), clear: recordCall('over') }
   jest.useFakeTimers()
   const scope = createTestScope()
   startListenerWatchdog(scope, [listener], {
-    onClosed: say('shut'),
-    onReopened: say('opened'),
+    onClosed: recordCall('shut'),
+    onReopened: recordCall('opened'),
     findings,
   })
   await jest.advanceTimersByTimeAsync(10_000)

@@ -74,9 +74,9 @@ test('an ephemeral agent joins with a token and stores only the keyring', async 
 
 test('--new bootstraps an encrypted cluster, a token admits nodes, and key rotation revokes the token', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true, cluster: 'orders' })
-  const code = await a.joinCode()
-  writeFileSync(join(base, 'code'), formatJoinInstructions(code, ['--kv']).join('\n'))
-  await startAgent({ ...nodeSettings('b'), join: code })
+  const token = await a.joinCode()
+  writeFileSync(join(base, 'code'), formatJoinInstructions(token, ['--kv']).join('\n'))
+  await startAgent({ ...nodeSettings('b'), join: token })
   await startAgent({ ...nodeSettings('c'), join: join(base, 'code') })
   await waitForRingSize(3)
   expect(statSync(join(base, 'c/keyring')).mode & 0o777).toBe(0o600)
@@ -91,7 +91,7 @@ test('--new bootstraps an encrypted cluster, a token admits nodes, and key rotat
     ['a', 'b', 'c'].every((name) => readKeys(name).length === 1 && readKeys(name)[0].id === 2),
   )
   expect(agents.every((agent) => agent.ring().members.length === 3)).toBe(true)
-  const late = await startAgent({ ...nodeSettings('late'), join: code })
+  const late = await startAgent({ ...nodeSettings('late'), join: token })
   const events: unknown[] = []
   late.on('key.unknown', ({ details }) => events.push(details))
   await until(() => events.length > 0)
@@ -106,35 +106,35 @@ test('a member rejects the token of another ring, and errors never echo a malfor
   const b = await startAgent({ ...nodeSettings('b'), new: true })
   // A token contains the ring ID only once the ring exists.
   await until(() => [a, b].every((each) => each.node.status(each.now()).epoch === 1))
-  const code = await b.joinCode()
+  const token = await b.joinCode()
   const rotatedKey = generateKey([1])
   await a.stop('now')
-  await expect(startAgent({ ...nodeSettings('a'), join: code })).rejects.toMatchObject({
+  await expect(startAgent({ ...nodeSettings('a'), join: token })).rejects.toMatchObject({
     code: 'join.other',
   })
   // This also holds after the other cluster has rotated its key: the higher key ID must not pass
   // for a newer key of this ring.
-  const later = encodeJoinToken({
-    ...assertDefined(decodeJoinToken(code), 'a code'),
+  const rotatedToken = encodeJoinToken({
+    ...assertDefined(decodeJoinToken(token), 'a join token'),
     key: rotatedKey,
   })
-  await expect(startAgent({ ...nodeSettings('a'), join: later })).rejects.toMatchObject({
+  await expect(startAgent({ ...nodeSettings('a'), join: rotatedToken })).rejects.toMatchObject({
     code: 'join.other',
   })
   expect(readKeys('a')).toHaveLength(1)
-  expect(() => configurationOf({ join: code.slice(0, -1) })).toThrow(/^join: /)
-  const cut = startAgent({ ...nodeSettings('c'), join: code.slice(1) })
-  await expect(cut).rejects.toMatchObject({ code: 'join.unreadable' })
-  await expect(cut).rejects.not.toThrow(code.slice(20))
-  await expect(startAgent({ ...nodeSettings('c'), join: code, new: true })).rejects.toMatchObject({
+  expect(() => configurationOf({ join: token.slice(0, -1) })).toThrow(/^join: /)
+  const truncatedStart = startAgent({ ...nodeSettings('c'), join: token.slice(1) })
+  await expect(truncatedStart).rejects.toMatchObject({ code: 'join.unreadable' })
+  await expect(truncatedStart).rejects.not.toThrow(token.slice(20))
+  await expect(startAgent({ ...nodeSettings('c'), join: token, new: true })).rejects.toMatchObject({
     code: 'new.join',
   })
 })
 
 test('a member that lost its keyring fails to start, and a token of its ring restores the key', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true })
-  const code = await a.joinCode()
-  await startAgent({ ...nodeSettings('b'), join: code })
+  const token = await a.joinCode()
+  await startAgent({ ...nodeSettings('b'), join: token })
   await waitForRingSize(2)
   const [key] = readKeys('a')
   // The node manifest lists the other members after the ring change.
@@ -145,15 +145,15 @@ test('a member that lost its keyring fails to start, and a token of its ring res
   await agents.pop()?.stop('drain')
   rmSync(join(base, 'b/keyring'))
   await expect(startAgent(nodeSettings('b'))).rejects.toMatchObject({ code: 'keyring.missing' })
-  const fresh = await a.joinCode()
-  const early = encodeJoinToken({
-    ...assertDefined(decodeJoinToken(fresh), 'a code'),
+  const currentToken = await a.joinCode()
+  const tokenWithoutRing = encodeJoinToken({
+    ...assertDefined(decodeJoinToken(currentToken), 'a join token'),
     ring: undefined,
   })
-  await expect(startAgent({ ...nodeSettings('b'), join: early })).rejects.toMatchObject({
+  await expect(startAgent({ ...nodeSettings('b'), join: tokenWithoutRing })).rejects.toMatchObject({
     code: 'join.early',
   })
-  const b = await startAgent({ ...nodeSettings('b'), join: fresh })
+  const b = await startAgent({ ...nodeSettings('b'), join: currentToken })
   expect(readKeys('b')).toEqual([key])
   await b.joined
   await until(() => a.node.status(a.now()).nodes.every(({ liveness }) => liveness === 'up'))
@@ -162,13 +162,13 @@ test('a member that lost its keyring fails to start, and a token of its ring res
 test('a member starts with its old token after a recovery and a key rotation', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true })
   await until(() => a.node.status(a.now()).epoch === 1)
-  const code = assertDefined(decodeJoinToken(await a.joinCode()), 'a code')
+  const token = assertDefined(decodeJoinToken(await a.joinCode()), 'a join token')
   await a.stop('now')
-  const rotatedKey = generateKey([code.key.id])
+  const rotatedKey = generateKey([token.key.id])
   writeFileSync(join(base, 'a/keyring'), formatKeyLine(rotatedKey))
   // A recovery changes the ring ID.
-  const former = encodeJoinToken({ ...code, ring: '0123456789abcdef' })
-  await startAgent({ ...nodeSettings('a'), join: former })
+  const tokenBeforeRecovery = encodeJoinToken({ ...token, ring: '0123456789abcdef' })
+  await startAgent({ ...nodeSettings('a'), join: tokenBeforeRecovery })
   expect(readKeys('a')).toEqual([rotatedKey])
 })
 
@@ -213,10 +213,10 @@ test.each([
     await bootstrapAndStop('a', settings)
     const keyring = 'keyring' in settings ? settings.keyring : join(base, 'a/keyring')
     renameSync(keyring, 'away')
-    const again = { ...nodeSettings('a'), ...settings, encryption: 'require' }
-    await expect(startAgent(again)).rejects.toMatchObject({ code: 'keyring.missing' })
+    const strictSettings = { ...nodeSettings('a'), ...settings, encryption: 'require' }
+    await expect(startAgent(strictSettings)).rejects.toMatchObject({ code: 'keyring.missing' })
     renameSync('away', keyring)
-    await startAgent(again)
+    await startAgent(strictSettings)
     expect(warnings).toEqual([])
   },
 )
@@ -227,14 +227,14 @@ const createForeignToken = (): string =>
 test('an ephemeral agent writes no key into the data directory of another node', async () => {
   await bootstrapAndStop('a')
   const keys = readKeys('a')
-  const refusal = { code: 'ephemeral.directory' }
+  const expectedError = { code: 'ephemeral.directory' }
   const ephemeralSettings = { ...nodeSettings('a'), ephemeral: true }
   await expect(
     startAgent({ ...ephemeralSettings, join: createForeignToken() }),
-  ).rejects.toMatchObject(refusal)
+  ).rejects.toMatchObject(expectedError)
   expect(readKeys('a')).toEqual(keys)
   rmSync(join(base, 'a/keyring'))
-  await expect(startAgent({ ...ephemeralSettings, new: true })).rejects.toMatchObject(refusal)
+  await expect(startAgent({ ...ephemeralSettings, new: true })).rejects.toMatchObject(expectedError)
   await startAgent({ ...ephemeralSettings, dataDir: join(base, 'b'), join: createForeignToken() })
 })
 
@@ -253,18 +253,18 @@ test('a --keyring that a token replaces is backed up', async () => {
   const [keyring, key] = [join(base, 'keys'), generateKey([])]
   writeFileSync(keyring, formatKeyLine(key), { mode: 0o600 })
   await startAgent({ ...nodeSettings('a'), keyring, join: createForeignToken() })
-  const kept = `${keyring}.${key.mark}`
-  expect(warnings).toEqual([expect.stringContaining(kept)])
-  expect(parseKeyring(readFileSync(kept, 'utf8')).keys).toEqual([key])
+  const backupPath = `${keyring}.${key.mark}`
+  expect(warnings).toEqual([expect.stringContaining(backupPath)])
+  expect(parseKeyring(readFileSync(backupPath, 'utf8')).keys).toEqual([key])
 })
 
 test('a token does not modify a keyring that is full', async () => {
   const keyring = join(base, 'keys')
   const text = Array.from({ length: 16 }, (_, i) => formatKeyLine(generateKey([i]))).join('\n')
   writeFileSync(keyring, text, { mode: 0o600 })
-  const code = encodeJoinToken({ cluster: 'murmuration', seeds: [], key: generateKey([16]) })
-  const refused = startAgent({ ...nodeSettings('a'), keyring, join: code })
-  await expect(refused).rejects.toMatchObject({ code: 'keyring.unwritable' })
+  const token = encodeJoinToken({ cluster: 'murmuration', seeds: [], key: generateKey([16]) })
+  const starting = startAgent({ ...nodeSettings('a'), keyring, join: token })
+  await expect(starting).rejects.toMatchObject({ code: 'keyring.unwritable' })
   expect(readFileSync(keyring, 'utf8')).toBe(text)
 })
 
@@ -282,8 +282,8 @@ test('an ephemeral agent is not advised to delete a keyring that may be shared',
 
 test('a rejected --new leaves no key in an existing directory', async () => {
   mkdirSync(join(base, 'a'), { mode: 0o700 })
-  const refused = startAgent({ ...nodeSettings('a'), new: true, replace: 'b' })
-  await expect(refused).rejects.toMatchObject({ code: 'new.replace' })
+  const starting = startAgent({ ...nodeSettings('a'), new: true, replace: 'b' })
+  await expect(starting).rejects.toMatchObject({ code: 'new.replace' })
   expect(existsSync(join(base, 'a/keyring'))).toBe(false)
 })
 
@@ -291,12 +291,12 @@ test('a node without a ring warns that it ignores a token whose key is older tha
   const createToken = (ids: number[]): string =>
     encodeJoinToken({ cluster: 'murmuration', seeds: [], key: generateKey(ids) })
   await (await startAgent({ ...nodeSettings('a'), join: createToken([1]) })).stop('now')
-  const code = createToken([])
-  await (await startAgent({ ...nodeSettings('a'), join: code })).stop('now')
+  const token = createToken([])
+  await (await startAgent({ ...nodeSettings('a'), join: token })).stop('now')
   expect(warnings).toEqual([expect.stringMatching(/a newer key than the join token.* delete/)])
   rmSync(join(base, 'a/keyring'))
-  await startAgent({ ...nodeSettings('a'), join: code })
-  expect(readKeys('a')).toEqual([decodeJoinToken(code)?.key])
+  await startAgent({ ...nodeSettings('a'), join: token })
+  expect(readKeys('a')).toEqual([decodeJoinToken(token)?.key])
 })
 
 test('--new accepts its own ringless directory from a released build without warning', async () => {
@@ -311,10 +311,10 @@ test('--new accepts its own ringless directory from a released build without war
 
 test('--new does not bind a member of an unencrypted ring to all interfaces', async () => {
   const resolveBind = async (name: string): Promise<string> => {
-    const way = await resolveBootstrapOptions(
+    const resolved = await resolveBootstrapOptions(
       configurationOf({ dataDir: join(base, name), new: true }),
     )
-    return way.configuration.bind
+    return resolved.configuration.bind
   }
   await startAgent({ ...nodeSettings('keyless'), expect: 1 })
   await startAgent({ ...nodeSettings('keyed'), new: true })
@@ -345,15 +345,15 @@ test('instances of one application discover each other, each with its own ports 
   await until(() => agents.every((agent) => agent.ring().members.length === 2))
   expect(a.ownersOf('job 17')[0]?.hostId).toBe(b.ownersOf('job 17')[0]?.hostId)
   await b.stop('drain')
-  const again = await startAgent({})
-  expect(again.hostId).toBe(b.hostId)
+  const restarted = await startAgent({})
+  expect(restarted.hostId).toBe(b.hostId)
   // An agent with another cluster name or an explicit address is not discovered.
   const alone = await startAgent({ cluster: 'other', dataDir: 'other' })
   await startAgent({ bind: '127.0.0.1:0', dataDir: 'elsewhere' })
   await alone.joined
   expect(alone.ring().members).toHaveLength(1)
-  await again.joined
-  expect(again.ring().members).toHaveLength(2)
+  await restarted.joined
+  expect(restarted.ring().members).toHaveLength(2)
 })
 
 test('the discovery file of a killed instance is removed although its PID was reused', async () => {
@@ -361,9 +361,14 @@ test('the discovery file of a killed instance is removed although its PID was re
   const folder = join(base, '.murmur/neighbours')
   mkdirSync(folder, { recursive: true })
   // Nothing listens on port 1, and the PID belongs to an unrelated process.
-  const gone = { cluster: 'murmuration', address: '127.0.0.1:1', pid: process.ppid, since: 1 }
+  const deadInstance = {
+    cluster: 'murmuration',
+    address: '127.0.0.1:1',
+    pid: process.ppid,
+    since: 1,
+  }
   const program = realpathSync(process.argv[1] ?? '')
-  writeFileSync(join(folder, '1.json'), JSON.stringify({ program, ...gone }))
+  writeFileSync(join(folder, '1.json'), JSON.stringify({ program, ...deadInstance }))
   const alone = await startAgent({ expect: 1 })
   await until(() => alone.ring().members.length === 1)
   expect(existsSync(join(folder, '1.json'))).toBe(false)
@@ -380,22 +385,22 @@ test('an agent that cannot lock its directory writes no discovery file', async (
 
 test('MURMUR_API sets the listen address only if the agent can bind it', async () => {
   const a = await startAgent({ ...nodeSettings('a'), api: '127.0.0.1:0' })
-  const free = '127.0.0.1:0'
-  const begin = async (env: Record<string, string>, name: string): Promise<Agent> => {
+  const anyPort = '127.0.0.1:0'
+  const startWithEnv = async (env: Record<string, string>, name: string): Promise<Agent> => {
     const loaded = await loadConfiguration({
       flags: { ...nodeSettings(name), config: 'agent.yaml' },
       env,
-      readFile: () => Promise.resolve(`api: ${free}`),
+      readFile: () => Promise.resolve(`api: ${anyPort}`),
     })
     if (loaded.kind === 'refused') throw new Error(loaded.problems.join())
     const agent = await runAgent(loaded.configuration)
     agents.push(agent)
     return agent
   }
-  expect((await begin({ MURMUR_API: a.api }, 'b')).api).toMatch(/^127.0.0.1:\d+$/)
-  expect((await begin({ MURMUR_API: `unix:${base}/api` }, 'c')).api).toBe(`unix:${base}/api`)
-  const taken = begin({ MURMUR_AGENT_API: a.api }, 'd')
-  await expect(taken).rejects.toThrow(`${a.api} (MURMUR_AGENT_API)`)
+  expect((await startWithEnv({ MURMUR_API: a.api }, 'b')).api).toMatch(/^127.0.0.1:\d+$/)
+  expect((await startWithEnv({ MURMUR_API: `unix:${base}/api` }, 'c')).api).toBe(`unix:${base}/api`)
+  const starting = startWithEnv({ MURMUR_AGENT_API: a.api }, 'd')
+  await expect(starting).rejects.toThrow(`${a.api} (MURMUR_AGENT_API)`)
 })
 
 test('lock requests without a ring log the cause only once', () => {

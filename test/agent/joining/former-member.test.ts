@@ -20,29 +20,29 @@ async function startServer(): Promise<readonly [Server, string]> {
 // A mount point cannot be renamed, so its old contents may be in a subdirectory.
 test.each(['old', 'new/away'])(
   'a directory at %s is detected as a former member, unless it belongs to another cluster',
-  async (old) => {
+  async (oldPath) => {
     const base = mkdtempSync(join(tmpdir(), 'murmur-lone-'))
-    const [[member, other], [former, address]] = [await startServer(), await startServer()]
+    const [[member, memberAddress], [former, address]] = [await startServer(), await startServer()]
     try {
       await once(former.close(), 'close')
-      mkdirSync(join(base, old), { recursive: true })
+      mkdirSync(join(base, oldPath), { recursive: true })
       const manifest = { cluster: 'shop', hostId: 'a', generation: 1, keepsRows: false }
-      await writeNodeManifest(join(base, old), {
+      await writeNodeManifest(join(base, oldPath), {
         ...manifest,
         address,
         ownKeys: true,
-        others: [other],
+        others: [memberAddress],
       })
       const findSibling = (settings: object) =>
         findMemberOfPreviousRing(
           configurationOf({ dataDir: join(base, 'new'), ...settings }),
           address,
         )
-      expect(await findSibling({})).toMatchObject({ cluster: 'shop', address: other })
+      expect(await findSibling({})).toMatchObject({ cluster: 'shop', address: memberAddress })
       expect(await findSibling({ cluster: 'blog' })).toBeUndefined()
       // The new agent has taken the other member's port, so a response there comes from itself.
       const successor = configurationOf({ dataDir: join(base, 'new') })
-      expect(await findMemberOfPreviousRing(successor, other)).toBeUndefined()
+      expect(await findMemberOfPreviousRing(successor, memberAddress)).toBeUndefined()
     } finally {
       member.close()
       rmSync(base, { recursive: true })

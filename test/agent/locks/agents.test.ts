@@ -12,12 +12,12 @@ setUpAgentCleanup()
 test('one of three agents leads, and another takes over when it is drained', async () => {
   const agents = await startRing(3)
   const history: string[] = []
-  let leading = 0
+  let leaderCount = 0
   for (const agent of agents) {
     void agent.lead('nightly', async ({ signal }) => {
-      history.push(`${agent.name} of ${++leading}`)
+      history.push(`${agent.name} of ${++leaderCount}`)
       await new Promise((resolve) => signal.addEventListener('abort', resolve))
-      leading--
+      leaderCount--
     })
   }
   await until(() => history.length === 1)
@@ -35,8 +35,8 @@ test('one of three agents leads, and another takes over when it is drained', asy
 test("a dead holder's lock passes on with a higher token after its lease expires", async () => {
   const [n1, n2] = await startRing(3)
   const held = await assertDefined(n1, 'n1').lock('doc:17', { note: 'editor' })
-  const refused = assertDefined(n2, 'n2').lock('doc:17', { wait: 0 })
-  await expect(refused).rejects.toMatchObject({
+  const attempt = assertDefined(n2, 'n2').lock('doc:17', { wait: 0 })
+  await expect(attempt).rejects.toMatchObject({
     code: 'lock.held',
     holder: { name: 'n1', note: 'editor' },
   })
@@ -48,13 +48,16 @@ test("a dead holder's lock passes on with a higher token after its lease expires
 
 test('a restarted agent is not ready until it votes on locks', async () => {
   const [first] = await startRing(1)
-  const ready = async (agent = first): Promise<unknown> =>
+  const fetchReadiness = async (agent = first): Promise<unknown> =>
     (await fetch(`http://${agent?.api}/readyz`)).json()
-  expect(await ready()).toEqual({ ready: true, reasons: [] })
+  expect(await fetchReadiness()).toEqual({ ready: true, reasons: [] })
   await first?.stop('drain')
   // A restarted voter does not vote for a third of the lock TTL.
-  const again = await startAgent('n1', { expect: 1, seeds: [], lockTtl: 60_000 })
-  expect(await ready(again)).toMatchObject({ ready: false, reasons: [{ code: 'locks.quiet' }] })
+  const restarted = await startAgent('n1', { expect: 1, seeds: [], lockTtl: 60_000 })
+  expect(await fetchReadiness(restarted)).toMatchObject({
+    ready: false,
+    reasons: [{ code: 'locks.quiet' }],
+  })
 })
 
 test('a lock request without a ring advises bootstrapping one', async () => {
@@ -67,38 +70,40 @@ test('a lock request without a ring advises bootstrapping one', async () => {
 
 test('a cron task scheduled on every agent runs on exactly one per tick', async () => {
   const agents = await startRing(3)
-  const seconds = new Map<string, string[]>()
+  const outcomesByTick = new Map<string, string[]>()
   const tasks = agents.map((agent) => {
-    const shared = { name: 'report', distributed: true, runCoordinator: coordinatorOf(agent) }
-    const task = schedule('* * * * * *', () => undefined, shared)
+    const taskOptions = { name: 'report', distributed: true, runCoordinator: coordinatorOf(agent) }
+    const task = schedule('* * * * * *', () => undefined, taskOptions)
     const recordOutcome = (outcome: string) => (context: TaskContext) => {
       const second = context.date.toISOString()
-      seconds.set(second, [...(seconds.get(second) ?? []), outcome])
+      outcomesByTick.set(second, [...(outcomesByTick.get(second) ?? []), outcome])
     }
     task.on('execution:finished', recordOutcome('runs'))
     task.on('execution:skipped', recordOutcome('skips'))
     return task
   })
   // A paused process may miss a tick, so count only ticks that all three agents handled.
-  const decided = (): string[][] => [...seconds.values()].filter(({ length }) => length === 3)
-  await until(() => decided().length === 3)
+  const listCompleteTicks = (): string[][] =>
+    [...outcomesByTick.values()].filter(({ length }) => length === 3)
+  await until(() => listCompleteTicks().length === 3)
   for (const task of tasks) await task.destroy()
-  for (const outcome of decided()) expect(outcome.sort()).toEqual(['runs', 'skips', 'skips'])
+  for (const outcome of listCompleteTicks())
+    expect(outcome.sort()).toEqual(['runs', 'skips', 'skips'])
 })
 
 test('once runs a job on one agent, and on another after that agent stops', async () => {
   let agents = await startRing(3)
   const ranOn: string[] = []
-  const call = (): Promise<unknown> =>
+  const callOnAll = (): Promise<unknown> =>
     Promise.all(agents.map((agent) => once(agent, 'report', () => ranOn.push(agent.name), 60_000)))
-  await call()
+  await callOnAll()
   // Late callers find that the job has already run.
-  await call()
+  await callOnAll()
   expect(ranOn).toHaveLength(1)
   const [runner] = agents.filter(({ name }) => name === ranOn[0])
   agents = agents.filter((agent) => agent !== runner)
   await runner?.stop('drain')
-  await call()
+  await callOnAll()
   expect(ranOn).toHaveLength(2)
 })
 

@@ -22,7 +22,7 @@ async function sendRequest({ api }: Agent, path: string, method = 'GET'): Promis
 class JsonLineStream {
   readonly lines: unknown[] = []
   ended = false
-  private readonly stop = new AbortController()
+  private readonly abortController = new AbortController()
 
   constructor({ api }: Agent, path: string, method = 'POST') {
     void this.read(`http://${api}${path}`, method).catch(() => (this.ended = true))
@@ -36,16 +36,16 @@ class JsonLineStream {
 
   /** Drops the connection, as a crashed client would. */
   abort(): void {
-    this.stop.abort()
+    this.abortController.abort()
   }
 
   private async read(url: string, method: string): Promise<void> {
-    const response = await fetch(url, { method, signal: this.stop.signal })
+    const response = await fetch(url, { method, signal: this.abortController.signal })
     const chunks: AsyncIterable<Uint8Array> = assertDefined(response.body, 'a body')
-    let rest = ''
+    let partialLine = ''
     for await (const chunk of chunks) {
-      const lines = (rest + new TextDecoder().decode(chunk)).split('\n')
-      rest = lines.pop() ?? ''
+      const lines = (partialLine + new TextDecoder().decode(chunk)).split('\n')
+      partialLine = lines.pop() ?? ''
       const parsed = lines.map((line): unknown => JSON.parse(line))
       this.lines.push(...parsed.filter((each) => JSON.stringify(each) !== '{"event":"beat"}'))
     }
@@ -73,9 +73,9 @@ test('a stream holds a lock until it is released, and the next waiter gets it im
     status: 409,
     body: { error: { code: 'lock.held', message: expect.stringContaining('n1 (curl)') } },
   })
-  const row = { name: 'doc/17', holder: { name: 'n1' }, note: 'curl' }
+  const listedLock = { name: 'doc/17', holder: { name: 'n1' }, note: 'curl' }
   expect(await sendRequest(agent, '/v1/locks?prefix=doc&holder=n1')).toMatchObject({
-    body: { locks: [row], next: null },
+    body: { locks: [listedLock], next: null },
   })
   expect(await sendRequest(agent, '/v1/locks/doc%2F17')).toMatchObject({
     body: { state: 'held', holder: { note: 'curl' }, voters: [{ name: 'n1', answers: true }] },
@@ -93,10 +93,10 @@ test('the lock of a disconnected client is kept for a two-second grace period', 
   const client = new JsonLineStream(agent, '/v1/locks/a')
   await client.at(0)
   client.abort()
-  const cutAt = performance.now()
+  const disconnectedAt = performance.now()
   expect(await sendRequest(agent, '/v1/locks/a?wait=0', 'POST')).toMatchObject({ status: 409 })
   await (await agent.lock('a')).release()
-  expect(performance.now() - cutAt).toBeGreaterThan(1900)
+  expect(performance.now() - disconnectedAt).toBeGreaterThan(1900)
 })
 
 test('a session holds several locks and is notified when the agent stops', async () => {
@@ -104,10 +104,12 @@ test('a session holds several locks and is notified when the agent stops', async
   const stream = new JsonLineStream(agent, '/v1/sessions')
   const { session } = (await stream.at(0)) as { session: string }
   const names = ['a', 'b', 'c']
-  const taken = await Promise.all(
+  const responses = await Promise.all(
     names.map((name) => sendRequest(agent, `/v1/locks/${name}?session=${session}`, 'POST')),
   )
-  expect(taken.map(({ body }) => body)).toMatchObject(names.map((name) => ({ name, node: 'n1' })))
+  expect(responses.map(({ body }) => body)).toMatchObject(
+    names.map((name) => ({ name, node: 'n1' })),
+  )
   expect(await sendRequest(agent, '/v1/locks/d?session=other', 'POST')).toMatchObject({
     status: 404,
     body: { error: { code: 'session.unknown' } },
@@ -133,15 +135,15 @@ test('a watcher receives the held locks, then the changes', async () => {
 
 test('a session beyond the limit gives lock.full, and locks still work', async () => {
   const agent = await startSingleNodeRing()
-  const leaked = Array.from({ length: 256 }, () => new JsonLineStream(agent, '/v1/sessions'))
-  await Promise.all(leaked.map((stream) => stream.at(0)))
+  const sessions = Array.from({ length: 256 }, () => new JsonLineStream(agent, '/v1/sessions'))
+  await Promise.all(sessions.map((stream) => stream.at(0)))
   expect(await sendRequest(agent, '/v1/sessions', 'POST')).toMatchObject({
     status: 503,
     body: { error: { code: 'lock.full', message: expect.stringContaining('256 sessions') } },
   })
   const other = new JsonLineStream(agent, '/v1/locks/a')
   expect(await other.at(0)).toMatchObject({ event: 'granted' })
-  for (const stream of [...leaked, other]) stream.abort()
+  for (const stream of [...sessions, other]) stream.abort()
 })
 
 test('invalid lock names and parameters give 400 and are not echoed', async () => {

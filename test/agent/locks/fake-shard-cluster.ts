@@ -21,14 +21,14 @@ import { createTestScope } from '../test-scope.js'
 const TOKENS_PER_NODE = 16
 
 interface LockWaiter {
-  readonly by: string
+  readonly hostId: string
   readonly grant: () => void
 }
 
 interface LockState {
   token: number
   /** The holder, and the controller that signals the loss of its lock. */
-  holder: { readonly by: string; readonly lose: AbortController } | undefined
+  holder: { readonly hostId: string; readonly abortController: AbortController } | undefined
   readonly waiters: LockWaiter[]
 }
 
@@ -80,8 +80,8 @@ export class FakeShardCluster {
             : this.deliver(hostId, to, method, body),
         close: () => Promise.resolve(),
       },
-      addressOf: (of) => (this.agents.has(of) ? of : undefined),
-      isPresent: (of) => this.agents.has(of) && !this.down.has(of),
+      addressOf: (peer) => (this.agents.has(peer) ? peer : undefined),
+      isPresent: (peer) => this.agents.has(peer) && !this.down.has(peer),
       subscribe,
       serve: () => undefined,
     })
@@ -92,13 +92,13 @@ export class FakeShardCluster {
       locks: { lock: (name, options) => this.lock(hostId, name, options) },
       ring: () => this.ring,
       features: () => this.features,
-      endpoint: (of) => this.endpoint(of),
+      endpoint: (peer) => this.endpoint(peer),
       getMetadata: (key) =>
         new Map(
-          [...this.agents].flatMap(([of, agent]) => {
-            if (this.isGossipBlocked && of !== hostId) return []
+          [...this.agents].flatMap(([peer, agent]) => {
+            if (this.isGossipBlocked && peer !== hostId) return []
             const value = agent.metadata.get(key)
-            return value === undefined ? [] : [[of, value] as const]
+            return value === undefined ? [] : [[peer, value] as const]
           }),
         ),
       publish: (key, value) => {
@@ -122,16 +122,16 @@ export class FakeShardCluster {
     const { shares } = assertDefined(this.agents.get(hostId), hostId)
     return shares.share(group, {
       ...options,
-      start: async (part, tenure) => {
-        this.recordOwner(`${group}/${part}`, hostId, tenure.token)
-        await options.start?.(part, tenure)
+      start: async (shard, lease) => {
+        this.recordOwner(`${group}/${shard}`, hostId, lease.token)
+        await options.start?.(shard, lease)
       },
-      stop: async (part) => {
-        await options.stop?.(part)
+      stop: async (shard) => {
+        await options.stop?.(shard)
         // Stays an owner for one more tick, to catch a successor that starts before `stop` has
         // finished.
         await new Promise((resolve) => setImmediate(resolve))
-        this.owners.get(`${group}/${part}`)?.delete(hostId)
+        this.owners.get(`${group}/${shard}`)?.delete(hostId)
       },
     })
   }
@@ -146,16 +146,15 @@ export class FakeShardCluster {
 
   /** Releases the locks of all killed agents. */
   expireDeadSessions(): void {
-    for (const register of this.lockStates.values())
-      if (register.holder !== undefined && !this.agents.has(register.holder.by))
-        this.releaseLock(register)
+    for (const lock of this.lockStates.values())
+      if (lock.holder !== undefined && !this.agents.has(lock.holder.hostId)) this.releaseLock(lock)
   }
 
   /** Makes the holder lose the lock, as if it could not reach the voters. */
   expireLease(name: string): void {
-    const register = assertDefined(this.lockStates.get(name), name)
-    register.holder?.lose.abort(new LockError('lock.lost', 'its lease ran out'))
-    this.releaseLock(register)
+    const lock = assertDefined(this.lockStates.get(name), name)
+    lock.holder?.abortController.abort(new LockError('lock.lost', 'its lease ran out'))
+    this.releaseLock(lock)
   }
 
   /** Makes every agent recompute its shard assignment. */
@@ -179,7 +178,7 @@ export class FakeShardCluster {
 
   /** @param only the one agent to notify; by default all are notified */
   emit(event: string, details: Announcement['details'], only?: string): void {
-    const said = {
+    const fields = {
       id: '',
       time: '',
       level: 'info',
@@ -190,61 +189,61 @@ export class FakeShardCluster {
     } as const
     for (const [hostId, { listeners }] of this.agents)
       if (only === undefined || only === hostId)
-        for (const listener of listeners) listener({ ...said, details })
+        for (const listener of listeners) listener({ ...fields, details })
   }
 
-  private recordOwner(part: string, by: string, token: number): void {
-    const owners = this.owners.get(part) ?? new Set()
-    owners.add(by)
-    this.owners.set(part, owners)
-    this.fencingTokens.set(part, [...(this.fencingTokens.get(part) ?? []), token])
-    if (owners.size > 1) this.ownershipConflicts.push(`${part}: ${[...owners].join(', ')}`)
+  private recordOwner(shard: string, hostId: string, token: number): void {
+    const owners = this.owners.get(shard) ?? new Set()
+    owners.add(hostId)
+    this.owners.set(shard, owners)
+    this.fencingTokens.set(shard, [...(this.fencingTokens.get(shard) ?? []), token])
+    if (owners.size > 1) this.ownershipConflicts.push(`${shard}: ${[...owners].join(', ')}`)
   }
 
-  private lock(by: string, name: string, { signal }: LockOptions = {}): Promise<GrantedLock> {
+  private lock(hostId: string, name: string, { signal }: LockOptions = {}): Promise<GrantedLock> {
     this.lockRequestCount++
-    const register = this.lockStates.get(name) ?? { token: 0, holder: undefined, waiters: [] }
-    this.lockStates.set(name, register)
+    const lock = this.lockStates.get(name) ?? { token: 0, holder: undefined, waiters: [] }
+    this.lockStates.set(name, lock)
     return new Promise((resolve, reject) => {
-      const claim = { by, grant: () => resolve(this.grantLock(by, name, register)) }
+      const waiter = { hostId, grant: () => resolve(this.grantLock(hostId, name, lock)) }
       signal?.addEventListener('abort', () => {
-        const place = register.waiters.indexOf(claim)
-        if (place >= 0) register.waiters.splice(place, 1)
-        reject(new Error('given up'))
+        const index = lock.waiters.indexOf(waiter)
+        if (index >= 0) lock.waiters.splice(index, 1)
+        reject(new Error('aborted'))
       })
-      register.waiters.push(claim)
-      if (register.holder === undefined) this.releaseLock(register)
+      lock.waiters.push(waiter)
+      if (lock.holder === undefined) this.releaseLock(lock)
     })
   }
 
-  private grantLock(by: string, name: string, register: LockState): GrantedLock {
-    const lose = new AbortController()
-    const holder = { by, lose }
-    register.holder = holder
+  private grantLock(hostId: string, name: string, lock: LockState): GrantedLock {
+    const abortController = new AbortController()
+    const holder = { hostId, abortController }
+    lock.holder = holder
     const release = (): Promise<void> => {
-      if (register.holder === holder) this.releaseLock(register)
+      if (lock.holder === holder) this.releaseLock(lock)
       return Promise.resolve()
     }
-    const token = ++register.token
-    const left = (): number => this.leaseLeftMs
+    const token = ++lock.token
+    const remainingMs = (): number => this.leaseLeftMs
     return {
       name,
       token,
-      signal: lose.signal,
-      remainingMs: left,
+      signal: abortController.signal,
+      remainingMs,
       release,
       [Symbol.asyncDispose]: release,
     }
   }
 
-  private releaseLock(register: LockState): void {
-    register.holder = undefined
-    register.waiters.shift()?.grant()
+  private releaseLock(lock: LockState): void {
+    lock.holder = undefined
+    lock.waiters.shift()?.grant()
   }
 
   private endpoint(hostId: string): Endpoint {
-    const place = { dc: 'dc1', rack: 'r1', liveness: 'up', state: 'normal' } as const
-    return { hostId, name: hostId, address: hostId, ...place }
+    const location = { dc: 'dc1', rack: 'r1', liveness: 'up', state: 'normal' } as const
+    return { hostId, name: hostId, address: hostId, ...location }
   }
 
   private deliver(
@@ -259,7 +258,7 @@ export class FakeShardCluster {
   }
 }
 
-async function failAfterTimeout(of: Address, timeout: number): Promise<never> {
+async function failAfterTimeout(peer: Address, timeout: number): Promise<never> {
   await sleep(timeout, undefined, { ref: false })
-  throw new RpcError('timeout', `${of} said nothing`)
+  throw new RpcError('timeout', `${peer} did not respond`)
 }

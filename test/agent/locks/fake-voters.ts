@@ -32,14 +32,15 @@ export class FakeVoters implements LockHost {
   command(command: LockCommand): undefined {
     this.commands.push(command)
     if (command.kind === 'lock.acquire') {
-      for (const { claim, name } of command.claims) {
-        const queue = [...(this.queues.get(name) ?? []), claim]
+      for (const { claim: requestId, name } of command.claims) {
+        const queue = [...(this.queues.get(name) ?? []), requestId]
         this.queues.set(name, queue)
-        if (this.obstacle !== undefined || queue.length > 1) this.reportWaiting(claim, name)
-        else this.grant(claim, name)
+        if (this.obstacle !== undefined || queue.length > 1) this.reportWaiting(requestId, name)
+        else this.grant(requestId, name)
       }
     }
-    if (command.kind === 'lock.release') for (const claim of command.claims) this.release(claim)
+    if (command.kind === 'lock.release')
+      for (const requestId of command.claims) this.release(requestId)
   }
 
   heldUntil(): number {
@@ -60,9 +61,9 @@ export class FakeVoters implements LockHost {
 
   /** Expires the lease of the current holder. */
   expireLease(name: string): void {
-    const [claim, ...others] = this.queues.get(name) ?? []
-    if (claim === undefined) return
-    this.onEvent({ kind: 'lock.lost', claim, name, token: this.token, why: 'silence' })
+    const [requestId, ...others] = this.queues.get(name) ?? []
+    if (requestId === undefined) return
+    this.onEvent({ kind: 'lock.lost', claim: requestId, name, token: this.token, why: 'silence' })
     this.advanceQueue(name, others)
   }
 
@@ -71,12 +72,12 @@ export class FakeVoters implements LockHost {
     return [...this.queues.values()].flat().length
   }
 
-  private release(claim: number): void {
+  private release(requestId: number): void {
     for (const [name, queue] of this.queues) {
-      if (!queue.includes(claim)) continue
-      const others = queue.filter((each) => each !== claim)
-      this.onEvent({ kind: 'lock.released', claim })
-      if (queue[0] === claim) this.advanceQueue(name, others)
+      if (!queue.includes(requestId)) continue
+      const others = queue.filter((each) => each !== requestId)
+      this.onEvent({ kind: 'lock.released', claim: requestId })
+      if (queue[0] === requestId) this.advanceQueue(name, others)
       else this.queues.set(name, others)
     }
   }
@@ -86,13 +87,13 @@ export class FakeVoters implements LockHost {
     if (queue[0] !== undefined && this.obstacle === undefined) this.grant(queue[0], name)
   }
 
-  private grant(claim: number, name: string): void {
-    this.onEvent({ kind: 'lock.granted', claim, name, token: ++this.token })
+  private grant(requestId: number, name: string): void {
+    this.onEvent({ kind: 'lock.granted', claim: requestId, name, token: ++this.token })
   }
 
-  private reportWaiting(claim: number, name: string): void {
+  private reportWaiting(requestId: number, name: string): void {
     const why = this.obstacle ?? 'held'
     const value = why === 'held' ? { token: this.token, holder: fakeHolder } : null
-    this.onEvent({ kind: 'lock.waiting', claim, name, why, value })
+    this.onEvent({ kind: 'lock.waiting', claim: requestId, name, why, value })
   }
 }

@@ -11,10 +11,10 @@ let voters = new FakeVoters()
 let locks = new AgentLocks(voters)
 
 beforeEach(() => {
-  const host = new AgentLocks((voters = new FakeVoters()))
+  const instance = new AgentLocks((voters = new FakeVoters()))
   // Bound to this instance, because releases from the previous test may still arrive.
-  voters.onEvent = (event) => host.handleEvent(event)
-  locks = host
+  voters.onEvent = (event) => instance.handleEvent(event)
+  locks = instance
 })
 
 /** Returns the rejection reason, or 'granted' if the promise resolves. */
@@ -53,12 +53,16 @@ test('await using releases the lock and aborts its signal', async () => {
 
 test('a request for a held lock fails with the holder, immediately or after its timeout', async () => {
   await locks.lock('a')
-  const held = { code: 'lock.held', waiting: true, holder: { name: '00000000', note: 'pid 7' } }
-  expect(await getRejection(locks.lock('a', { wait: 0 }))).toMatchObject(held)
-  const why: LockError[] = []
-  const onWaiting = (error: LockError): unknown => why.push(error)
-  expect(await getRejection(locks.lock('a', { wait: 20, onWaiting }))).toMatchObject(held)
-  expect(why).toMatchObject([held])
+  const heldError = {
+    code: 'lock.held',
+    waiting: true,
+    holder: { name: '00000000', note: 'pid 7' },
+  }
+  expect(await getRejection(locks.lock('a', { wait: 0 }))).toMatchObject(heldError)
+  const waitingErrors: LockError[] = []
+  const onWaiting = (error: LockError): unknown => waitingErrors.push(error)
+  expect(await getRejection(locks.lock('a', { wait: 20, onWaiting }))).toMatchObject(heldError)
+  expect(waitingErrors).toMatchObject([heldError])
   await until(() => voters.openRequestCount === 1)
 })
 
@@ -67,7 +71,7 @@ test('an exception from onWaiting is rethrown later and does not interrupt the n
   const deferredTasks: (() => void)[] = []
   const spy = jest
     .spyOn(globalThis, 'queueMicrotask')
-    .mockImplementation((act) => deferredTasks.push(act))
+    .mockImplementation((task) => deferredTasks.push(task))
   const onWaiting = (): never => {
     throw new Error('no such window')
   }
@@ -82,12 +86,12 @@ test('an exception from onWaiting is rethrown later and does not interrupt the n
 test('a waiter that times out gets the current holder, regardless of its queue position', async () => {
   await locks.lock('a')
   const next = locks.lock('a', { wait: 10_000 })
-  const change = (): void => {
+  const changeHolder = (): void => {
     const value = { token: 2, holder: { ...fakeHolder, note: 'another' } }
     voters.onEvent({ kind: 'lock.waiting', claim: 2, name: 'a', why: 'held', value })
   }
   // The node reports a new holder only to the first waiter in the queue.
-  const last = locks.lock('a', { wait: 100, onWaiting: change })
+  const last = locks.lock('a', { wait: 100, onWaiting: changeHolder })
   expect(await getRejection(last)).toMatchObject({ code: 'lock.held', holder: { note: 'another' } })
   voters.expireLease('a')
   await next
@@ -124,8 +128,8 @@ test('if a ring exists but cannot be joined, the error does not advise bootstrap
   const next = 'Start n2 again.'
   voters.joinProblem = { what: 'n1 has a ring, and this agent cannot join it', next }
   const message = expect.stringContaining('n1 has a ring, and this agent cannot join it')
-  const wanted = { code: 'lock.ring', message, next }
-  expect(await getRejection(locks.lock('a', { wait: 0 }))).toMatchObject(wanted)
+  const expected = { code: 'lock.ring', message, next }
+  expect(await getRejection(locks.lock('a', { wait: 0 }))).toMatchObject(expected)
 })
 
 test.each(['', 'x'.repeat(1024 * 1024), '\u001b[2J', 'a\u009bb', '\ud800'])(
@@ -169,12 +173,12 @@ test('lead runs again after a lost lock, once the previous run has ended', async
 
 test('lead lets other waiters go first before it runs again', async () => {
   const stop = new AbortController()
-  let times = 0
+  let runCount = 0
   const leadership = lead(
     locks,
     'a',
     () => {
-      times++
+      runCount++
     },
     { signal: stop.signal },
   )
@@ -183,7 +187,7 @@ test('lead lets other waiters go first before it runs again', async () => {
   await sleep(50)
   stop.abort()
   await leadership
-  expect(times).toBe(1)
+  expect(runCount).toBe(1)
 })
 
 test('lead releases the lock and rethrows if the callback throws', async () => {
@@ -204,10 +208,10 @@ test("shutdown lets the leader's work end before the locks are released", async 
   const stuck = await locks.lock('b')
   const waiter = getRejection(locks.lock('b'))
   await until(() => voters.openRequestCount === 3)
-  const ending = locks.shutDown().then(() => history.push('others may begin'))
+  const shutdown = locks.shutDown().then(() => history.push('others may begin'))
   expect(stuck.signal.reason).toMatchObject({ code: 'lock.closed' })
   expect(await waiter).toMatchObject({ code: 'lock.closed' })
-  await ending
+  await shutdown
   await leadership
   expect(history).toEqual(['ended', 'others may begin'])
   expect(voters.commands.at(-1)).toEqual({ kind: 'lock.end' })

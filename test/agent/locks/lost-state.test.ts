@@ -27,27 +27,27 @@ async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {
 }
 
 test('after a loss of state, a node stays out of a configuration that it learns again', async () => {
-  const stage = new LockCluster(4, 1)
-  const { world } = stage
+  const cluster = new LockCluster(4, 1)
+  const { world } = cluster
   world.configurations.reconfigure(world.getHostIds(['n1', 'n2', 'n3']))
   world.deliverRecordToAll()
   world.run(1000)
-  const voterStatus = () => stage.host('n2').node?.locks.voterStatus
-  expect(voterStatus()).toEqual({ votes: true, muted: false })
-  stage.restart('n2', { disk: await storeLoss(stage.host('n2').hostId), record: 0 })
+  const getVoterStatus = () => cluster.host('n2').node?.locks.voterStatus
+  expect(getVoterStatus()).toEqual({ votes: true, muted: false })
+  cluster.restart('n2', { disk: await storeLoss(cluster.host('n2').hostId), record: 0 })
   world.run(10_000)
-  expect(voterStatus()).toEqual({ votes: false, muted: true })
+  expect(getVoterStatus()).toEqual({ votes: false, muted: true })
 })
 
 test('after a loss of state, a node that was no lock voter can become one', async () => {
-  const stage = new LockCluster(4, 1)
-  const { world } = stage
-  const voterStatus = () => stage.host('n2').node?.locks.voterStatus
-  stage.restart('n2', { disk: await storeLoss(stage.host('n2').hostId), record: 0 })
-  expect(voterStatus()).toEqual({ votes: false, muted: false })
+  const cluster = new LockCluster(4, 1)
+  const { world } = cluster
+  const getVoterStatus = () => cluster.host('n2').node?.locks.voterStatus
+  cluster.restart('n2', { disk: await storeLoss(cluster.host('n2').hostId), record: 0 })
+  expect(getVoterStatus()).toEqual({ votes: false, muted: false })
   world.run(1000)
   world.configurations.reconfigure(world.getHostIds(['n1', 'n2', 'n3']))
   world.deliverRecordToAll()
   world.run(10_000)
-  expect(voterStatus()).toEqual({ votes: true, muted: false })
+  expect(getVoterStatus()).toEqual({ votes: true, muted: false })
 })

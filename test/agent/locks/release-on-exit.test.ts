@@ -27,24 +27,24 @@ const PROGRAM = `
 
 test.each(['with', 'without'])(
   'the locks of a killed application are released early, %s bash',
-  async (has) => {
+  async (bashMode) => {
     const n1 = await startAgent('n1', { expect: 3 })
     const n2 = await startAgent('n2', { expect: 3 })
     const folder = await mkdtemp(join(tmpdir(), 'murmur-killed-'))
     const args = ['--input-type=module', '-e', PROGRAM, folder, n1.address]
     await symlink('/bin/sleep', join(folder, 'sleep'))
-    const env = has === 'with' ? process.env : { ...process.env, PATH: folder }
+    const env = bashMode === 'with' ? process.env : { ...process.env, PATH: folder }
     const program = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env })
     await once(createInterface(program.stdout), 'line')
     await expect(n2.lock('doc', { wait: 0 })).rejects.toMatchObject({ code: 'lock.held' })
-    let isNext = false
+    let isGranted = false
     const next = n2.lock('doc').then((lock) => {
-      isNext = true
+      isGranted = true
       return lock
     })
     const killedAt = performance.now()
     program.kill('SIGKILL')
-    await until(() => isNext)
+    await until(() => isGranted)
     expect(performance.now() - killedAt).toBeLessThan(MIN_LEASE_MS)
     await (await next).release()
     await rm(folder, { recursive: true })

@@ -13,9 +13,9 @@ import { createTestScope } from '../test-scope.js'
 
 /** Fakes the lock listing. `held` maps each lock name to the number of the node that holds it. */
 function createFakeLocks(held: Map<string, number>) {
-  const calls = { times: 0 }
+  const calls = { count: 0 }
   const list = (after: string, _: string, limit: number) => {
-    calls.times++
+    calls.count++
     const names = [...held.keys()].sort().filter((name) => name > after)
     const locks = names.slice(0, limit).map((name) => {
       const session = { host: hostIdFor(`n${held.get(name) ?? 0}`) }
@@ -26,7 +26,7 @@ function createFakeLocks(held: Map<string, number>) {
   }
   const { record } = bootstrapRing('n1', 'n2')
   return {
-    asked: calls,
+    calls,
     locks: {
       list,
       host: { record: () => record },
@@ -34,8 +34,8 @@ function createFakeLocks(held: Map<string, number>) {
   }
 }
 
-const generateNames = (first: string, count: number): string[] =>
-  Array.from({ length: count }, (_, i) => `${first}${String(i).padStart(6, '0')}`)
+const generateNames = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `${prefix}${String(i).padStart(6, '0')}`)
 
 const createRequest = (query: object, response: object = {}) =>
   ({ query, request: { method: 'GET' }, response }) as unknown as RouteRequest<'GET /v1/locks'>
@@ -46,12 +46,12 @@ test('listing the locks of one holder is paginated and needs few voter queries',
   held.delete('a000501')
   for (const name of generateNames('b', 5000)) held.set(name, 2)
   held.set('c1', 1).set('c2', 1)
-  const { asked: calls, locks } = createFakeLocks(held)
+  const { calls, locks } = createFakeLocks(held)
   const { handlers } = createLockReportHandlers(createTestScope(), locks)
   const page = await handlers['GET /v1/locks'](createRequest({ holder: 'n1' }))
   const { body } = page as { body: { locks: { name: string }[]; next: string | null } }
   expect([body.locks.length, body.locks.at(-1)?.name, body.next]).toEqual([1000, 'c1', 'c1'])
-  expect(calls.times).toBeLessThan(10)
+  expect(calls.count).toBeLessThan(10)
   const rest = await handlers['GET /v1/locks'](createRequest({ holder: 'n1', after: 'c1' }))
   expect(rest).toMatchObject({ body: { locks: [{ name: 'c2' }], next: null } })
 })

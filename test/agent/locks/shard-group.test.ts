@@ -24,16 +24,20 @@ function addGroupMember(
   options: Partial<ShareOptions> = {},
 ): Share {
   cluster.addAgent(hostId)
-  const answer = (_part: number, key: string, asked: Uint8Array): Uint8Array =>
-    encodeText(`${hostId} has ${key}: ${decodeText(asked)}`)
-  return cluster.joinGroup(hostId, 'rooms', { parts: SHARD_COUNT, answer, ...options })
+  const echo = (_shard: number, key: string, request: Uint8Array): Uint8Array =>
+    encodeText(`${hostId} has ${key}: ${decodeText(request)}`)
+  return cluster.joinGroup(hostId, 'rooms', { parts: SHARD_COUNT, answer: echo, ...options })
 }
 
 /** Returns whether every shard has exactly one owner and every member owns some. */
 function isFullyAssigned(...shares: readonly Share[]): boolean {
-  const own = shares.flatMap((share) => share.own)
-  const each = shares.every((share) => share.own.length > 0)
-  return each && own.length === SHARD_COUNT && new Set(own).size === SHARD_COUNT
+  const ownedShards = shares.flatMap((share) => share.own)
+  const isEveryMemberUsed = shares.every((share) => share.own.length > 0)
+  return (
+    isEveryMemberUsed &&
+    ownedShards.length === SHARD_COUNT &&
+    new Set(ownedShards).size === SHARD_COUNT
+  )
 }
 
 test('a new member takes over an equal share, and no shard ever has two owners', async () => {
@@ -51,28 +55,28 @@ test('a new member takes over an equal share, and no shard ever has two owners',
   expect(cluster.ownershipConflicts).toEqual([])
   expect(cluster.warnings).toEqual([])
   // A stable group makes no further lock requests.
-  const asked = cluster.lockRequestCount
+  const requestsBefore = cluster.lockRequestCount
   await new Promise((resolve) => setTimeout(resolve, 50))
-  expect(cluster.lockRequestCount).toBe(asked)
+  expect(cluster.lockRequestCount).toBe(requestsBefore)
 })
 
 test('a feature level upgrade rebalances shards safely although agents learn of it at different times', async () => {
   const cluster = new FakeShardCluster()
   cluster.features = FEATURE_LEVELS.evenShards - 1
-  const all = [
+  const members = [
     addGroupMember(cluster, 'a'),
     addGroupMember(cluster, 'b'),
     addGroupMember(cluster, 'c'),
   ]
-  await until(() => isFullyAssigned(...all))
-  const before = all.map(({ own }) => own.length)
+  await until(() => isFullyAssigned(...members))
+  const before = members.map(({ own }) => own.length)
   expect(Math.max(...before)).toBeGreaterThan(86)
   cluster.features = FEATURE_LEVELS.evenShards
   for (const hostId of ['a', 'b', 'c']) {
     cluster.emit('ring.changed', {}, hostId)
     await new Promise((resolve) => setTimeout(resolve, 5))
   }
-  await until(() => isFullyAssigned(...all) && all.every(({ own }) => own.length <= 86))
+  await until(() => isFullyAssigned(...members) && members.every(({ own }) => own.length <= 86))
   expect(cluster.ownershipConflicts).toEqual([])
   // The fencing token increases with each new owner.
   for (const tokens of cluster.fencingTokens.values())
@@ -83,26 +87,26 @@ test('the shards of a dead member move with higher tokens once its locks expire'
   const cluster = new FakeShardCluster()
   const [a, b] = [addGroupMember(cluster, 'a'), addGroupMember(cluster, 'b')]
   await until(() => isFullyAssigned(a, b))
-  const [orphan = -1] = b.own
+  const [orphanedShard = -1] = b.own
   cluster.kill('b')
-  expect(a.own).not.toContain(orphan)
+  expect(a.own).not.toContain(orphanedShard)
   await until(() => a.owner(KEYS[0] ?? '')?.hostId === 'a')
   cluster.expireDeadSessions()
   await until(() => isFullyAssigned(a))
-  const [first = 0, second = 0] = cluster.fencingTokens.get(`rooms/${orphan}`) ?? []
+  const [first = 0, second = 0] = cluster.fencingTokens.get(`rooms/${orphanedShard}`) ?? []
   expect(second).toBeGreaterThan(first)
   expect(cluster.ownershipConflicts).toEqual([])
 })
 
 test('close stops all shards and hands them over', async () => {
   const cluster = new FakeShardCluster()
-  const ended: number[] = []
+  const stoppedShards: number[] = []
   const a = addGroupMember(cluster, 'a')
-  const b = addGroupMember(cluster, 'b', { stop: (part) => void ended.push(part) })
+  const b = addGroupMember(cluster, 'b', { stop: (shard) => void stoppedShards.push(shard) })
   await until(() => isFullyAssigned(a, b))
   const { length } = b.own
   await b.close()
-  expect([b.own, ended.length]).toEqual([[], length])
+  expect([b.own, stoppedShards.length]).toEqual([[], length])
   await until(() => isFullyAssigned(a))
   expect(cluster.ownershipConflicts).toEqual([])
   await expect(b.ask('x', encodeText('y'))).rejects.toMatchObject({ code: 'share.closed' })
@@ -110,22 +114,22 @@ test('close stops all shards and hands them over', async () => {
 
 test('agent shutdown waits for a group that is already closing', async () => {
   const cluster = new FakeShardCluster()
-  const [begun, saved] = [deferred<undefined>(), deferred<undefined>()]
+  const [stopStarted, saved] = [deferred<undefined>(), deferred<undefined>()]
   const calls: string[] = []
   const shares = cluster.addAgent('a')
   const stop = async (): Promise<void> => {
-    begun.resolve(undefined)
+    stopStarted.resolve(undefined)
     await saved.promise
     calls.push('saved')
   }
   const a = cluster.joinGroup('a', 'rooms', { parts: 1, stop })
   await until(() => a.own.length === 1)
-  const left = a.close()
-  await begun.promise
+  const closing = a.close()
+  await stopStarted.promise
   const closed = shares.close().then(() => calls.push('closed'))
   await new Promise((resolve) => setTimeout(resolve, 20))
   saved.resolve(undefined)
-  await Promise.all([left, closed])
+  await Promise.all([closing, closed])
   expect(calls).toEqual(['saved', 'closed'])
 })
 
@@ -150,27 +154,27 @@ test('a request in flight completes before the handover, and later requests go t
   const calls: string[] = []
   const a = addGroupMember(cluster, 'a', {
     answer: () => slow.promise,
-    stop: (part) => void calls.push(`a stops ${part}`),
+    stop: (shard) => void calls.push(`a stops ${shard}`),
   })
   await until(() => a.own.length === SHARD_COUNT)
-  const b = addGroupMember(cluster, 'b', { start: (part) => void calls.push(`b starts ${part}`) })
+  const b = addGroupMember(cluster, 'b', { start: (shard) => void calls.push(`b starts ${shard}`) })
   await until(() => isFullyAssigned(a, b))
   const key = assertDefined(
     KEYS.find((each) => a.owner(each)?.hostId === 'a'),
     'a key',
   )
-  const part = a.partOf(key)
+  const shard = a.partOf(key)
   const first = b.ask(key, encodeText('1'))
   await new Promise((resolve) => setImmediate(resolve))
   const closing = a.close()
   const second = b.ask(key, encodeText('2'))
   await until(() => b.owner(key)?.hostId === 'b')
-  expect(calls).not.toContain(`a stops ${part}`)
+  expect(calls).not.toContain(`a stops ${shard}`)
   slow.resolve(encodeText('late'))
   expect(decodeText(await first)).toBe('late')
   expect(decodeText(await second)).toBe(`b has ${key}: 2`)
   await closing
-  expect(calls.indexOf(`a stops ${part}`)).toBeLessThan(calls.indexOf(`b starts ${part}`))
+  expect(calls.indexOf(`a stops ${shard}`)).toBeLessThan(calls.indexOf(`b starts ${shard}`))
   expect(cluster.ownershipConflicts).toEqual([])
 })
 
@@ -183,22 +187,22 @@ async function createRequesterAndOwner() {
     KEYS.find((each) => a.owner(each)?.hostId === 'b'),
     'a key',
   )
-  return { town: cluster, a, key }
+  return { cluster, a, key }
 }
 
 test('a request to a hung owner is retried when it is marked down, but only if repeatable', async () => {
-  const { town: cluster, a, key } = await createRequesterAndOwner()
+  const { cluster, a, key } = await createRequesterAndOwner()
   cluster.unresponsive.add('b')
   const repeated = a.ask(key, encodeText('1'), { repeatable: true })
-  const once = a.ask(key, encodeText('2'))
+  const unrepeatable = a.ask(key, encodeText('2'))
   cluster.kill('b')
   cluster.expireDeadSessions()
-  await expect(once).rejects.toMatchObject({ code: 'share.unsure' })
+  await expect(unrepeatable).rejects.toMatchObject({ code: 'share.unsure' })
   expect(decodeText(await repeated)).toBe(`a has ${key}: 1`)
 })
 
 test('no request is sent to an owner that is known to be down', async () => {
-  const { town: cluster, a, key } = await createRequesterAndOwner()
+  const { cluster, a, key } = await createRequesterAndOwner()
   // No member.down event follows that could abort a request to b.
   cluster.down.add('b')
   cluster.unresponsive.add('b')
@@ -212,7 +216,7 @@ test("a lost lock aborts the shard's signal, and the shard restarts", async () =
   const signals: AbortSignal[] = []
   const a = addGroupMember(cluster, 'a', {
     parts: 1,
-    start: (_part, { signal }) => void signals.push(signal),
+    start: (_shard, { signal }) => void signals.push(signal),
   })
   await until(() => a.own.length === 1)
   cluster.expireLease('rooms/0')
@@ -225,26 +229,26 @@ test("a lost lock aborts the shard's signal, and the shard restarts", async () =
 /** Creates a group with one shard and a request whose handler waits for `answer`. */
 async function startPendingRequest(options: Partial<ShareOptions> = {}) {
   const cluster = new FakeShardCluster()
-  const [asked, answer] = [deferred<undefined>(), deferred<Uint8Array>()]
+  const [handlerCalled, answer] = [deferred<undefined>(), deferred<Uint8Array>()]
   const calls: string[] = []
   const a = addGroupMember(cluster, 'a', {
     parts: 1,
     start: () => void calls.push('start'),
     stop: () => void calls.push('stop'),
     answer: () => {
-      asked.resolve(undefined)
+      handlerCalled.resolve(undefined)
       return answer.promise
     },
     ...options,
   })
   await until(() => a.own.length === 1)
   const reply = a.ask('key', encodeText('1')).then(decodeText, (error: unknown) => error)
-  await asked.promise
-  return { town: cluster, a, seen: calls, answer, reply }
+  await handlerCalled.promise
+  return { cluster, a, calls, answer, reply }
 }
 
 test('a lost shard stops immediately, and its request in flight fails with share.unsure', async () => {
-  const { town: cluster, a, seen: calls, answer, reply } = await startPendingRequest()
+  const { cluster, a, calls, answer, reply } = await startPendingRequest()
   cluster.expireLease('rooms/0')
   expect(await reply).toMatchObject({ code: 'share.unsure' })
   // The shard does not restart while the old handler is still running.
@@ -255,7 +259,7 @@ test('a lost shard stops immediately, and its request in flight fails with share
 })
 
 test('a reply produced when the lease has nearly expired fails with share.unsure', async () => {
-  const { town: cluster, answer, reply } = await startPendingRequest()
+  const { cluster, answer, reply } = await startPendingRequest()
   cluster.leaseLeftMs = WORK_STOP_MS / 2
   answer.resolve(encodeText('late'))
   expect(await reply).toMatchObject({ code: 'share.unsure' })
@@ -264,13 +268,13 @@ test('a reply produced when the lease has nearly expired fails with share.unsure
 test('the request timeout also applies if the owner is local', async () => {
   const { a, answer } = await startPendingRequest()
   const reply = a.ask('key', encodeText('2'), { wait: 20 }).catch((error: unknown) => error)
-  const first = await Promise.race([reply, sleep(2000, 'waits on', { ref: false })])
+  const first = await Promise.race([reply, sleep(2000, 'still pending', { ref: false })])
   answer.resolve(encodeText('late'))
   expect(first).toMatchObject({ code: 'share.unsure' })
 })
 
 test('stop is not called once the lease has expired', async () => {
-  const { town: cluster, a, seen: calls, answer } = await startPendingRequest()
+  const { cluster, a, calls, answer } = await startPendingRequest()
   cluster.leaseLeftMs = 0
   cluster.expireLease('rooms/0')
   answer.resolve(encodeText('late'))
@@ -317,10 +321,10 @@ test('joining with a different shard count, twice, or with invalid options is re
 })
 
 test('a request or response that is not a Uint8Array only causes a warning', async () => {
-  const wrong = new Uint16Array([300]) as unknown as Uint8Array
-  const a = addGroupMember(new FakeShardCluster(), 'a', { answer: () => wrong })
+  const notBytes = new Uint16Array([300]) as unknown as Uint8Array
+  const a = addGroupMember(new FakeShardCluster(), 'a', { answer: () => notBytes })
   const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  expect(await a.ask('lobby', wrong)).toBe(wrong)
+  expect(await a.ask('lobby', notBytes)).toBe(notBytes)
   const messages = warnings.mock.calls.map(([text]) => text)
   warnings.mockRestore()
   expect(messages).toEqual([
@@ -331,13 +335,13 @@ test('a request or response that is not a Uint8Array only causes a warning', asy
 
 test('a request that may have been executed is retried only if it is repeatable', async () => {
   const pause = (maxMs: number) => sleep(maxMs)
-  const replies = (...all: readonly (ShareReply | RpcError)[]) => {
-    const left = [...all]
+  const createScriptedOwner = (...script: readonly (ShareReply | RpcError)[]) => {
+    const remaining = [...script]
     return {
       pause,
       owner: () => 'a',
       send: () => {
-        const next = assertDefined(left.shift(), 'a reply')
+        const next = assertDefined(remaining.shift(), 'a reply')
         return next instanceof Error ? Promise.reject(next) : Promise.resolve(next)
       },
     }
@@ -345,18 +349,20 @@ test('a request that may have been executed is retried only if it is repeatable'
   const answered = { kind: 'answered', bytes: encodeText('yes') } as const
   const broken = new RpcError('broken', 'the connection broke')
   const unreachable = new RpcError('unreachable', 'nobody listens there')
-  await expect(forwardToOwner(replies(broken), {})).rejects.toMatchObject({
+  await expect(forwardToOwner(createScriptedOwner(broken), {})).rejects.toMatchObject({
     code: 'share.unsure',
     waiting: true,
   })
-  expect(decodeText(await forwardToOwner(replies(broken, answered), { repeatable: true }))).toBe(
+  expect(
+    decodeText(await forwardToOwner(createScriptedOwner(broken, answered), { repeatable: true })),
+  ).toBe('yes')
+  expect(decodeText(await forwardToOwner(createScriptedOwner(unreachable, answered), {}))).toBe(
     'yes',
   )
-  expect(decodeText(await forwardToOwner(replies(unreachable, answered), {}))).toBe('yes')
-  const failed = forwardToOwner(replies({ kind: 'failed', why: 'no such room' }), {})
+  const failed = forwardToOwner(createScriptedOwner({ kind: 'failed', why: 'no such room' }), {})
   await expect(failed).rejects.toThrow('no such room')
-  const nowhere = { owner: () => undefined, send: () => Promise.reject(unreachable), pause }
-  await expect(forwardToOwner(nowhere, { wait: 30 })).rejects.toMatchObject({ code: 'share.late' })
+  const noOwner = { owner: () => undefined, send: () => Promise.reject(unreachable), pause }
+  await expect(forwardToOwner(noOwner, { wait: 30 })).rejects.toMatchObject({ code: 'share.late' })
 })
 
 test('the owner of a key is known immediately after joining', async () => {
@@ -373,10 +379,13 @@ test('a wait of NaN falls back to the default timeout with a warning', async () 
     jest.advanceTimersByTime(maxMs || 1)
     return ++pauses < 100 ? Promise.resolve() : Promise.reject(new Error('it does not end'))
   }
-  const nowhere = { owner: () => undefined, send: () => Promise.reject(new Error('nobody')), pause }
-  const ended = await forwardToOwner(nowhere, { wait: NaN }).catch((error: unknown) => error)
+  const noOwner = { owner: () => undefined, send: () => Promise.reject(new Error('nobody')), pause }
+  const outcome = await forwardToOwner(noOwner, { wait: NaN }).catch((error: unknown) => error)
   jest.useRealTimers()
-  expect(ended).toMatchObject({ code: 'share.late', message: expect.stringContaining('15000 ms') })
+  expect(outcome).toMatchObject({
+    code: 'share.late',
+    message: expect.stringContaining('15000 ms'),
+  })
   expect(warned).toHaveBeenCalledWith(expect.stringContaining('NaN'), expect.anything())
   warned.mockRestore()
 })

@@ -94,53 +94,53 @@ describe('a membership', () => {
 
 describe('createMembership', () => {
   const bind = '127.0.0.1:0'
-  const rejectionOf = (options: unknown): Promise<unknown> =>
+  const getRejection = (options: unknown): Promise<unknown> =>
     createMembership(options as MembershipOptions).then(
       (membership) => membership.stop(),
       (error: unknown) => error,
     )
 
   test.each([
-    { problem: 'no options', options: undefined, names: 'undefined' },
-    { problem: 'no bind address', options: {}, names: 'bind:' },
-    { problem: 'a bind address without a port', options: { bind: 'host' }, names: 'bind:' },
-    { problem: 'a mistyped option', options: { bind, seed: [] }, names: 'seeds?' },
-    { problem: 'a seed with port 0', options: { bind, seeds: [bind] }, names: 'seeds:' },
-    { problem: 'an empty name', options: { bind, name: '' }, names: 'name:' },
-    { problem: 'an unknown profile', options: { bind, profile: 'fast' }, names: 'profile:' },
-    { problem: 'gossip settings of null', options: { bind, gossip: null }, names: 'gossip:' },
+    { problem: 'no options', options: undefined, mentions: 'undefined' },
+    { problem: 'no bind address', options: {}, mentions: 'bind:' },
+    { problem: 'a bind address without a port', options: { bind: 'host' }, mentions: 'bind:' },
+    { problem: 'a mistyped option', options: { bind, seed: [] }, mentions: 'seeds?' },
+    { problem: 'a seed with port 0', options: { bind, seeds: [bind] }, mentions: 'seeds:' },
+    { problem: 'an empty name', options: { bind, name: '' }, mentions: 'name:' },
+    { problem: 'an unknown profile', options: { bind, profile: 'fast' }, mentions: 'profile:' },
+    { problem: 'gossip settings of null', options: { bind, gossip: null }, mentions: 'gossip:' },
     {
       problem: 'a gossip setting out of range',
       options: { bind, gossip: { probePeriod: 0 } },
-      names: 'gossip.probePeriod:',
+      mentions: 'gossip.probePeriod:',
     },
-    { problem: 'an empty key', options: { bind, key: '' }, names: 'key:' },
-    { problem: 'a key of null', options: { bind, key: null }, names: 'key:' },
-    { problem: 'a key of 16 bytes', options: { bind, key: KEY.subarray(16) }, names: 'key:' },
-    { problem: 'a truncated key', options: { bind, key: HEX_KEY.slice(1) }, names: 'key:' },
-    { problem: 'a bad keyring', options: { bind, key: `0 ${HEX_KEY}` }, names: 'key:' },
-    { problem: 'a join token as the key', options: { bind, key: JOIN_TOKEN }, names: 'join' },
+    { problem: 'an empty key', options: { bind, key: '' }, mentions: 'key:' },
+    { problem: 'a key of null', options: { bind, key: null }, mentions: 'key:' },
+    { problem: 'a key of 16 bytes', options: { bind, key: KEY.subarray(16) }, mentions: 'key:' },
+    { problem: 'a truncated key', options: { bind, key: HEX_KEY.slice(1) }, mentions: 'key:' },
+    { problem: 'a bad keyring', options: { bind, key: `0 ${HEX_KEY}` }, mentions: 'key:' },
+    { problem: 'a join token as the key', options: { bind, key: JOIN_TOKEN }, mentions: 'join' },
     {
       problem: 'both a key and a join token',
       options: { bind, key: KEY, join: JOIN_TOKEN },
-      names: 'key:',
+      mentions: 'key:',
     },
     {
       problem: 'a truncated join token',
       options: { bind, join: JOIN_TOKEN.slice(0, -4) },
-      names: 'join:',
+      mentions: 'join:',
     },
     {
       problem: 'a join token of another cluster',
       options: { bind, join: JOIN_TOKEN, cluster: 'x' },
-      names: 'cluster:',
+      mentions: 'cluster:',
     },
-  ])('rejects $problem, naming the option but no secret', async ({ options, names }) => {
-    const error = await rejectionOf(options)
+  ])('rejects $problem, naming the option but no secret', async ({ options, mentions }) => {
+    const error = await getRejection(options)
     expect(error).toBeInstanceOf(MembershipError)
     expect(error).toMatchObject({
       code: 'options.invalid',
-      message: expect.stringContaining(names),
+      message: expect.stringContaining(mentions),
     })
     expect(String(error)).not.toMatch(/abab|murmur1-/)
   })
@@ -151,12 +151,12 @@ describe('createMembership', () => {
     { problem: 'a key with a space', metadata: { 'a b': '' }, code: 'metadata.invalid' },
     { problem: 'a huge value', metadata: { a: 'x'.repeat(32_769) }, code: 'metadata.too-large' },
   ])('rejects metadata with $problem', async ({ metadata, code }) => {
-    expect(await rejectionOf({ bind, metadata })).toMatchObject({ code })
+    expect(await getRejection({ bind, metadata })).toMatchObject({ code })
   })
 
   test('reports a port in use with the name of the option, not of a flag', async () => {
     const { address } = await startMember('a')
-    const error = await rejectionOf({ bind: address, key: KEY })
+    const error = await getRejection({ bind: address, key: KEY })
     expect(error).toMatchObject({ code: 'port.taken', message: expect.stringContaining('`bind`') })
   })
 })

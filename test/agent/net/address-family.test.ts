@@ -20,7 +20,7 @@ const RECORDS: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Returns the address that a dual-stack agent with these seeds advertises. */
-function advertise(names: readonly string[]): Promise<string> {
+function chooseAddress(names: readonly string[]): Promise<string> {
   return chooseAdvertisedAddress(
     { host: '::', port: 7946, version: 6 },
     {
@@ -39,12 +39,15 @@ test('a dual-stack agent advertises an IP version that all seeds have, if there 
   for (const seeds of lists.filter((list) => !(list.includes('v4') && list.includes('v6')))) {
     // With dual-stack seeds only, the order of the name service decides.
     const isIPv4 = seeds.includes('v4') || (!seeds.includes('v6') && seeds[0] === 'v4-first')
-    expect([seeds, await advertise(seeds)]).toEqual([seeds, ADDRESS_BY_IP_VERSION[isIPv4 ? 4 : 6]])
+    expect([seeds, await chooseAddress(seeds)]).toEqual([
+      seeds,
+      ADDRESS_BY_IP_VERSION[isIPv4 ? 4 : 6],
+    ])
   }
 })
 
 test('seeds that resolve to loopback or to nothing do not affect the IP version', async () => {
-  expect(await advertise(['v6-first', 'self', 'unknown'])).toBe(ADDRESS_BY_IP_VERSION[6])
+  expect(await chooseAddress(['v6-first', 'self', 'unknown'])).toBe(ADDRESS_BY_IP_VERSION[6])
 })
 
 test('an IPv4-only agent reports an IPv6 member with both addresses until it is reachable', () => {
@@ -56,19 +59,19 @@ test('an IPv4-only agent reports an IPv6 member with both addresses until it is 
   const parser = new EndpointParser(4)
   const canSendTo = (address: string): boolean => parser.getEndpoint(address) !== null
   const check = new AddressFamilyCheck({ address: '10.9.0.3:7946', canSendTo, findings })
-  const up = (member: Identity): void =>
+  const markUp = (member: Identity): void =>
     check.handleEvent({ kind: 'member.up', member, incarnation: 0 })
   const [a, b] = [createTestIdentity(1), createTestIdentity(2)]
 
-  up({ ...a, address: ADDRESS_BY_IP_VERSION[4] })
+  markUp({ ...a, address: ADDRESS_BY_IP_VERSION[4] })
   expect(current).toBeUndefined()
-  up({ ...a, address: ADDRESS_BY_IP_VERSION[6] })
+  markUp({ ...a, address: ADDRESS_BY_IP_VERSION[6] })
   expect(current).toMatchObject({ code: 'address.family', grave: true })
   for (const value of ['10.9.0.3:7946', ADDRESS_BY_IP_VERSION[6], a.name])
     expect(current?.what).toContain(value)
 
-  up({ ...b, address: '[fd77::2]:7946' })
-  up({ ...a, address: ADDRESS_BY_IP_VERSION[4] })
+  markUp({ ...b, address: '[fd77::2]:7946' })
+  markUp({ ...a, address: ADDRESS_BY_IP_VERSION[4] })
   expect(current?.what).toContain('[fd77::2]:7946')
   check.handleEvent({ kind: 'member.left', member: b })
   expect(current).toBeUndefined()

@@ -21,8 +21,8 @@ test.each([
   ['FE80::A', 1, '[fe80::a]:1'],
   ['::ffff:10.0.0.1', 1, '10.0.0.1:1'],
   ['10.0.0.1', 1, '10.0.0.1:1'],
-])('host %s with port %i has the canonical form %s', (host, port, spelling) => {
-  expect(canonicalAddress(host, port)).toBe(spelling)
+])('host %s with port %i has the canonical form %s', (host, port, canonical) => {
+  expect(canonicalAddress(host, port)).toBe(canonical)
 })
 
 test('an IPv4-mapped sender address is converted to IPv4', () => {
@@ -45,9 +45,9 @@ test.each(['', 'name:1', '10.0.0.1:0', '10.0.0.1:99999', 'junk'])(
 )
 
 test('lookupNumeric calls back synchronously', () => {
-  const answers: unknown[] = []
-  lookupNumeric('::1', {}, (...answer) => answers.push(answer))
-  expect(answers).toEqual([[null, '::1', 6]])
+  const results: unknown[] = []
+  lookupNumeric('::1', {}, (...result) => results.push(result))
+  expect(results).toEqual([[null, '::1', 6]])
 })
 
 const INTERFACES = [
@@ -60,7 +60,7 @@ const INTERFACES = [
 
 test('a wildcard bind is advertised as an address that other hosts can use', async () => {
   const warnings: string[] = []
-  const advertise = (host: string, version: 4 | 6, interfaces = INTERFACES): Promise<string> =>
+  const chooseAddress = (host: string, version: 4 | 6, interfaces = INTERFACES): Promise<string> =>
     chooseAdvertisedAddress(
       { host, port: 7, version },
       {
@@ -70,11 +70,11 @@ test('a wildcard bind is advertised as an address that other hosts can use', asy
         log: (text) => warnings.push(String(text)),
       },
     )
-  expect(await advertise('::', 6)).toBe('[2001:db8::5]:7')
-  expect(await advertise('0.0.0.0', 4, [])).toBe('127.0.0.1:7')
-  expect(await advertise('10.9.9.9', 4)).toBe('10.9.9.9:7')
+  expect(await chooseAddress('::', 6)).toBe('[2001:db8::5]:7')
+  expect(await chooseAddress('0.0.0.0', 4, [])).toBe('127.0.0.1:7')
+  expect(await chooseAddress('10.9.9.9', 4)).toBe('10.9.9.9:7')
   expect(warnings).toEqual([])
-  expect(await advertise('0.0.0.0', 4)).toBe('10.1.2.3:7')
+  expect(await chooseAddress('0.0.0.0', 4)).toBe('10.1.2.3:7')
   expect(warnings).toEqual([
     expect.stringMatching(/172\.17\.0\.1, 10\.1\.2\.3.* 10\.1\.2\.3; .*--advertise/),
   ])
@@ -86,12 +86,12 @@ test('the advertised address is the one that routes to the seeds', async () => {
     addresses: (host: string) =>
       host === 'seed' ? Promise.resolve(['10.7.0.9']) : Promise.reject(new Error('ENOTFOUND')),
   }
-  const source = (host: string): Promise<string | undefined> =>
+  const findFakeSource = (host: string): Promise<string | undefined> =>
     Promise.resolve(host === '10.7.0.9' ? '10.7.0.1' : undefined)
   const environment = {
     interfaces: INTERFACES,
     resolver,
-    findSourceAddress: source,
+    findSourceAddress: findFakeSource,
     log: (text: unknown) => warnings.push(String(text)),
   }
   const bound = { host: '0.0.0.0', port: 7, version: 4 } as const

@@ -17,10 +17,10 @@ test('frames are decoded intact and in order under any chunking', () => {
         const bytes = encodeFrames(frames)
         const reader = new FrameReader()
         const read: Uint8Array[] = []
-        for (let offset = 0, turn = 0; offset < bytes.length; turn++) {
-          const size = chunkSizes[turn % chunkSizes.length] ?? 1
-          const got = reader.push(bytes.subarray(offset, offset + size))
-          if (got !== 'oversized') read.push(...got)
+        for (let offset = 0, index = 0; offset < bytes.length; index++) {
+          const size = chunkSizes[index % chunkSizes.length] ?? 1
+          const decoded = reader.push(bytes.subarray(offset, offset + size))
+          if (decoded !== 'oversized') read.push(...decoded)
           offset += size
         }
         expect(read.map((frame) => [...frame])).toEqual(frames.map((frame) => [...frame]))
@@ -40,12 +40,12 @@ test('a frame header alone allocates no buffer, in the gossip and RPC decoders',
   header.writeUInt32BE(MAX_FRAME_BYTES, 4)
   const before = process.memoryUsage().arrayBuffers
   const readers = Array.from({ length: 100 }, () => {
-    const [reader, cutter] = [new FrameReader(), new RpcFrameDecoder()]
+    const [reader, rpcDecoder] = [new FrameReader(), new RpcFrameDecoder()]
     expect(reader.push(encodeFrameHeader(MAX_FRAME_BYTES))).toEqual([])
     expect(reader.push(Buffer.from('x'))).toEqual([])
-    expect(cutter.push(header, () => undefined)).toBeUndefined()
-    expect(cutter.push(Buffer.from('x'), () => undefined)).toBeUndefined()
-    return { reader, cutter }
+    expect(rpcDecoder.push(header, () => undefined)).toBeUndefined()
+    expect(rpcDecoder.push(Buffer.from('x'), () => undefined)).toBeUndefined()
+    return { reader, rpcDecoder }
   })
   expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(MAX_FRAME_BYTES * 10)
   expect(readers).toHaveLength(100)

@@ -8,5 +8,5 @@ import { PLAINTEXT_CIPHER } from '../../../src/agent/net/transport-cipher.js'
 
 const SEED = '10.8.0.1'
 const source = await findSourceAddress(SEED, 7946)
-const who = await identifyNodeAt(`${SEED}:7946`, 'cluster', '0.0.0.0', PLAINTEXT_CIPHER)
-console.log(JSON.stringify([source ?? null, who ?? null]))
+const identity = await identifyNodeAt(`${SEED}:7946`, 'cluster', '0.0.0.0', PLAINTEXT_CIPHER)
+console.log(JSON.stringify([source ?? null, identity ?? null]))

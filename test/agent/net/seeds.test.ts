@@ -15,36 +15,36 @@ type DnsRecords = Record<string, readonly string[] | undefined>
 
 function createSeedLookup(
   seeds: readonly string[],
-  names: DnsRecords,
-  sendsTo = (_: string) => true,
+  records: DnsRecords,
+  canSendTo = (_: string) => true,
 ) {
-  const told: (readonly string[])[] = []
-  const rests: unknown[] = []
+  const addressLists: (readonly string[])[] = []
+  const statuses: unknown[] = []
   const problems: string[] = []
-  const asked: string[] = []
+  const queriedHosts: string[] = []
   const resolver = {
     addresses: (host: string) => {
-      asked.push(host)
-      const checkLocal = /^[\d.]+$|:/.test(host) ? [host] : names[host]
-      return checkLocal === undefined
+      queriedHosts.push(host)
+      const found = /^[\d.]+$|:/.test(host) ? [host] : records[host]
+      return found === undefined
         ? Promise.reject(new Error(`getaddrinfo ENOTFOUND ${host}`))
-        : Promise.resolve(checkLocal)
+        : Promise.resolve(found)
     },
     services: (name: string) =>
-      Promise.resolve((names[name] ?? []).map((target) => ({ name: target, port: 7000 }))),
+      Promise.resolve((records[name] ?? []).map((target) => ({ name: target, port: 7000 }))),
   }
-  const list = new SeedLookup(createTestScope(), {
+  const lookup = new SeedLookup(createTestScope(), {
     seeds,
     isSelf: (address) => address === '10.0.0.9:7946',
-    canSendTo: sendsTo,
+    canSendTo,
     resolver,
-    onAddresses: (addresses, rest) => {
-      told.push(addresses)
-      rests.push(rest)
+    onAddresses: (addresses, status) => {
+      addressLists.push(addresses)
+      statuses.push(status)
     },
     onProblem: (seed, problem) => problems.push(`${seed}: ${problem}`),
   })
-  return { list, told, rests, problems, asked }
+  return { lookup, addressLists, statuses, problems, queriedHosts }
 }
 
 beforeEach(() => {
@@ -56,64 +56,74 @@ afterEach(() => {
 })
 
 test('numeric seeds are canonicalized and never resolved again', async () => {
-  const { list, told } = createSeedLookup(['10.0.0.1:7946', '[0:0::1]:7946'], {})
-  await list.start()
-  expect(told).toEqual([['10.0.0.1:7946', '[::1]:7946']])
+  const { lookup, addressLists } = createSeedLookup(['10.0.0.1:7946', '[0:0::1]:7946'], {})
+  await lookup.start()
+  expect(addressLists).toEqual([['10.0.0.1:7946', '[::1]:7946']])
   expect(jest.getTimerCount()).toBe(0)
 })
 
 test('an IPv4 agent uses the IPv6 addresses of a name only if it has no others', async () => {
-  const names: DnsRecords = {
+  const records: DnsRecords = {
     both: ['2001:db8::1', '10.0.0.1'],
     own: ['2001:db8::9', '10.0.0.9'],
     six: ['2001:db8::2'],
   }
   const isIPv4 = (address: string): boolean => !address.startsWith('[')
-  const { list, told } = createSeedLookup(['both:7946', 'own:7946', 'six:7946'], names, isIPv4)
-  await list.start()
-  list.stop()
-  expect(told).toEqual([['10.0.0.1:7946', '[2001:db8::2]:7946']])
+  const { lookup, addressLists } = createSeedLookup(
+    ['both:7946', 'own:7946', 'six:7946'],
+    records,
+    isIPv4,
+  )
+  await lookup.start()
+  lookup.stop()
+  expect(addressLists).toEqual([['10.0.0.1:7946', '[2001:db8::2]:7946']])
 })
 
 test("a name resolves to all its addresses except the agent's own, and is refreshed every 30 s", async () => {
-  const names: DnsRecords = { 'seed.example': ['10.0.0.1', '10.0.0.9', '2001:db8::1'] }
-  const { list, told, rests } = createSeedLookup(['seed.example:7946'], names)
-  await list.start()
-  expect(told).toEqual([['10.0.0.1:7946', '[2001:db8::1]:7946']])
-  expect(rests).toEqual([{ self: true, unresolved: false }])
-  names['seed.example'] = ['10.0.0.2']
+  const records: DnsRecords = { 'seed.example': ['10.0.0.1', '10.0.0.9', '2001:db8::1'] }
+  const { lookup, addressLists, statuses } = createSeedLookup(['seed.example:7946'], records)
+  await lookup.start()
+  expect(addressLists).toEqual([['10.0.0.1:7946', '[2001:db8::1]:7946']])
+  expect(statuses).toEqual([{ self: true, unresolved: false }])
+  records['seed.example'] = ['10.0.0.2']
   await jest.advanceTimersByTimeAsync(29_999)
-  expect(told).toHaveLength(1)
+  expect(addressLists).toHaveLength(1)
   await jest.advanceTimersByTimeAsync(1)
-  expect(told[1]).toEqual(['10.0.0.2:7946'])
-  list.stop()
+  expect(addressLists[1]).toEqual(['10.0.0.2:7946'])
+  lookup.stop()
   await jest.advanceTimersByTimeAsync(60_000)
-  expect(told).toHaveLength(2)
+  expect(addressLists).toHaveLength(2)
 })
 
 test('a socket on all interfaces treats any loopback address with its port as itself', async () => {
   jest.useRealTimers()
-  const [everywhere, here] = [await bindSockets('0.0.0.0', 0), await bindSockets('127.0.0.1', 0)]
-  const [all, one] = [new AgentTransport(everywhere), new AgentTransport(here)]
+  const [wildcardSockets, loopbackSockets] = [
+    await bindSockets('0.0.0.0', 0),
+    await bindSockets('127.0.0.1', 0),
+  ]
+  const [wildcard, loopback] = [
+    new AgentTransport(wildcardSockets),
+    new AgentTransport(loopbackSockets),
+  ]
   const hosts = ['127.0.1.1', '127.0.0.1', '192.0.2.1']
-  const checkLocal = ({ port }: BoundSockets, transport: AgentTransport): boolean[] =>
+  const checkHosts = ({ port }: BoundSockets, transport: AgentTransport): boolean[] =>
     hosts.map((host) => transport.isOwnAddress(`${host}:${port}`))
-  expect([checkLocal(everywhere, all), checkLocal(here, one)]).toEqual([
+  expect([checkHosts(wildcardSockets, wildcard), checkHosts(loopbackSockets, loopback)]).toEqual([
     [true, true, false],
     [false, true, false],
   ])
-  expect(all.isOwnAddress(`127.0.1.1:${here.port}`)).toBe(false)
-  all.close()
-  one.close()
+  expect(wildcard.isOwnAddress(`127.0.1.1:${loopbackSockets.port}`)).toBe(false)
+  wildcard.close()
+  loopback.close()
 })
 
 test('a socket on one address treats a loopback address as itself only if it came from a name', () => {
-  const nothing = { udp: createSocket('udp4'), tcp: createServer(), version: 4 } as const
-  const transport = new AgentTransport({ ...nothing, host: '192.0.2.7', port: 7946 })
-  const checkLocal = ['127.0.1.1:7946', '127.0.1.1:7947', '192.0.2.7:7946', '192.0.2.8:7946'].map(
+  const unboundSockets = { udp: createSocket('udp4'), tcp: createServer(), version: 4 } as const
+  const transport = new AgentTransport({ ...unboundSockets, host: '192.0.2.7', port: 7946 })
+  const results = ['127.0.1.1:7946', '127.0.1.1:7947', '192.0.2.7:7946', '192.0.2.8:7946'].map(
     (address) => [transport.isOwnAddress(address, true), transport.isOwnAddress(address)],
   )
-  expect(checkLocal).toEqual([
+  expect(results).toEqual([
     [true, false],
     [false, false],
     [true, true],
@@ -123,29 +133,32 @@ test('a socket on one address treats a loopback address as itself only if it cam
 })
 
 test('SRV records give host and port', async () => {
-  const { list, told } = createSeedLookup(['srv:_murmur._udp.example'], {
+  const { lookup, addressLists } = createSeedLookup(['srv:_murmur._udp.example'], {
     '_murmur._udp.example': ['a.example', 'b.example'],
     'a.example': ['10.0.0.1'],
     'b.example': ['10.0.0.2'],
   })
-  await list.start()
-  expect(told).toEqual([['10.0.0.1:7000', '10.0.0.2:7000']])
-  list.stop()
+  await lookup.start()
+  expect(addressLists).toEqual([['10.0.0.1:7000', '10.0.0.2:7000']])
+  lookup.stop()
 })
 
 test('a failed lookup is retried quickly and reported once a minute', async () => {
-  const names: DnsRecords = {}
-  const { list, told, rests, problems, asked } = createSeedLookup(['seed.example:7946'], names)
-  await list.start()
+  const records: DnsRecords = {}
+  const { lookup, addressLists, statuses, problems, queriedHosts } = createSeedLookup(
+    ['seed.example:7946'],
+    records,
+  )
+  await lookup.start()
   await jest.advanceTimersByTimeAsync(59_000)
   expect(problems).toEqual([
     'seed.example:7946: DNS lookup failed (getaddrinfo ENOTFOUND seed.example)',
   ])
-  expect(asked.length).toBeGreaterThan(4)
-  names['seed.example'] = ['10.0.0.1']
+  expect(queriedHosts.length).toBeGreaterThan(4)
+  records['seed.example'] = ['10.0.0.1']
   await jest.advanceTimersByTimeAsync(30_000)
-  expect(told.at(-1)).toEqual(['10.0.0.1:7946'])
-  expect(list.list()).toEqual([
+  expect(addressLists.at(-1)).toEqual(['10.0.0.1:7946'])
+  expect(lookup.list()).toEqual([
     {
       seed: 'seed.example:7946',
       addresses: ['10.0.0.1:7946'],
@@ -153,42 +166,42 @@ test('a failed lookup is retried quickly and reported once a minute', async () =
       problem: undefined,
     },
   ])
-  expect([rests[0], rests.at(-1)]).toEqual([
+  expect([statuses[0], statuses.at(-1)]).toEqual([
     { self: false, unresolved: true },
     { self: false, unresolved: false },
   ])
-  list.stop()
+  lookup.stop()
 })
 
 test('adding seeds during a lookup does not start a second refresh timer', async () => {
-  const names: DnsRecords = { 'one.example': ['10.0.0.1'], 'two.example': ['10.0.0.2'] }
-  const { list, told, asked } = createSeedLookup(['one.example:7946'], names)
-  await Promise.all([list.start(), list.add(['two.example:7946'])])
-  expect(told.at(-1)).toEqual(['10.0.0.1:7946', '10.0.0.2:7946'])
+  const records: DnsRecords = { 'one.example': ['10.0.0.1'], 'two.example': ['10.0.0.2'] }
+  const { lookup, addressLists, queriedHosts } = createSeedLookup(['one.example:7946'], records)
+  await Promise.all([lookup.start(), lookup.add(['two.example:7946'])])
+  expect(addressLists.at(-1)).toEqual(['10.0.0.1:7946', '10.0.0.2:7946'])
   expect(jest.getTimerCount()).toBe(1)
-  asked.length = 0
+  queriedHosts.length = 0
   await jest.advanceTimersByTimeAsync(30_000)
-  expect(asked).toEqual(['one.example', 'two.example'])
-  list.stop()
+  expect(queriedHosts).toEqual(['one.example', 'two.example'])
+  lookup.stop()
   expect(jest.getTimerCount()).toBe(0)
 })
 
 test('a seed added to a full list evicts the oldest', async () => {
   const seeds = Array.from({ length: 64 }, (_, i) => `10.0.1.${i}:7946`)
-  const { list, told } = createSeedLookup(seeds, {})
-  await list.start()
-  await list.add(['10.0.0.2:7946'])
-  expect(told.at(-1)).toEqual([...seeds.slice(1), '10.0.0.2:7946'])
+  const { lookup, addressLists } = createSeedLookup(seeds, {})
+  await lookup.start()
+  await lookup.add(['10.0.0.2:7946'])
+  expect(addressLists.at(-1)).toEqual([...seeds.slice(1), '10.0.0.2:7946'])
 })
 
 test('a name that stops resolving keeps its last addresses', async () => {
-  const names: DnsRecords = { 'seed.example': ['10.0.0.1'] }
-  const { list, told } = createSeedLookup(['seed.example:7946'], names)
-  await list.start()
-  delete names['seed.example']
+  const records: DnsRecords = { 'seed.example': ['10.0.0.1'] }
+  const { lookup, addressLists } = createSeedLookup(['seed.example:7946'], records)
+  await lookup.start()
+  delete records['seed.example']
   await jest.advanceTimersByTimeAsync(30_000)
-  expect(told.at(-1)).toEqual(['10.0.0.1:7946'])
-  list.stop()
+  expect(addressLists.at(-1)).toEqual(['10.0.0.1:7946'])
+  lookup.stop()
 })
 
 const view: ReadinessInputs['view'] = {
@@ -255,21 +268,21 @@ test('readiness lists each failing seed with its reason until the agent has join
 })
 
 test('an unresolvable SRV target does not affect the other targets', async () => {
-  const names: DnsRecords = {
+  const records: DnsRecords = {
     '_murmur._udp.example': ['gone.example', 'n2.example'],
     'n2.example': ['10.0.0.2'],
   }
-  const { list, told, problems } = createSeedLookup(['srv:_murmur._udp.example'], names)
-  await list.start()
-  expect([told, problems]).toEqual([[['10.0.0.2:7000']], []])
-  names['n2.example'] = undefined
+  const { lookup, addressLists, problems } = createSeedLookup(['srv:_murmur._udp.example'], records)
+  await lookup.start()
+  expect([addressLists, problems]).toEqual([[['10.0.0.2:7000']], []])
+  records['n2.example'] = undefined
   await jest.advanceTimersByTimeAsync(30_000)
   expect(problems).toEqual([expect.stringContaining('ENOTFOUND gone.example')])
 })
 
 test('a hung DNS lookup does not delay numeric seeds', async () => {
-  const told: unknown[] = []
-  const list = new SeedLookup(createTestScope(), {
+  const addressLists: unknown[] = []
+  const lookup = new SeedLookup(createTestScope(), {
     seeds: ['seed.example:7946', '10.0.0.9:7946', '10.0.0.1:7946'],
     isSelf: (address) => address === '10.0.0.9:7946',
     canSendTo: () => true,
@@ -278,11 +291,11 @@ test('a hung DNS lookup does not delay numeric seeds', async () => {
         host === 'seed.example' ? new Promise(() => undefined) : Promise.resolve([host]),
       services: () => Promise.resolve([]),
     },
-    onAddresses: (addresses, rest) => told.push([addresses, rest]),
+    onAddresses: (addresses, status) => addressLists.push([addresses, status]),
     onProblem: () => undefined,
   })
-  void list.start()
+  void lookup.start()
   await jest.advanceTimersByTimeAsync(1000)
-  expect(told).toEqual([[['10.0.0.1:7946'], { self: true, unresolved: true }]])
-  list.stop()
+  expect(addressLists).toEqual([[['10.0.0.1:7946'], { self: true, unresolved: true }]])
+  lookup.stop()
 })

@@ -23,7 +23,7 @@ interface Peer {
 const cleanups: (() => void)[] = []
 
 afterEach(() => {
-  for (const step of cleanups.splice(0)) step()
+  for (const cleanup of cleanups.splice(0)) cleanup()
 })
 
 async function startPeer(
@@ -40,7 +40,7 @@ async function startPeer(
       senders.push(sender)
       received.push(Buffer.from(bytes).toString().slice(0, 20))
     },
-    onClosed: (who, why) => received.push(`closed ${who} ${why}`),
+    onClosed: (peer, reason) => received.push(`closed ${peer} ${reason}`),
   })
   const datagrams = new DatagramTransport(bound.udp, endpoints, (sender, bytes) => {
     senders.push(sender)
@@ -73,10 +73,10 @@ test.each(['127.0.0.1', '::1'])('UDP and TCP share one port number on %s', async
 
 test('a reply reuses the inbound connection', async () => {
   const [a, b] = [await startPeer(), await startPeer()]
-  a.streams.send(b.address, Buffer.from('question'))
+  a.streams.send(b.address, Buffer.from('request'))
   await until(() => b.received.length === 1)
-  b.streams.send(b.senders[0] ?? '', Buffer.from('answer'))
-  await until(() => a.received.includes('answer'))
+  b.streams.send(b.senders[0] ?? '', Buffer.from('response'))
+  await until(() => a.received.includes('response'))
   expect([a.streams.opened, a.streams.accepted, b.streams.opened, b.streams.accepted]).toEqual([
     1, 0, 0, 1,
   ])
@@ -85,23 +85,23 @@ test('a reply reuses the inbound connection', async () => {
 
 test('a closed port is reported as refused, and an invalid address as lost', async () => {
   const a = await startPeer()
-  const gone = await bindSockets('127.0.0.1', 0)
-  gone.udp.close()
-  gone.tcp.close()
-  await once(gone.tcp, 'close')
-  a.streams.send(`127.0.0.1:${gone.port}`, Buffer.from('x'))
+  const closedPort = await bindSockets('127.0.0.1', 0)
+  closedPort.udp.close()
+  closedPort.tcp.close()
+  await once(closedPort.tcp, 'close')
+  a.streams.send(`127.0.0.1:${closedPort.port}`, Buffer.from('x'))
   a.streams.send('name.example:7', Buffer.from('x'))
   await until(() => a.received.length === 2)
-  expect(a.received).toContain(`closed 127.0.0.1:${gone.port} refused`)
+  expect(a.received).toContain(`closed 127.0.0.1:${closedPort.port} refused`)
   expect(a.received).toContain('closed name.example:7 lost')
 })
 
 test('idle connections are closed without notification', async () => {
   // Long enough that a busy machine does not time out before the frame is read.
-  const idle = 1000
+  const idleTimeoutMs = 1000
   const [a, b] = [
-    await startPeer('127.0.0.1', { idleTimeoutMs: idle }),
-    await startPeer('127.0.0.1', { idleTimeoutMs: idle }),
+    await startPeer('127.0.0.1', { idleTimeoutMs }),
+    await startPeer('127.0.0.1', { idleTimeoutMs }),
   ]
   a.streams.send(b.address, Buffer.from('x'))
   await until(() => b.received.length === 1)
@@ -110,24 +110,24 @@ test('idle connections are closed without notification', async () => {
 })
 
 test('a persistent connection stays open when idle, and its end is reported', async () => {
-  const idle = 300
+  const idleTimeoutMs = 300
   const [a, b] = [
-    await startPeer('127.0.0.1', { idleTimeoutMs: idle }),
-    await startPeer('127.0.0.1', { idleTimeoutMs: idle }),
+    await startPeer('127.0.0.1', { idleTimeoutMs }),
+    await startPeer('127.0.0.1', { idleTimeoutMs }),
   ]
-  a.streams.send(b.address, Buffer.from('question'), 'own')
+  a.streams.send(b.address, Buffer.from('request'), 'own')
   await until(() => b.received.length === 1)
-  b.streams.send(b.senders[0] ?? '', Buffer.from('answer'), 'kept')
-  await until(() => a.received.includes('answer'))
+  b.streams.send(b.senders[0] ?? '', Buffer.from('response'), 'kept')
+  await until(() => a.received.includes('response'))
   a.streams.send(b.address, Buffer.from('other'))
   await until(() => b.received.includes('other'))
   expect(a.streams.connectionCount).toBe(2)
   await until(() => a.streams.connectionCount === 1 && b.streams.connectionCount === 1)
-  await sleep(3 * idle)
+  await sleep(3 * idleTimeoutMs)
   expect([a.streams.connectionCount, b.streams.connectionCount, a.received]).toEqual([
     1,
     1,
-    ['answer'],
+    ['response'],
   ])
   b.streams.close()
   await until(() => a.received.length === 2)
@@ -136,7 +136,7 @@ test('a persistent connection stays open when idle, and its end is reported', as
 
 test('a persistent connection that never gets a reply is reported as lost', async () => {
   const [a, b] = [await startPeer('127.0.0.1', { idleTimeoutMs: 300 }), await startPeer()]
-  a.streams.send(b.address, Buffer.from('question'), 'own')
+  a.streams.send(b.address, Buffer.from('request'), 'own')
   await until(() => a.received.length === 1)
   expect(a.received).toEqual([`closed ${b.address} lost`])
 })
@@ -194,11 +194,11 @@ test('many silent or stalled connections do not lock out peers', async () => {
   )
   await until(() => a.received.length === 2)
   const stalledClients = Array.from({ length: 80 }, () => connectRaw(a.address))
-  const half = Buffer.concat([
+  const partialFrame = Buffer.concat([
     encodeFrameHeader(MAX_FRAME_BYTES),
     Buffer.alloc(MAX_FRAME_BYTES / 2),
   ])
-  stalledClients.forEach((one, i) => i % 2 === 0 && one.write(half))
+  stalledClients.forEach((socket, i) => i % 2 === 0 && socket.write(partialFrame))
   await until(() => a.streams.accepted === 82 && a.streams.connectionCount <= 8)
   establishedPeers[0]?.write(Buffer.concat([encodeFrameHeader(1), Buffer.from('x')]))
   await until(() => a.received.includes('x'))
@@ -245,25 +245,25 @@ test('a datagram to an unusable address is dropped and counted', async () => {
 
 test.each(['TCP', 'UDP'])(
   'binding fails and releases both sockets if the %s port is in use',
-  async (side) => {
+  async (protocol) => {
     const taken = await bindSockets('127.0.0.1', 0)
-    if (side === 'TCP') taken.udp.close()
+    if (protocol === 'TCP') taken.udp.close()
     else {
       taken.tcp.close()
       await once(taken.tcp, 'close')
     }
-    const refused = bindSockets('127.0.0.1', taken.port)
-    await expect(refused).rejects.toThrow(OperatorError)
-    await expect(refused).rejects.toMatchObject({
+    const binding = bindSockets('127.0.0.1', taken.port)
+    await expect(binding).rejects.toThrow(OperatorError)
+    await expect(binding).rejects.toMatchObject({
       code: 'port.taken',
-      message: expect.stringContaining(`${side} 127.0.0.1:${taken.port} (--bind)`),
+      message: expect.stringContaining(`${protocol} 127.0.0.1:${taken.port} (--bind)`),
     })
-    const last = side === 'TCP' ? taken.tcp : taken.udp
-    last.close()
-    await once(last, 'close')
-    const again = await bindSockets('127.0.0.1', taken.port)
-    again.udp.close()
-    again.tcp.close()
+    const remaining = protocol === 'TCP' ? taken.tcp : taken.udp
+    remaining.close()
+    await once(remaining, 'close')
+    const rebound = await bindSockets('127.0.0.1', taken.port)
+    rebound.udp.close()
+    rebound.tcp.close()
   },
 )
 

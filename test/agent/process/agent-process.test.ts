@@ -40,7 +40,7 @@ class FakeProcess extends EventEmitter {
   }
 
   events(): readonly string[] {
-    const events = [...this.out.matchAll(/"event":"([^"]+)"/g)].map((found) => found[1] ?? '')
+    const events = [...this.out.matchAll(/"event":"([^"]+)"/g)].map((match) => match[1] ?? '')
     return events.filter((event) => !PROCESS_PAUSE_EVENTS.includes(event))
   }
 }
@@ -56,29 +56,32 @@ function startProcess(
 test.each([
   ['SIGTERM', '"drained":true'],
   ['SIGINT', '"drained":false'],
-])('%s stops the agent cleanly, and each event is logged as a JSON line', async (signal, how) => {
-  const { host, code } = startProcess({ logFormat: 'json' })
-  await until(() => host.events().includes('agent.ready'))
-  host.emit(signal)
-  expect(await code).toBe(0)
-  expect(host.out).toContain(how)
-  expect(host.events()).toEqual([
-    'gossip.started',
-    'member.up',
-    'agent.ready',
-    'agent.stopping',
-    'self.left',
-    'agent.stopped',
-  ])
-  for (const line of host.out.trim().split('\n')) {
-    const level = PROCESS_PAUSE_EVENTS.some((event) => line.includes(event))
-      ? expect.anything()
-      : 'info'
-    expect(JSON.parse(line)).toMatchObject({ node: 'n1', agent: 'n1', level })
-  }
-  expect(host.err).toBe('')
-  expect(host.listenerCount('SIGTERM')).toBe(0)
-})
+])(
+  '%s stops the agent cleanly, and each event is logged as a JSON line',
+  async (signal, expectedField) => {
+    const { host, code } = startProcess({ logFormat: 'json' })
+    await until(() => host.events().includes('agent.ready'))
+    host.emit(signal)
+    expect(await code).toBe(0)
+    expect(host.out).toContain(expectedField)
+    expect(host.events()).toEqual([
+      'gossip.started',
+      'member.up',
+      'agent.ready',
+      'agent.stopping',
+      'self.left',
+      'agent.stopped',
+    ])
+    for (const line of host.out.trim().split('\n')) {
+      const level = PROCESS_PAUSE_EVENTS.some((event) => line.includes(event))
+        ? expect.anything()
+        : 'info'
+      expect(JSON.parse(line)).toMatchObject({ node: 'n1', agent: 'n1', level })
+    }
+    expect(host.err).toBe('')
+    expect(host.listenerCount('SIGTERM')).toBe(0)
+  },
+)
 
 test('SIGHUP reloads files, and stops the agent only if it runs in a terminal', async () => {
   const tokensFile = join(base, 'tokens')
@@ -143,7 +146,7 @@ test.each(['text', 'json'])(
 )
 
 test('startup warnings carry the node name, and the host ID once there is one', async () => {
-  const firstWarning = async (): Promise<Record<string, unknown>> => {
+  const runForFirstWarning = async (): Promise<Record<string, unknown>> => {
     const host = new FakeProcess()
     const dataDir = join(base, 'data')
     const settings = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir, logFormat: 'json' }
@@ -153,9 +156,13 @@ test('startup warnings carry the node name, and the host ID once there is one', 
     await code
     return JSON.parse(host.err.split('\n')[0] ?? '') as Record<string, unknown>
   }
-  expect(await firstWarning()).toMatchObject({ message: 'mind this', node: 'n1', hostId: null })
+  expect(await runForFirstWarning()).toMatchObject({
+    message: 'mind this',
+    node: 'n1',
+    hostId: null,
+  })
   const hostId = expect.stringMatching(/^[\da-f-]{36}$/)
-  expect(await firstWarning()).toMatchObject({
+  expect(await runForFirstWarning()).toMatchObject({
     message: 'mind this',
     node: 'n1',
     agent: 'n1',
@@ -225,11 +232,11 @@ test('systemd gets the ready notification and watchdog pings', async () => {
   await writeFile(join(base, 'systemd-notify'), notifyScript, { mode: 0o755 })
   Object.assign(host.env, { NOTIFY_SOCKET: '/run/it', WATCHDOG_USEC: '100000', PATH: base })
   const { code } = startProcess({}, host)
-  const lines = (): readonly string[] =>
+  const readNotifications = (): readonly string[] =>
     existsSync(notifyLog) ? readFileSync(notifyLog, 'utf8').trim().split('\n') : []
   const watchdogLine = 'WATCHDOG=1 /run/it'
-  await until(() => lines().filter((line) => line === watchdogLine).length > 1)
-  await until(() => lines().includes('--ready /run/it'))
+  await until(() => readNotifications().filter((line) => line === watchdogLine).length > 1)
+  await until(() => readNotifications().includes('--ready /run/it'))
   host.emit('SIGTERM')
   expect([await code, host.err]).toEqual([0, ''])
 })
@@ -243,13 +250,20 @@ test('systemd notifications continue after one fails', async () => {
   await writeFile(join(base, 'systemd-notify'), notifyScript, { mode: 0o755 })
   Object.assign(host.env, { NOTIFY_SOCKET: '/run/it', WATCHDOG_USEC: '100000', PATH: base })
   const { code } = startProcess({}, host)
-  const lines = (): readonly string[] =>
+  const readNotifications = (): readonly string[] =>
     existsSync(notifyLog) ? readFileSync(notifyLog, 'utf8').trim().split('\n') : []
-  await until(() => lines().length > 5)
+  await until(() => readNotifications().length > 5)
   host.emit('SIGTERM')
   expect(await code).toBe(0)
-  const beat = 'WATCHDOG=1'
-  expect(lines().slice(0, 6)).toEqual(['--ready', '--ready', beat, beat, beat, beat])
+  const watchdogLine = 'WATCHDOG=1'
+  expect(readNotifications().slice(0, 6)).toEqual([
+    '--ready',
+    '--ready',
+    watchdogLine,
+    watchdogLine,
+    watchdogLine,
+    watchdogLine,
+  ])
   const errorLines = host.err.trim().split('\n')
   expect(errorLines).toHaveLength(2)
   expect(errorLines).toEqual(errorLines.map(() => expect.stringContaining('no answer')))

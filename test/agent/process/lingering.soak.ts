@@ -11,12 +11,12 @@ test('the process exits after a --program failure even if a timer is still runni
   await buildCommand()
   const cluster = new LiveCluster(60_000)
   const program = join(cluster.folder, 'program.mjs')
-  const work = 'setInterval(() => undefined, 1000); throw new Error("broken")'
-  writeFileSync(program, `export default () => { ${work} }`)
+  const body = 'setInterval(() => undefined, 1000); throw new Error("broken")'
+  writeFileSync(program, `export default () => { ${body} }`)
   const flags = ['--bind', '127.0.0.1:0', '--api', 'off', '--data-dir', 'data']
   try {
-    const ended = await cluster.murmur('agent', ...flags, '--program', program)
-    expect(ended).toMatchObject({ code: 1, err: expect.stringContaining('program.failed') })
+    const result = await cluster.murmur('agent', ...flags, '--program', program)
+    expect(result).toMatchObject({ code: 1, err: expect.stringContaining('program.failed') })
   } finally {
     await cluster.close()
   }
@@ -26,12 +26,12 @@ test('a --program can finish its work after a requested stop', async () => {
   await buildCommand()
   const cluster = new LiveCluster(60_000)
   const program = join(cluster.folder, 'program.mjs')
-  const work = 'await agent.stop(); setTimeout(() => console.log("saved"), 11_000)'
-  writeFileSync(program, `export default async (agent) => { ${work} }`)
+  const body = 'await agent.stop(); setTimeout(() => console.log("saved"), 11_000)'
+  writeFileSync(program, `export default async (agent) => { ${body} }`)
   const flags = ['--bind', '127.0.0.1:0', '--api', 'off', '--data-dir', 'data']
   try {
-    const ended = await cluster.murmur('agent', ...flags, '--program', program)
-    expect(ended).toMatchObject({ code: 0, out: expect.stringContaining('saved') })
+    const result = await cluster.murmur('agent', ...flags, '--program', program)
+    expect(result).toMatchObject({ code: 0, out: expect.stringContaining('saved') })
   } finally {
     await cluster.close()
   }

@@ -18,9 +18,9 @@ const REQUEST_INTERVAL_MS = 100
 
 const program = fileURLToPath(await bundleTestProgram('test/agent/process/http-instance.ts'))
 
-async function startInstance(base: number, number: number): Promise<ChildProcess> {
-  const seeds = INSTANCES.map((each) => `127.0.0.1:${base + 3 + each}`)
-  const args = [`${base + number}`, at(seeds, number), seeds.join()]
+async function startInstance(basePort: number, index: number): Promise<ChildProcess> {
+  const seeds = INSTANCES.map((each) => `127.0.0.1:${basePort + 3 + each}`)
+  const args = [`${basePort + index}`, at(seeds, index), seeds.join()]
   const instance = fork(program, args, { execArgv: [] })
   await once(instance, 'message')
   return instance
@@ -29,11 +29,11 @@ async function startInstance(base: number, number: number): Promise<ChildProcess
 /** Acts like a load balancer: tries the next instance only if the connection is refused. */
 async function requestWithFailover(
   agent: http.Agent,
-  base: number,
+  basePort: number,
   first: number,
 ): Promise<string> {
   for (let i = first; i < first + INSTANCES.length; i++) {
-    const request = http.get({ host: '127.0.0.1', port: base + (i % INSTANCES.length), agent })
+    const request = http.get({ host: '127.0.0.1', port: basePort + (i % INSTANCES.length), agent })
     try {
       const [response] = (await once(request, 'response')) as [http.IncomingMessage]
       return Buffer.concat(await response.toArray()).toString()
@@ -45,32 +45,32 @@ async function requestWithFailover(
 }
 
 test('no request is lost while each instance is restarted in turn', async () => {
-  const base = await freeBasePort()
-  const instances = await Promise.all(INSTANCES.map((number) => startInstance(base, number)))
+  const basePort = await freeBasePort()
+  const instances = await Promise.all(INSTANCES.map((index) => startInstance(basePort, index)))
   const agent = new http.Agent({ keepAlive: true })
-  const answers = new Map<string, number>()
-  let isOver = false
+  const outcomeCounts = new Map<string, number>()
+  let isDone = false
   const clients = Array.from({ length: CLIENT_COUNT }, async (_, client) => {
-    for (let i = client; !isOver; i++) {
-      const answer = await requestWithFailover(agent, base, i)
-      answers.set(answer, (answers.get(answer) ?? 0) + 1)
+    for (let i = client; !isDone; i++) {
+      const outcome = await requestWithFailover(agent, basePort, i)
+      outcomeCounts.set(outcome, (outcomeCounts.get(outcome) ?? 0) + 1)
       await sleep(REQUEST_INTERVAL_MS)
     }
   })
   try {
     for (let i = 0; i < REDEPLOY_COUNT; i++) {
-      const number = i % INSTANCES.length
-      const instance = at(instances, number)
+      const index = i % INSTANCES.length
+      const instance = at(instances, index)
       instance.kill('SIGTERM')
       await once(instance, 'exit')
-      instances[number] = await startInstance(base, number)
+      instances[index] = await startInstance(basePort, index)
     }
   } finally {
-    isOver = true
+    isDone = true
     await Promise.all(clients)
     for (const instance of instances) instance.kill('SIGKILL')
     agent.destroy()
   }
-  expect([...answers.keys()]).toEqual(['answered'])
-  expect(answers.get('answered')).toBeGreaterThan(REDEPLOY_COUNT * CLIENT_COUNT)
+  expect([...outcomeCounts.keys()]).toEqual(['answered'])
+  expect(outcomeCounts.get('answered')).toBeGreaterThan(REDEPLOY_COUNT * CLIENT_COUNT)
 })

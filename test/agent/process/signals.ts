@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type * as signals from '../../../src/agent/process/signals.js'
 
 interface SignalExit {
-  readonly onExit: (then: () => void) => void
+  readonly onExit: (callback: () => void) => void
 }
 
 const load = async <T>(name: string): Promise<T> => (await import(name)) as T
@@ -21,15 +21,15 @@ if (process.argv.includes('once'))
       clearInterval(keepAliveTimer)
     }, 300)
   })
-for (const copy of ['', '?another']) {
+for (const importSuffix of ['', '?another']) {
   const { stopOnSignals } = await load<typeof signals>(
-    `../../../src/agent/process/signals.js${copy}`,
+    `../../../src/agent/process/signals.js${importSuffix}`,
   )
   let end = (): void => undefined
   const ended = new Promise<void>((resolve) => (end = resolve))
-  const stop = async (how: string): Promise<void> => {
+  const stop = async (mode: string): Promise<void> => {
     await sleep(50)
-    console.log(how)
+    console.log(mode)
     end()
   }
   const closeFirst = async (): Promise<void> => {

@@ -15,18 +15,18 @@ test("a reply goes to the requester's current host ID, even if that has changed"
     return Promise.resolve(new Uint8Array())
   }
   const channel = { send, others: [], close: () => undefined }
-  const open = (_: string, given: ChannelOptions): typeof channel => {
-    options = given
+  const openChannel = (_: string, channelOptions: ChannelOptions): typeof channel => {
+    options = channelOptions
     return channel
   }
-  const agent = { hostId: 'a', channel: open } as unknown as Agent
+  const agent = { hostId: 'a', channel: openChannel } as unknown as Agent
   const namespace = { name: '/', sockets: new Map(), server: { encoder: {} } }
   const adapter = createAdapter(agent)(namespace)
   const data = { requestId: 'r', opts: { rooms: [], except: [], flags: {} } }
   const request = { type: MessageType.FETCH_SOCKETS, uid: 'b', nsp: '/', data }
-  options.answer?.(encodeBinaryJson(request), 'b, anew')
+  options.answer?.(encodeBinaryJson(request), 'b-restarted')
   await until(() => sent.length > 0)
-  expect(sent).toEqual(['b, anew'])
+  expect(sent).toEqual(['b-restarted'])
   await adapter.close()
 })
 

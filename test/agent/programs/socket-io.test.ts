@@ -34,8 +34,8 @@ async function connectClient(url: string, namespace = ''): Promise<Socket> {
 }
 
 /** Returns whether the server sees exactly this many sockets across all instances. */
-async function hasSocketCount(server: Server, sockets: number): Promise<boolean> {
-  return (await server.fetchSockets()).length === sockets
+async function hasSocketCount(server: Server, count: number): Promise<boolean> {
+  return (await server.fetchSockets()).length === count
 }
 
 beforeAll(async () => {
@@ -64,16 +64,16 @@ afterAll(async () => {
 /** Returns the two servers and the client connected to each. */
 function getFixtures() {
   const [a, b] = servers as [Server, Server]
-  const [atA, atB] = clients as [Socket, Socket]
-  return { a, b, atA, atB }
+  const [clientA, clientB] = clients as [Socket, Socket]
+  return { a, b, clientA, clientB }
 }
 
 test('a room spans instances and delivers text and binary data', async () => {
-  const { a, b, atB } = getFixtures()
+  const { a, b, clientB } = getFixtures()
   const received: unknown[][] = []
   for (const [i, socket] of clients.entries())
     socket.on('news', (...payload: unknown[]) => received.push([i, ...payload]))
-  a.in(assertDefined(atB.id, 'an id')).socketsJoin('room')
+  a.in(assertDefined(clientB.id, 'an id')).socketsJoin('room')
   await until(async () => (await a.in('room').fetchSockets()).length === 1)
   a.to('room').emit('news', 'text', Buffer.from([0, 255]), { deep: [Buffer.from('x')], '': '\0' })
   b.except('room').emit('news', 'others')
@@ -88,14 +88,14 @@ test('a room spans instances and delivers text and binary data', async () => {
 })
 
 test('acknowledgements work between servers and from all sockets', async () => {
-  const { a, b, atA, atB } = getFixtures()
-  b.on('load', (answer: (load: number) => void) => answer(7))
+  const { a, b, clientA, clientB } = getFixtures()
+  b.on('load', (acknowledge: (load: number) => void) => acknowledge(7))
   expect(await a.serverSideEmitWithAck('load')).toEqual([7])
-  atA.on('ready', (answer: (payload: string) => void) => answer('a'))
-  atB.on('ready', (answer: (payload: string) => void) => answer('b'))
+  clientA.on('ready', (acknowledge: (payload: string) => void) => acknowledge('a'))
+  clientB.on('ready', (acknowledge: (payload: string) => void) => acknowledge('b'))
   // The timeout is short because socket.io keeps a timer for its full length.
-  const answers = (): Promise<unknown[]> => a.timeout(1000).emitWithAck('ready')
-  await until(async () => (await answers().catch(() => [])).sort().join() === 'a,b')
+  const collectAcks = (): Promise<unknown[]> => a.timeout(1000).emitWithAck('ready')
+  await until(async () => (await collectAcks().catch(() => [])).sort().join() === 'a,b')
 })
 
 test('fetchSockets does not wait for instances that lack the namespace', async () => {
@@ -107,13 +107,14 @@ test('fetchSockets does not wait for instances that lack the namespace', async (
 
 test('instances find each other in a namespace added later, although socket.io up to 4.8.1 does not call `init`', async () => {
   const init = jest.spyOn(ClusterAdapterWithHeartbeat.prototype, 'init').mockReturnValue()
-  const late = servers.map((server) => server.of('/late'))
+  const lateNamespaces = servers.map((server) => server.of('/late'))
   init.mockRestore()
-  for (const { adapter } of late) await until(async () => (await adapter.serverCount()) === 2)
+  for (const { adapter } of lateNamespaces)
+    await until(async () => (await adapter.serverCount()) === 2)
 })
 
 test('a suspended or dead instance affects only its own sockets', async () => {
-  const { a, b, atA, atB } = getFixtures()
+  const { a, b, clientA, clientB } = getFixtures()
   const script = new URL('socket-instance.ts', import.meta.url).pathname
   const args = [
     '--import',
@@ -126,23 +127,23 @@ test('a suspended or dead instance affects only its own sockets', async () => {
   children.push(child)
   const [line] = (await once(child.stdout, 'data')) as [Buffer]
   const third = await connectClient(line.toString().trim())
-  const before = (await a.local.fetchSockets()).length + (await b.local.fetchSockets()).length
-  for (const server of servers) await until(() => hasSocketCount(server, before + 1))
+  const socketCount = (await a.local.fetchSockets()).length + (await b.local.fetchSockets()).length
+  for (const server of servers) await until(() => hasSocketCount(server, socketCount + 1))
 
   child.kill('SIGSTOP')
   const received: string[] = []
-  for (const [name, socket] of Object.entries({ atA, atB, third }))
+  for (const [name, socket] of Object.entries({ clientA, clientB, third }))
     socket.on('news', (payload: string) => received.push(`${name} ${payload}`))
   a.emit('news', 'meanwhile')
   await until(() => received.length === 2)
-  await until(() => hasSocketCount(a, before).catch(() => false))
+  await until(() => hasSocketCount(a, socketCount).catch(() => false))
   child.kill('SIGCONT')
-  await until(() => hasSocketCount(a, before + 1).catch(() => false))
+  await until(() => hasSocketCount(a, socketCount + 1).catch(() => false))
   a.emit('news', 'afterwards')
   await until(() => received.filter((each) => each.endsWith('afterwards')).length === 3)
 
   child.kill('SIGKILL')
-  await until(() => hasSocketCount(b, before).catch(() => false))
+  await until(() => hasSocketCount(b, socketCount).catch(() => false))
 })
 
 test('a request completes as soon as an unresponsive instance leaves', async () => {
@@ -165,8 +166,8 @@ test('a request completes as soon as an unresponsive instance leaves', async () 
 })
 
 test('disconnectSockets reaches sockets on other instances', async () => {
-  const { a, atB } = getFixtures()
-  const gone = once(atB as never, 'disconnect')
+  const { a, clientB } = getFixtures()
+  const disconnected = once(clientB as never, 'disconnect')
   a.disconnectSockets(true)
-  expect(await gone).toContain('io server disconnect')
+  expect(await disconnected).toContain('io server disconnect')
 })

@@ -25,13 +25,13 @@ export class RecordedPair {
   readonly events: NodeEvent[] = []
   private readonly machines: readonly Machine<NodeCommand, NodeEvent>[]
   /** Pending deliveries and timers, earliest first. */
-  private readonly scheduled: { readonly at: number; readonly act: () => void }[] = []
+  private readonly scheduled: { readonly at: number; readonly run: () => void }[] = []
   private isPartitioned = false
 
   constructor(
     files: Files,
     segmentBytes: number,
-    onStopped: (why: string) => void = () => undefined,
+    onStopped: (reason: string) => void = () => undefined,
   ) {
     const identity = { hostId: hostIdFromWords(1, 1, 1, 1), name: 'n1' }
     const now = (): number => this.now
@@ -54,8 +54,8 @@ export class RecordedPair {
   }
 
   /** Advances virtual time. The caller must advance the recorder's own timers separately. */
-  run(span: number): void {
-    const until = this.now + span
+  run(delayMs: number): void {
+    const until = this.now + delayMs
     for (
       let [next] = this.scheduled;
       next !== undefined && next.at <= until;
@@ -64,14 +64,14 @@ export class RecordedPair {
       this.scheduled.shift()
       // Rounds up to whole microseconds, like the agent's clock.
       this.now = Math.max(this.now, Math.ceil(next.at * 1000) / 1000)
-      next.act()
+      next.run()
     }
     this.now = until
   }
 
-  private schedule(at: number, act: () => void): void {
+  private schedule(at: number, run: () => void): void {
     const index = this.scheduled.findIndex((other) => other.at > at)
-    this.scheduled.splice(index < 0 ? this.scheduled.length : index, 0, { at, act })
+    this.scheduled.splice(index < 0 ? this.scheduled.length : index, 0, { at, run })
   }
 
   private getMachine(index: number): Machine<NodeCommand, NodeEvent> {
@@ -112,11 +112,13 @@ export class RecordedPair {
   }
 
   private scheduleStep(
-    span: number,
+    delayMs: number,
     index: number,
     step: (machine: Machine<NodeCommand, NodeEvent>) => readonly Effect<NodeEvent>[],
   ): void {
-    this.schedule(this.now + span, () => this.performEffects(index, step(this.getMachine(index))))
+    this.schedule(this.now + delayMs, () =>
+      this.performEffects(index, step(this.getMachine(index))),
+    )
   }
 }
 

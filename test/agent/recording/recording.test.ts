@@ -52,11 +52,11 @@ afterEach(() => {
  * Records a scenario with metadata changes and a partition. With a segment limit, it also advances
  * the recorder's timers.
  */
-async function recordScenario(
+async function recordScenario({
   segmentBytes = Infinity,
   keep = 100,
   seconds = 30,
-): Promise<RecordedPair> {
+} = {}): Promise<RecordedPair> {
   const files = await RecordingFiles.open(path, keep, () => undefined)
   const pair = new RecordedPair(files, segmentBytes)
   for (let second = 0; second < seconds; second++) {
@@ -101,8 +101,8 @@ describe('a recording', () => {
     await pair.recorder.close()
     const bytes = readFileSync(path)
     const totalSteps = replayBytes(bytes).replay.steps
-    const begun = bytes.length - pair.recorder.steps * 10
-    for (let length = bytes.length - 1; length > begun; length -= 37) {
+    const firstCutLength = bytes.length - pair.recorder.steps * 10
+    for (let length = bytes.length - 1; length > firstCutLength; length -= 37) {
       const { replay } = replayBytes(bytes.subarray(0, length))
       expect(replay.stop).toEqual({ kind: 'end', end: { kind: 'cut' } })
       expect(replay.steps).toBeLessThanOrEqual(totalSteps)
@@ -125,23 +125,23 @@ describe('a recording', () => {
     const bytes = readFileSync(path)
     const down = replayBytes(bytes, { kind: 'event', event: 'member.down' })
     expect(down.replay.stop).toEqual({ kind: 'event' })
-    const seen = (replayer: Replayer, now: number): unknown =>
+    const listLiveness = (replayer: Replayer, now: number): unknown =>
       replayer.node.view(now).members.map(({ name, liveness }) => `${name} ${liveness}`)
-    expect(seen(down.replayer, down.replay.now)).toEqual(['n1 up', 'n2 down'])
+    expect(listLiveness(down.replayer, down.replay.now)).toEqual(['n1 up', 'n2 down'])
     const wall = down.replayer.toWallTime(down.replay.now)
     const before = replayBytes(bytes, { kind: 'time', wall: wall - 1 })
     expect(before.replay.stop).toEqual({ kind: 'time' })
-    expect(seen(before.replayer, before.replay.now)).toEqual(['n1 up', 'n2 suspect'])
+    expect(listLiveness(before.replayer, before.replay.now)).toEqual(['n1 up', 'n2 suspect'])
   })
 
   test('is rotated into segments that each replay to the start of the next', async () => {
-    const pair = await recordScenario(1, 3, 600)
+    const pair = await recordScenario({ segmentBytes: 1, keep: 3, seconds: 600 })
     await pair.recorder.close()
     const numbers = [...Array(50).keys()].filter((n) => existsSync(`${path}.${n}`))
     expect(numbers).toHaveLength(2)
     const paths = [...numbers.map((n) => `${path}.${n}`), path]
-    const segments = paths.map((one) => {
-      const recording = Recording.open(readFileSync(one), one, getVersion())
+    const segments = paths.map((segmentPath) => {
+      const recording = Recording.open(readFileSync(segmentPath), segmentPath, getVersion())
       const start = serializeNode(recording.node)
       const replay = new Replayer(recording).run(UNTIL_END)
       return { head: recording.head, start, end: serializeNode(recording.node), replay }
@@ -163,9 +163,9 @@ describe('a recording', () => {
   })
 
   test('keeps up with many steps per event-loop tick', async () => {
-    const { recorder, now } = await recordScenario(1, 100, 1)
+    const { recorder, now } = await recordScenario({ segmentBytes: 1, seconds: 1 })
     const before = recorder.steps
-    for (let turn = 0; turn < 150; turn++) {
+    for (let tick = 0; tick < 150; tick++) {
       for (let step = 0; step < 40; step++) recorder.wake(now)
       jest.advanceTimersToNextTimer()
     }
@@ -175,7 +175,7 @@ describe('a recording', () => {
   })
 
   test('copies a published value, so the application may reuse the buffer', async () => {
-    const pair = await recordScenario(Infinity, 100, 1)
+    const pair = await recordScenario({ seconds: 1 })
     const value = Buffer.alloc(1)
     for (const next of [1, 2])
       pair.command(0, { kind: 'publish', key: 'k', value: value.fill(next) })
@@ -185,9 +185,9 @@ describe('a recording', () => {
 
   test('of a previous run is kept as a numbered segment', async () => {
     await (await recordScenario()).recorder.close()
-    const former = readFileSync(path)
+    const previousRun = readFileSync(path)
     await (await recordScenario()).recorder.close()
-    expect(readFileSync(`${path}.1`)).toEqual(former)
+    expect(readFileSync(`${path}.1`)).toEqual(previousRun)
     expect(Recording.open(readFileSync(path), path, getVersion()).head.number).toBe(2)
   })
 })
@@ -213,13 +213,13 @@ describe('a replay that diverges', () => {
 })
 
 describe('a file that cannot be replayed', () => {
-  const openError = (bytes: Uint8Array, version = getVersion()): string => {
+  const getOpenError = (bytes: Uint8Array, version = getVersion()): string => {
     try {
       Recording.open(bytes, 'n1.rec', version)
     } catch (error) {
       return error instanceof Error ? error.message : ''
     }
-    return 'taken'
+    return 'no error'
   }
 
   test('gives distinct errors if it is empty, foreign, truncated, corrupt or of another version', async () => {
@@ -230,25 +230,25 @@ describe('a file that cannot be replayed', () => {
       copy[offset] = (copy[offset] ?? 0) ^ 0xff
       return copy
     }
-    expect(openError(new Uint8Array(0))).toBe('n1.rec is empty.')
-    expect(openError(Buffer.from('{ "a": 1 }'))).toBe('n1.rec is not an agent recording.')
-    expect(openError(bytes.subarray(0, 10))).toBe('n1.rec is truncated before its first step.')
-    expect(openError(bytes.subarray(0, 17))).toBe('n1.rec is truncated before its first step.')
-    expect(openError(bytes.subarray(0, 300))).toBe('n1.rec is truncated before its first step.')
-    expect(openError(corrupted(300))).toMatch(/^n1\.rec is corrupt/)
-    expect(openError(bytes, '9.9.9')).toContain(
+    expect(getOpenError(new Uint8Array(0))).toBe('n1.rec is empty.')
+    expect(getOpenError(Buffer.from('{ "a": 1 }'))).toBe('n1.rec is not an agent recording.')
+    expect(getOpenError(bytes.subarray(0, 10))).toBe('n1.rec is truncated before its first step.')
+    expect(getOpenError(bytes.subarray(0, 17))).toBe('n1.rec is truncated before its first step.')
+    expect(getOpenError(bytes.subarray(0, 300))).toBe('n1.rec is truncated before its first step.')
+    expect(getOpenError(corrupted(300))).toMatch(/^n1\.rec is corrupt/)
+    expect(getOpenError(bytes, '9.9.9')).toContain(
       `was recorded by ${getVersion()}, but this is 9.9.9`,
     )
     const format = corrupted(17)
     format[17] = 2
-    expect(openError(format)).toContain('format 2')
-    const inside = replayBytes(corrupted(bytes.length - 3000)).replay
-    expect(inside.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
-    expect(inside.steps).toBeGreaterThan(50)
+    expect(getOpenError(format)).toContain('format 2')
+    const corruptMidway = replayBytes(corrupted(bytes.length - 3000)).replay
+    expect(corruptMidway.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
+    expect(corruptMidway.steps).toBeGreaterThan(50)
   })
 
   test('is reported as corrupt, not truncated, if a length or the trailer is damaged', async () => {
-    await (await recordScenario(Infinity, 100, 1)).recorder.close()
+    await (await recordScenario({ seconds: 1 })).recorder.close()
     const bytes = readFileSync(path)
     const recording = Recording.open(bytes, 'n1.rec', getVersion())
     const first = recording.next()
@@ -261,25 +261,25 @@ describe('a file that cannot be replayed', () => {
 
   test('is rejected if its snapshot inflates beyond 16 MiB', () => {
     const head = { release: getVersion(), hostId: 'x', name: 'n1', number: 1, steps: 0 }
-    const packed = deflateSync(new Uint8Array(MAX_SNAPSHOT_BYTES + 1))
+    const compressed = deflateSync(new Uint8Array(MAX_SNAPSHOT_BYTES + 1))
     const bytes = encodeSegmentHeader(
       { ...head, wall: 1, now: 1, hash: new Uint8Array(32) },
-      packed,
+      compressed,
     )
     expect(bytes.length).toBeLessThan(20_000)
-    expect(openError(bytes)).toMatch(/^n1\.rec .*16 MiB/)
+    expect(getOpenError(bytes)).toMatch(/^n1\.rec .*16 MiB/)
   })
 })
 
 describe('an unwritable recording path', () => {
   test('prevents startup if it holds another file or its directory is missing', async () => {
-    writeFileSync(path, 'a letter')
+    writeFileSync(path, 'unrelated content')
     await expect(RecordingFiles.open(path, 1, () => undefined)).rejects.toMatchObject({
       code: 'record.taken',
     })
-    expect(readFileSync(path, 'utf8')).toBe('a letter')
-    const nowhere = join(folder, 'no', 'n1.rec')
-    await expect(RecordingFiles.open(nowhere, 1, () => undefined)).rejects.toMatchObject({
+    expect(readFileSync(path, 'utf8')).toBe('unrelated content')
+    const missingDirectory = join(folder, 'no', 'n1.rec')
+    await expect(RecordingFiles.open(missingDirectory, 1, () => undefined)).rejects.toMatchObject({
       code: 'record.failed',
     })
   })
@@ -290,10 +290,12 @@ describe('an unwritable recording path', () => {
     'stops the recording with one warning when the disk is full, and the node continues',
     async () => {
       const warnings: string[] = []
-      const files = await RecordingFiles.open(path, 1, (why) => pair.recorder.stop(why))
+      const files = await RecordingFiles.open(path, 1, (reason) => pair.recorder.stop(reason))
       rmSync(path)
       symlinkSync('/dev/full', path)
-      const pair: RecordedPair = new RecordedPair(files, Infinity, (why) => warnings.push(why))
+      const pair: RecordedPair = new RecordedPair(files, Infinity, (reason) =>
+        warnings.push(reason),
+      )
       for (let second = 0; second < 5; second++) {
         pair.run(1000)
         await jest.advanceTimersByTimeAsync(1000)
@@ -340,7 +342,7 @@ test('every command of a node can be recorded', () => {
 })
 
 test('a state too large to record does not prevent startup', async () => {
-  const { node } = await recordScenario(Infinity, 100, 1)
+  const { node } = await recordScenario({ seconds: 1 })
   Object.assign(node, { history: new Uint8Array(MAX_SNAPSHOT_BYTES) })
   const warnings: string[] = []
   const log = { say: (_: string, text: string) => void warnings.push(text) } as unknown as Log
@@ -371,7 +373,7 @@ describe('a class that snapshots do not support', () => {
   ])('stops the recording but not the agent if it appears %s', async (_, injectUnknownClass) => {
     const warnings: string[] = []
     const files = await RecordingFiles.open(path, 4, () => undefined)
-    const pair = new RecordedPair(files, 1, (why) => warnings.push(why))
+    const pair = new RecordedPair(files, 1, (reason) => warnings.push(reason))
     injectUnknownClass(pair)
     for (let i = 0; i < 100 && warnings.length === 0; i++) {
       pair.run(10_000)
@@ -385,7 +387,7 @@ describe('a class that snapshots do not support', () => {
   })
 
   test('stops the recording but not the agent if it is present at startup', async () => {
-    const { node, recorder } = await recordScenario(Infinity, 100, 1)
+    const { node, recorder } = await recordScenario({ seconds: 1 })
     await recorder.close()
     Object.assign(node, { more: new Unknown() })
     const warnings: string[] = []
@@ -402,14 +404,14 @@ test.each([new TypeError('of no assertion'), new Bug('long '.repeat(300))])(
     const fail = (): never => {
       throw error
     }
-    const pair = await recordScenario(Infinity, 100, 1)
+    const pair = await recordScenario({ seconds: 1 })
     jest.spyOn(pair.node, 'stored').mockImplementation(fail)
     expect(() => pair.recorder.stored(9999, true, pair.now)).toThrow(error)
     await pair.recorder.close()
     const recording = Recording.open(readFileSync(path), path, getVersion())
     const stored = recording.node.stored.bind(recording.node)
-    recording.node.stored = (ticket, ...rest) =>
-      ticket === 9999 ? fail() : stored(ticket, ...rest)
+    recording.node.stored = (writeId, ...rest) =>
+      writeId === 9999 ? fail() : stored(writeId, ...rest)
     expect(new Replayer(recording).run(UNTIL_END).stop).toMatchObject({ end: { kind: 'whole' } })
   },
 )
@@ -425,7 +427,8 @@ test('a file with a date suffix is not treated as a segment', async () => {
 })
 
 test('unrelated files that are named like segments are left untouched', async () => {
-  for (const number of [1, 2, 3]) writeFileSync(`${path}.${number}`, 'a letter', { mode: 0o400 })
+  for (const number of [1, 2, 3])
+    writeFileSync(`${path}.${number}`, 'unrelated content', { mode: 0o400 })
   const files = await RecordingFiles.open(path, 1, () => undefined)
   await files.close()
   expect([files.firstSegmentNumber, await listSegmentNumbers(path)]).toEqual([4, [1, 2, 3]])
@@ -472,10 +475,10 @@ test('an exit during rotation keeps the previous segment', async () => {
   files.append(Buffer.from('steps of the first'))
   files.startSegment({ ...head, number: 2, hash }, new Uint8Array(9))
   const isRotated = (): boolean => existsSync(`${path}.1`) && existsSync(path)
-  for (let turns = 0; turns < 10_000 && !isRotated(); turns++) {
+  for (let ticks = 0; ticks < 10_000 && !isRotated(); ticks++) {
     await new Promise(setImmediate)
     // Busy-waits, so that the file operations progress while their callbacks cannot run.
-    for (let looks = 0; looks < 2000 && existsSync(`${path}.1`) && !isRotated(); looks++);
+    for (let polls = 0; polls < 2000 && existsSync(`${path}.1`) && !isRotated(); polls++);
   }
   files.closeSync()
   expect(readFileSync(`${path}.1`, 'latin1')).toContain('steps of the first')
@@ -489,7 +492,7 @@ test.each(['closed', 'renamed'])(
     const head = { release: '1', hostId: 'a', name: 'n1', steps: 0, wall: 0, now: 0 }
     const hash = new Uint8Array(32)
     files.startSegment({ ...head, number: 1, hash }, new Uint8Array(9))
-    for (let turns = 0; turns < 1_000_000 && statSync(path).size === 0; turns++)
+    for (let ticks = 0; ticks < 1_000_000 && statSync(path).size === 0; ticks++)
       await new Promise(setImmediate)
     // The write has reached the disk. Awaiting a later file operation lets its callback run.
     await listSegmentNumbers(path)
@@ -498,9 +501,9 @@ test.each(['closed', 'renamed'])(
     // Simulates a rename that has completed but whose callback has not run yet.
     if (stage === 'renamed') renameSync(path, `${path}.1`)
     files.closeSync()
-    const [former, last] = [existsSync(`${path}.1`), readFileSync(path, 'latin1')]
+    const [hasPreviousSegment, last] = [existsSync(`${path}.1`), readFileSync(path, 'latin1')]
     await files.close()
-    expect(former).toBe(true)
+    expect(hasPreviousSegment).toBe(true)
     expect(last).toContain('the last steps')
   },
 )

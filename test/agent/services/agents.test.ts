@@ -44,8 +44,8 @@ async function findFreePort(): Promise<number> {
 }
 
 function getPort(server: Server): number {
-  const at = server.address()
-  return at !== null && typeof at === 'object' ? at.port : 0
+  const address = server.address()
+  return address !== null && typeof address === 'object' ? address.port : 0
 }
 
 /** Starts an HTTP server in a child process that the test can kill. */
@@ -94,18 +94,18 @@ test('a killed service disappears from DNS, is reported, and returns when restar
   await until(() => serviceStates(n2, 'web')?.[0] === 'failing')
   await expect(dns.resolve4('web.murmur.internal')).rejects.toMatchObject({ code: 'ENODATA' })
   expect(events).toEqual([JSON.stringify(['n1', 'web', `web:${port}`, 'failing'])])
-  const isFound = async (): Promise<boolean> => {
+  const hasFinding = async (): Promise<boolean> => {
     const { findings } = await new Client({ agents: n2?.api ?? '' }).doctor()
     return findings.some(({ code }) => code === 'service.failing')
   }
-  await until(isFound)
+  await until(hasFinding)
   const { evidence } = await new Client({ agents: n2?.api ?? '' }).explain('n1')
   expect(evidence.at(-1)?.detail).toBe(
     `web:${port} is failing: nothing is listening on TCP port ${port}`,
   )
-  const next = await startServer(port)
+  const restarted = await startServer(port)
   await until(() => serviceStates(n2, 'web')?.[0] === 'up')
-  next.kill('SIGKILL')
+  restarted.kill('SIGKILL')
 })
 
 test('a service is up once its HTTP check passes, and can be drained and removed', async () => {
@@ -123,8 +123,10 @@ test('a service is up once its HTTP check passes, and can be drained and removed
   status = 200
   await until(() => serviceStates(n2, 'shop')?.[0] === 'up')
   // The resolver rejects a name with an empty label without sending a query.
-  const far = { name: 'far', port: 80, host: 'far..invalid', http: '/' }
-  await expect(client.addService('far', far)).rejects.toMatchObject({ code: 'services.elsewhere' })
+  const remoteService = { name: 'far', port: 80, host: 'far..invalid', http: '/' }
+  await expect(client.addService('far', remoteService)).rejects.toMatchObject({
+    code: 'services.elsewhere',
+  })
   await client.sayHealth('shop', 'draining')
   await until(() => serviceStates(n2, 'shop')?.[0] === 'draining')
   await client.removeService('shop')
@@ -150,8 +152,8 @@ test('only services registered through the API are restored after a restart', as
   await client.removeService('old')
   await before.stop('now')
   const after = await startAgent('n6')
-  const own = after.services().filter(({ node }) => node === 'n6')
-  expect(own).toMatchObject([{ id: 'shop/pg1', tags: ['primary'], state: 'starting' }])
+  const restored = after.services().filter(({ node }) => node === 'n6')
+  expect(restored).toMatchObject([{ id: 'shop/pg1', tags: ['primary'], state: 'starting' }])
 })
 
 test('too many services prevent startup and leave no data directory', async () => {
@@ -167,28 +169,28 @@ test('a stopping agent marks its services as draining first', async () => {
   const server = await startServer(port)
   n3.serve({ name: 'api', port })
   await until(() => serviceStates(n2, 'api')?.[0] === 'up')
-  const seen = new Set<string>()
-  n2?.on('service.down', ({ details: { state } }) => seen.add(state))
+  const downStates = new Set<string>()
+  n2?.on('service.down', ({ details: { state } }) => downStates.add(state))
   await n3.stop('drain')
   await until(() => serviceStates(n2, 'api')?.[0] !== 'draining')
-  expect([...seen]).toEqual(['draining'])
+  expect([...downStates]).toEqual(['draining'])
   server.kill('SIGKILL')
 })
 
 test('a duplicate node name resolves to the live node, and its parent names exist', async () => {
   const [, n2] = agents
-  const twin = (place: string) =>
-    startAgent('db.eu', { dataDir: join(folder, place), bind: `${place}:0` })
-  const twins = await Promise.all(['127.0.0.2', '127.0.0.3'].map(twin))
+  const startTwin = (host: string) =>
+    startAgent('db.eu', { dataDir: join(folder, host), bind: `${host}:0` })
+  const twins = await Promise.all(['127.0.0.2', '127.0.0.3'].map(startTwin))
   const [living, dead] = twins.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   const client = new Client({ agents: n2?.api ?? '' })
-  const seen = async () => (await client.status()).nodes.filter(({ name }) => name === 'db.eu')
-  await until(async () => (await seen()).length === 2)
+  const listTwins = async () => (await client.status()).nodes.filter(({ name }) => name === 'db.eu')
+  await until(async () => (await listTwins()).length === 2)
   await dead?.stop('drain')
-  await until(async () => (await seen()).some(({ liveness }) => liveness === 'down'))
-  const answer = (name: string) =>
+  await until(async () => (await listTwins()).some(({ liveness }) => liveness === 'down'))
+  const resolveNode = (name: string) =>
     dns.resolve4(`${name}.node.murmur.internal`).catch((error: unknown) => errorCodes(error)[0])
-  expect([await answer('db.eu'), await answer('eu'), await answer('us')]).toEqual([
+  expect([await resolveNode('db.eu'), await resolveNode('eu'), await resolveNode('us')]).toEqual([
     [living?.address.split(':')[0]],
     'ENODATA',
     'ENOTFOUND',
@@ -206,10 +208,11 @@ test('with a small metadata quota, every accepted service can still report failu
   } catch (error) {
     expect(error).toMatchObject({ code: 'services.full' })
   }
-  const states = () => small.services().flatMap(({ node, state }) => (node === 'n8' ? state : []))
-  const before = states()
+  const listStates = () =>
+    small.services().flatMap(({ node, state }) => (node === 'n8' ? state : []))
+  const before = listStates()
   for (const each of served) each.say(false, 'why '.repeat(60))
   server.close()
   expect(served.length).toBeGreaterThan(1)
-  expect([before, states()]).toEqual([served.map(() => 'up'), served.map(() => 'failing')])
+  expect([before, listStates()]).toEqual([served.map(() => 'up'), served.map(() => 'failing')])
 })

@@ -48,11 +48,11 @@ function createFixture() {
     await turn()
     return [events.splice(0).sort(), catalogue.getIndex('services') > index]
   }
-  return { world, node, publish, news: runAndCollect }
+  return { world, node, publish, runAndCollect }
 }
 
 test('each change of a service or its node emits exactly one event', async () => {
-  const { world, publish, news: runAndCollect } = createFixture()
+  const { world, publish, runAndCollect } = createFixture()
   for (const name of ['n1', 'n2', 'n3', 'n4'])
     publish(name, SERVICES_METADATA_KEY, encodeServices([WEB]))
   expect(await runAndCollect()).toEqual([[1, 2, 3, 4].map((i) => `n${i} service.up`), true])
@@ -81,7 +81,7 @@ test('each change of a service or its node emits exactly one event', async () =>
 })
 
 test('a change of one member does not reread the others', async () => {
-  const { node, publish, news: runAndCollect, world } = createFixture()
+  const { node, publish, runAndCollect, world } = createFixture()
   for (const name of ['n2', 'n3', 'n4']) publish(name, SERVICES_METADATA_KEY, encodeServices([WEB]))
   await runAndCollect()
   publish('n2', SERVICES_METADATA_KEY, null)

@@ -37,16 +37,16 @@ testOnLinux('a local server is detected while it listens, without connecting to 
   let connections = 0
   const server = createServer(() => connections++)
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const at = server.address()
-  const port = at !== null && typeof at === 'object' ? at.port : 0
+  const address = server.address()
+  const port = address !== null && typeof address === 'object' ? address.port : 0
   const listeners = new ListeningPorts()
-  const isSeen = (now: number): boolean =>
+  const isListeningAt = (now: number): boolean =>
     findListeningSockets(listeners.poll(now) ?? new Map(), '127.0.0.1', port).length > 0
-  expect(isSeen(0)).toBe(true)
+  expect(isListeningAt(0)).toBe(true)
   await new Promise((resolve) => server.close(resolve))
   // The table may be reread only later, because other processes can keep the socket count
   // unchanged.
-  expect(isSeen(0) && isSeen(5000)).toBe(false)
+  expect(isListeningAt(0) && isListeningAt(5000)).toBe(false)
   expect(connections).toBe(0)
   listeners.close()
 })
@@ -66,6 +66,8 @@ testOnLinux('running out of file descriptors does not make all servers look stop
       })
       process.stdout.write('')
     })`
-  const run = 'ulimit -n 200; exec "$0" --import tsx --input-type=module -e "$1"'
-  expect(execFileSync('sh', ['-c', run, process.execPath, code], { encoding: 'utf8' })).toBe('true')
+  const script = 'ulimit -n 200; exec "$0" --import tsx --input-type=module -e "$1"'
+  expect(execFileSync('sh', ['-c', script, process.execPath, code], { encoding: 'utf8' })).toBe(
+    'true',
+  )
 })

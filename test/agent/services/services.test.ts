@@ -39,12 +39,12 @@ beforeEach(async () => {
     quota: () => 65_536,
     isUp: () => isUpElsewhere,
     checkTargets: new CheckTargets([], createHostNetwork()),
-    findings: { report: (found) => (finding = found), clear: () => (finding = undefined) },
+    findings: { report: (reported) => (finding = reported), clear: () => (finding = undefined) },
   })
   server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const at = server.address()
-  port = at !== null && typeof at === 'object' ? at.port : 0
+  const address = server.address()
+  port = address !== null && typeof address === 'object' ? address.port : 0
 })
 
 afterEach(async () => {
@@ -114,9 +114,9 @@ test('a new process is also detected if another address listens on the same port
   server.close()
   server = createServer().listen(port, '127.0.0.1')
   // Changes the socket count, so that the kernel table is reread without delay.
-  const more = createServer().listen(0, '127.0.0.1')
+  const extraServer = createServer().listen(0, '127.0.0.1')
   await until(() => unhealthyServices().length === 0)
-  for (const each of [other, more]) each.close()
+  for (const each of [other, extraServer]) each.close()
 })
 
 test('a service on localhost is probed by connection unless it has a command check', async () => {
@@ -180,7 +180,7 @@ test('a draining service is deregistered only after its heartbeat has expired', 
 test('a recovered service is not deregistered during its flapping backoff', () => {
   jest.useFakeTimers()
   services.add('db', { name: 'db', port, heartbeat: 1000, forget: 60 })
-  for (let end = 0; end < 20; end++) {
+  for (let flap = 0; flap < 20; flap++) {
     services.reportStatus('db', 'up', '')
     services.reportStatus('db', 'failing', 'no disk')
   }
@@ -192,10 +192,10 @@ test('a recovered service is not deregistered during its flapping backoff', () =
 
 test('a service added while the agent drains is also marked as draining', async () => {
   services.add('web', { name: 'web', port })
-  const received = services.drain()
+  const drained = services.drain()
   services.add('api', { name: 'api', port })
   expect(unhealthyServices()).toEqual(['web draining', 'api draining'])
-  await received
+  await drained
 })
 
 test('a command check completes although it leaves a background process', async () => {

@@ -39,16 +39,16 @@ function startWatching(name: string): (change: () => void) => Promise<void> {
 }
 
 test('a symlinked file is watched at its target, also after the link changes', async () => {
-  const link = (to: string): void => {
+  const retargetLink = (to: string): void => {
     symlinkSync(to, join(base, 'etc/next'))
     renameSync(join(base, 'etc/next'), join(base, 'etc/tokens'))
   }
   writeFileSync(join(base, 'srv/tokens'), 'one')
   writeFileSync(join(base, 'new/tokens'), 'two')
-  link('../srv/tokens')
+  retargetLink('../srv/tokens')
   const expectNoticed = startWatching('etc/tokens')
   await expectNoticed(() => writeFileSync(join(base, 'srv/tokens'), 'three'))
-  await expectNoticed(() => link('../new/tokens'))
+  await expectNoticed(() => retargetLink('../new/tokens'))
   await expectNoticed(() => writeFileSync(join(base, 'new/tokens'), 'four'))
 })
 
@@ -60,15 +60,18 @@ test('an explicit reload fires without a file change', async () => {
 test.each([
   ['moved away', (folder: string) => renameSync(folder, `${folder}.old`)],
   ['deleted', (folder: string) => rmSync(folder, { recursive: true })],
-])('a file is still watched after its directory was %s and replaced', async (_, end) => {
-  for (const folder of ['etc', 'new']) writeFileSync(join(base, folder, 'tokens'), folder)
-  const expectNoticed = startWatching('etc/tokens')
-  await expectNoticed(() => {
-    end(join(base, 'etc'))
-    renameSync(join(base, 'new'), join(base, 'etc'))
-  })
-  await expectNoticed(() => writeFileSync(join(base, 'etc/tokens'), 'fewer'))
-})
+])(
+  'a file is still watched after its directory was %s and replaced',
+  async (_, removeDirectory) => {
+    for (const folder of ['etc', 'new']) writeFileSync(join(base, folder, 'tokens'), folder)
+    const expectNoticed = startWatching('etc/tokens')
+    await expectNoticed(() => {
+      removeDirectory(join(base, 'etc'))
+      renameSync(join(base, 'new'), join(base, 'etc'))
+    })
+    await expectNoticed(() => writeFileSync(join(base, 'etc/tokens'), 'fewer'))
+  },
+)
 
 test('a file is still watched after a symlink in its path is retargeted', async () => {
   for (const folder of ['srv', 'new']) writeFileSync(join(base, folder, 'tokens'), folder)

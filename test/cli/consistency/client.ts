@@ -20,9 +20,9 @@ const HOT_ROW_COUNT = 50
 export interface WorkloadClientDeps {
   readonly ledger: Ledger
   readonly random: Random
-  /** The client writes the rows whose number modulo `of` equals `turn`. */
-  readonly turn: number
-  readonly of: number
+  /** The client writes the rows whose number modulo `clientCount` equals `clientIndex`. */
+  readonly clientIndex: number
+  readonly clientCount: number
   /** Returns the API URLs of the agents that are currently usable. */
   readonly urls: () => readonly string[]
   /** Milliseconds to wait after each operation. */
@@ -65,56 +65,60 @@ export class WorkloadClient {
   }
 
   private pickOwnRow(): number {
-    const { random, turn, of, ledger } = this.deps
-    const mine = Math.floor((ledger.keys.length - turn - 1) / of) + 1
-    return turn + of * random.int(random.int(2) === 0 ? Math.min(HOT_ROW_COUNT, mine) : mine)
+    const { random, clientIndex, clientCount, ledger } = this.deps
+    const ownRowCount = Math.floor((ledger.keys.length - clientIndex - 1) / clientCount) + 1
+    return (
+      clientIndex +
+      clientCount *
+        random.int(random.int(2) === 0 ? Math.min(HOT_ROW_COUNT, ownRowCount) : ownRowCount)
+    )
   }
 
-  private async read(number: number): Promise<void> {
+  private async read(row: number): Promise<void> {
     const { ledger } = this.deps
-    const floor = ledger.minVersion(number)
-    const body = await this.sendRequest(number, 'QUORUM', {})
+    const minVersion = ledger.minVersion(row)
+    const body = await this.sendRequest(row, 'QUORUM', {})
     if (body === undefined) return
     this.counts.reads++
-    ledger.recordRead(number, floor, v.parse(readResponse, body).value)
+    ledger.recordRead(row, minVersion, v.parse(readResponse, body).value)
   }
 
-  private async write(number: number, level: 'QUORUM' | 'ALL'): Promise<void> {
+  private async write(row: number, level: 'QUORUM' | 'ALL'): Promise<void> {
     const { ledger } = this.deps
-    if (ledger.isDeleted(number)) return
-    const version = ledger.beginWrite(number)
-    const body = ledger.formatValue(number, version)
-    if (!(await this.sendMutation(number, level, { method: 'PUT', body }))) return
-    ledger.recordAck(number, version, level)
+    if (ledger.isDeleted(row)) return
+    const version = ledger.beginWrite(row)
+    const body = ledger.formatValue(row, version)
+    if (!(await this.sendMutation(row, level, { method: 'PUT', body }))) return
+    ledger.recordAck(row, version, level)
     if (level === 'ALL') this.counts.writesAtAll++
     else this.counts.writes++
   }
 
-  private async delete(number: number): Promise<void> {
+  private async delete(row: number): Promise<void> {
     const { ledger } = this.deps
-    ledger.beginDelete(number)
-    if (!(await this.sendMutation(number, 'QUORUM', { method: 'DELETE' }))) return
-    ledger.recordAck(number, DELETED, 'QUORUM')
+    ledger.beginDelete(row)
+    if (!(await this.sendMutation(row, 'QUORUM', { method: 'DELETE' }))) return
+    ledger.recordAck(row, DELETED, 'QUORUM')
     this.counts.deletes++
   }
 
-  private async sendMutation(number: number, level: string, init: RequestInit): Promise<boolean> {
-    const body = await this.sendRequest(number, level, init)
+  private async sendMutation(row: number, level: string, init: RequestInit): Promise<boolean> {
+    const body = await this.sendRequest(row, level, init)
     if (body === undefined) return false
     this.seen = `&seen=${v.parse(writeResponse, body).seen}`
     return true
   }
 
-  private async sendRequest(number: number, level: string, init: RequestInit): Promise<unknown> {
+  private async sendRequest(row: number, level: string, init: RequestInit): Promise<unknown> {
     const { ledger, random, urls } = this.deps
-    const key = encodeURIComponent(ledger.keys[number] ?? '')
+    const key = encodeURIComponent(ledger.keys[row] ?? '')
     const url = `${random.pick(urls())}/v1/kv/shop/${key}?level=${level}${this.seen}`
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
     const response = await fetch(url, { ...init, signal }).catch(() => undefined)
     const body: unknown = await response?.json().catch(() => undefined)
     if (response?.ok === true && body !== undefined) return body
-    const read = v.safeParse(errorResponse, body)
-    const code = `${read.success ? read.output.error.code : 'no answer'} at ${level}`
+    const parsed = v.safeParse(errorResponse, body)
+    const code = `${parsed.success ? parsed.output.error.code : 'no answer'} at ${level}`
     this.failures.set(code, (this.failures.get(code) ?? 0) + 1)
     return undefined
   }

@@ -86,8 +86,8 @@ export async function readValuesAtAll(
     signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
   })
   const { results } = v.parse(batchResponse, await response.json())
-  const texts = results.flatMap((result) => ('error' in result ? [] : [result.value]))
-  return texts.length === keys.length ? texts : undefined
+  const values = results.flatMap((result) => ('error' in result ? [] : [result.value]))
+  return values.length === keys.length ? values : undefined
 }
 
 class ConsistencyRun {
@@ -111,9 +111,13 @@ class ConsistencyRun {
     this.onStep = onStep
     this.topology = new TopologyDriver(cluster, agents)
     this.ledger = new Ledger(rows, bytes)
-    const common = { ledger: this.ledger, of: clients, pause, urls: () => this.urls() }
-    this.clients = Array.from({ length: clients }, (_, turn) => {
-      return new WorkloadClient({ ...common, turn, random: random.fork(`client ${turn}`) })
+    const common = { ledger: this.ledger, clientCount: clients, pause, urls: () => this.urls() }
+    this.clients = Array.from({ length: clients }, (_, clientIndex) => {
+      return new WorkloadClient({
+        ...common,
+        clientIndex,
+        random: random.fork(`client ${clientIndex}`),
+      })
     })
   }
 
@@ -128,18 +132,18 @@ class ConsistencyRun {
     for (const client of this.clients) client.stop()
     await Promise.all(running)
     await this.timed(() => this.checkCleanup())
-    const verdict = await this.timed(() => this.inspectStores())
+    const storeCheck = await this.timed(() => this.inspectStores())
     await this.timed(() => this.readAll())
     const verified = await this.timed(() => this.verify())
-    return this.createReport(verdict, verified)
+    return this.createReport(storeCheck, verified)
   }
 
   private async bootstrap(): Promise<string> {
     const { agents, engine } = this.options
     const flags = [...(engine === undefined ? [] : ['--storage', engine]), ...this.options.flags]
     const count = String(agents)
-    const base = String(await freeBasePort())
-    const up = ['local', 'up', '-n', count, '--expect', count, '--base-port', base, '--detach']
+    const basePort = String(await freeBasePort())
+    const up = ['local', 'up', '-n', count, '--expect', count, '--base-port', basePort, '--detach']
     await this.topology.runCommand(...up, '--', '--kv', '--data-reserve', '1', ...flags)
     await this.topology.waitUntilSettled()
     await this.topology.runCommand(
@@ -149,7 +153,7 @@ class ConsistencyRun {
       '--replication',
       `dc1=${REPLICATION_FACTOR}`,
     )
-    return `${agents} agents found a ring, a keyspace of ${REPLICATION_FACTOR} copies`
+    return `${agents} agents bootstrap a ring, with a keyspace at RF ${REPLICATION_FACTOR}`
   }
 
   private async importRows(level: 'QUORUM' | 'ALL'): Promise<string> {
@@ -178,11 +182,11 @@ class ConsistencyRun {
     const { findings } = await callAgent(url, 'GET /v1/doctor', {})
     for (const { grave, what } of findings)
       if (grave) this.ledger.violations.push(`doctor: ${what}`)
-    return `every agent has deleted what is others' now`
+    return `every agent has deleted its obsolete ranges`
   }
 
   /** Stops all agents, checks their stores and restarts them. */
-  private async inspectStores(): Promise<StoreCheckResult & { readonly said: string }> {
+  private async inspectStores(): Promise<StoreCheckResult & { readonly description: string }> {
     const { topology, cluster, ledger } = this
     const names = topology.up
     const ring = await callAgent(cluster.url(names[0] ?? ''), 'GET /v1/ring', {})
@@ -191,12 +195,12 @@ class ConsistencyRun {
     for (const { name, dataDir } of listLocalAgents(cluster.dir))
       if (names.includes(name))
         stores.set(name, await readStoreContents(dataDir, ledger, this.options.engine ?? ''))
-    const verdict = checkStores(ledger, stores, createReplicaLookup(ring, REPLICATION_FACTOR))
+    const storeCheck = checkStores(ledger, stores, createReplicaLookup(ring, REPLICATION_FACTOR))
     await topology.runCommand('local', 'restart', ...names)
     await topology.waitUntilSettled()
-    const { whole, partly } = verdict
-    const said = `the stores are looked into: ${whole} rows whole, ${partly} on a majority`
-    return { ...verdict, said }
+    const { whole, partly } = storeCheck
+    const description = `the stores are inspected: ${whole} rows on all replicas, ${partly} on a majority`
+    return { ...storeCheck, description }
   }
 
   /** Reads every row at ALL, which decides the outcome of unacknowledged writes. */
@@ -204,35 +208,43 @@ class ConsistencyRun {
     const { ledger } = this
     const { keys } = ledger
     for (let from = 0; from < keys.length; from += READ_BATCH_KEYS) {
-      const some = keys.slice(from, from + READ_BATCH_KEYS)
+      const batchKeys = keys.slice(from, from + READ_BATCH_KEYS)
       await until('an answer at ALL', async () => {
-        const texts = await readValuesAtAll(this.urls()[0] ?? '', some)
-        texts?.forEach((text, i) => ledger.recordRead(from + i, ledger.minVersion(from + i), text))
-        return texts !== undefined
+        const values = await readValuesAtAll(this.urls()[0] ?? '', batchKeys)
+        values?.forEach((text, i) => ledger.recordRead(from + i, ledger.minVersion(from + i), text))
+        return values !== undefined
       })
     }
     return `${keys.length} rows are read at ALL`
   }
 
-  private async verify(): Promise<{ readonly said: string; readonly rows: number }> {
+  private async verify(): Promise<{ readonly description: string; readonly rows: number }> {
     const { ledger } = this
-    const kept = ledger.keys.flatMap((_, row) => (ledger.minVersion(row) === DELETED ? [] : [row]))
-    const file = this.writeCsv('kept', new Map(kept.map((row) => [row, ledger.minVersion(row)])))
-    const ended = await this.cluster.murmur('kv', 'verify', 'shop', file, '--level', 'ALL')
-    if (ended.code !== 0) ledger.violations.push(`kv verify: ${ended.out}${ended.err}`)
-    return { said: `kv verify at ALL: ${ended.out.split('\n')[0] ?? ''}`, rows: kept.length }
+    const liveRows = ledger.keys.flatMap((_, row) =>
+      ledger.minVersion(row) === DELETED ? [] : [row],
+    )
+    const file = this.writeCsv(
+      'kept',
+      new Map(liveRows.map((row) => [row, ledger.minVersion(row)])),
+    )
+    const result = await this.cluster.murmur('kv', 'verify', 'shop', file, '--level', 'ALL')
+    if (result.code !== 0) ledger.violations.push(`kv verify: ${result.out}${result.err}`)
+    return {
+      description: `kv verify at ALL: ${result.out.split('\n')[0] ?? ''}`,
+      rows: liveRows.length,
+    }
   }
 
   private urls(): string[] {
     return this.topology.up.map((name) => this.cluster.url(name))
   }
 
-  private async timed<T extends string | { readonly said: string }>(
+  private async timed<T extends string | { readonly description: string }>(
     work: () => Promise<T>,
   ): Promise<T> {
     const startedAt = performance.now()
     const result = await work()
-    const what = typeof result === 'string' ? result : result.said
+    const what = typeof result === 'string' ? result : result.description
     const timing = { what, seconds: (performance.now() - startedAt) / 1000 }
     this.timings.push(timing)
     this.onStep(timing)
@@ -252,10 +264,10 @@ class ConsistencyRun {
     { whole, partly, wrong }: StoreCheckResult,
     verified: { readonly rows: number },
   ): ConsistencyReport {
-    const refused = new Map<string, number>()
+    const failures = new Map<string, number>()
     for (const client of this.clients)
       for (const [code, times] of client.failures)
-        refused.set(code, (refused.get(code) ?? 0) + times)
+        failures.set(code, (failures.get(code) ?? 0) + times)
     const counts = {
       reads: this.sum('reads'),
       writes: this.sum('writes'),
@@ -263,8 +275,8 @@ class ConsistencyRun {
       deletes: this.sum('deletes'),
       ...{ whole, partly, verified: verified.rows },
     }
-    const all = [...this.ledger.violations, ...wrong]
-    return { done: this.timings, counts, refused: [...refused].sort(), wrong: all }
+    const violations = [...this.ledger.violations, ...wrong]
+    return { done: this.timings, counts, refused: [...failures].sort(), wrong: violations }
   }
 }
 

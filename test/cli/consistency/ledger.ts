@@ -86,23 +86,24 @@ export class Ledger {
   /**
    * Checks the result of a quorum read. Later quorum reads must not return an older version.
    *
-   * @param floor the row's minimum version when the read started
+   * @param minVersion the row's minimum version when the read started
    */
-  recordRead(row: number, floor: number, text: string | null): void {
+  recordRead(row: number, minVersion: number, text: string | null): void {
     const version = this.parseVersion(row, text)
-    const why = this.findViolation(row, floor, version)
-    if (why === undefined) this.minVersions[row] = Math.max(this.minVersion(row), version)
-    else this.violations.push(`${this.keys[row] ?? row} ${why}`)
+    const violation = this.findViolation(row, minVersion, version)
+    if (violation === undefined) this.minVersions[row] = Math.max(this.minVersion(row), version)
+    else this.violations.push(`${this.keys[row] ?? row} ${violation}`)
   }
 
-  private findViolation(row: number, floor: number, version: number): string | undefined {
-    const most = this.maxVersion(row)
+  private findViolation(row: number, minVersion: number, version: number): string | undefined {
+    const maxVersion = this.maxVersion(row)
     if (version === UNKNOWN_VERSION) return 'reads what was never written'
-    if (version === DELETED && most !== DELETED)
-      return `is lost: nothing, not ${formatVersion(floor)}`
-    if (version < floor) return `is stale: ${formatVersion(version)}, not ${formatVersion(floor)}`
-    return version > most
-      ? `is ahead: ${formatVersion(version)}, tried ${formatVersion(most)}`
+    if (version === DELETED && maxVersion !== DELETED)
+      return `is lost: nothing, not ${formatVersion(minVersion)}`
+    if (version < minVersion)
+      return `is stale: ${formatVersion(version)}, not ${formatVersion(minVersion)}`
+    return version > maxVersion
+      ? `is ahead: ${formatVersion(version)}, tried ${formatVersion(maxVersion)}`
       : undefined
   }
 }

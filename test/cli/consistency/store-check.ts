@@ -41,20 +41,20 @@ export async function readStoreContents(
   )
   for await (const batch of storage.scan(ALL_ROWS))
     for (const entry of batch) {
-      const found = identifyRow(entry, ledger)
-      if (typeof found === 'string') unexpected.push(found)
-      else versions[found.row] = found.version
+      const identified = identifyRow(entry, ledger)
+      if (typeof identified === 'string') unexpected.push(identified)
+      else versions[identified.row] = identified.version
     }
   await storage.close()
   return { versions, unexpected }
 }
 
 function identifyRow(entry: Entry, ledger: Ledger): { row: number; version: number } | string {
-  const read = decodeRowEntry(entry)
-  const key = read === undefined ? '' : Buffer.from(read.key).toString()
+  const decoded = decodeRowEntry(entry)
+  const key = decoded === undefined ? '' : Buffer.from(decoded.key).toString()
   const row = ledger.findRow(key)
-  if (read === undefined || row === undefined) return `a row ${key} that nobody wrote`
-  const text = read.value === null ? null : Buffer.from(read.value).toString()
+  if (decoded === undefined || row === undefined) return `a row ${key} that nobody wrote`
+  const text = decoded.value === null ? null : Buffer.from(decoded.value).toString()
   const version = ledger.parseVersion(row, text)
   return version < 0 ? `a value of ${key} that nobody wrote` : { row, version }
 }
@@ -65,12 +65,12 @@ export function createReplicaLookup(
   replicationFactor: number,
 ): (key: string) => string[] {
   const names = new Map(ring.nodes.map(({ hostId, name }) => [hostId, name]))
-  const claims = ring.nodes.map(({ hostId, dc, rack, tokens }) => {
+  const members = ring.nodes.map(({ hostId, dc, rack, tokens }) => {
     const parsed = tokens.map((each) => assertDefined(parseToken(each), 'a token'))
     return { id: hostId, dc, rack, weight: 1, tokens: parsed }
   })
   const placement = new Placement(
-    Ring.of(claims),
+    Ring.of(members),
     networkTopologyStrategy({ dc1: replicationFactor }),
   )
   return (key) =>
@@ -91,8 +91,8 @@ export function checkStores(
   stores: ReadonlyMap<string, StoreContents>,
   replicasOf: (key: string) => readonly string[],
 ): StoreCheckResult {
-  const wrong = [...stores].flatMap(([name, { unexpected }]) =>
-    unexpected.map((s) => `${name} has ${s}`),
+  const violations = [...stores].flatMap(([name, { unexpected }]) =>
+    unexpected.map((entry) => `${name} has ${entry}`),
   )
   let whole = 0
   ledger.keys.forEach((key, row) => {
@@ -102,15 +102,15 @@ export function checkStores(
       // A tombstone may be purged once all replicas have it.
       return version === ABSENT && ledger.isDeleted(row) ? DELETED : version
     })
-    wrong.push(
+    violations.push(
       ...findRowViolations(ledger, row, replicas, versions).map((fault) => `${key}: ${fault}`),
     )
     for (const [name, contents] of stores)
       if (contents.versions[row] !== ABSENT && !replicas.includes(name))
-        wrong.push(`${key}: ${name} keeps it and has no part in it`)
+        violations.push(`${key}: ${name} stores it but is not a replica`)
     if (versions.every((version) => version === versions[0])) whole++
   })
-  return { whole, partly: ledger.keys.length - whole, wrong }
+  return { whole, partly: ledger.keys.length - whole, wrong: violations }
 }
 
 function findRowViolations(
@@ -119,18 +119,21 @@ function findRowViolations(
   replicas: readonly string[],
   versions: readonly number[],
 ): string[] {
-  const [floor, everywhere] = [ledger.minVersion(row), ledger.minVersionOnAllReplicas(row)]
-  const current = versions.filter((version) => version >= floor).length
+  const [minVersion, minVersionAtAll] = [
+    ledger.minVersion(row),
+    ledger.minVersionOnAllReplicas(row),
+  ]
+  const current = versions.filter((version) => version >= minVersion).length
   const faults: string[] = []
   if (current * 2 <= replicas.length)
     faults.push(
-      `${formatVersion(floor)} was acknowledged, and is on ${current} of ${replicas.length}`,
+      `${formatVersion(minVersion)} was acknowledged, and is on ${current} of ${replicas.length}`,
     )
   versions.forEach((version, i) => {
     const name = replicas[i] ?? ''
-    if (version < everywhere)
+    if (version < minVersionAtAll)
       faults.push(
-        `${formatVersion(everywhere)} was acknowledged at ALL, ${name} has ${formatVersion(version)}`,
+        `${formatVersion(minVersionAtAll)} was acknowledged at ALL, ${name} has ${formatVersion(version)}`,
       )
     if (version > ledger.maxVersion(row))
       faults.push(`${name} has ${formatVersion(version)}, never tried`)

@@ -51,8 +51,8 @@ export class TopologyDriver {
   async waitUntilSettled(): Promise<void> {
     const count = this.members.length
     await until(`a ring of ${count}`, async () => {
-      const all = await Promise.all(this.up.map((name) => this.cluster.status(name)))
-      return all.every(({ nodes, settled, epoch }) => {
+      const responses = await Promise.all(this.up.map((name) => this.cluster.status(name)))
+      return responses.every(({ nodes, settled, epoch }) => {
         const normal = nodes.filter(({ state, tokens }) => state === 'normal' && tokens > 0)
         return epoch !== null && settled && normal.length === count
       })
@@ -61,10 +61,10 @@ export class TopologyDriver {
 
   /** Waits until every agent has deleted the ranges that it no longer owns. */
   async waitForCleanup(): Promise<void> {
-    await until('old copies are gone', async () => {
-      const all = await Promise.all(this.up.map((name) => this.fetchMoves(name)))
-      const [first] = all
-      return all.every(({ epoch, cleaned }) => epoch === first?.epoch && cleaned === epoch)
+    await until('obsolete ranges are deleted', async () => {
+      const responses = await Promise.all(this.up.map((name) => this.fetchMoves(name)))
+      const [first] = responses
+      return responses.every(({ epoch, cleaned }) => epoch === first?.epoch && cleaned === epoch)
     })
   }
 
@@ -73,9 +73,9 @@ export class TopologyDriver {
    * @throws {Error} if it fails
    */
   async runCommand(...args: readonly string[]): Promise<CommandResult> {
-    const ended = await this.cluster.murmur(...args)
-    if (ended.code !== 0) throw new Error(`murmur ${args.join(' ')}: ${ended.out}${ended.err}`)
-    return ended
+    const result = await this.cluster.murmur(...args)
+    if (result.code !== 0) throw new Error(`murmur ${args.join(' ')}: ${result.out}${result.err}`)
+    return result
   }
 
   private async applyStep(step: StepName): Promise<string> {
@@ -85,9 +85,9 @@ export class TopologyDriver {
         return `${await this.join()} joins`
       case 'replace': {
         await this.kill(oldest)
-        const by = await this.join('--replace', oldest)
+        const replacement = await this.join('--replace', oldest)
         this.dropMember(oldest)
-        return `${oldest} is killed, ${by} replaces it`
+        return `${oldest} is killed, ${replacement} replaces it`
       }
       case 'leave':
         // Clients keep using the agent until it has left, so they also see it shut down.
@@ -153,12 +153,13 @@ export class TopologyDriver {
    */
   private async waitForMove(): Promise<void> {
     const [first = ''] = this.up
-    let before: number | undefined
+    let startEpoch: number | undefined
     await until('a movement', async () => {
       const { moves, epoch } = await this.fetchMoves(first)
-      before ??= epoch ?? 0
+      startEpoch ??= epoch ?? 0
       return (
-        moves.some(({ stage }) => stage === 'prepare') || (epoch ?? 0) >= before + EPOCHS_PER_MOVE
+        moves.some(({ stage }) => stage === 'prepare') ||
+        (epoch ?? 0) >= startEpoch + EPOCHS_PER_MOVE
       )
     })
   }
@@ -170,6 +171,6 @@ export class TopologyDriver {
 }
 
 /** Polls until the condition is true. A rejected promise counts as false. */
-export function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  return awaited(() => condition().catch(() => false), what)
+export function until(description: string, condition: () => Promise<boolean>): Promise<void> {
+  return awaited(() => condition().catch(() => false), description)
 }
