@@ -63,7 +63,10 @@ function parseArArchive(deb: Buffer): ReadonlyMap<string, Buffer> {
   return members
 }
 
-const testWithPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
+const hasPython = spawnSync('python3', ['--version']).status === 0
+const testWithPython = hasPython ? test : test.skip
+
+let artifacts: ReadonlyMap<string, Buffer>
 
 beforeAll(() => {
   writeFixture('content/package.json', '{ "type": "module" }')
@@ -78,19 +81,19 @@ beforeAll(() => {
   writeFixture('node/LICENSE', '')
   writeFixture('node/bin/node', `#!/bin/sh\nOWN=its-own exec ${process.execPath} "$@"\n`)
   chmodSync(join(folder, 'node/bin/node'), 0o755)
+  if (hasPython) artifacts = buildArtifacts('UTC')
 })
 
 afterAll(() => rmSync(folder, { recursive: true }))
 
 testWithPython('release artifacts are byte-identical regardless of time zone and mtimes', () => {
-  const first = buildArtifacts('UTC')
   const wheel = 'murmuration_cluster-1.2.3-py3-none-any.whl'
-  expect([...first.keys()]).toEqual(
+  expect([...artifacts.keys()]).toEqual(
     expect.arrayContaining(['murmur-1.2.3-linux-x64.tar.gz', 'murmur_1.2.3_amd64.deb', wheel]),
   )
   // Rewrite a file to change its mtime, as a fresh checkout would.
   writeFixture('content/package.json', '{ "type": "module" }')
-  expect(buildArtifacts('Asia/Tokyo')).toEqual(first)
+  expect(buildArtifacts('Asia/Tokyo')).toEqual(artifacts)
 })
 
 testWithPython("the tarball's command uses the bundled Node, even through a symlink", () => {

@@ -1,7 +1,7 @@
 /**
  * End-to-end test with three real agents on loopback: discovery, failure detection, restart with
- * the same identity, and graceful leave. The tests wait for events instead of sleeping, and must
- * run in order.
+ * the same identity, and graceful leave. The groups share one cluster and follow its life cycle,
+ * but each test can also run alone.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -25,13 +25,21 @@ const SURVIVORS = ['n1', 'n3']
 
 let cluster: LiveCluster
 let basePort: string
-/** n2 as it was before it was killed. */
-let n2BeforeKill: NodeStatus | undefined
+let startup: CommandResult
+/** The status of n2 right after startup. */
+let initialN2: NodeStatus | undefined
 
 beforeAll(async () => {
   await buildCommand()
   cluster = new LiveCluster()
   basePort = String(await freeBasePort())
+  startup = await cluster.murmur('local', 'up', '-n', '3', '--detach', '--base-port', basePort)
+  if (startup.code !== 0) throw new Error(`local up failed: ${startup.err}`)
+  await until(async () => {
+    const statuses = await Promise.all(ALL_NODES.map((name) => cluster.status(name)))
+    return statuses.every(({ settled }) => settled)
+  }, 'all three agents have converged')
+  initialN2 = await getStatusSeenBy('n1', 'n2')
 })
 
 afterAll(() => cluster.close())
@@ -42,21 +50,14 @@ async function getStatusSeenBy(name: string, node: string): Promise<NodeStatus |
 
 describe('a local cluster of three agents', () => {
   test('every agent sees three nodes up after startup', async () => {
-    const up = ['up', '-n', '3', '--detach', '--base-port', basePort]
-    const { code, out, err } = await cluster.murmur('local', ...up)
-    expect({ code, err }).toEqual({ code: 0, err: '' })
-    expect(out).toContain('Cluster local: 3 up')
-    await until(async () => {
-      const statuses = await Promise.all(ALL_NODES.map((name) => cluster.status(name)))
-      return statuses.every(({ settled }) => settled)
-    }, 'all three agents have converged')
+    expect(startup).toMatchObject({ code: 0, err: '' })
+    expect(startup.out).toContain('Cluster local: 3 up')
     for (const name of ALL_NODES) {
       const { nodes } = await cluster.status(name)
       expect(nodes.map((node) => `${node.name} ${node.liveness}`).sort()).toEqual(
         ALL_NODES.map((each) => `${each} up`),
       )
     }
-    n2BeforeKill = await getStatusSeenBy('n1', 'n2')
   })
 
   test('commands query the first agent by default, or the one named by --api', async () => {
@@ -129,7 +130,8 @@ testWithDevFull('a command reports ENOSPC if its output cannot be written', () =
 })
 
 describe('a killed agent', () => {
-  test('is marked down by all peers, and explain lists the suspecting nodes, times and phi', async () => {
+  /** Kills n2. All peers must mark it down, and `explain` must list who suspected it and when. */
+  async function expectKillIsDetected(): Promise<void> {
     const events = await cluster.recordEvents(...SURVIVORS)
     const start = Date.now()
     expect((await cluster.murmur('local', 'kill', 'n2')).code).toBe(0)
@@ -142,7 +144,7 @@ describe('a killed agent', () => {
     expect(out.match(/^n2 +rack1 +Down +Normal/gm)).toHaveLength(16)
     const result = await cluster.runInProcess('explain', 'n2', '--json')
     const explanation = v.parse(responseSchemas.explanation, JSON.parse(result.out))
-    expect(explanation).toMatchObject({ node: 'n2', hostId: n2BeforeKill?.hostId, verdict: 'down' })
+    expect(explanation).toMatchObject({ node: 'n2', hostId: initialN2?.hostId, verdict: 'down' })
     // On a busy machine, n2 may have been suspected earlier and refuted it.
     const suspicions = findSuspicionReports(explanation.evidence)
     expect(suspicions.length).toBeGreaterThan(0)
@@ -155,45 +157,52 @@ describe('a killed agent', () => {
     const text = await cluster.runInProcess('explain', 'n2')
     expect(text.out).toMatch(/^n2 has been down since /)
     expect(text.out).toMatch(/^Suspected by n[13] at [0-9:.]+ \((phi |connection refused)/m)
-  })
+  }
 
-  test('is listed as stopped and cannot be killed again', async () => {
-    const list = await cluster.runInProcess('local', 'list')
-    expect(list.out).toMatch(/^n2 +- +stopped/m)
-    expect((await cluster.runInProcess('local', 'kill', 'n2')).err).toContain('n2 is not running')
-  })
-
-  test('makes a command sent to it fail with a hint on how to restart it', async () => {
+  /** A command sent to the stopped n2 must fail with a hint on how to restart it. */
+  async function expectRestartHint(): Promise<void> {
     const { code, err } = await cluster.runInProcess('status', '--api', 'n2')
     expect(code).toBe(1)
     expect(err).toContain('(connection refused). Start it with `murmur local restart n2`')
-  })
+  }
 
-  test('restarts with the same host ID and a higher generation', async () => {
+  /** Restarts n2, which must come back with the same host ID and a higher generation. */
+  async function expectRestartKeepsIdentity(): Promise<void> {
     const events = await cluster.recordEvents(...SURVIVORS)
     expect((await cluster.murmur('local', 'restart', 'n2')).code).toBe(0)
     await events.waitForEvent(SURVIVORS, 'member.up', 'n2')
     events.close()
     for (const name of SURVIVORS) {
       const after = await getStatusSeenBy(name, 'n2')
-      expect(after).toMatchObject({ liveness: 'up', hostId: n2BeforeKill?.hostId })
-      expect(after?.generation).toBeGreaterThan(n2BeforeKill?.generation ?? Infinity)
+      expect(after).toMatchObject({ liveness: 'up', hostId: initialN2?.hostId })
+      expect(after?.generation).toBeGreaterThan(initialN2?.generation ?? Infinity)
     }
+  }
+
+  test('is marked down, is listed as stopped, and restarts with the same identity', async () => {
+    await expectKillIsDetected()
+    const list = await cluster.runInProcess('local', 'list')
+    expect(list.out).toMatch(/^n2 +- +stopped/m)
+    expect((await cluster.runInProcess('local', 'kill', 'n2')).err).toContain('n2 is not running')
+    await expectRestartHint()
+    await expectRestartKeepsIdentity()
   })
 })
 
 describe('an agent that leaves', () => {
   const staying = ['n1', 'n2']
 
-  test('is marked as left by all peers immediately, without being suspected', async () => {
+  /** Makes n3 leave. All peers must mark it as left without suspecting it first. */
+  async function expectLeaveIsImmediate(): Promise<void> {
     const events = await cluster.recordEvents(...staying)
     process.kill(cluster.pid('n3'), 'SIGINT')
     await events.waitForEvent(staying, 'member.left', 'n3')
     for (const name of staying) expect(events.listEventKinds(name, 'n3')).toEqual(['member.left'])
     events.close()
-  })
+  }
 
-  test('is not resurrected by gossip, even when a peer restarts', async () => {
+  /** Restarts n2. Gossip must not bring n3 back. */
+  async function expectNotResurrected(): Promise<void> {
     const events = await cluster.recordEvents('n1')
     expect((await cluster.murmur('local', 'restart', 'n2')).code).toBe(0)
     await events.waitForEvent(['n1'], 'member.up', 'n2')
@@ -208,11 +217,10 @@ describe('an agent that leaves', () => {
     expect(out.split('\n').filter((line) => line.startsWith('UN'))).toHaveLength(2)
     expect(out).not.toContain('n3')
     expect((await cluster.runInProcess('ring', '-r')).out).not.toMatch(/^n3 /m)
-  })
-})
+  }
 
-describe('stopping a local cluster and restarting it on the same data', () => {
-  test('local down stops all agents, and status then fails with a one-line error', async () => {
+  /** `local down` must stop the two remaining agents, and `status` must then fail in one line. */
+  async function expectDownStopsTheRest(): Promise<void> {
     const { code, out } = await cluster.murmur('local', 'down')
     expect({ code, out }).toEqual({
       code: 0,
@@ -224,7 +232,17 @@ describe('stopping a local cluster and restarting it on the same data', () => {
     expect(result.out).toBe('')
     expect(result.err.trim().split('\n')).toHaveLength(1)
     expect(result.err).toContain(`127.0.0.1:${port} (connection refused)`)
+  }
+
+  test('is marked as left at once, stays left after a peer restarts, and needs no local down', async () => {
+    await expectLeaveIsImmediate()
+    await expectNotResurrected()
+    await expectDownStopsTheRest()
   })
+})
+
+describe('restarting a stopped local cluster on the same data', () => {
+  beforeAll(() => cluster.runInProcess('local', 'down'))
 
   /** Runs `local up` in the foreground until it prints `expectedText`, then sends SIGINT. */
   async function runUpUntilOutput(
@@ -246,7 +264,7 @@ describe('stopping a local cluster and restarting it on the same data', () => {
     const statuses = out.split('Cluster local:')
     expect(statuses).toHaveLength(3)
     expect(statuses[2]).toContain('3 up')
-    expect(out).toContain(n2BeforeKill?.hostId ?? 'no host id')
+    expect(out).toContain(initialN2?.hostId ?? 'no host id')
     expect(out.endsWith('Stopped 3 agents. Data and logs remain in .murmur.\n')).toBe(true)
     expect((await cluster.runInProcess('local', 'list')).out).not.toContain('running')
   })

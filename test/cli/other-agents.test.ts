@@ -1,6 +1,6 @@
 /**
  * Tests commands that act on an agent other than the one they connect to, using real agents with a
- * ring. The tests must run in order.
+ * ring.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -61,14 +61,6 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-test('health --all queries every agent at its advertised API address', async () => {
-  await until(
-    async () =>
-      (await runOnA('health --all')).out.match(/127\.0\.0\.1:\d+ +healthy/g)?.length === 3,
-  )
-  expect((await runOnA('health --all')).code).toBe(0)
-})
-
 test('services looks up a name case-insensitively, like DNS', async () => {
   expect((await runOnA('service add Web:1')).code).toBe(0)
   await until(async () => (await runOnA('services')).out.includes('Web'))
@@ -76,19 +68,27 @@ test('services looks up a name case-insensitively, like DNS', async () => {
   expect((await runOnA('service remove Web:1')).code).toBe(0)
 })
 
-test.each([
-  { command: 'drain', name: 'b' },
-  { command: 'leave', name: 'c' },
-])('$command $name stops only that agent and changes no token owner', async ({ command, name }) => {
+/** Runs `drain` or `leave` for one agent, which must stop only that agent and move no token. */
+async function expectStopsOnly(command: 'drain' | 'leave', name: string): Promise<void> {
   const before = await fetchTokenOwners()
   expect((await runOnA(`${command} ${name}`)).code).toBe(0)
   await assertDefined(agents.get(name), name).ended
   await until(() => getStateSeenByA(name) === 'down normal')
   expect(getStateSeenByA('a')).toBe('up normal')
   expect(await fetchTokenOwners()).toEqual(before)
-})
+}
 
-test('with two agents stopped, health --all fails and forget rejects a ring member', async () => {
+test('drain and leave stop the named agent, and health --all and forget then report it', async () => {
+  // Every agent is queried at its advertised API address.
+  await until(
+    async () =>
+      (await runOnA('health --all')).out.match(/127\.0\.0\.1:\d+ +healthy/g)?.length === 3,
+  )
+  expect((await runOnA('health --all')).code).toBe(0)
+
+  await expectStopsOnly('drain', 'b')
+  await expectStopsOnly('leave', 'c')
+
   const { code, err } = await runOnA('health --all')
   expect(code).toBe(1)
   expect(err).toContain('2 of 3 agents not healthy (b, c)')

@@ -1,7 +1,6 @@
 /**
  * Records real agents (three, or five in soak mode) and kills one. Each recording must replay to
- * the hash that it stored, and the killed agent's to its last complete step. The tests must run in
- * order.
+ * the hash that it stored, and the killed agent's to its last complete step.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { ChildProcess } from 'node:child_process'
@@ -66,6 +65,7 @@ class RecordedAgent {
 }
 
 let cluster: LiveCluster
+let survivorExitCodes: (number | null)[]
 const agents: RecordedAgent[] = []
 
 function start(name: string, port: number, seed: number): RecordedAgent {
@@ -75,11 +75,30 @@ function start(name: string, port: number, seed: number): RecordedAgent {
   return new RecordedAgent(name, cluster.start('agent', ...addresses, ...files, ...rest))
 }
 
+/** Kills n3 once the cluster has formed, then stops the others and returns their exit codes. */
+async function killOneAndStopOthers(): Promise<(number | null)[]> {
+  await Promise.all(agents.map((agent) => agent.waitForEvent('member.up', ALL_NODES)))
+  const n3 = assertDefined(agents[2], 'n3')
+  // This event fires once the view has been stable for a while, so steps have been recorded by
+  // then.
+  await n3.waitForEvent('view.changed', [])
+  n3.process.kill('SIGKILL')
+  const others = agents.filter(({ name }) => name !== 'n3')
+  await Promise.all(others.map((agent) => agent.waitForEvent('member.down', ['n3'])))
+  for (const { process } of others) process.kill('SIGTERM')
+  const results = await awaitWithTimeout(
+    Promise.all(others.map((agent) => agent.ended)),
+    'the exit of all survivors',
+  )
+  return results.map(({ code }) => code)
+}
+
 beforeAll(async () => {
   await buildCommand()
   cluster = new LiveCluster()
   const port = await freeBasePort()
   agents.push(...ALL_NODES.map((name, i) => start(name, port + i, port)))
+  survivorExitCodes = await killOneAndStopOthers()
 })
 
 afterAll(async () => {
@@ -102,21 +121,8 @@ test('a time without a zone is parsed as local time, even if it is only a date',
 })
 
 describe('recorded agents', () => {
-  test('form a cluster, detect a killed node and exit cleanly', async () => {
-    await Promise.all(agents.map((agent) => agent.waitForEvent('member.up', ALL_NODES)))
-    const n3 = assertDefined(agents[2], 'n3')
-    // This event fires once the view has been stable for a while, so steps have been recorded by
-    // then.
-    await n3.waitForEvent('view.changed', [])
-    n3.process.kill('SIGKILL')
-    const others = agents.filter(({ name }) => name !== 'n3')
-    await Promise.all(others.map((agent) => agent.waitForEvent('member.down', ['n3'])))
-    for (const { process } of others) process.kill('SIGTERM')
-    const results = await awaitWithTimeout(
-      Promise.all(others.map((agent) => agent.ended)),
-      'the exit of all survivors',
-    )
-    expect(results.map(({ code }) => code)).toEqual(SURVIVORS.map(() => 0))
+  test('exit cleanly after detecting a killed node', () => {
+    expect(survivorExitCodes).toEqual(SURVIVORS.map(() => 0))
   })
 
   test.each(SURVIVORS)('%s replays to its recorded hash', async (name) => {

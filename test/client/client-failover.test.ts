@@ -252,8 +252,8 @@ test("a lock wait beyond the agent's maximum is sent as unlimited", async () => 
 })
 
 test.each<{ scenario: string; setup: Partial<StubCluster>; writerPort: number }>([
-{
-scenario: 'not to a different node at a discovered address',
+  {
+    scenario: 'not to a different node at a discovered address',
     setup: { hostIds: ['0', 'stranger'] },
     writerPort: 3,
   },
@@ -272,19 +272,16 @@ scenario: 'not to a different node at a discovered address',
     setup: { gossipOverrides: [{}, { liveness: 'down' }, { liveness: 'down' }] },
     writerPort: 2,
   },
-])(
-  'the client fails over from an unreachable agent: $scenario',
-  async ({ setup, writerPort }) => {
-    const stubs = Object.assign(new StubCluster(), setup)
-    stubs.behaviours = ['is healthy', 'is healthy', 'is healthy']
-    const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })
-    await client.get('k', 'x')
-    await new Promise((resolve) => setImmediate(resolve))
-    stubs.behaviours = ['is down', 'is healthy', 'is healthy']
-    await client.put('k', 'x', 'v')
-    expect(stubs.writers).toEqual([writerPort])
-  },
-)
+])('the client fails over from an unreachable agent: $scenario', async ({ setup, writerPort }) => {
+  const stubs = Object.assign(new StubCluster(), setup)
+  stubs.behaviours = ['is healthy', 'is healthy', 'is healthy']
+  const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })
+  await client.get('k', 'x')
+  await new Promise((resolve) => setImmediate(resolve))
+  stubs.behaviours = ['is down', 'is healthy', 'is healthy']
+  await client.put('k', 'x', 'v')
+  expect(stubs.writers).toEqual([writerPort])
+})
 
 test('a client also discovers the agents that its first agent sees as down', async () => {
   const stubs = new StubCluster()

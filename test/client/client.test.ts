@@ -437,13 +437,14 @@ test('requests, events and watches fail over to discovered agents when the first
   })()
   await until(() => epochs.length === 2)
   const lock = await client.lock('kept')
+  await client.put('shop', 'before', '1')
   // By now the client has discovered the other agents.
   await until(async () => (await client.status()).nodes.length === 3)
   await at(agents, 0).stop('now')
   // `info` is specific to one agent, so it does not fail over. Wait until open connections have
   // closed too.
   await until(() => client.info().then(() => false, isAgentAbsent))
-  expect((await client.get('shop', 'c')).value).toBe('1')
+  expect((await client.get('shop', 'before')).value).toBe('1')
   await client.put('shop', 'after', '1')
   await until(() => lock.signal.aborted)
   await until(() => received.includes('gap'))

@@ -1,5 +1,5 @@
 /** Tests the DNS server over UDP and TCP. */
-import { beforeAll, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { decode, encode } from 'dns-packet'
 import { createSocket, type RemoteInfo } from 'node:dgram'
 import { Resolver } from 'node:dns/promises'
@@ -27,6 +27,8 @@ beforeAll(async () => {
   port = splitAddress(server.address)?.port ?? 0
   resolver.setServers([server.address])
 })
+
+afterAll(() => server.close())
 
 function encodeQuery(name: string): Buffer {
   return encode({ type: 'query', id: 1, questions: [{ name, type: 'A' }] })
@@ -115,7 +117,8 @@ testOnLinux('a wildcard listener responds from the address that was queried', as
 })
 
 test('TCP queries may be fragmented and pipelined, and close ends the connection', async () => {
-  const socket = connect(port, '127.0.0.1')
+  const closing = await openDns({ host: '127.0.0.1', port: 0 }, Promise.resolve(zoneData))
+  const socket = connect(splitAddress(closing.address)?.port ?? 0, '127.0.0.1')
   const query = encodeQuery('n1.node.murmur.internal')
   const size = Buffer.alloc(2)
   size.writeUInt16BE(query.length)
@@ -128,6 +131,6 @@ test('TCP queries may be fragmented and pipelined, and close ends the connection
   // Each response has a length prefix, the query, and one A record with a compressed name.
   const expected = 2 * (2 + query.length + 2 + 10 + 4)
   await until(() => receivedBytes === expected)
-  server.close()
+  closing.close()
   await once(socket, 'close')
 })

@@ -166,8 +166,10 @@ test('a request completes as soon as an unresponsive instance leaves', async () 
 })
 
 test('disconnectSockets reaches sockets on other instances', async () => {
-  const { a, clientB } = getFixtures()
-  const disconnected = once(clientB as never, 'disconnect')
-  a.disconnectSockets(true)
+  const { a } = getFixtures()
+  // A client of its own, because the other tests need theirs.
+  const client = await connectClient(assertDefined(agents[1]?.url, 'an address'))
+  const disconnected = once(client as never, 'disconnect')
+  a.in(assertDefined(client.id, 'an id')).disconnectSockets(true)
   expect(await disconnected).toContain('io server disconnect')
 })
