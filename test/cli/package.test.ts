@@ -191,6 +191,7 @@ describe('the package', () => {
 
   test('has declarations for compilers that ignore `exports`', () => {
     const manifest = v.parse(Manifest, JSON.parse(read(join(installed, 'package.json'))))
+    // oxlint-disable-next-line typescript/no-deprecated -- the test is about this old resolution
     const options = { moduleResolution: ts.ModuleResolutionKind.Node10 }
     for (const [subpath, { types }] of Object.entries(manifest.exports)) {
       const name = posix.join('murmuration-cluster', subpath)
