@@ -276,7 +276,7 @@ describeIfAvailable(
             ['a recursion', 'const f = (): number => f() + 1; f()', /broke off with "Maximum/],
             [
               'a flood',
-              'this.nextBeat += 1000; this.hear = (to) => { this.send(to); this.send(to) }',
+              'this.nextBeat += 1000; this.onMessage = (to) => { this.send(to); this.send(to) }',
               /A million messages/,
             ],
             ['a timer that stands', '', /broke off|are waiting/],
