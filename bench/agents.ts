@@ -22,7 +22,7 @@ export async function* benchAgents(
     if (only.length > 0 && !only.some((part) => row.name.includes(part))) continue
     const wanted = {
       murmur: Math.min(maxRuns, row.runs),
-      serf: Math.min(maxRuns, row.theirs ?? row.runs),
+      serf: Math.min(maxRuns, row.serfRuns ?? row.runs),
     }
     const key = [row.experiment, ...row.args].join(' ')
     const runs = cachedRuns.get(key) ?? (await runAlternately(row, wanted, log))
@@ -53,7 +53,7 @@ async function runAlternately(
 
 function collectRowFigures(plan: RowPlan, runs: Runs, wanted: RunCounts): RowFigures {
   const read = (list: readonly LabMeasurement[]): number[] =>
-    list.flatMap((measured) => getNumbersAtPath(measured, plan.read))
+    list.flatMap((measured) => getNumbersAtPath(measured, plan.resultPath))
   const serf = read(runs.serf)
   const murmur = read(runs.murmur)
   const failed = {

@@ -34,8 +34,8 @@ function measureCpuMillis(work: () => void): number {
 }
 
 function createJoiningNode(index: number, hostId: string, address: string): JoiningNode {
-  const place = { name: `n${index}`, address, dc: 'dc1', rack: rackForIndex(index) }
-  return { hostId, ...place, tokens: TOKENS, features: 1 }
+  const location = { name: `n${index}`, address, dc: 'dc1', rack: rackForIndex(index) }
+  return { hostId, ...location, tokens: TOKENS, features: 1 }
 }
 
 function createHostId(index: number): string {
@@ -47,9 +47,9 @@ function benchPlanner(count: number): void {
     createJoiningNode(i, createHostId(i), `10.0.0.1:${i + 1}`),
   )
   const parent = createInitialRecord(founders)
-  const who = createJoiningNode(count, createHostId(count), `10.0.0.2:1`)
+  const joiner = createJoiningNode(count, createHostId(count), `10.0.0.2:1`)
   const changes = {
-    join: { kind: 'join', who },
+    join: { kind: 'join', who: joiner },
     leave: { kind: 'leave', hostId: createHostId(1), force: false },
     'remove ten of a rack': {
       kind: 'remove',
@@ -71,8 +71,8 @@ const currentEpochs = (world: World): number[] =>
 
 /** When the ring record of an epoch was first proposed, and when each node applied it. */
 interface EpochPropagation {
-  proposed: number
-  readonly held: number[]
+  proposedAt: number
+  readonly appliedAt: number[]
 }
 
 /**
@@ -86,21 +86,21 @@ function trackPropagation(world: World): Map<number, EpochPropagation> {
     onTold(emitted)
     const { event, at } = emitted
     if (event.kind !== 'ring.proposed' && event.kind !== 'ring.changed') return
-    const propagation = propagations.get(event.epoch) ?? { proposed: at - from, held: [] }
+    const propagation = propagations.get(event.epoch) ?? { proposedAt: at - from, appliedAt: [] }
     propagations.set(event.epoch, propagation)
-    if (event.kind === 'ring.changed') propagation.held.push(at - from)
+    if (event.kind === 'ring.changed') propagation.appliedAt.push(at - from)
   }
   return propagations
 }
 
 function printPropagation(propagations: ReadonlyMap<number, EpochPropagation>): void {
   const seconds = (millis = NaN): string => (millis / 1000).toFixed(2)
-  for (const [epoch, { proposed, held }] of propagations) {
-    const nearly = held[Math.floor(held.length * 0.9)]
+  for (const [epoch, { proposedAt, appliedAt }] of propagations) {
+    const p90 = appliedAt[Math.floor(appliedAt.length * 0.9)]
     console.log(
-      `  epoch ${epoch}: proposed at ${seconds(proposed)} s, held by the first at ` +
-        `${seconds(held[0])} s, by nine of ten at ${seconds(nearly)} s, ` +
-        `by the last of ${held.length} at ${seconds(held.at(-1))} s`,
+      `  epoch ${epoch}: proposed at ${seconds(proposedAt)} s, held by the first at ` +
+        `${seconds(appliedAt[0])} s, by nine of ten at ${seconds(p90)} s, ` +
+        `by the last of ${appliedAt.length} at ${seconds(appliedAt.at(-1))} s`,
     )
   }
 }
@@ -111,8 +111,8 @@ function benchSimulatedJoin(count: number): void {
   const propagations = trackPropagation(world)
   const at = world.now
   const from = process.cpuUsage()
-  const fresh = world.add(`n${count}`, { rack: rackForIndex(count) })
-  world.start(fresh, world.seedsOf(fresh))
+  const joiner = world.add(`n${count}`, { rack: rackForIndex(count) })
+  world.start(joiner, world.seedsOf(joiner))
   const done = world.until(() => currentEpochs(world).every((epoch) => epoch >= 4), 120_000, 100)
   const { user } = process.cpuUsage(from)
   const took = done === undefined ? 'not within 120 s' : `${((world.now - at) / 1000).toFixed(1)} s`
@@ -144,13 +144,13 @@ function benchAutoReplace(count: number): void {
   world.run(2000)
   for (const host of world.hosts.slice(0, 10 * RACKS)) if (host.rack === 'rack0') world.crash(host)
   world.run(290_000)
-  const early = prepared.size
+  const earlyRemovals = prepared.size
   const done = world.until(() => currentEpochs(world).every((epoch) => epoch >= 4), 60_000, 500)
   world.run(30_000)
   const took =
     done === undefined ? 'not done' : `done ${((world.now - 30_000 - from) / 1000).toFixed(0)} s`
   console.log(
-    `10 of ${count} crash: ${early} PREPARE before 290 s, ${prepared.size} in all, ${took} after`,
+    `10 of ${count} crash: ${earlyRemovals} PREPARE before 290 s, ${prepared.size} in all, ${took} after`,
   )
   for (const why of prepared) console.log(`  ${why.slice(0, 100)}`)
 }

@@ -41,7 +41,7 @@ function benchCodec(): CodecFigures {
   const { head, body, updates } = createSampleMessage()
   const out = new Writer(1400)
   let bytes = 0
-  const own = (): number => {
+  const gossipRoundTrip = (): number => {
     out.reset()
     writeHeaderAndBody(out, head, body)
     const sectionStart = openSection(out, SECTION.rumors)
@@ -49,16 +49,20 @@ function benchCodec(): CodecFigures {
     closeSection(out, sectionStart)
     const sent = out.take()
     bytes = sent.length
-    const got = decodeGossipMessage(sent, 1400)
-    return 'kind' in got ? Number.NaN : got.rumors.length
+    const decoded = decodeGossipMessage(sent, 1400)
+    return 'kind' in decoded ? Number.NaN : decoded.rumors.length
   }
   const json = (): number => {
-    const got: unknown = JSON.parse(JSON.stringify({ head, body, updates }))
-    return got === null ? 0 : 6
+    const decoded: unknown = JSON.parse(JSON.stringify({ head, body, updates }))
+    return decoded === null ? 0 : 6
   }
   const pairs = Array.from(
     { length: ROUNDS },
-    () => [measureRate(own, TRIPS_PER_ROUND), measureRate(json, TRIPS_PER_ROUND / 10)] as const,
+    () =>
+      [
+        measureRate(gossipRoundTrip, TRIPS_PER_ROUND),
+        measureRate(json, TRIPS_PER_ROUND / 10),
+      ] as const,
   )
   return {
     bytes,
@@ -83,10 +87,10 @@ function createSampleMessage() {
   return { head, body, updates }
 }
 
-function measureRate(trip: () => number, times: number): number {
+function measureRate(roundTrip: () => number, times: number): number {
   const before = process.cpuUsage()
   let sum = 0
-  for (let i = 0; i < times; i++) sum += trip()
+  for (let i = 0; i < times; i++) sum += roundTrip()
   const { user, system } = process.cpuUsage(before)
   if (sum !== times * 6) throw new Error('a round trip lost something')
   return (times / (user + system)) * 1e6

@@ -65,9 +65,9 @@ try {
 
 async function startAgent(i: number): Promise<Agent> {
   const seeds = agents.slice(0, 3).map(({ address }) => address)
-  const place = { name: `n${i + 1}`, rack: `rack${(i % 3) + 1}`, bind: '127.0.0.1:0', seeds }
+  const location = { name: `n${i + 1}`, rack: `rack${(i % 3) + 1}`, bind: '127.0.0.1:0', seeds }
   const api = i === 0 ? '127.0.0.1:0' : 'off'
-  const options = { ...place, api, dataDir: join(folder, String(i)), expect: count }
+  const options = { ...location, api, dataDir: join(folder, String(i)), expect: count }
   const agent = await runAgent(configurationOf(options), { log: silentLog })
   await sleep(START_INTERVAL_MS)
   return agent

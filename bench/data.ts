@@ -116,13 +116,13 @@ async function runSource(directory: string): Promise<void> {
   const storage = await LevelStorage.open(join(directory, 'source'), { reserve: 0 })
   const { bytes, perSecond: write } = await fillStorage(storage)
   const scan = await measureScanRate(storage)
-  const versions = new VersionedStore(storage)
+  const store = new VersionedStore(storage)
   const services = new ServiceRouter()
   const rateLimiter = new AdaptiveRateLimiter(0, machineClock)
   const hash = () => new BufferedHash()
   services.add(
     'copy',
-    new StreamingSource({ storage, store: versions, cluster: clusterView, rateLimiter, hash }),
+    new StreamingSource({ storage, store, cluster: clusterView, rateLimiter, hash }),
   )
   services.add('bulk', {
     answer: () => Promise.resolve(Buffer.alloc(0)),
@@ -185,14 +185,14 @@ async function measureOnce(): Promise<Record<string, number>> {
     const to = `127.0.0.1:${port}`
     const transport = await measureTransport(to)
     const memory = await watchMemory()
-    const moved = await measureStreaming(directory, to)
+    const streaming = await measureStreaming(directory, to)
     const answer = nextMessage(child)
     child.send('memory')
     const memoryReport = createFigureReader(await answer)
     return {
-      ...{ rows: count, bytes, ...transport, scan, write, ...moved },
-      ratio: Number((moved.copy / Math.min(scan, write)).toFixed(2)),
-      overhead: Number((moved.wire / bytes).toFixed(3)),
+      ...{ rows: count, bytes, ...transport, scan, write, ...streaming },
+      ratio: Number((streaming.copy / Math.min(scan, write)).toFixed(2)),
+      overhead: Number((streaming.wire / bytes).toFixed(3)),
       targetMemory: await memory(),
       sourceMemory: memoryReport('grown'),
     }
@@ -207,21 +207,21 @@ async function measureTransport(
   to: string,
 ): Promise<{ transport: number; transportByProcessor: number }> {
   const rpc = createRpc()
-  const byClock: number[] = []
-  const byProcessor: number[] = []
+  const wallClockRates: number[] = []
+  const cpuTimeRates: number[] = []
   for (let run = 0; run < 5; run++) {
     const startedAt = performance.now()
-    const spent = process.cpuUsage()
+    const cpuBefore = process.cpuUsage()
     let bytes = 0
     const callOptions = { timeout: 20_000 }
-    for await (const piece of rpc.open(to, 'bulk/all', Buffer.alloc(0), callOptions))
-      bytes += piece.bytes.length
-    const { user, system } = process.cpuUsage(spent)
-    byClock.push(bytesPerSecond(bytes, startedAt))
-    byProcessor.push(Math.round((bytes / (user + system)) * 1e6))
+    for await (const chunk of rpc.open(to, 'bulk/all', Buffer.alloc(0), callOptions))
+      bytes += chunk.bytes.length
+    const { user, system } = process.cpuUsage(cpuBefore)
+    wallClockRates.push(bytesPerSecond(bytes, startedAt))
+    cpuTimeRates.push(Math.round((bytes / (user + system)) * 1e6))
   }
   await rpc.close()
-  return { transport: median(byClock), transportByProcessor: median(byProcessor) }
+  return { transport: median(wallClockRates), transportByProcessor: median(cpuTimeRates) }
 }
 
 async function measureStreaming(directory: string, to: string) {
@@ -231,7 +231,7 @@ async function measureStreaming(directory: string, to: string) {
   const startedAt = performance.now()
   let bytes = 0
   let copied = startedAt
-  const parts = {
+  const deps = {
     ...{ storage, store: new VersionedStore(storage), rpc, rateLimiters: [] },
     journal: await StreamingJournal.open(wal),
     isMoveActive: () => true,
@@ -245,7 +245,7 @@ async function measureStreaming(directory: string, to: string) {
     to,
     { source: 'source', move: MOVE_ID, epoch: 1, ...getKeyspaceSpan('bench') },
     leg,
-    parts,
+    deps,
   )
   const whole = bytesPerSecond(bytes, startedAt)
   const copy = Math.round((bytes / (copied - startedAt)) * 1000)

@@ -101,9 +101,9 @@ async function runCommandOrThrow(build: Build, ...args: readonly string[]): Prom
 /** Tries random agents, each with the CLI of its own build, until one accepts the request. */
 async function submitChange(...args: readonly string[]): Promise<void> {
   let text: string | undefined
-  await until(`an agent that takes: ${args.join(' ')}`, async () => {
-    const at = random.pick(availableAgents())
-    text = await runCommand(getBuild(at), ...args, '--api', cluster.url(at))
+  await until(`an agent that accepts: ${args.join(' ')}`, async () => {
+    const agent = random.pick(availableAgents())
+    text = await runCommand(getBuild(agent), ...args, '--api', cluster.url(agent))
     return text === undefined
   }).catch((cause: unknown) => {
     throw new Error(text, { cause })
@@ -245,10 +245,10 @@ const changes = {
   keyspace: async () => {
     const alter = () => setReplicationFactor(LOW_REPLICATION_FACTOR)
     await alter()
-    const holds = async () => (await fetchReplicationFactor()) === LOW_REPLICATION_FACTOR
+    const isApplied = async () => (await fetchReplicationFactor()) === LOW_REPLICATION_FACTOR
     return {
       what: `the keyspace gets ${LOW_REPLICATION_FACTOR} copies instead of ${HIGH_REPLICATION_FACTOR}`,
-      isApplied: holds,
+      isApplied,
       resubmit: alter,
     }
   },
@@ -258,20 +258,21 @@ const changes = {
  * Starts a change and kills a random node during it. The node is restarted if `returns`, otherwise
  * removed.
  */
-async function runChangeWithCrash(kind: keyof typeof changes, returns: boolean): Promise<void> {
+async function runChangeWithCrash(kind: keyof typeof changes, isRestarted: boolean): Promise<void> {
   const { epoch } = await fetchMoves(random.pick(availableAgents()))
   const change: Change = await changes[kind]()
   await waitForMovement(epoch ?? 0)
   const victim = random.pick([...members.keys()].filter((name) => !dead.has(name)))
-  const text = `${change.what}; ${describeMember(victim)} dies${returns ? ', and returns' : ''}`
+  const text = `${change.what}; ${describeMember(victim)} dies${isRestarted ? ', and returns' : ''}`
   await kill(victim)
   await sleep(random.int(MAX_RECOVERY_DELAY_MS))
-  if (returns) await restart(victim)
+  if (isRestarted) await restart(victim)
   else await remove(victim)
   for (let tries = 1; change.isApplied !== undefined; tries++) {
     await waitForNoChanges()
     if (await change.isApplied()) break
-    if (tries === MAX_ATTEMPTS) throw new Error(`asked ${MAX_ATTEMPTS} times in vain: ${text}`)
+    if (tries === MAX_ATTEMPTS)
+      throw new Error(`not applied after ${MAX_ATTEMPTS} attempts: ${text}`)
     await change.resubmit?.()
   }
   console.log(text)
@@ -349,14 +350,14 @@ async function bootstrapCluster(): Promise<void> {
 /** Verifies every row at consistency level ALL, through one agent of each build. */
 async function readAll(): Promise<void> {
   for (const build of BUILDS) {
-    const at = cluster.url(
+    const agent = cluster.url(
       assertDefined(
         availableAgents().find((name) => getBuild(name) === build),
         build,
       ),
     )
     for (let from = 0; from < ledger.keys.length; from += READ_BATCH_ROWS) {
-      const texts = await readValuesAtAll(at, ledger.keys.slice(from, from + READ_BATCH_ROWS))
+      const texts = await readValuesAtAll(agent, ledger.keys.slice(from, from + READ_BATCH_ROWS))
       if (texts === undefined) violations.push(`rows from ${from} on are refused at ALL (${build})`)
       texts?.forEach((text, i) => ledger.recordRead(from + i, ledger.minVersion(from + i), text))
     }
@@ -366,7 +367,7 @@ async function readAll(): Promise<void> {
 /** Records a violation for each agent that exited unexpectedly and for each logged error. */
 function checkExitsAndLogs(): void {
   for (const { name, running } of listLocalAgents(cluster.dir)) {
-    if (!running && members.has(name)) violations.push(`${name} ended by itself`)
+    if (!running && members.has(name)) violations.push(`${name} exited unexpectedly`)
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
     for (const line of log.split('\n'))
       if (line.includes(' error ')) violations.push(`${name}: ${line}`)
@@ -384,7 +385,9 @@ try {
   const running = clients.map((client) => client.run())
   // The order matters: the ring must be unbalanced by the time of the rebalance.
   const kinds = Object.keys(changes) as (keyof typeof changes)[]
-  const all = [true, false].flatMap((returns) => kinds.map((kind) => ({ kind, returns })))
+  const all = [true, false].flatMap((isRestarted) =>
+    kinds.map((kind) => ({ kind, returns: isRestarted })),
+  )
   for (const { kind, returns } of all.slice(Number(values.from) - 1))
     await runTimed(async () => {
       await runChangeWithCrash(kind, returns)

@@ -45,7 +45,7 @@ const READ_BATCH_ROWS = 500
 
 await buildCommand()
 const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
-const course = new TopologyDriver(cluster, NAMES.length)
+const driver = new TopologyDriver(cluster, NAMES.length)
 const ledger = new Ledger(Number(values.rows), 200)
 const { violations } = ledger
 const random = Random.from(Number(values.seed))
@@ -80,7 +80,7 @@ async function rollOutKeyring(
     const before = await fetchEncryptionMetadata(name)
     writeKeyring(name, lines)
     await until(
-      `another fact of ${name}`,
+      `new encryption metadata of ${name}`,
       async () => (await fetchEncryptionMetadata(name)) !== before,
     )
   }
@@ -136,14 +136,14 @@ async function runStep(what: string, work: () => Promise<unknown>): Promise<void
 async function bootstrapCluster(): Promise<void> {
   const port = values['base-port'] ?? String(await freeBasePort())
   const flags = ['--expect', '5', '--base-port', port, '--detach']
-  await course.runCommand('local', 'up', '-n', '5', ...flags, '--', '--kv', '--data-reserve', '1')
-  await course.waitUntilSettled()
-  await course.runCommand('keyspace', 'create', 'shop', '--replication', 'dc1=3')
+  await driver.runCommand('local', 'up', '-n', '5', ...flags, '--', '--kv', '--data-reserve', '1')
+  await driver.waitUntilSettled()
+  await driver.runCommand('keyspace', 'create', 'shop', '--replication', 'dc1=3')
   const lines = ledger.keys.map(
     (key, row) => `${key},${ledger.formatValue(row, ledger.beginWrite(row))}`,
   )
   writeFileSync(join(cluster.folder, 'rows.csv'), lines.join('\n'))
-  await course.runCommand('kv', 'import', 'shop', 'rows.csv')
+  await driver.runCommand('kv', 'import', 'shop', 'rows.csv')
   ledger.keys.forEach((_, row) => ledger.recordAck(row, 1, 'QUORUM'))
 }
 
@@ -152,22 +152,22 @@ async function restartWithKeyring(name: string): Promise<void> {
   availableAgents.delete(name)
   writeKeyring(name, ['encryption accept', FIRST_KEY])
   process.env['MURMUR_KEYRING'] = keyringPath(name)
-  await course.runCommand('local', 'restart', name)
-  await course.waitUntilSettled()
+  await driver.runCommand('local', 'restart', name)
+  await driver.waitUntilSettled()
   availableAgents.add(name)
 }
 
 /** Restarts the offline node, whose key the other nodes have since removed. */
 async function rejoinWithOldKey(): Promise<void> {
   process.env['MURMUR_KEYRING'] = keyringPath(OFFLINE_NODE)
-  const back = waitForExit(cluster.start('local', 'restart', OFFLINE_NODE))
+  const restarted = waitForExit(cluster.start('local', 'restart', OFFLINE_NODE))
   await until('the key.unknown finding', async () =>
     (await fetchFindingCodes(OFFLINE_NODE)).includes('key.unknown'),
   )
   writeKeyring(OFFLINE_NODE, [THIRD_KEY])
-  const { code, out, err } = await back
+  const { code, out, err } = await restarted
   if (code !== 0) violations.push(`${OFFLINE_NODE} does not come back: ${out}${err}`)
-  await course.waitUntilSettled()
+  await driver.waitUntilSettled()
   availableAgents.add(OFFLINE_NODE)
 }
 
@@ -179,8 +179,8 @@ function checkFalsePositives(): void {
   for (const name of ONLINE_NODES) {
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
     for (const line of log.split('\n')) {
-      const [, of = ''] = / member\.down +(\S+) .* by=[^-]/.exec(line) ?? []
-      if (of !== '' && of !== OFFLINE_NODE) violations.push(`${name} says: ${line}`)
+      const [, subject = ''] = / member\.down +(\S+) .* by=[^-]/.exec(line) ?? []
+      if (subject !== '' && subject !== OFFLINE_NODE) violations.push(`${name} says: ${line}`)
     }
   }
 }
@@ -210,7 +210,7 @@ try {
     rollOutKeyring(NAMES, 'encryption require', FIRST_KEY),
   )
   availableAgents.delete(OFFLINE_NODE)
-  await runStep(`${OFFLINE_NODE} is away`, () => course.runCommand('local', 'kill', OFFLINE_NODE))
+  await runStep(`${OFFLINE_NODE} is killed`, () => driver.runCommand('local', 'kill', OFFLINE_NODE))
   for (const [before, next] of [
     [FIRST_KEY, SECOND_KEY],
     [SECOND_KEY, THIRD_KEY],
@@ -238,8 +238,8 @@ checkFalsePositives()
 for (const { failures } of clients)
   for (const [code, times] of failures)
     if (code.endsWith(' at QUORUM')) violations.push(`clients were refused ${times} times: ${code}`)
-const count = (of: 'reads' | 'writes'): number =>
-  clients.reduce((sum, { counts }) => sum + counts[of], 0)
+const count = (subject: 'reads' | 'writes'): number =>
+  clients.reduce((sum, { counts }) => sum + counts[subject], 0)
 console.log(`${count('reads')} reads, ${count('writes')} writes at QUORUM`)
 for (const each of violations.slice(0, 20)) console.log(`WRONG: ${each}`)
 console.log(

@@ -23,14 +23,14 @@ export interface LabMeasurement {
 export async function findMissingPrerequisites(): Promise<string[]> {
   const problems: string[] = []
   if (process.getuid?.() !== 0) problems.push('root: network namespaces need it')
-  for (const [command, from] of [
+  for (const [command, packageName] of [
     ['serf', 'serf'],
     ['nft', 'nftables'],
     ['ip', 'iproute2'],
     ['python3', 'python3'],
   ] as const) {
     const found = await run('sh', ['-c', `command -v ${command}`]).catch(() => undefined)
-    if (found === undefined) problems.push(`${command}: apt-get install ${from}`)
+    if (found === undefined) problems.push(`${command}: apt-get install ${packageName}`)
   }
   return problems
 }
@@ -51,9 +51,9 @@ export async function runLabExperiment(
     const { stdout } = await run('python3', argv, options)
     const line = stdout.split('\n').find((text) => text.startsWith('{'))
     return line === undefined ? undefined : parseMeasurement(JSON.parse(line), system)
-  } catch (problem) {
+  } catch (error) {
     process.stderr.write(
-      `${system} ${experiment} ${args.join(' ')}: ${String(problem).slice(0, 300)}\n`,
+      `${system} ${experiment} ${args.join(' ')}: ${String(error).slice(0, 300)}\n`,
     )
     return undefined
   }

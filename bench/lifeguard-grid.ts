@@ -51,14 +51,15 @@ const cells = C.flatMap((c) => D.flatMap((d) => I.map((i) => ({ c, d, i }))))
 type Cell = (typeof cells)[number]
 
 const counts = v.object({ all: v.number(), healthy: v.number() })
-const rowShape = v.object({
+/** A cell with the false positives of plain SWIM (`plain`) and of the default settings (`ours`). */
+const rowSchema = v.object({
   c: v.number(),
   d: v.number(),
   i: v.number(),
   plain: counts,
   ours: counts,
 })
-type Row = v.InferOutput<typeof rowShape>
+type Row = v.InferOutput<typeof rowSchema>
 
 const part = getOption('--part')
 if (part !== undefined) {
@@ -67,17 +68,17 @@ if (part !== undefined) {
   process.exit()
 }
 const grid = await measureGrid()
-const kills = { swim: measureDetectionTimes(swim), ours: measureDetectionTimes({}) }
-log(JSON.stringify(kills))
+const detectionTimes = { swim: measureDetectionTimes(swim), ours: measureDetectionTimes({}) }
+log(JSON.stringify(detectionTimes))
 const tradeOff = SUSPICION_FACTORS.map((suspicionFactor) => {
   const settings = { suspicionFactor }
-  const hard = { nodes: NODES, stalled: 16, stop: 8192, run: 64, span: SPAN_MS }
+  const stallOptions = { nodes: NODES, stalled: 16, stop: 8192, run: 64, span: SPAN_MS }
   const loss = { nodes: 50, loss: 50 }
   const row = {
     suspicionFactor,
     detection: median(measureDetectionTimes(settings)),
     pause: findLongestToleratedPause(settings),
-    stall: countFalsePositives(runScenario('stall', hard, settings, SEED)).all,
+    stall: countFalsePositives(runScenario('stall', stallOptions, settings, SEED)).all,
     loss: countFalsePositives(runScenario('loss', loss, settings, SEED)).all,
   }
   log(JSON.stringify(row))
@@ -96,12 +97,12 @@ function readSavedRows(): Row[] {
   const file = getOption('--rows')
   if (file === undefined || !existsSync(file)) return []
   const lines = readFileSync(file, 'utf8').split('\n')
-  return lines.filter((line) => line !== '').map((line) => v.parse(rowShape, JSON.parse(line)))
+  return lines.filter((line) => line !== '').map((line) => v.parse(rowSchema, JSON.parse(line)))
 }
 
 function findUnmeasuredCells(wanted: readonly Cell[]): Cell[] {
-  const have = new Set(readSavedRows().map(cellKey))
-  return wanted.filter((cell) => !have.has(cellKey(cell)))
+  const measuredKeys = new Set(readSavedRows().map(cellKey))
+  return wanted.filter((cell) => !measuredKeys.has(cellKey(cell)))
 }
 
 function cellKey({ c, d, i }: Cell): string {
@@ -119,7 +120,7 @@ function measureCell(cell: Cell): Row {
   const [plain, ours] = [swim, {}].map((settings) =>
     countFalsePositives(runScenario('stall', options, settings, SEED)),
   )
-  return v.parse(rowShape, { ...cell, plain, ours })
+  return v.parse(rowSchema, { ...cell, plain, ours })
 }
 
 /** Measures all cells, split across child processes. */
@@ -140,7 +141,7 @@ async function measureShardInChild(part: string): Promise<Row[]> {
   })
   const rows: Row[] = []
   for await (const line of createInterface({ input: child.stdout })) {
-    rows.push(v.parse(rowShape, JSON.parse(line)))
+    rows.push(v.parse(rowSchema, JSON.parse(line)))
     if (file !== undefined) appendFileSync(file, `${line}\n`)
     log(line)
   }
@@ -152,7 +153,7 @@ async function measureShardInChild(part: string): Promise<Row[]> {
  */
 function renderTradeOffPlot(): string {
   const label = 'Detection time against tolerated pause, by suspicionFactor'
-  const place = { x: 'detection', y: 'pause' } as const
+  const location = { x: 'detection', y: 'pause' } as const
   const plot = renderPlot(
     { label, height: 330 },
     {
@@ -160,10 +161,10 @@ function renderTradeOffPlot(): string {
       x: { label: 'seconds until half of the survivors know of a crash', domain: [0, 14] },
       y: { label: 'longest pause without being marked down, s', domain: [0, 8], grid: true },
       marks: [
-        Plot.line(tradeOff, { ...place, stroke: palette.ours, strokeWidth: 2 }),
-        Plot.dot(tradeOff, { ...place, r: 5, fill: palette.ours, stroke: 'var(--back)' }),
+        Plot.line(tradeOff, { ...location, stroke: palette.ours, strokeWidth: 2 }),
+        Plot.dot(tradeOff, { ...location, r: 5, fill: palette.ours, stroke: 'var(--back)' }),
         Plot.text(tradeOff, {
-          ...place,
+          ...location,
           text: ({ suspicionFactor, loss }: (typeof tradeOff)[number]) =>
             `${suspicionFactor}: ${loss} false at 50 % loss`,
           textAnchor: 'start',
@@ -196,8 +197,8 @@ function countFalsePositives(measured: RunMeasurements | undefined): {
   all: number
   healthy: number
 } {
-  const { falseAlarms = 0, falseAtHealthy = 0 } = measured?.recorded.alarms ?? {}
-  return { all: falseAlarms, healthy: falseAtHealthy }
+  const { falseAlarms = 0, falseAlarmsAtHealthy = 0 } = measured?.recorded.alarms ?? {}
+  return { all: falseAlarms, healthy: falseAlarmsAtHealthy }
 }
 
 /** For each seed, the seconds until half of the survivors have detected one crash. */
@@ -211,9 +212,16 @@ function measureDetectionTimes(settings: Settings): number[] {
 /** The longest process pause, in whole seconds, for which no node marks the process down. */
 function findLongestToleratedPause(settings: Settings): number {
   for (let pause = 1000; pause <= 20_000; pause += 1000) {
-    const once = { nodes: 30, stalled: 1, stop: pause, run: 60_000, span: pause, what: 'process' }
-    const { recorded } = runScenario('stall', once, settings, SEED)
-    if (recorded.alarms.aboutTroubled > 0) return (pause - 1000) / 1000
+    const singlePause = {
+      nodes: 30,
+      stalled: 1,
+      stop: pause,
+      run: 60_000,
+      span: pause,
+      what: 'process',
+    }
+    const { recorded } = runScenario('stall', singlePause, settings, SEED)
+    if (recorded.alarms.impairedMarkedDown > 0) return (pause - 1000) / 1000
   }
   return 20
 }
@@ -224,15 +232,14 @@ function renderReport(): string {
   const [plain, ours] = [sum((row) => row.plain.all), sum((row) => row.ours.all)]
   const formatPercent = (count: number): string => `${((100 * count) / plain).toFixed(2)} %`
   const formatMedian = (values: readonly number[]): string => `${median(values).toFixed(2)} s`
-  const meetsTarget = ours <= 0.015 * plain && median(kills.ours) <= median(kills.swim)
-  return `# The Lifeguard grid, and what the suspicion trades
+  const meetsTarget =
+    ours <= 0.015 * plain && median(detectionTimes.ours) <= median(detectionTimes.swim)
+  return `# The Lifeguard grid and the suspicion trade-off
 
 <!-- Written by \`node --import tsx bench/lifeguard-grid.ts\`. -->
 
-In the simulator, seed ${SEED}: ${NODES} nodes of which C stop and go for ${SPAN_MS / 1000} s: their sockets stand still for D ms,
-then move for I ms, while their timers go on (Dadgar, Phillips and Currey, "Lifeguard", DSN 2018, arXiv 1707.00788, section
-V, the interval experiment). A false positive is a verdict on one of the other nodes; in brackets those that were
-reached by nodes that were well. Plain SWIM: period 1 s, time-out 0.5 s, k = 3, suspicion 5 log10 N s. Ours: as
+In the simulator, seed ${SEED}: ${NODES} nodes of which C pause repeatedly for ${SPAN_MS / 1000} s: their sockets block for D ms, then work for I ms, while their timers keep running (Dadgar, Phillips and Currey, "Lifeguard", DSN 2018, arXiv 1707.00788, section
+V, the interval experiment). A false positive is one of the other nodes being marked down; in brackets, those raised by healthy nodes. Plain SWIM: period 1 s, timeout 0.5 s, k = 3, suspicion 5 log10 N s. Ours: as
 shipped.
 
 C: ${C.join(', ')}; D: ${D.join(', ')} ms; I: ${I.join(', ')} ms${all ? '' : ": a part of the paper's grid, and a quarter of its time; `--all` runs the whole"}.
@@ -242,19 +249,19 @@ C: ${C.join(', ')}; D: ${D.join(', ')} ms; I: ${I.join(', ')} ms${all ? '' : ": 
 ${(all ? sumOverIntervals() : grid).map((row) => `| ${row.c} | ${row.d} | ${row.i} | ${formatCounts(row.plain)} | ${formatCounts(row.ours)} |`).join('\n')}
 | all | | | ${plain} | ${ours} |
 | of plain SWIM's | | | | ${formatPercent(ours)} |
-| one crash of ${NODES} known to half, median of ${CRASH_RUNS} | | | ${formatMedian(kills.swim)} | ${formatMedian(kills.ours)} |
+| one crash of ${NODES} known to half, median of ${CRASH_RUNS} | | | ${formatMedian(detectionTimes.swim)} | ${formatMedian(detectionTimes.ours)} |
 
-The bar: at most 1.5 % of plain SWIM's false positives, and a median detection no slower than its. **${meetsTarget ? 'It holds' : 'It does not hold'}.**
+Target: at most 1.5 % of plain SWIM's false positives, and a median detection no slower than its. **${meetsTarget ? 'Met' : 'Missed'}.**
 
-## What the shortest suspicion trades
+## The trade-off of the minimum suspicion timeout
 
 The suspicion lasts at least \`suspicionFactor\` x max(1, log10 N) s; shipped are 1.4 (\`lan\`) and 2 (\`calm\`). Detection: one crash
-of ${NODES}, known to half, median of ${CRASH_RUNS} seeds. Pause: the longest stand-still of a whole process, of 30, that nobody called down,
+of ${NODES}, known to half, median of ${CRASH_RUNS} seeds. Pause: the longest pause of one process among 30 that no node marked down,
 in whole seconds. False alarms: 16 of ${NODES} with D = 8192 ms, I = 64 ms; and 50 nodes under 50 % loss for a minute.
 
-![Detection time against the pause that is forgiven](suspicion-trade-off.svg)
+![Detection time against the tolerated pause](suspicion-trade-off.svg)
 
-| factor | detection | pause forgiven | false alarms, stop and go | false alarms, 50 % loss |
+| factor | detection | tolerated pause | false alarms, repeated pauses | false alarms, 50 % loss |
 |---|---|---|---|---|
 ${tradeOff.map((row) => `| ${row.suspicionFactor} | ${row.detection.toFixed(2)} s | ${row.pause} s | ${row.stall} | ${row.loss} |`).join('\n')}
 `

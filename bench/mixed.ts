@@ -192,7 +192,7 @@ try {
   await expectRejected('n1', /up to 1, not 2/, 'config', 'upgrade')
   for (const name of ['n2', 'n3'] as const) {
     await upgradeAgent(name)
-    await waitForAgreement(`${name} is exchanged, and says so`, (record) =>
+    await waitForAgreement(`${name} is upgraded and advertises level 2`, (record) =>
       record.members.some((member) => member.name === name && member.features === 2),
     )
     await expectRejected('n1', /needs feature level 2/, ...SET_CUSTOM_SETTING)
@@ -222,8 +222,8 @@ try {
   const { code, out, err } = await waitForExit(start('n3', 'old'))
   const output = `${out}${err}`.trim().split('\n').at(-1) ?? ''
   if (code === 0 || !output.includes('data.newer'))
-    throw new Error(`an old program says: ${output}`)
-  console.log(`an old program is refused: ${output}`)
+    throw new Error(`the old build printed: ${output}`)
+  console.log(`the old build is rejected: ${output}`)
   start('n3', 'new')
   await waitForAgreement(
     'the data directory is intact after the rejected downgrade',

@@ -58,7 +58,7 @@ export async function benchMachineOutage(rounds: number): Promise<OutageFigures>
           await cluster.startAll()
           for (let i = 0; i < FAILURES_PER_CLUSTER; i++)
             durations[build].push(await cluster.disconnectLastAgent())
-          alarms[build] += cluster.alarms
+          alarms[build] += cluster.falsePositives
         } finally {
           await cluster.close()
         }
@@ -70,7 +70,7 @@ export async function benchMachineOutage(rounds: number): Promise<OutageFigures>
 }
 
 class Cluster {
-  alarms = 0
+  falsePositives = 0
   private readonly command: string
   private readonly folder: string
   private readonly bridgeNamespace = `murmur-outage-${process.pid}`
@@ -94,8 +94,8 @@ class Cluster {
     this.start(1)
     await this.until(() => this.events.length > 0)
     for (let index = 2; index <= AGENTS; index++) this.start(index)
-    const ups = (): number => new Set(this.listObserverPairs('member.up')).size
-    await this.until(() => ups() === AGENTS * AGENTS)
+    const countUpEvents = (): number => new Set(this.listObserverPairs('member.up')).size
+    await this.until(() => countUpEvents() === AGENTS * AGENTS)
     await sleep(WARMUP_MS)
   }
 
@@ -114,15 +114,15 @@ class Cluster {
     await this.until(() => detections().length >= this.agents.length)
     victim.process.kill('SIGKILL')
     await sleep(3000)
-    this.alarms += downEvents().filter(({ node }) => node !== name).length
+    this.falsePositives += downEvents().filter(({ node }) => node !== name).length
     return (Math.max(...detections().map(({ at }) => at)) - since) / 1000
   }
 
   async close(): Promise<void> {
     const live = this.agents.filter(({ process: agent }) => agent.exitCode === null)
-    const ends = live.map(({ process: agent }) => once(agent, 'exit'))
+    const exits = live.map(({ process: agent }) => once(agent, 'exit'))
     for (const { process: agent } of live) agent.kill('SIGKILL')
-    await Promise.all(ends)
+    await Promise.all(exits)
     for (const namespace of [...this.namespaces, this.bridgeNamespace])
       ip('netns', 'del', namespace)
   }
@@ -136,7 +136,7 @@ class Cluster {
     ip('-n', this.bridgeNamespace, 'link', 'add', `to${index}`, ...vethArgs)
     ip('-n', this.bridgeNamespace, 'link', 'set', `to${index}`, 'master', 'bridge', 'up')
     ip('-n', namespace, 'addr', 'add', `${address}/24`, 'dev', 'eth0')
-    for (const card of ['lo', 'eth0']) ip('-n', namespace, 'link', 'set', card, 'up')
+    for (const device of ['lo', 'eth0']) ip('-n', namespace, 'link', 'set', device, 'up')
     return namespace
   }
 

@@ -4,56 +4,58 @@
 
 interface Reason {
   /** Matches the names of the report rows that this reason explains. */
-  readonly of: RegExp
-  readonly why: string
+  readonly rowPattern: RegExp
+  readonly explanation: string
 }
 
 const REASONS: readonly Reason[] = [
   {
-    of: /^a lock(?!.*of rest)/,
-    why:
-      'a lock of a new name takes two rounds of questions among the voters (a promise, then the value), while the ' +
-      'leader of etcd needs one. A lock that the agent had last takes one round.',
+    rowPattern: /^a lock(?!.*of rest)/,
+    explanation:
+      'a lock with a new name takes two round trips to the voters (prepare, then accept), while the ' +
+      'etcd leader needs one. A lock that the same agent held last takes one round trip.',
   },
   {
-    of: /^a lock.*the first/,
-    why:
-      'agents close connections that were quiet for five seconds, and the first lock opens them again. After half a ' +
-      'minute of rest it took 8.7 ms, and 6.8 ms where the connections had stayed open (medians of four).',
+    rowPattern: /^a lock.*the first/,
+    explanation:
+      'agents close connections after five idle seconds, and the first lock reopens them. After 30 idle ' +
+      'seconds it took 8.7 ms, against 6.8 ms with open connections (medians of four).',
   },
   {
-    of: /^a lock.*rest, p99/,
-    why:
-      'V8 gives memory back during the rest, and with it the code of the voters that it had optimized. It optimizes ' +
-      'some sixty functions of each again during these 500 locks, on the two processors that all of them share. ' +
-      'Forbidden to optimize after half a minute of rest, it left the p99 at 3.7 ms instead of 7.7 (medians of three).',
+    rowPattern: /^a lock.*rest, p99/,
+    explanation:
+      'V8 discards the optimized code of idle voters. During these 500 locks it optimizes about sixty ' +
+      'functions of each voter again, on the two cores that they share. With optimization disabled ' +
+      'after 30 idle seconds, the p99 was 3.7 ms instead of 7.7 (medians of three).',
   },
   {
-    of: /^a lock.*rest, median/,
-    why:
-      'the pairs of one sitting had 0.96 to 1.35 times the median of etcd, more than what the bar is missed by, and ' +
-      'another sitting of the same day 1.00 times.',
+    rowPattern: /^a lock.*rest, median/,
+    explanation:
+      'the pairs of one run ranged from 0.96 to 1.35 times the median of etcd, which is more than the miss. ' +
+      'Another run on the same day gave 1.00.',
   },
   {
-    of: /^a write at QUORUM/,
-    why:
-      'before it writes, a coordinator asks a majority how late their stamps are, so that the write counts whatever the ' +
-      'clocks show. Beside a build of 1ad6ef40, which did not ask, a write takes 1.3 to 1.6 times as long with 1 to ' +
-      '128 clients, and 1.4 to 1.5 times as long with the token of a lock (`bench/row-writes.ts`, medians of three, beside other work).',
+    rowPattern: /^a write at QUORUM/,
+    explanation:
+      'a coordinator first reads the latest timestamp from a majority, so that clock skew cannot lose the ' +
+      'write. Compared with 1ad6ef40, which did not, a write takes 1.3 to 1.6 times as long with 1 to ' +
+      '128 clients, and 1.4 to 1.5 times as long with a fencing token (`bench/row-writes.ts`, medians of three, on a busy machine).',
   },
   {
-    of: /^the same by three members in turn/,
-    why:
-      'the voters promise the next write of a key to the agent that wrote it last. Another one has to ask for that ' +
-      'promise first.',
+    rowPattern: /^the same by three members in turn/,
+    explanation:
+      'the last writer of a key can skip the prepare phase for its next write. Any other agent must run ' +
+      'that phase first.',
   },
   {
-    of: /^from the last readiness/,
-    why: 'all agents begin on two cores, and a Node process takes far more processor time to start than one of Go.',
+    rowPattern: /^from the last readiness/,
+    explanation:
+      'all agents start on two cores, and a Node process needs far more CPU time to start than a Go process.',
   },
   {
-    of: /^plan a join/,
-    why: 'the first call runs code that V8 has not compiled yet: later ones take a tenth of the time.',
+    rowPattern: /^plan a join/,
+    explanation:
+      'the first call runs code that V8 has not compiled yet: later ones take a tenth of the time.',
   },
 ]
 
@@ -62,11 +64,12 @@ export function renderMissedTargets(lines: readonly string[]): string[] {
   const missed = lines.filter((line) => line.startsWith('|') && line.includes('| **no** |'))
   if (missed.length === 0) return []
   const names = missed.map((line) => line.split(' | ')[0]?.slice(2) ?? line)
-  const explained = REASONS.flatMap(({ of, why }) => {
-    const some = names.filter((name) => of.test(name))
-    return some.length === 0 ? [] : [`- ${some.join('; ')}: ${why}`]
+  const explained = REASONS.flatMap(({ rowPattern, explanation }) => {
+    const matching = names.filter((name) => rowPattern.test(name))
+    return matching.length === 0 ? [] : [`- ${matching.join('; ')}: ${explanation}`]
   })
-  const others = names.filter((name) => !REASONS.some(({ of }) => of.test(name)))
-  const open = others.length === 0 ? [] : [`- ${others.join('; ')}: the reason is not known.`]
-  return ['## Missed bars', '', ...explained, ...open, '']
+  const others = names.filter((name) => !REASONS.some(({ rowPattern }) => rowPattern.test(name)))
+  const unexplained =
+    others.length === 0 ? [] : [`- ${others.join('; ')}: the reason is not known.`]
+  return ['## Missed bars', '', ...explained, ...unexplained, '']
 }

@@ -11,7 +11,11 @@ const TICK_MS = 100
 /** Delay between two requests for the same key. */
 const REQUEST_INTERVAL_MS = 50
 
-/** @param {string} what @param {number} [of] */
+/**
+ * Sends an `InstanceReport` to `redeploy.ts`.
+ * @param {string} what
+ * @param {number} [of]
+ */
 const report = (what, of = 0) => process.send?.({ what, of, at: Date.now() })
 
 const agent = await runAgent(

@@ -10,7 +10,9 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 interface InstanceReport {
+  /** The event, such as `lead`, `tick`, `start` or `answered`. */
   readonly what: string
+  /** Depends on the event: a fencing token, a shard number, or a latency in milliseconds. */
   readonly of: number
   readonly at: number
 }
@@ -26,53 +28,53 @@ const RESTART_INTERVAL_MS = program === 'redeploy-copy.mjs' ? 2000 : 7000
 
 let lastTick = 0
 let tickGap = 0
-let slowest = 0
-let answers = 0
+let slowestResponse = 0
+let responseCount = 0
 let doubleOwnerships = 0
 const failures = new Map<string, number>()
 /** The current owner of the timer and of each shard; bounded by the number of shards. */
 const owners = new Map<string, ChildProcess>()
 
-function recordAcquire(what: string, copy: ChildProcess): void {
+function recordAcquire(what: string, instance: ChildProcess): void {
   const owner = owners.get(what)
-  if (owner !== undefined && owner !== copy) doubleOwnerships++
-  owners.set(what, copy)
+  if (owner !== undefined && owner !== instance) doubleOwnerships++
+  owners.set(what, instance)
 }
 
-function recordRelease(what: string, copy: ChildProcess): void {
-  if (owners.get(what) === copy) owners.delete(what)
+function recordRelease(what: string, instance: ChildProcess): void {
+  if (owners.get(what) === instance) owners.delete(what)
 }
 
-function handleReport(copy: ChildProcess, { what, of, at }: InstanceReport): void {
-  if (what === 'lead') recordAcquire('timer', copy)
-  else if (what === 'rest') recordRelease('timer', copy)
-  else if (what === 'start') recordAcquire(`part ${of}`, copy)
-  else if (what === 'stop') recordRelease(`part ${of}`, copy)
+function handleReport(instance: ChildProcess, { what, of, at }: InstanceReport): void {
+  if (what === 'lead') recordAcquire('timer', instance)
+  else if (what === 'rest') recordRelease('timer', instance)
+  else if (what === 'start') recordAcquire(`part ${of}`, instance)
+  else if (what === 'stop') recordRelease(`part ${of}`, instance)
   else if (what === 'tick') {
     if (lastTick > 0) tickGap = Math.max(tickGap, at - lastTick)
     lastTick = at
   } else if (what === 'answered') {
-    answers++
-    slowest = Math.max(slowest, of)
+    responseCount++
+    slowestResponse = Math.max(slowestResponse, of)
   } else if (what !== 'in') failures.set(what, (failures.get(what) ?? 0) + 1)
 }
 
 function startInstance(number: number): ChildProcess {
-  const copy = fork(`bench/${program}`, [
+  const instance = fork(`bench/${program}`, [
     `copy-${number}`,
     `127.0.0.1:${BASE_PORT + number}`,
     seeds,
   ])
-  copy.on('message', (report: InstanceReport) => handleReport(copy, report))
-  copy.on('exit', () => {
-    for (const [what, owner] of owners) if (owner === copy) owners.delete(what)
+  instance.on('message', (report: InstanceReport) => handleReport(instance, report))
+  instance.on('exit', () => {
+    for (const [what, owner] of owners) if (owner === instance) owners.delete(what)
   })
-  return copy
+  return instance
 }
 
-async function waitUntilJoined(copy: ChildProcess): Promise<void> {
+async function waitUntilJoined(instance: ChildProcess): Promise<void> {
   for (;;) {
-    const [report] = (await once(copy, 'message')) as [InstanceReport]
+    const [report] = (await once(instance, 'message')) as [InstanceReport]
     if (report.what === 'in') return
   }
 }
@@ -88,27 +90,29 @@ const instances = [0, 1, 2].map(startInstance)
 await Promise.all(instances.map(waitUntilJoined))
 while (lastTick === 0) await sleep(100)
 await sleep(5000)
-answers = 0
+responseCount = 0
 failures.clear()
 const gaps = { timer: [] as number[], keys: [] as number[] }
 for (let round = 0; round < Number(rounds); round++)
-  for (const [number, copy] of instances.entries()) {
-    const wasLeader = owners.get('timer') === copy
-    ;[tickGap, slowest] = [0, 0]
-    const ended = once(copy, 'exit')
-    copy.kill(signal as NodeJS.Signals)
+  for (const [number, instance] of instances.entries()) {
+    const wasLeader = owners.get('timer') === instance
+    ;[tickGap, slowestResponse] = [0, 0]
+    const ended = once(instance, 'exit')
+    instance.kill(signal as NodeJS.Signals)
     await ended
     const next = startInstance(number)
     instances[number] = next
     await waitUntilJoined(next)
     await sleep(RESTART_INTERVAL_MS)
     if (wasLeader) gaps.timer.push(tickGap)
-    gaps.keys.push(slowest)
-    process.stderr.write(`${round + 1}.${number + 1}: timer ${tickGap} ms, key ${slowest} ms\n`)
+    gaps.keys.push(slowestResponse)
+    process.stderr.write(
+      `${round + 1}.${number + 1}: timer ${tickGap} ms, key ${slowestResponse} ms\n`,
+    )
   }
 for (const instance of instances) instance.kill('SIGKILL')
 const failed = [...failures].map(([what, count]) => `${count} ${what}`).join(', ') || 'none'
 console.log(
   `${signal}, ${Number(rounds) * 3} restarts: no timer for ${formatGaps(gaps.timer)}; slowest answer of a key's owner ` +
-    `${formatGaps(gaps.keys)}; ${answers} answers, failed: ${failed}, two owners: ${doubleOwnerships}`,
+    `${formatGaps(gaps.keys)}; ${responseCount} answers, failed: ${failed}, two owners: ${doubleOwnerships}`,
 )

@@ -19,7 +19,7 @@ export function buildCommit(commit: string, folder: string): string {
   try {
     execFileSync('git', ['archive', '--output', archive, commit], { cwd: root })
   } catch (cause) {
-    const next = 'fetch it whole (`git fetch --unshallow`), or name a built command with --released'
+    const next = 'run `git fetch --unshallow`, or pass a built CLI with --released'
     throw new Error(`The history here lacks ${commit}: ${next}.`, { cause })
   }
   execFileSync('tar', ['xf', archive, '-C', folder])

@@ -94,10 +94,10 @@ function renderOutage(results: Results): string[] {
     'A whole machine of 30 goes, and nothing is closed or refused: the last live agent knows'
   if (part === undefined) return [`${what} after a time that was not measured yet.`, '']
   const [ours, released] = [toNumbers(part.figures['ours']), toNumbers(part.figures['released'])]
-  const holds = median(ours) <= 1.1 * median(released)
+  const meetsTarget = median(ours) <= 1.1 * median(released)
   return [
     `${what} after ${formatMedianAndRange(ours)} s; the released build in the same run ${formatMedianAndRange(released)} s. The bar is no later,`,
-    `within a tenth: ${holds ? 'holds' : '**missed**'}. ${part.at}.`,
+    `within a tenth: ${meetsTarget ? 'holds' : '**missed**'}. ${part.at}.`,
     '',
   ]
 }
@@ -105,16 +105,16 @@ function renderOutage(results: Results): string[] {
 /** There is no baseline: Redis and etcd free a lock only when its TTL expires. */
 function renderTakeover({ parts: { takeover: part } }: Results): string[] {
   if (part === undefined) return []
-  const of = (name: string): readonly number[] => toNumbers(part.figures[name])
-  const alone = of('leadsAlone')
+  const getNumbers = (name: string): readonly number[] => toNumbers(part.figures[name])
+  const withoutHelper = getNumbers('leadsAlone')
   return [
     'Three copies of a program that runs an agent, each in a process of its own, on a machine with other work for both cores.',
-    `The one that leads is killed with \`kill -9\`: another one leads after ${formatMedianAndRange(of('leads'))} s, and every part of a shared`,
-    `group has an owner again after ${formatMedianAndRange(of('parts'))} s. ${part.at}.`,
-    ...(alone.length === 0
+    `The one that leads is killed with \`kill -9\`: another one leads after ${formatMedianAndRange(getNumbers('leads'))} s, and every part of a shared`,
+    `group has an owner again after ${formatMedianAndRange(getNumbers('parts'))} s. ${part.at}.`,
+    ...(withoutHelper.length === 0
       ? []
       : [
-          `If all that it had started is killed too, \`--lock-ttl\` has to pass: ${formatMedianAndRange(alone)} s.`,
+          `If all that it had started is killed too, \`--lock-ttl\` has to pass: ${formatMedianAndRange(withoutHelper)} s.`,
         ]),
     '',
   ]
@@ -123,20 +123,24 @@ function renderTakeover({ parts: { takeover: part } }: Results): string[] {
 function renderEncryption(results: Results): string[] {
   const part = results.parts.encryption
   if (part === undefined) return []
-  const of = (kind: string, what: string): readonly number[] => {
+  const getNumbers = (kind: string, what: string): readonly number[] => {
     const figures = part.figures[kind]
     return toNumbers(isRecord(figures) ? figures[what] : undefined)
   }
-  const verdict = (holds: boolean): string => (holds ? 'holds' : '**missed**')
-  const [bytes, cpu, memory] = [of('sealed', 'bytes'), of('sealed', 'cpu'), of('sealed', 'memory')]
+  const verdict = (meetsTarget: boolean): string => (meetsTarget ? 'holds' : '**missed**')
+  const [bytes, cpu, memory] = [
+    getNumbers('sealed', 'bytes'),
+    getNumbers('sealed', 'cpu'),
+    getNumbers('sealed', 'memory'),
+  ]
   const limits = {
     cpu: IDLE_BUDGET.cpu * IDLE_BUDGET.sealed,
     memory: IDLE_BUDGET.memory * IDLE_BUDGET.sealed,
   }
   const [ratios, turns] = [toNumbers(part.figures['ratios']), toNumbers(part.figures['turns'])]
   return [
-    `With a keyring a steady agent of 30 sends ${formatMedianAndRange(bytes)} B/s, serf with its own ${formatMedianAndRange(of('serf', 'bytes'))} B/s; the bar is`,
-    `no more: ${verdict(median(bytes) <= median(of('serf', 'bytes')))}. It takes ${formatMedianAndRange(cpu)} ms/s of processor time, serf ${formatMedianAndRange(of('serf', 'cpu'))};`,
+    `With a keyring a steady agent of 30 sends ${formatMedianAndRange(bytes)} B/s, serf with its own ${formatMedianAndRange(getNumbers('serf', 'bytes'))} B/s; the bar is`,
+    `no more: ${verdict(median(bytes) <= median(getNumbers('serf', 'bytes')))}. It takes ${formatMedianAndRange(cpu)} ms/s of processor time, serf ${formatMedianAndRange(getNumbers('serf', 'cpu'))};`,
     `the bar is ${limits.cpu.toFixed(1)}: ${verdict(median(cpu) <= limits.cpu)}. It takes ${formatMedianAndRange(memory)} MiB of memory; the bar is ${limits.memory.toFixed(0)}:`,
     `${verdict(median(memory) <= limits.memory)}. Beside 30 agents without one, from 45 s after the start on, it takes ${formatMedianAndRange(ratios)} times as much processor`,
     'time as those.',
@@ -193,7 +197,7 @@ function renderStreaming(results: Results): string[] {
   const mebibytes = (name: string): string => `${(figure(name) / 2 ** 20).toFixed(0)} MiB`
   const slower = Math.min(figure('scan'), figure('write'))
   const memory = Math.max(figure('targetMemory'), figure('sourceMemory'))
-  const holds = (isMet: boolean): string => (isMet ? 'yes' : '**no**')
+  const meetsTarget = (isMet: boolean): string => (isMet ? 'yes' : '**no**')
   const share = ((figure('copy') / slower) * 100).toFixed(0)
   return [
     '## Moving rows',
@@ -204,15 +208,15 @@ function renderStreaming(results: Results): string[] {
     '| what | measured | bar | holds |',
     '|---|---|---|---|',
     `| transport alone, checksums on, two processes | ${speed('transport')} | ` +
-      `at least 200 MB/s | ${holds(figure('transport') >= 200e6)} |`,
+      `at least 200 MB/s | ${meetsTarget(figure('transport') >= 200e6)} |`,
     `| store to store, over the slower of scan (${speed('scan')}) and synced batches ` +
       `(${speed('write')}) | ${share} % (${speed('copy')}) | at least 60 % | ` +
-      `${holds(figure('copy') >= 0.6 * slower)} |`,
+      `${meetsTarget(figure('copy') >= 0.6 * slower)} |`,
     `| the same, with both copies compared by digests afterwards | ${speed('whole')} | | |`,
     `| bytes on the wire over bytes of rows | ${figure('overhead')} | at most 1.05 | ` +
-      `${holds(figure('overhead') <= 1.05)} |`,
+      `${meetsTarget(figure('overhead') <= 1.05)} |`,
     `| private memory it takes: target ${mebibytes('targetMemory')}, source ` +
-      `${mebibytes('sourceMemory')} | | at most 64 MiB | ${holds(memory <= 64 * 2 ** 20)} |`,
+      `${mebibytes('sourceMemory')} | | at most 64 MiB | ${meetsTarget(memory <= 64 * 2 ** 20)} |`,
     `| transport by processor time of the drawing side | ${speed('transportByProcessor')} | | |`,
     '',
     ...(part.figures['earlierTargetMemory'] === undefined

@@ -101,19 +101,28 @@ function nextMessage(child: ChildProcess): Promise<unknown> {
 }
 
 function buildFigures(rounds: readonly Round[]): Figure[] {
-  const both = ({ alone }: LockMeasurement): number[] =>
+  const sumLockAndRelease = ({ alone }: LockMeasurement): number[] =>
     alone.lock.map((time, i) => time + (alone.release[i] ?? 0))
-  const last = ({ together }: LockMeasurement): number => Math.max(...together.lock)
+  const getSlowestLock = ({ together }: LockMeasurement): number => Math.max(...together.lock)
   const kinds: readonly [string, (measurement: LockMeasurement) => number][] = [
-    ['a lock and its release REST, the first', (measurement) => both(measurement)[0] ?? Number.NaN],
-    ['a lock and its release REST, median', (measurement) => quantile(both(measurement), 0.5)],
-    ['a lock and its release REST, p99', (measurement) => quantile(both(measurement), 0.99)],
-    [`${COUNTS.together} locks side by side REST, the last`, last],
+    [
+      'a lock and its release REST, the first',
+      (measurement) => sumLockAndRelease(measurement)[0] ?? Number.NaN,
+    ],
+    [
+      'a lock and its release REST, median',
+      (measurement) => quantile(sumLockAndRelease(measurement), 0.5),
+    ],
+    [
+      'a lock and its release REST, p99',
+      (measurement) => quantile(sumLockAndRelease(measurement), 0.99),
+    ],
+    [`${COUNTS.together} locks side by side REST, the last`, getSlowestLock],
   ]
-  return kinds.map(([what, of]) => ({
+  return kinds.map(([what, select]) => ({
     what: what.replace('REST', `after at least ${values.minutes} minutes of rest`),
     unit: 'ms',
-    ours: rounds.map(({ ours }) => of(ours)),
-    bar: { etcd: rounds.map(({ theirs }) => of(theirs)) },
+    ours: rounds.map(({ ours }) => select(ours)),
+    bar: { etcd: rounds.map(({ theirs }) => select(theirs)) },
   }))
 }

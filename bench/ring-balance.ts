@@ -65,8 +65,8 @@ function removeHalf(ring: Ring, seed: number): Ring {
   const random = Random.from(seed).fork('who leaves')
   let result = ring
   for (const rack of racks) {
-    const here = ring.members.filter((member) => member.rack === rack)
-    for (const { id } of random.sample(here, Math.floor(here.length / 2)))
+    const rackMembers = ring.members.filter((member) => member.rack === rack)
+    for (const { id } of random.sample(rackMembers, Math.floor(rackMembers.length / 2)))
       result = result.without(id)
   }
   return result

@@ -12,10 +12,10 @@ const load = createRequire(import.meta.url)
 /**
  * @typedef {object} Peer
  * @property {(key: string) => unknown} owner
- * @property {(key: string) => unknown} three
+ * @property {(key: string) => unknown} replicas
  * @property {(name: string) => void} add
  * @typedef {{ name: string, rack: string, tokens: string[] }} Node
- * @typedef {{ name: string, points: number, make: (nodes: readonly Node[]) => Peer }} Maker
+ * @typedef {{ name: string, points: number, make: (nodes: readonly Node[]) => Peer }} PeerFactory
  */
 
 /** @param {string} name */
@@ -35,7 +35,7 @@ const consistentHash = (points, options) => (nodes) => {
   for (const { name } of nodes) ring.add(name)
   return {
     owner: (key) => ring.get(key),
-    three: (key) => ring.get(key, 3),
+    replicas: (key) => ring.get(key, 3),
     add: (name) => ring.add(name),
   }
 }
@@ -48,7 +48,7 @@ const hashring = (points) => (nodes) => {
   const ring = new HashRing(names, 'md5', options)
   return {
     owner: (key) => ring.get(key),
-    three: (key) => ring.range(key, 3),
+    replicas: (key) => ring.range(key, 3),
     add: (name) => ring.add(name),
   }
 }
@@ -76,7 +76,7 @@ const driver = (nodes) => {
   build()
   return {
     owner: (key) => metadata.getReplicas(null, Buffer.from(key)),
-    three: (key) => metadata.getReplicas('ks', Buffer.from(key)),
+    replicas: (key) => metadata.getReplicas('ks', Buffer.from(key)),
     add: (name) => {
       const tokens = hosts[0]?.tokens.map((token) => String(BigInt(token) + 1n)) ?? []
       hosts.push({ address: name, datacenter: 'dc1', rack: 'r0', tokens })
@@ -85,7 +85,7 @@ const driver = (nodes) => {
   }
 }
 
-/** @type {() => Maker[]} */
+/** @type {() => PeerFactory[]} */
 export function listInstalledPeers() {
   const uniform = {
     distribution: 'uniform',

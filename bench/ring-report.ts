@@ -4,6 +4,7 @@
  */
 import * as v from 'valibot'
 
+/** One library at one ring size, as in results.json. `Row` in ring.ts explains the fields. */
 const Row = v.object({
   ring: v.string(),
   owners: v.number(),
@@ -41,19 +42,19 @@ export function renderRingSection(parts: Readonly<Partial<Record<string, Part>>>
     ...(balance === undefined ? [] : buildBalanceRows(v.parse(Balance, balance.figures))),
   ]
   if (lines.length === 0) return []
-  const rows = lines.map(([what, own, peer, bar, meetsTarget]) => {
-    return `| ${[what, own, peer, bar, meetsTarget ? 'yes' : '**no**'].join(' | ')} |`
+  const rows = lines.map(([what, own, peer, target, meetsTarget]) => {
+    return `| ${[what, own, peer, target, meetsTarget ? 'yes' : '**no**'].join(' | ')} |`
   })
   return [
     '## The ring',
     '',
-    'One core, CPU time, peers in the same run. A peer counts that gives the same answer on all nodes',
-    'whenever each learnt of the last member (column `agree` in the output of `ring.ts`; `ring-balance.ts` prints',
-    'the tables of balance): `consistent-hash` agrees on 1 % of the keys, with its points spread',
-    'uniformly and names sorted on half of them, and only where all build the ring at once on all.',
-    `Peers take text keys. ${ring?.at ?? balance?.at ?? ''}.`,
+    'CPU time on one core, with the other libraries in the same run. A library is comparable if all nodes agree',
+    'on owners regardless of the order of joins (column `agree` in the output of `ring.ts`; `ring-balance.ts` prints',
+    'the balance tables). `consistent-hash` agrees on 1 % of the keys, on half of them with uniform points and',
+    'sorted names, and on all only if every node builds the ring in one step.',
+    `The other libraries take string keys. ${ring?.at ?? balance?.at ?? ''}.`,
     '',
-    '| what | ours | fastest peer that counts | bar | holds |',
+    '| measure | murmur | fastest comparable library | target | met |',
     '|---|---|---|---|---|',
     ...rows,
     '',
@@ -62,21 +63,21 @@ export function renderRingSection(parts: Readonly<Partial<Record<string, Part>>>
 
 function buildSpeedRows({ hash, small, large, plans }: v.InferOutput<typeof Ring>): TableRow[] {
   const [bytes, text] = small.filter(({ ring }) => ring.startsWith('ours'))
-  const [big] = large
-  if (bytes === undefined || text === undefined || big === undefined) return []
+  const [largeRow] = large
+  if (bytes === undefined || text === undefined || largeRow === undefined) return []
   const peers = small.filter(({ ring, agree }) => !ring.startsWith('ours') && agree === 1)
   const times = hash.own / (hash.driver ?? Infinity)
   const plan = Math.max(...plans.map(({ first }) => first))
   const rateRows = (what: string, pick: (row: Row) => number, min: number): TableRow[] => {
     const [name, peer] = findBestPeer(peers, pick, (a, b) => a > b)
     const peerCell = `${formatMillions(peer)} (${name})`
-    const bar = `>= ${min} M/s, above the peer`
+    const target = `>= ${min} M/s, above the peer`
     return [
       [
         `${what}, from a key of 16 bytes`,
         formatMillions(pick(bytes)),
         peerCell,
-        bar,
+        target,
         pick(bytes) >= min * 1e6,
       ],
       [
@@ -121,8 +122,8 @@ function buildSpeedRows({ hash, small, large, plans }: v.InferOutput<typeof Ring
     ),
     costRow('build it', ({ build }) => build, 'ms', 5),
     costRow("one node's change", ({ add }) => add, 'ms', 1),
-    ['owners, 1,000 nodes x 256 tokens', formatMillions(big.owners), '', '', true],
-    ['replica lists there', formatMillions(big.lists), '', '', true],
+    ['owners, 1,000 nodes x 256 tokens', formatMillions(largeRow.owners), '', '', true],
+    ['replica lists there', formatMillions(largeRow.lists), '', '', true],
     [
       'plan a join to 1,000 nodes x 16 tokens, first call, the slowest of 1, 3 and 10 racks',
       `${plan.toFixed(0)} ms`,

@@ -135,12 +135,17 @@ function benchHashing(): { own: number; driver: number | null } {
 
 interface Row {
   readonly ring: string
+  /** Tokens per node. */
   readonly points: number
+  /** Owner lookups per second. */
   readonly owners: number
+  /** Replica lookups per second. */
   readonly lists: number
+  /** Milliseconds to build the ring; `add` and `drop` are those to add and remove one node. */
   readonly build: number | null
   readonly add: number | null
   readonly drop: number | null
+  /** Retained memory. */
   readonly kib: number | null
   /**
    * Fraction of keys with the same owner on two rings: one built at once, and one that added its
@@ -196,11 +201,11 @@ function benchPeers(nodes: number): Row[] {
           (i) => late.owner(text(i)),
         )
     const owners = measureRate((i) => ring.owner(text(i)))
-    const lists = measureRate((i) => ring.three(text(i)))
-    const build = measureMinCpu(3, () => make(all).three('first'))
+    const lists = measureRate((i) => ring.replicas(text(i)))
+    const build = measureMinCpu(3, () => make(all).replicas('first'))
     const add = measureMinCpu(3, (i) => {
       ring.add(`10.9.9.${i}:7946`)
-      ring.three('first')
+      ring.replicas('first')
     })
     const kib = Number(measureRetainedKib(name, nodes))
     return { ring: name, points, owners, lists, build, add, drop: null, kib, agree }

@@ -10,15 +10,15 @@ export interface RowPlan {
   readonly args: readonly string[]
   /** Number of fresh clusters. Serf uses `theirs` instead, if that is set. */
   readonly runs: number
-  readonly theirs?: number
-  /** Dotted path of the value in the lab's result. `as` selects how the values are aggregated. */
-  readonly read: string
-  readonly as: 'median' | 'sum' | 'max'
+  readonly serfRuns?: number
+  /** Dotted path of the value in the lab's result. `aggregation` selects how the values are aggregated. */
+  readonly resultPath: string
+  readonly aggregation: 'median' | 'sum' | 'max'
   readonly unit: string
   /**
    * The target: at most a multiple of Serf's result, at most a fixed number, or fewer than Serf.
    */
-  readonly bar: { readonly times: number } | { readonly most: number } | { readonly fewer: true }
+  readonly target: { readonly times: number } | { readonly most: number } | { readonly fewer: true }
 }
 
 /**
@@ -89,38 +89,38 @@ function createRowPlan(
   experiment: string,
   args: readonly string[],
   runs: number,
-  read: string,
+  resultPath: string,
   unit: string,
-  bar: RowPlan['bar'],
-  as: RowPlan['as'] = 'median',
+  target: RowPlan['target'],
+  aggregation: RowPlan['aggregation'] = 'median',
 ): RowPlan {
-  return { name, experiment, args, runs, read, unit, bar, as }
+  return { name, experiment, args, runs, resultPath, unit, target, aggregation }
 }
 
 /** A row for kill detection. Serf detects so much more slowly that it gets only three clusters. */
 function killRow(
   name: string,
-  read: string,
+  resultPath: string,
   unit: string,
-  bar: RowPlan['bar'],
-  as: RowPlan['as'],
+  target: RowPlan['target'],
+  aggregation: RowPlan['aggregation'],
 ): RowPlan {
   const row = createRowPlan(
     `one of 30 is killed${name}`,
     'detect',
     detectArgs(1),
     TOTAL_KILLS / 6,
-    read,
+    resultPath,
     unit,
-    bar,
-    as,
+    target,
+    aggregation,
   )
-  return { ...row, theirs: 3 }
+  return { ...row, serfRuns: 3 }
 }
 
-function bootstrapRow(n: number, bar: RowPlan['bar']): RowPlan {
+function bootstrapRow(n: number, target: RowPlan['target']): RowPlan {
   const name = `from the last readiness to all views whole, ${n} agents`
-  return createRowPlan(name, 'bootstrap', ['--n', `${n}`], 8, 'whole_after_ready_s', 's', bar)
+  return createRowPlan(name, 'bootstrap', ['--n', `${n}`], 8, 'whole_after_ready_s', 's', target)
 }
 
 function steadyRows(n: number): RowPlan[] {
@@ -196,15 +196,15 @@ function lossRow(percent: number): RowPlan {
 }
 
 export function aggregateValues(plan: RowPlan, values: readonly number[]): number {
-  if (plan.as === 'median') return median(values)
-  if (plan.as === 'max') return Math.max(...values)
+  if (plan.aggregation === 'median') return median(values)
+  if (plan.aggregation === 'max') return Math.max(...values)
   return values.reduce((sum, value) => sum + value, 0)
 }
 
 /** Formats the median with its range, or the sum with its terms, including the unit. */
 export function formatRowValues(plan: RowPlan, values: readonly number[]): string {
   if (values.length === 0) return 'none'
-  if (plan.as !== 'sum') return `${formatMedianAndRange(values)} ${plan.unit}`
+  if (plan.aggregation !== 'sum') return `${formatMedianAndRange(values)} ${plan.unit}`
   const sum = aggregateValues(plan, values)
   const [unit, runs] = [sum === 1 ? 'event' : 'events', values.length === 1 ? 'run' : 'runs']
   const parts = sum === 0 || values.length === 1 ? '' : ` (${values.join(', ')})`
@@ -212,9 +212,9 @@ export function formatRowValues(plan: RowPlan, values: readonly number[]): strin
 }
 
 export function formatRowTarget(plan: RowPlan): string {
-  if ('most' in plan.bar) return `at most ${plan.bar.most} ${plan.unit}`
-  if (!('times' in plan.bar)) return 'fewer where serf has any, else 0'
-  return plan.bar.times === 1 ? "at most serf's" : `at most ${plan.bar.times} of serf's`
+  if ('most' in plan.target) return `at most ${plan.target.most} ${plan.unit}`
+  if (!('times' in plan.target)) return 'fewer where serf has any, else 0'
+  return plan.target.times === 1 ? "at most serf's" : `at most ${plan.target.times} of serf's`
 }
 
 /** Whether Murmuration meets the row's target; undefined if either system has no values. */
@@ -225,7 +225,7 @@ export function meetsRowTarget(
   if (ours.length === 0 || theirs.length === 0) return undefined
   if (failed.murmur > 0) return false
   const [a, b] = [aggregateValues(plan, ours), aggregateValues(plan, theirs)]
-  if ('times' in plan.bar) return a <= b * plan.bar.times
-  if ('most' in plan.bar) return a <= plan.bar.most
+  if ('times' in plan.target) return a <= b * plan.target.times
+  if ('most' in plan.target) return a <= plan.target.most
   return b > 0 ? a < b : a === 0
 }

@@ -185,9 +185,9 @@ function startConsul(i: number): ChildProcess {
   const service = { name: 'api', port: 9101, check: { tcp: `${host}:9101`, interval: '10s' } }
   const file = join(folder, `consul${i}.json`)
   writeFileSync(file, JSON.stringify({ service, disable_update_check: true }))
-  const place = [`-node=n${i}`, `-bind=${host}`, `-client=${host}`, `-data-dir=${folder}/n${i}`]
+  const location = [`-node=n${i}`, `-bind=${host}`, `-client=${host}`, `-data-dir=${folder}/n${i}`]
   const cluster = ['-server', '-bootstrap-expect=3', '-retry-join=127.8.3.1']
-  return spawnTracked(CONSUL, 'agent', ...place, ...cluster, `-config-file=${file}`)
+  return spawnTracked(CONSUL, 'agent', ...location, ...cluster, `-config-file=${file}`)
 }
 
 /** Resolves once the DNS of the first two Consul servers returns `count` instances. */

@@ -82,11 +82,11 @@ const balancers = [
 })
 
 interface Count {
-  answered: number
+  succeeded: number
   failed: number
-  /** Time of the first failure; `to` is that of the last. */
-  from: number
-  to: number
+  /** Time of the first failure; `lastFailureAt` is that of the last. */
+  firstFailureAt: number
+  lastFailureAt: number
 }
 const counts = new Map<string, Count>()
 let phase = 'at rest'
@@ -94,23 +94,23 @@ const connections = new Connections({ keepAlive: true })
 
 function sendRequest({ name, port }: (typeof balancers)[number]): void {
   const key = `${name} ${phase}`
-  const count = counts.get(key) ?? { answered: 0, failed: 0, from: 0, to: 0 }
+  const count = counts.get(key) ?? { succeeded: 0, failed: 0, firstFailureAt: 0, lastFailureAt: 0 }
   counts.set(key, count)
   const now = performance.now()
   const fail = (): void => {
     count.failed++
-    count.from ||= now
-    count.to = now
+    count.firstFailureAt ||= now
+    count.lastFailureAt = now
   }
   get({ host: '127.0.0.1', port, agent: connections }, (response) => {
-    response.resume().on('end', () => (response.statusCode === 200 ? count.answered++ : fail()))
+    response.resume().on('end', () => (response.statusCode === 200 ? count.succeeded++ : fail()))
   }).on('error', fail)
 }
 
 async function startInstance(number: number): Promise<ChildProcess> {
-  const copy = fork('bench/services-copy.mjs', [`web${number}`, `127.7.0.${number}`, SEED])
-  await once(copy, 'message')
-  return copy
+  const instance = fork('bench/services-copy.mjs', [`web${number}`, `127.7.0.${number}`, SEED])
+  await once(instance, 'message')
+  return instance
 }
 
 const settings = { name: 'edge', ephemeral: true, bind: SEED, api: 'off', dns: DNS } as const
@@ -125,9 +125,9 @@ const loadTimer = setInterval(() => {
 }, 1000 / REQUESTS_PER_SECOND)
 await sleep(3000)
 phase = 'while all are restarted'
-for (const [i, copy] of instances.entries()) {
-  copy.kill('SIGTERM')
-  await once(copy, 'exit')
+for (const [i, instance] of instances.entries()) {
+  instance.kill('SIGTERM')
+  await once(instance, 'exit')
   instances[i] = await startInstance(i + 1)
   await sleep(3000)
 }
@@ -136,9 +136,9 @@ instances[1]?.kill('SIGKILL')
 await sleep(5000)
 clearInterval(loadTimer)
 await sleep(500)
-for (const [key, { answered, failed, from, to }] of counts) {
-  const span = failed === 0 ? '' : `, within ${Math.round(to - from)} ms`
-  console.log(`${key}: ${failed} of ${answered + failed} failed${span}`)
+for (const [key, { succeeded, failed, firstFailureAt, lastFailureAt }] of counts) {
+  const span = failed === 0 ? '' : `, within ${Math.round(lastFailureAt - firstFailureAt)} ms`
+  console.log(`${key}: ${failed} of ${succeeded + failed} failed${span}`)
 }
 for (const instance of instances) instance.kill('SIGKILL')
 // Use SIGTERM: after SIGKILL, nginx would leave its worker process running.

@@ -13,21 +13,21 @@ export interface SimulationCost {
    * CPU seconds per virtual second while idle. `crash` is the same for the 20 seconds after a
    * crash.
    */
-  readonly rest: number
+  readonly idle: number
   readonly crash: number
 }
 
 export function renderGrowthPlot(costs: readonly SimulationCost[]): string {
   const label = 'CPU time of a virtual second against the number of hosts'
-  const lines = (['rest', 'crash'] as const).map((what) => {
-    const place = { x: 'hosts', y: what } as const
-    const colour = what === 'rest' ? palette.ours : palette.ablated
+  const lines = (['idle', 'crash'] as const).map((what) => {
+    const location = { x: 'hosts', y: what } as const
+    const colour = what === 'idle' ? palette.ours : palette.ablated
     return [
-      Plot.line(costs, { ...place, stroke: colour, strokeWidth: 2 }),
-      Plot.dot(costs, { ...place, r: 4, fill: colour }),
+      Plot.line(costs, { ...location, stroke: colour, strokeWidth: 2 }),
+      Plot.dot(costs, { ...location, r: 4, fill: colour }),
       Plot.text(costs.slice(-1), {
-        ...place,
-        text: () => (what === 'rest' ? 'at rest' : 'after a crash'),
+        ...location,
+        text: () => (what === 'idle' ? 'at rest' : 'after a crash'),
         textAnchor: 'end',
         dy: -12,
         fill: colour,

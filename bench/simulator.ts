@@ -116,9 +116,9 @@ class InstrumentedWorld {
       this.world.run(span)
     })
     const gigabytes = (process.memoryUsage().rss / 1e9).toFixed(2)
-    const pace = `${(this.sent / seconds / 1000).toFixed(0)} k messages/s`
-    const times = `${(span / 1000 / seconds).toFixed(1)} x real time`
-    console.log(`  ${what}: ${seconds.toFixed(2)} s, ${pace}, ${times}, ${gigabytes} GB`)
+    const messageRate = `${(this.sent / seconds / 1000).toFixed(0)} k messages/s`
+    const speed = `${(span / 1000 / seconds).toFixed(1)} x real time`
+    console.log(`  ${what}: ${seconds.toFixed(2)} s, ${messageRate}, ${speed}, ${gigabytes} GB`)
     return seconds
   }
 
@@ -141,9 +141,9 @@ function benchCrash(count: number, checked: boolean): SimulationCost {
   simulation.runAndReport('after it', 20_000)
   const cuts = simulation.eventsSince('cut.detected', 0).length
   const first = simulation.inspector?.violations[0]
-  const broken = first === undefined ? '' : `, BROKEN: ${JSON.stringify(first)}`
-  console.log(`  ${cuts} told of a cut${broken}, trace ${simulation.world.traceHash}`)
-  return { hosts: count, rest: rest / 20, crash: crashSeconds / 20 }
+  const violationText = first === undefined ? '' : `, BROKEN: ${JSON.stringify(first)}`
+  console.log(`  ${cuts} reported a cut${violationText}, trace ${simulation.world.traceHash}`)
+  return { hosts: count, idle: rest / 20, crash: crashSeconds / 20 }
 }
 
 /** Measures message throughput of an idle cluster, without checkers and with all of them. */
@@ -170,7 +170,7 @@ function benchBootstrap(count: number): void {
   const from = cpuSeconds()
   hosts.forEach((host, index) => void world.start(host, index === 0 ? [] : seeds))
   const isConverged = (): boolean => hosts.every(({ node }) => node?.table.present === count)
-  const took = world.until(isConverged, 60_000, 250)
+  const elapsed = world.until(isConverged, 60_000, 250)
   world.run(8000)
   const views = simulation.events.flatMap(({ event }) =>
     event.kind === 'view.changed' ? [event] : [],
@@ -178,7 +178,7 @@ function benchBootstrap(count: number): void {
   const sizes = [...new Set(views.map(({ size }) => size))].sort((a, b) => a - b)
   const cpu = (cpuSeconds() - from).toFixed(1)
   console.log(
-    `bootstrap of ${count}: whole after ${took ?? 'more than 60,000'} ms, ${sizes.length} sizes ` +
+    `bootstrap of ${count}: converged after ${elapsed ?? 'more than 60,000'} ms, ${sizes.length} sizes ` +
       `in ${views.length} views (${sizes.join(', ')}), ${cpu} s CPU`,
   )
 }
@@ -193,9 +193,9 @@ function benchJoin(count: number): void {
   const seeds = hosts.slice(0, 3).map(({ address }) => address)
   world.start(world.add('late'), seeds)
   world.run(10_000)
-  const times = simulation.eventsSince('view.changed', since).map(({ at }) => at - since)
-  const last = Math.max(...times).toFixed(0)
-  console.log(`join of 1 to ${count}: published by ${times.length}, the last after ${last} ms`)
+  const speed = simulation.eventsSince('view.changed', since).map(({ at }) => at - since)
+  const last = Math.max(...speed).toFixed(0)
+  console.log(`join of 1 to ${count}: published by ${speed.length}, the last after ${last} ms`)
 }
 
 /** Crashes ten hosts at once, and counts the cuts that the survivors report. */
@@ -213,13 +213,13 @@ function benchTenCrashes(count: number): void {
   const cuts = simulation.eventsSince('cut.detected', since)
   const cutsByObserver = new Map<string, number>()
   for (const { by } of cuts) cutsByObserver.set(by, (cutsByObserver.get(by) ?? 0) + 1)
-  const once = [...cutsByObserver.values()].filter((times) => times === 1).length
+  const withOneCut = [...cutsByObserver.values()].filter((speed) => speed === 1).length
   const ids = new Set(
     cuts.flatMap(({ event }) => (event.kind === 'cut.detected' ? [event.id] : [])),
   )
   const last = Math.max(...cuts.map(({ at }) => at - since)).toFixed(0)
   console.log(
-    `10 of ${count} crash: ${once} of ${count - 10} told of one cut, ${ids.size} different cuts, ` +
+    `10 of ${count} crash: ${withOneCut} of ${count - 10} reported one cut, ${ids.size} different cuts, ` +
       `the last after ${last} ms`,
   )
 }

@@ -8,7 +8,7 @@ import { RESTART_PHASE_MS } from './size/plan.js'
 import { measureAgentCost, startMemberlistCluster, startMurmurCluster } from './size/played.js'
 import { measureSimulatedDetection, measureSimulatedTraffic } from './size/simulated.js'
 
-const [what = '', size, seconds] = process.argv.slice(2)
+const [benchmarkName = '', size, seconds] = process.argv.slice(2)
 const nodes = Number(size)
 /**
  * A multiple of memberlist's push/pull interval, which is 30, 90, 180 and 300 s at the four
@@ -44,27 +44,28 @@ function runMemberlistBenchmark(mode: string): void {
 }
 
 function buildMemberlist(): string {
-  if (process.env['SIZE_IS_ALONE'] === undefined)
+  if (process.env['SIZE_IN_NAMESPACE'] === undefined)
     execFileSync('go', ['build', '-o', MEMBERLIST_BINARY, '.'], { cwd: 'bench/size/memberlist' })
   return MEMBERLIST_BINARY
 }
 
 /** Re-executes this script in a new network namespace, and runs `work` there. */
 async function runInNetworkNamespace(work: () => Promise<void>): Promise<void> {
-  if (process.env['SIZE_IS_ALONE'] !== undefined) {
+  if (process.env['SIZE_IN_NAMESPACE'] !== undefined) {
     execFileSync('ip', ['link', 'set', 'lo', 'up'])
     process.on('SIGTERM', () => process.exit(1))
     await work()
     process.exit(0)
   }
-  if (what === 'memberlist') buildMemberlist()
+  if (benchmarkName === 'memberlist') buildMemberlist()
   // Every Node process would parse the extra certificate file at startup.
-  const env = { ...process.env, SIZE_IS_ALONE: '1', NODE_EXTRA_CA_CERTS: undefined }
-  const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
-  process.exitCode = spawnSync('unshare', ['-rn', ...again], { env, stdio: 'inherit' }).status ?? 1
+  const env = { ...process.env, SIZE_IN_NAMESPACE: '1', NODE_EXTRA_CA_CERTS: undefined }
+  const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
+  process.exitCode =
+    spawnSync('unshare', ['-rn', ...command], { env, stdio: 'inherit' }).status ?? 1
 }
 
-const runBenchmark = BENCHMARKS[what]
+const runBenchmark = BENCHMARKS[benchmarkName]
 if (runBenchmark !== undefined && nodes >= 10) await runBenchmark()
 else {
   console.error(`bench/size.ts ${Object.keys(BENCHMARKS).join('|')} NODES, at least 10`)

@@ -84,7 +84,7 @@ function measureSteps(count: number, tokens: number): Costs {
     const intents = [createChangeRequest(createHostId(0), parent.record.epoch, 0, change)]
     return step(name, () => getPlan(parent, { ...EMPTY_PLANNER_INPUTS, requests: intents }))
   }
-  const next = (name: string, parent: EncodedRecord, change: RingChange): EncodedRecord => {
+  const applyChange = (name: string, parent: EncodedRecord, change: RingChange): EncodedRecord => {
     const result = plan(name, parent, change)
     if (result.kind === 'nothing') throw new Error(`${name}: ${JSON.stringify(result.blocked)}`)
     return assertDefined(encodeRecord(result.record), 'a record that fits')
@@ -99,36 +99,45 @@ function measureSteps(count: number, tokens: number): Costs {
   )
   step('status', () => createClusterStatus(view, undefined, undefined))
   const create: RingChange = { kind: 'create', name: 'shop', replication: simpleStrategy(3) }
-  const ring = next('create a keyspace', read, create)
+  const ring = applyChange('create a keyspace', read, create)
   step('write a record', () => encodeRecord(ring.record))
   step('ring', () =>
     createRingStatus(view, { name: 'shop', replication: simpleStrategy(3), from: 'record' }, ring),
   )
-  const seen = { peers: [], foreignRings: [] } as Partial<RingView> as RingView
+  const views = { peers: [], foreignRings: [] } as Partial<RingView> as RingView
   const [, ...others] = view.members
   const viewWithoutOne = { ...view, members: others }
   step('doctor', () =>
-    checkDataRisks(ring.record, assessOutage(ring.record, viewWithoutOne, seen), viewWithoutOne, 0),
+    checkDataRisks(
+      ring.record,
+      assessOutage(ring.record, viewWithoutOne, views),
+      viewWithoutOne,
+      0,
+    ),
   )
-  step('what may fail', () => computeFailureTolerance(ring.record, view, seen))
+  step('what may fail', () => computeFailureTolerance(ring.record, view, views))
   const joiner = createJoiningNode(count, tokens)
-  const joining = next('plan a join', ring, { kind: 'join', who: joiner })
+  const joining = applyChange('plan a join', ring, { kind: 'join', who: joiner })
   step('preview a join', () => createChangePreview(ring.record, joining.record, new Map()))
   const [move] = joining.record.moves
   step('copies of a joiner', () =>
     planStreamTasks(joining.record, assertDefined(move, 'a move'), joiner.hostId),
   )
   plan('plan a second join', joining, { kind: 'join', who: createJoiningNode(count + 1, tokens) })
-  next('plan a leave', ring, { kind: 'leave', hostId: createHostId(2), force: true })
-  next('plan a removal', ring, { kind: 'remove', hostIds: [createHostId(3)], loseData: false })
+  applyChange('plan a leave', ring, { kind: 'leave', hostId: createHostId(2), force: true })
+  applyChange('plan a removal', ring, {
+    kind: 'remove',
+    hostIds: [createHostId(3)],
+    loseData: false,
+  })
   const by = createJoiningNode(count + 2, tokens)
-  next('plan a replacement', ring, {
+  applyChange('plan a replacement', ring, {
     kind: 'replace',
     hostId: createHostId(1),
     by,
     loseData: false,
   })
-  next('plan another number of copies', ring, {
+  applyChange('plan another number of copies', ring, {
     ...create,
     kind: 'alter',
     replication: simpleStrategy(2),
@@ -155,12 +164,18 @@ function createHostId(i: number): string {
 }
 
 function createJoiningNode(i: number, tokens: number): JoiningNode {
-  const place = { address: `10.0.${i >> 8}.${i & 255}:7946`, dc: 'dc1', rack: 'rack1' }
-  return { hostId: createHostId(i), name: `n${i}`, ...place, tokens, features: MAX_FEATURE_LEVEL }
+  const location = { address: `10.0.${i >> 8}.${i & 255}:7946`, dc: 'dc1', rack: 'rack1' }
+  return {
+    hostId: createHostId(i),
+    name: `n${i}`,
+    ...location,
+    tokens,
+    features: MAX_FEATURE_LEVEL,
+  }
 }
 
 function createGossipView(members: readonly JoiningNode[]): GossipView {
-  const seen = members.map(({ hostId, name, address, dc, rack, tokens }): MemberView => ({
+  const views = members.map(({ hostId, name, address, dc, rack, tokens }): MemberView => ({
     ...{ hostId, name, address, dc, rack, tokenCount: tokens, liveness: 'up', gone: null },
     ...{ generation: 1, incarnation: 0, phi: null, rtt: null, since: 0, version: 1 },
     ...{ facts: [], observers: [], self: hostId === createHostId(0) },
@@ -174,6 +189,6 @@ function createGossipView(members: readonly JoiningNode[]): GossipView {
       differing: [],
       health: 0,
     },
-    ...{ members: seen, clocks: [], seeds: [], counters: {} },
+    ...{ members: views, clocks: [], seeds: [], counters: {} },
   }
 }

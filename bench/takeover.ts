@@ -100,7 +100,7 @@ async function runInstance(dataDir: string, first: number, instanceIndex: number
 
 /** Implements `--calm`: reports the leader's remaining lease without killing any instance. */
 async function measureLeaseMargin(seconds: number): Promise<void> {
-  const home = mkdtempSync(join(tmpdir(), 'murmur-takeover-'))
+  const baseFolder = mkdtempSync(join(tmpdir(), 'murmur-takeover-'))
   const busy = Array.from({ length: Number(values.busy) }, () =>
     spawn(process.execPath, ['-e', 'for (;;);'], { detached: true, stdio: 'ignore' }),
   )
@@ -108,7 +108,7 @@ async function measureLeaseMargin(seconds: number): Promise<void> {
   const instances = Array.from({ length: INSTANCE_COUNT }, (_, instanceIndex) =>
     fork(fileURLToPath(import.meta.url), [
       ...[
-        join(home, String(instanceIndex)),
+        join(baseFolder, String(instanceIndex)),
         String(first),
         String(instanceIndex),
         '--calm',
@@ -118,13 +118,13 @@ async function measureLeaseMargin(seconds: number): Promise<void> {
     ]),
   )
   try {
-    const left: unknown = await Promise.race(
-      instances.map((copy) => new Promise((resolve) => copy.once('message', resolve))),
+    const remaining: unknown = await Promise.race(
+      instances.map((instance) => new Promise((resolve) => instance.once('message', resolve))),
     )
-    console.log(JSON.stringify(left))
+    console.log(JSON.stringify(remaining))
   } finally {
     for (const child of [...instances, ...busy]) child.kill('SIGKILL')
-    rmSync(home, { recursive: true, force: true })
+    rmSync(baseFolder, { recursive: true, force: true })
   }
 }
 
@@ -135,12 +135,12 @@ async function measureLeaseMargin(seconds: number): Promise<void> {
 async function sampleLeaseMargin(lock: Partial<GrantedLock>, seconds: number): Promise<unknown> {
   const minima: number[] = []
   for (let second = 0; second < seconds; second++) {
-    let left = Infinity
+    let remaining = Infinity
     for (const end = performance.now() + 1000; performance.now() < end;) {
-      left = Math.min(left, (lock.remainingMs?.() ?? 0) - WORK_STOP_MS)
+      remaining = Math.min(remaining, (lock.remainingMs?.() ?? 0) - WORK_STOP_MS)
       await sleep(LEASE_POLL_MS)
     }
-    minima.push(Math.round(left))
+    minima.push(Math.round(remaining))
   }
   minima.sort((a, b) => a - b)
   const isLost = lock.signal?.aborted === true
@@ -148,14 +148,14 @@ async function sampleLeaseMargin(lock: Partial<GrantedLock>, seconds: number): P
 }
 
 async function measureTakeover(): Promise<void> {
-  const home = mkdtempSync(join(tmpdir(), 'murmur-takeover-'))
+  const baseFolder = mkdtempSync(join(tmpdir(), 'murmur-takeover-'))
   const ports = await freeBasePort()
   const instances: ChildProcess[] = []
   const owners = new Map<InstanceMessage, number>()
   const changed = new Map<InstanceMessage, (at: number) => void>()
   const start = (instanceIndex: number): void => {
     const child = fork(fileURLToPath(import.meta.url), [
-      ...[join(home, String(instanceIndex)), String(ports), String(instanceIndex)],
+      ...[join(baseFolder, String(instanceIndex)), String(ports), String(instanceIndex)],
       ...(values['lock-ttl'] === undefined ? [] : ['--lock-ttl', values['lock-ttl']]),
     ])
     instances[instanceIndex] = child
@@ -180,23 +180,23 @@ async function measureTakeover(): Promise<void> {
       const victim = owners.get('leads') ?? 0
       owners.delete('ready')
       const lost = [...owners].filter(([, by]) => by === victim).map(([message]) => message)
-      const taken = lost.map(next)
+      const takeovers = lost.map(next)
       const killed = performance.now()
       if (killsChildren) killChildren(instances[victim]?.pid)
       instances[victim]?.kill('SIGKILL')
-      const times = (await Promise.all(taken)).map((at) => (at - killed) / 1000)
+      const times = (await Promise.all(takeovers)).map((at) => (at - killed) / 1000)
       const lead = times[lost.indexOf('leads')] ?? Number.NaN
       const last = Math.max(...times.filter((_, i) => lost[i] !== 'leads'))
       leads?.push(lead)
       parts?.push(last)
       console.error(`${lead.toFixed(2)} s, the last of ${lost.length - 1} parts ${last.toFixed(2)}`)
-      const isBack = next('ready')
+      const restarted = next('ready')
       start(victim)
-      await isBack
+      await restarted
     }
   } finally {
     for (const child of instances) child.kill('SIGKILL')
-    rmSync(home, { recursive: true, force: true })
+    rmSync(baseFolder, { recursive: true, force: true })
   }
   for (const [what, seconds] of Object.entries(figures))
     console.error(what, formatMedianAndRange(seconds))

@@ -47,7 +47,7 @@ const builds = { old: resolve(released), new: cluster.program }
 type Build = keyof typeof builds
 
 const ledger = new Ledger(Number(values.rows), 200)
-const wrong = ledger.violations
+const violations = ledger.violations
 /** The build of each member. */
 const members = new Map<string, Build>()
 /** The agents that clients may send requests to. */
@@ -91,13 +91,15 @@ async function verifyLargeRows(): Promise<void> {
       const response = await fetch(`${url}/${encodeURIComponent(key)}`)
       const text = await response.text()
       if (!text.includes(`"${largeValue(key)}"`))
-        wrong.push(`${key} through ${name} (${build}): ${response.status} ${text.slice(0, 200)}`)
+        violations.push(
+          `${key} through ${name} (${build}): ${response.status} ${text.slice(0, 200)}`,
+        )
     }
     const body = JSON.stringify({ get: LARGE_ROW_KEYS })
     const text = await (await fetch(url, { method: 'POST', body })).text()
     const missing = LARGE_ROW_KEYS.filter((key) => !text.includes(`"${largeValue(key)}"`))
     if (missing.length > 0)
-      wrong.push(`${missing.join()} at once by ${name} (${build}): ${text.slice(0, 200)}`)
+      violations.push(`${missing.join()} at once by ${name} (${build}): ${text.slice(0, 200)}`)
   }
 }
 
@@ -114,10 +116,10 @@ async function runStep(what: string, work: () => Promise<unknown>): Promise<void
   await work()
   await waitForStableRing()
   await verifyLargeRows()
-  const more = [...countRejections()].map(
+  const increases = [...countRejections()].map(
     ([code, n]) => [code, n - (before.get(code) ?? 0)] as const,
   )
-  const newRejections = more.filter(([, n]) => n > 0).map(([code, n]) => `${n} ${code}`)
+  const newRejections = increases.filter(([, n]) => n > 0).map(([code, n]) => `${n} ${code}`)
   const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
   console.log(
     `${seconds.padStart(7)} s  ${what}${newRejections.length > 0 ? `; ${newRejections.join(', ')}` : ''}`,
@@ -143,29 +145,29 @@ function addNode(build: Build): Promise<void> {
   })
 }
 
-function decommissionNode(name: string, at: string): Promise<void> {
-  const build = members.get(at) ?? 'new'
+function decommissionNode(name: string, coordinator: string): Promise<void> {
+  const build = members.get(coordinator) ?? 'new'
   return runStep(
-    `${name} (${members.get(name)}) is decommissioned at ${at} (${build})`,
+    `${name} (${members.get(name)}) is decommissioned at ${coordinator} (${build})`,
     async () => {
       availableAgents.delete(name)
-      await runCommand(build, 'decommission', name, '--api', cluster.url(at))
+      await runCommand(build, 'decommission', name, '--api', cluster.url(coordinator))
       members.delete(name)
     },
   )
 }
 
-function killAndRemoveNode(name: string, at: string): Promise<void> {
-  const build = members.get(at) ?? 'new'
+function killAndRemoveNode(name: string, coordinator: string): Promise<void> {
+  const build = members.get(coordinator) ?? 'new'
   return runStep(
-    `${name} (${members.get(name)}) is killed, removed at ${at} (${build})`,
+    `${name} (${members.get(name)}) is killed, removed at ${coordinator} (${build})`,
     async () => {
       availableAgents.delete(name)
       killed.add(name)
       await runCommand(build, 'local', 'kill', name)
       await until('a removal', async () => {
         cluster.program = builds[build]
-        return (await cluster.murmur('remove', name, '--api', cluster.url(at))).code === 0
+        return (await cluster.murmur('remove', name, '--api', cluster.url(coordinator))).code === 0
       })
       members.delete(name)
     },
@@ -203,9 +205,9 @@ function checkLogs(): void {
   for (const { name } of listLocalAgents(cluster.dir)) {
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
     for (const line of log.split('\n')) {
-      const [, of = ''] = / member\.down +(\S+) .* by=[^-]/.exec(line) ?? []
-      if (of !== '' && !killed.has(of)) wrong.push(`${name} says: ${line}`)
-      if (line.includes(' error ')) wrong.push(`${name} says: ${line}`)
+      const [, subject = ''] = / member\.down +(\S+) .* by=[^-]/.exec(line) ?? []
+      if (subject !== '' && !killed.has(subject)) violations.push(`${name} says: ${line}`)
+      if (line.includes(' error ')) violations.push(`${name} says: ${line}`)
     }
   }
 }
@@ -217,7 +219,7 @@ async function readAll(): Promise<void> {
       cluster.url('n1'),
       ledger.keys.slice(from, from + READ_BATCH_ROWS),
     )
-    if (texts === undefined) wrong.push(`rows from ${from} on are refused at ALL`)
+    if (texts === undefined) violations.push(`rows from ${from} on are refused at ALL`)
     texts?.forEach((text, i) => ledger.recordRead(from + i, ledger.minVersion(from + i), text))
   }
 }
@@ -239,17 +241,19 @@ try {
   await Promise.all(running)
   await runStep('every row is read at ALL', readAll)
 } catch (error) {
-  wrong.push(inspect(error))
+  violations.push(inspect(error))
 }
 checkLogs()
 for (const code of countRejections().keys())
-  if (code.endsWith(' at QUORUM')) wrong.push(`clients were refused: ${code}`)
+  if (code.endsWith(' at QUORUM')) violations.push(`clients were refused: ${code}`)
 const counts = clients.map((client) => client.counts)
 console.log(`${counts.reduce((sum, { reads }) => sum + reads, 0)} reads`)
 console.log(`${counts.reduce((sum, { writes }) => sum + writes, 0)} writes at QUORUM`)
-for (const each of wrong.slice(0, 20)) console.log(`WRONG: ${each}`)
+for (const each of violations.slice(0, 20)) console.log(`WRONG: ${each}`)
 console.log(
-  wrong.length === 0 ? 'No rows lost or stale, and no requests rejected.' : `${wrong.length} wrong`,
+  violations.length === 0
+    ? 'No rows lost or stale, and no requests rejected.'
+    : `${violations.length} wrong`,
 )
 await cluster.close()
-process.exitCode = wrong.length === 0 ? 0 : 1
+process.exitCode = violations.length === 0 ? 0 : 1

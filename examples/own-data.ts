@@ -29,12 +29,12 @@ async function startNode(store: WordStore): Promise<void> {
     configurationOf({ ...identity, ...fastTimers, seeds, expect: 3, ownData: true }),
   )
   await agent.ready
-  await store.begin(agent.api)
+  await store.start(agent.api)
   running.set(store, agent)
 }
 
 async function stopNode(store: WordStore): Promise<void> {
-  store.end()
+  store.stop()
   await running.get(store)?.stop('now')
   running.delete(store)
 }
@@ -59,7 +59,7 @@ async function writeAndVerify(words: readonly string[], what: 'there' | 'deleted
 }
 
 async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await new Promise((again) => setTimeout(again, 50))
+  while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 50))
 }
 
 /** Whether each word is stored on exactly its replicas. */
@@ -101,19 +101,21 @@ await writeAndVerify(words)
 console.log(`${words.length} words, each in three stores`)
 
 const joined = startNode(dan)
-let more = 0
+let movedWriteCount = 0
 const hasDan = async (): Promise<boolean> =>
   (await Promise.all(words.slice(0, 8).map(fetchReplicas))).flat().includes('dan')
 while (!(await hasDan())) {
-  const word = `moved word ${more}`
+  const word = `moved word ${movedWriteCount}`
   await writeAndVerify([word])
-  await writeAndVerify(words.splice(more % words.length, 1), 'deleted')
+  await writeAndVerify(words.splice(movedWriteCount % words.length, 1), 'deleted')
   words.push(word)
-  more++
+  movedWriteCount++
 }
 await joined
 await until(() => isPlacementCorrect(words))
-console.log(`${more} words were written, ${more} deleted, and all read, while ranges moved to dan`)
+console.log(
+  `${movedWriteCount} words were written, ${movedWriteCount} deleted, and all read, while ranges moved to dan`,
+)
 console.log('every word is where the ring has it, three times, and nowhere else')
 
 await stopNode(bob)

@@ -81,7 +81,7 @@ async function* watchRing(): AsyncGenerator<Ring | undefined, never> {
     }
     // The event stream is still open if only fetching the ring failed.
     stop.abort()
-    await new Promise((again) => setTimeout(again, RETRY_MS))
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
   }
 }
 

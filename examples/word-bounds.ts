@@ -2,23 +2,23 @@
  * The repair watermarks that let a word store purge tombstones. See
  * `Repair, for a data plane of your own` in docs/api.md.
  */
-import { holds, tokenIn, type Range } from './word-ring.js'
+import { containsToken, computeToken, type Range } from './word-ring.js'
 
 /**
  * Two timestamps per ring segment, stored with the rows. `promise` is a write barrier: the store
  * rejects new writes at or below it. `floor` is the purge watermark: all replicas matched up to it,
  * so an older word that is missing here was deleted.
  */
-export class Bounds {
+export class Watermarks {
   /** Sorted by token. Each segment covers the tokens above `after`, up to the next segment. */
   private segments = [{ after: -(2n ** 63n) - 1n, promise: 0, floor: 0 }]
 
-  of(word: string): { readonly promise: number; readonly floor: number } {
-    return this.findSegment(tokenIn(word))
+  getForWord(word: string): { readonly promise: number; readonly floor: number } {
+    return this.findSegment(computeToken(word))
   }
 
   /** The highest write barrier and the lowest purge watermark in a range. */
-  over(range: Range): { readonly promise: number; readonly floor: number } {
+  getForRange(range: Range): { readonly promise: number; readonly floor: number } {
     const inside = this.splitAtRange(range)
     return {
       promise: Math.max(...inside.map(({ promise }) => promise)),
@@ -33,7 +33,7 @@ export class Bounds {
     }
   }
 
-  forget(range: Range): void {
+  reset(range: Range): void {
     for (const segment of this.splitAtRange(range)) segment.promise = segment.floor = 0
   }
 
@@ -48,6 +48,6 @@ export class Bounds {
       this.segments.push({ ...this.findSegment(after + 1n), after })
       this.segments.sort((a, b) => (a.after < b.after ? -1 : 1))
     }
-    return this.segments.filter(({ after }) => holds(range, after + 1n))
+    return this.segments.filter(({ after }) => containsToken(range, after + 1n))
   }
 }

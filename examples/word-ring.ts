@@ -22,22 +22,22 @@ const RangesResponse = v.object({ epoch: v.nullable(v.number()), served: v.array
  * Why a request is rejected: this store's ring is outdated ('behind'), or the sender's is
  * ('stale').
  */
-export type Objection = 'behind' | 'stale'
+export type Rejection = 'behind' | 'stale'
 
 /** Whether a token is in the range (left, right]. The range wraps around if left >= right. */
-export function holds([left, right]: Range, token: bigint): boolean {
+export function containsToken([left, right]: Range, token: bigint): boolean {
   const [from, to] = [BigInt(left), BigInt(right)]
   return from < to ? from < token && token <= to : from < token || token <= to
 }
 
-export const tokenIn = (word: string): bigint => BigInt(formatToken(tokenOf(word)))
+export const computeToken = (word: string): bigint => BigInt(formatToken(tokenOf(word)))
 
 export class WordRing {
   epoch = 0
   private served: readonly ServedRange[] = []
 
   /** Fetches the ring from the agent, and adopts it only if its epoch is newer. */
-  async look(api: string): Promise<void> {
+  async refresh(api: string): Promise<void> {
     const response: unknown = await (await fetch(`${api}/v1/ranges?keyspace=words`)).json()
     if (!v.is(RangesResponse, response)) return
     const { epoch, served } = response
@@ -46,14 +46,14 @@ export class WordRing {
     this.served = served
   }
 
-  of(word: string): ServedRange | undefined {
-    const token = tokenIn(word)
-    return this.served.find(({ range }) => holds(range, token))
+  findRange(word: string): ServedRange | undefined {
+    const token = computeToken(word)
+    return this.served.find(({ range }) => containsToken(range, token))
   }
 
   /** The epoch fence: returns the reason to reject a request sent under `epoch`, if any. */
-  objection(word: string, epoch: number): Objection | undefined {
+  checkEpoch(word: string, epoch: number): Rejection | undefined {
     if (epoch > this.epoch) return 'behind'
-    return epoch < (this.of(word)?.since ?? Infinity) ? 'stale' : undefined
+    return epoch < (this.findRange(word)?.since ?? Infinity) ? 'stale' : undefined
   }
 }

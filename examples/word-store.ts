@@ -6,8 +6,8 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import * as v from 'valibot'
-import { Bounds } from './word-bounds.js'
-import { holds, Range, tokenIn, WordRing } from './word-ring.js'
+import { Watermarks } from './word-bounds.js'
+import { containsToken, Range, computeToken, WordRing } from './word-ring.js'
 
 const Peer = v.object({ hostId: v.string(), liveness: v.string() })
 const Time = v.pipe(v.string(), v.transform(Date.parse))
@@ -46,7 +46,7 @@ const ErrorResponse = v.object({ error: v.object({ code: v.string(), message: v.
 /** A word, the timestamp of its last write or deletion, and which of the two that was. */
 const Row = v.tuple([v.string(), v.number(), v.picklist(['there', 'deleted'])])
 /**
- * The rows and watermarks of a range, as exchanged between stores. `Bounds` explains the
+ * The rows and watermarks of a range, as exchanged between stores. `Watermarks` explains the
  * watermarks.
  */
 const Rows = v.object({ promise: v.number(), floor: v.number(), rows: v.array(Row) })
@@ -69,7 +69,7 @@ export class WordStore {
   readonly name: string
   /** Deleted words stay as tombstones until all replicas have them. */
   private readonly rows = new Map<string, Row>()
-  private readonly bounds = new Bounds()
+  private readonly watermarks = new Watermarks()
   /** The fully copied ranges of each unfinished range movement. */
   private readonly copied = new Map<string, Set<string>>()
   private readonly ring = new WordRing()
@@ -125,13 +125,13 @@ export class WordStore {
     const [word, time] = row
     const stored = this.rows.get(word)
     if (stored !== undefined && !isNewer(row, stored)) return true
-    if (time <= this.bounds.of(word).promise) return false
+    if (time <= this.watermarks.getForWord(word).promise) return false
     this.rows.set(word, row)
     return true
   }
 
   /** Starts serving next to an agent, and publishes this store's URL. */
-  async begin(api: string): Promise<void> {
+  async start(api: string): Promise<void> {
     this.api = `http://${api}`
     this.isServing = false
     this.server = createServer((request, response) => {
@@ -139,8 +139,8 @@ export class WordStore {
       request.on('data', (chunk: Buffer) => body.push(chunk))
       request.on('end', () => {
         const params = new URL(request.url ?? '', 'http://store').searchParams
-        const answer = this.handlePeerRequest(params, Buffer.concat(body).toString())
-        response.writeHead(answer === undefined ? 409 : 200).end(JSON.stringify(answer))
+        const result = this.handlePeerRequest(params, Buffer.concat(body).toString())
+        response.writeHead(result === undefined ? 409 : 200).end(JSON.stringify(result))
       })
     }).unref()
     this.server.listen(0, '127.0.0.1')
@@ -156,7 +156,7 @@ export class WordStore {
   }
 
   /** Stops serving, but keeps the data. */
-  end(): void {
+  stop(): void {
     this.server?.close()
     this.server = undefined
   }
@@ -165,16 +165,16 @@ export class WordStore {
   private async followEvents(
     path: string,
     server: Server,
-    act: (event: string, data: unknown) => Promise<void>,
+    operation: (event: string, data: unknown) => Promise<void>,
   ): Promise<void> {
     while (this.server === server) {
       try {
         for await (const { event, data } of readServerSentEvents(`${this.api}/v1/${path}`))
-          await act(event, data)
+          await operation(event, data)
       } catch (error) {
         if (this.server === server) console.error(`${this.name}: ${String(error)}, trying again`)
       }
-      await new Promise((again) => setTimeout(again, 500))
+      await new Promise((resolve) => setTimeout(resolve, 500))
     }
   }
 
@@ -184,7 +184,7 @@ export class WordStore {
    */
   private async adoptCurrentEpoch(): Promise<void> {
     while (this.server !== undefined) {
-      await this.ring.look(this.api)
+      await this.ring.refresh(this.api)
       const { epoch } = this.ring
       if (epoch === 0) return
       const result = await fetch(`${this.api}/v1/store`, {
@@ -197,7 +197,7 @@ export class WordStore {
       }
       const { error } = v.parse(ErrorResponse, await result.json())
       if (!TRANSIENT_ERRORS.has(error.code)) throw new Error(error.message)
-      await new Promise((again) => setTimeout(again, 100))
+      await new Promise((resolve) => setTimeout(resolve, 100))
     }
   }
 
@@ -223,27 +223,30 @@ export class WordStore {
     if (word !== null) {
       // The epoch fence. A store with asynchronous disk I/O must check it again before responding,
       // since the ring may change meanwhile.
-      if (this.ring.objection(word, epoch) !== undefined) return undefined
+      if (this.ring.checkEpoch(word, epoch) !== undefined) return undefined
       if (body === '') return this.rows.get(word) ?? null
       return this.write(v.parse(Row, JSON.parse(body))) ? null : undefined
     }
     const range: Range = [params.get('left') ?? '', params.get('right') ?? '']
     if (body !== '') this.merge(v.parse(Rows, JSON.parse(body)).rows)
     // Repair relies on this store accepting no older write after it has responded.
-    this.bounds.raise(range, { promise: Number(params.get('promise')) })
+    this.watermarks.raise(range, { promise: Number(params.get('promise')) })
     return this.readRange(range)
   }
 
   /**
-   * Retries until `act` succeeds within one epoch and the word's replicas have not changed since.
+   * Retries until `operation` succeeds within one epoch and the word's replicas have not changed since.
    */
-  private async retryAcrossEpochs<T>(word: string, act: (epoch: number) => Promise<T | undefined>) {
+  private async retryAcrossEpochs<T>(
+    word: string,
+    operation: (epoch: number) => Promise<T | undefined>,
+  ) {
     for (let tries = 0; tries < MAX_ATTEMPTS; tries++) {
       const { epoch } = this.ring
-      const done = await act(epoch)
-      if (done !== undefined && this.ring.objection(word, epoch) === undefined) return done
-      await new Promise((again) => setTimeout(again, 100))
-      await this.ring.look(this.api)
+      const done = await operation(epoch)
+      if (done !== undefined && this.ring.checkEpoch(word, epoch) === undefined) return done
+      await new Promise((resolve) => setTimeout(resolve, 100))
+      await this.ring.refresh(this.api)
     }
     throw new Error(`too few replicas of ${word} answer`)
   }
@@ -253,7 +256,7 @@ export class WordStore {
    * without a quorum.
    */
   private async readQuorum(word: string, epoch: number): Promise<Row | null | undefined> {
-    const reads = this.ring.of(word)?.reads ?? []
+    const reads = this.ring.findRange(word)?.reads ?? []
     const responses = await this.sendToReplicas(reads, { epoch, word })
     if (!hasMajority(reads, responses)) return undefined
     const rows = [...responses.values()].filter((row) => row !== null)
@@ -262,7 +265,7 @@ export class WordStore {
 
   /** Writes to a majority of each replica set; there are two while the range moves. */
   private async writeQuorum(row: Row, epoch: number): Promise<true | undefined> {
-    const { writes } = this.ring.of(row[0]) ?? { writes: [[]] }
+    const { writes } = this.ring.findRange(row[0]) ?? { writes: [[]] }
     const acks = await this.sendToReplicas(new Set(writes.flat()), { epoch, word: row[0] }, row)
     return writes.every((set) => hasMajority(set, acks)) ? true : undefined
   }
@@ -302,15 +305,15 @@ export class WordStore {
   /** @returns the number of words received */
   private async copyRange(task: Task, epoch: number): Promise<number> {
     const { range, source, others, quorums, refills } = task
-    const theirs = new Set<string>()
+    const received = new Set<string>()
     const floors = new Map<string, number>()
     const pullFrom = async ({ hostId, liveness }: v.InferOutput<typeof Peer>): Promise<void> => {
       if (liveness === 'down') return
       const from = await this.exchangeWithRetry(hostId, range, epoch).catch(() => undefined)
       if (from === undefined) return
-      this.bounds.raise(range, { promise: from.promise })
+      this.watermarks.raise(range, { promise: from.promise })
       this.merge(from.rows)
-      for (const [word] of from.rows) theirs.add(word)
+      for (const [word] of from.rows) received.add(word)
       floors.set(hostId, from.floor)
     }
     // Prefer the replica that loses the range, which has the acknowledged writes. If it does not
@@ -330,31 +333,32 @@ export class WordStore {
     // Remove old words that the sources lack: they were deleted while this node was not a replica,
     // or were rejected by all others as too late.
     for (const [word, time] of refills === true ? [] : this.readRange(range).rows)
-      if (time <= floor && !theirs.has(word)) this.rows.delete(word)
+      if (time <= floor && !received.has(word)) this.rows.delete(word)
     // Raise the floor only after all rows have arrived, because missing rows below it count as
     // deleted.
-    this.bounds.raise(range, { floor })
-    return theirs.size
+    this.watermarks.raise(range, { floor })
+    return received.size
   }
 
   private async handleDrop({ epoch, ranges }: v.InferOutput<typeof DropEvent>): Promise<void> {
-    let gone = 0
+    let droppedCount = 0
     for (const { range, owners } of ranges) {
       // Reset the watermarks first: a floor without its rows would imply that they were all
       // deleted.
-      this.bounds.forget(range)
+      this.watermarks.reset(range)
       const stored = this.readRange(range)
       if (stored.rows.length === 0) continue
       // Hand the rows to the current owners first, in case only this store has some of them.
       for (const { hostId } of owners)
-        await this.exchangeWithRetry(hostId, range, epoch, { give: stored })
+        await this.exchangeWithRetry(hostId, range, epoch, { rows: stored })
       for (const row of stored.rows) {
         // Keep rows that were rewritten meanwhile, since the range may be moving back here.
         if (this.rows.get(row[0]) === row) this.rows.delete(row[0])
       }
-      gone += stored.rows.length
+      droppedCount += stored.rows.length
     }
-    if (gone > 0) console.log(`${this.name} dropped ${gone} words that others keep now`)
+    if (droppedCount > 0)
+      console.log(`${this.name} dropped ${droppedCount} words that others keep now`)
     await this.post(`drops/${epoch}/dropped`)
   }
 
@@ -366,13 +370,13 @@ export class WordStore {
     ...part
   }: v.InferOutput<typeof RepairRound>): Promise<void> {
     const { epoch, range, upTo, replicas } = part
-    this.bounds.raise(range, { promise: upTo })
+    this.watermarks.raise(range, { promise: upTo })
     const reached: string[] = []
     for (const { hostId } of replicas) {
       const exchanged = this.exchange(hostId, range, epoch, { promise: upTo })
-      const theirs = await exchanged.catch(() => undefined)
-      if (theirs === undefined) continue
-      this.merge(theirs.rows)
+      const received = await exchanged.catch(() => undefined)
+      if (received === undefined) continue
+      this.merge(received.rows)
       reached.push(hostId)
     }
     // A disk-based store must sync the merged rows before reporting.
@@ -381,7 +385,7 @@ export class WordStore {
 
   /** All replicas match up to `upTo`, so older tombstones are no longer needed. */
   private purgeTombstones({ range, upTo }: v.InferOutput<typeof RepairSegment>): void {
-    this.bounds.raise(range, { floor: upTo })
+    this.watermarks.raise(range, { floor: upTo })
     for (const [word, time, what] of this.readRange(range).rows)
       if (what === 'deleted' && time <= upTo) this.rows.delete(word)
   }
@@ -392,7 +396,7 @@ export class WordStore {
       const [word, time, what] = row
       const stored = this.rows.get(word)
       if (stored !== undefined && !isNewer(row, stored)) continue
-      if (time > this.bounds.of(word).floor) this.rows.set(word, row)
+      if (time > this.watermarks.getForWord(word).floor) this.rows.set(word, row)
       // Below the floor, a live row that is missing here was deleted, so it is ignored. A tombstone
       // still deletes the older row.
       else if (what === 'deleted') this.rows.delete(word)
@@ -400,8 +404,10 @@ export class WordStore {
   }
 
   private readRange(range: Range): Rows {
-    const rows = [...this.rows.values()].filter(([word]) => holds(range, tokenIn(word)))
-    return { ...this.bounds.over(range), rows }
+    const rows = [...this.rows.values()].filter(([word]) =>
+      containsToken(range, computeToken(word)),
+    )
+    return { ...this.watermarks.getForRange(range), rows }
   }
 
   /**
@@ -419,7 +425,7 @@ export class WordStore {
         return await this.exchange(hostId, range, epoch, what)
       } catch (error) {
         if (!(error instanceof RetryableError)) throw error
-        await new Promise((again) => setTimeout(again, 100))
+        await new Promise((resolve) => setTimeout(resolve, 100))
       }
     }
     throw new Error(`${hostId} does not get to epoch ${epoch}`)
@@ -429,10 +435,10 @@ export class WordStore {
     hostId: string,
     [left, right]: Range,
     epoch: number,
-    { give, promise = 0 }: ExchangeOptions = {},
+    { rows, promise = 0 }: ExchangeOptions = {},
   ): Promise<Rows> {
     const query = { left, right, promise: String(promise), epoch: String(epoch) }
-    return v.parse(Rows, await this.send(hostId, query, give))
+    return v.parse(Rows, await this.send(hostId, query, rows))
   }
 
   /** @throws if the other store is unreachable or rejects the request */
@@ -468,7 +474,7 @@ export class WordStore {
 }
 
 interface ExchangeOptions {
-  readonly give?: Rows
+  readonly rows?: Rows
   /** A write barrier: the other store must reject new writes up to this timestamp. */
   readonly promise?: number
 }
@@ -481,8 +487,8 @@ function isNewer([, time, what]: Row, [, stored, was]: Row): boolean {
   return time === stored ? what === 'deleted' && was === 'there' : time > stored
 }
 
-function hasMajority(set: readonly string[], answered: ReadonlyMap<string, unknown>): boolean {
-  return 2 * set.filter((hostId) => answered.has(hostId)).length > set.length
+function hasMajority(set: readonly string[], responses: ReadonlyMap<string, unknown>): boolean {
+  return 2 * set.filter((hostId) => responses.has(hostId)).length > set.length
 }
 
 async function* readServerSentEvents(

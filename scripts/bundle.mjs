@@ -53,9 +53,9 @@ export function bundleOptions(entry, threads = {}) {
       ].join('\n'),
     },
     plugins: [
-      { name: 'late packages', setup: (build) => wrapDynamicImports(build) },
+      { name: 'wrap dynamic imports', setup: (build) => wrapDynamicImports(build) },
       { name: 'native level', setup: locateLevelBinding },
-      { name: 'pdf within', setup: inlinePdfAssets },
+      { name: 'inline PDF assets', setup: inlinePdfAssets },
     ],
   }
 }
@@ -73,7 +73,7 @@ export function agentOptions() {
     ...bundleOptions(entry),
     entryPoints: { [AGENT_FILE]: entry },
     plugins: [
-      { name: 'late packages', setup: (build) => wrapDynamicImports(build, entry) },
+      { name: 'wrap dynamic imports', setup: (build) => wrapDynamicImports(build, entry) },
       { name: 'native level', setup: locateLevelBinding },
     ],
   }
@@ -93,7 +93,7 @@ export function launcherOptions() {
     inject: ['scripts/node-version.mjs'],
     target: 'node12.20',
     banner: { js: SHEBANG },
-    plugins: [{ name: 'the rest apart', setup: externalizeEntryBundles }],
+    plugins: [{ name: 'external entry bundles', setup: externalizeEntryBundles }],
   }
 }
 
@@ -151,19 +151,19 @@ function wrapDynamicImports(build, startupModule) {
   const first = startupModule === undefined ? '' : `import ${JSON.stringify(startupModule)}\n`
   build.onResolve({ filter: /./ }, ({ kind, path, resolveDir }) => {
     if (kind !== 'dynamic-import' || path.startsWith('node:')) return null
-    if (!path.startsWith('.')) return { path, namespace: 'late' }
+    if (!path.startsWith('.')) return { path, namespace: 'lazy-package' }
     return startupModule === undefined
       ? null
-      : { path, namespace: 'late own', pluginData: resolveDir }
+      : { path, namespace: 'lazy-module', pluginData: resolveDir }
   })
-  build.onLoad({ filter: /.*/, namespace: 'late' }, async ({ path }) => {
+  build.onLoad({ filter: /.*/, namespace: 'lazy-package' }, async ({ path }) => {
     /** @type {object} */
     const found = await import(path)
     const names = Object.keys(found).filter((name) => /^[\w$]+$/.test(name))
     const contents = `${first}export { ${names.join(', ')} } from '${path}'`
     return { contents, resolveDir: root }
   })
-  build.onLoad({ filter: /.*/, namespace: 'late own' }, ({ path, pluginData: resolveDir }) => ({
+  build.onLoad({ filter: /.*/, namespace: 'lazy-module' }, ({ path, pluginData: resolveDir }) => ({
     contents: `${first}export * from '${path}'`,
     resolveDir,
   }))

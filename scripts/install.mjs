@@ -64,11 +64,11 @@ export async function installRuntimePackages() {
     findDifference(wanted, readLockPackages(`node_modules/${HIDDEN_LOCKFILE}`)) === null
   )
     return
-  const { '': own, ...packages } = wanted
+  const { '': rootEntry, ...packages } = wanted
   const manifest = {
     name: 'murmuration-cluster',
     version: '0.0.0',
-    dependencies: own?.dependencies ?? {},
+    dependencies: rootEntry?.dependencies ?? {},
   }
   const lockFile = { '': manifest, ...packages }
   const paths = Object.keys(packages).filter((path) => packages[path]?.optional !== true)
@@ -198,17 +198,19 @@ function startProgressDisplay(count, all) {
  */
 export function selectNeededPackages(lock, names) {
   const { dependencies = {}, devDependencies = {} } = lock[''] ?? {}
-  const more = names.map((name) => [name, devDependencies[name] ?? '*'])
+  const extraDependencies = names.map((name) => [name, devDependencies[name] ?? '*'])
   /** @type {Entries} */
-  const needed = { '': { dependencies: { ...dependencies, ...Object.fromEntries(more) } } }
-  const open = ['']
-  for (let path = open.pop(); path !== undefined; path = open.pop()) {
-    const { dependencies: own, optionalDependencies } = needed[path] ?? {}
-    for (const name of Object.keys({ ...own, ...optionalDependencies })) {
+  const needed = {
+    '': { dependencies: { ...dependencies, ...Object.fromEntries(extraDependencies) } },
+  }
+  const pending = ['']
+  for (let path = pending.pop(); path !== undefined; path = pending.pop()) {
+    const { dependencies: rootEntry, optionalDependencies } = needed[path] ?? {}
+    for (const name of Object.keys({ ...rootEntry, ...optionalDependencies })) {
       const found = resolvePackagePath(name, path, lock)
       if (found === undefined || found in needed) continue
       needed[found] = lock[found] ?? {}
-      open.push(found)
+      pending.push(found)
     }
   }
   return needed

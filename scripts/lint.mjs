@@ -55,7 +55,7 @@ const plugin = {
     }),
     'lasting-signals': createRule({
       "MemberExpression[object.name='AbortSignal'][property.name='any']":
-        'it forgets a time-out at a garbage collection: use anySignal of src/client',
+        'it loses a timeout signal on garbage collection: use anySignal of src/client',
     }),
     scoped: createRule({
       'CallExpression[callee.name=/^set(Timeout|Interval|Immediate)$/]': SCOPE_MESSAGE,

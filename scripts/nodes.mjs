@@ -21,7 +21,7 @@ const requestedVersions = process.argv.slice(2)
 const results = (requestedVersions.length > 0 ? requestedVersions : ['22', '24', '26']).map(
   (version) => {
     const node = ensureNode(version)
-    if (node === null) return { version, verdict: 'there is no such Node for this machine' }
+    if (node === null) return { version, verdict: 'not available for this platform' }
     const jest = ['node_modules/jest/bin/jest.js', QUICK_TESTS]
     const { status } = spawnSync(node, jest, { cwd: root, stdio: 'inherit' })
     return { version, verdict: status === 0 ? 'passed' : 'FAILED' }

@@ -52,7 +52,7 @@ const bin = join(venv, IS_WINDOWS ? 'Scripts' : 'bin')
 try {
   await release()
 } catch (error) {
-  console.error(`There is no release: ${error instanceof Error ? error.message : String(error)}`)
+  console.error(`The release failed: ${error instanceof Error ? error.message : String(error)}`)
   process.exitCode = 1
 } finally {
   rmSync(work, { recursive: true, force: true })
@@ -209,11 +209,11 @@ function makeImage(content) {
 /** @param {string} packed */
 function formatPublishingInstructions(packed) {
   const { version } = manifest
-  return `Nothing was published. Whoever decides to do so calls
+  return `Nothing was published. To publish, run
   npm publish release/${packed}
   twine upload release/*.whl
   podman push murmur:${version} REGISTRY/murmur:${version}
-and puts the other files where people download them, with SHA256SUMS.`
+and upload the other files together with SHA256SUMS.`
 }
 
 /**
@@ -277,7 +277,7 @@ function downloadMuslWheel() {
 function verifyIntegrity(name, integrity) {
   const file = join(work, name)
   const found = `sha512-${createHash('sha512').update(readFileSync(file)).digest('base64')}`
-  if (found !== integrity) throw new Error(`${name} is another one than was written down here`)
+  if (found !== integrity) throw new Error(`${name} does not match its pinned checksum`)
   return file
 }
 
@@ -320,7 +320,7 @@ async function smokeTestAgent(command, args, cwd, env) {
   })
   child.on('error', () => undefined)
   await ended
-  if (pid === 0) throw new Error(`no agent ran by ${command}`)
+  if (pid === 0) throw new Error(`${command} started no agent`)
 }
 
 /** @param {string} path */

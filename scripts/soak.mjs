@@ -98,9 +98,9 @@ const chosen = Object.entries(parts).filter(([name]) =>
 for (const [name, part] of chosen) await runPart(name, part)
 console.log(run.stopped ? '\nStopped. Run the same command to continue.' : '\nDone:')
 for (const [name, { done, failed, seconds }] of Object.entries(state)) {
-  const of = parts[name]?.rounds ?? done
+  const totalRounds = parts[name]?.rounds ?? done
   const verdict = failed.length === 0 ? 'nothing found' : `FAILED: ${failed.join('; ')}`
-  console.log(`${name}: ${done} of ${of} rounds in ${Math.round(seconds)} s, ${verdict}`)
+  console.log(`${name}: ${done} of ${totalRounds} rounds in ${Math.round(seconds)} s, ${verdict}`)
 }
 const allPassed = Object.values(state).every(({ failed }) => failed.length === 0)
 process.exitCode = run.stopped ? 130 : allPassed ? 0 : 1

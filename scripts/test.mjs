@@ -68,19 +68,19 @@ if (isFullRun) {
 }
 const sourcesHash = hashFiles(STATIC_CHECK_INPUTS.map((name) => join(root, name)))
 
-const virtual = runJest(
+const virtualTimeRun = runJest(
   files.filter((path) => !REAL_IO_TESTS.test(path)),
   { yielding: true },
   '--maxWorkers=100%',
 )
-const real = runJest(
+const realIoRun = runJest(
   files.filter((path) => REAL_IO_TESTS.test(path)),
   {},
   '--maxWorkers=3',
 )
 // Run the static checks alongside the tests; afterwards they would take minutes on a single core.
 const checked = isFullRun ? checkSources() : undefined
-const counts = [await virtual, await real]
+const counts = [await virtualTimeRun, await realIoRun]
 await checked
 
 const skipped = counts.flatMap((count) => count.skipped)
@@ -131,10 +131,10 @@ function selectTestFiles() {
 
 /** The linter also type-checks every file, each under its nearest tsconfig.json. */
 async function checkSources() {
-  const typed = ['--type-aware', '--type-check', '--report-unused-disable-directives']
+  const lintFlags = ['--type-aware', '--type-check', '--report-unused-disable-directives']
   await runCheck(
     'types and lint',
-    async () => (await runTool('oxlint', typed, { yielding: true })).ok,
+    async () => (await runTool('oxlint', lintFlags, { yielding: true })).ok,
   )
   await runCheck('prettier', isFormatted)
   await runCheck('knip', async () => (await runTool('knip', [], { yielding: true })).ok)

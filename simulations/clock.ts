@@ -36,7 +36,7 @@ export class HostClock {
   }
 
   /** @param rate clock seconds per second of world time */
-  run(time: Micros, rate: number): void {
+  setRate(time: Micros, rate: number): void {
     assert(rate > 0, 'a positive clock rate')
     this.rebase(time)
     this.rate = rate

@@ -8,6 +8,7 @@ import { exp, ln } from '../src/base/math.js'
 import type { Random } from '../src/base/random.js'
 
 export type Delay =
+  /** Every message takes `of`. */
   | { readonly kind: 'constant'; readonly of: Millis }
   | { readonly kind: 'uniform'; readonly from: Millis; readonly to: Millis }
   /** A minimum of `from`, plus an exponential part with this mean. */

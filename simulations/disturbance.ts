@@ -1,6 +1,7 @@
 /**
  * Faults of hosts, disks, clocks and links, as plain data. They are independent of the state
- * machine that a host runs.
+ * machine that a host runs. Kinds and fields are those of scenario files: `span` is a fault's
+ * duration, and `share` a fraction from 0 to 1.
  */
 import { assertNever } from '../src/base/assert.js'
 import type { Address, Machine, Millis } from '../src/base/machine.js'
@@ -146,53 +147,62 @@ export function injectDisturbance<M extends Machine<C, E>, C, E extends MachineE
   fault: Disturbance,
   start: (host: VirtualHost<M>) => void,
 ): void {
-  const each = (names: readonly string[], apply: (host: VirtualHost<M>) => void): void =>
+  const forEachHost = (names: readonly string[], apply: (host: VirtualHost<M>) => void): void =>
     names.map((name) => kernel.host(name)).forEach(apply)
   switch (fault.kind) {
     case 'start':
-      return each(fault.nodes, (host) => (host.node === undefined ? start(host) : undefined))
+      return forEachHost(fault.nodes, (host) => (host.node === undefined ? start(host) : undefined))
     case 'crash':
-      return each(fault.nodes, (host) => kernel.crash(host))
+      return forEachHost(fault.nodes, (host) => kernel.crash(host))
     case 'outage':
-      each(fault.nodes, (host) => (host.dark = true))
-      return each(fault.nodes, (host) => kernel.crash(host))
+      forEachHost(fault.nodes, (host) => (host.isPoweredOff = true))
+      return forEachHost(fault.nodes, (host) => kernel.crash(host))
     case 'restart':
-      return each(fault.nodes, (host) => {
+      return forEachHost(fault.nodes, (host) => {
         kernel.crash(host)
         if (fault.disk === 'lost') kernel.loseDisk(host)
-        if (fault.disk === 'old') host.recallDisk()
-        if (fault.disk === 'found') host.findDisk()
+        if (fault.disk === 'old') host.restoreBackup()
+        if (fault.disk === 'found') host.reattachLostDisk()
         start(host)
       })
     case 'readdress':
-      return each(fault.nodes, (host) => readdress(kernel, host, start))
+      return forEachHost(fault.nodes, (host) => readdress(kernel, host, start))
     case 'stall':
-      return each(fault.nodes, (host) => kernel.stall(host, fault.span))
+      return forEachHost(fault.nodes, (host) => kernel.stall(host, fault.span))
     case 'blink':
-      return each(fault.nodes, (host) => schedulePauses(kernel, host, fault))
+      return forEachHost(fault.nodes, (host) => schedulePauses(kernel, host, fault))
     case 'clock':
-      return each(fault.nodes, (host) => kernel.jump(host, fault.jump))
+      return forEachHost(fault.nodes, (host) => kernel.jumpClock(host, fault.jump))
     case 'slow':
-      each(fault.nodes, (host) => kernel.slow(host, fault.perInput))
-      return kernel.after(fault.span, () => each(fault.nodes, (host) => kernel.slow(host, 0)))
+      forEachHost(fault.nodes, (host) => kernel.setInputTime(host, fault.perInput))
+      return kernel.after(fault.span, () =>
+        forEachHost(fault.nodes, (host) => kernel.setInputTime(host, 0)),
+      )
     case 'crowd': {
       const hosts = fault.nodes.map((name) => kernel.host(name))
-      const processor = kernel.crowd(hosts, fault.cores, fault.step)
+      const processor = kernel.shareCores(hosts, fault.cores, fault.step)
       if (fault.span === undefined) return
       // Skip hosts that a later fault has moved to another processor.
-      const here = (): VirtualHost<M>[] => hosts.filter((host) => host.processor === processor)
-      return kernel.after(fault.span, () => here().forEach((host) => (host.processor = undefined)))
+      const getRemainingHosts = (): VirtualHost<M>[] =>
+        hosts.filter((host) => host.processor === processor)
+      return kernel.after(fault.span, () =>
+        getRemainingHosts().forEach((host) => (host.processor = undefined)),
+      )
     }
     case 'drift':
-      each(fault.nodes, (host) => kernel.drift(host, fault.rate))
-      return kernel.after(fault.span, () => each(fault.nodes, (host) => kernel.drift(host, 1)))
-    case 'disk':
-      each(fault.nodes, (host) => (host.storing = fault.storing))
-      return kernel.after(fault.span, () => each(fault.nodes, (host) => (host.storing = 'works')))
-    case 'writes':
-      each(fault.nodes, (host) => (host.writes += fault.most))
+      forEachHost(fault.nodes, (host) => kernel.setClockRate(host, fault.rate))
       return kernel.after(fault.span, () =>
-        each(fault.nodes, (host) => (host.writes -= fault.most)),
+        forEachHost(fault.nodes, (host) => kernel.setClockRate(host, 1)),
+      )
+    case 'disk':
+      forEachHost(fault.nodes, (host) => (host.diskMode = fault.storing))
+      return kernel.after(fault.span, () =>
+        forEachHost(fault.nodes, (host) => (host.diskMode = 'works')),
+      )
+    case 'writes':
+      forEachHost(fault.nodes, (host) => (host.maxExtraWriteLatency += fault.most))
+      return kernel.after(fault.span, () =>
+        forEachHost(fault.nodes, (host) => (host.maxExtraWriteLatency -= fault.most)),
       )
     default:
       return injectLinkFault(kernel, fault)
@@ -205,9 +215,9 @@ function injectLinkFault<M extends Machine<C, E>, C, E extends MachineEvent>(
 ): void {
   if (fault.kind !== 'link') return addNetworkFault(kernel, fault)
   const { links } = kernel.network
-  links.override(fault)
+  links.addOverride(fault)
   kernel.after(fault.span, () => {
-    links.lift(fault)
+    links.removeOverride(fault)
   })
 }
 
@@ -230,28 +240,31 @@ function addNetworkFault<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   fault: Exclude<LinkFault, { kind: 'link' }>,
 ): void {
-  const { barriers } = kernel.network
+  const { faults } = kernel.network
   const networkFault = toNetworkFault(fault, kernel.now, (name) => kernel.host(name).index)
-  barriers.raise(networkFault)
+  faults.add(networkFault)
   if (fault.kind === 'refuse' && fault.breaks)
     for (const from of fault.from)
-      for (const to of fault.to) kernel.breakLine(kernel.host(from), kernel.host(to))
+      for (const to of fault.to) kernel.breakConnection(kernel.host(from), kernel.host(to))
   kernel.after(fault.span, () => {
-    barriers.lift(networkFault)
+    faults.remove(networkFault)
   })
 }
 
 function toNetworkFault(
   fault: Exclude<LinkFault, { kind: 'link' }>,
   now: Millis,
-  index: (name: string) => number,
+  indexOfHost: (name: string) => number,
 ): NetworkFault {
   switch (fault.kind) {
     case 'cut':
     case 'flipflop':
     case 'refuse':
     case 'lag': {
-      const ends = { from: new Set(fault.from.map(index)), to: new Set(fault.to.map(index)) }
+      const ends = {
+        from: new Set(fault.from.map(indexOfHost)),
+        to: new Set(fault.to.map(indexOfHost)),
+      }
       if (fault.kind === 'cut') return { kind: 'cut', ...ends }
       if (fault.kind === 'refuse') return { kind: 'refuse', ...ends, datagrams: fault.datagrams }
       if (fault.kind === 'lag') return { kind: 'lag', ...ends, by: toMicros(fault.by) }
@@ -260,21 +273,21 @@ function toNetworkFault(
     }
     case 'partition': {
       const sides = fault.sides.flatMap((side, number) =>
-        side.map((name) => [index(name), number] as const),
+        side.map((name) => [indexOfHost(name), number] as const),
       )
       return { kind: 'partition', sides: new Map(sides) }
     }
     case 'echo':
       return {
         kind: 'echo',
-        hosts: new Set(fault.nodes.map(index)),
+        hosts: new Set(fault.nodes.map(indexOfHost)),
         share: fault.share,
         late: toMicros(fault.late),
       }
     case 'lossy':
       return {
         kind: 'lossy',
-        hosts: new Set(fault.nodes.map(index)),
+        hosts: new Set(fault.nodes.map(indexOfHost)),
         way: fault.way,
         share: fault.share,
       }
@@ -291,7 +304,7 @@ function schedulePauses<M extends Machine<C, E>, C, E extends MachineEvent>(
   for (let at = 0; at < span; at += Math.max(1, stop + run)) {
     const length = Math.min(stop, span - at)
     kernel.after(at, () => {
-      if (what === 'sockets') kernel.block(host, length)
+      if (what === 'sockets') kernel.blockSockets(host, length)
       else kernel.stall(host, length)
     })
   }

@@ -111,21 +111,21 @@ export class EventHeap<T> {
     const end = Math.min(best + ARITY, this.size)
     for (let child = best + 1; child < end; child++) {
       const [time, least] = [times[child] ?? 0, times[best] ?? 0]
-      const sooner = time === least && (orders[child] ?? 0) < (orders[best] ?? 0)
-      if (time < least || sooner) best = child
+      const winsTie = time === least && (orders[child] ?? 0) < (orders[best] ?? 0)
+      if (time < least || winsTie) best = child
     }
     return best
   }
 
   private grow(): void {
-    const former = this.slots.length
-    this.times = copyInto(this.times, new Float64Array(former * 2))
-    this.orders = copyInto(this.orders, new Float64Array(former * 2))
-    this.firsts = copyInto(this.firsts, new Float64Array(former * 2))
-    this.seconds = copyInto(this.seconds, new Float64Array(former * 2))
-    this.slots = copyInto(this.slots, new Int32Array(former * 2))
-    this.kinds = copyInto(this.kinds, new Uint8Array(former * 2))
-    for (let slot = former; slot < this.slots.length; slot++) this.slots[slot] = slot
+    const oldCapacity = this.slots.length
+    this.times = copyInto(this.times, new Float64Array(oldCapacity * 2))
+    this.orders = copyInto(this.orders, new Float64Array(oldCapacity * 2))
+    this.firsts = copyInto(this.firsts, new Float64Array(oldCapacity * 2))
+    this.seconds = copyInto(this.seconds, new Float64Array(oldCapacity * 2))
+    this.slots = copyInto(this.slots, new Int32Array(oldCapacity * 2))
+    this.kinds = copyInto(this.kinds, new Uint8Array(oldCapacity * 2))
+    for (let slot = oldCapacity; slot < this.slots.length; slot++) this.slots[slot] = slot
   }
 }
 

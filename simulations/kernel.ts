@@ -73,7 +73,7 @@ const MAX_INPUTS_BEFORE_TIMER = 32
  */
 const EVENT_KIND = {
   /** A callback; the numbers are unused. */
-  act: 0,
+  callback: 0,
   /**
    * The indexes of the destination and source addresses. The host that owns the destination at
    * delivery receives the message.
@@ -97,6 +97,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   readonly hosts: VirtualHost<M>[] = []
   /** All emitted events, unless `onTold` was replaced; bounded by the length of the run. */
   readonly told: KernelEvent<E>[] = []
+  /** Called for every event that a machine emits. Replace it to avoid retaining the events. */
   onTold: (entry: KernelEvent<E>) => void = (entry) => void this.told.push(entry)
   /** Called after every step of a host's machine. */
   onStep: (host: VirtualHost<M>) => void = () => undefined
@@ -116,7 +117,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   private readonly byName = new Map<string, VirtualHost<M>>()
   private readonly heap = new EventHeap<Payload>()
   private readonly trace = new RunTrace()
-  private micros: Micros = 0
+  private nowMicros: Micros = 0
   private readonly networkRandom: Random
   private readonly diskRandom: Random
 
@@ -141,13 +142,13 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
         )
       },
       close: (at, host, peer, why) => {
-        this.heap.push(at, EVENT_KIND.closed, host.index, host.life, { peer, why })
+        this.heap.push(at, EVENT_KIND.closed, host.index, host.startCount, { peer, why })
       },
     })
   }
 
   get now(): Millis {
-    return this.micros / 1000
+    return this.nowMicros / 1000
   }
 
   /** The host whose message caused the current step; undefined for timers and commands. */
@@ -161,17 +162,18 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   }
 
   /** Adds a host without starting it. */
-  add(name: string, place: Partial<HostLocation> = {}): VirtualHost<M> {
+  add(name: string, location: Partial<HostLocation> = {}): VirtualHost<M> {
     const index = this.hosts.length
     const hostId = this.drawHostId(`host ${index}`)
-    const where = { ...DEFAULT_LOCATION, ...place }
-    const host = new VirtualHost<M>(name, index, where, hostId, addressForIndex(index))
+    const fullLocation = { ...DEFAULT_LOCATION, ...location }
+    const host = new VirtualHost<M>(name, index, fullLocation, hostId, addressForIndex(index))
     this.hosts.push(host)
     this.byName.set(name, host)
     this.network.attach(host)
     return host
   }
 
+  /** Returns the host with this name, which must exist. */
   host(name: string): VirtualHost<M> {
     return assertDefined(this.byName.get(name), `host ${name}`)
   }
@@ -180,9 +182,10 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
    * Starts a host's process: creates its machine from the disk, and sends it the initial commands.
    */
   begin(host: VirtualHost<M>, commands: readonly C[]): M {
-    host.begin()
-    const random = this.random.fork(`${host.address} life ${host.life}`)
-    const node = this.options.birth(host, host.clock.at(this.micros), random)
+    host.resetForStart()
+    // The label seeds the generator, so rewording it would change every run.
+    const random = this.random.fork(`${host.address} life ${host.startCount}`)
+    const node = this.options.birth(host, host.clock.at(this.nowMicros), random)
     host.node = node
     for (const command of commands) this.tell(host, command)
     return node
@@ -191,17 +194,17 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** Kills a host's process immediately. The disk is retained. */
   crash(host: VirtualHost<M>): void {
     if (host.node !== undefined) host.diedAt = this.now
-    host.end()
-    this.network.hangUp(host, this.micros)
+    host.stopProcess()
+    this.network.closeConnections(host, this.nowMicros)
   }
 
-  breakLine(one: VirtualHost<M>, other: VirtualHost<M>): void {
-    this.network.breakLine(one, other, this.micros)
+  breakConnection(one: VirtualHost<M>, other: VirtualHost<M>): void {
+    this.network.breakConnection(one, other, this.nowMicros)
   }
 
   /** Wipes a host's disk, and with it the identity, so that the host restarts as a new node. */
   loseDisk(host: VirtualHost<M>): void {
-    host.changeDisk(this.drawHostId(`${host.address} after life ${host.life}`), new Map())
+    host.changeDisk(this.drawHostId(`${host.address} after life ${host.startCount}`), new Map())
   }
 
   /** Changes a host's address. Messages to the old address are lost from now on. */
@@ -213,22 +216,22 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   /** Pauses a host's process, as SIGSTOP does. */
   stall(host: VirtualHost<M>, span: Millis): void {
-    this.pauseUntil(host, this.micros + toMicros(span))
+    this.pauseUntil(host, this.nowMicros + toMicros(span))
   }
 
   /** Blocks a host's sockets in both directions, while its timers keep firing. */
-  block(host: VirtualHost<M>, span: Millis): void {
-    host.blockedUntil = Math.max(host.blockedUntil, this.micros + toMicros(span))
-    this.heap.push(host.blockedUntil, EVENT_KIND.resume, host.index, host.life, undefined)
+  blockSockets(host: VirtualHost<M>, span: Millis): void {
+    host.blockedUntil = Math.max(host.blockedUntil, this.nowMicros + toMicros(span))
+    this.heap.push(host.blockedUntil, EVENT_KIND.resume, host.index, host.startCount, undefined)
   }
 
   /** Sets the processing time of each input; 0 restores full speed. */
-  slow(host: VirtualHost<M>, perInput: Millis): void {
-    host.perInput = toMicros(perInput)
+  setInputTime(host: VirtualHost<M>, perInput: Millis): void {
+    host.timePerInput = toMicros(perInput)
   }
 
   /** Makes hosts share `cores` cores. Each step of a machine occupies one for `step`. */
-  crowd(hosts: readonly VirtualHost<M>[], cores: number, step: Millis): Processor {
+  shareCores(hosts: readonly VirtualHost<M>[], cores: number, step: Millis): Processor {
     const processor = new Processor(cores, toMicros(step))
     for (const host of hosts) host.processor = processor
     return processor
@@ -238,23 +241,30 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
    * Makes a host's clocks jump. A backward jump affects only the wall clock, which the machine
    * reads at its next start; the monotonic clock never goes back.
    */
-  jump(host: VirtualHost<M>, by: Millis): void {
-    if (by < 0) host.clockOff += by
-    else host.clock.jump(this.micros, by)
+  jumpClock(host: VirtualHost<M>, by: Millis): void {
+    if (by < 0) host.wallClockOffset += by
+    else host.clock.jump(this.nowMicros, by)
     this.rearm(host)
   }
 
   /** @param rate clock seconds per second of world time */
-  drift(host: VirtualHost<M>, rate: number): void {
-    host.clock.run(this.micros, rate)
+  setClockRate(host: VirtualHost<M>, rate: number): void {
+    host.clock.setRate(this.nowMicros, rate)
     this.rearm(host)
   }
 
-  /** Calls `act` after `span` of world time. */
-  after(span: Millis, act: () => void): void {
-    this.heap.push(this.micros + Math.max(0, toMicros(span)), EVENT_KIND.act, 0, 0, act)
+  /** Calls `callback` after `span` of world time. */
+  after(span: Millis, callback: () => void): void {
+    this.heap.push(
+      this.nowMicros + Math.max(0, toMicros(span)),
+      EVENT_KIND.callback,
+      0,
+      0,
+      callback,
+    )
   }
 
+  /** Sends a command to a host's machine, and applies the effects. */
   tell(host: VirtualHost<M>, command: C): void {
     this.drive(host, (node, now) => node.command(command, now))
   }
@@ -262,7 +272,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** Runs one step of a host's machine now, even if the host is paused. */
   drive(host: VirtualHost<M>, step: (node: M, now: Millis) => readonly Effect<E>[]): void {
     const { node } = host
-    if (node !== undefined) this.applyEffects(host, step(node, host.clock.at(this.micros)))
+    if (node !== undefined) this.applyEffects(host, step(node, host.clock.at(this.nowMicros)))
   }
 
   /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
@@ -278,15 +288,15 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
    * @returns whether the whole span has elapsed
    */
   run(span: Millis, maxEvents = Infinity): boolean {
-    const until = this.micros + toMicros(span)
+    const until = this.nowMicros + toMicros(span)
     const { heap } = this
     for (let eventCount = 0; heap.next <= until; eventCount++) {
       if (eventCount >= maxEvents) return false
       heap.pop()
-      this.micros = heap.time
+      this.nowMicros = heap.time
       this.dispatch(heap.kind, heap.a, heap.b, heap.payload)
     }
-    this.micros = until
+    this.nowMicros = until
     return true
   }
 
@@ -307,17 +317,17 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
    * Like `run`, for machines with async code: time advances only once all of that code is blocked.
    */
   async flow(span: Millis): Promise<void> {
-    const until = this.micros + toMicros(span)
+    const until = this.nowMicros + toMicros(span)
     const { heap } = this
     await this.promises()
     while (heap.next <= until) {
       heap.pop()
-      this.micros = heap.time
+      this.nowMicros = heap.time
       this.dispatch(heap.kind, heap.a, heap.b, heap.payload)
       const pending = this.promises()
       if (pending !== undefined) await pending
     }
-    this.micros = until
+    this.nowMicros = until
   }
 
   /** Like `until`, for machines with async code. */
@@ -353,9 +363,10 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     }
     if (typeof payload === 'function') return payload()
     const host = at(this.hosts, a)
-    if (host.life !== b || host.node === undefined) return
+    if (host.startCount !== b || host.node === undefined) return
     // Only the most recently scheduled wake event counts; superseded ones stay on the heap.
-    if (kind === EVENT_KIND.wake) return this.micros === host.armedAt ? this.wake(host) : undefined
+    if (kind === EVENT_KIND.wake)
+      return this.nowMicros === host.armedAt ? this.wake(host) : undefined
     if (kind === EVENT_KIND.resume) return this.resume(host)
     if (payload !== undefined)
       this.handleInput(
@@ -367,25 +378,25 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   private deliver(host: VirtualHost<M>, from: Address, bytes: Uint8Array, via: Channel): void {
     const { node } = host
     if (node === undefined) return
-    const pausedUntil = Math.max(host.heldUntil, host.blockedUntil)
-    if (this.micros < pausedUntil) return host.keep({ kind: 'arrive', from, bytes, via })
+    const pausedUntil = Math.max(host.pausedUntil, host.blockedUntil)
+    if (this.nowMicros < pausedUntil) return host.addToBacklog({ kind: 'arrive', from, bytes, via })
     this.deliveringFrom = from
-    this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.micros)))
+    this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.nowMicros)))
     this.deliveringFrom = undefined
   }
 
   private handleInput(host: VirtualHost<M>, input: ProcessInput): void {
     if (input.kind === 'arrive') return this.deliver(host, input.from, input.bytes, input.via)
-    if (this.micros < host.heldUntil) return host.keep(input)
+    if (this.nowMicros < host.pausedUntil) return host.addToBacklog(input)
     const { node } = host
-    const now = host.clock.at(this.micros)
+    const now = host.clock.at(this.nowMicros)
     if (node === undefined) return
     if (input.kind === 'stored') this.applyEffects(host, node.stored(input.ticket, input.ok, now))
     else this.applyEffects(host, node.closed(input.peer, input.why, now))
   }
 
   private completeWrite(host: VirtualHost<M>, { ticket, key, bytes }: Write): ProcessInput {
-    const ok = host.storing === 'works'
+    const ok = host.diskMode === 'works'
     if (ok) host.write(key, bytes)
     return { kind: 'stored', ticket, ok }
   }
@@ -393,18 +404,18 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   private wake(host: VirtualHost<M>): void {
     host.armedAt = NEVER
     const { node } = host
-    if (node === undefined || this.micros < host.heldUntil) return
+    if (node === undefined || this.nowMicros < host.pausedUntil) return
     // Times are rounded up to microseconds, so within the last microsecond defer to the machine's
     // own deadline.
-    if (this.micros + 1 < host.dueAt) return this.armAt(host, host.dueAt)
-    const now = host.clock.at(this.micros)
+    if (this.nowMicros + 1 < host.dueAt) return this.armAt(host, host.dueAt)
+    const now = host.clock.at(this.nowMicros)
     if (node.wakeAt <= now) this.applyEffects(host, node.wake(now))
     else this.arm(host)
   }
 
   private pauseUntil(host: VirtualHost<M>, until: Micros): void {
-    host.heldUntil = Math.max(host.heldUntil, until)
-    this.heap.push(until, EVENT_KIND.resume, host.index, host.life, undefined)
+    host.pausedUntil = Math.max(host.pausedUntil, until)
+    this.heap.push(until, EVENT_KIND.resume, host.index, host.startCount, undefined)
   }
 
   /**
@@ -412,15 +423,16 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
    * then timers.
    */
   private resume(host: VirtualHost<M>): void {
-    while (this.micros >= Math.max(host.heldUntil, host.blockedUntil)) {
+    while (this.nowMicros >= Math.max(host.pausedUntil, host.blockedUntil)) {
       if (host.node === undefined) return
-      const input = host.readInARow < MAX_INPUTS_BEFORE_TIMER ? host.takeKept() : undefined
+      const input =
+        host.inputsSinceTimer < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : undefined
       if (input === undefined) {
-        host.readInARow = 0
+        host.inputsSinceTimer = 0
         this.wake(host)
-        if (!host.keeps) return
+        if (!host.hasBacklog) return
       } else {
-        host.readInARow++
+        host.inputsSinceTimer++
         this.handleInput(host, input)
       }
     }
@@ -429,32 +441,32 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   private applyEffects(host: VirtualHost<M>, effects: readonly Effect<E>[]): void {
     const { trace } = this
     this.steps++
-    trace.addNumber(this.micros)
+    trace.addNumber(this.nowMicros)
     trace.addNumber(host.index)
     for (const effect of effects) this.applyEffect(host, effect)
     this.onStep(host)
-    if (host.perInput > 0) this.pauseUntil(host, this.micros + host.perInput)
-    if (host.processor !== undefined) this.pauseUntil(host, host.processor.work(this.micros))
+    if (host.timePerInput > 0) this.pauseUntil(host, this.nowMicros + host.timePerInput)
+    if (host.processor !== undefined) this.pauseUntil(host, host.processor.work(this.nowMicros))
     this.arm(host)
   }
 
   private applyEffect(host: VirtualHost<M>, effect: Effect<E>): void {
     const { trace } = this
-    const sentAt = Math.max(this.micros, host.blockedUntil)
+    const sentAt = Math.max(this.nowMicros, host.blockedUntil)
     switch (effect.kind) {
       case 'send':
         trace.addBytes(effect.bytes)
-        return this.network.datagram(host, effect.to, effect.bytes, sentAt)
+        return this.network.sendDatagram(host, effect.to, effect.bytes, sentAt)
       case 'stream':
         trace.addBytes(effect.bytes)
-        return this.network.frame(host, effect.to, effect.bytes, sentAt, effect.hold)
+        return this.network.sendFrame(host, effect.to, effect.bytes, sentAt, effect.hold)
       case 'persist':
         trace.addText(effect.key)
         return this.scheduleWrite(host, effect)
       case 'event':
         trace.addText(effect.event.kind)
         this.onTold({ at: this.now, by: host.name, event: effect.event })
-        if (host.quits && this.options.ends?.(effect.event) === true) this.crash(host)
+        if (host.exitsOnStop && this.options.ends?.(effect.event) === true) this.crash(host)
         return
       default:
         return assertNever(effect)
@@ -469,21 +481,27 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   private arm(host: VirtualHost<M>): void {
     const { node } = host
     if (node === undefined) return
-    host.dueAt = Math.max(this.micros, host.clock.when(node.wakeAt))
+    host.dueAt = Math.max(this.nowMicros, host.clock.when(node.wakeAt))
     this.armAt(host, host.dueAt)
   }
 
   private armAt(host: VirtualHost<M>, when: Micros): void {
     if (when >= host.armedAt) return
     host.armedAt = when
-    this.heap.push(when, EVENT_KIND.wake, host.index, host.life, undefined)
+    this.heap.push(when, EVENT_KIND.wake, host.index, host.startCount, undefined)
   }
 
   private scheduleWrite(host: VirtualHost<M>, write: Write): void {
-    if (host.storing === 'hangs') return
-    const more = host.writes > 0 ? toMicros(this.diskRandom.between(0, host.writes)) : 0
-    host.writtenAt = Math.max(this.micros + BASE_WRITE_LATENCY_US + more, host.writtenAt)
-    this.heap.push(host.writtenAt, EVENT_KIND.written, host.index, host.life, write)
+    if (host.diskMode === 'hangs') return
+    const extraLatency =
+      host.maxExtraWriteLatency > 0
+        ? toMicros(this.diskRandom.between(0, host.maxExtraWriteLatency))
+        : 0
+    host.lastWriteDoneAt = Math.max(
+      this.nowMicros + BASE_WRITE_LATENCY_US + extraLatency,
+      host.lastWriteDoneAt,
+    )
+    this.heap.push(host.lastWriteDoneAt, EVENT_KIND.written, host.index, host.startCount, write)
   }
 }
 

@@ -70,8 +70,8 @@ export class Links {
    * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
    * pruned.
    */
-  private readonly streams = new Map<number, Micros>()
-  private streamsMax = STREAM_PRUNE_THRESHOLD
+  private readonly lastFrameArrivals = new Map<number, Micros>()
+  private pruneThreshold = STREAM_PRUNE_THRESHOLD
   /** When a sender's queue to a datacenter will be empty; bounded by senders and datacenters. */
   private readonly busyUntil = new Map<string, Micros>()
 
@@ -92,20 +92,20 @@ export class Links {
     this.invalidate()
   }
 
-  /** Applies an override until `lift` is called. */
-  override(what: LinkOverride): void {
-    this.overrides.push(what)
+  /** Applies an override until `removeOverride` is called. */
+  addOverride(override: LinkOverride): void {
+    this.overrides.push(override)
     this.invalidate()
   }
 
-  lift(what: LinkOverride): void {
-    const index = this.overrides.indexOf(what)
+  removeOverride(override: LinkOverride): void {
+    const index = this.overrides.indexOf(override)
     if (index >= 0) this.overrides.splice(index, 1)
     this.invalidate()
   }
 
-  from(from: LinkEndpoint, to: LinkEndpoint): Link {
-    const link = this.between(from.dc, to.dc)
+  getLink(from: LinkEndpoint, to: LinkEndpoint): Link {
+    const link = this.getDatacenterLink(from.dc, to.dc)
     if (this.nodeOverrides.length === 0) return link
     const applies = (each: NodeOverride): boolean =>
       (each.from?.has(from.name) ?? true) &&
@@ -115,9 +115,9 @@ export class Links {
   }
 
   /** The link between two datacenters, ignoring overrides for specific nodes. */
-  between(from: string, to: string): Link {
-    const found = this.effective.get(from)?.get(to)
-    if (found !== undefined) return found
+  getDatacenterLink(from: string, to: string): Link {
+    const cached = this.effective.get(from)?.get(to)
+    if (cached !== undefined) return cached
     const applicable = this.overrides.filter(
       (each) =>
         !isNodeOverride(each) && (each.between === undefined || connects(each.between, from, to)),
@@ -133,31 +133,37 @@ export class Links {
    *
    * @param loss the additional loss rate from network faults, 0..1
    */
-  datagram(link: Link, loss: number, now: Micros): Micros {
+  drawDatagramArrival(link: Link, loss: number, now: Micros): Micros {
     if (this.chance(link.loss) || this.chance(loss)) return NEVER
     const late = this.chance(link.late) ? this.drawLateness(link) : 0
-    return now + this.delay(link) + late
+    return now + this.drawDelay(link) + late
   }
 
   /** Returns the arrival time of a datagram's duplicate, or `NEVER` if there is none. */
-  again(link: Link, now: Micros): Micros {
-    return this.chance(link.repeated) ? now + this.delay(link) + this.drawLateness(link) : NEVER
+  drawDuplicateArrival(link: Link, now: Micros): Micros {
+    return this.chance(link.repeated) ? now + this.drawDelay(link) + this.drawLateness(link) : NEVER
   }
 
   /** Returns the delay of a frame's duplicate, or `NEVER` if there is none. */
-  echo({ share, late }: { readonly share: number; readonly late: Micros }): Micros {
+  drawFrameDuplicateDelay({
+    share,
+    late,
+  }: {
+    readonly share: number
+    readonly late: Micros
+  }): Micros {
     return this.chance(share) ? Math.round(this.random.between(0, late)) : NEVER
   }
 
   /** Returns when the bytes will have left the sender, or `NEVER` if its queue is full. */
-  leaves(link: Link, from: LinkEndpoint, to: LinkEndpoint, size: number, now: Micros): Micros {
+  enqueue(link: Link, from: LinkEndpoint, to: LinkEndpoint, size: number, now: Micros): Micros {
     if (link.capacity === null) return now
     const pair = `${from.index} ${to.dc}`
-    const free = Math.max(now, this.busyUntil.get(pair) ?? 0)
-    if (free - now > MAX_QUEUE_DELAY_US) return NEVER
-    const left = free + Math.ceil((size * 1e6) / link.capacity)
-    this.busyUntil.set(pair, left)
-    return left
+    const freeAt = Math.max(now, this.busyUntil.get(pair) ?? 0)
+    if (freeAt - now > MAX_QUEUE_DELAY_US) return NEVER
+    const sentAt = freeAt + Math.ceil((size * 1e6) / link.capacity)
+    this.busyUntil.set(pair, sentAt)
+    return sentAt
   }
 
   /**
@@ -166,14 +172,14 @@ export class Links {
    *
    * @param lag extra delay
    */
-  frame(
+  drawFrameArrival(
     link: Link,
     from: LinkEndpoint,
     to: LinkEndpoint,
     { loss, lag }: { readonly loss: number; readonly lag: Micros },
     now: Micros,
   ): Micros {
-    let wait = this.delay(link) + this.delay(link) + this.delay(link)
+    let wait = this.drawDelay(link) + this.drawDelay(link) + this.drawDelay(link)
     let retransmitDelay = INITIAL_RETRANSMIT_MS
     while (this.chance(link.loss) || this.chance(loss)) {
       wait += toMicros(retransmitDelay)
@@ -181,13 +187,13 @@ export class Links {
       if (wait > toMicros(STREAM_TIMEOUT_MS)) return NEVER
     }
     const pair = from.index * 4294967296 + to.index
-    const arrival = Math.max(now + wait + lag, this.streams.get(pair) ?? 0)
-    if (this.streams.size >= this.streamsMax) this.pruneStreams(now)
-    this.streams.set(pair, arrival)
+    const arrival = Math.max(now + wait + lag, this.lastFrameArrivals.get(pair) ?? 0)
+    if (this.lastFrameArrivals.size >= this.pruneThreshold) this.pruneStreams(now)
+    this.lastFrameArrivals.set(pair, arrival)
     return arrival
   }
 
-  delay(link: Link): Micros {
+  drawDelay(link: Link): Micros {
     return toMicros(drawDelay(link.delay, this.random))
   }
 
@@ -211,8 +217,9 @@ export class Links {
 
   /** Drops the entries of frames that have arrived, which can no longer delay others. */
   private pruneStreams(now: Micros): void {
-    for (const [pair, arrival] of this.streams) if (arrival <= now) this.streams.delete(pair)
-    this.streamsMax = Math.max(STREAM_PRUNE_THRESHOLD, this.streams.size * 2)
+    for (const [pair, arrival] of this.lastFrameArrivals)
+      if (arrival <= now) this.lastFrameArrivals.delete(pair)
+    this.pruneThreshold = Math.max(STREAM_PRUNE_THRESHOLD, this.lastFrameArrivals.size * 2)
   }
 }
 

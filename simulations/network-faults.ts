@@ -43,23 +43,23 @@ export class NetworkFaults {
   /** Bounded by the scenario. */
   private readonly active: NetworkFault[] = []
 
-  raise(fault: NetworkFault): void {
+  add(fault: NetworkFault): void {
     this.active.push(fault)
   }
 
-  lift(fault: NetworkFault): void {
+  remove(fault: NetworkFault): void {
     const index = this.active.indexOf(fault)
     if (index >= 0) this.active.splice(index, 1)
   }
 
   /** The fraction of messages from one host to another that is lost, 0..1. */
-  loss(from: number, to: number, now: Micros): number {
-    let passes = 1
-    for (const fault of this.active) passes *= 1 - computeLossRate(fault, from, to, now)
-    return 1 - passes
+  getLossRate(from: number, to: number, now: Micros): number {
+    let deliveryRate = 1
+    for (const fault of this.active) deliveryRate *= 1 - computeLossRate(fault, from, to, now)
+    return 1 - deliveryRate
   }
 
-  lag(from: number, to: number): Micros {
+  getLag(from: number, to: number): Micros {
     let lag = 0
     for (const fault of this.active)
       if (fault.kind === 'lag' && fault.from.has(from) && fault.to.has(to)) lag += fault.by
@@ -67,15 +67,15 @@ export class NetworkFaults {
   }
 
   /** Whether connections from one host to another are refused, or datagrams dropped. */
-  refuses(from: number, to: number, what: 'streams' | 'datagrams'): boolean {
+  refuses(from: number, to: number, traffic: 'streams' | 'datagrams'): boolean {
     for (const fault of this.active)
       if (fault.kind === 'refuse' && fault.from.has(from) && fault.to.has(to))
-        if (what === 'streams' || fault.datagrams) return true
+        if (traffic === 'streams' || fault.datagrams) return true
     return false
   }
 
   /** Returns the fault that duplicates frames to a host, if there is one. */
-  echo(to: number): Extract<NetworkFault, { kind: 'echo' }> | undefined {
+  findEchoFault(to: number): Extract<NetworkFault, { kind: 'echo' }> | undefined {
     for (const fault of this.active) if (fault.kind === 'echo' && fault.hosts.has(to)) return fault
     return undefined
   }
@@ -87,8 +87,8 @@ function computeLossRate(fault: NetworkFault, from: number, to: number, now: Mic
       return fault.from.has(from) && fault.to.has(to) ? 1 : 0
     case 'flipflop': {
       const { on, off, since } = fault
-      const closed = (now - since) % (on + off) < on
-      return closed && fault.from.has(from) && fault.to.has(to) ? 1 : 0
+      const isCut = (now - since) % (on + off) < on
+      return isCut && fault.from.has(from) && fault.to.has(to) ? 1 : 0
     }
     case 'partition':
       return fault.sides.get(from) === fault.sides.get(to) ? 0 : 1

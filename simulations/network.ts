@@ -51,11 +51,11 @@ export class Network<M> {
   /** Called for every message that is sent. */
   onSent: ((sent: SentMessage<M>) => void) | undefined
   readonly links: Links
-  readonly barriers = new NetworkFaults()
+  readonly faults = new NetworkFaults()
   private readonly connections = new IdleConnections<VirtualHost<M>>()
   private readonly scheduler: DeliveryScheduler<M>
   /** The index of each address ever used; bounded by the run. */
-  private readonly numbers = new Map<Address, number>()
+  private readonly addressIndexes = new Map<Address, number>()
   /** The addresses by index; bounded by the run. */
   private readonly addresses: Address[] = []
   /** The current host of each address, by index; bounded by the run. */
@@ -67,60 +67,63 @@ export class Network<M> {
   }
 
   attach(host: VirtualHost<M>): void {
-    host.addressNumber = this.numberOf(host.address)
-    this.owners[host.addressNumber] = host
+    host.addressIndex = this.registerAddress(host.address)
+    this.owners[host.addressIndex] = host
   }
 
   detach(host: VirtualHost<M>): void {
-    this.owners[this.numberOf(host.address)] = undefined
+    this.owners[this.registerAddress(host.address)] = undefined
   }
 
+  /** Returns the host that currently has this address. */
   at(address: Address): VirtualHost<M> | undefined {
-    const number = this.numbers.get(address)
-    return number === undefined ? undefined : this.owners[number]
+    const index = this.addressIndexes.get(address)
+    return index === undefined ? undefined : this.owners[index]
   }
 
-  owner(number: number): VirtualHost<M> | undefined {
-    return this.owners[number]
+  /** Like `at`, by the index of the address. */
+  owner(index: number): VirtualHost<M> | undefined {
+    return this.owners[index]
   }
 
-  addressOf(number: number): Address {
-    return at(this.addresses, number)
+  addressOf(index: number): Address {
+    return at(this.addresses, index)
   }
 
-  numberOf(address: Address): number {
-    const found = this.numbers.get(address)
-    if (found !== undefined) return found
-    const number = this.addresses.length
-    this.numbers.set(address, number)
+  /** Returns the index of an address, and assigns one if the address is new. */
+  registerAddress(address: Address): number {
+    const existing = this.addressIndexes.get(address)
+    if (existing !== undefined) return existing
+    const index = this.addresses.length
+    this.addressIndexes.set(address, index)
     this.addresses.push(address)
     this.owners.push(undefined)
-    return number
+    return index
   }
 
-  datagram(from: VirtualHost<M>, to: Address, bytes: Uint8Array, now: Micros): void {
+  sendDatagram(from: VirtualHost<M>, to: Address, bytes: Uint8Array, now: Micros): void {
     const size = bytes.length + DATAGRAM_OVERHEAD_BYTES
     from.bytesSent += size
     from.packetsSent++
     this.onSent?.({ at: now / 1000, from, to, bytes, via: 'datagram' })
-    const destination = this.numbers.get(to) ?? UNKNOWN_ADDRESS
+    const destination = this.addressIndexes.get(to) ?? UNKNOWN_ADDRESS
     const target = this.owners[destination]
     if (target === undefined || !this.passes(from, target)) return
-    if (this.barriers.refuses(from.index, target.index, 'datagrams')) return
-    const loss = this.barriers.loss(from.index, target.index, now)
+    if (this.faults.refuses(from.index, target.index, 'datagrams')) return
+    const loss = this.faults.getLossRate(from.index, target.index, now)
     if (loss === 1) return
-    const link = this.links.from(from, target)
-    const sentAt = this.links.leaves(link, from, target, size, now)
-    const first = sentAt === NEVER ? NEVER : this.links.datagram(link, loss, sentAt)
+    const link = this.links.getLink(from, target)
+    const sentAt = this.links.enqueue(link, from, target, size, now)
+    const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt)
     if (first === NEVER) return
-    const lag = this.barriers.lag(from.index, target.index)
-    this.scheduler.deliver(first + lag, 'datagram', destination, from.addressNumber, bytes)
-    const second = this.links.again(link, sentAt)
+    const lag = this.faults.getLag(from.index, target.index)
+    this.scheduler.deliver(first + lag, 'datagram', destination, from.addressIndex, bytes)
+    const second = this.links.drawDuplicateArrival(link, sentAt)
     if (second === NEVER) return
-    this.scheduler.deliver(second + lag, 'datagram', destination, from.addressNumber, bytes)
+    this.scheduler.deliver(second + lag, 'datagram', destination, from.addressIndex, bytes)
   }
 
-  frame(
+  sendFrame(
     from: VirtualHost<M>,
     to: Address,
     bytes: Uint8Array,
@@ -128,41 +131,42 @@ export class Network<M> {
     hold?: StreamHoldMode,
   ): void {
     const target = this.at(to)
-    const open = hold !== undefined && target !== undefined && this.connections.isOpen(from, target)
-    const size = bytes.length + (open ? SEGMENT_OVERHEAD_BYTES : STREAM_OVERHEAD_BYTES)
+    const isOpen =
+      hold !== undefined && target !== undefined && this.connections.isOpen(from, target)
+    const size = bytes.length + (isOpen ? SEGMENT_OVERHEAD_BYTES : STREAM_OVERHEAD_BYTES)
     from.bytesSent += size
-    from.packetsSent += open ? SEGMENT_PACKETS : STREAM_PACKETS
+    from.packetsSent += isOpen ? SEGMENT_PACKETS : STREAM_PACKETS
     this.onSent?.({ at: now / 1000, from, to, bytes, via: 'stream' })
     if (target === undefined || !this.passes(from, target) || !this.passes(target, from)) {
       return this.failStream(from, to, 'lost', now)
     }
-    if (!open && this.barriers.refuses(from.index, target.index, 'streams'))
+    if (!isOpen && this.faults.refuses(from.index, target.index, 'streams'))
       return this.failStream(from, to, 'refused', now)
     const arrival = this.computeFrameArrival(from, target, size, now)
     if (arrival === NEVER) return this.failStream(from, to, 'lost', now)
     if (target.node === undefined) {
-      return this.failStream(from, to, target.dark ? 'lost' : 'refused', now)
+      return this.failStream(from, to, target.isPoweredOff ? 'lost' : 'refused', now)
     }
     if (hold === 'own') this.connections.open(from, target)
-    const destination = this.numberOf(to)
-    this.scheduler.deliver(arrival, 'stream', destination, from.addressNumber, bytes)
-    const echo = this.barriers.echo(target.index)
-    const late = echo === undefined ? NEVER : this.links.echo(echo)
+    const destination = this.registerAddress(to)
+    this.scheduler.deliver(arrival, 'stream', destination, from.addressIndex, bytes)
+    const echo = this.faults.findEchoFault(target.index)
+    const late = echo === undefined ? NEVER : this.links.drawFrameDuplicateDelay(echo)
     if (late < NEVER)
-      this.scheduler.deliver(arrival + late, 'stream', destination, from.addressNumber, bytes)
+      this.scheduler.deliver(arrival + late, 'stream', destination, from.addressIndex, bytes)
   }
 
   /**
    * Closes the connections of an exited process, as its operating system would. If the machine is
    * off, the peers are not notified.
    */
-  hangUp(ended: VirtualHost<M>, now: Micros): void {
+  closeConnections(ended: VirtualHost<M>, now: Micros): void {
     for (const other of this.connections.closeAll(ended))
-      if (!ended.dark) this.notifyClosed(other, ended, now)
+      if (!ended.isPoweredOff) this.notifyClosed(other, ended, now)
   }
 
   /** Closes the connection between two hosts at both ends, as a proxy could. */
-  breakLine(one: VirtualHost<M>, other: VirtualHost<M>, now: Micros): void {
+  breakConnection(one: VirtualHost<M>, other: VirtualHost<M>, now: Micros): void {
     if (!this.connections.isOpen(one, other)) return
     this.connections.close(one, other)
     this.notifyClosed(one, other, now)
@@ -181,16 +185,16 @@ export class Network<M> {
     size: number,
     now: Micros,
   ): Micros {
-    const { barriers, links } = this
-    const forwardLoss = barriers.loss(from.index, target.index, now)
-    const reverseLoss = barriers.loss(target.index, from.index, now)
+    const { faults, links } = this
+    const forwardLoss = faults.getLossRate(from.index, target.index, now)
+    const reverseLoss = faults.getLossRate(target.index, from.index, now)
     const loss = 1 - (1 - forwardLoss) * (1 - reverseLoss)
     if (loss === 1) return NEVER
-    const link = links.from(from, target)
-    const sentAt = links.leaves(link, from, target, size, now)
+    const link = links.getLink(from, target)
+    const sentAt = links.enqueue(link, from, target, size, now)
     if (sentAt === NEVER) return NEVER
-    const lag = barriers.lag(from.index, target.index)
-    return links.frame(link, from, target, { loss, lag }, sentAt)
+    const lag = faults.getLag(from.index, target.index)
+    return links.drawFrameArrival(link, from, target, { loss, lag }, sentAt)
   }
 
   private failStream(
@@ -202,8 +206,8 @@ export class Network<M> {
     const { links } = this
     const other = this.at(peer)
     if (other !== undefined) this.connections.close(host, other)
-    const refused = (): Micros => links.delay(links.from(host, other ?? host))
-    const wait = why === 'lost' ? toMicros(STREAM_TIMEOUT_MS) : refused()
+    const drawRefusalDelay = (): Micros => links.drawDelay(links.getLink(host, other ?? host))
+    const wait = why === 'lost' ? toMicros(STREAM_TIMEOUT_MS) : drawRefusalDelay()
     this.scheduler.close(now + wait, host, peer, why)
   }
 }

@@ -138,14 +138,14 @@ const REQUIRED_FEATURE: Partial<Record<MemberlistName, keyof GossipSettings>> = 
 }
 
 export type VariantOrProblems =
-  | { readonly kind: 'tuned'; readonly configuration: ProtocolVariant }
+  | { readonly kind: 'variant'; readonly variant: ProtocolVariant }
   | { readonly kind: 'refused'; readonly problems: readonly SettingProblem[] }
 
 /**
  * Applies settings to a variant, as in `swim:suspicionMult=4`. All variants accept murmur's names;
  * those based on SWIM also accept the names of memberlist and the papers.
  */
-function tuneVariant(protocol: ProtocolVariant, given: RawSettings): VariantOrProblems {
+function applyVariantSettings(protocol: ProtocolVariant, given: RawSettings): VariantOrProblems {
   const memberlist: Partial<Record<MemberlistName, string>> = {}
   const native: Record<string, string> = {}
   const problems: SettingProblem[] = []
@@ -176,7 +176,7 @@ function tuneVariant(protocol: ProtocolVariant, given: RawSettings): VariantOrPr
     name: `${protocol.name}:${assignments.join(',')}`,
     settings: { ...settings, ...overrides.values },
   }
-  return { kind: 'tuned', configuration }
+  return { kind: 'variant', variant: configuration }
 }
 
 /**
@@ -191,11 +191,11 @@ export function configureCustomProtocol(
   const problems = resolved.problems.length > 0 ? resolved.problems : conflicts(resolved.values)
   if (problems.length > 0) return { kind: 'refused', problems }
   const assignments = Object.entries(given).map(([key, value]) => `${key}=${value}`)
-  const named = assignments.length === 0 ? name : `${name}:${assignments.join()}`
+  const fullName = assignments.length === 0 ? name : `${name}:${assignments.join()}`
   const implementation = { ...code, settings: resolved.values }
   return {
-    kind: 'tuned',
-    configuration: { name: named, description, settings: {}, implementation },
+    kind: 'variant',
+    variant: { name: fullName, description, settings: {}, implementation },
   }
 }
 
@@ -203,11 +203,11 @@ export function configureCustomProtocol(
 export function resolveProtocol(name: string, given: RawSettings): VariantOrProblems | undefined {
   const builtIn = findBuiltInProtocol(name)
   if (builtIn !== undefined) return configureCustomProtocol(builtIn, { builtIn: name }, given)
-  const found = protocolVariants.find((each) => each.name === name)
-  if (found === undefined) return undefined
+  const builtInVariant = protocolVariants.find((each) => each.name === name)
+  if (builtInVariant === undefined) return undefined
   return Object.keys(given).length > 0
-    ? tuneVariant(found, given)
-    : { kind: 'tuned', configuration: found }
+    ? applyVariantSettings(builtInVariant, given)
+    : { kind: 'variant', variant: builtInVariant }
 }
 
 function isMemberlistName(name: string): name is MemberlistName {
@@ -220,8 +220,8 @@ function createProblem(setting: string, why: string): SettingProblem {
 
 function suggestSetting(name: string, { isSwim }: ProtocolVariant): string {
   const accepted = isSwim ? { ...memberlistSettings, ...gossipSettings } : gossipSettings
-  const near = suggestName(accepted, name)
-  return near === undefined ? 'see murmur simulate protocols' : `did you mean ${near}?`
+  const closest = suggestName(accepted, name)
+  return closest === undefined ? 'see murmur simulate protocols' : `did you mean ${closest}?`
 }
 
 /** The part of the probe interval that remains for indirect probes. */

@@ -17,7 +17,7 @@ import { World } from './world.js'
 
 export interface RunOptions {
   /** Factories for additional checks or measurements. */
-  readonly watchers?: readonly ((context: CheckContext) => Check)[]
+  readonly extraChecks?: readonly ((context: CheckContext) => Check)[]
   /**
    * Whether to check the protocol's invariants; true by default. Large runs that only measure turn
    * this off.
@@ -72,9 +72,9 @@ export function runScenario(
   seed: number,
   options: RunOptions = {},
 ): RunOutcome {
-  const running = new GossipRun(scenario, seed, options)
-  while (running.step(CHECK_INTERVAL_MS)) continue
-  return running.outcome()
+  const run = new GossipRun(scenario, seed, options)
+  while (run.step(CHECK_INTERVAL_MS)) continue
+  return run.outcome()
 }
 
 /** A run that advances incrementally, so that callers can inspect it in between. */
@@ -89,7 +89,7 @@ export class GossipRun {
   private nodeMillis = 0
   /** A step that reaches its event limit at exactly this time leaves the check to the next step. */
   private nextCheckAt: Millis
-  private agreedAt: Millis | null = null
+  private convergedAt: Millis | null = null
 
   constructor(scenario: Scenario, seed: number, options: RunOptions) {
     this.scenario = scenario
@@ -104,7 +104,7 @@ export class GossipRun {
       cluster: CLUSTER_NAME,
     })
     const checks = options.checked === false ? [] : gossipChecks
-    const factories = [() => this.tally, ...checks, ...(options.watchers ?? [])]
+    const factories = [() => this.tally, ...checks, ...(options.extraChecks ?? [])]
     this.inspector = new Inspector(this.world, scenario, CLUSTER_NAME, factories)
     const { violations } = this.inspector
     options.transcript?.listen(this.world, () => violations.length > 0)
@@ -121,8 +121,8 @@ export class GossipRun {
   step(span: Millis, maxEvents = Infinity): boolean {
     const { world } = this
     const checkAt = Math.min(this.end, this.nextCheckAt)
-    const passed = world.run(Math.min(span, checkAt - world.now), maxEvents)
-    if (!passed || world.now < checkAt) return true
+    const hasElapsed = world.run(Math.min(span, checkAt - world.now), maxEvents)
+    if (!hasElapsed || world.now < checkAt) return true
     this.checkConvergence()
     this.nextCheckAt = world.now + CHECK_INTERVAL_MS
     return world.now < this.end && this.shouldContinue()
@@ -142,15 +142,15 @@ export class GossipRun {
       violations,
       counts: tally.counts,
       excused: this.inspector.exemptions.counts,
-      measures: this.measures(),
+      measures: this.computeMeasures(),
     }
   }
 
   private prepare(): void {
     const { world, scenario } = this
     const hosts = scenario.nodes.map(({ name, dc, rack }) => world.add(name, { dc, rack }))
-    const first = hosts.filter((_, i) => scenario.nodes[i]?.startAt === 0)
-    if (scenario.settled === true) world.settle(first)
+    const initialHosts = hosts.filter((_, i) => scenario.nodes[i]?.startAt === 0)
+    if (scenario.settled === true) world.settle(initialHosts)
     for (const { name, startAt } of scenario.nodes) {
       if (startAt === null || (scenario.settled === true && startAt === 0)) continue
       this.scheduleAt(startAt, () => injectFault(world, { kind: 'start', nodes: [name] }))
@@ -158,9 +158,9 @@ export class GossipRun {
     for (const { at, fault } of scenario.steps) this.scheduleAt(at, () => injectFault(world, fault))
   }
 
-  /** Calls `act` at the given time, or immediately if that has passed. */
-  scheduleAt(time: Millis, act: () => void): void {
-    this.world.after(Math.max(0, time - this.world.now), act)
+  /** Calls `callback` at the given time, or immediately if that has passed. */
+  scheduleAt(time: Millis, callback: () => void): void {
+    this.world.after(Math.max(0, time - this.world.now), callback)
   }
 
   private get isFinished(): boolean {
@@ -173,8 +173,8 @@ export class GossipRun {
     this.nodeMillis += CHECK_INTERVAL_MS * world.live.length
     const sinceFaults = world.now - getFaultPhaseEnd(this.scenario)
     if (sinceFaults < 0) return
-    if (!this.isConverged()) this.agreedAt = null
-    else this.agreedAt ??= world.now
+    if (!this.isConverged()) this.convergedAt = null
+    else this.convergedAt ??= world.now
   }
 
   private resolveSeeds(): void {
@@ -196,21 +196,21 @@ export class GossipRun {
   }
 
   private get canStopEarly(): boolean {
-    const { world, options, agreedAt } = this
+    const { world, options, convergedAt } = this
     return (
       options.stopEarly === true &&
-      agreedAt !== null &&
-      world.now - agreedAt >= STABLE_CONVERGENCE_MS
+      convergedAt !== null &&
+      world.now - convergedAt >= STABLE_CONVERGENCE_MS
     )
   }
 
-  private measures(): RunMeasures {
-    const { world, agreedAt } = this
+  private computeMeasures(): RunMeasures {
+    const { world, convergedAt } = this
     return {
       seconds: world.now / 1000,
       nodeHours: this.nodeMillis / 3_600_000,
       bytes: world.hosts.reduce((sum, { bytesSent }) => sum + bytesSent, 0),
-      agreedAfter: agreedAt === null ? null : agreedAt - getFaultPhaseEnd(this.scenario),
+      agreedAfter: convergedAt === null ? null : convergedAt - getFaultPhaseEnd(this.scenario),
     }
   }
 }

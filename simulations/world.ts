@@ -89,7 +89,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
 
   /** Offsets a host's wall clock by `offset`, also across restarts; 0 corrects it. */
   setClock(host: VirtualHost, offset: Millis): void {
-    host.clockOff = offset
+    host.wallClockOffset = offset
     this.drive(host, (node, now) =>
       node.command({ kind: 'clock', wall: START_WALL_TIME_MS + now + offset }, now),
     )
@@ -118,7 +118,7 @@ function createNode(
   random: Random,
 ): Node {
   const cluster = host.cluster ?? common.cluster
-  const found = restoreGossipState(host.disk, cluster)
+  const gossipState = restoreGossipState(host.disk, cluster)
   const ring = restoreRing(host.disk)
   return common.make(
     {
@@ -134,8 +134,8 @@ function createNode(
       keepsData: common.keepsData,
       replaces: host.replaces,
       restoredRing: ring.kind === 'restored' ? ring.ring : NOTHING_RESTORED,
-      restored: found.kind === 'restored' ? found.restored : null,
-      wall: START_WALL_TIME_MS + now + host.clockOff,
+      restored: gossipState.kind === 'restored' ? gossipState.restored : null,
+      wall: START_WALL_TIME_MS + now + host.wallClockOffset,
       random,
     },
     now,

@@ -23,12 +23,12 @@ export async function benchLocksAgainstEtcd(rounds: number): Promise<Figure[]> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-etcd-'))
   try {
     const client = buildGoClient(folder)
-    const [ours, theirs]: [LockMeasurement[], LockMeasurement[]] = [[], []]
+    const [ours, baseline]: [LockMeasurement[], LockMeasurement[]] = [[], []]
     for (let round = 1; round <= rounds; round++) {
-      theirs.push(await measureEtcdLocks(join(folder, `round-${round}`), client))
+      baseline.push(await measureEtcdLocks(join(folder, `round-${round}`), client))
       ours.push(await measureAgentLocks())
     }
-    return buildFigures(ours, theirs)
+    return buildFigures(ours, baseline)
   } finally {
     rmSync(folder, { recursive: true })
   }
@@ -71,10 +71,10 @@ export async function measureAgentLocks(
 
 function buildFigures(
   ours: readonly LockMeasurement[],
-  theirs: readonly LockMeasurement[],
+  baseline: readonly LockMeasurement[],
 ): Figure[] {
-  const side = `${COUNTS.together} side by side`
-  const lines: readonly [
+  const concurrentLabel = `${COUNTS.together} side by side`
+  const latencyKinds: readonly [
     string,
     (measurement: LockMeasurement) => LockLatencies[keyof LockLatencies],
   ][] = [
@@ -84,15 +84,15 @@ function buildFigures(
     ],
     ['a lock', ({ alone }) => alone.lock],
     ['its release', ({ alone }) => alone.release],
-    [`${side}, from the first asked for`, ({ together }) => together.lock],
-    [`the release of ${side}`, ({ together }) => together.release],
+    [`${concurrentLabel}, from the first asked for`, ({ together }) => together.lock],
+    [`the release of ${concurrentLabel}`, ({ together }) => together.release],
   ]
   const spent = ({ spent }: LockMeasurement): number => spent
-  const work = {
+  const cpuFigure = {
     what: 'a lock and its release, processor time of the voters',
-    ...{ unit: 'ms', ours: ours.map(spent), bar: { etcd: theirs.map(spent), none: true } },
+    ...{ unit: 'ms', ours: ours.map(spent), bar: { etcd: baseline.map(spent), none: true } },
   }
-  const times = lines.flatMap(([what, selectTimes]) =>
+  const times = latencyKinds.flatMap(([what, selectTimes]) =>
     (
       [
         ['median', 0.5],
@@ -101,9 +101,9 @@ function buildFigures(
     ).map(([name, fraction]) => {
       const figure = (measurement: LockMeasurement): number =>
         quantile(selectTimes(measurement), fraction)
-      const bar = { etcd: theirs.map(figure) }
+      const bar = { etcd: baseline.map(figure) }
       return { what: `${what}, ${name}`, unit: 'ms', ours: ours.map(figure), bar }
     }),
   )
-  return [...times, work]
+  return [...times, cpuFigure]
 }

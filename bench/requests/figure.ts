@@ -1,5 +1,6 @@
 /**
- * A row of the report's request table: the measurements and the target (`bar`) that they must meet.
+ * A row of the report's request table: the measurements and the target (`bar`) that they must
+ * meet. The field names are those of the saved results.json.
  */
 import * as v from 'valibot'
 import { median } from '../statistics.js'
@@ -7,6 +8,7 @@ import { median } from '../statistics.js'
 const Numbers = v.array(v.number())
 
 export const Figure = v.object({
+  /** The label of the row. */
   what: v.string(),
   unit: v.string(),
   /** One value per round. */

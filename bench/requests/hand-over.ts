@@ -20,19 +20,19 @@ export async function benchLockHandover(): Promise<Figure[]> {
   const voters = new VoterCluster()
   try {
     await voters.start()
-    const next = await voters.addClientAgent('next')
-    const bench = new HandoverBench(voters, next)
-    const line = async (what: string, maxMillis: number, work: () => Promise<number>) => {
+    const waiter = await voters.addClientAgent('next')
+    const bench = new HandoverBench(voters, waiter)
+    const measureFigure = async (what: string, maxMillis: number, work: () => Promise<number>) => {
       const ours: number[] = []
       for (let round = 0; round < ROUNDS; round++) ours.push(await work())
       return { what: `the next owner after ${what}`, unit: 'ms', ours, bar: { most: maxMillis } }
     }
     return [
-      await line('the child of `murmur lock` ended', 100, () => bench.measureChildExit()),
-      await line('a client died, with its child', 2100, () => bench.measureClientCrash()),
-      await line('an agent had SIGTERM', 100, () => bench.measureAgentStop()),
-      await line('a host died (ttl 10 s)', 11_000, () => bench.measureHostCrash()),
-      await line('an agent was drained', 100, () => bench.measureAgentDrain()),
+      await measureFigure('the child of `murmur lock` ended', 100, () => bench.measureChildExit()),
+      await measureFigure('a client died, with its child', 2100, () => bench.measureClientCrash()),
+      await measureFigure('an agent had SIGTERM', 100, () => bench.measureAgentStop()),
+      await measureFigure('a host died (ttl 10 s)', 11_000, () => bench.measureHostCrash()),
+      await measureFigure('an agent was drained', 100, () => bench.measureAgentDrain()),
     ]
   } finally {
     await voters.close()
@@ -53,9 +53,9 @@ class HandoverBench {
   private readonly waiter: Agent
   private count = 0
 
-  constructor(voters: VoterCluster, next: Agent) {
+  constructor(voters: VoterCluster, waiter: Agent) {
     this.voters = voters
-    this.waiter = next
+    this.waiter = waiter
   }
 
   measureChildExit(): Promise<number> {
@@ -130,10 +130,10 @@ class HandoverBench {
     name: string,
     end: () => Promise<number> | number,
   ): Promise<number> {
-    const waits = deferred<undefined>()
-    const granted = this.waiter.lock(name, { onWaiting: () => waits.resolve(undefined) })
+    const isWaiting = deferred<undefined>()
+    const granted = this.waiter.lock(name, { onWaiting: () => isWaiting.resolve(undefined) })
     granted.catch(() => undefined)
-    await waits.promise
+    await isWaiting.promise
     const ended = await end()
     const lock = await granted
     const elapsed = Date.now() - ended
@@ -154,9 +154,9 @@ class HandoverBench {
     if (command.stdout === null) throw new Error('the command has no stdout pipe')
     const lines = createInterface({ input: command.stdout })[Symbol.asyncIterator]()
     const readLine = async (): Promise<number> => {
-      const line = await lines.next()
-      if (line.done === true) throw new Error(`murmur lock ${name} ended`)
-      return Number(line.value)
+      const measureFigure = await lines.next()
+      if (measureFigure.done === true) throw new Error(`murmur lock ${name} ended`)
+      return Number(measureFigure.value)
     }
     return { command, pid: await readLine(), readLine }
   }

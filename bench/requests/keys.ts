@@ -24,11 +24,11 @@ interface Store {
 }
 
 interface WriteLatencies {
-  readonly times: readonly number[]
+  readonly singleNodeTimes: readonly number[]
   /** Latencies of writes that rotate through the nodes. */
-  readonly inTurn: readonly number[]
+  readonly rotatingTimes: readonly number[]
   /** Time from the kill until the first acknowledgement of a write started after it. */
-  readonly gap: number
+  readonly failoverMs: number
 }
 
 const WRITES = 300
@@ -38,32 +38,38 @@ const FAILOVER_WRITE_INTERVAL_MS = 20
 /** @param rounds the number of fresh clusters per system */
 export async function benchKeysAgainstEtcd(rounds: number): Promise<Figure[]> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-store-'))
-  const [ours, theirs]: [WriteLatencies[], WriteLatencies[]] = [[], []]
+  const [ours, baseline]: [WriteLatencies[], WriteLatencies[]] = [[], []]
   try {
     for (let round = 1; round <= rounds; round++) {
-      theirs.push(await measureEtcd(join(folder, `round-${round}`)))
+      baseline.push(await measureEtcd(join(folder, `round-${round}`)))
       ours.push(await measureAgents())
     }
   } finally {
     rmSync(folder, { recursive: true })
   }
   const timesOf = (fraction: number) => (latencies: WriteLatencies) =>
-    quantile(latencies.times, fraction)
+    quantile(latencies.singleNodeTimes, fraction)
   const figure = (
     what: string,
-    of: (latencies: WriteLatencies) => number,
+    select: (latencies: WriteLatencies) => number,
     target: object,
   ): Figure => {
-    const bar = { etcd: theirs.map(of), ...target }
-    return { what, unit: 'ms', ours: ours.map(of), bar }
+    const bar = { etcd: baseline.map(select), ...target }
+    return { what, unit: 'ms', ours: ours.map(select), bar }
   }
   return [
     figure('a key is written, median', timesOf(0.5), { times: 2 }),
     figure('a key is written, p99', timesOf(0.99), { times: 2 }),
-    figure('the same by three members in turn, median', ({ inTurn }) => quantile(inTurn, 0.5), {
-      times: 2,
+    figure(
+      'the same by three members in turn, median',
+      ({ rotatingTimes }) => quantile(rotatingTimes, 0.5),
+      {
+        times: 2,
+      },
+    ),
+    figure('the member that matters most dies: the next write', ({ failoverMs }) => failoverMs, {
+      most: 500,
     }),
-    figure('the member that matters most dies: the next write', ({ gap }) => gap, { most: 500 }),
   ]
 }
 
@@ -91,28 +97,32 @@ async function measureStore(store: Store): Promise<WriteLatencies> {
   for (const member of [2, 1, 0]) while (!(await store.write(member, 'x'))) await sleep(100)
   const times = await timeWrites(store, () => 0)
   const inTurn = await timeWrites(store, (i) => i % 3)
-  const other = await store.kill()
-  const killed = performance.now()
+  const survivor = await store.kill()
+  const killedAt = performance.now()
   let gap: number | undefined
   const writes: Promise<void>[] = []
   while (gap === undefined) {
     writes.push(
-      store.write(other, 'y').then((isWritten) => {
-        if (isWritten) gap ??= performance.now() - killed
+      store.write(survivor, 'y').then((isWritten) => {
+        if (isWritten) gap ??= performance.now() - killedAt
       }),
     )
     await sleep(FAILOVER_WRITE_INTERVAL_MS)
   }
   await Promise.all(writes)
-  return { times, inTurn, gap: assertDefined(gap, 'a write') }
+  return {
+    singleNodeTimes: times,
+    rotatingTimes: inTurn,
+    failoverMs: assertDefined(gap, 'a write'),
+  }
 }
 
 /** @param member selects the node for the nth write */
 async function timeWrites(store: Store, member: (index: number) => number): Promise<number[]> {
   const times: number[] = []
   for (let i = 0; i < WRITES; i++) {
-    const began = performance.now()
-    if (await store.write(member(i), String(i))) times.push(performance.now() - began)
+    const startedAt = performance.now()
+    if (await store.write(member(i), String(i))) times.push(performance.now() - startedAt)
   }
   return times
 }

@@ -40,15 +40,15 @@ interface Servers {
 
 /** One workload, run against both Murmuration and a baseline. */
 interface Comparison {
-  readonly what: string
-  readonly question: 'read' | 'write' | 'get'
+  readonly label: string
+  readonly operation: 'read' | 'write' | 'get'
   readonly clients: number
   readonly ours: Servers
-  readonly theirs: Servers
+  readonly baseline: Servers
   /** Fraction of the baseline's request rate to reach. If absent, the rate has no target. */
-  readonly share?: number
+  readonly minRateFraction?: number
   /** Highest allowed latency, as a multiple of the baseline's. */
-  readonly times?: number
+  readonly maxLatencyRatio?: number
   readonly rows: number
 }
 
@@ -86,9 +86,17 @@ export async function benchEmptyRequests(rounds: number): Promise<Figure[]> {
         await until(() => fetch(url).then(({ ok }) => ok, () => false), 'a bare server') // prettier-ignore
         const pids = [assertDefined(bare.pid, 'the bare server')]
         const comparison: Comparison = {
-          ...{ what: '`/readyz` beside a bare Node server', question: 'get', clients: 16, rows: 1 },
-          ...{ ours: { kind: 'http', urls: [ours], pids: [voters.pid('n1')] }, share: 0.6 },
-          theirs: { kind: 'http', urls: [url], pids },
+          ...{
+            label: '`/readyz` beside a bare Node server',
+            operation: 'get',
+            clients: 16,
+            rows: 1,
+          },
+          ...{
+            ours: { kind: 'http', urls: [ours], pids: [voters.pid('n1')] },
+            minRateFraction: 0.6,
+          },
+          baseline: { kind: 'http', urls: [url], pids },
         }
         return await runComparisons(client, [comparison], rounds)
       } finally {
@@ -109,31 +117,35 @@ export async function benchRowsAgainstEtcd(rounds: number): Promise<Figure[]> {
     try {
       await Promise.all([etcd.start(), voters.start(), bare.start()])
       const pids = VOTERS.map((name) => voters.pid(name))
-      const at = (path: string): Servers => ({
+      const getServers = (path: string): Servers => ({
         ...{ kind: 'http', pids },
         urls: VOTERS.map((name) => `http://${voters.apiAddress(name)}${path}`),
       })
-      const ours = at('/v1/kv/bench/')
-      const theirs = { kind: 'etcd', urls: etcd.urls, pids: etcd.pids } as const
+      const ours = getServers('/v1/kv/bench/')
+      const baseline = { kind: 'etcd', urls: etcd.urls, pids: etcd.pids } as const
       await createBenchKeyspace(voters)
-      const plain: Servers = { kind: 'http', urls: bare.urls, pids: bare.pids }
-      await preloadRows([ours, theirs, plain])
+      const bareServers: Servers = { kind: 'http', urls: bare.urls, pids: bare.pids }
+      await preloadRows([ours, baseline, bareServers])
       const comparisons: Comparison[] = (['read', 'write'] as const).flatMap((question) =>
         CLIENT_COUNTS.map((clients) => ({
-          what: `a ${question} at QUORUM, ${clients === 1 ? 'one client' : `${clients} clients`}`,
-          ...{ question, clients, ours, theirs, rows: ROWS },
-          ...(clients > 1 && { share: 0.5, times: 2 }),
+          label: `a ${question} at QUORUM, ${clients === 1 ? 'one client' : `${clients} clients`}`,
+          ...{ operation: question, clients, ours, baseline, rows: ROWS },
+          ...(clients > 1 && { minRateFraction: 0.5, maxLatencyRatio: 2 }),
         })),
       )
       for (const question of ['read', 'write'] as const)
         comparisons.push({
-          what: `a ${question} at QUORUM beside bare Node programs, 128 clients`,
-          ...{ question, clients: 128, ours, theirs: plain, rows: ROWS },
+          label: `a ${question} at QUORUM beside bare Node programs, 128 clients`,
+          ...{ operation: question, clients: 128, ours, baseline: bareServers, rows: ROWS },
         })
       const consul = VOTERS.map((name) => `http://${voters.consulAddress(name)}/v1/kv/`)
       comparisons.push({
-        ...{ what: 'a text is changed, one client', question: 'write', clients: 1, rows: 1 },
-        ...{ ours: { ...ours, urls: consul }, theirs: { ...theirs, kind: 'gateway' }, times: 2 },
+        ...{ label: 'a text is changed, one client', operation: 'write', clients: 1, rows: 1 },
+        ...{
+          ours: { ...ours, urls: consul },
+          baseline: { ...baseline, kind: 'gateway' },
+          maxLatencyRatio: 2,
+        },
       })
       return await runComparisons(client, comparisons, rounds)
     } finally {
@@ -194,24 +206,24 @@ async function runComparisons(
 ): Promise<Figure[]> {
   const figures: Figure[] = []
   for (const comparison of comparisons) {
-    const [ours, theirs]: [Load[], Load[]] = [[], []]
+    const [ours, baseline]: [Load[], Load[]] = [[], []]
     for (let round = 0; round < rounds; round++) {
-      theirs.push(await runLoad(client, comparison, comparison.theirs))
+      baseline.push(await runLoad(client, comparison, comparison.baseline))
       ours.push(await runLoad(client, comparison, comparison.ours))
     }
-    figures.push(...buildFigures(comparison, ours, theirs))
+    figures.push(...buildFigures(comparison, ours, baseline))
   }
   return figures
 }
 
 async function runLoad(client: string, comparison: Comparison, servers: Servers): Promise<Load> {
-  const { question, clients, rows } = comparison
+  const { operation, clients, rows } = comparison
   const { kind, urls, pids } = servers
   const workloadFlags = [
     '-kind',
     kind,
     '-what',
-    question,
+    operation,
     '-clients',
     String(clients),
     '-rows',
@@ -226,23 +238,23 @@ async function runLoad(client: string, comparison: Comparison, servers: Servers)
 function buildFigures(
   comparison: Comparison,
   ours: readonly Load[],
-  theirs: readonly Load[],
+  baseline: readonly Load[],
 ): Figure[] {
-  const { what, share, times } = comparison
+  const { label: what, minRateFraction, maxLatencyRatio } = comparison
   const figure = (name: keyof Load, label: string, unit: string, bar: object): Figure => {
-    const of = (load: Load): number => load[name]
+    const select = (load: Load): number => load[name]
     return {
       what: `${what}: ${label}`,
       unit,
-      ours: ours.map(of),
-      bar: { etcd: theirs.map(of), ...bar },
+      ours: ours.map(select),
+      bar: { etcd: baseline.map(select), ...bar },
     }
   }
   const none = { none: true }
-  const latency = times === undefined ? none : { times }
+  const latency = maxLatencyRatio === undefined ? none : { times: maxLatencyRatio }
   return [
-    figure('rate', 'rate', '/s', share === undefined ? none : { share }),
-    figure('p50', 'median', 'ms', share === undefined ? latency : none),
+    figure('rate', 'rate', '/s', minRateFraction === undefined ? none : { share: minRateFraction }),
+    figure('p50', 'median', 'ms', minRateFraction === undefined ? latency : none),
     figure('p99', 'p99', 'ms', latency),
     figure('spent', 'processor time of the servers', 'ms', none),
     figure('clients', 'processors that the clients took', 'of all', none),

@@ -24,8 +24,8 @@ export class BaselineCluster {
       ({ exitCode, signalCode, pid }) =>
         exitCode === null && signalCode === null && pid !== undefined,
     )
-    const ends = live.map((member) => once(member, 'exit'))
+    const exits = live.map((member) => once(member, 'exit'))
     for (const member of live) member.kill()
-    await Promise.all(ends)
+    await Promise.all(exits)
   }
 }

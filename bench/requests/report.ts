@@ -16,19 +16,19 @@ export function renderRequestSection(part: Part | undefined, rested: Part | unde
   return [
     '## Requests',
     '',
-    'Three voters, or three members of `etcd` (Debian 12, 3.4.23), processes on loopback that write to',
-    'one disk; both in turn, each round with fresh ones. The program that asks is an agent of its own; that',
-    "of etcd is written in Go with etcd's `clientv3/concurrency`, which is faster than its gateway for JSON.",
-    'Times side by side count from the moment at which all were asked for. Clusters that rested side by side had granted',
-    `${IDLE_WARMUP_LOCKS} locks before that, one after the other. The bare Node programs are three processes`,
-    'that only write a row on all three, or read it from two: what the runtime itself costs (`requests/bare-replica.ts`).',
+    'Three lock voters or three `etcd` members (Debian 12, 3.4.23) run on loopback and share one disk.',
+    'The systems alternate, with fresh clusters in each round. The client is a separate agent; for etcd',
+    'it is a Go program with `clientv3/concurrency`, which is faster than the JSON gateway.',
+    'Concurrent requests are timed from their common start. Before their idle period, clusters granted',
+    `${IDLE_WARMUP_LOCKS} locks sequentially. The bare Node programs are three processes`,
+    'that only write a row to all three or read it from two, to show the cost of the runtime (`requests/bare-replica.ts`).',
     `${part.at}.`,
     '',
-    '| what | beside it | murmur | ratio | bar | holds |',
+    '| measure | baseline | murmur | ratio | target | met |',
     '|---|---|---|---|---|---|',
     ...figures.map(formatFigureRow),
     '',
-    'A key is what Patroni writes with `--consul`.',
+    'Keys are written through the Consul API, as Patroni does.',
     '',
   ]
 }
@@ -41,12 +41,12 @@ function parseFigures(part: Part | undefined): readonly Figure[] {
 export function formatFigureRow(figure: Figure): string {
   const { what, unit, ours, bar } = figure
   const { etcd = [], none = false } = bar
-  const theirs = etcd.length === 0 ? '' : `${formatMedianAndRange(etcd)} ${unit}`
+  const baseline = etcd.length === 0 ? '' : `${formatMedianAndRange(etcd)} ${unit}`
   const ratio = etcd.length === 0 ? '' : (median(ours) / median(etcd)).toFixed(2)
   const verdict = none ? '' : meetsFigureTarget(figure) ? 'yes' : '**no**'
   const cells = [
     what,
-    theirs,
+    baseline,
     `${formatMedianAndRange(ours)} ${unit}`,
     ratio,
     formatTarget(figure),

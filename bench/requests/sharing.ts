@@ -26,7 +26,7 @@ const WorkerMessage = v.union([
 type WorkerMessage = v.InferOutput<typeof WorkerMessage>
 
 interface OwnershipChange {
-  readonly by: ChildProcess
+  readonly worker: ChildProcess
   readonly part: number
   readonly owns: boolean
   readonly at: number
@@ -65,14 +65,14 @@ export async function benchShardRebalance(rounds: number): Promise<Figure[]> {
     },
     {
       what: `${what}: parts that had two owners`,
-      ...{ unit: 'parts', ours: runs.map(({ twice }) => twice), bar: { most: 0 } },
+      ...{ unit: 'parts', ours: runs.map(({ doublyOwned }) => doublyOwned), bar: { most: 0 } },
     },
   ]
 }
 
 interface Outcome {
   readonly seconds: number
-  readonly twice: number
+  readonly doublyOwned: number
 }
 
 async function measureJoin(): Promise<Outcome> {
@@ -82,12 +82,12 @@ async function measureJoin(): Promise<Outcome> {
   const changes: OwnershipChange[] = []
   const startWorker = async (seed: string, expect: number) => {
     const args = ['--sharer', join(folder, String(workers.length)), seed, String(expect)]
-    const by = fork(process.argv[1] ?? '', args, { execArgv: process.execArgv })
-    workers.push(by)
-    const firstMessage: unknown[] = await once(by, 'message')
-    by.on('message', (message) => {
+    const worker = fork(process.argv[1] ?? '', args, { execArgv: process.execArgv })
+    workers.push(worker)
+    const firstMessage: unknown[] = await once(worker, 'message')
+    worker.on('message', (message) => {
       const read = v.parse(WorkerMessage, message)
-      if ('part' in read) changes.push({ by, ...read })
+      if ('part' in read) changes.push({ worker, ...read })
     })
     const ready = v.parse(WorkerMessage, firstMessage[0])
     if (!('address' in ready)) throw new Error('a worker did not report its address')
@@ -100,11 +100,11 @@ async function measureJoin(): Promise<Outcome> {
     const { at } = await startWorker(address, 0)
     await waitForStableOwners(changes, INITIAL_INSTANCES + 1)
     const last = Math.max(...changes.map((change) => change.at))
-    return { seconds: (last - at) / 1000, twice: replayOwnership(changes).twice.size }
+    return { seconds: (last - at) / 1000, doublyOwned: replayOwnership(changes).twice.size }
   } finally {
-    const ends = workers.map((worker) => once(worker, 'exit'))
+    const exits = workers.map((worker) => once(worker, 'exit'))
     for (const worker of workers) worker.disconnect()
-    await Promise.all(ends)
+    await Promise.all(exits)
     rmSync(folder, { recursive: true })
   }
 }
@@ -125,14 +125,14 @@ function waitForStableOwners(changes: readonly OwnershipChange[], count: number)
  */
 function replayOwnership(changes: readonly OwnershipChange[]) {
   const owners = new Map<number, ChildProcess>()
-  const twice = new Set<number>()
-  for (const { by, part, owns } of [...changes].sort((a, b) => a.at - b.at)) {
+  const doublyOwned = new Set<number>()
+  for (const { worker, part, owns } of [...changes].sort((a, b) => a.at - b.at)) {
     const owner = owners.get(part)
-    if (owns && owner !== undefined) twice.add(part)
-    if (owns) owners.set(part, by)
-    else if (owner === by) owners.delete(part)
+    if (owns && owner !== undefined) doublyOwned.add(part)
+    if (owns) owners.set(part, worker)
+    else if (owner === worker) owners.delete(part)
   }
-  return { owners, twice }
+  return { owners, twice: doublyOwned }
 }
 
 /** A clock that is comparable across the processes of this machine. */

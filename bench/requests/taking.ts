@@ -27,22 +27,26 @@ export interface LockMeasurement {
 }
 
 /**
- * @param spent returns the voters' total CPU time so far, in milliseconds
+ * @param getCpuMillis returns the voters' total CPU time so far, in milliseconds
  * @param idlePeriod called and awaited between the warm-up and the measurement
  */
 export async function measureLocks(
   agent: Agent,
   { before, alone, together }: LockCounts,
-  spent: () => number,
+  getCpuMillis: () => number,
   idlePeriod?: () => Promise<unknown>,
 ): Promise<LockMeasurement> {
   await lockSequentially(agent, 'before', before)
   await lockConcurrently(agent, 'before', together)
   await idlePeriod?.()
-  const spentBefore = spent()
-  const one = await lockSequentially(agent, 'alone', alone)
-  const each = (spent() - spentBefore) / alone
-  return { alone: one, together: await lockConcurrently(agent, 'together', together), spent: each }
+  const spentBefore = getCpuMillis()
+  const sequential = await lockSequentially(agent, 'alone', alone)
+  const cpuPerLock = (getCpuMillis() - spentBefore) / alone
+  return {
+    alone: sequential,
+    together: await lockConcurrently(agent, 'together', together),
+    spent: cpuPerLock,
+  }
 }
 
 async function lockSequentially(
@@ -71,7 +75,7 @@ async function lockConcurrently(
   const lock = await timeConcurrently(createLockNames(prefix, count), async (name) => {
     locks.push(await agent.lock(name))
   })
-  return { lock, release: await timeConcurrently(locks, (each) => each.release()) }
+  return { lock, release: await timeConcurrently(locks, (cpuPerLock) => cpuPerLock.release()) }
 }
 
 /**
@@ -80,12 +84,12 @@ async function lockConcurrently(
  */
 async function timeConcurrently<T>(
   all: readonly T[],
-  work: (each: T) => Promise<void>,
+  work: (cpuPerLock: T) => Promise<void>,
 ): Promise<number[]> {
   const startedAt = performance.now()
   return Promise.all(
-    all.map(async (each) => {
-      await work(each)
+    all.map(async (cpuPerLock) => {
+      await work(cpuPerLock)
       return performance.now() - startedAt
     }),
   )

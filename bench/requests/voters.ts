@@ -42,10 +42,24 @@ export class VoterCluster {
 
   /** Starts or restarts a voter, and resolves once it is ready. */
   async startVoter(name: VoterName): Promise<void> {
-    const own = ['--name', name, '--bind', this.gossipAddress(name), '--api', this.apiAddress(name)]
+    const identity = [
+      '--name',
+      name,
+      '--bind',
+      this.gossipAddress(name),
+      '--api',
+      this.apiAddress(name),
+    ]
     const shared = ['--expect', String(VOTERS.length), '--seeds', this.seeds.join()]
     const store = ['--consul', this.consulAddress(name)]
-    const args = [...own, ...shared, ...store, ...this.flags, '--data-dir', join(this.folder, name)]
+    const args = [
+      ...identity,
+      ...shared,
+      ...store,
+      ...this.flags,
+      '--data-dir',
+      join(this.folder, name),
+    ]
     const agent = spawn(process.execPath, [this.command, 'agent', ...args], { stdio: 'ignore' })
     this.processes.set(name, agent)
     await until(async () => {
@@ -103,9 +117,9 @@ export class VoterCluster {
   async stopVoter(name: VoterName, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const agent = this.processes.get(name)
     if (agent?.exitCode !== null || agent.signalCode !== null) return
-    const ended = once(agent, 'exit')
+    const exited = once(agent, 'exit')
     agent.kill(signal)
-    await ended
+    await exited
   }
 
   spawnCli(...args: readonly string[]): ChildProcess {
@@ -114,8 +128,8 @@ export class VoterCluster {
 
   /** Starts an agent in this process and resolves once it has joined the ring. */
   async addClientAgent(name: string): Promise<Agent> {
-    const own = { name, seeds: this.seeds, dataDir: join(this.folder, name) }
-    const agent = await runAgent(configurationOf({ ...own, bind: '127.0.0.1:0', api: 'off' }))
+    const identity = { name, seeds: this.seeds, dataDir: join(this.folder, name) }
+    const agent = await runAgent(configurationOf({ ...identity, bind: '127.0.0.1:0', api: 'off' }))
     this.agents.push(agent)
     await until(() => {
       const { epoch, settled, nodes } = agent.node.status(agent.now())

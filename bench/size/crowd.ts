@@ -105,8 +105,8 @@ export class EmulatedCluster {
   )
   private readonly rumorWriter: ImpersonatingRumorWriter
   private readonly sender: MessageSender
-  private readonly sync: AntiEntropy
-  private readonly facts: NodeMetadata
+  private readonly antiEntropy: AntiEntropy
+  private readonly metadata: NodeMetadata
   private readonly hasRing: boolean
   private ring: EncodedRecord | undefined
   private agent: MemberIndex = NO_MEMBER
@@ -129,28 +129,33 @@ export class EmulatedCluster {
       settings.factInline,
       settings.datagram,
     )
-    const parts = { members, outbox, clocks, rumorWriter, counters: new Counters() }
+    const deps = { members, outbox, clocks, rumorWriter, counters: new Counters() }
     const tombstones = { checkCanAcknowledge: () => true }
     // The sender's rumor queue stays empty, so that messages carry only mirrored rumors.
     this.sender = new MessageSender(
-      { ...parts, tombstones, rumors: new RumorQueue(1) },
+      { ...deps, tombstones, rumors: new RumorQueue(1) },
       this.cluster,
       settings,
     )
     this.rumorWriter = rumorWriter
-    this.sync = new AntiEntropy(settings.syncWait, { ...parts, messageSender: this.sender })
+    this.antiEntropy = new AntiEntropy(settings.syncWait, { ...deps, messageSender: this.sender })
     const { factQuota } = settings
-    this.facts = new NodeMetadata(factQuota, factQuota, { ...parts, rumors: new RumorQueue(1) })
+    this.metadata = new NodeMetadata(factQuota, factQuota, { ...deps, rumors: new RumorQueue(1) })
     this.hasRing = hasRing
     const generation = Math.floor(Date.now() / 1000) - 3600
     for (let index = 0; index < emulatedCount; index++) {
       const hostId = hostIdFromWords(random.bits(), random.bits(), random.bits(), random.bits())
-      const place = { name: `n${index}`, address: emulatedAddress(index), dc: 'dc1', rack: 'rack1' }
+      const location = {
+        name: `n${index}`,
+        address: emulatedAddress(index),
+        dc: 'dc1',
+        rack: 'rack1',
+      }
       const tokens = {
         tokenCount: TOKENS,
         tokenDigest: hashTokens(generateInitialTokens(hostId, TOKENS)),
       }
-      const identity = createIdentity({ hostId, generation, ...place, ...tokens })
+      const identity = createIdentity({ hostId, generation, ...location, ...tokens })
       members.add({ identity, state: 'alive', incarnation: 0 }, 0)
     }
   }
@@ -160,17 +165,17 @@ export class EmulatedCluster {
    * addresses.
    */
   async listen(): Promise<void> {
-    const rows = new Map<string | undefined, MemberIndex>()
+    const indexByHost = new Map<string | undefined, MemberIndex>()
     for (let index = 0; index < this.members.end; index++) {
       const [host] = emulatedAddress(index).split(':')
       const socket = createSocket('udp4').on('message', (bytes) => this.receive(index, bytes))
       await once(socket.bind(PORT, host), 'listening')
       this.sockets.push(socket)
-      rows.set(host, index)
+      indexByHost.set(host, index)
     }
     const server = createServer((socket) => {
       this.attachConnection(
-        assertDefined(rows.get(socket.localAddress), 'a played address'),
+        assertDefined(indexByHost.get(socket.localAddress), 'a played address'),
         socket,
       )
     })
@@ -213,23 +218,25 @@ export class EmulatedCluster {
     this.impersonate(index, false)
     const via: Channel = reply === undefined ? 'datagram' : 'stream'
     const peer = { to: AGENT_ADDRESS, via, index: this.agent }
-    if (message.buckets.length > 0) this.sync.handleBucketHashes(message.buckets, peer)
-    if (message.memberDigests !== null) this.sync.handleMemberDigests(message.memberDigests, peer)
-    if (message.fetchRequests.length > 0) this.sync.handleFetchRequests(message.fetchRequests, peer)
+    if (message.buckets.length > 0) this.antiEntropy.handleBucketHashes(message.buckets, peer)
+    if (message.memberDigests !== null)
+      this.antiEntropy.handleMemberDigests(message.memberDigests, peer)
+    if (message.fetchRequests.length > 0)
+      this.antiEntropy.handleFetchRequests(message.fetchRequests, peer)
     this.flush(index, reply)
   }
 
   private respond(index: MemberIndex, message: Message, reply?: Reply): void {
     const { body, requestsIntroduction, rumors } = message
     const first = rumors[0]
-    const greets = first?.kind === 'introduction' && first.identity.tag === message.sender
-    const isMirrored = reply === undefined && !greets
+    const introducesSender = first?.kind === 'introduction' && first.identity.tag === message.sender
+    const isMirrored = reply === undefined && !introducesSender
     switch (body.kind) {
       case 'ping': {
         const isOther = body.target !== 0 && body.target !== this.members.instanceId(index)
-        const answer = { kind: isOther ? 'wrong-instance' : 'ack', seq: body.seq } as const
+        const response = { kind: isOther ? 'wrong-instance' : 'ack', seq: body.seq } as const
         const introduce = requestsIntroduction || isOther
-        this.sendAs(index, answer, introduce ? [] : this.ackRumors, { introduce }, reply)
+        this.sendAs(index, response, introduce ? [] : this.ackRumors, { introduce }, reply)
         this.ackRumors = []
         if (isMirrored) this.sendAs(this.pickRandomMember(), this.createPing(), rumors)
         return
@@ -260,7 +267,7 @@ export class EmulatedCluster {
   /** Stores the agent's identity and metadata, and refutes its suspicions of running members. */
   private handleRumor(rumor: Rumor): void {
     const { members } = this
-    if (rumor.kind === 'metadata') return this.facts.handleEntry(rumor, NO_MEMBER, true, 0)
+    if (rumor.kind === 'metadata') return this.metadata.handleEntry(rumor, NO_MEMBER, true, 0)
     if (rumor.kind === 'introduction' && this.agent === NO_MEMBER)
       return this.registerAgent(rumor.identity)
     if (rumor.kind !== 'member-update' || rumor.state === 'alive') return
@@ -363,20 +370,20 @@ export class EmulatedCluster {
         if (out.full) return out.rewind(offset)
       }
     }
-    const parts = rumors.length === 0 ? [] : [{ section: SECTION.rumors, write }]
+    const deps = rumors.length === 0 ? [] : [{ section: SECTION.rumors, write }]
     this.impersonate(index, true)
     this.sender.send(
       body,
       { to: AGENT_ADDRESS, via: reply ? 'stream' : 'datagram', ...options },
-      parts,
+      deps,
     )
     this.flush(index, reply)
   }
 
-  private impersonate(index: MemberIndex, greets: boolean): void {
+  private impersonate(index: MemberIndex, introducesSender: boolean): void {
     this.clocks.setTime(performance.now())
     this.rumorWriter.sender = index
-    this.rumorWriter.substitutesSender = greets
+    this.rumorWriter.substitutesSender = introducesSender
     this.members.ownInstanceId = this.members.instanceId(index)
     this.members.ownIncarnation = this.members.incarnation(index)
   }

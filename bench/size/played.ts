@@ -49,8 +49,8 @@ export async function startMurmurCluster(
   nodes: number,
   hasRing: boolean,
 ): Promise<MeasuredCluster> {
-  const crowd = new EmulatedCluster(nodes - 1, hasRing)
-  await crowd.listen()
+  const emulated = new EmulatedCluster(nodes - 1, hasRing)
+  await emulated.listen()
   const folder = mkdtempSync(join(tmpdir(), 'size-'))
   const measured = spawnChild(process.execPath, [
     ...(process.env['MURMUR'] ?? 'dist/murmur.js').split(' '),
@@ -63,11 +63,11 @@ export async function startMurmurCluster(
   return {
     measured,
     async waitUntilConverged() {
-      while (performance.now() - crowd.quietSince < CONVERGED_AFTER_MS) await sleep(500)
+      while (performance.now() - emulated.quietSince < CONVERGED_AFTER_MS) await sleep(500)
       if (isInRing !== hasRing) throw new Error('The agent has not applied the ring record')
     },
-    restart: (index) => crowd.restart(index),
-    countFalseSuspicions: () => crowd.falseSuspicions,
+    restart: (index) => emulated.restart(index),
+    countFalseSuspicions: () => emulated.falseSuspicions,
     metrics: `http://${API}/metrics`,
   }
 }
@@ -79,16 +79,16 @@ export async function startMemberlistCluster(
 ): Promise<MeasuredCluster> {
   const readOutput = async ({ stdout }: ChildProcess): Promise<string> =>
     stdout === null ? '' : String(await once(stdout, 'data')).trim()
-  const crowd = spawnChild(program, ['crowd', String(nodes - 1)])
-  await readOutput(crowd)
-  let accused = 0
-  crowd.stdout?.on('data', () => accused++)
+  const emulated = spawnChild(program, ['crowd', String(nodes - 1)])
+  await readOutput(emulated)
+  let falseSuspicions = 0
+  emulated.stdout?.on('data', () => falseSuspicions++)
   const measured = spawnChild(program, ['agent'])
   return {
     measured,
     waitUntilConverged: () => readOutput(measured),
-    restart: (index) => crowd.stdin?.write(`${index}\n`),
-    countFalseSuspicions: () => accused,
+    restart: (index) => emulated.stdin?.write(`${index}\n`),
+    countFalseSuspicions: () => falseSuspicions,
   }
 }
 

@@ -17,9 +17,9 @@ const ETHERNET_HEADER_BYTES = 14
 
 interface Crash {
   readonly at: Millis
-  readonly isDark: boolean
+  readonly isMachineFailure: boolean
   /** When each observer first marked the node down. */
-  readonly known: Map<string, Millis>
+  readonly detectedAt: Map<string, Millis>
 }
 
 class Cluster {
@@ -33,8 +33,8 @@ class Cluster {
     const { world } = this
     world.onTold = ({ at, by, event }) => {
       if (event.kind !== 'member.down' || this.restarting.has(by)) return
-      const known = this.crashes.get(event.member.name)?.known
-      if (known?.has(by) === false) known.set(by, at)
+      const detectedAt = this.crashes.get(event.member.name)?.detectedAt
+      if (detectedAt?.has(by) === false) detectedAt.set(by, at)
     }
     for (let i = 0; i < nodes; i++) world.add(`n${i}`)
     world.settle(world.hosts)
@@ -48,12 +48,12 @@ class Cluster {
   }
 
   /**
-   * @param isDark whether the whole machine fails, so that peers see no closed or refused
+   * @param isMachineFailure whether the whole machine fails, so that peers see no closed or refused
    *   connections
    */
-  kill(host: VirtualHost, isDark: boolean): void {
-    this.crashes.set(host.name, { at: this.world.now, isDark, known: new Map() })
-    host.dark = isDark
+  kill(host: VirtualHost, isMachineFailure: boolean): void {
+    this.crashes.set(host.name, { at: this.world.now, isMachineFailure, detectedAt: new Map() })
+    host.isPoweredOff = isMachineFailure
     this.world.crash(host)
   }
 
@@ -61,18 +61,19 @@ class Cluster {
   waitForDetection(): void {
     const { world, crashes, restarting } = this
     const others = world.live.filter(({ name }) => !restarting.has(name))
-    const isKnown = ({ known }: Crash): boolean => others.every(({ name }) => known.has(name))
-    if (world.until(() => [...crashes.values()].every(isKnown), 120_000, 100) === undefined)
+    const isDetectedByAll = ({ detectedAt }: Crash): boolean =>
+      others.every(({ name }) => detectedAt.has(name))
+    if (world.until(() => [...crashes.values()].every(isDetectedByAll), 120_000, 100) === undefined)
       throw new Error('A death is not known to all after two minutes')
   }
 
   printDetectionTimes(): void {
-    for (const dark of [false, true]) {
+    for (const wantsMachineFailure of [false, true]) {
       const times = [...this.crashes.values()]
-        .filter(({ isDark }) => isDark === dark)
-        .map(({ at, known }) => (Math.max(...known.values()) - at) / 1000)
+        .filter(({ isMachineFailure }) => isMachineFailure === wantsMachineFailure)
+        .map(({ at, detectedAt }) => (Math.max(...detectedAt.values()) - at) / 1000)
       console.log(
-        `a ${dark ? 'machine' : 'process'} dies, all know after ${formatMedianAndRange(times)} s`,
+        `a ${wantsMachineFailure ? 'machine' : 'process'} dies, all know after ${formatMedianAndRange(times)} s`,
       )
     }
   }
@@ -99,8 +100,8 @@ export function measureSimulatedDetection(nodes: number, isRestarting: boolean):
   const { world } = cluster
   world.run(isRestarting ? RESTART_DOWNTIME_MS : 0)
   for (let i = 0; i < (nodes < 100 || nodes > 1000 ? 1 : 5); i++)
-    for (const isDark of [false, true]) {
-      cluster.kill(at(world.hosts, 10 * i + (isDark ? 9 : 7)), isDark)
+    for (const isMachineFailure of [false, true]) {
+      cluster.kill(at(world.hosts, 10 * i + (isMachineFailure ? 9 : 7)), isMachineFailure)
       world.run(1000)
     }
   cluster.waitForDetection()

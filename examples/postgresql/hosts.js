@@ -18,7 +18,7 @@ import { fileURLToPath } from 'node:url'
 
 /**
  * @typedef {{ name: string, role: string, state: string }} Member as reported by Patroni
- * @typedef {{ folder: string, port: number, loopWait?: number }} Place an empty folder for the
+ * @typedef {{ folder: string, port: number, loopWait?: number }} HostOptions an empty folder for the
  *   hosts,
  *   and the first of fifteen free ports
  */
@@ -29,7 +29,7 @@ const PASSWORDS = { postgres: 'super', replicator: 'rep', rewinder: 'rew' }
 const HOST_COUNT = 3
 
 /** Returns the name of a missing prerequisite, or '' if all are installed. */
-export function missing() {
+export function findMissingProgram() {
   if (findPostgresBinaries() === undefined) return 'PostgreSQL'
   return spawnSync('patroni', ['--version']).status === 0 ? '' : 'Patroni'
 }
@@ -58,19 +58,19 @@ function databaseUser() {
 export class Host {
   /**
    * @param {number} number 1 to 3
-   * @param {Place} place
+   * @param {HostOptions} options
    */
-  constructor(number, place) {
-    const { folder, port, loopWait = 5 } = place
+  constructor(number, options) {
+    const { folder, port, loopWait = 5 } = options
     this.name = `pg${number}`
     this.folder = join(folder, this.name)
     /** @param {number} row */
-    const at = (row) => port + row * HOST_COUNT + number - 1
-    this.port = at(4)
-    this.rest = at(3)
-    this.api = `127.0.0.1:${at(1)}`
-    this.consul = `127.0.0.1:${at(2)}`
-    this.gossip = `127.0.0.1:${at(0)}`
+    const getPort = (row) => port + row * HOST_COUNT + number - 1
+    this.port = getPort(4)
+    this.rest = getPort(3)
+    this.api = `127.0.0.1:${getPort(1)}`
+    this.consul = `127.0.0.1:${getPort(2)}`
+    this.gossip = `127.0.0.1:${getPort(0)}`
     this.seeds = [1, 2, 3].map((each) => `127.0.0.1:${port + each - 1}`).join()
     this.loopWait = loopWait
     this.user = databaseUser()
@@ -120,10 +120,10 @@ export class Host {
 
   /**
    * Pauses or resumes all processes of the host.
-   * @param {boolean} still true to pause
+   * @param {boolean} isPaused true to pause
    */
-  freeze(still) {
-    for (const pid of this.processes()) sendSignal(pid, still ? 'SIGSTOP' : 'SIGCONT')
+  freeze(isPaused) {
+    for (const pid of this.processes()) sendSignal(pid, isPaused ? 'SIGSTOP' : 'SIGCONT')
   }
 
   /** Shuts the host down gracefully. */
@@ -182,9 +182,9 @@ export class Host {
 
   settings() {
     const { folder, name, port, rest, consul, loopWait } = this
-    const local = (/** @type {number} */ at) => ({
-      listen: `127.0.0.1:${at}`,
-      connect_address: `127.0.0.1:${at}`,
+    const local = (/** @type {number} */ getPort) => ({
+      listen: `127.0.0.1:${getPort}`,
+      connect_address: `127.0.0.1:${getPort}`,
     })
     const accounts = Object.entries(PASSWORDS).map(([username, password]) => ({
       username,
@@ -221,17 +221,17 @@ export class Host {
   }
 }
 
-/** @param {Place} place @returns {readonly Host[]} */
-export function threeHosts(place) {
-  chmodSync(place.folder, 0o755)
-  return [1, 2, 3].map((number) => new Host(number, place))
+/** @param {HostOptions} options @returns {readonly Host[]} */
+export function createHosts(options) {
+  chmodSync(options.folder, 0o755)
+  return [1, 2, 3].map((number) => new Host(number, options))
 }
 
 /**
  * @param {readonly Host[]} hosts
  * @returns {Promise<readonly Member[]>} the view of the first host that responds
  */
-export async function membersOf(hosts) {
+export async function fetchMembers(hosts) {
   for (const host of hosts) {
     const members = await host.members()
     if (members.length > 0) return members
@@ -240,7 +240,7 @@ export async function membersOf(hosts) {
 }
 
 /** @param {readonly Member[]} members */
-export function primaryOf(members) {
+export function findPrimary(members) {
   return members.find(({ role, state }) => role === 'leader' && state === 'running')?.name
 }
 

@@ -7,17 +7,17 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { membersOf, missing, primaryOf, threeHosts } from './hosts.js'
+import { fetchMembers, findMissingProgram, findPrimary, createHosts } from './hosts.js'
 
 const FIRST_PORT = 17900
-const missingProgram = missing()
+const missingProgram = findMissingProgram()
 if (missingProgram !== '') {
   console.error(`${missingProgram} is not installed: apt install postgresql patroni python3-consul`)
   process.exit(1)
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-postgresql-'))
-const hosts = threeHosts({ folder, port: Number(process.argv[2] ?? FIRST_PORT) })
+const hosts = createHosts({ folder, port: Number(process.argv[2] ?? FIRST_PORT) })
 for (const host of hosts) host.start()
 console.log(`Three databases begin. Their logs are in ${folder}.
 Say kill, and the host of the primary dies; start, and it returns; quit.`)
@@ -32,8 +32,8 @@ process.on('SIGINT', () => void shutDown())
 
 let shown = ''
 while (!shutdown.signal.aborted) {
-  const members = await membersOf(hosts)
-  const primary = primaryOf(members)
+  const members = await fetchMembers(hosts)
+  const primary = findPrimary(members)
   const table = members
     .map(({ name, role, state }) => {
       const host = hosts.find((each) => each.name === name)
@@ -59,7 +59,7 @@ async function handleCommand(command) {
     for (const host of hosts) if (host.agent?.signalCode === 'SIGKILL') host.start()
     return
   }
-  const primary = command === 'kill' ? primaryOf(await membersOf(hosts)) : undefined
+  const primary = command === 'kill' ? findPrimary(await fetchMembers(hosts)) : undefined
   if (primary === undefined) {
     console.log(command === 'kill' ? 'There is no primary yet.' : 'Say kill, start or quit.')
     return

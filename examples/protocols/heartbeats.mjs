@@ -17,7 +17,7 @@ export const settings = {
     default: 1000,
     min: 10,
     max: 60_000,
-    why: 'Between two heartbeats.',
+    why: 'Interval between heartbeats.',
   },
   timeout: {
     kind: 'number',
@@ -25,7 +25,7 @@ export const settings = {
     default: 5000,
     min: 10,
     max: 600_000,
-    why: 'After so long a silence a node is down.',
+    why: 'A node is marked down after this much silence.',
   },
 }
 

@@ -1,9 +1,9 @@
 /**
  * The server side of a room. One process at a time owns a room and orders the changes of all
- * writers. A change is acknowledged and shown to others only after it is stored in the cluster, so
- * the next owner has it if this process dies.
+ * writers. A change is acknowledged and shown to others only after it is stored in the cluster, so the next owner has it if this process dies. `by` is a
+ * writer's ID, and `turn` the sequence number of its edit.
  */
-import { applied, isChange, pastAll } from './text.js'
+import { applyChange, isChange, transformAll } from './text.js'
 
 /**
  * @typedef {import('./text.js').Change} Change
@@ -27,19 +27,19 @@ const MAX_WRITERS = 200
 
 export class Room {
   /** @type {Stored} */
-  #now = { text: '', version: 0, log: [], turns: {} }
+  #latest = { text: '', version: 0, log: [], turns: {} }
   /** The state that is durably stored in the cluster. */
-  #safe = this.#now
+  #durable = this.#latest
   /** @type {Rows} */
   #rows
   /** @type {AbortSignal} */
   #signal
-  #writing = false
+  #isWriting = false
   /**
    * Called when a write finishes or the room changes owner.
    * @type {(() => void)[]}
    */
-  #waiting = []
+  #waiters = []
 
   /**
    * @param {Rows} rows
@@ -48,7 +48,7 @@ export class Room {
   static async open(rows, signal) {
     const room = new Room(rows, signal)
     const stored = await rows.read()
-    if (stored !== null) room.#safe = room.#now = /** @type {Stored} */ (JSON.parse(stored))
+    if (stored !== null) room.#durable = room.#latest = /** @type {Stored} */ (JSON.parse(stored))
     return room
   }
 
@@ -56,7 +56,7 @@ export class Room {
   constructor(rows, signal) {
     this.#rows = rows
     this.#signal = signal
-    signal.addEventListener('abort', () => this.#wake())
+    signal.addEventListener('abort', () => this.#wakeWaiters())
   }
 
   /**
@@ -66,8 +66,8 @@ export class Room {
    * @param {{ by: string, version: number, wait: number }} reader
    */
   async read({ by, version, wait }) {
-    if (version === this.#safe.version && !this.#signal.aborted) await this.#change(wait)
-    const { text, version: last, log, turns } = this.#safe
+    if (version === this.#durable.version && !this.#signal.aborted) await this.#waitForUpdate(wait)
+    const { text, version: last, log, turns } = this.#durable
     const missedCount = last - version
     if (missedCount >= 0 && missedCount <= log.length)
       return { version: last, log: log.slice(log.length - missedCount) }
@@ -81,17 +81,17 @@ export class Room {
    * @param {Edit} edit
    */
   async edit({ by, turn, version, changes }) {
-    const { text, version: last, log, turns } = this.#now
+    const { text, version: last, log, turns } = this.#latest
     if (turn > (turns[by] ?? 0)) {
       const missed = last - version
       if (missed < 0 || missed > log.length) return { stale: true }
       const concurrent = log.slice(log.length - missed)
-      const merged = concurrent.reduce((own, { change }) => pastAll(change, own)[1], changes)
-      const newText = merged.reduce(applied, text)
+      const merged = concurrent.reduce((own, { change }) => transformAll(change, own)[1], changes)
+      const newText = merged.reduce(applyChange, text)
       if (newText.length > MAX_TEXT_LENGTH)
-        throw new Error(`a room has room for ${MAX_TEXT_LENGTH} characters`)
+        throw new Error(`a room holds at most ${MAX_TEXT_LENGTH} characters`)
       const entries = merged.map((change) => ({ by, turn, change }))
-      this.#now = {
+      this.#latest = {
         text: newText,
         version: last + merged.length,
         log: trimLog([...log, ...entries]),
@@ -102,41 +102,41 @@ export class Room {
         ),
       }
     }
-    const { version: own } = this.#now
-    void this.#write()
-    while (this.#safe.version < own) {
+    const { version: own } = this.#latest
+    void this.#flush()
+    while (this.#durable.version < own) {
       if (this.#signal.aborted) throw new Error('the room has moved')
-      await this.#change(1000)
+      await this.#waitForUpdate(1000)
     }
     return { stale: false }
   }
 
   /** Keeps one write in flight. Changes that arrive meanwhile go into the next write. */
-  async #write() {
-    if (this.#writing) return
-    this.#writing = true
-    while (this.#safe !== this.#now && !this.#signal.aborted) {
-      const next = this.#now
+  async #flush() {
+    if (this.#isWriting) return
+    this.#isWriting = true
+    while (this.#durable !== this.#latest && !this.#signal.aborted) {
+      const next = this.#latest
       await this.#rows.write(JSON.stringify(next)).then(
-        () => (this.#safe = next),
+        () => (this.#durable = next),
         // The room has changed owner. These changes were never acknowledged, so they can be
         // dropped.
         () => undefined,
       )
-      this.#wake()
+      this.#wakeWaiters()
     }
-    this.#writing = false
+    this.#isWriting = false
   }
 
   /** @param {number} wait */
-  async #change(wait) {
-    const timer = setTimeout(() => this.#wake(), wait)
-    await new Promise((resolve) => this.#waiting.push(() => resolve(undefined)))
+  async #waitForUpdate(wait) {
+    const timer = setTimeout(() => this.#wakeWaiters(), wait)
+    await new Promise((resolve) => this.#waiters.push(() => resolve(undefined)))
     clearTimeout(timer)
   }
 
-  #wake() {
-    for (const wake of this.#waiting.splice(0)) wake()
+  #wakeWaiters() {
+    for (const wake of this.#waiters.splice(0)) wake()
   }
 }
 
@@ -145,8 +145,8 @@ export class Room {
  * @param {readonly Entry[]} log
  */
 function trimLog(log) {
-  let room = MAX_LOG_LENGTH
-  const from = log.findLastIndex(({ change }) => (room -= JSON.stringify(change).length) < 0)
+  let remaining = MAX_LOG_LENGTH
+  const from = log.findLastIndex(({ change }) => (remaining -= JSON.stringify(change).length) < 0)
   return log.slice(from + 1)
 }
 
@@ -157,7 +157,7 @@ function trimLog(log) {
  * @returns {{ kind: 'read', by: string, version: number, wait: number } | { kind: 'edit' } & Edit |
  *   undefined}
  */
-export function readAsked(body) {
+export function parseRequest(body) {
   const { kind, by, version, wait, turn, changes } = JSON.parse(body)
   if (typeof by !== 'string' || by.length > 40 || !Number.isSafeInteger(version)) return undefined
   if (kind === 'read' && wait >= 0 && wait <= 10_000) return { kind, by, version, wait }

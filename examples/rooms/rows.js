@@ -16,7 +16,7 @@ const RETRY_DELAY_MS = 100
  *   cancels requests, and its fencing token locks out the previous owner
  * @returns {Rows}
  */
-export function rowsOf({ api }, room, { lock, token, signal }) {
+export function createRoomStorage({ api }, room, { lock, token, signal }) {
   // URL normalization removes these names even if encoded, so the request would be retried forever.
   if (['', '.', '..'].includes(room)) throw new RangeError(`no room can be called "${room}"`)
   const query = new URLSearchParams({ fence: `${lock}:${token}` })

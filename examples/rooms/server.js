@@ -5,14 +5,14 @@
  */
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { readAsked, Room } from './room.js'
-import { createKeyspace, rowsOf } from './rows.js'
+import { parseRequest, Room } from './room.js'
+import { createKeyspace, createRoomStorage } from './rows.js'
 
 /**
  * @typedef {import('murmuration-cluster').Agent} Agent
  * @typedef {import('node:http').IncomingMessage} Request
  * @typedef {import('node:http').ServerResponse} Response
- * @typedef {{ lease: import('murmuration-cluster').ShardLease, since: number, rooms: Map<string, Promise<Room>> }} Part
+ * @typedef {{ lease: import('murmuration-cluster').ShardLease, since: number, rooms: Map<string, Promise<Room>> }} Shard
  */
 
 /**
@@ -60,7 +60,7 @@ export default async function serveRooms(agent) {
  * @param {Agent} agent
  */
 function shareRooms(agent) {
-  /** @type {Map<number, Part>} */
+  /** @type {Map<number, Shard>} */
   const shards = new Map()
   return agent.share('rooms', {
     parts: SHARD_COUNT,
@@ -70,11 +70,12 @@ function shareRooms(agent) {
     },
     stop: (part) => shards.delete(part),
     answer: async (part, name, bytes) => {
-      const request = readAsked(Buffer.from(bytes).toString())
+      const request = parseRequest(Buffer.from(bytes).toString())
       const shard = shards.get(part)
-      if (request === undefined || shard === undefined) throw new Error('this cannot be read')
+      if (request === undefined || shard === undefined) throw new Error('invalid request')
       const room =
-        shard.rooms.get(name) ?? Room.open(rowsOf(agent, name, shard.lease), shard.lease.signal)
+        shard.rooms.get(name) ??
+        Room.open(createRoomStorage(agent, name, shard.lease), shard.lease.signal)
       shard.rooms.set(name, room)
       const opened = await room
       const result =

@@ -16,7 +16,7 @@
  * @param {string} after
  * @returns {Change}
  */
-export function changeOf(before, after) {
+export function computeChange(before, after) {
   const maxCommon = Math.min(before.length, after.length)
   let start = 0
   while (start < maxCommon && before[start] === after[start]) start++
@@ -51,7 +51,7 @@ function splitsSurrogatePair(text, at) {
  * @param {Change} change
  * @throws {RangeError} if the change extends past the end of the text
  */
-export function applied(text, change) {
+export function applyChange(text, change) {
   let position = 0
   let result = ''
   for (const step of change) {
@@ -74,23 +74,24 @@ export function applied(text, change) {
  * @param {Change} second
  * @returns {[Change, Change]} `first` to apply after `second`, and `second` to apply after `first`
  */
-export function past(first, second) {
-  const one = /** @type {Step[]} */ ([])
-  const other = /** @type {Step[]} */ ([])
+export function transform(first, second) {
+  const firstTransformed = /** @type {Step[]} */ ([])
+  const secondTransformed = /** @type {Step[]} */ ([])
   const [a, b] = [new ChangeCursor(first), new ChangeCursor(second)]
   for (;;) {
-    const mine = a.takeText()
-    const theirs = mine === '' ? b.takeText() : ''
-    appendStep(one, mine)
-    appendStep(other, mine.length)
-    appendStep(one, theirs.length)
-    appendStep(other, theirs)
-    if (mine !== '' || theirs !== '') continue
+    const firstInsert = a.takeText()
+    const secondInsert = firstInsert === '' ? b.takeText() : ''
+    appendStep(firstTransformed, firstInsert)
+    appendStep(secondTransformed, firstInsert.length)
+    appendStep(firstTransformed, secondInsert.length)
+    appendStep(secondTransformed, secondInsert)
+    if (firstInsert !== '' || secondInsert !== '') continue
     const length = Math.min(a.length, b.length)
-    if (length === Infinity) return [trimTrailingRetain(one), trimTrailingRetain(other)]
-    const [isKept, isKeptThere] = [a.walk(length), b.walk(length)]
-    if (isKeptThere) appendStep(one, isKept ? length : -length)
-    if (isKept) appendStep(other, isKeptThere ? length : -length)
+    if (length === Infinity)
+      return [trimTrailingRetain(firstTransformed), trimTrailingRetain(secondTransformed)]
+    const [firstRetains, secondRetains] = [a.advance(length), b.advance(length)]
+    if (secondRetains) appendStep(firstTransformed, firstRetains ? length : -length)
+    if (firstRetains) appendStep(secondTransformed, secondRetains ? length : -length)
   }
 }
 
@@ -102,10 +103,10 @@ export function past(first, second) {
  * @returns {[Change, Change[]]} `change` to apply after `others`, and `others` to apply after
  *   `change`
  */
-export function pastAll(change, others) {
+export function transformAll(change, others) {
   let moved = change
-  const rest = others.map((other) => {
-    const [next, after] = past(moved, other)
+  const rest = others.map((secondTransformed) => {
+    const [next, after] = transform(moved, secondTransformed)
     moved = next
     return after
   })
@@ -119,7 +120,7 @@ export function pastAll(change, others) {
  * @param {number} position
  * @param {Change} change
  */
-export function placeAfter(position, change) {
+export function transformCaret(position, change) {
   let from = 0
   let to = 0
   for (const step of change) {
@@ -173,7 +174,7 @@ class ChangeCursor {
    * @param {number} length
    * @returns whether the characters are retained
    */
-  walk(length) {
+  advance(length) {
     const [step] = this.steps
     if (typeof step !== 'number') return true
     const left = Math.abs(step) - length

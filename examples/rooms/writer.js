@@ -3,13 +3,13 @@
  * change is kept until it appears in the owner's log, and is transformed against remote changes
  * meanwhile.
  */
-import { applied, changeOf, pastAll } from './text.js'
+import { applyChange, computeChange, transformAll } from './text.js'
 
 /**
  * @typedef {import('./text.js').Change} Change
- * @typedef {{ version: number, log: { by: string, change: Change }[] }} News changes since a
+ * @typedef {{ version: number, log: { by: string, change: Change }[] }} LogUpdate changes since a
  *   version
- * @typedef {{ version: number, text: string, turn: number }} Whole the full text, sent if the log
+ * @typedef {{ version: number, text: string, turn: number }} FullText the full text, sent if the log
  *   is too
  *   short, and this writer's last turn that it includes
  */
@@ -21,7 +21,7 @@ export class Writer {
   shown = ''
   /** Version of the confirmed text; -1 before the first response. */
   version = -1
-  #told = ''
+  #confirmed = ''
   #turn = 0
   /**
    * The changes in flight in the current turn.
@@ -32,7 +32,7 @@ export class Writer {
    * The changes queued for the next turn.
    * @type {readonly Change[]}
    */
-  #typed = []
+  #queued = []
 
   /** @param {string} by */
   constructor(by) {
@@ -40,8 +40,8 @@ export class Writer {
   }
 
   /** Number of local changes that are not confirmed yet. */
-  get waiting() {
-    return this.#sent.length + this.#typed.length
+  get unconfirmedCount() {
+    return this.#sent.length + this.#queued.length
   }
 
   /**
@@ -49,8 +49,8 @@ export class Writer {
    * @param {string} text the new content of the editor
    */
   type(text) {
-    const change = changeOf(this.shown, text)
-    if (change.length > 0) this.#typed = [...this.#typed, change]
+    const change = computeChange(this.shown, text)
+    if (change.length > 0) this.#queued = [...this.#queued, change]
     this.shown = text
   }
 
@@ -60,9 +60,9 @@ export class Writer {
    */
   prepareBatch() {
     if (this.version < 0) return undefined
-    if (this.#sent.length === 0 && this.#typed.length > 0) {
-      this.#sent = this.#typed
-      this.#typed = []
+    if (this.#sent.length === 0 && this.#queued.length > 0) {
+      this.#sent = this.#queued
+      this.#queued = []
       this.#turn++
     }
     const { by, version } = this
@@ -72,38 +72,38 @@ export class Writer {
 
   /**
    * Applies an update from the room's owner.
-   * @param {News | Whole} update
+   * @param {LogUpdate | FullText} update
    * @returns {readonly Change[]} the changes made to the shown text
    */
-  hear(update) {
+  applyUpdate(update) {
     this.version = update.version
     if ('log' in update)
       return update.log.flatMap(({ by, change }) =>
-        by === this.by ? this.#back() : this.#merge(change),
+        by === this.by ? this.#confirmOldest() : this.#merge(change),
       )
-    while (update.turn === this.#turn && this.#sent.length > 0) this.#back()
-    return this.#merge(changeOf(this.#told, update.text))
+    while (update.turn === this.#turn && this.#sent.length > 0) this.#confirmOldest()
+    return this.#merge(computeChange(this.#confirmed, update.text))
   }
 
   /**
    * Moves the oldest change in flight into the confirmed text.
    * @returns {readonly Change[]}
    */
-  #back() {
+  #confirmOldest() {
     const [change = [], ...others] = this.#sent
-    this.#told = applied(this.#told, change)
+    this.#confirmed = applyChange(this.#confirmed, change)
     this.#sent = others
     return []
   }
 
   /** @param {Change} change */
   #merge(change) {
-    this.#told = applied(this.#told, change)
-    const [later, sent] = pastAll(change, this.#sent)
-    const [last, typed] = pastAll(later, this.#typed)
+    this.#confirmed = applyChange(this.#confirmed, change)
+    const [later, sent] = transformAll(change, this.#sent)
+    const [last, typed] = transformAll(later, this.#queued)
     this.#sent = sent
-    this.#typed = typed
-    this.shown = applied(this.shown, last)
+    this.#queued = typed
+    this.shown = applyChange(this.shown, last)
     return [last]
   }
 }

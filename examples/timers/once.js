@@ -41,15 +41,15 @@ export function coordinatorOf(agent) {
  * @param {Pick<import('murmuration-cluster').Agent, 'lock'>} agent
  * @param {string} name
  * @param {() => unknown} run
- * @param {number} late minimum time to hold the lock; must be shorter than the interval between
+ * @param {number} minHoldMs minimum time to hold the lock; must be shorter than the interval between
  *   runs
  */
-export async function once(agent, name, run, late = MAX_CLOCK_SKEW_MS) {
+export async function once(agent, name, run, minHoldMs = MAX_CLOCK_SKEW_MS) {
   const lock = await tryLock(agent, `once/${name}`)
   if (lock === undefined) return
   // Count from the start of the run: after a long run the next may be due at once, and must find
   // the lock free.
-  const holdElapsed = new Promise((resolve) => setTimeout(resolve, late).unref())
+  const holdElapsed = new Promise((resolve) => setTimeout(resolve, minHoldMs).unref())
   try {
     await run()
   } finally {

@@ -79,7 +79,7 @@ function redirectJestGlobals(bundle) {
  * @type {import('esbuild').Plugin}
  */
 export const preserveImportMeta = {
-  name: 'in place',
+  name: 'preserve import.meta',
   setup: (bundle) => {
     bundle.onLoad({ filter: /\.m?[jt]s$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8')

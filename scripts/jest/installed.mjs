@@ -16,7 +16,7 @@ const TESTS_WITH_SYSTEM_PACKAGES = [
 
 // A renamed test would silently stop waiting, and be skipped whenever installation is slow.
 for (const path of TESTS_WITH_SYSTEM_PACKAGES)
-  assert(existsSync(path), `${path} has moved: name its new place here`)
+  assert(existsSync(path), `${path} has moved: update this list`)
 
 /** @param {string} [test] the path of the next test file; files that are not listed do not wait */
 export async function waitForSystemPackages(test) {

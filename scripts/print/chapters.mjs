@@ -75,17 +75,17 @@ function renderChapter({ name, path, number, title }, shared) {
   for (const link of body.querySelectorAll('a.header')) link.replaceWith(...link.childNodes)
   const first = body.querySelector('h1')
   if (first !== null) first.innerHTML = heading.slice('<h1>'.length, -'</h1>'.length)
-  for (const place of body.querySelectorAll('.play')) {
-    const figure = place.getAttribute('data-figure') ?? ''
-    replaceWithHtml(place, renderStill(figure, shared.read(`interactive/${figure}-figure.js`)))
+  for (const target of body.querySelectorAll('.play')) {
+    const figure = target.getAttribute('data-figure') ?? ''
+    replaceWithHtml(target, renderStill(figure, shared.read(`interactive/${figure}-figure.js`)))
   }
   for (const script of body.querySelectorAll('script')) script.remove()
   for (const figure of body.querySelectorAll('svg')) {
     const file = `figure-${shared.figures.size + 1}.svg`
     const size = `width:${((readViewBoxSize(figure)[0] ?? 0) / SVG_UNITS_PER_EM).toFixed(1)}em`
-    const words = escapeXml(figure.getAttribute('aria-label') ?? '')
+    const text = escapeXml(figure.getAttribute('aria-label') ?? '')
     shared.figures.set(file, toStandaloneSvg(figure))
-    replaceWithHtml(figure, `<img src="${file}" alt="${words}" style="${size}">`)
+    replaceWithHtml(figure, `<img src="${file}" alt="${text}" style="${size}">`)
   }
   for (const code of body.querySelectorAll('pre > code')) formatListing(code, shared.highlight)
   for (const each of body.querySelectorAll('table')) formatTable(each)
@@ -150,11 +150,11 @@ function formatTable(element) {
  * @param {Element} code
  */
 function addBreakPoints(code) {
-  const words = code.textContent.split(' ').map((word) => {
+  const text = code.textContent.split(' ').map((word) => {
     const pieces = word.length > 16 ? word.split(/(?<=[_|/,.])|(?<=[a-z])(?=[A-Z])/) : [word]
     return pieces.map((piece) => escapeXml(piece)).join('<wbr>')
   })
-  code.innerHTML = words.join(' ')
+  code.innerHTML = text.join(' ')
 }
 
 /**
@@ -169,10 +169,10 @@ function moveAnswersToEnd(body) {
     const n = i + 1
     const box = folded.closest('.change') === null ? '' : 'Change it. '
     const answer = toXhtml(folded.childNodes)
-    const there = `<a class="turn" href="#answer-${n}">answer ${n}</a>`
-    const back = `<a class="turn" href="#question-${n}">back</a>`
-    replaceWithHtml(folded, `<p class="question" id="question-${n}">${question} ${there}</p>`)
-    return `<div class="answer"><p class="asked" id="answer-${n}"><b>${n}. ${box}${question}</b> ${back}</p>${answer}</div>`
+    const answerLink = `<a class="turn" href="#answer-${n}">answer ${n}</a>`
+    const questionLink = `<a class="turn" href="#question-${n}">back</a>`
+    replaceWithHtml(folded, `<p class="question" id="question-${n}">${question} ${answerLink}</p>`)
+    return `<div class="answer"><p class="asked" id="answer-${n}"><b>${n}. ${box}${question}</b> ${questionLink}</p>${answer}</div>`
   })
   if (answers.length > 0)
     body.insertAdjacentHTML('beforeend', `<h2 class="answers">Answers</h2>${answers.join('')}`)
@@ -189,11 +189,11 @@ function moveAnswersToEnd(body) {
 function rewriteLink(link, from, entries) {
   const href = link.getAttribute('href') ?? ''
   if (/^[a-z]+:/.test(href)) return
-  const [path = '', place] = href.split('#')
+  const [path = '', target] = href.split('#')
   const to = path === '' ? from : posix.join(posix.dirname(from), path)
   const name = entries.find((each) => each.path === to)?.name
   if (name === undefined) link.replaceWith(...link.childNodes)
-  else link.setAttribute('href', `${name}.xhtml#${name}${place ? `-${place}` : ''}`)
+  else link.setAttribute('href', `${name}.xhtml#${name}${target ? `-${target}` : ''}`)
 }
 
 /**
@@ -201,8 +201,8 @@ function rewriteLink(link, from, entries) {
  * @returns {string} XHTML
  */
 export function renderTitlePage({ title, author, description }) {
-  const [name = '', more = ''] = title.split(': ').map((each) => escapeXml(each))
-  return `<section class="title"><p class="name">${name}</p><p class="more">${more}</p>
+  const [name = '', extra = ''] = title.split(': ').map((each) => escapeXml(each))
+  return `<section class="title"><p class="name">${name}</p><p class="more">${extra}</p>
 <p class="about">${escapeXml(description)}</p><p>${escapeXml(author)}</p></section>`
 }
 
@@ -215,8 +215,8 @@ export function renderContents(entries) {
     if (depth !== entries[0]?.depth) return []
     const rest = entries.slice(i + 1)
     const end = rest.findIndex((each) => each.depth <= depth)
-    const words = `${number && `<span class="number">${number}</span> `}${escapeXml(title)}`
-    const link = `<a class="${path === null ? 'of-part' : 'of-chapter'}" href="${name}.xhtml#${name}">${words}</a>`
+    const text = `${number && `<span class="number">${number}</span> `}${escapeXml(title)}`
+    const link = `<a class="${path === null ? 'of-part' : 'of-chapter'}" href="${name}.xhtml#${name}">${text}</a>`
     return [`<li>${link}${renderContents(end < 0 ? rest : rest.slice(0, end))}</li>`]
   })
   return items.length === 0 ? '' : `<ol>${items.join('\n')}</ol>`

@@ -38,8 +38,8 @@ export function toXhtml(nodes) {
   const written = nodes.map((node) => {
     if (node.nodeType !== ELEMENT) return node.nodeType === TEXT ? escapeXml(node.textContent) : ''
     const name = node.localName
-    const more = [...node.attributes].map((each) => ` ${each.name}="${escapeXml(each.value)}"`)
-    const start = `<${name}${more.join('')}`
+    const extra = [...node.attributes].map((each) => ` ${each.name}="${escapeXml(each.value)}"`)
+    const start = `<${name}${extra.join('')}`
     return VOID_ELEMENTS.has(name) ? `${start}/>` : `${start}>${toXhtml(node.childNodes)}</${name}>`
   })
   return written.join('')

@@ -24,25 +24,25 @@ export class AgreementCheck implements Check {
     this.context = context
   }
 
-  ended(hosts: readonly VirtualHost[]): void {
+  onEnd(hosts: readonly VirtualHost[]): void {
     const liveNodes = findLiveNodes(hosts)
     const [first, ...others] = liveNodes
     if (first === undefined) return
     const byHostId = indexByHostId(liveNodes)
     const firstErrors = findTableErrors(first.table, byHostId)
-    for (const what of firstErrors) this.context.report(first.host, what)
+    for (const message of firstErrors) this.context.report(first.host, message)
     let tablesCorrect = firstErrors.length === 0
     for (const { host, table } of others) {
       const errors =
         firstErrors.length === 0
           ? findErrorsByComparison(table, first.table, byHostId)
           : findTableErrors(table, byHostId)
-      for (const what of errors) this.context.report(host, what)
+      for (const message of errors) this.context.report(host, message)
       tablesCorrect &&= errors.length === 0
     }
     const divergent = others.find(({ table }) => table.digest !== first.table.digest)
     if (tablesCorrect && divergent !== undefined)
-      this.context.report(divergent.host, 'has another digest than the first')
+      this.context.report(divergent.host, 'has a different digest than the first node')
   }
 }
 
@@ -62,10 +62,10 @@ export function isConverged(liveNodes: readonly LiveNode[]): boolean {
   const first = liveNodes[0]?.table
   if (first === undefined) return true
   // Suspicion is local, so the digest does not reflect it.
-  const same = liveNodes.every(
+  const areEqual = liveNodes.every(
     ({ table }) => table.digest === first.digest && table.count('suspect') === 0,
   )
-  return same && findTableErrors(first, indexByHostId(liveNodes)).length === 0
+  return areEqual && findTableErrors(first, indexByHostId(liveNodes)).length === 0
 }
 
 type LiveNodesByHostId = ReadonlyMap<HostId, LiveNode>
@@ -127,10 +127,10 @@ function findEntryErrors(
 function hasSameMetadata(
   table: ReadonlyMemberTable,
   index: MemberIndex,
-  own: ReadonlyMemberTable,
+  ownerTable: ReadonlyMemberTable,
 ): boolean {
-  if (table.metadataVersion(index) !== own.metadataVersion(SELF)) return false
-  const [actual, expected] = [table.metadata(index), own.metadata(SELF)]
+  if (table.metadataVersion(index) !== ownerTable.metadataVersion(SELF)) return false
+  const [actual, expected] = [table.metadata(index), ownerTable.metadata(SELF)]
   return (
     actual.length === expected.length &&
     actual.every((fact, i) => fact.version === expected[i]?.version)

@@ -17,7 +17,7 @@ const AUDIT_STEPS_PER_MEMBER = 4
 const MIN_STEPS_BETWEEN_AUDITS = 32
 
 interface HostAuditState {
-  readonly life: number
+  readonly startCount: number
   steps: number
   /**
    * Whether a host id is present according to the events since the start; bounded by the members.
@@ -39,11 +39,11 @@ export class TableAuditCheck implements Check {
   constructor(context: CheckContext) {
     this.context = context
     const { nodes, settled } = context.scenario
-    const first = settled === true ? nodes.filter(({ startAt }) => startAt === 0) : []
-    this.preloaded = new Set(first.map(({ name }) => name))
+    const initialNodes = settled === true ? nodes.filter(({ startAt }) => startAt === 0) : []
+    this.preloaded = new Set(initialNodes.map(({ name }) => name))
   }
 
-  told(event: NodeEvent, host: VirtualHost): void {
+  onEvent(event: NodeEvent, host: VirtualHost): void {
     const { present } = this.getState(host)
     switch (event.kind) {
       case 'member.up':
@@ -59,7 +59,7 @@ export class TableAuditCheck implements Check {
     }
   }
 
-  stepped({ host, node }: HostStep): void {
+  onStep({ host, node }: HostStep): void {
     const state = this.getState(host)
     if (
       ++state.steps < Math.max(MIN_STEPS_BETWEEN_AUDITS, node.table.size * AUDIT_STEPS_PER_MEMBER)
@@ -75,8 +75,8 @@ export class TableAuditCheck implements Check {
 
   private getState(host: VirtualHost): HostAuditState {
     const existing = this.states[host.index]
-    if (existing?.life === host.life) return existing
-    const fresh = { life: host.life, steps: 0, present: new Map<string, boolean>() }
+    if (existing?.startCount === host.startCount) return existing
+    const fresh = { startCount: host.startCount, steps: 0, present: new Map<string, boolean>() }
     this.states[host.index] = fresh
     return fresh
   }
@@ -84,14 +84,14 @@ export class TableAuditCheck implements Check {
   private checkCounts(host: VirtualHost, { table }: Node): void {
     const ids = new Set<string>()
     let [size, present] = [0, 0]
-    for (let row = SELF; row < table.end; row++) {
-      if (!table.has(row)) continue
-      const { hostId, name } = table.identity(row)
-      if (ids.has(hostId)) this.context.report(host, `two rows of ${name}`)
-      if (table.indexOfHost(hostId) !== row) this.context.report(host, `${name} is not found`)
+    for (let index = SELF; index < table.end; index++) {
+      if (!table.has(index)) continue
+      const { hostId, name } = table.identity(index)
+      if (ids.has(hostId)) this.context.report(host, `two entries for ${name}`)
+      if (table.indexOfHost(hostId) !== index) this.context.report(host, `${name} is not found`)
       ids.add(hostId)
       size++
-      if (isPresent(table.state(row))) present++
+      if (isPresent(table.state(index))) present++
     }
     if (size === table.size && present === table.present) return
     this.context.report(
@@ -105,16 +105,17 @@ export class TableAuditCheck implements Check {
     table: ReadonlyMemberTable,
     presentByEvents: ReadonlyMap<string, boolean>,
   ): void {
-    const settled = host.life === 1 && this.preloaded.has(host.name)
-    for (let row = SELF + 1; row < table.end; row++) {
-      if (!table.has(row)) continue
-      const { hostId, name } = table.identity(row)
-      const isReportedPresent = presentByEvents.get(hostId) ?? (settled && this.preloaded.has(name))
-      if (isPresent(table.state(row)) === isReportedPresent) continue
+    const isPreloaded = host.startCount === 1 && this.preloaded.has(host.name)
+    for (let index = SELF + 1; index < table.end; index++) {
+      if (!table.has(index)) continue
+      const { hostId, name } = table.identity(index)
+      const isReportedPresent =
+        presentByEvents.get(hostId) ?? (isPreloaded && this.preloaded.has(name))
+      if (isPresent(table.state(index)) === isReportedPresent) continue
       const reported = isReportedPresent ? 'is there' : 'is not there'
       this.context.report(
         host,
-        `reported that ${name} ${reported}, and holds it ${table.state(row)}`,
+        `reported that ${name} ${reported}, and holds it ${table.state(index)}`,
       )
     }
   }

@@ -18,7 +18,7 @@ export class ProvenanceCheck implements Check {
     this.context = context
   }
 
-  changed({ host, change: { row, before, after } }: MemberChange): void {
+  onChange({ host, change: { row, before, after } }: MemberChange): void {
     if (row === SELF || after === null) return
     const instance = this.context.truth.findInstance(after.identity.tag)
     if (instance === undefined)
@@ -26,45 +26,46 @@ export class ProvenanceCheck implements Check {
     if (before?.identity !== after.identity) this.checkIdentity(host, after.identity, instance)
     if (after.incarnation > instance.incarnation || after.version > instance.version) {
       const { incarnation, version } = instance
-      const own = `incarnation ${incarnation}, version ${version}`
+      const actual = `incarnation ${incarnation}, version ${version}`
       this.context.report(
         host,
-        `believes ${formatMemberEntry(after)}, which knows itself as ${own}`,
+        `believes ${formatMemberEntry(after)}, which knows itself as ${actual}`,
       )
     }
     if (before?.version !== after.version) this.checkMetadata(host, row, after, instance)
   }
 
   private checkIdentity(host: VirtualHost, stored: Identity, { identity }: NodeInstance): void {
-    const same =
+    const isSame =
       stored.hostId === identity.hostId &&
       stored.address === identity.address &&
       stored.name === identity.name &&
       stored.dc === identity.dc &&
       stored.rack === identity.rack &&
       stored.tokenDigest === identity.tokenDigest
-    if (!same)
+    if (!isSame)
       this.context.report(host, `holds ${identity.name} for ${stored.name} at ${stored.address}`)
   }
 
   private checkMetadata(
     host: VirtualHost,
-    row: number,
+    index: number,
     after: MemberSnapshot,
     instance: NodeInstance,
   ): void {
-    const stored = host.node?.table.metadata(row) ?? []
-    for (const fact of stored) {
-      if (!isSameEntry(instance.published.get(fact.version), fact))
+    const stored = host.node?.table.metadata(index) ?? []
+    for (const entry of stored) {
+      if (!isSameEntry(instance.published.get(entry.version), entry))
         this.context.report(
           host,
-          `holds ${fact.key} of ${instance.identity.name}, never published so`,
+          `holds ${entry.key} of ${instance.identity.name}, never published so`,
         )
     }
-    for (const fact of instance.facts) {
-      if (fact.version > after.version || stored.some((other) => isSameEntry(other, fact))) continue
-      const where = `at version ${after.version} of ${instance.identity.name}`
-      this.context.report(host, `lacks ${fact.key} (version ${fact.version}) ${where}`)
+    for (const entry of instance.metadata) {
+      if (entry.version > after.version || stored.some((other) => isSameEntry(other, entry)))
+        continue
+      const versionText = `at version ${after.version} of ${instance.identity.name}`
+      this.context.report(host, `lacks ${entry.key} (version ${entry.version}) ${versionText}`)
     }
   }
 }

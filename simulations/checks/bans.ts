@@ -14,7 +14,7 @@ export class BanCheck implements Check {
     this.context = context
   }
 
-  changed({ host, change: { before, after } }: MemberChange): void {
+  onChange({ host, change: { before, after } }: MemberChange): void {
     if (before === null || !isBanned(before.state)) return
     if (after !== null && isBanned(after.state)) return
     this.context.report(host, `${formatMemberEntry(before)} became ${formatMemberEntry(after)}`)

@@ -13,7 +13,7 @@ export interface CheckContext {
   readonly settings: GossipSettings
   readonly cluster: string
   readonly truth: GroundTruth
-  readonly excuses: Exemptions
+  readonly exemptions: Exemptions
   /** Reports a violation at a host. */
   readonly report: (host: VirtualHost, what: string) => void
 }

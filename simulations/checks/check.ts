@@ -23,23 +23,23 @@ export interface HostStep {
 }
 
 export interface Check {
-  /** The name in reports. */
+  /** The name in reports. It appears in JSON output, so it must not change. */
   readonly name: string
   /**
    * Called at the first step of a process. Its table may already contain entries restored from
    * disk.
    */
-  began?(step: HostStep): void
+  onStart?(step: HostStep): void
   /** Called for each change of a member table, in order. */
-  changed?(change: MemberChange): void
+  onChange?(change: MemberChange): void
   /** Called after each step, when its changes have been reported. */
-  stepped?(step: HostStep): void
+  onStep?(step: HostStep): void
   /** Called for each message. */
-  sent?(sent: SentMessage): void
+  onSend?(sent: SentMessage): void
   /** Called for each event that a node emits. */
-  told?(event: NodeEvent, host: VirtualHost, now: Millis): void
+  onEvent?(event: NodeEvent, host: VirtualHost, now: Millis): void
   /** Called once at the end of the run. */
-  ended?(hosts: readonly VirtualHost[], now: Millis): void
+  onEnd?(hosts: readonly VirtualHost[], now: Millis): void
 }
 
 /** A broken invariant: when, which check, at which node, and a description. */

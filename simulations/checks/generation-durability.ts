@@ -27,7 +27,7 @@ export class GenerationDurabilityCheck implements Check {
    */
   private readonly usedGenerations = new Map<
     HostId,
-    { readonly life: number; readonly generation: number }
+    { readonly startCount: number; readonly generation: number }
   >()
 
   /** The last stored identity of each host, by its index; bounded by the hosts. */
@@ -37,7 +37,7 @@ export class GenerationDurabilityCheck implements Check {
     this.context = context
   }
 
-  sent({ from }: SentMessage): void {
+  onSend({ from }: SentMessage): void {
     const identity = from.node?.table.identity(SELF)
     if (identity === undefined) return
     const stored = this.readStoredGeneration(from)
@@ -46,23 +46,27 @@ export class GenerationDurabilityCheck implements Check {
     }
   }
 
-  began({ host, node }: HostStep): void {
+  onStart({ host, node }: HostStep): void {
     const { hostId, generation } = node.table.identity(SELF)
     const before = this.usedGenerations.get(hostId)
-    if (before !== undefined && before.life !== host.life && generation <= before.generation) {
+    if (
+      before !== undefined &&
+      before.startCount !== host.startCount &&
+      generation <= before.generation
+    ) {
       this.context.report(host, `uses generation ${generation} again, after ${before.generation}`)
     }
   }
 
-  stepped({ host, node }: HostStep): void {
+  onStep({ host, node }: HostStep): void {
     const identity = node.table.identity(SELF)
     if (identity === this.storedIdentities[host.index]) return
     const { hostId, generation } = identity
     const before = this.usedGenerations.get(hostId)
-    if (before?.generation === generation && before.life === host.life) return
+    if (before?.generation === generation && before.startCount === host.startCount) return
     if (this.readStoredGeneration(host) < generation) return
     this.storedIdentities[host.index] = identity
-    this.usedGenerations.set(hostId, { life: host.life, generation })
+    this.usedGenerations.set(hostId, { startCount: host.startCount, generation })
   }
 
   private readStoredGeneration(host: VirtualHost): number {

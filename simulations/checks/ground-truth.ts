@@ -11,15 +11,15 @@ import type { Check, HostStep, MemberChange } from './check.js'
 export interface NodeInstance {
   readonly identity: Identity
   readonly host: VirtualHost
-  readonly life: number
+  readonly startCount: number
   incarnation: number
   version: number
   /** The instance's current metadata. */
-  facts: MetadataSet
+  metadata: MetadataSet
   /** Every metadata entry that the instance has published, by version; bounded by the scenario. */
   readonly published: Map<number, MetadataEntry>
   /** The time of the instance's last step. */
-  lastAt: Millis
+  lastStepAt: Millis
   /** When the instance announced a leave or drain. */
   endedAt: Millis | null
 }
@@ -31,8 +31,8 @@ export class GroundTruth implements Check {
   /** The last instance of each host, by its index; bounded by the hosts. */
   private readonly latest: NodeInstance[] = []
 
-  findInstance(tag: InstanceId): NodeInstance | undefined {
-    return this.instances.get(tag)
+  findInstance(instanceId: InstanceId): NodeInstance | undefined {
+    return this.instances.get(instanceId)
   }
 
   /** The instance that runs on a host now, if there is one. */
@@ -53,10 +53,10 @@ export class GroundTruth implements Check {
    * is alive.
    */
   getEndTime(instance: NodeInstance): Millis | null {
-    return instance.endedAt ?? (this.isAlive(instance) ? null : instance.lastAt)
+    return instance.endedAt ?? (this.isAlive(instance) ? null : instance.lastStepAt)
   }
 
-  changed({ host, change, now }: MemberChange): void {
+  onChange({ host, change, now }: MemberChange): void {
     if (change.row !== SELF || change.after === null) return
     const { identity, state } = change.after
     const instance = this.findInstance(identity.tag)
@@ -64,34 +64,36 @@ export class GroundTruth implements Check {
     if (state === 'left' || state === 'down') instance.endedAt ??= now
   }
 
-  stepped({ host, node, now }: HostStep): void {
+  onStep({ host, node, now }: HostStep): void {
     const { table } = node
     const identity = table.identity(SELF)
     const latest = this.latest[host.index]
     const existing = latest?.identity === identity ? latest : this.findInstance(identity.tag)
     // A host that restarts before it has stored its generation uses the same one again.
     const instance =
-      existing?.life === host.life ? existing : this.registerInstance(identity, host, now)
+      existing?.startCount === host.startCount
+        ? existing
+        : this.registerInstance(identity, host, now)
     this.latest[host.index] = instance
-    instance.lastAt = now
+    instance.lastStepAt = now
     instance.incarnation = Math.max(instance.incarnation, table.incarnation(SELF))
-    const facts = table.metadata(SELF)
-    if (facts === instance.facts) return
-    instance.facts = facts
+    const metadata = table.metadata(SELF)
+    if (metadata === instance.metadata) return
+    instance.metadata = metadata
     instance.version = Math.max(instance.version, table.metadataVersion(SELF))
-    for (const fact of facts) instance.published.set(fact.version, fact)
+    for (const entry of metadata) instance.published.set(entry.version, entry)
   }
 
   private registerInstance(identity: Identity, host: VirtualHost, now: Millis): NodeInstance {
     const instance: NodeInstance = {
       identity,
       host,
-      life: host.life,
+      startCount: host.startCount,
       incarnation: 0,
       version: 0,
-      facts: NO_METADATA,
+      metadata: NO_METADATA,
       published: new Map(),
-      lastAt: now,
+      lastStepAt: now,
       endedAt: null,
     }
     this.instances.set(identity.tag, instance)

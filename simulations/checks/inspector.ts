@@ -21,11 +21,11 @@ export class Inspector {
   readonly exemptions = new Exemptions()
   private readonly world: World
   private readonly checks: readonly Check[] // bounded by the checks of a run
-  private readonly startHooks: readonly CheckWithHook<'began'>[] // bounded by the checks
-  private readonly changeHooks: readonly CheckWithHook<'changed'>[] // bounded by the checks
-  private readonly stepHooks: readonly CheckWithHook<'stepped'>[] // bounded by the checks
+  private readonly startHooks: readonly CheckWithHook<'onStart'>[] // bounded by the checks
+  private readonly changeHooks: readonly CheckWithHook<'onChange'>[] // bounded by the checks
+  private readonly stepHooks: readonly CheckWithHook<'onStep'>[] // bounded by the checks
   /** The last observed start count of each host, by host index; bounded by the hosts. */
-  private readonly lives: number[] = []
+  private readonly startCounts: number[] = []
 
   constructor(
     world: World,
@@ -37,36 +37,36 @@ export class Inspector {
     const { profile, ...changes } = scenario.settings
     const common = { scenario, settings: createGossipSettings(profile, changes), cluster }
     const truth = new GroundTruth()
-    const made = factories.map((make) => {
+    const created = factories.map((createCheck) => {
       const report = (host: VirtualHost, what: string): void =>
         this.recordViolation(check, host, what)
-      const check: Check = make({ ...common, truth, excuses: this.exemptions, report })
+      const check: Check = createCheck({ ...common, truth, exemptions: this.exemptions, report })
       return check
     })
-    this.checks = [truth, ...made]
-    this.startHooks = this.checks.filter(hasHook('began'))
-    this.changeHooks = this.checks.filter(hasHook('changed'))
-    this.stepHooks = this.checks.filter(hasHook('stepped'))
+    this.checks = [truth, ...created]
+    this.startHooks = this.checks.filter(hasHook('onStart'))
+    this.changeHooks = this.checks.filter(hasHook('onChange'))
+    this.stepHooks = this.checks.filter(hasHook('onStep'))
     this.subscribe()
   }
 
   /** Runs the checks that belong to the end of the run. */
   end(): void {
     const { hosts, now } = this.world
-    for (const check of this.checks) check.ended?.(hosts, now)
+    for (const check of this.checks) check.onEnd?.(hosts, now)
   }
 
   private subscribe(): void {
     const { world } = this
-    const sent = this.checks.filter(hasHook('sent'))
-    const told = this.checks.filter(hasHook('told'))
+    const sendHooks = this.checks.filter(hasHook('onSend'))
+    const eventHooks = this.checks.filter(hasHook('onEvent'))
     world.onStep = (host) => this.handleStep(host)
     world.network.onSent = (message) => {
-      for (const check of sent) check.sent(message)
+      for (const check of sendHooks) check.onSend(message)
     }
     world.onTold = ({ at, by, event }) => {
       const host = world.host(by)
-      for (const check of told) check.told(event, host, at)
+      for (const check of eventHooks) check.onEvent(event, host, at)
     }
   }
 
@@ -75,16 +75,16 @@ export class Inspector {
     if (node === undefined) return
     const { now } = this.world
     const step = { host, node, now }
-    if (this.lives[host.index] !== host.life) {
-      this.lives[host.index] = host.life
+    if (this.startCounts[host.index] !== host.startCount) {
+      this.startCounts[host.index] = host.startCount
       node.table.keepChanges()
-      for (const check of this.startHooks) check.began(step)
+      for (const check of this.startHooks) check.onStart(step)
     }
     for (const change of node.table.takeChanges()) {
-      const rowChange = { host, change, now }
-      for (const check of this.changeHooks) check.changed(rowChange)
+      const memberChange = { host, change, now }
+      for (const check of this.changeHooks) check.onChange(memberChange)
     }
-    for (const check of this.stepHooks) check.stepped(step)
+    for (const check of this.stepHooks) check.onStep(step)
   }
 
   private recordViolation(check: Check, host: VirtualHost, what: string): void {

@@ -15,22 +15,22 @@ const MAX_MESSAGE_DELAY_MS: Millis = 6000
 export class LivenessCheck implements Check {
   readonly name = 'only the living'
   private readonly context: CheckContext
-  private readonly grace: Millis
+  private readonly graceMs: Millis
 
   constructor(context: CheckContext) {
     this.context = context
-    this.grace = MAX_MESSAGE_DELAY_MS + computeLongestPause(context.scenario)
+    this.graceMs = MAX_MESSAGE_DELAY_MS + computeLongestPause(context.scenario)
   }
 
-  changed({ host, change: { row, before, after }, now }: MemberChange): void {
+  onChange({ host, change: { row, before, after }, now }: MemberChange): void {
     if (row === SELF || after === null || !isPresent(after.state)) return
     const wasPresent = before !== null && isPresent(before.state)
     if (wasPresent && before.identity.tag === after.identity.tag) return
     const { truth } = this.context
     const instance = truth.findInstance(after.identity.tag)
-    const gone = instance === undefined ? null : truth.getEndTime(instance)
-    if (gone === null || now - gone <= this.grace) return
-    const ago = `gone for ${Math.round(now - gone)} ms`
+    const endedAt = instance === undefined ? null : truth.getEndTime(instance)
+    if (endedAt === null || now - endedAt <= this.graceMs) return
+    const ago = `gone for ${Math.round(now - endedAt)} ms`
     this.context.report(
       host,
       `${formatMemberEntry(after)} came from ${formatMemberEntry(before)}, but it is ${ago}`,

@@ -23,7 +23,7 @@ export class LocalHealthCheck implements Check {
   private readonly context: CheckContext
   private readonly hasReliableLinks: boolean
   /** The periods of node starts and of faults other than crashes; bounded by the steps. */
-  private readonly disturbed: readonly (readonly [from: Millis, to: Millis])[]
+  private readonly faultPeriods: readonly (readonly [from: Millis, to: Millis])[]
   /** The last local health score of each host; bounded by the hosts. */
   private readonly scores = new Map<VirtualHost, number>()
 
@@ -34,16 +34,16 @@ export class LocalHealthCheck implements Check {
       ({ link }) => (link.loss ?? 0) === 0 && (link.late ?? 0) === 0,
     )
     const starts = nodes.map(({ startAt }) => [startAt ?? 0, startAt ?? 0] as const)
-    const others = steps
+    const faults = steps
       .filter(({ fault }) => fault.kind !== 'crash' && fault.kind !== 'outage')
       .map(
         ({ at, fault }) =>
           [at, isPermanentFault(fault) ? Infinity : at + getFaultDuration(fault)] as const,
       )
-    this.disturbed = [...starts, ...others]
+    this.faultPeriods = [...starts, ...faults]
   }
 
-  told(event: NodeEvent, host: VirtualHost, now: Millis): void {
+  onEvent(event: NodeEvent, host: VirtualHost, now: Millis): void {
     if (event.kind !== 'health.changed') return
     const before = this.scores.get(host) ?? 0
     this.scores.set(host, event.score)
@@ -52,8 +52,8 @@ export class LocalHealthCheck implements Check {
     if (!this.hasEnoughRelays(table, host.clock.at(toMicros(now)))) return
     const isUndisturbed =
       this.hasReliableLinks &&
-      !this.disturbed.some(([from, to]) => now >= from && now <= to + HEALTH_RECOVERY_MS)
-    if (isUndisturbed || !this.context.excuses.allow('health while the network or others fail'))
+      !this.faultPeriods.some(([from, to]) => now >= from && now <= to + HEALTH_RECOVERY_MS)
+    if (isUndisturbed || !this.context.exemptions.allow('health while the network or others fail'))
       this.context.report(host, `distrusts itself: ${event.score}`)
   }
 
@@ -63,10 +63,10 @@ export class LocalHealthCheck implements Check {
    */
   private hasEnoughRelays(table: ReadonlyMemberTable, now: Millis): boolean {
     let [live, missing] = [0, 0]
-    for (let row = SELF; row < table.end; row++) {
-      const counts = isPresent(table.state(row)) || table.since(row) === now
-      if (!table.has(row) || !counts) continue
-      const instance = this.context.truth.findInstance(table.identity(row).tag)
+    for (let index = SELF; index < table.end; index++) {
+      const wasPresent = isPresent(table.state(index)) || table.since(index) === now
+      if (!table.has(index) || !wasPresent) continue
+      const instance = this.context.truth.findInstance(table.identity(index).tag)
       if (instance !== undefined && this.context.truth.isAlive(instance)) live++
       else missing++
     }

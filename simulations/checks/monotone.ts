@@ -12,14 +12,14 @@ export class MonotonicityCheck implements Check {
     this.context = context
   }
 
-  changed({ host, change: { before, after } }: MemberChange): void {
+  onChange({ host, change: { before, after } }: MemberChange): void {
     if (before === null || after === null) return
     const [older, newer] = [before.identity.generation, after.identity.generation]
-    const same = older === newer
+    const isSameGeneration = older === newer
     const regressed =
       newer < older ||
-      (same && after.incarnation < before.incarnation) ||
-      (same && after.version < before.version)
+      (isSameGeneration && after.incarnation < before.incarnation) ||
+      (isSameGeneration && after.version < before.version)
     if (regressed)
       this.context.report(
         host,

@@ -14,7 +14,7 @@ export class PrecedenceCheck implements Check {
     this.context = context
   }
 
-  changed({ host, change: { row, before, after } }: MemberChange): void {
+  onChange({ host, change: { row, before, after } }: MemberChange): void {
     if (row === SELF || before === null || after === null) return
     if (before.identity.generation !== after.identity.generation) return
     if (before.state === after.state || takesPrecedence(after, before)) return

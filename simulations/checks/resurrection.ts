@@ -22,27 +22,28 @@ export class ResurrectionCheck implements Check {
     this.context = context
   }
 
-  began({ host, node: { table } }: HostStep): void {
+  onStart({ host, node: { table } }: HostStep): void {
     const tombstones = new Map<HostId, number>()
     this.tombstones.set(host, tombstones)
-    for (let row = 0; row < table.end; row++) {
-      if (!table.has(row) || !isGone(table.state(row))) continue
-      const { hostId, generation } = table.identity(row)
+    for (let index = 0; index < table.end; index++) {
+      if (!table.has(index) || !isGone(table.state(index))) continue
+      const { hostId, generation } = table.identity(index)
       tombstones.set(hostId, generation)
     }
   }
 
-  changed({ host, change: { before, after } }: MemberChange): void {
+  onChange({ host, change: { before, after } }: MemberChange): void {
     const tombstones = this.tombstones.get(host)
     if (after === null || tombstones === undefined) return
     const { hostId, generation } = after.identity
     const goneGeneration = tombstones.get(hostId) ?? 0
     if (isGone(after.state)) tombstones.set(hostId, Math.max(goneGeneration, generation))
     if (isGone(after.state) || generation > goneGeneration) return
-    const isFromStaleDisk = host.recalled && generation < goneGeneration && !isPresent(after.state)
+    const isFromStaleDisk =
+      host.hadStaleDisk && generation < goneGeneration && !isPresent(after.state)
     if (
       !isFromStaleDisk ||
-      !this.context.excuses.allow('a node with an earlier disk knows the dead as down')
+      !this.context.exemptions.allow('a node with an earlier disk knows the dead as down')
     )
       this.context.report(
         host,

@@ -20,27 +20,27 @@ const LEAVE_SLACK_MS: Millis = 5000
 export class SelfStateCheck implements Check {
   readonly name = 'self-belief'
   private readonly context: CheckContext
-  private readonly silentAfter: Millis
+  private readonly maxLeaveMs: Millis
 
   constructor(context: CheckContext) {
     this.context = context
-    this.silentAfter =
+    this.maxLeaveMs =
       context.settings.leaveWait + LEAVE_SLACK_MS + computeLongestPause(context.scenario)
   }
 
-  changed({ host, change: { row, after } }: MemberChange): void {
+  onChange({ host, change: { row, after } }: MemberChange): void {
     if (row !== SELF || after === null) return
-    const ends = after.state === 'left' || after.state === 'down'
-    if (after.state === 'alive' || ends) return
+    const isStopping = after.state === 'left' || after.state === 'down'
+    if (after.state === 'alive' || isStopping) return
     this.context.report(host, `believes of itself: ${formatMemberEntry(after)}`)
   }
 
-  sent({ from, at }: SentMessage): void {
+  onSend({ from, at }: SentMessage): void {
     const table = from.node?.table
     if (table === undefined || isPresent(table.state(SELF))) return
     const instance = this.context.truth.findRunningInstance(from)
     const since = instance?.endedAt ?? at
-    if (at - since <= this.silentAfter) return
+    if (at - since <= this.maxLeaveMs) return
     this.context.report(from, `sends messages, though it stopped ${Math.round(at - since)} ms ago`)
   }
 }

@@ -19,10 +19,10 @@ const BASE_MESSAGE_LIMIT = 2000
 const MAX_STEPS_PER_INSTANT = 10_000
 
 interface HostActivity {
-  number: number
-  sent: number
-  at: number
-  steps: number
+  second: number
+  sentInSecond: number
+  lastStepAt: number
+  stepsAtInstant: number
 }
 
 export class MessageStormCheck implements Check {
@@ -35,30 +35,36 @@ export class MessageStormCheck implements Check {
     this.context = context
   }
 
-  sent({ from, at }: SentMessage): void {
-    const number = Math.floor(at / 1000)
+  onSend({ from, at }: SentMessage): void {
+    const second = Math.floor(at / 1000)
     const activity = this.getActivity(from)
-    if (activity.number !== number) {
-      activity.number = number
-      activity.sent = 0
+    if (activity.second !== second) {
+      activity.second = second
+      activity.sentInSecond = 0
     }
-    activity.sent++
+    activity.sentInSecond++
     const limit = BASE_MESSAGE_LIMIT + MAX_MESSAGES_PER_MEMBER * (from.node?.table.size ?? 0)
-    if (activity.sent === limit) this.context.report(from, `sent ${limit} messages within a second`)
+    if (activity.sentInSecond === limit)
+      this.context.report(from, `sent ${limit} messages within a second`)
   }
 
   /** Throws instead of reporting, because a run in which time does not advance would never end. */
-  stepped({ host, now }: HostStep): void {
+  onStep({ host, now }: HostStep): void {
     const activity = this.getActivity(host)
-    if (activity.at !== now) activity.steps = 0
-    activity.at = now
-    activity.steps++
+    if (activity.lastStepAt !== now) activity.stepsAtInstant = 0
+    activity.lastStepAt = now
+    activity.stepsAtInstant++
     // The condition is outside the assertion to avoid building the message at every step.
-    if (activity.steps >= MAX_STEPS_PER_INSTANT)
+    if (activity.stepsAtInstant >= MAX_STEPS_PER_INSTANT)
       assert(false, `time passes for ${host.name} at ${now} ms`)
   }
 
   private getActivity(host: VirtualHost): HostActivity {
-    return (this.activities[host.index] ??= { number: -1, sent: 0, at: -1, steps: 0 })
+    return (this.activities[host.index] ??= {
+      second: -1,
+      sentInSecond: 0,
+      lastStepAt: -1,
+      stepsAtInstant: 0,
+    })
   }
 }

@@ -18,7 +18,7 @@ export class SuspicionTimeoutCheck implements Check {
   private readonly minSuspicionMs: Millis
   private readonly minCrashWaitMs: Millis
   /** Hosts whose clocks jump forward, so that their suspicions end early; bounded by the hosts. */
-  private readonly jumped: ReadonlySet<string>
+  private readonly hostsWithClockJump: ReadonlySet<string>
   /**
    * Incarnations that hosts with a clock jump declared down, which other nodes then adopt; bounded
    * by the refutations.
@@ -35,43 +35,44 @@ export class SuspicionTimeoutCheck implements Check {
     const fastest = rates.reduce((most, rate) => Math.max(most, rate), 1)
     this.minSuspicionMs = (context.settings.suspicionFactor * 1000) / fastest
     // If a proxy closed a stream, the crash wait may have started before the process exited.
-    const breaks = context.scenario.steps.some(
+    const breaksConnections = context.scenario.steps.some(
       ({ fault }) => fault.kind === 'refuse' && fault.breaks,
     )
-    this.minCrashWaitMs = breaks ? 0 : context.settings.crashWait / fastest
+    this.minCrashWaitMs = breaksConnections ? 0 : context.settings.crashWait / fastest
     const jumps = context.scenario.steps.flatMap(({ fault }) =>
       fault.kind === 'clock' && fault.jump > 0 ? fault.nodes : [],
     )
-    this.jumped = new Set(jumps)
+    this.hostsWithClockJump = new Set(jumps)
   }
 
-  changed({ host, change: { row, before, after }, now }: MemberChange): void {
+  onChange({ host, change: { row, before, after }, now }: MemberChange): void {
     if (row === SELF || after === null) return
     const { tag } = after.identity
     if (after.state === 'suspect') return this.recordSuspicion(tag, after.incarnation, now)
     if (after.state !== 'down' || before?.identity.tag !== tag) return
     if (!isPresent(before.state)) return
-    if (this.jumped.has(host.name)) return this.recordPrematureDown(tag, after.incarnation)
+    if (this.hostsWithClockJump.has(host.name))
+      return this.recordPrematureDown(tag, after.incarnation)
     if (this.prematureDowns.get(tag)?.has(after.incarnation) === true) return
     const since = this.suspectedAt.get(tag)?.get(after.incarnation)
     const instance = this.context.truth.findInstance(tag)
-    const drained = (instance?.endedAt ?? null) !== null
+    const hasAnnouncedStop = (instance?.endedAt ?? null) !== null
     // A node sends nothing until it has stored its next generation. Behind a firewall that refuses
     // connections, it is then indistinguishable from an exited process.
     const isAwaitingGeneration = instance?.host.node?.running === false
     const hasTimedOut = since !== undefined && now - since >= this.minSuspicionMs - 1
-    const { excuses } = this.context
+    const { exemptions } = this.context
     if (
-      drained ||
+      hasAnnouncedStop ||
       hasTimedOut ||
       this.isDead(instance, now) ||
       (isAwaitingGeneration &&
-        excuses.allow('a node that has not stored its generation yet looks dead')) ||
-      (this.isCutOffFromOnlyPeer(host, now) && excuses.allow('two nodes cannot ask a third'))
+        exemptions.allow('a node that has not stored its generation yet looks dead')) ||
+      (this.isCutOffFromOnlyPeer(host, now) && exemptions.allow('two nodes cannot ask a third'))
     )
       return
-    const late = since === undefined ? 'without a suspicion' : `${Math.round(now - since)} ms`
-    this.context.report(host, `${formatMemberEntry(after)} after ${late}`)
+    const timing = since === undefined ? 'without a suspicion' : `${Math.round(now - since)} ms`
+    this.context.report(host, `${formatMemberEntry(after)} after ${timing}`)
   }
 
   /**
@@ -93,19 +94,24 @@ export class SuspicionTimeoutCheck implements Check {
 
   private isDead(instance: NodeInstance | undefined, now: Millis): boolean {
     if (instance === undefined || this.context.truth.isAlive(instance)) return false
-    const { host, life, lastAt } = instance
-    return now - (host.life === life ? host.diedAt : lastAt) >= this.minCrashWaitMs - 1
+    const { host, startCount, lastStepAt } = instance
+    return (
+      now - (host.startCount === startCount ? host.diedAt : lastStepAt) >= this.minCrashWaitMs - 1
+    )
   }
 
   /** A forward clock jump ends suspicions early, and other nodes adopt the result. */
-  private recordPrematureDown(tag: InstanceId, incarnation: number): void {
-    this.context.excuses.allow('a clock that has jumped ends suspicions early')
-    this.prematureDowns.set(tag, (this.prematureDowns.get(tag) ?? new Set()).add(incarnation))
+  private recordPrematureDown(instanceId: InstanceId, incarnation: number): void {
+    this.context.exemptions.allow('a clock that has jumped ends suspicions early')
+    this.prematureDowns.set(
+      instanceId,
+      (this.prematureDowns.get(instanceId) ?? new Set()).add(incarnation),
+    )
   }
 
-  private recordSuspicion(tag: InstanceId, incarnation: number, now: Millis): void {
-    const first = this.suspectedAt.get(tag) ?? new Map<number, Millis>()
-    this.suspectedAt.set(tag, first)
+  private recordSuspicion(instanceId: InstanceId, incarnation: number, now: Millis): void {
+    const first = this.suspectedAt.get(instanceId) ?? new Map<number, Millis>()
+    this.suspectedAt.set(instanceId, first)
     if (!first.has(incarnation)) first.set(incarnation, now)
   }
 }

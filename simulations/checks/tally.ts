@@ -9,25 +9,32 @@ import type { VirtualHost } from '../host.js'
 import type { SentMessage } from '../network.js'
 import type { Check, HostStep, MemberChange } from './check.js'
 
-/** The keys are in print order. */
+/** The keys are in print order. They are fields of the JSON output, so they must not change. */
 const INITIAL_COUNTS = {
   steps: 0,
   messages: 0,
   frames: 0,
   starts: 0,
+  /** Members that a node added to its table. */
   met: 0,
   suspicions: 0,
   refutations: 0,
+  /** Members marked down. */
   verdicts: 0,
+  /** Suspected members that were alive again. */
   revived: 0,
+  /** Members that were alive again after being down. */
   heals: 0,
   'tombstones made': 0,
   'tombstones dropped': 0,
   bans: 0,
+  /** New generations that nodes chose without a restart. */
   reborn: 0,
+  /** Starts with members restored from disk. */
   restored: 0,
   syncs: 0,
   stalls: 0,
+  /** Received metadata updates. */
   facts: 0,
   nacks: 0,
   cuts: 0,
@@ -44,14 +51,14 @@ export class RunTally implements Check {
   /** The last node of each host; bounded by the hosts. */
   private readonly nodes = new Map<VirtualHost, Node>()
 
-  began({ host, node }: HostStep): void {
+  onStart({ host, node }: HostStep): void {
     this.addNodeCounters(host)
     this.nodes.set(host, node)
     this.counts.starts++
     if (node.table.size > 1) this.counts.restored++
   }
 
-  changed({ change: { row, before, after } }: MemberChange): void {
+  onChange({ change: { row, before, after } }: MemberChange): void {
     const { counts } = this
     if (after === null) counts['tombstones dropped']++
     else if (row === SELF) {
@@ -66,21 +73,21 @@ export class RunTally implements Check {
     }
   }
 
-  stepped(): void {
+  onStep(): void {
     this.counts.steps++
   }
 
-  sent({ via }: SentMessage): void {
+  onSend({ via }: SentMessage): void {
     if (via === 'stream') this.counts.frames++
     else this.counts.messages++
   }
 
-  told(event: NodeEvent): void {
+  onEvent(event: NodeEvent): void {
     const count = COUNT_BY_EVENT[event.kind]
     if (count !== undefined) this.counts[count]++
   }
 
-  ended(hosts: readonly VirtualHost[]): void {
+  onEnd(hosts: readonly VirtualHost[]): void {
     for (const host of hosts) this.addNodeCounters(host)
     this.nodes.clear()
   }

@@ -18,14 +18,14 @@ export class TombstoneCollectionCheck implements Check {
     this.context = context
   }
 
-  changed({ host, change: { before, after } }: MemberChange): void {
+  onChange({ host, change: { before, after } }: MemberChange): void {
     if (after !== null || before === null || host.node === undefined) return
     const { tag, name } = before.identity
     const { table } = host.node
-    for (let row = SELF + 1; row < table.end; row++) {
-      if (!table.has(row) || isGone(table.state(row))) continue
-      const other = this.context.truth.findInstance(table.identity(row).tag)
-      if (other === undefined || !this.lacksTombstone(other.host, other.life, tag)) continue
+    for (let index = SELF + 1; index < table.end; index++) {
+      if (!table.has(index) || isGone(table.state(index))) continue
+      const other = this.context.truth.findInstance(table.identity(index).tag)
+      if (other === undefined || !this.lacksTombstone(other.host, other.startCount, tag)) continue
       this.context.report(host, `dropped the tombstone of ${name}, which ${other.host.name} lacks`)
     }
   }
@@ -33,18 +33,18 @@ export class TombstoneCollectionCheck implements Check {
   /**
    * Whether a host (or its disk, if the host is down) still lists the member without a tombstone.
    */
-  private lacksTombstone(host: VirtualHost, life: number, tag: InstanceId): boolean {
-    if (host.life !== life) return false
-    if (host.node !== undefined) return hasNonTombstoneEntry(host.node.table, tag)
-    const found = restoreGossipState(host.disk, host.cluster ?? this.context.cluster)
-    if (found.kind !== 'restored') return false
-    return found.restored.members.some(
-      (member) => member.identity.tag === tag && !isGone(member.state),
+  private lacksTombstone(host: VirtualHost, startCount: number, instanceId: InstanceId): boolean {
+    if (host.startCount !== startCount) return false
+    if (host.node !== undefined) return hasNonTombstoneEntry(host.node.table, instanceId)
+    const result = restoreGossipState(host.disk, host.cluster ?? this.context.cluster)
+    if (result.kind !== 'restored') return false
+    return result.restored.members.some(
+      (member) => member.identity.tag === instanceId && !isGone(member.state),
     )
   }
 }
 
-function hasNonTombstoneEntry(table: ReadonlyMemberTable, tag: InstanceId): boolean {
-  const row = table.indexOfInstance(tag)
-  return row > SELF && !isGone(table.state(row))
+function hasNonTombstoneEntry(table: ReadonlyMemberTable, instanceId: InstanceId): boolean {
+  const index = table.indexOfInstance(instanceId)
+  return index > SELF && !isGone(table.state(index))
 }

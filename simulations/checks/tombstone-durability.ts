@@ -15,7 +15,7 @@ const PERSIST_DEADLINE_MS: Millis = 50
 
 /** A tombstone that should be on disk soon. */
 interface PendingTombstone {
-  readonly life: number
+  readonly startCount: number
   readonly key: string
   readonly name: string
   readonly since: Millis
@@ -31,27 +31,32 @@ export class TombstoneDurabilityCheck implements Check {
     this.context = context
   }
 
-  began({ host, node: { table } }: HostStep): void {
+  onStart({ host, node: { table } }: HostStep): void {
     this.pending.delete(host)
-    const found = restoreGossipState(host.disk, host.cluster ?? this.context.cluster)
-    if (found.kind !== 'restored') return
-    for (const { identity, state } of found.restored.members) {
-      const row = table.indexOfHost(identity.hostId)
+    const result = restoreGossipState(host.disk, host.cluster ?? this.context.cluster)
+    if (result.kind !== 'restored') return
+    for (const { identity, state } of result.restored.members) {
+      const index = table.indexOfHost(identity.hostId)
       if (!isBanned(state) || identity.hostId === table.identity(SELF).hostId) continue
-      if (row >= 0 && isBanned(table.state(row))) continue
+      if (index >= 0 && isBanned(table.state(index))) continue
       this.context.report(host, `starts without knowing that ${identity.name} was ${state}`)
     }
   }
 
-  changed({ host, change: { row, after }, now }: MemberChange): void {
+  onChange({ host, change: { row, after }, now }: MemberChange): void {
     if (row === SELF || after === null || !isGone(after.state)) return
-    if (host.storing !== 'works') return
+    if (host.diskMode !== 'works') return
     const { hostId, name } = after.identity
-    const pending = { life: host.life, key: GOSSIP_STORAGE_KEYS.member(hostId), name, since: now }
+    const pending = {
+      startCount: host.startCount,
+      key: GOSSIP_STORAGE_KEYS.member(hostId),
+      name,
+      since: now,
+    }
     this.pending.set(host, [...(this.pending.get(host) ?? []), pending])
   }
 
-  stepped({ host, node, now }: HostStep): void {
+  onStep({ host, node, now }: HostStep): void {
     if (this.pending.size === 0) return
     const pending = this.pending.get(host)
     if (pending === undefined) return
@@ -60,17 +65,18 @@ export class TombstoneDurabilityCheck implements Check {
     const rest = pending.filter(({ since }) => now - since < PERSIST_DEADLINE_MS)
     if (rest.length > 0) this.pending.set(host, rest)
     else this.pending.delete(host)
-    for (const { life, key, name } of due) {
-      if (life !== host.life || host.storing !== 'works') continue
-      const row = node.table.indexOfHost(key.slice('member/'.length))
-      if (row < 0 || !isGone(node.table.state(row)) || this.hasStoredTombstone(host, key)) continue
+    for (const { startCount, key, name } of due) {
+      if (startCount !== host.startCount || host.diskMode !== 'works') continue
+      const index = node.table.indexOfHost(key.slice('member/'.length))
+      if (index < 0 || !isGone(node.table.state(index)) || this.hasStoredTombstone(host, key))
+        continue
       this.context.report(host, `has a tombstone of ${name} that it did not persist`)
     }
   }
 
   private hasStoredTombstone(host: VirtualHost, key: string): boolean {
-    const kept = [...host.disk].filter(([name]) => !name.startsWith('member/') || name === key)
-    const found = restoreGossipState(new Map(kept), host.cluster ?? this.context.cluster)
-    return found.kind === 'restored' && found.restored.members.some((m) => isGone(m.state))
+    const entries = [...host.disk].filter(([name]) => !name.startsWith('member/') || name === key)
+    const result = restoreGossipState(new Map(entries), host.cluster ?? this.context.cluster)
+    return result.kind === 'restored' && result.restored.members.some((m) => isGone(m.state))
   }
 }

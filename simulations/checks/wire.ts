@@ -20,20 +20,20 @@ const DECODE_SAMPLE_INTERVAL = 16
 export class WireCheck implements Check {
   readonly name = 'wire'
   private readonly context: CheckContext
-  private count = 0
+  private sentCount = 0
 
   constructor(context: CheckContext) {
     this.context = context
   }
 
-  sent(sent: SentMessage): void {
+  onSend(sent: SentMessage): void {
     const { from, bytes, via } = sent
     const limit =
       via === 'stream'
         ? MAX_SENT_FRAME_BYTES
         : this.context.settings.datagram - ENCRYPTION_OVERHEAD_BYTES
     if (bytes.length > limit) this.context.report(from, `a ${via} of ${bytes.length} bytes`)
-    if (this.count++ % DECODE_SAMPLE_INTERVAL === 0) this.checkDecoded(sent, limit)
+    if (this.sentCount++ % DECODE_SAMPLE_INTERVAL === 0) this.checkDecoded(sent, limit)
   }
 
   private checkDecoded({ from, bytes }: SentMessage, limit: number): void {
@@ -44,7 +44,7 @@ export class WireCheck implements Check {
     const minIncarnation = this.context.truth.findInstance(message.sender)?.incarnation ?? 0
     const maxIncarnation = table.incarnation(SELF)
     if (message.incarnation >= minIncarnation && message.incarnation <= maxIncarnation) return
-    const own = `its own is ${maxIncarnation}`
-    this.context.report(from, `sends incarnation ${message.incarnation}, ${own}`)
+    const detail = `its own is ${maxIncarnation}`
+    this.context.report(from, `sends incarnation ${message.incarnation}, ${detail}`)
   }
 }

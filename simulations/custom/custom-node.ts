@@ -39,10 +39,10 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
     this.name = name
     this.up = new Set()
     for (const member of [name, ...members]) this.setMemberUp(member, true)
-    const made: unknown = this.callGuarded('start', start)
-    if (!isMachine(made))
+    const machine: unknown = this.callGuarded('start', start)
+    if (!isMachine(machine))
       throw new ProtocolError('start() must return an object with receive() and wake()')
-    this.machine = made
+    this.machine = machine
   }
 
   get wakeAt(): Millis {
@@ -113,8 +113,8 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
     }
   }
 
-  private createResultError(method: string, what: string): ProtocolError {
-    return new ProtocolError(`${method}() of ${this.name} returned ${what}`)
+  private createResultError(method: string, description: string): ProtocolError {
+    return new ProtocolError(`${method}() of ${this.name} returned ${description}`)
   }
 
   private setMemberUp(member: string, isUp: boolean): void {

@@ -44,7 +44,7 @@ export class CustomProtocolRun implements MeasurableRun {
   /** The names of all nodes; bounded by the scenario. */
   private readonly names: ReadonlySet<string>
   /** When each node last started, by its own clock; bounded by the scenario. */
-  private readonly starts = new Map<string, Millis>()
+  private readonly startTimes = new Map<string, Millis>()
   /** The seed list passed to each node, by name; bounded by the scenario. */
   private readonly seeds = new Map<string, Address[]>()
 
@@ -52,7 +52,10 @@ export class CustomProtocolRun implements MeasurableRun {
     this.scenario = scenario
     this.configured = configured
     this.names = new Set(scenario.nodes.map(({ name }) => name))
-    this.recorder = new RunRecorder({ troubled: findImpairedNodes(scenario), followed: undefined })
+    this.recorder = new RunRecorder({
+      impaired: findImpairedNodes(scenario),
+      phiSubject: undefined,
+    })
     this.kernel = new Kernel<CustomProtocolNode, ScenarioCommand, SimulatedMemberEvent>({
       seed,
       links: scenario.links,
@@ -94,9 +97,9 @@ export class CustomProtocolRun implements MeasurableRun {
     const hosts = nodes.map(({ name, dc, rack }) => kernel.add(name, { dc, rack }))
     recorder.observe(kernel)
     const isFirst = (i: number): boolean => scenario.settled === true && nodes[i]?.startAt === 0
-    const first = hosts.filter((_, i) => isFirst(i))
-    this.preloaded = first.map(({ name, address }) => ({ name, address }))
-    for (const host of first) this.startHost(host)
+    const preloadedHosts = hosts.filter((_, i) => isFirst(i))
+    this.preloaded = preloadedHosts.map(({ name, address }) => ({ name, address }))
+    for (const host of preloadedHosts) this.startHost(host)
     this.preloaded = []
     for (const [i, host] of hosts.entries()) {
       const startAt = nodes[i]?.startAt ?? null
@@ -114,7 +117,7 @@ export class CustomProtocolRun implements MeasurableRun {
   private startHost(host: Host): void {
     if (host.node !== undefined) return
     this.kernel.begin(host, [])
-    this.record(host, { kind: 'gossip.started', self: { generation: host.life } })
+    this.record(host, { kind: 'gossip.started', self: { generation: host.startCount } })
     // Run an empty step, because the kernel reads a machine's wake-up time only after a step.
     this.kernel.drive(host, () => [])
   }
@@ -128,7 +131,7 @@ export class CustomProtocolRun implements MeasurableRun {
     const members = this.preloaded.filter((member) => member.name !== name)
     const [seeds, isFirst] = [this.getSeeds(name), index === 0]
     this.seeds.set(name, seeds)
-    this.starts.set(name, Math.floor(now))
+    this.startTimes.set(name, Math.floor(now))
     const names = members.map((member) => member.name)
     return new CustomProtocolNode(name, names, () =>
       protocol.start({ name, address, dc, rack, seeds, isFirst, members, random, settings, now }),
@@ -184,9 +187,12 @@ export class CustomProtocolRun implements MeasurableRun {
   ): void {
     if (!this.names.has(name))
       throw new ProtocolError(`${by.name} reported an event about the unknown node ${name}`)
-    const isPreviousProcess = started !== undefined && started < (this.starts.get(name) ?? 0)
-    const member = { name, generation: this.kernel.host(name).life - Number(isPreviousProcess) }
-    const record = (event: RecordedEvent): void => this.recorder.told(event, by, at)
+    const isPreviousProcess = started !== undefined && started < (this.startTimes.get(name) ?? 0)
+    const member = {
+      name,
+      generation: this.kernel.host(name).startCount - Number(isPreviousProcess),
+    }
+    const record = (event: RecordedEvent): void => this.recorder.onEvent(event, by, at)
     switch (kind) {
       case 'up':
         record({ kind: 'member.up', member })
@@ -207,6 +213,6 @@ export class CustomProtocolRun implements MeasurableRun {
   }
 
   private record(by: Host, event: RecordedEvent): void {
-    this.recorder.told(event, by, this.now)
+    this.recorder.onEvent(event, by, this.now)
   }
 }

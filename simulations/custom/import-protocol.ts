@@ -3,8 +3,8 @@ import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
 
 /** @throws {Error} if the module is missing or exports no protocol */
 export async function importProtocol(url: string): Promise<SimulatedProtocol> {
-  const found: unknown = await import(url)
-  if (isProtocol(found)) return found
+  const module: unknown = await import(url)
+  if (isProtocol(module)) return module
   throw new Error('it does not `export function start(node) { ... }`, see docs/scenarios.md')
 }
 

@@ -71,7 +71,7 @@ function isActionable({ do: action, when }: Finding['steps'][number]): boolean {
 
 /** The only manual fix needed after the fault phase is to correct the clocks. */
 function resetClocks(world: World): void {
-  for (const host of world.hosts) if (host.life > 0) world.setClock(host, 0)
+  for (const host of world.hosts) if (host.startCount > 0) world.setClock(host, 0)
 }
 
 /**

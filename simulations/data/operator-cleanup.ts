@@ -30,8 +30,10 @@ const MAX_CLOCK_ERROR_MS: Millis = 60_000
  * cannot determine the right time. It must tolerate a minority.
  */
 export function correctClocks(world: World): void {
-  const started = world.hosts.filter(({ life }) => life > 0)
-  const wrong = started.filter(({ clockOff }) => Math.abs(clockOff) > MAX_CLOCK_ERROR_MS)
+  const started = world.hosts.filter(({ startCount }) => startCount > 0)
+  const wrong = started.filter(
+    ({ wallClockOffset }) => Math.abs(wallClockOffset) > MAX_CLOCK_ERROR_MS,
+  )
   if (2 * wrong.length >= started.length) for (const host of wrong) world.setClock(host, 0)
 }
 

@@ -120,12 +120,15 @@ export class RecordChainChecks {
     this.trackAcceptedValue(host)
     const encoded = host.node?.record
     const before = this.last.get(host)
-    if (encoded === undefined || (before?.record === encoded && before.startCount === host.life))
+    if (
+      encoded === undefined ||
+      (before?.record === encoded && before.startCount === host.startCount)
+    )
       return
     if (this.checkRecordLoss()) return
-    this.last.set(host, { startCount: host.life, record: encoded })
+    this.last.set(host, { startCount: host.startCount, record: encoded })
     const { epoch } = encoded.record
-    if (before?.startCount === host.life && before.record.record.epoch >= epoch)
+    if (before?.startCount === host.startCount && before.record.record.epoch >= epoch)
       this.report(host, `went back from epoch ${before.record.record.epoch}`)
     const agreed = this.agreed[epoch - 1]
     if (agreed === undefined) this.checkNewRecord(host, encoded)

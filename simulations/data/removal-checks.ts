@@ -63,9 +63,9 @@ export class RemovalChecks {
 
   /** Records an operator's request to a host. */
   recordRequest(host: VirtualHost, intent: ChangeRequest): void {
-    const { life } = host
+    const { startCount } = host
     const started = { wasDown: false, backSince: null, endedAt: null }
-    this.requests.set(intent.id, { intent, host, startCount: life, ...started })
+    this.requests.set(intent.id, { intent, host, startCount, ...started })
   }
 
   /** Whether an operator ever requested the removal of this member with data loss accepted. */
@@ -80,8 +80,8 @@ export class RemovalChecks {
   updateEndedRequests(now: Millis): void {
     for (const request of this.requests.values()) {
       if (request.endedAt !== null) continue
-      const { node, life } = request.host
-      if (node === undefined || life !== request.startCount) {
+      const { node, startCount } = request.host
+      if (node === undefined || startCount !== request.startCount) {
         request.endedAt = now
         continue
       }

@@ -58,12 +58,13 @@ export class RequestOutcomeChecks {
 
   /** Records that a host withdrew one of its own requests. */
   recordWithdrawal(host: VirtualHost, changeKind: string, code: RequestEndCode): void {
-    if (changeKind === 'join' && code.startsWith('cancel')) this.cancelled.set(host, host.life)
+    if (changeKind === 'join' && code.startsWith('cancel'))
+      this.cancelled.set(host, host.startCount)
     this.recordRejection(host)
   }
 
   recordRejection(host: VirtualHost): void {
-    this.rejected.set(host, host.life)
+    this.rejected.set(host, host.startCount)
   }
 
   /** Returns the settings that have just missed their deadline. Each is reported only once. */
@@ -99,7 +100,8 @@ export class RequestOutcomeChecks {
       const member = findRingMember(record, host.hostId)
       if (member === undefined) return []
       const found: string[] = []
-      if (this.cancelled.get(host) === host.life) found.push('joined after its join was cancelled')
+      if (this.cancelled.get(host) === host.startCount)
+        found.push('joined after its join was cancelled')
       if (member.rack !== host.rack)
         found.push(`is in ${member.rack}, and was started for ${host.rack}`)
       if (findRingMember(record, host.replaces) !== undefined)
@@ -117,7 +119,9 @@ export class RequestOutcomeChecks {
     const known = new Set([...record.members, ...record.banned].map(({ hostId }) => hostId))
     return hosts.filter(
       (host) =>
-        host.node !== undefined && !known.has(host.hostId) && this.rejected.get(host) !== host.life,
+        host.node !== undefined &&
+        !known.has(host.hostId) &&
+        this.rejected.get(host) !== host.startCount,
     )
   }
 }

@@ -139,13 +139,13 @@ export class RingRun {
       tokens: scenario.tokens,
       keepsData: true,
       make: (options, now, host) => {
-        const { life } = host
+        const { startCount } = host
         const dataOptions = {
-          startCount: life,
+          startCount,
           rows: checks.getRowStore(options.hostId),
-          latency: () => Math.max(scenario.disk, host.writes),
+          latency: () => Math.max(scenario.disk, host.maxExtraWriteLatency),
           engine: scenario.engine ?? {},
-          random: random.fork(`${host.name} ${life}`),
+          random: random.fork(`${host.name} ${startCount}`),
           isOlderBuild: this.olderBuilds.has(host.name),
           repairInterval: this.repairInterval,
           externalStore: this.externalStoreOptions,
@@ -242,7 +242,7 @@ export class RingRun {
     const hosts = scenario.nodes.map(({ name, dc, rack }) => world.add(name, { dc, rack }))
     const founders = hosts.slice(0, scenario.founders)
     for (const { hostId } of founders) this.founders.add(hostId)
-    for (const host of hosts) host.writes = scenario.writes
+    for (const host of hosts) host.maxExtraWriteLatency = scenario.writes
     // An initial member with a wrong clock has it from its first start.
     for (const { at, act } of scenario.steps)
       if (at === 0 && act.kind === 'wall') performAction(world, act)
@@ -328,9 +328,10 @@ export class RingRun {
     checks.count('writes refused')
     if (host.node?.running === true) return
     world.crash(host)
-    const { life } = host
+    const { startCount } = host
     world.after(SUPERVISOR_RESTART_MS, () => {
-      if (host.node === undefined && host.life === life) world.start(host, world.seedsOf(host))
+      if (host.node === undefined && host.startCount === startCount)
+        world.start(host, world.seedsOf(host))
     })
   }
 
@@ -420,7 +421,7 @@ export class RingRun {
     this.isRecoveryPhase = true
     correctClocks(world)
     for (const host of world.hosts)
-      if (host.node === undefined && host.life > 0) world.start(host, world.seedsOf(host))
+      if (host.node === undefined && host.startCount > 0) world.start(host, world.seedsOf(host))
     let agreed = false
     while (!agreed && this.hasSurvivingQuorums && world.now - from < CONVERGENCE_TIMEOUT_MS) {
       agreed =

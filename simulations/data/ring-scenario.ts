@@ -192,7 +192,7 @@ export function performAction(
     }
     case 'replace': {
       const host = world.host(act.by)
-      if (host.node !== undefined || host.life > 0) return
+      if (host.node !== undefined || host.startCount > 0) return
       host.replaces = world.host(act.node).hostId
       return void world.start(host, world.seedsOf(host))
     }

@@ -72,9 +72,10 @@ export class Traps {
     this.onDiskLoss(host)
     world.crash(host)
     world.loseDisk(host)
-    const { life } = host
+    const { startCount } = host
     world.after(span, () => {
-      if (host.node === undefined && host.life === life) world.start(host, world.seedsOf(host))
+      if (host.node === undefined && host.startCount === startCount)
+        world.start(host, world.seedsOf(host))
     })
   }
 

@@ -73,7 +73,7 @@ export class WorkBudget {
    * @returns a violation if that exhausts the budget
    */
   recordChunk(host: VirtualHost, rows: string, now: Millis): string | undefined {
-    const key = `${host.name} ${host.life} ${rows}`
+    const key = `${host.name} ${host.startCount} ${rows}`
     if (!consumeBudget(this.streamed, key, { now }, RESTREAM_BUDGET)) return undefined
     return `is sent the same rows of a copy ${RESTREAM_BUDGET.limit} times within ${RESTREAM_BUDGET.window} ms`
   }

@@ -22,15 +22,15 @@ export async function loadComparedModules(
     const protocol = await importProtocol(href).catch((thrown: unknown) => {
       throw usageError(`--compare ${file} cannot be loaded: ${errorMessage(thrown)}.`)
     })
-    const described = {
+    const declaration = {
       name: basename(file).replace(/\.m?js$/, ''),
       description: `the protocol in ${file}`,
       settings: protocol.settings ?? {},
       conflicts: () => [],
     }
-    const tune = (given: ComparedProtocol['settings']) =>
-      configureCustomProtocol(described, { url: href }, given)
-    return [file, tune] as const
+    const configure = (given: ComparedProtocol['settings']) =>
+      configureCustomProtocol(declaration, { url: href }, given)
+    return [file, configure] as const
   })
   return new Map(await Promise.all(modules))
 }

@@ -17,24 +17,24 @@ export interface SweepExtent {
 }
 
 export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: SweepExtent): string {
-  const { scenario, configurations, seed } = plan
-  const runs = combinations * seeds * configurations.length
-  const [, ...others] = configurations.map(({ name }) => name)
-  const named =
+  const { scenario, variants, seed } = plan
+  const runs = combinations * seeds * variants.length
+  const [, ...others] = variants.map(({ name }) => name)
+  const otherNames =
     others.length > MAX_NAMED_PROTOCOLS ? `${others.length} other protocols` : others.join(', ')
-  const protocols = others.length === 0 ? '' : `, running murmur and ${named}`
+  const protocols = others.length === 0 ? '' : `, running murmur and ${otherNames}`
   const factors = [
     ...(combinations > 1 ? [`${combinations} combinations of values`] : []),
     ...(seeds > 1 ? [`${seeds} seeds`] : []),
-    ...(configurations.length > 1 ? [`${configurations.length} protocols`] : []),
+    ...(variants.length > 1 ? [`${variants.length} protocols`] : []),
   ]
-  const several = runs === 1 ? '' : ` That makes ${runs} runs: ${factors.join(' x ')}.`
-  const which = seeds * combinations > 1 ? 'The first run' : 'It'
+  const runCountText = runs === 1 ? '' : ` That makes ${runs} runs: ${factors.join(' x ')}.`
+  const subject = seeds * combinations > 1 ? 'The first run' : 'It'
   return [
     `${scenario.name}: ${describeCluster(scenario)}, for ${formatScenarioTime(getDuration(scenario))} of virtual time, ` +
-      `with seed ${seed}${protocols}.${several}`,
+      `with seed ${seed}${protocols}.${runCountText}`,
     ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
-    ...formatSteps(scenario, which),
+    ...formatSteps(scenario, subject),
     `All nodes must have converged ${formatScenarioTime(scenario.calm)} after the last fault.`,
     'Nothing was run.',
   ]
@@ -44,13 +44,13 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
 
 function describeCluster({ nodes, settled }: Scenario): string {
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
-  const places = dcs.length === 1 ? '' : ` in the datacenters ${formatList(dcs)}`
+  const locations = dcs.length === 1 ? '' : ` in the datacenters ${formatList(dcs)}`
   const startup =
     settled === true ? 'that start as a formed cluster' : 'that start and discover each other'
-  return `${nodes.length} nodes${places} ${startup}`
+  return `${nodes.length} nodes${locations} ${startup}`
 }
 
-function formatSteps({ steps }: Scenario, which: string): string[] {
+function formatSteps({ steps }: Scenario, subject: string): string[] {
   if (steps.length === 0) return ['No faults are injected.']
   const inOrder = [...steps].sort((a, b) => a.at - b.at)
   const rows = inOrder
@@ -58,7 +58,7 @@ function formatSteps({ steps }: Scenario, which: string): string[] {
     .map(({ at, fault }) => [`  ${formatScenarioTime(at)}`, describeFault(fault)])
   const rest = steps.length - rows.length
   return [
-    `${which} has ${steps.length} step${steps.length === 1 ? '' : 's'}:`,
+    `${subject} has ${steps.length} step${steps.length === 1 ? '' : 's'}:`,
     ...formatTable(rows),
     ...(rest > 0 ? [`  and ${rest} more`] : []),
   ]

@@ -6,7 +6,7 @@ import type { PlannedNode } from '../scenario.js'
 
 export interface FileProblem {
   readonly path: string
-  readonly says: string
+  readonly message: string
 }
 
 type Issue = v.BaseIssue<unknown>
@@ -17,17 +17,17 @@ type Issue = v.BaseIssue<unknown>
  */
 export function toFileProblem(issue: Issue, kinds: readonly string[]): FileProblem {
   const path = v.getDotPath(issue) ?? 'the file'
-  if (issue.received === 'undefined') return { path, says: 'is missing' }
+  if (issue.received === 'undefined') return { path, message: 'is missing' }
   if (issue.type === 'strict_object' && issue.expected === 'never') {
-    return { path, says: 'unknown field' }
+    return { path, message: 'unknown field' }
   }
   if (issue.type === 'variant' && /\.(fault|act)\.kind$/.test(path)) {
-    const near = findClosestName(String(issue.input), kinds)
+    const closest = findClosestName(String(issue.input), kinds)
     const hint =
-      near === undefined ? `expected one of ${kinds.join(', ')}` : `did you mean ${near}?`
-    return { path, says: `unknown fault ${issue.received}, ${hint}` }
+      closest === undefined ? `expected one of ${kinds.join(', ')}` : `did you mean ${closest}?`
+    return { path, message: `unknown fault ${issue.received}, ${hint}` }
   }
-  return { path, says: `${issue.message} (got ${issue.received})` }
+  return { path, message: `${issue.message} (got ${issue.received})` }
 }
 
 /**
@@ -43,19 +43,22 @@ export function validateNodeNames(
   const duplicates = nodes.flatMap(({ name }, i) =>
     first.get(name) === i
       ? []
-      : [{ path: `nodes.${i}.name`, says: `${name} is the name of an earlier node` }],
+      : [{ path: `nodes.${i}.name`, message: `${name} is the name of an earlier node` }],
   )
   const unknownNames = used.flatMap(({ path, names }) =>
     names
       .filter(([, name]) => !known.has(name))
-      .map(([field, name]) => ({ path: `${path}.${field}`, says: formatUnknownNode(name, known) })),
+      .map(([field, name]) => ({
+        path: `${path}.${field}`,
+        message: formatUnknownNode(name, known),
+      })),
   )
   return [...duplicates, ...unknownNames]
 }
 
 function formatUnknownNode(name: string, known: ReadonlySet<string>): string {
-  const near = findClosestName(name, [...known])
-  return `unknown node ${name}${near === undefined ? '' : `, did you mean ${near}?`}`
+  const closest = findClosestName(name, [...known])
+  return `unknown node ${name}${closest === undefined ? '' : `, did you mean ${closest}?`}`
 }
 
 /** A node name, and the field of a step in which it appears. */

@@ -25,46 +25,46 @@ export type GossipFileResult =
   | {
       readonly kind: 'scenario'
       /** Builds the scenario for a seed, which determines the churn. */
-      readonly scenarioOf: (seed: number) => Scenario
+      readonly buildScenario: (seed: number) => Scenario
     }
-  | { readonly kind: 'broken'; readonly problems: readonly FileProblem[] }
+  | { readonly kind: 'invalid'; readonly problems: readonly FileProblem[] }
 
 /** Per churn step. All churn events are scheduled before the run starts. */
 const MAX_CHURN_EVENTS = 100_000
 const PROFILES: readonly Profile[] = ['lan', 'calm', 'wan']
 
-/** @param fallback the scenario's name if the file gives none */
-export function parseGossipScenario(value: unknown, fallback: string): GossipFileResult {
-  const checked = v.safeParse(gossipScenarioSchema, value)
-  if (!checked.success)
+/** @param defaultName the scenario's name if the file gives none */
+export function parseGossipScenario(value: unknown, defaultName: string): GossipFileResult {
+  const parsed = v.safeParse(gossipScenarioSchema, value)
+  if (!parsed.success)
     return {
-      kind: 'broken',
-      problems: checked.issues.map((issue) => toFileProblem(issue, STEP_KIND_NAMES)),
+      kind: 'invalid',
+      problems: parsed.issues.map((issue) => toFileProblem(issue, STEP_KIND_NAMES)),
     }
-  const nodes = expandNodes(checked.output.nodes)
+  const nodes = expandNodes(parsed.output.nodes)
   const problems = [
-    ...validateNodeNames(nodes, listNodeReferences(checked.output)),
-    ...validateChurn(checked.output),
-    ...validateSettings(checked.output),
+    ...validateNodeNames(nodes, listNodeReferences(parsed.output)),
+    ...validateChurn(parsed.output),
+    ...validateSettings(parsed.output),
   ]
-  if (problems.length > 0) return { kind: 'broken', problems }
+  if (problems.length > 0) return { kind: 'invalid', problems }
   const scenarioOf = (seed: number): Scenario =>
-    buildScenario(checked.output, nodes, fallback, Random.from(seed).fork('churn'))
-  return { kind: 'scenario', scenarioOf }
+    buildScenario(parsed.output, nodes, defaultName, Random.from(seed).fork('churn'))
+  return { kind: 'scenario', buildScenario: scenarioOf }
 }
 
 /** Returns the node names used in steps and links, with their paths. */
 function listNodeReferences({ steps, links }: GossipScenarioFile) {
-  const ofSteps = steps.map(({ fault }, i) => ({
+  const stepReferences = steps.map(({ fault }, i) => ({
     path: `steps.${i}.fault`,
     names:
       fault.kind === 'churn' ? toNodeReferences('nodes', fault.nodes ?? []) : listFaultNodes(fault),
   }))
-  const ofLinks = links.map(({ from = [], to = [] }, i) => ({
+  const linkReferences = links.map(({ from = [], to = [] }, i) => ({
     path: `links.${i}`,
     names: [...toNodeReferences('from', from), ...toNodeReferences('to', to)],
   }))
-  return [...ofSteps, ...ofLinks]
+  return [...stepReferences, ...linkReferences]
 }
 
 /**
@@ -77,8 +77,8 @@ export function listDatacenterWarnings({ nodes, links }: Scenario): string[] {
     between
       .filter((name) => !dcs.includes(name))
       .map((name) => {
-        const near = findClosestName(name, dcs)
-        const hint = near === undefined ? 'the link has no effect.' : `did you mean ${near}?`
+        const closest = findClosestName(name, dcs)
+        const hint = closest === undefined ? 'the link has no effect.' : `did you mean ${closest}?`
         return `links.${i}.between: no node is in the datacenter ${name}, ${hint}`
       }),
   )
@@ -91,7 +91,7 @@ function validateChurn({ steps }: GossipScenarioFile): FileProblem[] {
       : [
           {
             path: `steps.${i}.fault.every`,
-            says: `this gives more than ${MAX_CHURN_EVENTS} churn events`,
+            message: `this gives more than ${MAX_CHURN_EVENTS} churn events`,
           },
         ],
   )
@@ -105,32 +105,35 @@ function expandNodes(nodes: GossipScenarioFile['nodes']): readonly PlannedNode[]
 /** Separates the profile from the other settings, which share one field, and validates them. */
 function resolveFileSettings({ settings }: GossipScenarioFile) {
   const { profile = 'lan', ...given } = settings
-  const { values: chosen, problems } = resolveOverrides(gossipSettings, given)
-  return { profile: PROFILES.find((each) => each === profile), chosen, problems }
+  const { values: overrides, problems } = resolveOverrides(gossipSettings, given)
+  return { profile: PROFILES.find((each) => each === profile), chosen: overrides, problems }
 }
 
-function validateSettings(shape: GossipScenarioFile): FileProblem[] {
-  const { profile, problems } = resolveFileSettings(shape)
+function validateSettings(file: GossipScenarioFile): FileProblem[] {
+  const { profile, problems } = resolveFileSettings(file)
   const invalid = problems.map(({ setting, says }) => ({
     path: `settings.${setting}`,
-    says: says.slice(setting.length + 2),
+    message: says.slice(setting.length + 2),
   }))
   if (profile !== undefined) return invalid
-  return [{ path: 'settings.profile', says: `must be one of ${PROFILES.join(', ')}` }, ...invalid]
+  return [
+    { path: 'settings.profile', message: `must be one of ${PROFILES.join(', ')}` },
+    ...invalid,
+  ]
 }
 
 function buildScenario(
-  shape: GossipScenarioFile,
+  file: GossipScenarioFile,
   nodes: readonly PlannedNode[],
-  fallback: string,
+  defaultName: string,
   random: Random,
 ): Scenario {
-  const { name = fallback, settled, links, calm } = shape
-  const { profile = 'lan', chosen } = resolveFileSettings(shape)
-  const churns = shape.steps.flatMap(({ at, fault }) =>
+  const { name = defaultName, settled, links, calm } = file
+  const { profile = 'lan', chosen } = resolveFileSettings(file)
+  const churns = file.steps.flatMap(({ at, fault }) =>
     fault.kind === 'churn' ? [{ at, churn: fault }] : [],
   )
-  const steps = shape.steps.flatMap(({ at, fault }) =>
+  const steps = file.steps.flatMap(({ at, fault }) =>
     fault.kind === 'churn' ? [] : [{ at, fault }],
   )
   const others = findUnreferencedNodes(nodes, steps)
@@ -138,13 +141,13 @@ function buildScenario(
   const churnEnds = churns.map(({ at, churn }) => at + churn.span + churn.away)
   const times = [
     ...nodes.map(({ startAt }) => startAt ?? 0),
-    ...shape.steps.map(({ at }) => at),
+    ...file.steps.map(({ at }) => at),
     ...churnEnds,
   ]
   const churnSteps = churns.flatMap(({ at, churn }) =>
     drawPoissonChurn(churn.nodes ?? others, churn, at, random),
   )
-  const trouble = shape.trouble ?? times.reduce((a, b) => Math.max(a, b), 0)
+  const trouble = file.trouble ?? times.reduce((a, b) => Math.max(a, b), 0)
   const settings = { profile, ...chosen }
   return { name, nodes, settled, links, settings, steps: [...steps, ...churnSteps], trouble, calm }
 }

@@ -1,6 +1,6 @@
 /**
- * Parses a lock scenario from a file, such as the swarm writes for a failure. Only lock scenarios
- * have `voters`.
+ * Parses a lock scenario from a file, such as the swarm writes for a failure. Only lock
+ * scenarios have `voters`. The field names are those of stored files; `LockScenario` explains them.
  */
 import * as v from 'valibot'
 import type { LockFault, LockScenario } from '../locks/lock-scenario.js'
@@ -17,7 +17,7 @@ import { disturbances } from './fault-schema.js'
 
 export type LockFileResult =
   | { readonly kind: 'locks'; readonly locks: LockScenario }
-  | { readonly kind: 'broken'; readonly problems: readonly FileProblem[] }
+  | { readonly kind: 'invalid'; readonly problems: readonly FileProblem[] }
 
 const lockActions = [
   v.strictObject({ kind: v.literal('hand over'), nodes: names, span }),
@@ -69,22 +69,22 @@ export function isLockScenario(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'voters' in value
 }
 
-/** @param fallback the scenario's name if the file gives none */
-export function parseLockScenario(value: unknown, fallback: string): LockFileResult {
-  const checked = v.safeParse(lockScenarioSchema, value)
-  if (!checked.success)
+/** @param defaultName the scenario's name if the file gives none */
+export function parseLockScenario(value: unknown, defaultName: string): LockFileResult {
+  const parsed = v.safeParse(lockScenarioSchema, value)
+  if (!parsed.success)
     return {
-      kind: 'broken',
-      problems: checked.issues.map((issue) => toFileProblem(issue, LOCK_ACTION_KINDS)),
+      kind: 'invalid',
+      problems: parsed.issues.map((issue) => toFileProblem(issue, LOCK_ACTION_KINDS)),
     }
-  const { name: scenarioName = fallback, agents, voters, steps, ...rest } = checked.output
+  const { name: scenarioName = defaultName, agents, voters, steps, ...rest } = parsed.output
   const problems = [...validateNodeNames(agents.map(toPlannedNode), steps.map(listStepNodes))]
   if (voters > agents.length)
     problems.push({
       path: 'voters',
-      says: `there are only ${agents.length} agents (got ${voters})`,
+      message: `there are only ${agents.length} agents (got ${voters})`,
     })
-  if (problems.length > 0) return { kind: 'broken', problems }
+  if (problems.length > 0) return { kind: 'invalid', problems }
   const inOrder = [...steps].sort((a, b) => a.at - b.at)
   return { kind: 'locks', locks: { ...rest, name: scenarioName, agents, voters, steps: inOrder } }
 }

@@ -31,9 +31,10 @@ export function resolveMeasure(name: string, scenario: Scenario): string {
   if (available.includes(key)) return key
   const names = available.map(getShortName)
   const isKnown = key === INFORMED_CURVE || Object.hasOwn(measureLabels, key)
-  const near = isKnown ? undefined : findClosestName(name, [...names, ...available])
+  const closest = isKnown ? undefined : findClosestName(name, [...names, ...available])
   const problem = isKnown ? `${scenario.name} does not measure ${name}` : `unknown measure ${name}`
-  const hint = near === undefined ? `expected one of ${names.join(', ')}.` : `did you mean ${near}?`
+  const hint =
+    closest === undefined ? `expected one of ${names.join(', ')}.` : `did you mean ${closest}?`
   throw usageError(`--measure: ${problem}: ${hint}`)
 }
 

@@ -15,9 +15,9 @@ export interface SimulateJson extends Omit<RunOutcome, 'measures'> {
  */
 export function createJsonOutcome(
   plan: SimulationPlan,
-  arms: readonly VariantResult[],
+  results: readonly VariantResult[],
 ): SimulateJson {
-  const [primary, ...others] = arms
+  const [primary, ...others] = results
   if (primary === undefined) throw new RangeError('a plan runs at least one configuration')
   const { measured } = primary
   const outcome = assertDefined(measured.outcome, 'the outcome of the protocol as shipped')
@@ -26,7 +26,7 @@ export function createJsonOutcome(
     passed: measured.complete && outcome.passed,
     measures: {
       ...outcome.measures,
-      complete: arms.length === plan.configurations.length && arms.every(isComplete),
+      complete: results.length === plan.variants.length && results.every(isComplete),
       ...measured.summary,
       comparison: Object.fromEntries(others.map(toComparisonEntry)),
     },
@@ -37,6 +37,6 @@ function isComplete({ measured }: VariantResult): boolean {
   return measured.complete
 }
 
-function toComparisonEntry({ configuration, measured }: VariantResult): [string, Summary] {
-  return [configuration.name, measured.summary]
+function toComparisonEntry({ variant, measured }: VariantResult): [string, Summary] {
+  return [variant.name, measured.summary]
 }

@@ -25,7 +25,7 @@ export async function simulatePaper(
   if (name === undefined) {
     if (options.figure !== undefined)
       throw usageError('--figure needs an experiment: murmur simulate paper lists them.')
-    const rows = papers.map((each) => [`murmur simulate paper ${each.name}`, each.shows])
+    const rows = papers.map((each) => [`murmur simulate paper ${each.name}`, each.claim])
     context.out.write(joinLines(formatPaddedTable(rows)))
     return
   }
@@ -46,7 +46,7 @@ export async function simulatePaper(
   await runBatch(batch, () => `${results.size} of ${runs.length} runs`, context)
   if (results.size < runs.length) throw new CommandFailure('interrupted.')
   const summaries = runs.map((_, run) => assertDefined(results.get(run), 'a result of each run'))
-  const { source, shows, setting, differs } = paper
+  const { source, claim, setup, differences } = paper
   const table = paper.table(summaries)
   if (options.figure !== undefined) {
     const { plotPaperComparison } = await import('./report/paper-drawing.js')
@@ -56,12 +56,12 @@ export async function simulatePaper(
   }
   if (options.json) {
     context.out.write(
-      `${JSON.stringify({ paper: name, source, shows, setting, ...table, differs })}\n`,
+      `${JSON.stringify({ paper: name, source, shows: claim, setting: setup, ...table, differs: differences })}\n`,
     )
     return
   }
   const colours = createColours(context)
-  const text = (words: string): string[] =>
+  const wrapText = (words: string): string[] =>
     wrap(
       words,
       context.out.terminal ? Math.min(MAX_LINE_COLUMNS, context.out.columns) : MAX_LINE_COLUMNS,
@@ -69,24 +69,25 @@ export async function simulatePaper(
   const [head = '', ...rows] = formatPaddedTable([table.head, ...table.rows])
   context.out.write(
     joinLines([
-      ...text(shows).map((line) => colours.bold(line)),
-      ...text(source).map((line) => colours.dim(line)),
-      ...['', ...text(setting), ''],
+      ...wrapText(claim).map((line) => colours.bold(line)),
+      ...wrapText(source).map((line) => colours.dim(line)),
+      ...['', ...wrapText(setup), ''],
       ...[`  ${colours.dim(head)}`, ...rows.map((row) => `  ${row}`), ''],
-      ...text(differs),
+      ...wrapText(differences),
     ]),
   )
 }
 
 function findPaper(name: string): Paper {
-  const found = papers.find((each) => each.name === name)
-  if (found !== undefined) return found
+  const paper = papers.find((each) => each.name === name)
+  if (paper !== undefined) return paper
   const names = papers.map((each) => each.name)
-  const near = findClosestName(name, names)
-  const hint = near === undefined ? `expected one of ${names.join(', ')}` : `did you mean ${near}?`
+  const closest = findClosestName(name, names)
+  const hint =
+    closest === undefined ? `expected one of ${names.join(', ')}` : `did you mean ${closest}?`
   throw usageError(`unknown experiment ${name}: ${hint}`)
 }
 
-function joinLines(all: readonly string[]): string {
-  return all.map((line) => `${line.trimEnd()}\n`).join('')
+function joinLines(lines: readonly string[]): string {
+  return lines.map((line) => `${line.trimEnd()}\n`).join('')
 }

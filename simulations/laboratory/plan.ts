@@ -28,7 +28,7 @@ export interface SimulationPlan {
   /** The values of `--set`. */
   readonly settings: Readonly<Record<string, string>>
   readonly profile: Profile
-  readonly configurations: readonly ProtocolVariant[]
+  readonly variants: readonly ProtocolVariant[]
   /** The command that reproduces this run. */
   readonly command: string
 }
@@ -134,10 +134,10 @@ function resolveVariants(
   modules: ProtocolModules,
 ): ProtocolVariant[] {
   if (name === 'all' && Object.keys(settings).length === 0) return VARIANTS
-  const made =
+  const resolved =
     modules.get(name)?.(settings) ?? resolveProtocol(name, settings) ?? throwUnknownProtocol(name)
-  if (made.kind === 'tuned') return [made.configuration]
-  throw usageError(`--compare ${name}: ${formatProblems(made.problems)}`)
+  if (resolved.kind === 'variant') return [resolved.variant]
+  throw usageError(`--compare ${name}: ${formatProblems(resolved.problems)}`)
 }
 
 function throwUnknownProtocol(name: string): never {
@@ -146,11 +146,11 @@ function throwUnknownProtocol(name: string): never {
       `--compare ${name} is not a protocol: use it on its own, or list protocols by name.`,
     )
   const names = [...VARIANTS, ...builtInProtocols].map((each) => each.name)
-  const near = findClosestName(name, ['all', 'none', ...names])
+  const closest = findClosestName(name, ['all', 'none', ...names])
   const hint =
-    near === undefined
+    closest === undefined
       ? `expected all, none or some of ${names.join(', ')}`
-      : `did you mean ${near}?`
+      : `did you mean ${closest}?`
   throw usageError(`--compare: unknown protocol ${name}: ${hint}`)
 }
 

@@ -12,44 +12,47 @@ import { RING_ACTION_KINDS, ringScenarioSchema, type RingScenarioFile } from './
 
 export type RingFileResult =
   | { readonly kind: 'ring'; readonly ring: RingScenario }
-  | { readonly kind: 'broken'; readonly problems: readonly FileProblem[] }
+  | { readonly kind: 'invalid'; readonly problems: readonly FileProblem[] }
 
 /** Only ring-change scenarios have `founders`. */
 export function isRingScenario(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'founders' in value
 }
 
-/** @param fallback the scenario's name if the file gives none */
-export function parseRingScenario(value: unknown, fallback: string): RingFileResult {
-  const checked = v.safeParse(ringScenarioSchema, value)
-  if (!checked.success)
+/** @param defaultName the scenario's name if the file gives none */
+export function parseRingScenario(value: unknown, defaultName: string): RingFileResult {
+  const parsed = v.safeParse(ringScenarioSchema, value)
+  if (!parsed.success)
     return {
-      kind: 'broken',
-      problems: checked.issues.map((issue) => toFileProblem(issue, RING_ACTION_KINDS)),
+      kind: 'invalid',
+      problems: parsed.issues.map((issue) => toFileProblem(issue, RING_ACTION_KINDS)),
     }
-  const shape = checked.output
-  const problems = [...validateNodeReferences(shape), ...validateFounderCount(shape)]
-  if (problems.length > 0) return { kind: 'broken', problems }
-  const { name = fallback, ...rest } = shape
-  return { kind: 'ring', ring: { name, ...rest, steps: sortByTime(shape.steps) } }
+  const file = parsed.output
+  const problems = [...validateNodeReferences(file), ...validateFounderCount(file)]
+  if (problems.length > 0) return { kind: 'invalid', problems }
+  const { name = defaultName, ...rest } = file
+  return { kind: 'ring', ring: { name, ...rest, steps: sortByTime(file.steps) } }
 }
 
 function validateNodeReferences({ nodes, steps, absent, past }: RingScenarioFile): FileProblem[] {
-  const named = steps.map(({ act }, i) => ({ path: `steps.${i}.act`, names: listActionNodes(act) }))
-  const dead: NodeReference[] = absent === undefined ? [] : [['node', absent.node]]
-  const earlier = (past?.moved ?? []).map((name, i): NodeReference => [`moved.${i}`, name])
+  const stepReferences = steps.map(({ act }, i) => ({
+    path: `steps.${i}.act`,
+    names: listActionNodes(act),
+  }))
+  const absentReferences: NodeReference[] = absent === undefined ? [] : [['node', absent.node]]
+  const pastReferences = (past?.moved ?? []).map((name, i): NodeReference => [`moved.${i}`, name])
   if (past?.shutdown?.staysDown !== undefined)
-    earlier.push(['shutdown.staysDown', past.shutdown.staysDown])
+    pastReferences.push(['shutdown.staysDown', past.shutdown.staysDown])
   return validateNodeNames(nodes, [
-    ...named,
-    { path: 'absent', names: dead },
-    { path: 'past', names: earlier },
+    ...stepReferences,
+    { path: 'absent', names: absentReferences },
+    { path: 'past', names: pastReferences },
   ])
 }
 
 function validateFounderCount({ founders, nodes }: RingScenarioFile): FileProblem[] {
   if (founders <= nodes.length) return []
-  return [{ path: 'founders', says: `there are only ${nodes.length} nodes (got ${founders})` }]
+  return [{ path: 'founders', message: `there are only ${nodes.length} nodes (got ${founders})` }]
 }
 
 function listActionNodes(act: RingAction): NodeReference[] {

@@ -1,4 +1,5 @@
-/** The schema of a ring-change scenario file, such as the swarm writes for a failure. */
+/** The schema of a ring-change scenario file, such as the swarm writes for a failure. The field
+ * names are those of stored files; `RingScenario` explains them. */
 import * as v from 'valibot'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { links, name, names, span, integerInRange } from './common-schema.js'

@@ -61,13 +61,13 @@ function rejectGossipOptions(options: SimulateOptions, what: string): void {
 
 async function runTrial(
   scenario: RingScenario | LockScenario,
-  attempt: (transcript: Transcript | undefined) => SeedTrial | Promise<SeedTrial>,
+  runOnce: (transcript: Transcript | undefined) => SeedTrial | Promise<SeedTrial>,
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
   const filter = toTranscriptFilter(options)
   const transcript = filter && new Transcript(filter)
-  const trial = await attempt(transcript)
+  const trial = await runOnce(transcript)
   const passed = trial.violation === null
   const json = JSON.stringify({ scenario: scenario.name, passed, ...trial })
   context.out.write(formatTranscript(transcript?.lines() ?? []))
@@ -80,24 +80,27 @@ async function runTrial(
 function formatTrial(
   { name, steps }: RingScenario | LockScenario,
   trial: SeedTrial,
-  c: Colours,
+  colours: Colours,
 ): string {
   const { seed, nodes, violation, counts, agreedAfter } = trial
-  const agreed =
+  const convergenceText =
     agreedAfter === null
       ? 'did not converge'
       : `converged ${(agreedAfter / 1000).toFixed(1)} s after the last fault`
   const lines = [
-    `${c.bold(name)}: ${nodes} nodes, ${steps.length} steps, seed ${seed}`,
-    c.dim(agreed),
+    `${colours.bold(name)}: ${nodes} nodes, ${steps.length} steps, seed ${seed}`,
+    colours.dim(convergenceText),
     '',
     ...formatCounts(counts),
     '',
   ]
-  if (violation === null) lines.push(c.green('PASSED'))
+  if (violation === null) lines.push(colours.green('PASSED'))
   else {
     const { check, at, host, what } = violation
-    lines.push(`${c.red(check)}  at ${(at / 1000).toFixed(1)} s: ${host} ${what}`, c.red('FAILED'))
+    lines.push(
+      `${colours.red(check)}  at ${(at / 1000).toFixed(1)} s: ${host} ${what}`,
+      colours.red('FAILED'),
+    )
   }
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
 }

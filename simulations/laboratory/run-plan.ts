@@ -24,7 +24,7 @@ const V8_FLAGS = [
 
 /** The measurements of one protocol variant. */
 export interface VariantResult {
-  readonly configuration: ProtocolVariant
+  readonly variant: ProtocolVariant
   readonly measured: RunResult
 }
 
@@ -37,11 +37,11 @@ export interface VariantResult {
  * @throws {CommandFailure} if interrupted before that run has any result
  */
 export async function runPlan(
-  { scenario, seed, configurations }: SimulationPlan,
+  { scenario, seed, variants }: SimulationPlan,
   transcript: TranscriptFilter | undefined,
   context: CommandContext,
 ): Promise<VariantResult[]> {
-  const tasks = configurations.map((variant, index) => ({
+  const tasks = variants.map((variant, index) => ({
     ...createRunTask(scenario, seed, variant),
     transcript: index === 0 ? transcript : undefined,
   }))
@@ -49,14 +49,14 @@ export async function runPlan(
   const batch: RunBatch = {
     tasks: tasks.entries(),
     totalWork: tasks.length * estimateWork({ scenario }),
-    maxThreads: limitThreadsByMemory([scenario], configurations),
+    maxThreads: limitThreadsByMemory([scenario], variants),
     onResult: (run, result) => void results.set(run, result),
   }
   await runBatch(batch, () => scenario.name, context)
   if (!results.has(0)) throw new CommandFailure('interrupted.')
-  return configurations.flatMap((configuration, run) => {
+  return variants.flatMap((variant, run) => {
     const measured = results.get(run)
-    return measured === undefined ? [] : [{ configuration, measured }]
+    return measured === undefined ? [] : [{ variant, measured }]
   })
 }
 

@@ -18,7 +18,7 @@ const MAX_PRINTED_PROBLEMS = 50
 export const MAX_SCENARIO_BYTES = 4 * 1024 * 1024
 
 export type LoadedScenario =
-  | Exclude<GossipFileResult, { kind: 'broken' }>
+  | Exclude<GossipFileResult, { kind: 'invalid' }>
   | { readonly kind: 'ring'; readonly ring: RingScenario }
   | { readonly kind: 'locks'; readonly locks: LockScenario }
 
@@ -32,17 +32,17 @@ export async function readScenarioFile(file: string, cwd: string): Promise<Loade
   )
   if (text.trim() === '') throw usageError(`${file} is empty.`)
   const value = parseDocument(text, file)
-  const fallback = basename(file, extname(file))
-  const read: GossipFileResult | RingFileResult | LockFileResult = isRingScenario(value)
-    ? parseRingScenario(value, fallback)
+  const defaultName = basename(file, extname(file))
+  const parsed: GossipFileResult | RingFileResult | LockFileResult = isRingScenario(value)
+    ? parseRingScenario(value, defaultName)
     : isLockScenario(value)
-      ? parseLockScenario(value, fallback)
-      : parseGossipScenario(value, fallback)
-  if (read.kind !== 'broken') return read
-  const { problems } = read
+      ? parseLockScenario(value, defaultName)
+      : parseGossipScenario(value, defaultName)
+  if (parsed.kind !== 'invalid') return parsed
+  const { problems } = parsed
   const lines = problems
     .slice(0, MAX_PRINTED_PROBLEMS)
-    .map(({ path, says }) => `  ${path}: ${says}`)
+    .map(({ path, message }) => `  ${path}: ${message}`)
   if (problems.length > lines.length) lines.push(`  and ${problems.length - lines.length} more`)
   const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
   throw usageError(`${file} has ${count}:\n${lines.join('\n')}`)
@@ -63,11 +63,11 @@ function parseDocument(text: string, file: string): unknown {
 }
 
 function createUnknownScenarioError(given: string): Error {
-  const near = findClosestName(given, [...namedScenarios.map(({ name }) => name), 'swarm'])
-  const next =
-    near === undefined
+  const closest = findClosestName(given, [...namedScenarios.map(({ name }) => name), 'swarm'])
+  const hint =
+    closest === undefined
       ? '`murmur simulate --help` lists the scenarios. A scenario file must be named *.yaml or ' +
         '*.json.'
-      : `did you mean ${near}?`
-  return usageError(`unknown scenario ${given}: ${next}`)
+      : `did you mean ${closest}?`
+  return usageError(`unknown scenario ${given}: ${hint}`)
 }

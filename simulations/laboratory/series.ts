@@ -13,11 +13,11 @@ export type SeriesLine = readonly [
 export const SERIES_COLUMNS = ['measure', 'about', 'ms', 'value'] as const
 
 export function formatSeriesCsv(
-  results: readonly { configuration: ProtocolVariant; measured: RunMeasurements }[],
+  results: readonly { variant: ProtocolVariant; measured: RunMeasurements }[],
 ): string {
-  const lines = results.flatMap(({ configuration, measured }) =>
+  const lines = results.flatMap(({ variant, measured }) =>
     [...toSummaryLines(measured.summary), ...toSeriesLines(measured.recorded)].map((line) =>
-      formatCsvLine([configuration.name, ...line]),
+      formatCsvLine([variant.name, ...line]),
     ),
   )
   return [formatCsvLine(['configuration', ...SERIES_COLUMNS]), ...lines].join('')
@@ -40,9 +40,15 @@ function toSummaryLines(summary: Readonly<Record<string, number | null>>): Serie
 }
 
 /** One line for each value that was recorded over time. */
-export function toSeriesLines({ spreads, traffic, tables, phi, edge }: RunRecording): SeriesLine[] {
+export function toSeriesLines({
+  propagations,
+  traffic,
+  tables,
+  phi,
+  monitoredPair,
+}: RunRecording): SeriesLine[] {
   return [
-    ...spreads.flatMap(({ kind, about, delays, audience }) =>
+    ...propagations.flatMap(({ kind, about, delays, audience }) =>
       delays.map((ms, i): SeriesLine => [
         `${kind} known`,
         about,
@@ -55,14 +61,14 @@ export function toSeriesLines({ spreads, traffic, tables, phi, edge }: RunRecord
     ...tables.map(({ at, value }): SeriesLine => ['different tables', '', at, value]),
     ...phi.map(({ at, value }): SeriesLine => [
       'phi',
-      formatPeerPair(edge),
+      formatPeerPair(monitoredPair),
       at,
       roundToThousandths(value),
     ]),
   ]
 }
 
-function formatPeerPair(edge: RunRecording['edge']): string {
+function formatPeerPair(edge: RunRecording['monitoredPair']): string {
   return edge === null ? '' : `${edge.by} of ${edge.of}`
 }
 

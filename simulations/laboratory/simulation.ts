@@ -65,7 +65,7 @@ export async function simulateNamed(
     const units = Object.entries(named.options).flatMap(([key, setting]) =>
       setting.kind === 'number' ? [[key, setting.unit] as const] : [],
     )
-    const described = {
+    const description = {
       question,
       figure,
       measures,
@@ -73,19 +73,23 @@ export async function simulateNamed(
       units: Object.fromEntries(units),
     }
     return createPlan(
-      described,
+      description,
       built.scenario,
       { ...options, seeds: undefined, set: combination.set, seed, compare },
-      (all) => formatReproCommand(name, combination.given, all),
+      (runOptions) => formatReproCommand(name, combination.given, runOptions),
     )
   }
   const combinations = expandCombinations(named.options, given, options.set ?? [])
   // The order of runs follows the declarations, but the axes of a plot follow the command line.
-  const typed = pickDefined(
+  const givenInTypedOrder = pickDefined(
     options,
     Object.keys(options).filter((key) => key in given),
   )
-  await simulateAll({ name: named.name, given, typed, combinations, buildPlan }, options, context)
+  await simulateAll(
+    { name: named.name, given, givenInTypedOrder, combinations, buildPlan },
+    options,
+    context,
+  )
 }
 
 /**
@@ -99,23 +103,23 @@ export async function simulateFile(
 ): Promise<void> {
   const { readScenarioFile } = await import('./scenario-file.js')
   const { listDatacenterWarnings } = await import('./gossip-file.js')
-  const read = await readScenarioFile(file, context.cwd)
-  if (read.kind !== 'scenario') {
+  const loaded = await readScenarioFile(file, context.cwd)
+  if (loaded.kind !== 'scenario') {
     if (options.seeds !== undefined)
       throw usageError(
         `--seeds: ${file} runs with a single seed. For many seeds, use murmur simulate swarm.`,
       )
     const { simulateRing, simulateLocks } = await import('./ring-simulation.js')
-    await (read.kind === 'ring'
-      ? simulateRing(read.ring, options, context)
-      : simulateLocks(read.locks, options, context))
+    await (loaded.kind === 'ring'
+      ? simulateRing(loaded.ring, options, context)
+      : simulateLocks(loaded.locks, options, context))
     return
   }
-  const { scenarioOf } = read
-  const scenario = scenarioOf(options.seeds?.at(0) ?? options.seed)
+  const { buildScenario } = loaded
+  const scenario = buildScenario(options.seeds?.at(0) ?? options.seed)
   for (const text of listDatacenterWarnings(scenario))
     context.err.write(`murmur: ${file}: ${text}\n`)
-  const described = {
+  const description = {
     question: `${file}, ${scenario.steps.length} steps`,
     figure: 'tables',
     measures: FILE_MEASURES,
@@ -127,24 +131,28 @@ export async function simulateFile(
     compare: string | undefined,
   ): SimulationPlan =>
     createPlan(
-      described,
-      scenarioOf(seed),
+      description,
+      buildScenario(seed),
       { ...options, seeds: undefined, set: combination.set, seed, compare },
-      (all) => formatReproCommand(file, {}, all),
+      (runOptions) => formatReproCommand(file, {}, runOptions),
     )
   const combinations = expandCombinations({}, {}, options.set ?? [])
-  await simulateAll({ name: file, given: {}, typed: {}, combinations, buildPlan }, options, context)
+  await simulateAll(
+    { name: file, given: {}, givenInTypedOrder: {}, combinations, buildPlan },
+    options,
+    context,
+  )
 }
 
 function createPlan(
-  described: Pick<SimulationPlan, 'question' | 'figure' | 'measures' | 'options' | 'units'>,
+  description: Pick<SimulationPlan, 'question' | 'figure' | 'measures' | 'options' | 'units'>,
   baseScenario: Scenario,
   options: SimulateOptions,
   command: (options: SimulateOptions) => string,
 ): SimulationPlan {
   const scenario = applySettingOptions(baseScenario, options)
   return {
-    ...described,
+    ...description,
     scenario,
     seed: options.seed,
     settings: Object.fromEntries(
@@ -154,7 +162,7 @@ function createPlan(
       }),
     ),
     profile: scenario.settings.profile,
-    configurations: [DEFAULT_VARIANT],
+    variants: [DEFAULT_VARIANT],
     command: command(options),
   }
 }
@@ -165,7 +173,7 @@ interface RunSet extends Pick<Sweep, 'combinations'> {
   readonly name: string
   /** The scenario's options in the order of their declaration, and in the order typed. */
   readonly given: Combination['given']
-  readonly typed: Combination['given']
+  readonly givenInTypedOrder: Combination['given']
   readonly buildPlan: (
     combination: Combination,
     seed: number,
@@ -175,7 +183,7 @@ interface RunSet extends Pick<Sweep, 'combinations'> {
 
 /** Runs a single simulation, or a sweep if there are several seeds or values. */
 async function simulateAll(
-  { name, given, typed, combinations, buildPlan }: RunSet,
+  { name, given, givenInTypedOrder, combinations, buildPlan }: RunSet,
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
@@ -190,10 +198,10 @@ async function simulateAll(
   const effectiveCompare = compare ?? (isSweep ? 'none' : undefined)
   const firstPlan = buildPlan(first, seeds?.at(0) ?? seed, effectiveCompare)
   const modules = await loadComparedModules(effectiveCompare, context.cwd)
-  const configurations = selectVariants(effectiveCompare, firstPlan.scenario.nodes.length, modules)
-  const plan = { ...firstPlan, configurations }
+  const variants = selectVariants(effectiveCompare, firstPlan.scenario.nodes.length, modules)
+  const plan = { ...firstPlan, variants }
   const measure = selectMeasure(options, plan.scenario, isPlotted)
-  for (const text of listIgnoredSettingWarnings(options.set ?? [], plan.configurations))
+  for (const text of listIgnoredSettingWarnings(options.set ?? [], plan.variants))
     context.err.write(`murmur: ${text}. Set it with --compare NAME:KEY=VALUE.\n`)
   if (options.dryRun === true) {
     const { formatDryRun } = await import('./dry-run.js')
@@ -209,16 +217,18 @@ async function simulateAll(
   const sweep = {
     combinations,
     seeds: seeds ?? singleSeed(seed),
-    configurations,
-    buildPlan: (combination: Combination, of: number) => buildPlan(combination, of, 'none'),
+    variants,
+    buildPlan: (combination: Combination, runSeed: number) =>
+      buildPlan(combination, runSeed, 'none'),
     command: formatReproCommand(name, given, { ...options, seeds }),
-    parameters: [...new Set([...Object.keys(typed), ...Object.keys(first.varied)])].filter(
-      (key) => key in first.varied,
-    ),
+    parameters: [
+      ...new Set([...Object.keys(givenInTypedOrder), ...Object.keys(first.varied)]),
+    ].filter((key) => key in first.varied),
     measure,
   }
   const measureFlag = options.measure === undefined ? '' : ` --measure ${options.measure}`
-  const plotCommand = formatReproCommand(name, typed, { ...options, seeds }) + measureFlag
+  const plotCommand =
+    formatReproCommand(name, givenInTypedOrder, { ...options, seeds }) + measureFlag
   await runSweep(sweep, { ...options, plotCommand }, context)
 }
 

@@ -45,7 +45,7 @@ export function formatSummary(
       ? formatByProtocol(keys, variants, colours)
       : formatByMeasure(keys, variants, colours)),
     ...formatLegend(
-      variants.map(({ configuration }) => configuration),
+      variants.map(({ variant }) => variant),
       colours,
     ),
     '',
@@ -78,7 +78,7 @@ function formatByMeasure(
   variants: readonly VariantResult[],
   colours: Colours,
 ): string[] {
-  const head = ['', ...variants.map(({ configuration }) => configuration.name)]
+  const head = ['', ...variants.map(({ variant }) => variant.name)]
   const rows = keys.map((key) => [
     getMeasureLabel(key).description,
     ...variants.map((variant) => formatCell(variant, key)),
@@ -101,7 +101,7 @@ function formatByProtocol(
     return missed !== key && hasMissed ? [key, missed] : [key]
   })
   const rows = variants.map((variant) => [
-    variant.configuration.name,
+    variant.variant.name,
     ...columns.map((key) => formatCell(variant, key)),
   ])
   return formatIndentedTable(['', ...columns.map(getColumnHeader)], rows, colours)
@@ -151,22 +151,22 @@ function formatConclusion(
   colours: Colours,
 ): string[] {
   if (ours === undefined) return []
-  const baseline = other && { name: other.configuration.name, summary: other.measured.summary }
+  const baseline = other && { name: other.variant.name, summary: other.measured.summary }
   const results: Results = { ours: ours.measured.summary, baseline }
   // The trade-offs are those against SWIM's timeouts; other protocols differ for other reasons.
-  const tradeOffs = other?.configuration.isSwim === true ? describeTradeOffs(results) : []
+  const tradeOffs = other?.variant.isSwim === true ? describeTradeOffs(results) : []
   return formatAnswer(describeConclusion(measures, results), tradeOffs, colours)
 }
 
 function formatVerdict(
   { passed, violations, measures, traceHash }: SimulateJson,
-  c: Colours,
+  colours: Colours,
 ): string {
   const hash = `trace ${traceHash}`
   if (measures['complete'] !== true) {
-    return `${c.yellow('STOPPED')} early: the results are partial.  ${hash}`
+    return `${colours.yellow('STOPPED')} early: the results are partial.  ${hash}`
   }
-  if (passed) return `Invariant checks of murmur: ${c.green('PASSED')}  ${hash}`
+  if (passed) return `Invariant checks of murmur: ${colours.green('PASSED')}  ${hash}`
   const count = `${violations.length} violation${violations.length === 1 ? '' : 's'}`
-  return `Invariant checks of murmur: ${c.red('FAILED')} with ${count}  ${hash}`
+  return `Invariant checks of murmur: ${colours.red('FAILED')} with ${count}  ${hash}`
 }

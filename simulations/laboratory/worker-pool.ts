@@ -18,14 +18,14 @@ const SHORT_RUN_V8_FLAGS = [
   '--max-semi-space-size=32',
 ]
 
-interface PendingTask<Task, Answer> {
+interface PendingTask<Task, Result> {
   readonly task: Task
-  readonly resolve: (result: Answer) => void
+  readonly resolve: (result: Result) => void
   readonly reject: (error: Error) => void
 }
 
 /** @typeParam Task the message sent to a worker. @typeParam Answer the worker's response */
-export class WorkerPool<Task, Answer> {
+export class WorkerPool<Task, Result> {
   private readonly file: URL
   private readonly threads: number
   /** Bounded by `threads`. */
@@ -33,9 +33,9 @@ export class WorkerPool<Task, Answer> {
   /** Bounded by the workers. */
   private readonly idle: Worker[] = []
   /** The current task of each busy worker; bounded by the workers. */
-  private readonly busy = new Map<Worker, PendingTask<Task, Answer>>()
+  private readonly busy = new Map<Worker, PendingTask<Task, Result>>()
   /** Tasks waiting for a worker; bounded by the pending calls of `run`. */
-  private readonly waiting: PendingTask<Task, Answer>[] = []
+  private readonly waiting: PendingTask<Task, Result>[] = []
 
   /**
    * @param file the module that runs in each thread
@@ -49,9 +49,9 @@ export class WorkerPool<Task, Answer> {
   }
 
   /** Runs a task. Rejects if its worker dies; a new worker is started in its place. */
-  run(task: Task): Promise<Answer> {
-    return new Promise((done, failed) => {
-      this.waiting.push({ task, resolve: done, reject: failed })
+  run(task: Task): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.waiting.push({ task, resolve, reject })
       this.assign()
     })
   }
@@ -77,7 +77,7 @@ export class WorkerPool<Task, Answer> {
     // A thread inherits the flags of the process. With --input-type it could not start from a file.
     const worker = new Worker(`import(${JSON.stringify(this.file.href)})`, { eval: true })
     this.workers.add(worker)
-    worker.on('message', (result: Answer) => {
+    worker.on('message', (result: Result) => {
       const pending = this.busy.get(worker)
       this.busy.delete(worker)
       this.idle.push(worker)

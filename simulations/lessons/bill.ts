@@ -42,31 +42,37 @@ export const billLesson = defineLesson(
   options,
   ({ period, seed }) => {
     const swim = { period, timeout: period * 0.3, relays: 3, suspicion: 5 * period }
-    const vote = { heartbeat: period, wait: 3 * period, spread: period }
-    const beat = { period, timeout: 3 * period }
+    const electionSettings = { heartbeat: period, wait: 3 * period, spread: period }
+    const heartbeatSettings = { period, timeout: 3 * period }
     const approaches: readonly Approach[] = [
       [
         'all to all',
         'heartbeats',
-        (n) => measureBusiestNode(toyCluster(n, { seed }, (b) => new Heartbeater(beat, b))),
+        (n) =>
+          measureBusiestNode(
+            toyCluster(n, { seed }, (context) => new Heartbeater(heartbeatSettings, context)),
+          ),
       ],
       [
         'a leader',
         'leader',
-        (n) => measureBusiestNode(toyCluster(n, { seed }, (b) => new Voter(vote, b))),
+        (n) =>
+          measureBusiestNode(
+            toyCluster(n, { seed }, (context) => new Voter(electionSettings, context)),
+          ),
       ],
       [
         'whole digests',
         'digests',
-        (n) => measureBusiestNode(toyCluster(n, { seed }, (b) => new Digester(b))),
+        (n) => measureBusiestNode(toyCluster(n, { seed }, (context) => new Digester(context))),
       ],
       [
         'SWIM, a toy',
         'swim',
-        (n) => measureBusiestNode(toyCluster(n, { seed }, (b) => new Swimmer(swim, b))),
+        (n) => measureBusiestNode(toyCluster(n, { seed }, (context) => new Swimmer(swim, context))),
       ],
     ]
-    const rates = approaches.map(([, , of]) => CLUSTER_SIZES.map((nodes) => of(nodes)))
+    const rates = approaches.map(([, , measure]) => CLUSTER_SIZES.map((nodes) => measure(nodes)))
     const rows = (pick: (bill: TrafficRate) => string): string[][] =>
       approaches.map(([name], i) => [name, ...at(rates, i).map(pick)])
     const head = ['nodes', ...CLUSTER_SIZES]
@@ -123,9 +129,9 @@ function measureBusiestNode<M extends Machine<C, E>, C, E extends MachineEvent>(
   const before = kernel.hosts.map(({ packetsSent, bytesSent }) => ({ packetsSent, bytesSent }))
   kernel.run(MEASUREMENT_MS)
   const seconds = MEASUREMENT_MS / 1000
-  const spent = kernel.hosts.map((host, i) => ({
+  const rates = kernel.hosts.map((host, i) => ({
     packets: (host.packetsSent - at(before, i).packetsSent) / seconds,
     bytes: (host.bytesSent - at(before, i).bytesSent) / seconds,
   }))
-  return spent.reduce((most, each) => (each.bytes > most.bytes ? each : most))
+  return rates.reduce((most, each) => (each.bytes > most.bytes ? each : most))
 }

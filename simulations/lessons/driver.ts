@@ -40,12 +40,12 @@ const FRACTION_LABELS = ['none', 'half of them', 'all'] as const
 
 interface FailoverResult {
   /** The cumulative number of ranges moved, for each second. */
-  readonly moved: readonly number[]
+  readonly cumulativeMoves: readonly number[]
   /** The moves before the first driver crashed. */
-  readonly before: number
-  readonly after: number
+  readonly movesBeforeCrash: number
+  readonly movesAfterCrash: number
   /** The time from the crash to the second driver's first decision. */
-  readonly standstill: Millis
+  readonly timeWithoutDecisions: Millis
 }
 
 export const driverLesson = defineLesson(
@@ -54,12 +54,12 @@ export const driverLesson = defineLesson(
   options,
   ({ stores, news, seed }) => {
     const runs = REPORT_FRACTIONS.map((wait) => simulateFailover({ stores, news, seed }, wait))
-    const fair = (RANGES_PER_STORE * (stores - 1)) / stores
-    const rows = runs.map(({ before, after, standstill }, i) => [
+    const neededMoves = (RANGES_PER_STORE * (stores - 1)) / stores
+    const rows = runs.map(({ movesBeforeCrash, movesAfterCrash, timeWithoutDecisions }, i) => [
       at(FRACTION_LABELS, i),
-      before,
-      after,
-      `${formatFixed(standstill / 1000, 0)} s`,
+      movesBeforeCrash,
+      movesAfterCrash,
+      `${formatFixed(timeWithoutDecisions / 1000, 0)} s`,
     ])
     return {
       text: formatLessonText(
@@ -69,13 +69,13 @@ export const driverLesson = defineLesson(
           `and ${ELECTION_MS / 1000} s later its successor starts.`,
         ],
         [['the next one waits for', 'moves before', 'after', 'no decisions for'], ...rows],
-        `Moves that were needed: ${formatFixed(fair, 0)} before, and none after.`,
+        `Moves that were needed: ${formatFixed(neededMoves, 0)} before, and none after.`,
       ),
       measures: Object.fromEntries(
         ['none', 'half', 'all'].flatMap((name, i) => [
-          [`${name}Before`, at(runs, i).before],
-          [`${name}After`, at(runs, i).after],
-          [`${name}Still`, Number(formatFixed(at(runs, i).standstill / 1000, 0))],
+          [`${name}Before`, at(runs, i).movesBeforeCrash],
+          [`${name}After`, at(runs, i).movesAfterCrash],
+          [`${name}Still`, Number(formatFixed(at(runs, i).timeWithoutDecisions / 1000, 0))],
         ]),
       ),
       figure: plotMoves(runs),
@@ -119,10 +119,10 @@ function simulateFailover({ stores, news, seed }: LessonValues, wait: number): F
     ({ at: time, event }) => time > CRASH_AT_MS && event.kind === 'decides',
   )
   return {
-    moved,
-    before,
-    after: countMoves(kernel.told) - before,
-    standstill: (next?.at ?? END_MS) - CRASH_AT_MS,
+    cumulativeMoves: moved,
+    movesBeforeCrash: before,
+    movesAfterCrash: countMoves(kernel.told) - before,
+    timeWithoutDecisions: (next?.at ?? END_MS) - CRASH_AT_MS,
   }
 }
 
@@ -135,7 +135,7 @@ function countMoves(events: readonly KernelEvent<PlacementEvent>[]): number {
 }
 
 function plotMoves(runs: readonly FailoverResult[]): string {
-  const most = Math.max(...runs.flatMap(({ moved }) => moved))
+  const most = Math.max(...runs.flatMap(({ cumulativeMoves }) => cumulativeMoves))
   const top = Math.ceil(most / 40) * 40
   return renderLessonPlot({
     title: 'Ranges moved so far, by how many stores the second driver waits for',
@@ -146,9 +146,9 @@ function plotMoves(runs: readonly FailoverResult[]): string {
       to: top,
       ticks: [0, top / 4, top / 2, (3 * top) / 4, top],
     },
-    series: runs.map(({ moved }, i) => ({
+    series: runs.map(({ cumulativeMoves }, i) => ({
       name: `waits for ${at(FRACTION_LABELS, i)}`,
-      points: moved.map((moves, second) => [second, moves] as const),
+      points: cumulativeMoves.map((moves, second) => [second, moves] as const),
     })),
     marks: [{ x: CRASH_AT_MS / 1000, label: 'the driver dies' }],
   })

@@ -53,7 +53,7 @@ interface Trial {
   /** The time from the crash until a new leader is elected; Infinity if none was in time. */
   readonly time: Millis
   /** The number of terms that ended in a split vote. */
-  readonly split: number
+  readonly splitVotes: number
 }
 
 export const electionLesson = defineLesson(
@@ -61,51 +61,54 @@ export const electionLesson = defineLesson(
   'how long a cluster is without a leader, by the randomness of its election timeouts',
   options,
   (values) => {
-    const all = JITTERS_MS.map((spread) => runTrials(values, spread))
-    const rows = JITTERS_MS.map((spread, i) => {
-      const times = at(all, i).map(({ time }) => time)
-      const split = at(all, i).filter((trial) => trial.split > 0).length
+    const trialsByJitter = JITTERS_MS.map((jitter) => runTrials(values, jitter))
+    const rows = JITTERS_MS.map((jitter, i) => {
+      const times = at(trialsByJitter, i).map(({ time }) => time)
+      const split = at(trialsByJitter, i).filter((trial) => trial.splitVotes > 0).length
       return [
-        `${values.wait} to ${values.wait + spread} ms`,
+        `${values.wait} to ${values.wait + jitter} ms`,
         formatMillis(quantile(times, 0.5)),
         formatMillis(quantile(times, 0.95)),
         formatMillis(quantile(times, 1)),
         `${Math.round((100 * split) / values.trials)} %`,
       ]
     })
-    const least = formatFixed(values.delay / 3, 0)
+    const minDelay = formatFixed(values.delay / 3, 0)
     return {
       text: formatLessonText(
         [
-          `${values.nodes} nodes, messages take ${least} to ${values.delay} ms,`,
+          `${values.nodes} nodes, messages take ${minDelay} to ${values.delay} ms,`,
           `${values.trials} leaders die for each row. Milliseconds without a leader; never: not in 12 s.`,
         ],
         [['patience', 'median', '95 %', 'worst', 'split votes'], ...rows],
       ),
       measures: Object.fromEntries(
-        JITTERS_MS.flatMap((spread, i) => [
+        JITTERS_MS.flatMap((jitter, i) => [
           [
-            `median${spread}`,
+            `median${jitter}`,
             Math.round(
               quantile(
-                at(all, i).map(({ time }) => time),
+                at(trialsByJitter, i).map(({ time }) => time),
                 0.5,
               ),
             ),
           ],
           [
-            `worst${spread}`,
+            `worst${jitter}`,
             Math.round(
               quantile(
-                at(all, i).map(({ time }) => time),
+                at(trialsByJitter, i).map(({ time }) => time),
                 1,
               ),
             ),
           ],
-          [`split${spread}`, at(all, i).filter((trial) => trial.split > 0).length / values.trials],
+          [
+            `split${jitter}`,
+            at(trialsByJitter, i).filter((trial) => trial.splitVotes > 0).length / values.trials,
+          ],
         ]),
       ),
-      figure: plotElectionTimes(all),
+      figure: plotElectionTimes(trialsByJitter),
     }
   },
 )
@@ -122,17 +125,17 @@ interface LessonValues {
   readonly seed: number
 }
 
-function runTrials(values: LessonValues, spread: Millis): Trial[] {
-  return Array.from({ length: values.trials }, (_, i) => runTrial(values, spread, values.seed + i))
+function runTrials(values: LessonValues, jitter: Millis): Trial[] {
+  return Array.from({ length: values.trials }, (_, i) => runTrial(values, jitter, values.seed + i))
 }
 
-function runTrial({ nodes, wait, delay }: LessonValues, spread: Millis, seed: number): Trial {
-  const settings = { heartbeat: wait / 3, wait, spread }
+function runTrial({ nodes, wait, delay }: LessonValues, jitter: Millis, seed: number): Trial {
+  const settings = { heartbeat: wait / 3, wait, spread: jitter }
   const link = { delay: { kind: 'uniform', from: delay / 3, to: delay } } as const
   const kernel = toyCluster(nodes, { seed, link }, (context) => new Voter(settings, context))
   // With too little jitter, no leader may ever be elected.
   const first = kernel.until(() => filterLeaderEvents(kernel.told).length > 0, ELECTION_LIMIT_MS)
-  if (first === undefined) return { time: Infinity, split: Infinity }
+  if (first === undefined) return { time: Infinity, splitVotes: Infinity }
   kernel.run(CRASH_DELAY_MS + (seed % 50))
   const leader = filterLeaderEvents(kernel.told).at(-1)
   const from = { at: kernel.now, told: kernel.told.length }
@@ -144,11 +147,11 @@ function runTrial({ nodes, wait, delay }: LessonValues, spread: Millis, seed: nu
   )
   const since = kernel.told.slice(from.told)
   const next = filterLeaderEvents(since)[0]
-  if (found === undefined || next === undefined) return { time: Infinity, split: Infinity }
+  if (found === undefined || next === undefined) return { time: Infinity, splitVotes: Infinity }
   const candidateTerms = new Set(
     since.filter(({ event }) => event.kind === 'stands').map(({ event }) => event.term),
   )
-  return { time: next.at - from.at, split: candidateTerms.size - 1 }
+  return { time: next.at - from.at, splitVotes: candidateTerms.size - 1 }
 }
 
 function filterLeaderEvents<T extends { readonly event: { readonly kind: string } }>(
@@ -157,7 +160,7 @@ function filterLeaderEvents<T extends { readonly event: { readonly kind: string 
   return events.filter(({ event }) => event.kind === 'leads')
 }
 
-function plotElectionTimes(all: readonly (readonly Trial[])[]): string {
+function plotElectionTimes(trialsByJitter: readonly (readonly Trial[])[]): string {
   return renderLessonPlot({
     title: 'Share of elections that were over within a time, for five amounts of timeout jitter',
     x: {
@@ -167,7 +170,7 @@ function plotElectionTimes(all: readonly (readonly Trial[])[]): string {
       ticks: [0, 300, 600, 900, 1200, 1500],
     },
     y: { label: 'leader found, % of trials', from: 0, to: 100, ticks: [0, 25, 50, 75, 100] },
-    series: all.map((trials, i) => ({
+    series: trialsByJitter.map((trials, i) => ({
       name: `jitter of ${at(JITTERS_MS, i)} ms`,
       as: 'steps' as const,
       points: computeCdf(trials.map(({ time }) => time)),

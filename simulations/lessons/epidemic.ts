@@ -52,7 +52,7 @@ const GOSSIP_MODES = ['push', 'pull', 'both'] as const
 
 export interface RumorResult {
   /** The round in which each node received the rumor, ascending; the first is 0. */
-  readonly learnt: readonly number[]
+  readonly receiptRounds: readonly number[]
   readonly messages: number
 }
 
@@ -71,7 +71,7 @@ export function simulateRumor(
   kernel.tell(at(kernel.hosts, 0), ['learn'])
   kernel.until(() => kernel.told.length === nodes, MAX_ROUNDS * ROUND_MS, ROUND_MS)
   const messages = kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0)
-  return { learnt: kernel.told.map(({ at: time }) => time / ROUND_MS), messages }
+  return { receiptRounds: kernel.told.map(({ at: time }) => time / ROUND_MS), messages }
 }
 
 export const epidemicLesson = defineLesson(
@@ -83,11 +83,11 @@ export const epidemicLesson = defineLesson(
     const runs = GOSSIP_MODES.map((way) =>
       simulateRumor(nodes, { period: ROUND_MS, fanOut, way, rounds }, world),
     )
-    const rows = runs.map(({ learnt, messages }, i) => [
+    const rows = runs.map(({ receiptRounds, messages }, i) => [
       at(GOSSIP_MODES, i),
-      formatRound(learnt[Math.ceil(nodes / 2) - 1]),
-      formatRound(learnt[nodes - 1]),
-      nodes - learnt.length,
+      formatRound(receiptRounds[Math.ceil(nodes / 2) - 1]),
+      formatRound(receiptRounds[nodes - 1]),
+      nodes - receiptRounds.length,
       formatFixed(messages / nodes),
     ])
     return {
@@ -99,12 +99,12 @@ export const epidemicLesson = defineLesson(
         [['way', 'half know', 'all know', 'never', 'messages per node'], ...rows],
       ),
       measures: Object.fromEntries(
-        runs.flatMap(({ learnt, messages }, i) => {
+        runs.flatMap(({ receiptRounds, messages }, i) => {
           const way = at(GOSSIP_MODES, i)
           return [
-            [`${way}Half`, roundToTenth(learnt[Math.ceil(nodes / 2) - 1])],
-            [`${way}All`, roundToTenth(learnt[nodes - 1])],
-            [`${way}Never`, nodes - learnt.length],
+            [`${way}Half`, roundToTenth(receiptRounds[Math.ceil(nodes / 2) - 1])],
+            [`${way}All`, roundToTenth(receiptRounds[nodes - 1])],
+            [`${way}Never`, nodes - receiptRounds.length],
             [`${way}Messages`, roundToTenth(messages / nodes)],
           ]
         }),
@@ -129,17 +129,17 @@ function plotCoverage(nodes: number, runs: readonly RumorResult[]): string {
     title: `How many of ${nodes} nodes know a rumor, round by round`,
     x: { label: 'rounds', from: 0, to: PLOTTED_ROUNDS, ticks: [0, 3, 6, 9, 12] },
     y: { label: 'nodes that know, %', from: 0, to: 100, ticks: [0, 25, 50, 75, 100] },
-    series: runs.map(({ learnt }, i) => ({
+    series: runs.map(({ receiptRounds }, i) => ({
       name: at(GOSSIP_MODES, i),
-      points: computeCoverageCurve(learnt, nodes),
+      points: computeCoverageCurve(receiptRounds, nodes),
     })),
   })
 }
 
-function computeCoverageCurve(learnt: readonly number[], nodes: number): [number, number][] {
+function computeCoverageCurve(receiptRounds: readonly number[], nodes: number): [number, number][] {
   const points: [number, number][] = []
   for (let round = 0; round <= PLOTTED_ROUNDS; round += 0.25) {
-    const known = learnt.filter((time) => time <= round).length
+    const known = receiptRounds.filter((time) => time <= round).length
     points.push([round, Number(((100 * known) / nodes).toFixed(1))])
   }
   return points
@@ -195,6 +195,6 @@ function measureMeanRounds(nodes: number, fanOut: number, loss: number, seed: nu
   const settings = { period: ROUND_MS, fanOut, way: 'both', rounds: 0 } as const
   const times = Array.from({ length: RUNS_PER_SIZE }, (_, i) =>
     simulateRumor(nodes, settings, { seed: seed + i, loss }),
-  ).map(({ learnt }) => learnt[nodes - 1] ?? MAX_ROUNDS)
+  ).map(({ receiptRounds }) => receiptRounds[nodes - 1] ?? MAX_ROUNDS)
   return times.reduce((sum, time) => sum + time, 0) / RUNS_PER_SIZE
 }

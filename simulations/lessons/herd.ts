@@ -37,7 +37,7 @@ const SAMPLE_INTERVAL_MS: Millis = 1000
 
 interface RebalanceResult {
   /** The load of the new store, for each second. */
-  readonly newcomer: readonly number[]
+  readonly newStoreLoads: readonly number[]
   readonly moves: number
   /** The largest load divided by the mean, at the end. */
   readonly imbalance: number
@@ -57,10 +57,10 @@ export const herdLesson = defineLesson(
     const runs = strategies.map(([, settings]) => simulateRebalance(stores, settings, seed))
     const mean = (RANGES_PER_STORE * (stores - 1)) / stores
     const names = strategies.map(([name]) => name)
-    const rows = runs.map(({ newcomer, moves, imbalance }, i) => [
+    const rows = runs.map(({ newStoreLoads, moves, imbalance }, i) => [
       at(names, i),
-      Math.max(...newcomer),
-      formatFixed(newcomer.at(-1) ?? 0, 0),
+      Math.max(...newStoreLoads),
+      formatFixed(newStoreLoads.at(-1) ?? 0, 0),
       moves,
       formatFixed(imbalance, 2),
     ])
@@ -76,7 +76,7 @@ export const herdLesson = defineLesson(
       ),
       measures: Object.fromEntries(
         ['plain', 'slack', 'any'].flatMap((name, i) => [
-          [`${name}Most`, Math.max(...at(runs, i).newcomer)],
+          [`${name}Most`, Math.max(...at(runs, i).newStoreLoads)],
           [`${name}Moves`, at(runs, i).moves],
           [`${name}End`, Number(formatFixed(at(runs, i).imbalance, 2))],
         ]),
@@ -88,16 +88,16 @@ export const herdLesson = defineLesson(
 
 function simulateRebalance(stores: number, settings: StoreSettings, seed: number): RebalanceResult {
   const kernel = toyCluster(stores, { seed }, (context) => new Store(settings, context))
-  const empty = at(kernel.hosts, stores - 1)
-  kernel.tell(empty, ['hold', '0'])
-  const newcomer: number[] = []
+  const emptyStore = at(kernel.hosts, stores - 1)
+  kernel.tell(emptyStore, ['hold', '0'])
+  const newStoreLoads: number[] = []
   for (let time = 0; time <= END_MS; time += SAMPLE_INTERVAL_MS) {
-    newcomer.push(empty.node?.load ?? 0)
+    newStoreLoads.push(emptyStore.node?.load ?? 0)
     kernel.run(SAMPLE_INTERVAL_MS)
   }
   const loads = kernel.hosts.map(({ node }) => node?.load ?? 0)
   const mean = loads.reduce((sum, load) => sum + load, 0) / stores
-  return { newcomer, moves: kernel.told.length, imbalance: Math.max(...loads) / mean }
+  return { newStoreLoads, moves: kernel.told.length, imbalance: Math.max(...loads) / mean }
 }
 
 function plotNewStoreLoad(
@@ -105,7 +105,7 @@ function plotNewStoreLoad(
   runs: readonly RebalanceResult[],
   mean: number,
 ): string {
-  const most = Math.max(...runs.flatMap(({ newcomer }) => newcomer))
+  const most = Math.max(...runs.flatMap(({ newStoreLoads }) => newStoreLoads))
   const top = Math.ceil(most / 40) * 40
   return renderLessonPlot({
     title: 'Ranges on the new store, second by second, for three ways of deciding',
@@ -117,9 +117,9 @@ function plotNewStoreLoad(
       ticks: [0, top / 4, top / 2, (3 * top) / 4, top],
     },
     series: [
-      ...runs.map(({ newcomer }, i) => ({
+      ...runs.map(({ newStoreLoads }, i) => ({
         name: at(names, i),
-        points: newcomer.map((load, second) => [second, load] as const),
+        points: newStoreLoads.map((load, second) => [second, load] as const),
       })),
       {
         name: 'fair share',

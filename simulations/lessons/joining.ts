@@ -51,7 +51,7 @@ interface JoinResult {
    * owners.
    */
   readonly lost: number
-  readonly refused: number
+  readonly rejected: number
   /** The number of nodes that did not know the new ring when streaming started. */
   readonly unaware: number
 }
@@ -70,7 +70,7 @@ export const joiningLesson = defineLesson(
       at(unfenced, i).unaware,
       at(unfenced, i).lost,
       at(fenced, i).lost,
-      at(fenced, i).refused,
+      at(fenced, i).rejected,
     ])
     return {
       text: formatLessonText(
@@ -85,7 +85,7 @@ export const joiningLesson = defineLesson(
           [`lost${delay / 1000}`, at(unfenced, i).lost],
           [`unaware${delay / 1000}`, at(unfenced, i).unaware],
           [`fenced${delay / 1000}`, at(fenced, i).lost],
-          [`refused${delay / 1000}`, at(fenced, i).refused],
+          [`refused${delay / 1000}`, at(fenced, i).rejected],
         ]),
       ),
       figure: plotLostWrites(unfenced, fenced),
@@ -125,17 +125,19 @@ function simulateJoin(
     unaware = kernel.hosts.filter(({ node }) => node?.knows === false).length
   })
   kernel.run(END_MS)
-  const late = kernel.told.filter(({ by, at: time }) => by === owner.name && time > delay)
-  const kept = late.filter(({ event }) => event.kind === 'kept')
+  const eventsAfterStreaming = kernel.told.filter(
+    ({ by, at: time }) => by === owner.name && time > delay,
+  )
+  const stored = eventsAfterStreaming.filter(({ event }) => event.kind === 'kept')
   return {
-    lost: kept.filter(({ event }) => event.ring === 'old').length,
-    refused: kernel.told.filter(({ event }) => event.kind === 'refused').length,
+    lost: stored.filter(({ event }) => event.ring === 'old').length,
+    rejected: kernel.told.filter(({ event }) => event.kind === 'refused').length,
     unaware,
   }
 }
 
 function plotLostWrites(unfenced: readonly JoinResult[], fenced: readonly JoinResult[]): string {
-  const line = (runs: readonly JoinResult[]): (readonly [number, number])[] =>
+  const toPoints = (runs: readonly JoinResult[]): (readonly [number, number])[] =>
     runs.map(({ lost }, i) => [at(STREAMING_DELAYS_MS, i) / 1000, lost] as const)
   const most = Math.max(...unfenced.map(({ lost }) => lost))
   const top = Math.max(20, Math.ceil(most / 20) * 20)
@@ -154,8 +156,8 @@ function plotLostWrites(unfenced: readonly JoinResult[], fenced: readonly JoinRe
       ticks: [0, top / 4, top / 2, (3 * top) / 4, top],
     },
     series: [
-      { name: 'waiting', points: line(unfenced) },
-      { name: 'waiting and a fence', points: line(fenced) },
+      { name: 'waiting', points: toPoints(unfenced) },
+      { name: 'waiting and a fence', points: toPoints(fenced) },
     ],
   })
 }

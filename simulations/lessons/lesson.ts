@@ -10,6 +10,7 @@ import {
 } from '../../src/base/settings.js'
 
 export interface LessonResult {
+  /** Distinguishes a result from a `LessonRejection`. */
   readonly kind: 'told'
   readonly text: string
   /** Named numbers against which the book's text is checked. */

@@ -74,8 +74,8 @@ export const opinionsLesson = defineLesson(
     })
     const detectedAt = rows.map(({ bands }) => at(bands, bands.length - 1).from)
     const [first, last] = [Math.min(...detectedAt), Math.max(...detectedAt)]
-    const wrong = rows.map(({ bands }) => sumFalseDownSeconds(bands))
-    const divided = sumDisagreementSeconds(rows.map(({ bands }) => bands))
+    const falseDownSeconds = rows.map(({ bands }) => sumFalseDownSeconds(bands))
+    const disagreementSeconds = sumDisagreementSeconds(rows.map(({ bands }) => bands))
     return {
       text: formatLessonText(
         [
@@ -87,17 +87,17 @@ export const opinionsLesson = defineLesson(
           ...observers.map((name, i) => [
             name,
             `${formatFixed(at(detectedAt, i), 2)} s`,
-            formatDuration(at(wrong, i)),
+            formatDuration(at(falseDownSeconds, i)),
           ]),
         ],
-        `The observers disagreed for ${formatFixed(divided, 2)} s of ${END_MS / 1000}.`,
+        `The observers disagreed for ${formatFixed(disagreementSeconds, 2)} s of ${END_MS / 1000}.`,
       ),
       measures: {
-        wrongly1: Number(formatFixed(at(wrong, 0), 2)),
+        wrongly1: Number(formatFixed(at(falseDownSeconds, 0), 2)),
         first: Number(formatFixed(first, 2)),
         last: Number(formatFixed(last, 2)),
         spread: Number((last - first).toFixed(2)),
-        divided: Number(divided.toFixed(2)),
+        divided: Number(disagreementSeconds.toFixed(2)),
       },
       figure: plotObserverViews(subject, cut, rows),
     }

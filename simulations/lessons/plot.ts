@@ -78,9 +78,9 @@ function renderStyles(): string {
     const value = `var(--series-${i},${colour})`
     return `.figure .s${i}{stroke:${value}}.figure .f${i}{fill:${value}}`
   })
-  const ink = '.figure text{fill:var(--fg,#222)}.figure .axis{stroke:var(--fg,#222)}'
-  const faint = '.figure .grid{stroke:var(--fg,#222);stroke-opacity:.13}'
-  return `<style>${ink}${faint}.figure .line{fill:none;stroke-width:2}${series.join('')}</style>`
+  const textStyle = '.figure text{fill:var(--fg,#222)}.figure .axis{stroke:var(--fg,#222)}'
+  const gridStyle = '.figure .grid{stroke:var(--fg,#222);stroke-opacity:.13}'
+  return `<style>${textStyle}${gridStyle}.figure .line{fill:none;stroke-width:2}${series.join('')}</style>`
 }
 
 interface Scales {
@@ -117,22 +117,22 @@ function approximateLog2(ratio: number): number {
 
 function renderGrid(figure: Plot, scales: Scales, top: number): string[] {
   const [bottom, right] = [HEIGHT - MARGIN_BOTTOM, WIDTH - MARGIN_RIGHT]
-  const across = figure.y.ticks.flatMap((tick) => [
+  const horizontalGrid = figure.y.ticks.flatMap((tick) => [
     renderLine(MARGIN_LEFT, scales.y(tick), right, scales.y(tick), 'grid'),
     svgText(MARGIN_LEFT - 6, scales.y(tick) + 5, String(tick), { 'text-anchor': 'end' }),
   ])
-  const upright = figure.x.ticks.flatMap((tick) => [
+  const verticalLines = figure.x.ticks.flatMap((tick) => [
     renderLine(scales.x(tick), bottom, scales.x(tick), bottom + 4, 'axis'),
     svgText(scales.x(tick), bottom + 19, String(tick), { 'text-anchor': 'middle' }),
   ])
   const middle = (top + bottom) / 2
-  const turned = { 'text-anchor': 'middle', transform: `rotate(-90 14 ${middle})` }
+  const rotated = { 'text-anchor': 'middle', transform: `rotate(-90 14 ${middle})` }
   return [
-    ...across,
-    ...upright,
+    ...horizontalGrid,
+    ...verticalLines,
     renderLine(MARGIN_LEFT, bottom, right, bottom, 'axis'),
     svgText((MARGIN_LEFT + right) / 2, HEIGHT - 8, figure.x.label, { 'text-anchor': 'middle' }),
-    svgText(14, middle, figure.y.label, turned),
+    svgText(14, middle, figure.y.label, rotated),
   ]
 }
 
@@ -147,7 +147,7 @@ function renderLine(x1: number, y1: number, x2: number, y2: number, className: s
 }
 
 function renderMarker(x: number, label: string, top: number): string {
-  const upright = svgElement('line', {
+  const verticalLines = svgElement('line', {
     x1: roundToTenth(x),
     y1: top,
     x2: roundToTenth(x),
@@ -155,15 +155,15 @@ function renderMarker(x: number, label: string, top: number): string {
     class: 'axis',
     'stroke-dasharray': '3 3',
   })
-  return upright + svgText(roundToTenth(x) + 4, top + 12, label)
+  return verticalLines + svgText(roundToTenth(x) + 4, top + 12, label)
 }
 
 function renderSeries({ points, as, words }: Series, index: number, scales: Scales): string {
   const at = points.map(([x, y]) => [roundToTenth(scales.x(x)), roundToTenth(scales.y(y))] as const)
   if (as === 'dots') {
     const dots = at.map(([cx, cy]) => svgElement('circle', { cx, cy, r: 3, class: `f${index}` }))
-    const beside = at.map(([x, y], i) => svgText(x + 6, y - 5, words?.[i] ?? ''))
-    return [...dots, ...(words === undefined ? [] : beside)].join('')
+    const labels = at.map(([x, y], i) => svgText(x + 6, y - 5, words?.[i] ?? ''))
+    return [...dots, ...(words === undefined ? [] : labels)].join('')
   }
   const steps = as === 'steps'
   const path = at.map(([x, y], i) => (i === 0 ? `M${x} ${y}` : steps ? `H${x}V${y}` : `L${x} ${y}`))
@@ -178,7 +178,7 @@ function getDashPattern(index: number): Record<string, string> {
 
 function renderLegendEntry({ name, as }: Series, index: number): string {
   const [x, y] = [MARGIN_LEFT + (index % 2) * 195, 15 + LEGEND_ROW_HEIGHT * Math.floor(index / 2)]
-  const sign =
+  const symbol =
     as === 'dots'
       ? svgElement('circle', { cx: x + 11, cy: y - 4, r: 3, class: `f${index}` })
       : svgElement('path', {
@@ -186,7 +186,7 @@ function renderLegendEntry({ name, as }: Series, index: number): string {
           class: `line s${index}`,
           ...getDashPattern(index),
         })
-  return `${sign}<text x="${x + 28}" y="${y}">${escapeXml(name)}</text>`
+  return `${symbol}<text x="${x + 28}" y="${y}">${escapeXml(name)}</text>`
 }
 
 function roundToTenth(value: number): number {

@@ -60,22 +60,22 @@ export const quorumLesson = defineLesson(
   'how often a read misses the write just before it',
   options,
   (values) => {
-    const more = Math.floor(values.replicas / 2) + 1
+    const majority = Math.floor(values.replicas / 2) + 1
     const quorumSizes: [write: number, read: number][] = [
       [1, 1],
-      [1, more],
-      [more, 1],
-      [more, more],
+      [1, majority],
+      [majority, 1],
+      [majority, majority],
     ]
-    const all = quorumSizes.map(([write, read]) =>
+    const stats = quorumSizes.map(([write, read]) =>
       READ_DELAYS_MS.map((gap) => measureReads(values, write, read, gap)),
     )
     const rows = quorumSizes.map(([write, read], i) => {
-      const first = at(at(all, i), 0)
+      const first = at(at(stats, i), 0)
       return [
         `W=${write} R=${read}`,
         formatPercent(first.stale),
-        formatPercent(at(at(all, i), 3).stale),
+        formatPercent(at(at(stats, i), 3).stale),
         `${formatFixed(first.median)} ms`,
         formatPercent(first.answered),
       ]
@@ -90,9 +90,9 @@ export const quorumLesson = defineLesson(
       ),
       measures: Object.fromEntries(
         quorumSizes.flatMap(([write, read], i) => [
-          [`stale${write}${read}`, Number(at(at(all, i), 0).stale.toFixed(3))],
-          [`later${write}${read}`, Number(at(at(all, i), 3).stale.toFixed(3))],
-          [`read${write}${read}`, Number(formatFixed(at(at(all, i), 0).median))],
+          [`stale${write}${read}`, Number(at(at(stats, i), 0).stale.toFixed(3))],
+          [`later${write}${read}`, Number(at(at(stats, i), 3).stale.toFixed(3))],
+          [`read${write}${read}`, Number(formatFixed(at(at(stats, i), 0).median))],
         ]),
       ),
       figure: renderLessonPlot({
@@ -106,7 +106,7 @@ export const quorumLesson = defineLesson(
         y: { label: 'stale reads, %', from: 0, to: 60, ticks: [0, 15, 30, 45, 60] },
         series: quorumSizes.map(([write, read], i) => ({
           name: `W=${write} R=${read}`,
-          points: READ_DELAYS_MS.map((gap, k) => [gap, at(at(all, i), k).stale * 100] as const),
+          points: READ_DELAYS_MS.map((gap, k) => [gap, at(at(stats, i), k).stale * 100] as const),
         })),
       }),
     }

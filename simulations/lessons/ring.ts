@@ -59,16 +59,16 @@ export const ringLesson = defineLesson(
   'the token range and the replicas of a key on a small ring',
   options,
   ({ nodes, racks, tokens, copies, seed }) => {
-    const drawn = buildRing(nodes, racks, tokens, seed)
-    const arcs = Array.from({ length: drawn.size }, (_, i): TokenArc => {
-      const { left, right } = drawn.rangeAt(i)
-      const { id, rack } = drawn.ownerAt(i)
+    const ring = buildRing(nodes, racks, tokens, seed)
+    const arcs = Array.from({ length: ring.size }, (_, i): TokenArc => {
+      const { left, right } = ring.rangeAt(i)
+      const { id, rack } = ring.ownerAt(i)
       return { node: id, rack, from: fractionBetween(MIN_TOKEN, left), to: toCircleFraction(right) }
     })
-    const replicas = KEYS.map((key) => replicasOf(arcs, drawn.findKey(key), copies))
-    const places = KEYS.map((key) => toCircleFraction(tokenOf(key)))
-    const names = drawn.members.map(({ id }) => id)
-    const owns = names.map((name) => computeOwnership(arcs, name))
+    const replicas = KEYS.map((key) => replicasOf(arcs, ring.findKey(key), copies))
+    const positions = KEYS.map((key) => toCircleFraction(tokenOf(key)))
+    const names = ring.members.map(({ id }) => id)
+    const ownership = names.map((name) => computeOwnership(arcs, name))
     return {
       text: formatLessonText(
         [
@@ -79,19 +79,19 @@ export const ringLesson = defineLesson(
           ['key', 'its place', 'kept by'],
           ...KEYS.map((key, i) => [
             key,
-            formatPercent(at(places, i)),
+            formatPercent(at(positions, i)),
             at(replicas, i)
               .map(({ node }) => node)
               .join(' '),
           ]),
         ],
-        `Owned by tokens, in %: ${names.map((name, i) => `${name} ${formatFixed(at(owns, i) * 100, 0)}`).join(', ')}.`,
+        `Owned by tokens, in %: ${names.map((name, i) => `${name} ${formatFixed(at(ownership, i) * 100, 0)}`).join(', ')}.`,
       ),
       measures: {
-        most: Math.round(Math.max(...owns) * 100),
-        least: Math.round(Math.min(...owns) * 100),
+        most: Math.round(Math.max(...ownership) * 100),
+        least: Math.round(Math.min(...ownership) * 100),
       },
-      figure: renderRing(names, arcs, places),
+      figure: renderRing(names, arcs, positions),
     }
   },
 )
@@ -119,7 +119,7 @@ function getArcLength({ from, to }: TokenArc): number {
 }
 
 function computeOwnership(arcs: readonly TokenArc[], name: string): number {
-  return arcs.reduce((sum, spot) => sum + (spot.node === name ? getArcLength(spot) : 0), 0)
+  return arcs.reduce((sum, arc) => sum + (arc.node === name ? getArcLength(arc) : 0), 0)
 }
 
 const WIDTH = 460
@@ -140,11 +140,11 @@ function renderRing(
     WIDTH,
     HEIGHT,
     [
-      ...arcs.map((spot) => renderArc(spot, names.indexOf(spot.node))),
+      ...arcs.map((arc) => renderArc(arc, names.indexOf(arc.node))),
       ...arcs.flatMap(({ to, node }) => [renderTick(to), renderLabel(to, RADIUS + 32, node)]),
-      ...keys.flatMap((place, i) => [
-        renderKeyDot(place),
-        renderLabel(place, RADIUS - 54, at(KEYS, i)),
+      ...keys.flatMap((position, i) => [
+        renderKeyDot(position),
+        renderLabel(position, RADIUS - 54, at(KEYS, i)),
       ]),
       svgText(X, 16, '0 %, clockwise ↻', { 'text-anchor': 'middle' }),
       svgElement('path', { d: `M${X} 24V36`, class: 'axis' }),
@@ -152,41 +152,41 @@ function renderRing(
   )
 }
 
-function renderArc(spot: TokenArc, colour: number): string {
-  const length = getArcLength(spot).toFixed(4)
+function renderArc(arc: TokenArc, colour: number): string {
+  const length = getArcLength(arc).toFixed(4)
   const dashes = {
     pathLength: 1,
     'stroke-dasharray': `${length} ${(1 - Number(length)).toFixed(4)}`,
-    'stroke-dashoffset': (-spot.from).toFixed(4),
+    'stroke-dashoffset': (-arc.from).toFixed(4),
     transform: `rotate(-90 ${X} ${Y})`,
   }
-  const place = { cx: X, cy: Y, r: RADIUS, fill: 'none', 'stroke-width': BAND }
+  const position = { cx: X, cy: Y, r: RADIUS, fill: 'none', 'stroke-width': BAND }
   const tooltip = svgTooltip(
-    `${formatPercent(spot.from)} to ${formatPercent(spot.to)}: ${spot.node} in ${spot.rack}`,
+    `${formatPercent(arc.from)} to ${formatPercent(arc.to)}: ${arc.node} in ${arc.rack}`,
   )
-  return svgElement('circle', { ...place, ...dashes, class: `s${colour % COLOURS.length}` }, [
+  return svgElement('circle', { ...position, ...dashes, class: `s${colour % COLOURS.length}` }, [
     tooltip,
   ])
 }
 
-function rotationFor(place: number): string {
-  return `rotate(${(place * 360).toFixed(2)} ${X} ${Y})`
+function rotationFor(position: number): string {
+  return `rotate(${(position * 360).toFixed(2)} ${X} ${Y})`
 }
 
-function renderTick(place: number): string {
+function renderTick(position: number): string {
   const [y1, y2] = [Y - RADIUS - BAND / 2 - 5, Y - RADIUS + BAND / 2]
   const line = { x1: X, x2: X, y1, y2, class: 'axis', 'stroke-width': 2 }
-  return svgElement('line', { ...line, transform: rotationFor(place) })
+  return svgElement('line', { ...line, transform: rotationFor(position) })
 }
 
-function renderKeyDot(place: number): string {
-  const spot = { cx: X, cy: Y - RADIUS + BAND / 2 + 7, r: 4, class: 'key' }
-  return svgElement('circle', { ...spot, fill: 'var(--fg,#222)', transform: rotationFor(place) })
+function renderKeyDot(position: number): string {
+  const arc = { cx: X, cy: Y - RADIUS + BAND / 2 + 7, r: 4, class: 'key' }
+  return svgElement('circle', { ...arc, fill: 'var(--fg,#222)', transform: rotationFor(position) })
 }
 
 /** The label is counter-rotated so that it stays upright. */
-function renderLabel(place: number, radius: number, label: string): string {
-  const back = `rotate(${(-place * 360).toFixed(2)} ${X} ${Y - radius})`
-  const style = { 'text-anchor': 'middle', transform: `${rotationFor(place)} ${back}` }
+function renderLabel(position: number, radius: number, label: string): string {
+  const back = `rotate(${(-position * 360).toFixed(2)} ${X} ${Y - radius})`
+  const style = { 'text-anchor': 'middle', transform: `${rotationFor(position)} ${back}` }
   return svgText(X, Y - radius + 5, label, style)
 }

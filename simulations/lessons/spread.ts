@@ -52,11 +52,11 @@ function imbalance(ring: Ring, copies: number): number {
   return getImbalance(new Placement(ring, networkTopologyStrategy({ dc1: copies })))
 }
 
-function buildRing(nodes: number, tokens: number, choose: TokenAllocator, purpose: string): Ring {
+function buildRing(nodes: number, tokens: number, allocate: TokenAllocator, purpose: string): Ring {
   let ring = Ring.of([])
   for (let node = 0; node < nodes; node++) {
     const joiner = { id: `n${String(node).padStart(2, '0')}`, dc: 'dc1', rack: 'r1' }
-    ring = ring.with({ ...joiner, tokens: choose(ring, joiner, tokens, purpose) })
+    ring = ring.with({ ...joiner, tokens: allocate(ring, joiner, tokens, purpose) })
   }
   return ring
 }
@@ -76,16 +76,16 @@ export const spreadLesson = defineLesson(
         { joiner, count: tokens },
         purpose,
       )
-    const mean = (tokens: number, choose: TokenAllocator): number => {
+    const mean = (tokens: number, allocate: TokenAllocator): number => {
       const all = Array.from({ length: rings }, (_, i) => `seed ${seed} ring ${i}`)
       const each = all.map((purpose) =>
-        imbalance(buildRing(nodes, tokens, choose, purpose), copies),
+        imbalance(buildRing(nodes, tokens, allocate, purpose), copies),
       )
       return each.reduce((sum, value) => sum + value, 0) / rings
     }
-    const chance = TOKEN_COUNTS.map((tokens) => mean(tokens, allocateRandomly))
-    const few = TOKEN_COUNTS.filter((tokens) => tokens <= MAX_ALLOCATED_TOKENS)
-    const allocated = few.map((tokens) => mean(tokens, chosen))
+    const randomImbalances = TOKEN_COUNTS.map((tokens) => mean(tokens, allocateRandomly))
+    const allocatedTokenCounts = TOKEN_COUNTS.filter((tokens) => tokens <= MAX_ALLOCATED_TOKENS)
+    const allocated = allocatedTokenCounts.map((tokens) => mean(tokens, chosen))
     const cell = (list: readonly number[], i: number): string =>
       i < list.length ? formatFixed(at(list, i), 2) : ''
     return {
@@ -93,22 +93,22 @@ export const spreadLesson = defineLesson(
         [`The fullest of ${nodes} nodes over the mean, ${rings} rings, replicas: ${copies}.`],
         [
           ['tokens per node', 'by chance', 'chosen'],
-          ...TOKEN_COUNTS.map((count, i) => [count, cell(chance, i), cell(allocated, i)]),
+          ...TOKEN_COUNTS.map((count, i) => [count, cell(randomImbalances, i), cell(allocated, i)]),
         ],
       ),
       measures: {
-        ...createKeyedMeasures('chance', TOKEN_COUNTS, (i) => Number(cell(chance, i))),
-        ...createKeyedMeasures('chosen', few, (i) => Number(cell(allocated, i))),
+        ...createKeyedMeasures('chance', TOKEN_COUNTS, (i) => Number(cell(randomImbalances, i))),
+        ...createKeyedMeasures('chosen', allocatedTokenCounts, (i) => Number(cell(allocated, i))),
       },
-      figure: plotImbalance(nodes, chance, allocated),
+      figure: plotImbalance(nodes, randomImbalances, allocated),
     }
   },
 )
 
 function plotImbalance(
   nodes: number,
-  chance: readonly number[],
-  chosen: readonly number[],
+  randomImbalances: readonly number[],
+  allocated: readonly number[],
 ): string {
   const points = (list: readonly number[]): (readonly [number, number])[] =>
     list.map((value, i) => [at(TOKEN_COUNTS, i), value] as const)
@@ -117,8 +117,8 @@ function plotImbalance(
     x: { label: 'tokens per node', from: 1, to: 256, ticks: TOKEN_COUNTS, log: true },
     y: { label: 'fullest node over the mean', from: 1, to: 4, ticks: [1, 1.5, 2, 2.5, 3, 3.5, 4] },
     series: [
-      { name: 'random tokens', points: points(chance) },
-      { name: 'tokens chosen', points: points(chosen) },
+      { name: 'random tokens', points: points(randomImbalances) },
+      { name: 'tokens chosen', points: points(allocated) },
     ],
   })
 }

@@ -51,7 +51,7 @@ interface Outcome {
   /** Live nodes that were declared dead in the first minute. */
   readonly falseDeaths: number
   /** Seconds from the crash until the last node detected it; Infinity if some node never did. */
-  readonly all: number
+  readonly detectionSeconds: number
   /** Messages per node and second. */
   readonly messages: number
 }
@@ -68,13 +68,14 @@ export const suspicionLesson = defineLesson(
       ['with suspicion', { ...base, relays: 0, suspicion: wait }],
       ['with both', { ...base, relays, suspicion: wait }],
     ]
-    const run = (settings: SwimSettings, lost: number): Outcome =>
-      simulateDetector(nodes, settings, { seed, loss: lost })
+    const run = (settings: SwimSettings, lossRate: number): Outcome =>
+      simulateDetector(nodes, settings, { seed, loss: lossRate })
     const outcomes = variants.map(([, settings]) => run(settings, loss))
     const rows = variants.map(([name], i) => {
-      const { falseDeaths, all, messages } = at(outcomes, i)
-      const known = all === Infinity ? 'never' : `${formatFixed(all)} s`
-      return [name, falseDeaths, known, formatFixed(messages)]
+      const { falseDeaths, detectionSeconds, messages } = at(outcomes, i)
+      const detection =
+        detectionSeconds === Infinity ? 'never' : `${formatFixed(detectionSeconds)} s`
+      return [name, falseDeaths, detection, formatFixed(messages)]
     })
     return {
       text: formatLessonText(
@@ -87,7 +88,7 @@ export const suspicionLesson = defineLesson(
       measures: Object.fromEntries(
         ['alone', 'relays', 'suspicion', 'both'].flatMap((name, i) => [
           [`${name}False`, at(outcomes, i).falseDeaths],
-          [`${name}All`, Number(formatFixed(at(outcomes, i).all))],
+          [`${name}All`, Number(formatFixed(at(outcomes, i).detectionSeconds))],
           [`${name}Messages`, Number(formatFixed(at(outcomes, i).messages))],
         ]),
       ),
@@ -97,7 +98,9 @@ export const suspicionLesson = defineLesson(
         y: { label: 'called dead, but alive', from: 0, to: 160, ticks: [0, 40, 80, 120, 160] },
         series: variants.map(([name, settings]) => ({
           name,
-          points: LOSS_RATES.map((lost) => [lost * 100, run(settings, lost).falseDeaths] as const),
+          points: LOSS_RATES.map(
+            (lossRate) => [lossRate * 100, run(settings, lossRate).falseDeaths] as const,
+          ),
         })),
       }),
     }
@@ -133,7 +136,7 @@ function simulateDetector(
     )
   return {
     falseDeaths: falseDeaths.size,
-    all:
+    detectionSeconds:
       (Math.max(...detections.map((detection) => detection?.at ?? Infinity)) - CRASH_AT_MS) / 1000,
     messages: messages / nodes / (CRASH_AT_MS / 1000),
   }

@@ -47,7 +47,7 @@ interface Cost {
   /** False alarms per minute, summed over all observers. */
   readonly falseAlarms: number
   /** Seconds until all observers had detected the crash. */
-  readonly all: number
+  readonly detectionSeconds: number
 }
 
 export const timeoutLesson = defineLesson(
@@ -57,8 +57,12 @@ export const timeoutLesson = defineLesson(
   ({ loss, slow, nodes, seed }) => {
     const costs = TIMEOUTS_MS.map((wait) => measureCost(wait, loss, slow, nodes, seed))
     const rows = TIMEOUTS_MS.map((wait, i) => {
-      const { falseAlarms, all } = at(costs, i)
-      return [`${formatFixed(wait / 1000)} s`, formatFixed(falseAlarms, 2), formatFixed(all, 2)]
+      const { falseAlarms, detectionSeconds } = at(costs, i)
+      return [
+        `${formatFixed(wait / 1000)} s`,
+        formatFixed(falseAlarms, 2),
+        formatFixed(detectionSeconds, 2),
+      ]
     })
     return {
       text: formatLessonText(
@@ -73,7 +77,9 @@ export const timeoutLesson = defineLesson(
         ...createKeyedMeasures('alarms', TIMEOUTS_MS, (i) =>
           Number(formatFixed(at(costs, i).falseAlarms, 2)),
         ),
-        ...createKeyedMeasures('all', TIMEOUTS_MS, (i) => Number(formatFixed(at(costs, i).all, 2))),
+        ...createKeyedMeasures('all', TIMEOUTS_MS, (i) =>
+          Number(formatFixed(at(costs, i).detectionSeconds, 2)),
+        ),
         messages: nodes * (nodes - 1),
       },
       figure: plotTradeOff(costs),
@@ -91,12 +97,12 @@ function measureCost(wait: Millis, loss: number, slow: number, nodes: number, se
   const alarms = kernel.told.filter(
     ({ at: time, event }) => time < CRASH_AT_MS && event.kind === 'down',
   )
-  const known = kernel.hosts
+  const detection = kernel.hosts
     .filter((host) => host !== victim)
     .map(({ name }) => findDetectionSeconds(kernel.told, name, victim.address))
   return {
     falseAlarms: alarms.length / (CRASH_AT_MS / 60_000),
-    all: Math.max(...known),
+    detectionSeconds: Math.max(...detection),
   }
 }
 
@@ -130,7 +136,9 @@ function plotTradeOff(costs: readonly Cost[]): string {
       {
         name: 'timeouts from 1.1 to 8 s',
         as: 'dots',
-        points: costs.map(({ all, falseAlarms }) => [all, falseAlarms] as const),
+        points: costs.map(
+          ({ detectionSeconds, falseAlarms }) => [detectionSeconds, falseAlarms] as const,
+        ),
         // The label of 2.5 s would overlap that of 3 s.
         words: TIMEOUTS_MS.map((wait) => (wait === 2500 ? '' : `${wait / 1000} s`)),
       },

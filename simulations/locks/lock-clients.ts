@@ -238,7 +238,7 @@ export class SimulatedLockClients {
       name,
       note: host.name,
     }))
-    const startCount = host.life
+    const startCount = host.startCount
     for (const { claim, name } of claims) {
       const isCommand = this.commandRandom.int(2) === 0
       const client = {

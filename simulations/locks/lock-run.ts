@@ -130,8 +130,8 @@ class LockRun {
   run(): LockOutcome {
     const { world, scenario, checks } = this
     world.hosts.forEach((host, index) => {
-      host.writes = scenario.writes
-      world.drift(host, scenario.clocks[index] ?? 1)
+      host.maxExtraWriteLatency = scenario.writes
+      world.setClockRate(host, scenario.clocks[index] ?? 1)
       this.start(host)
     })
     for (const { at, act } of scenario.steps) {
@@ -194,7 +194,7 @@ class LockRun {
     const { world, checks } = this
     checks.count('old disks')
     for (const host of names.map((name) => world.host(name))) {
-      const restored = restoreLocks(host.formerDisk)
+      const restored = restoreLocks(host.backupDisk)
       const since = typeof restored === 'string' ? 0 : restored.status.configurationEpoch
       const index = world.configurations.history.findIndex(
         (configuration) => configuration.since >= since,
@@ -230,7 +230,7 @@ class LockRun {
 
   private start(host: VirtualLockHost): void {
     if (this.removedHosts.has(host)) return
-    if (host.life > 0) this.checks.count('agents restarted')
+    if (host.startCount > 0) this.checks.count('agents restarted')
     this.world.start(host)
     this.clients.startOnHost(host)
     this.writers.startOnHost(host)
@@ -242,10 +242,10 @@ class LockRun {
     checks.count('agents drained')
     clients.stopOnHost(host)
     world.tell(host, { kind: 'lock.end' })
-    const startCount = host.life
-    world.after(DRAIN_MS, () => host.life === startCount && world.crash(host))
+    const startCount = host.startCount
+    world.after(DRAIN_MS, () => host.startCount === startCount && world.crash(host))
     world.after(DRAIN_MS + durationMs, () => {
-      if (host.life === startCount) this.start(host)
+      if (host.startCount === startCount) this.start(host)
     })
   }
 
@@ -334,8 +334,8 @@ class LockRun {
     this.joinNewestRing()
     world.network.links.link = FAULT_FREE_LINK
     for (const host of world.hosts) {
-      host.writes = 0
-      world.drift(host, 1)
+      host.maxExtraWriteLatency = 0
+      world.setClockRate(host, 1)
       if (host.node === undefined) this.start(host)
     }
     world.deliverRecordToAll()

@@ -62,7 +62,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    */
   private readonly hostsInLostRings = new Map<VirtualLockHost, VoterConfigurations>()
   /**
-   * The start count (`life`) at which a host first ran under its current host ID; bounded by the
+   * The start count (`startCount`) at which a host first ran under its current host ID; bounded by the
    * agents.
    */
   private readonly firstStartByHostId = new Map<HostId, number>()
@@ -122,7 +122,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    */
   assignNewIdentity(host: VirtualLockHost): void {
     this.loseDisk(host)
-    this.firstStartByHostId.set(host.hostId, host.life + 1)
+    this.firstStartByHostId.set(host.hostId, host.startCount + 1)
     this.addresses.set(host.hostId, host.address)
     this.hostsInLostRings.delete(host)
     this.recordIndexByHost.delete(host)
@@ -180,24 +180,24 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     action: () => void,
   ): void {
     this.after(durationMs, () => {
-      if (host.node === undefined || host.life !== startCount) return
+      if (host.node === undefined || host.startCount !== startCount) return
       if (this.isAwake(host)) action()
       else this.whenAwake(host, startCount, PAUSE_POLL_INTERVAL_MS, action)
     })
   }
 
   /** Whether a process is running and has handled its due timers. */
-  isAwake({ node, heldUntil, keeps, dueAt }: VirtualLockHost): boolean {
+  isAwake({ node, pausedUntil, hasBacklog, dueAt }: VirtualLockHost): boolean {
     const now = toMicros(this.now)
-    return node !== undefined && heldUntil <= now && !keeps && dueAt > now
+    return node !== undefined && pausedUntil <= now && !hasBacklog && dueAt > now
   }
 
   /** Whether a process is handling a timer late, or has just resumed from a pause. */
-  isLate({ heldUntil, dueAt }: VirtualLockHost): boolean {
+  isLate({ pausedUntil, dueAt }: VirtualLockHost): boolean {
     const now = toMicros(this.now)
     return (
       now - dueAt > TIMER_TOLERANCE_MICROS ||
-      (heldUntil > 0 && now - heldUntil < toMicros(PAUSE_POLL_INTERVAL_MS))
+      (pausedUntil > 0 && now - pausedUntil < toMicros(PAUSE_POLL_INTERVAL_MS))
     )
   }
 
@@ -229,7 +229,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   /** Delivers the newest ring record as soon as the agent is awake and the network allows it. */
   private deliverNewestRecord(host: VirtualLockHost, ignoresNetwork = false): void {
     const { configurations } = this
-    const startCount = host.life
+    const startCount = host.startCount
     this.whenAwake(host, startCount, 0, () => {
       const newest = configurations.history.length - 1
       if (this.recordIndex(host) === newest || this.isInLostRing(host)) return
@@ -255,8 +255,8 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   }
 
   private isLinkUp(from: VirtualLockHost, to: VirtualLockHost): boolean {
-    const { passes, barriers } = this.network
-    return passes(from, to) && barriers.loss(from.index, to.index, toMicros(this.now)) < 1
+    const { passes, faults } = this.network
+    return passes(from, to) && faults.getLossRate(from.index, to.index, toMicros(this.now)) < 1
   }
 
   private createAgent(host: VirtualLockHost, now: Millis, random: Random): LockAgent {
@@ -268,7 +268,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
         ttl: this.settings.ttls?.[host.name] ?? this.settings.ttl,
         usualTtl: this.settings.usualTtl,
         restored,
-        isNew: host.life === (this.firstStartByHostId.get(host.hostId) ?? 1),
+        isNew: host.startCount === (this.firstStartByHostId.get(host.hostId) ?? 1),
         lostRingLeaseMs: computeSessionTtl(this.settings.ttl) * (1 + MAX_CLOCK_DRIFT),
         ring: this.lostRingCount.toString(16),
         datagram: MAX_DATAGRAM_BYTES,
@@ -279,7 +279,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
           isForgetful: () => this.lostRingCount > 0,
           time: () => this.wallTime,
         },
-        generation: host.life * GENERATIONS_PER_START,
+        generation: host.startCount * GENERATIONS_PER_START,
         unreliableStreams: this.settings.isWild,
         onOutdatedConfiguration: () =>
           this.after(CATCH_UP_DELAY_MS, () => this.deliverNewestRecord(host)),

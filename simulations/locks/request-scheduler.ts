@@ -22,7 +22,7 @@ export class RequestScheduler {
 
   /** Schedules the first request of each client of an agent that has just started. */
   scheduleFirstRequests(host: VirtualLockHost, clientCount: number, request: () => void): void {
-    for (let i = 0; i < clientCount; i++) this.schedule(host, host.life, request)
+    for (let i = 0; i < clientCount; i++) this.schedule(host, host.startCount, request)
   }
 
   /** Runs a request after a random pause, unless the process has exited by then. */

@@ -64,7 +64,7 @@ export class ValueWriters {
     const writer = { ...this.createWriter(host), isFinal: true }
     this.finalWriters.add(writer)
     const pause = this.random.between(0, this.load.pause)
-    this.world.whenAwake(host, host.life, pause, () => this.sendRequest(writer))
+    this.world.whenAwake(host, host.startCount, pause, () => this.sendRequest(writer))
   }
 
   /** Descriptions of the final writers that have not finished, for failure messages. */
@@ -91,7 +91,7 @@ export class ValueWriters {
   }
 
   private createWriter(host: VirtualLockHost): Writer {
-    return { host, startCount: host.life, token: 0, operation: undefined, isFinal: false }
+    return { host, startCount: host.startCount, token: 0, operation: undefined, isFinal: false }
   }
 
   private sendRequest(writer: Writer): void {

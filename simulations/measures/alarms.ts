@@ -9,9 +9,9 @@ export interface Alarms {
   /** Healthy members declared down by any member. */
   falseAlarms: number
   /** Healthy members declared down by healthy members. */
-  falseAtHealthy: number
+  falseAlarmsAtHealthy: number
   /** Members declared down while running but paused, cut off, slow, or losing packets. */
-  aboutTroubled: number
+  impairedMarkedDown: number
   suspicions: number
   refutations: number
 }
@@ -19,8 +19,8 @@ export interface Alarms {
 export class FalseAlarmCounter {
   readonly counts: Alarms = {
     falseAlarms: 0,
-    falseAtHealthy: 0,
-    aboutTroubled: 0,
+    falseAlarmsAtHealthy: 0,
+    impairedMarkedDown: 0,
     suspicions: 0,
     refutations: 0,
   }
@@ -34,10 +34,10 @@ export class FalseAlarmCounter {
   /** Records that `by` declared the running member `about` down. */
   recordFalseDown(by: string, about: string): void {
     if (this.impaired.has(about)) {
-      this.counts.aboutTroubled++
+      this.counts.impairedMarkedDown++
       return
     }
     this.counts.falseAlarms++
-    if (!this.impaired.has(by)) this.counts.falseAtHealthy++
+    if (!this.impaired.has(by)) this.counts.falseAlarmsAtHealthy++
   }
 }

@@ -22,6 +22,7 @@ export interface EpidemicModel {
 }
 
 export interface CoverageSample {
+  /** The time since the update. */
   readonly after: Millis
   /** The fraction of the other nodes that have the update, 0..1. */
   readonly share: number
@@ -55,20 +56,20 @@ export function computeEpidemicCurve({
 }: EpidemicModel): CoverageSample[] {
   assert(nodes >= 2 && delay > 0, 'an epidemic needs two nodes and some delay')
   const rounds = Math.max(1, Math.floor(sends / fanout))
-  const everySteps = Math.max(1, Math.round(period / delay))
-  const learned: number[] = [1 / nodes]
+  const stepsPerPeriod = Math.max(1, Math.round(period / delay))
+  const newlyInformed: number[] = [1 / nodes]
   const curve: CoverageSample[] = []
   let susceptible = 1 - 1 / nodes
   for (let step = 1; step < MAX_STEPS && susceptible * nodes > 0.01; step++) {
     let senders = 0
     for (let round = 0; round < rounds; round++) {
-      senders += learned[step - 1 - round * everySteps] ?? 0
+      senders += newlyInformed[step - 1 - round * stepsPerPeriod] ?? 0
     }
-    const left = susceptible * exp(-Math.min(700, fanout * senders))
-    learned.push(susceptible - left)
-    susceptible = left
+    const remaining = susceptible * exp(-Math.min(700, fanout * senders))
+    newlyInformed.push(susceptible - remaining)
+    susceptible = remaining
     curve.push({ after: step * delay, share: 1 - (susceptible * nodes) / (nodes - 1) })
-    if (step > (rounds + 1) * everySteps && senders === 0) break
+    if (step > (rounds + 1) * stepsPerPeriod && senders === 0) break
   }
   return curve
 }
@@ -85,8 +86,8 @@ export function computeLogisticCurve(
   const length = (period / fanout) * 4 * Math.max(1, nodes.toString(2).length)
   return Array.from({ length: points }, (_, i) => {
     const after = ((i + 1) / points) * length
-    const grown = exp(-Math.min(700, rate * after))
-    return { after, share: 1 / (1 + (nodes - 1) * grown) }
+    const decay = exp(-Math.min(700, rate * after))
+    return { after, share: 1 / (1 + (nodes - 1) * decay) }
   })
 }
 

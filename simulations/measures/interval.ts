@@ -11,12 +11,12 @@ export interface MeanInterval {
 }
 
 export function computeMeanInterval(samples: readonly number[]): MeanInterval {
-  const [n, middle] = [samples.length, mean(samples) ?? 0]
+  const [n, sampleMean] = [samples.length, mean(samples) ?? 0]
   if (n < 2) return { deviation: null, meanLow: null, meanHigh: null }
-  const squares = samples.reduce((sum, each) => sum + (each - middle) * (each - middle), 0)
+  const squares = samples.reduce((sum, each) => sum + (each - sampleMean) * (each - sampleMean), 0)
   const deviation = Math.sqrt(squares / (n - 1))
-  const half = (studentT(n - 1) * deviation) / Math.sqrt(n)
-  return { deviation, meanLow: middle - half, meanHigh: middle + half }
+  const halfWidth = (studentT(n - 1) * deviation) / Math.sqrt(n)
+  return { deviation, meanLow: sampleMean - halfWidth, meanHigh: sampleMean + halfWidth }
 }
 
 /** `scipy.stats.t.ppf(0.975, df)` for 1 to 15 degrees of freedom. */

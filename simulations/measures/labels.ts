@@ -24,12 +24,12 @@ const UPDATE_LABELS = {
 } as const
 
 function createPropagationLabels(name: keyof typeof UPDATE_LABELS): Record<string, MeasureLabel> {
-  const known = `${UPDATE_LABELS[name]} known to`
+  const prefix = `${UPDATE_LABELS[name]} known to`
   return {
-    [`${name}FirstMs`]: { description: `${known} the first node`, unit: 'ms' },
-    [`${name}MedianMs`]: { description: `${known} half of the nodes`, unit: 'ms' },
-    [`${name}P99Ms`]: { description: `${known} 99 % of the nodes`, unit: 'ms' },
-    [`${name}LastMs`]: { description: `${known} the last node`, unit: 'ms' },
+    [`${name}FirstMs`]: { description: `${prefix} the first node`, unit: 'ms' },
+    [`${name}MedianMs`]: { description: `${prefix} half of the nodes`, unit: 'ms' },
+    [`${name}P99Ms`]: { description: `${prefix} 99 % of the nodes`, unit: 'ms' },
+    [`${name}LastMs`]: { description: `${prefix} the last node`, unit: 'ms' },
     [`${name}Missed`]: {
       description: `nodes that never learned of the ${UPDATE_LABELS[name]}`,
       unit: 'count',
@@ -37,6 +37,7 @@ function createPropagationLabels(name: keyof typeof UPDATE_LABELS): Record<strin
   }
 }
 
+/** The keys are fields of the JSON and CSV output, so they must not change. */
 const OTHER_LABELS = {
   factLastMs: { description: 'time until the last node has the update', unit: 'ms' },
   factRounds: { description: 'gossip rounds until the last node has the update', unit: 'rounds' },

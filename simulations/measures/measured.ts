@@ -50,10 +50,10 @@ export class MeasuredRun implements MeasurableRun {
   constructor(scenario: Scenario, seed: number, options: MeasuredOptions) {
     this.scenario = scenario
     this.recorder = new RunRecorder({
-      troubled: findImpairedNodes(scenario),
-      followed: pickPhiSubject(scenario),
+      impaired: findImpairedNodes(scenario),
+      phiSubject: pickPhiSubject(scenario),
     })
-    this.run = new GossipRun(scenario, seed, { ...options, watchers: [() => this.recorder] })
+    this.run = new GossipRun(scenario, seed, { ...options, extraChecks: [() => this.recorder] })
     this.recorder.observe(this.run.world)
     this.scheduleRecorder()
   }

@@ -14,6 +14,7 @@ export interface Propagation {
   readonly kind: UpdateKind
   /** The name of the node that the update is about. */
   readonly about: string
+  /** When the update happened. */
   readonly since: Millis
   /** The number of nodes that should receive the update. */
   readonly audience: number

@@ -46,7 +46,7 @@ export type RecordedEvent =
   | { readonly kind: 'view.changed'; readonly size: number }
 
 export interface RunRecording {
-  readonly spreads: readonly Propagation[]
+  readonly propagations: readonly Propagation[]
   readonly alarms: Readonly<Alarms>
   readonly traffic: readonly TrafficWindow[]
   /** The number of distinct member tables among the running nodes, over time. */
@@ -54,10 +54,10 @@ export interface RunRecording {
   /** The number of distinct sizes in `view.changed` events. */
   readonly viewSizes: number
   /** The observer and the monitored peer whose phi was recorded. */
-  readonly edge: { readonly by: string; readonly of: string } | null
+  readonly monitoredPair: { readonly by: string; readonly of: string } | null
   readonly phi: readonly Sample[]
   /** When all member tables first contained all nodes; null if they never did. */
-  readonly wholeAt: Millis | null
+  readonly formedAt: Millis | null
 }
 
 export interface Sample {
@@ -67,9 +67,9 @@ export interface Sample {
 
 export interface RunRecorderOptions {
   /** Names of the nodes that faults target. */
-  readonly troubled: ReadonlySet<string>
+  readonly impaired: ReadonlySet<string>
   /** The node whose phi is recorded. */
-  readonly followed: string | undefined
+  readonly phiSubject: string | undefined
 }
 
 /** The interval between samples of the tables and of phi. */
@@ -86,28 +86,28 @@ export class RunRecorder implements Check {
   private world: RecordedWorld | undefined
   private hosts: readonly RecordedHost[] = [] // bounded by the hosts of the world
   private byName: ReadonlyMap<string, RecordedHost> = new Map() // bounded by the hosts of the world
-  private readonly followed: string | undefined
+  private readonly phiSubject: string | undefined
   private readonly alarms: FalseAlarmCounter
   private readonly traffic = new TrafficMeter()
   /** Updates that are still propagating, by kind and node; bounded by the scenario. */
   private readonly inProgress = new Map<string, PropagationTracker>()
   /** All tracked updates; bounded by the scenario. */
-  private readonly spreads: PropagationTracker[] = []
+  private readonly trackers: PropagationTracker[] = []
   /** The present generation of each node, by name; bounded by the nodes of the world. */
   private readonly generations = new Map<string, number>()
   /** Names of the nodes that are stopping or have stopped; bounded by the nodes of the world. */
   private readonly stopping = new Set<string>()
   /** Bounded by the sizes that a view can have. */
-  private readonly sizes = new Set<number>()
+  private readonly viewSizes = new Set<number>()
   private readonly tables: Sample[] = [] // bounded by the length of the run
   private readonly phi: Sample[] = [] // bounded by the length of the run
   private monitoredPair: { readonly by: RecordedHost; readonly of: RecordedHost } | undefined
-  private wholeAt: Millis | null = null
-  private samples = 0
+  private formedAt: Millis | null = null
+  private sampleCount = 0
 
   constructor(options: RunRecorderOptions) {
-    this.followed = options.followed
-    this.alarms = new FalseAlarmCounter(options.troubled)
+    this.phiSubject = options.phiSubject
+    this.alarms = new FalseAlarmCounter(options.impaired)
   }
 
   /** Must be called once all hosts have been added to the world. */
@@ -121,10 +121,10 @@ export class RunRecorder implements Check {
   /** Starts tracking an update about a node, which all running nodes should receive. */
   trackUpdate(kind: UpdateKind, about: string, now: Millis): void {
     this.supersedeUpdates(about, kind)
-    const audience = this.running().map(({ name }) => name)
+    const audience = this.listRunningHosts().map(({ name }) => name)
     const tracker = new PropagationTracker(kind, about, now, audience)
     this.inProgress.set(`${kind} ${about}`, tracker)
-    this.spreads.push(tracker)
+    this.trackers.push(tracker)
   }
 
   /** Records that these nodes have stopped, or announced that they will. */
@@ -135,7 +135,7 @@ export class RunRecorder implements Check {
     }
   }
 
-  told(event: NodeEvent | RecordedEvent, { name: by }: RecordedHost, now: Millis): void {
+  onEvent(event: NodeEvent | RecordedEvent, { name: by }: RecordedHost, now: Millis): void {
     switch (event.kind) {
       case 'gossip.started':
         this.generations.set(by, event.self.generation)
@@ -158,7 +158,7 @@ export class RunRecorder implements Check {
         this.alarms.counts.refutations++
         return
       case 'view.changed':
-        this.sizes.add(event.size)
+        this.viewSizes.add(event.size)
         return
       default:
         return
@@ -167,34 +167,34 @@ export class RunRecorder implements Check {
 
   /** Takes a sample of the tables and of phi. */
   sample(now: Millis): void {
-    const running = this.running()
+    const running = this.listRunningHosts()
     const digests = new Set(running.map(({ node }) => node?.table.digest))
     this.tables.push({ at: now, value: digests.size })
-    if (this.wholeAt === null && digests.size === 1 && this.isFullyFormed(running))
-      this.wholeAt = now
+    if (this.formedAt === null && digests.size === 1 && this.isFullyFormed(running))
+      this.formedAt = now
     this.samplePhi(now)
-    this.samples++
-    if (this.samples % SAMPLES_PER_WINDOW === 0) this.traffic.closeWindow(running, now)
+    this.sampleCount++
+    if (this.sampleCount % SAMPLES_PER_WINDOW === 0) this.traffic.closeWindow(running, now)
   }
 
   get recorded(): RunRecording {
     const { monitoredPair } = this
     return {
-      spreads: this.spreads.map(({ result }) => result),
+      propagations: this.trackers.map(({ result }) => result),
       alarms: { ...this.alarms.counts },
       traffic: this.traffic.windows,
       tables: this.tables,
-      viewSizes: this.sizes.size,
-      edge:
+      viewSizes: this.viewSizes.size,
+      monitoredPair:
         monitoredPair === undefined
           ? null
           : { by: monitoredPair.by.name, of: monitoredPair.of.name },
       phi: this.phi,
-      wholeAt: this.wholeAt,
+      formedAt: this.formedAt,
     }
   }
 
-  private running(): RecordedHost[] {
+  private listRunningHosts(): RecordedHost[] {
     return this.hosts.filter(({ node }) => node !== undefined)
   }
 
@@ -225,9 +225,10 @@ export class RunRecorder implements Check {
     by: string,
     { name, generation }: Pick<Identity, 'name' | 'generation'>,
   ): void {
-    const runs = this.byName.get(name)?.node !== undefined
-    const current = this.generations.get(name) === generation
-    if (runs && current && !this.stopping.has(name)) this.alarms.recordFalseDown(by, name)
+    const isRunning = this.byName.get(name)?.node !== undefined
+    const isCurrentGeneration = this.generations.get(name) === generation
+    if (isRunning && isCurrentGeneration && !this.stopping.has(name))
+      this.alarms.recordFalseDown(by, name)
   }
 
   private samplePhi(now: Millis): void {
@@ -247,7 +248,7 @@ export class RunRecorder implements Check {
   }
 
   private findMonitoredPair(now: Millis): { by: RecordedHost; of: RecordedHost } | undefined {
-    const of = this.hosts.find(({ name }) => name === this.followed)
+    const of = this.hosts.find(({ name }) => name === this.phiSubject)
     if (of?.node === undefined) return undefined
     const by = this.hosts.find((host) => (host.node?.phi(of.hostId, now) ?? null) !== null)
     return by === undefined ? undefined : { by, of }

@@ -35,11 +35,11 @@ export function summarizeRun(
       ),
     ),
     ...countRoundsAndHops(recorded, gossipPeriod),
-    ...(settled ? {} : { wholeMs: recorded.wholeAt }),
+    ...(settled ? {} : { wholeMs: recorded.formedAt }),
     agreedMs: roundOrNull(computeConvergenceTime(recorded, faultsEndAt)),
     falseAlarms: alarms.falseAlarms,
-    falseAlarmsAtHealthy: alarms.falseAtHealthy,
-    troubledCalledDown: alarms.aboutTroubled,
+    falseAlarmsAtHealthy: alarms.falseAlarmsAtHealthy,
+    troubledCalledDown: alarms.impairedMarkedDown,
     suspicions: alarms.suspicions,
     refutations: alarms.refutations,
     viewSizes: recorded.viewSizes,
@@ -55,16 +55,21 @@ export function summarizeRun(
  * first receiver's delay.
  */
 function summarizePropagation(recorded: RunRecording, kind: UpdateKind, name: string): Summary {
-  const spreads = recorded.spreads.filter((each) => each.kind === kind && each.audience > 0)
-  if (spreads.length === 0) return {}
-  const firsts = sortAscending(spreads.flatMap(({ delays }) => delays[0] ?? []))
-  const all = sortAscending(spreads.flatMap(({ delays }) => delays))
-  const missed = spreads.reduce((sum, { audience, delays }) => sum + audience - delays.length, 0)
+  const propagations = recorded.propagations.filter(
+    (each) => each.kind === kind && each.audience > 0,
+  )
+  if (propagations.length === 0) return {}
+  const firstDelays = sortAscending(propagations.flatMap(({ delays }) => delays[0] ?? []))
+  const allDelays = sortAscending(propagations.flatMap(({ delays }) => delays))
+  const missed = propagations.reduce(
+    (sum, { audience, delays }) => sum + audience - delays.length,
+    0,
+  )
   return {
-    [`${name}FirstMs`]: roundOrNull(quantile(firsts, 0.5)),
-    [`${name}MedianMs`]: roundOrNull(quantile(all, 0.5)),
-    [`${name}P99Ms`]: roundOrNull(quantile(all, 0.99)),
-    [`${name}LastMs`]: roundOrNull(all.at(-1) ?? null),
+    [`${name}FirstMs`]: roundOrNull(quantile(firstDelays, 0.5)),
+    [`${name}MedianMs`]: roundOrNull(quantile(allDelays, 0.5)),
+    [`${name}P99Ms`]: roundOrNull(quantile(allDelays, 0.99)),
+    [`${name}LastMs`]: roundOrNull(allDelays.at(-1) ?? null),
     [`${name}Missed`]: missed,
   }
 }
@@ -73,8 +78,11 @@ function summarizePropagation(recorded: RunRecording, kind: UpdateKind, name: st
  * Counts the rounds and hops of the slowest metadata update. The first round begins when the update
  * is published.
  */
-function countRoundsAndHops({ spreads }: RunRecording, gossipPeriod: Millis | undefined): Summary {
-  const updates = spreads.filter(({ kind }) => kind === 'fact')
+function countRoundsAndHops(
+  { propagations }: RunRecording,
+  gossipPeriod: Millis | undefined,
+): Summary {
+  const updates = propagations.filter(({ kind }) => kind === 'fact')
   const slowest = maximum(updates.flatMap(({ delays }) => delays.at(-1) ?? []))
   if (slowest === null) return {}
   const hops = maximum(updates.map((update) => update.hops))
@@ -92,18 +100,18 @@ const MEMBERSHIP_UPDATES: ReadonlySet<UpdateKind> = new Set(['fall', 'departure'
  * never were. Propagation times count too, because all tables may change between two samples.
  */
 function computeConvergenceTime(
-  { tables, spreads }: RunRecording,
+  { tables, propagations }: RunRecording,
   faultsEndAt: Millis,
 ): Millis | null {
   const endedBeforeLastFault = (tables.at(-1)?.at ?? 0) + SAMPLE_INTERVAL_MS <= faultsEndAt
   if (endedBeforeLastFault) return null
   const lastDiffering = tables.findLastIndex(({ value }) => value > 1)
-  const agreed = tables[lastDiffering + 1]
-  const kind = spreads.filter((each) => MEMBERSHIP_UPDATES.has(each.kind))
-  if (agreed === undefined || kind.some(({ delays, audience }) => delays.length < audience))
+  const firstAgreement = tables[lastDiffering + 1]
+  const kind = propagations.filter((each) => MEMBERSHIP_UPDATES.has(each.kind))
+  if (firstAgreement === undefined || kind.some(({ delays, audience }) => delays.length < audience))
     return null
-  const known = kind.map(({ since, delays }) => since + (delays.at(-1) ?? 0))
-  return Math.max(0, agreed.at - faultsEndAt, (maximum(known) ?? 0) - faultsEndAt)
+  const completionTimes = kind.map(({ since, delays }) => since + (delays.at(-1) ?? 0))
+  return Math.max(0, firstAgreement.at - faultsEndAt, (maximum(completionTimes) ?? 0) - faultsEndAt)
 }
 
 function roundOrNull(value: number | null): number | null {

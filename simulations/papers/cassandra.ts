@@ -30,8 +30,8 @@ export const cassandraPaper: Paper = {
   source:
     'Lakshman and Malik, "Cassandra - A Decentralized Structured Storage System", LADIS 2009, ' +
     'section 6',
-  shows: 'With a threshold of 5, a hundred nodes detect a failure in about 15 s.',
-  setting: `${NODE_COUNT} nodes, as in the paper, of which one crashes after a minute; ${RUNS_PER_THRESHOLD} runs of each threshold.`,
+  claim: 'With a threshold of 5, a hundred nodes detect a failure in about 15 s.',
+  setup: `${NODE_COUNT} nodes, as in the paper, of which one crashes after a minute; ${RUNS_PER_THRESHOLD} runs of each threshold.`,
   runs: PUBLISHED.flatMap(([phi]) =>
     Array.from({ length: RUNS_PER_THRESHOLD }, (_, i) =>
       createPaperRun(scenario, requireProtocol('cassandra', { phi_convict_threshold: phi }), i + 1),
@@ -40,15 +40,20 @@ export const cassandraPaper: Paper = {
   table: (summaries) => ({
     head: ['', 'median detection, mean of runs', '95 % interval', 'paper'],
     rows: PUBLISHED.map(([phi, published], i) => {
-      const some = summaries.slice(i * RUNS_PER_THRESHOLD, (i + 1) * RUNS_PER_THRESHOLD)
-      const times = some.flatMap(({ detectionMedianMs }) => detectionMedianMs ?? [])
+      const group = summaries.slice(i * RUNS_PER_THRESHOLD, (i + 1) * RUNS_PER_THRESHOLD)
+      const times = group.flatMap(({ detectionMedianMs }) => detectionMedianMs ?? [])
       const { meanLow, meanHigh } = computeMeanInterval(times)
       const interval = `${formatSeconds(meanLow)} to ${formatSeconds(meanHigh)}`
       return [`PHI ${phi}`, formatSeconds(mean(times)), interval, published]
     }),
   }),
-  plot: { title: 'Cassandra: time to detect a crash', unit: 'seconds', here: 1, published: 3 },
-  differs:
+  plot: {
+    title: 'Cassandra: time to detect a crash',
+    unit: 'seconds',
+    measuredColumn: 1,
+    publishedColumn: 3,
+  },
+  differences:
     'The paper gives only a rounded mean and does not describe the experiment. This run ' +
     'measures the median node, with the detector of Cassandra 3.x. That detector discards ' +
     'intervals above 2 s, which makes it faster than one that keeps them.',

@@ -25,8 +25,8 @@ export const lifeguardPaper: Paper = {
   source:
     'Dadgar, Phillips and Currey, "Lifeguard: Local Health Awareness for More Accurate Failure ' +
     'Detection", 2018 (arXiv 1707.00788), Table IV',
-  shows: 'Lifeguard raises 1.5 % of the false alarms that plain SWIM does.',
-  setting:
+  claim: 'Lifeguard raises 1.5 % of the false alarms that plain SWIM does.',
+  setup:
     '128 nodes, of which 16 repeatedly pause for 8.2 s and run for 64 ms, for 33 s. The ' +
     'paper runs every combination of 9, 6 and 8 values of these parameters, ten times, for ' +
     '120 s.',
@@ -50,8 +50,13 @@ export const lifeguardPaper: Paper = {
       ]),
     }
   },
-  plot: { title: 'Lifeguard: false alarms', unit: '% of plain SWIM', here: 2, published: 3 },
-  differs:
+  plot: {
+    title: 'Lifeguard: false alarms',
+    unit: '% of plain SWIM',
+    measuredColumn: 2,
+    publishedColumn: 3,
+  },
+  differences:
     "This is one cell of the paper's grid with one seed, and percentages of fewer than a " +
     "hundred alarms are rough. Healthy nodes raise no alarms here, against 0.4 % of SWIM's " +
     'in the paper. The buddy system prevents more than in the paper, because ours notifies ' +

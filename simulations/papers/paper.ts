@@ -12,15 +12,15 @@ export interface Paper {
   /** Authors, title, venue, and the figure or table. */
   readonly source: string
   /** The paper's claim, in one sentence. */
-  readonly shows: string
+  readonly claim: string
   /** The parameters of the paper and of the reproduction, including any reduction in scale. */
-  readonly setting: string
+  readonly setup: string
   readonly runs: readonly PaperRun[]
-  /** @param of the measures of each run, in the order of `runs` */
-  readonly table: (of: readonly Summary[]) => PaperComparison
+  /** @param summaries the measures of each run, in the order of `runs` */
+  readonly table: (summaries: readonly Summary[]) => PaperComparison
   readonly plot: PaperPlot
   /** How the reproduced results differ, and why. */
-  readonly differs: string
+  readonly differences: string
 }
 
 export interface PaperRun {
@@ -37,8 +37,8 @@ interface PaperPlot {
    * The indexes of the measured and the published column. Cells that do not start with a number are
    * skipped.
    */
-  readonly here: number
-  readonly published: number
+  readonly measuredColumn: number
+  readonly publishedColumn: number
 }
 
 /** The published values are in the last columns. */
@@ -51,10 +51,10 @@ export function requireProtocol(
   name: string,
   given: Readonly<Record<string, string>> = {},
 ): ProtocolVariant {
-  const made = resolveProtocol(name, given)
-  if (made === undefined) throw new RangeError(`there is no protocol ${name}`)
-  if (made.kind === 'tuned') return made.configuration
-  throw new RangeError(made.problems.map(({ says }) => says).join('; '))
+  const resolved = resolveProtocol(name, given)
+  if (resolved === undefined) throw new RangeError(`there is no protocol ${name}`)
+  if (resolved.kind === 'variant') return resolved.variant
+  throw new RangeError(resolved.problems.map(({ says }) => says).join('; '))
 }
 
 export function createPaperRun(

@@ -43,23 +43,28 @@ export const phiAccrualPaper: Paper = {
   source:
     'Hayashibara, Défago, Yared and Katayama, "The phi Accrual Failure Detector", report ' +
     'IS-RR-2004-010 of JAIST, 2004, Figures 8 and 9',
-  shows: 'Up to about 8, a higher threshold gives fewer mistakes for little extra detection time.',
-  setting:
+  claim: 'Up to about 8, a higher threshold gives fewer mistakes for little extra detection time.',
+  setup:
     'As in the report: a heartbeat every 103.5 ms, a round trip of 283 ms (Switzerland to ' +
     'Japan) and a window of 1,000. This run has 50,000 heartbeats instead of 5.8 million.',
   runs: [],
   table: () => {
-    const found = evaluateThresholds()
+    const results = evaluateThresholds()
     return {
       head: ['phi', 'mistakes per second', 'report', 'crash detected after', 'report'],
       rows: PUBLISHED.map(([phi, mistakes, detection], i) => [
-        ...[String(phi), (found[i]?.mistakes ?? 0).toFixed(3), mistakes],
-        ...[`${((found[i]?.detection ?? 0) / 1000).toFixed(3)} s`, `${detection} s`],
+        ...[String(phi), (results[i]?.mistakes ?? 0).toFixed(3), mistakes],
+        ...[`${((results[i]?.detection ?? 0) / 1000).toFixed(3)} s`, `${detection} s`],
       ]),
     }
   },
-  plot: { title: 'Phi accrual: mistakes', unit: 'mistakes per second', here: 1, published: 2 },
-  differs:
+  plot: {
+    title: 'Phi accrual: mistakes',
+    unit: 'mistakes per second',
+    measuredColumn: 1,
+    publishedColumn: 2,
+  },
+  differences:
     "The report's values are read from its curves, and its recorded trace is not " +
     'available. Instead, one heartbeat in a hundred is late, by 50 ms on average, and none ' +
     'is lost. This model is fitted to the report, so the agreement up to 8 confirms only ' +

@@ -24,8 +24,8 @@ export const rapidConflictsPaper: Paper = {
   source:
     'Suresh, Malkhi, Gopalan, Porto Carreiro and Lokhandwala, "Stable and Consistent Membership at ' +
     'Scale with Rapid", USENIX ATC 2018, Figure 11',
-  shows: "The further apart Rapid's watermarks are, the fewer processes propose an incomplete cut.",
-  setting:
+  claim: "The further apart Rapid's watermarks are, the fewer processes propose an incomplete cut.",
+  setup:
     'K = 10, and the alerts about two failures reach 1,000 processes in random order, twenty ' +
     'times: as in the paper, which also has 4, 8 and 16 failures.',
   runs: [],
@@ -35,8 +35,13 @@ export const rapidConflictsPaper: Paper = {
       bars.map((bar, i) => [`H ${H}, L ${i + 1}`, conflictRate(H, i + 1).toFixed(2), bar]),
     ),
   }),
-  plot: { title: 'Rapid: conflicting proposals', unit: '% of processes', here: 1, published: 2 },
-  differs:
+  plot: {
+    title: 'Rapid: conflicting proposals',
+    unit: '% of processes',
+    measuredColumn: 1,
+    publishedColumn: 2,
+  },
+  differences:
     "The paper's values are read from its bars. Here neither of the failed processes observes the " +
     'other, as one of them does in about 2 % of the draws from a thousand.',
 }

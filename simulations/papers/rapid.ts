@@ -27,14 +27,14 @@ export const rapidPaper: Paper = {
   source:
     'Suresh, Malkhi, Gopalan, Porto Carreiro and Lokhandwala, "Stable and Consistent Membership at ' +
     'Scale with Rapid", USENIX ATC 2018, Table 1',
-  shows:
+  claim:
     'While a cluster forms, Rapid reports a few cluster sizes to applications; others ' +
     'report nearly all.',
-  setting: `${NODE_COUNT} nodes that start at once; the paper has 1,000.`,
-  runs: ROWS.map(([, configuration]) => {
+  setup: `${NODE_COUNT} nodes that start at once; the paper has 1,000.`,
+  runs: ROWS.map(([, variant]) => {
     const built = bootstrapScenario.build({ nodes: NODE_COUNT }, Random.from(1))
     if (built.kind === 'refused') throw new RangeError('the size is valid')
-    return createPaperRun(built.scenario, configuration, 1)
+    return createPaperRun(built.scenario, variant, 1)
   }),
   table: (summaries) => ({
     head: ['', `sizes seen, ${NODE_COUNT} nodes`, 'paper, 1,000 processes'],
@@ -47,10 +47,10 @@ export const rapidPaper: Paper = {
   plot: {
     title: `Rapid: sizes seen while a cluster forms (${NODE_COUNT} nodes here, 1,000 in the paper)`,
     unit: 'sizes',
-    here: 1,
-    published: 2,
+    measuredColumn: 1,
+    publishedColumn: 2,
   },
-  differs:
+  differences:
     'In the simulator, all join requests fall into one batch of alerts, so Rapid admits ' +
     'them in one step. In the paper, a thousand processes took half a minute or more, and ' +
     'the seed on its own counts as a size. murmur runs no consensus on views: it publishes ' +

@@ -35,8 +35,8 @@ export const swimPaper: Paper = {
   source:
     'Das, Gupta and Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group ' +
     'Membership Protocol", DSN 2002, Figure 3(a) and section 3.1',
-  shows: 'The first detection of a crash takes 1.58 periods on average, at any cluster size.',
-  setting:
+  claim: 'The first detection of a crash takes 1.58 periods on average, at any cluster size.',
+  setup:
     'As in the paper: a period of 2 s, one indirect probe, one crash per run. This run has ' +
     `${RUNS_PER_SIZE} crashes per size; the paper has one for each of 28 sizes.`,
   runs: PUBLISHED.flatMap(([nodes]) =>
@@ -51,16 +51,21 @@ export const swimPaper: Paper = {
   table: (summaries) => ({
     head: ['nodes', 'periods, mean', 'paper, expected', 'paper, measured'],
     rows: PUBLISHED.map(([nodes, published], i) => {
-      const some = summaries
+      const group = summaries
         .slice(i * RUNS_PER_SIZE, (i + 1) * RUNS_PER_SIZE)
         .map(getFirstDetectionMs)
       const suspicion = suspicionTimeout(PLAIN_SUSPICION, nodes, 1)
-      const periods = ((mean(some) ?? 0) - suspicion) / PROTOCOL_PERIOD_MS
+      const periods = ((mean(group) ?? 0) - suspicion) / PROTOCOL_PERIOD_MS
       return [String(nodes), periods.toFixed(2), '1.58', published]
     }),
   }),
-  plot: { title: 'SWIM: time to the first detection', unit: 'periods', here: 1, published: 3 },
-  differs:
+  plot: {
+    title: 'SWIM: time to the first detection',
+    unit: 'periods',
+    measuredColumn: 1,
+    publishedColumn: 3,
+  },
+  differences:
     'The expected 1.58 is the time until some member probes the dead one. The time ' +
     'measured here also includes the rest of that period, for indirect probes, and members ' +
     'probe in shuffled round-robin order instead of at random.',

@@ -123,7 +123,7 @@ class Gossiper implements SimulatedMachine {
   wakeAt: Millis
   private readonly node: SimulatedNode
   private readonly settings: Settings
-  private readonly out = new StepEffects<Infer<typeof Message>>(Message, 'stream')
+  private readonly effects = new StepEffects<Infer<typeof Message>>(Message, 'stream')
   /** By name, with this node; bounded by the nodes. */
   private readonly endpoints = new Map<string, Endpoint>()
   private readonly self: Endpoint
@@ -143,30 +143,33 @@ class Gossiper implements SimulatedMachine {
   wake(now: Millis): SimulatedEffect[] {
     this.wakeAt = now + this.settings.intervalInMillis
     this.self.version++
-    this.out.send(this.pickGossipTargets(), { kind: 'syn', digests: [...this.endpoints.values()] })
+    this.effects.send(this.pickGossipTargets(), {
+      kind: 'syn',
+      digests: [...this.endpoints.values()],
+    })
     this.convictSilentPeers(now)
-    return this.out.drain()
+    return this.effects.drain()
   }
 
   receive(from: Address, bytes: Uint8Array, now: Millis): SimulatedEffect[] {
-    const { out } = this
-    const message = out.decode(bytes)
+    const { effects } = this
+    const message = effects.decode(bytes)
     switch (message.kind) {
       case 'syn': {
         const { digests } = message
         const wanted = digests.flatMap((each) => this.requestIfNewer(each))
-        out.send([from], { kind: 'ack', wanted, states: this.collectNewerStates(digests) })
+        effects.send([from], { kind: 'ack', wanted, states: this.collectNewerStates(digests) })
         break
       }
       case 'ack':
         for (const state of message.states) this.apply(state, now)
-        out.send([from], { kind: 'ack2', states: this.collectNewerStates(message.wanted) })
+        effects.send([from], { kind: 'ack2', states: this.collectNewerStates(message.wanted) })
         break
       case 'ack2':
         for (const state of message.states) this.apply(state, now)
         break
       case 'echo':
-        out.send([from], { ...this.self, kind: 'echoed' })
+        effects.send([from], { ...this.self, kind: 'echoed' })
         break
       case 'echoed':
       case 'shutdown': {
@@ -176,7 +179,7 @@ class Gossiper implements SimulatedMachine {
         this.setStatus(endpoint, endpoint.version === SHUTDOWN_VERSION ? 'unreachable' : 'live')
       }
     }
-    return out.drain()
+    return effects.drain()
   }
 
   publish(key: string, value: Uint8Array): SimulatedEffect[] {
@@ -188,8 +191,8 @@ class Gossiper implements SimulatedMachine {
   }
 
   leave(): SimulatedEffect[] {
-    this.out.send(this.listAddresses('live'), { ...this.self, kind: 'shutdown' })
-    return this.out.drain()
+    this.effects.send(this.listAddresses('live'), { ...this.self, kind: 'shutdown' })
+    return this.effects.drain()
   }
 
   /**
@@ -199,15 +202,15 @@ class Gossiper implements SimulatedMachine {
   private pickGossipTargets(): Address[] {
     const { random, seeds } = this.node
     const [live, unreachable] = [this.listAddresses('live'), this.listAddresses('unreachable')]
-    const maybe = (of: readonly Address[], chance: number): Address[] =>
-      of.length > 0 && random.between(0, 1) < chance ? [random.pick(of)] : []
-    const first = maybe(live, 1)
+    const pickWithChance = (addresses: readonly Address[], chance: number): Address[] =>
+      addresses.length > 0 && random.between(0, 1) < chance ? [random.pick(addresses)] : []
+    const first = pickWithChance(live, 1)
     const needsSeed = !first.some((each) => seeds.includes(each)) || live.length < seeds.length
     const seedChance = live.length === 0 ? 1 : seeds.length / (live.length + unreachable.length)
     return [
       ...first,
-      ...maybe(unreachable, unreachable.length / (live.length + 1)),
-      ...(needsSeed ? maybe(seeds, seedChance) : []),
+      ...pickWithChance(unreachable, unreachable.length / (live.length + 1)),
+      ...(needsSeed ? pickWithChance(seeds, seedChance) : []),
     ]
   }
 
@@ -257,18 +260,18 @@ class Gossiper implements SimulatedMachine {
       endpoint = this.addEndpoint(state, now)
     else if (endpoint.started > state.started) return
     else if (endpoint.version < state.version) this.recordHeartbeat(endpoint, now)
-    const known = endpoint.version
-    const facts = state.facts.filter(({ version }) => version > known)
+    const knownVersion = endpoint.version
+    const facts = state.facts.filter(({ version }) => version > knownVersion)
     if (facts.length > 0) {
-      const kept = endpoint.facts.filter(({ key }) => !facts.some((fact) => fact.key === key))
-      endpoint.facts = [...kept, ...facts]
-      this.out.emit('fact', endpoint)
+      const unchanged = endpoint.facts.filter(({ key }) => !facts.some((fact) => fact.key === key))
+      endpoint.facts = [...unchanged, ...facts]
+      this.effects.emit('fact', endpoint)
     }
-    endpoint.version = Math.max(known, state.version)
+    endpoint.version = Math.max(knownVersion, state.version)
     if (endpoint.version === SHUTDOWN_VERSION) this.setStatus(endpoint, 'unreachable')
     // A relayed heartbeat resets the silence, but only a direct echo response marks a node live
     // again.
-    else if (endpoint.status !== 'live') this.out.send([endpoint.address], { kind: 'echo' })
+    else if (endpoint.status !== 'live') this.effects.send([endpoint.address], { kind: 'echo' })
   }
 
   private recordHeartbeat(endpoint: Endpoint, now: Millis): void {
@@ -280,13 +283,16 @@ class Gossiper implements SimulatedMachine {
   /**
    * Adds a node or a new generation of it. A node that restarts before it is convicted stays live.
    */
-  private addEndpoint(met: Pick<Endpoint, 'name' | 'address' | 'started'>, now: Millis): Endpoint {
-    const { name, address, started } = met
-    const former = this.endpoints.get(name)
+  private addEndpoint(
+    identity: Pick<Endpoint, 'name' | 'address' | 'started'>,
+    now: Millis,
+  ): Endpoint {
+    const { name, address, started } = identity
+    const previous = this.endpoints.get(name)
     const window =
-      former?.status === 'live' ? former.window : new HeartbeatIntervals(WINDOW_SAMPLES)
+      previous?.status === 'live' ? previous.window : new HeartbeatIntervals(WINDOW_SAMPLES)
     if (window.count === 0) window.add(this.settings.fd_initial_value_ms)
-    const status = former?.status ?? 'new'
+    const status = previous?.status ?? 'new'
     const endpoint = {
       name,
       address,
@@ -298,13 +304,13 @@ class Gossiper implements SimulatedMachine {
       lastHeartbeatAt: now,
     }
     this.endpoints.set(name, endpoint)
-    if (status === 'live') this.out.emit('up', endpoint)
+    if (status === 'live') this.effects.emit('up', endpoint)
     return endpoint
   }
 
   private setStatus(endpoint: Endpoint, status: 'live' | 'unreachable'): void {
     if ((endpoint.status === 'live') !== (status === 'live'))
-      this.out.emit(status === 'live' ? 'up' : 'down', endpoint)
+      this.effects.emit(status === 'live' ? 'up' : 'down', endpoint)
     endpoint.status = status
   }
 }

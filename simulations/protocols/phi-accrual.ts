@@ -103,7 +103,12 @@ function normalTail(y: number): number {
   return exp((-y * y) / 2) / Math.sqrt(2 * Math.PI) / fraction
 }
 
-const Heartbeat = struct({ name: shortText, started: varint, sequence: varint, knows: shortText })
+const Heartbeat = struct({
+  name: shortText,
+  started: varint,
+  sequence: varint,
+  knownAddress: shortText,
+})
 
 interface MonitoredPeer {
   readonly name: string
@@ -111,7 +116,7 @@ interface MonitoredPeer {
   readonly window: HeartbeatIntervals
   /** The sequence number of the latest heartbeat; 0 before the first. */
   sequence: number
-  last: Millis
+  lastHeartbeatAt: Millis
   /** When phi reaches the threshold; Infinity while the node is down. */
   deadline: Millis
 }
@@ -121,12 +126,12 @@ class PhiAccrualNode implements SimulatedMachine {
   private readonly node: SimulatedNode
   private readonly settings: Settings
   private readonly timeout: (window: HeartbeatIntervals) => Millis
-  private readonly out = new StepEffects<Infer<typeof Heartbeat>>(Heartbeat, 'send')
+  private readonly effects = new StepEffects<Infer<typeof Heartbeat>>(Heartbeat, 'send')
   /** By name; bounded by the nodes. */
   private readonly peers = new Map<string, MonitoredPeer>()
   /** The destinations of heartbeats; bounded by the addresses of the run. */
   private readonly addresses: Set<Address>
-  private beatAt: Millis
+  private nextHeartbeatAt: Millis
   private sequence = 0
 
   constructor(node: SimulatedNode, settings: Settings) {
@@ -135,7 +140,7 @@ class PhiAccrualNode implements SimulatedMachine {
     this.settings = settings
     this.timeout = createTimeoutFunction(settings)
     this.addresses = new Set([...seeds, ...members.map(({ address }) => address)])
-    this.wakeAt = this.beatAt = now + random.between(0, settings.interval)
+    this.wakeAt = this.nextHeartbeatAt = now + random.between(0, settings.interval)
     for (const { name } of members) {
       const peer = this.addPeer(name, 0)
       peer.deadline = now + this.timeout(peer.window)
@@ -143,33 +148,34 @@ class PhiAccrualNode implements SimulatedMachine {
   }
 
   wake(now: Millis): SimulatedEffect[] {
-    if (now >= this.beatAt) this.sendHeartbeats(now)
-    this.wakeAt = this.beatAt
+    if (now >= this.nextHeartbeatAt) this.sendHeartbeats(now)
+    this.wakeAt = this.nextHeartbeatAt
     for (const peer of this.peers.values()) {
       if (peer.deadline <= now) {
         peer.deadline = Infinity
-        this.out.emit('down', peer)
+        this.effects.emit('down', peer)
       }
       this.wakeAt = Math.min(this.wakeAt, peer.deadline)
     }
-    return this.out.drain()
+    return this.effects.drain()
   }
 
   receive(from: Address, bytes: Uint8Array, now: Millis): SimulatedEffect[] {
-    const { name, started, sequence, knows } = this.out.decode(bytes)
-    for (const each of [from, knows]) if (each !== this.node.address) this.addresses.add(each)
+    const { name, started, sequence, knownAddress } = this.effects.decode(bytes)
+    for (const each of [from, knownAddress])
+      if (each !== this.node.address) this.addresses.add(each)
     let peer = this.peers.get(name)
     if (peer === undefined || peer.started < started) peer = this.addPeer(name, started)
     if (started < peer.started || sequence <= peer.sequence) return []
-    if (peer.deadline === Infinity) this.out.emit('up', peer)
-    if (peer.sequence > 0) peer.window.add(now - peer.last)
+    if (peer.deadline === Infinity) this.effects.emit('up', peer)
+    if (peer.sequence > 0) peer.window.add(now - peer.lastHeartbeatAt)
     peer.sequence = sequence
-    peer.last = now
+    peer.lastHeartbeatAt = now
     // Without jitter the deviation is 0, so add a margin to let a punctual heartbeat precede the
     // deadline.
     peer.deadline = now + this.timeout(peer.window) + 0.01
     this.wakeAt = Math.min(this.wakeAt, peer.deadline)
-    return this.out.drain()
+    return this.effects.drain()
   }
 
   publish(): SimulatedEffect[] {
@@ -180,15 +186,20 @@ class PhiAccrualNode implements SimulatedMachine {
     const { name, address, seeds, random, now: started } = this.node
     // A seed may have moved.
     for (const seed of seeds) this.addresses.add(seed)
-    const knows = random.pick([address, ...this.addresses])
+    const knownAddress = random.pick([address, ...this.addresses])
     const sequence = ++this.sequence
-    this.out.send(this.addresses, { name, started: Math.floor(started), sequence, knows })
-    this.beatAt = now + this.settings.interval
+    this.effects.send(this.addresses, {
+      name,
+      started: Math.floor(started),
+      sequence,
+      knownAddress,
+    })
+    this.nextHeartbeatAt = now + this.settings.interval
   }
 
   private addPeer(name: string, started: Millis): MonitoredPeer {
     const window = new HeartbeatIntervals(this.settings.WS)
-    const peer = { name, started, window, sequence: 0, last: 0, deadline: Infinity }
+    const peer = { name, started, window, sequence: 0, lastHeartbeatAt: 0, deadline: Infinity }
     this.peers.set(name, peer)
     return peer
   }

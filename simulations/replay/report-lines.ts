@@ -33,7 +33,7 @@ function formatProgress({ step, steps, segment, began, at }: ReplayReport): stri
 
 function formatVerdict(report: ReplayReport, { green, red }: Colours): string {
   const hash = `trace hash ${report.traceHash}`
-  const here = `identical up to here, ${hash}`
+  const progressText = `identical up to here, ${hash}`
   switch (report.stopped) {
     case 'end':
       if (report.recordedHash === report.traceHash)
@@ -42,12 +42,12 @@ function formatVerdict(report: ReplayReport, { green, red }: Colours): string {
     case 'cut':
       return `${green('Identical to the last complete step')}, ${hash}; the file ends there.`
     case 'damaged':
-      return `${red('The file is corrupt after this step')}; ${here}.`
+      return `${red('The file is corrupt after this step')}; ${progressText}.`
     case 'time':
     case 'event':
       return `${green('Identical up to here')}, ${hash}.`
     case 'difference':
-      return `${red('The next step differs from the recording')}; ${here}.`
+      return `${red('The next step differs from the recording')}; ${progressText}.`
   }
 }
 
@@ -79,8 +79,9 @@ function formatEvidence(report: ReplayReport, colours: Colours): string[] {
   ])
   const columns = ['Time', 'Node', 'Event', 'Source', 'Phi', 'Reason']
   const [head = '', ...lines] = formatTable([columns, ...rows])
-  const of = all.length > shown.length ? ` (the last ${shown.length} of ${all.length})` : ''
-  return [`Evidence, oldest first${of}:`, colours.dim(head), ...lines]
+  const omissionNote =
+    all.length > shown.length ? ` (the last ${shown.length} of ${all.length})` : ''
+  return [`Evidence, oldest first${omissionNote}:`, colours.dim(head), ...lines]
 }
 
 function formatCounters({ counters, health }: ReplayReport): string[] {

@@ -17,14 +17,14 @@ export interface ReplayReport {
   readonly node: string
   readonly hostId: string
   readonly segment: number
-  /** Wall times, ISO 8601. */
+  /** The wall times of the start of the segment and of the last matching step, in ISO 8601. */
   readonly began: string
   readonly at: string
   /** The number of steps in this segment that matched the recording. */
   readonly steps: number
   /** The number of the last matching step, counted over all segments. */
   readonly step: number
-  /** Why the replay stopped. */
+  /** Why the replay stopped. `cut`: the file is truncated; `damaged`: it is corrupt. */
   readonly stopped: 'end' | 'cut' | 'damaged' | 'time' | 'event' | 'difference'
   readonly traceHash: string
   /**
@@ -89,8 +89,8 @@ function createDifferenceReport(
     input: formatInput(difference, legend),
     expected: formatRecordedOutcome(difference.expected),
     found: formatEffects(difference, legend).map((line, i) => {
-      const print = outcome.kind === 'effects' ? outcome.prints[i] : undefined
-      return print === undefined ? line : `${line} [${formatChecksum(print)}]`
+      const fingerprint = outcome.kind === 'effects' ? outcome.prints[i] : undefined
+      return fingerprint === undefined ? line : `${line} [${formatChecksum(fingerprint)}]`
     }),
   }
 }

@@ -28,7 +28,7 @@ export class NodeLegend implements MessageLabels {
       for (const { hostId, generation, name } of this.node.view(0).members)
         this.names.set(computeInstanceId(hostId, generation), name)
     }
-    return this.names.get(tag) ?? `somebody (${tag.toString(16)})`
+    return this.names.get(tag) ?? `unknown (${tag.toString(16)})`
   }
 
   readonly sequence = (sequence: number): string => String(sequence)
@@ -56,8 +56,8 @@ export function formatRecordedOutcome(outcome: StepOutcome): string[] {
   return outcome.kind === 'failed' ? [outcome.why] : outcome.prints.map(formatEffectPrint)
 }
 
-function formatEffectPrint(print: EffectFingerprint): string {
-  return `${print.kind} ${print.name}, ${formatChecksum(print)}`
+function formatEffectPrint(fingerprint: EffectFingerprint): string {
+  return `${fingerprint.kind} ${fingerprint.name}, ${formatChecksum(fingerprint)}`
 }
 
 /** `checksum 0badcafe` */

@@ -61,8 +61,8 @@ function drawPeriodicChurn(
     if (present.length < 2) continue
     const nodes = [random.pick(present)]
     const kind = random.pick(['crash', 'drain', 'leave'] as const)
-    const back = { kind: 'restart', nodes, disk: 'kept' } as const
-    steps.push({ at, fault: { kind, nodes } }, { at: at + DOWNTIME_MS, fault: back })
+    const restart = { kind: 'restart', nodes, disk: 'kept' } as const
+    steps.push({ at, fault: { kind, nodes } }, { at: at + DOWNTIME_MS, fault: restart })
     for (const name of nodes) eligibleAt.set(name, at + DOWNTIME_MS + every)
   }
   return steps.sort((a, b) => a.at - b.at)

@@ -39,9 +39,9 @@ export const flipflopScenario = defineScenario({
   },
   make: ({ nodes: count, fault, faulty }) => {
     const nodes = createNodes(count)
-    const bad = listNodeNames(nodes).slice(-Math.max(1, Math.round((count * faulty) / 100)))
+    const faultyNodes = listNodeNames(nodes).slice(-Math.max(1, Math.round((count * faulty) / 100)))
     const steps: FaultStep[] = [
-      { at: WARM_UP_MS, fault: createFault(fault, listNodeNames(nodes), bad) },
+      { at: WARM_UP_MS, fault: createFault(fault, listNodeNames(nodes), faultyNodes) },
     ]
     return createScenario('flipflop', {
       nodes,
@@ -55,16 +55,22 @@ export const flipflopScenario = defineScenario({
 function createFault(
   kind: 'ingress' | 'egress',
   all: readonly string[],
-  bad: readonly string[],
+  faultyNodes: readonly string[],
 ): Fault {
   return kind === 'ingress'
     ? {
         kind: 'flipflop',
         from: all,
-        to: bad,
+        to: faultyNodes,
         on: HALF_PERIOD_MS,
         off: HALF_PERIOD_MS,
         span: FAULT_DURATION_MS,
       }
-    : { kind: 'lossy', nodes: bad, way: 'out', share: EGRESS_LOSS_RATE, span: FAULT_DURATION_MS }
+    : {
+        kind: 'lossy',
+        nodes: faultyNodes,
+        way: 'out',
+        share: EGRESS_LOSS_RATE,
+        span: FAULT_DURATION_MS,
+      }
 }

@@ -43,13 +43,13 @@ export const wanScenario = defineScenario({
       { at: publishAt, fault: publish },
       { at: crashAt, fault: { kind: 'crash', nodes: [nodeName(count - 1)] } },
     ]
-    const far = DATACENTER_DELAYS.map(({ between: ends, median }) => ({
+    const interDatacenterLinks = DATACENTER_DELAYS.map(({ between: ends, median }) => ({
       between: ends,
       link: { delay: { kind: 'lognormal', median, sigma: 0.1 }, loss: loss / 100 } as const,
     }))
     return createScenario('wan', {
       nodes: createNodes(count, { dcs: DATACENTERS }),
-      links: far,
+      links: interDatacenterLinks,
       settings: { profile: 'wan' },
       steps,
       trouble: crashAt,

@@ -4,6 +4,7 @@ import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { Fault } from '../fault.js'
 
+/** `revival` starts a node that is down; `lost disk` and `old disk` are kinds of restart. */
 export const FAULT_KINDS = [
   'crash',
   'revival',
@@ -46,7 +47,7 @@ export interface FaultDrawState {
    * When each node last chose a generation. Generations count seconds, so two restarts within a
    * second push the generation one second ahead. Bounded by the names.
    */
-  readonly started: Map<string, Millis>
+  readonly lastGenerationAt: Map<string, Millis>
 }
 
 /** A node that restarted from a stale disk sooner than this would reuse a generation. */
@@ -97,17 +98,19 @@ export function drawFault(
 function drawLifecycleFault(
   random: Random,
   kind: FaultKind & (Fault['kind'] | 'revival' | 'lost disk' | 'old disk'),
-  { names, down, banned, started }: FaultDrawState,
+  { names, down, banned, lastGenerationAt }: FaultDrawState,
   now: Millis,
 ): Fault | undefined {
-  const fits = (name: string): boolean => {
+  const isEligible = (name: string): boolean => {
     if (kind === 'rejoin') return true
-    if (kind === 'old disk') return now - (started.get(name) ?? 0) > MIN_STALE_RESTART_GAP_MS
+    if (kind === 'old disk')
+      return now - (lastGenerationAt.get(name) ?? 0) > MIN_STALE_RESTART_GAP_MS
     return down.has(name) === (kind === 'revival')
   }
-  const nodes = pickSome(random, names.filter(fits))
+  const nodes = pickSome(random, names.filter(isEligible))
   if (nodes.length === 0) return undefined
-  for (const name of nodes) started.set(name, Math.max(now, (started.get(name) ?? 0) + 1000))
+  for (const name of nodes)
+    lastGenerationAt.set(name, Math.max(now, (lastGenerationAt.get(name) ?? 0) + 1000))
   switch (kind) {
     case 'crash':
     case 'leave':

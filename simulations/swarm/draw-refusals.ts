@@ -62,8 +62,12 @@ export function drawRefusals(
   // Combined with supervised restarts, a stale disk could make a node reuse a generation.
   const hasStaleDisk = others.some(({ fault }) => fault.kind === 'restart' && fault.disk === 'old')
   const steps: FaultStep[] = []
-  const pace = random.pick([2000, 8000])
-  for (let at = random.between(2000, 15_000); at < end; at += random.between(1000, 2 * pace)) {
+  const meanInterval = random.pick([2000, 8000])
+  for (
+    let at = random.between(2000, 15_000);
+    at < end;
+    at += random.between(1000, 2 * meanInterval)
+  ) {
     const span = random.pick(REFUSAL_DURATIONS_MS)
     const areProbesDisrupted = others.some((step) => disruptsProbes(step, at, at + span))
     const kinds = REFUSAL_KINDS.filter((kind) =>

@@ -89,7 +89,7 @@ function drawLinks(random: Random, nodes: readonly PlannedNode[]): LinkOverride[
     lateMax: random.pick([100, 1000]),
   }
   const datacenters = [...new Set(nodes.map(({ dc }) => dc))]
-  const far = datacenters.flatMap((one, i) =>
+  const interDatacenterLinks = datacenters.flatMap((one, i) =>
     datacenters.slice(i + 1).map((other): LinkOverride => {
       const link = {
         delay: { kind: 'lognormal', median: random.pick([5, 20]), sigma: 0.2 },
@@ -97,7 +97,7 @@ function drawLinks(random: Random, nodes: readonly PlannedNode[]): LinkOverride[
       return { between: [one, other], link }
     }),
   )
-  return [{ link: base }, ...far]
+  return [{ link: base }, ...interDatacenterLinks]
 }
 
 function drawSettings(random: Random): Partial<GossipSettings> {
@@ -115,15 +115,19 @@ function drawSettings(random: Random): Partial<GossipSettings> {
 function drawSteps(random: Random, nodes: readonly PlannedNode[], trouble: Millis): FaultStep[] {
   const enabled = removeIncompatibleKinds(FAULT_KINDS.filter(() => random.int(3) === 0))
   const state: FaultDrawState = {
-    started: new Map(nodes.map(({ name, startAt }) => [name, startAt ?? 0])),
+    lastGenerationAt: new Map(nodes.map(({ name, startAt }) => [name, startAt ?? 0])),
     names: nodes.map(({ name }) => name),
     datacenters: [...new Set(nodes.map(({ dc }) => dc))],
     down: new Set(),
     banned: new Set(),
   }
   const steps: FaultStep[] = []
-  const pace = random.pick([1000, 3000, 8000])
-  for (let at = random.between(2000, 10_000); at < trouble; at += random.between(0, 2 * pace)) {
+  const meanInterval = random.pick([1000, 3000, 8000])
+  for (
+    let at = random.between(2000, 10_000);
+    at < trouble;
+    at += random.between(0, 2 * meanInterval)
+  ) {
     if (enabled.length === 0) break
     const fault = drawFault(random, random.pick(enabled), state, { now: at, end: trouble })
     if (fault !== undefined) steps.push({ at: Math.round(at), fault })

@@ -90,19 +90,20 @@ function restrictToNodes(scenario: Scenario, names: readonly string[]): Scenario
 
 /** Restricts a fault to the given nodes; undefined if none of its nodes remains. */
 function restrictFault(fault: Fault, names: readonly string[]): Fault | undefined {
-  const keep = (list: readonly string[]): string[] => list.filter((name) => names.includes(name))
+  const retainNames = (list: readonly string[]): string[] =>
+    list.filter((name) => names.includes(name))
   if (fault.kind === 'link') return fault
-  if ('sides' in fault) return { ...fault, sides: fault.sides.map(keep) }
+  if ('sides' in fault) return { ...fault, sides: fault.sides.map(retainNames) }
   if ('from' in fault) {
-    const [from, to] = [keep(fault.from), keep(fault.to)]
+    const [from, to] = [retainNames(fault.from), retainNames(fault.to)]
     return from.length * to.length === 0 ? undefined : { ...fault, from, to }
   }
   if ('nodes' in fault) {
-    const nodes = keep(fault.nodes)
+    const nodes = retainNames(fault.nodes)
     return nodes.length === 0 ? undefined : { ...fault, nodes }
   }
-  if ('by' in fault) return keep([fault.node, fault.by]).length < 2 ? undefined : fault
-  if ('node' in fault) return keep([fault.node]).length === 0 ? undefined : fault
+  if ('by' in fault) return retainNames([fault.node, fault.by]).length < 2 ? undefined : fault
+  if ('node' in fault) return retainNames([fault.node]).length === 0 ? undefined : fault
   return fault
 }
 
@@ -112,12 +113,12 @@ async function removeFaultTargets(scenario: Scenario, fails: Fails): Promise<Sce
   for (let index = 0; index < best.steps.length; index++) {
     const fault = best.steps[index]?.fault
     if (fault === undefined || !('nodes' in fault) || fault.nodes.length < 2) continue
-    const using = (nodes: readonly string[]): Scenario =>
+    const withTargets = (nodes: readonly string[]): Scenario =>
       replaceFault(best, index, { ...fault, nodes })
     const nodes = await minimizeList(fault.nodes, async (rest) => {
-      return rest.length > 0 && (await fails(using(rest)))
+      return rest.length > 0 && (await fails(withTargets(rest)))
     })
-    best = using(nodes)
+    best = withTargets(nodes)
   }
   return best
 }
@@ -149,8 +150,10 @@ async function shortenFaults(scenario: Scenario, fails: Fails): Promise<Scenario
     }
   }
   const last = best.steps.reduce((end, { at }) => Math.max(end, at), 0)
-  const brief = { ...best, trouble: Math.ceil(last / 1000) * 1000 + 1000 }
-  return getFaultPhaseEnd(brief) < getFaultPhaseEnd(best) && (await fails(brief)) ? brief : best
+  const shortened = { ...best, trouble: Math.ceil(last / 1000) * 1000 + 1000 }
+  return getFaultPhaseEnd(shortened) < getFaultPhaseEnd(best) && (await fails(shortened))
+    ? shortened
+    : best
 }
 
 function getStepSpan({ steps }: Scenario, index: number): Millis {

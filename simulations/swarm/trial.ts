@@ -58,8 +58,8 @@ export function trySeed(seed: number, transcript?: Transcript): SeedTrial {
 
 /** Finds a simpler scenario that fails the same check with the same seed. */
 export function shrinkSeed(seed: number): Promise<ShrinkResult> {
-  const attempt = (scenario: Scenario): SeedTrial => tryScenario(scenario, seed)
-  return shrinkFailure(drawScenario(seed), attempt, (drawn, fails) =>
+  const runTrial = (scenario: Scenario): SeedTrial => tryScenario(scenario, seed)
+  return shrinkFailure(drawScenario(seed), runTrial, (drawn, fails) =>
     shrink(drawn, fails, MAX_SHRINK_RUNS),
   )
 }
@@ -71,16 +71,16 @@ export function shrinkSeed(seed: number): Promise<ShrinkResult> {
  */
 export async function shrinkFailure<S>(
   drawn: S,
-  attempt: (scenario: S) => SeedTrial | Promise<SeedTrial>,
+  runTrial: (scenario: S) => SeedTrial | Promise<SeedTrial>,
   simplify: (drawn: S, fails: Fails<S>) => Promise<S>,
 ): Promise<ShrinkResult<S>> {
-  const { violation: first } = await attempt(drawn)
+  const { violation: first } = await runTrial(drawn)
   const fails: Fails<S> = async (scenario) => {
     if (first === null) return false
-    const { violation } = await attempt(scenario)
+    const { violation } = await runTrial(scenario)
     return violation?.check === first.check
   }
   const scenario = await simplify(drawn, fails)
-  const { violation } = await attempt(scenario)
+  const { violation } = await runTrial(scenario)
   return { scenario, violation }
 }

@@ -103,7 +103,7 @@ function withRestoredDisks(count: number, hostIndexes: readonly number[]): Boots
   for (const i of hostIndexes) restart(nth(hosts, i))
   createShopKeyspace(world, hosts)
   world.run(2000)
-  for (const i of hostIndexes) restart(nth(hosts, i), () => nth(hosts, i).recallDisk())
+  for (const i of hostIndexes) restart(nth(hosts, i), () => nth(hosts, i).restoreBackup())
   world.run(10_000)
   return { world, hosts }
 }
@@ -149,13 +149,13 @@ function withPartition(
 function withFullDisk(): Scenario {
   const { world, hosts } = createClusterWithKeyspace(5)
   const last = nth(hosts, 4)
-  last.storing = 'fails'
+  last.diskMode = 'fails'
   // Propose a change so that the host has to write to its disk.
   submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'autoRebalance', value: 'false' })
   publishFinding(world, last, 'disk.failing', 'its state could not be written')
   world.run(10_000)
   const fix = (): void => {
-    last.storing = 'works'
+    last.diskMode = 'works'
     clearFindings(world, last)
   }
   return { world, hosts, applyManualFix: fix }

@@ -154,7 +154,7 @@ function clusterWithStaleDisk(): BootstrappedCluster {
   restart()
   createShopKeyspace(world, hosts)
   world.crash(last)
-  last.recallDisk()
+  last.restoreBackup()
   world.start(last, world.seedsOf(last))
   world.run(10_000)
   return { world, hosts }

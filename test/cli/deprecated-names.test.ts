@@ -71,8 +71,8 @@ const toAssignments = (values: SettingValues): string[] =>
 
 function readSettingsOfScenario(settings: SettingValues) {
   const read = parseGossipScenario({ nodes: 3, settings }, 'test')
-  if (read.kind === 'broken') throw new RangeError(JSON.stringify(read.problems))
-  return read.scenarioOf(1)
+  if (read.kind === 'invalid') throw new RangeError(JSON.stringify(read.problems))
+  return read.buildScenario(1)
 }
 
 /** Each way to give settings, as a function from the input to the resulting values by key. */

@@ -6,7 +6,7 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import * as text from '../../examples/rooms/text.js'
 
-const { applied, changeOf, isChange, past, pastAll, placeAfter } = text
+const { applyChange, computeChange, isChange, transform, transformAll, transformCaret } = text
 
 /** Matches half of a UTF-16 surrogate pair. */
 const LONE_SURROGATE = /[\uD800-\uDFFF]/u
@@ -34,8 +34,10 @@ describe('two concurrent edits', () => {
   test('converge in either order', () => {
     fc.assert(
       fc.property(twoChanges, ([base, a, b]) => {
-        const [afterB, afterA] = past(a, b)
-        expect(applied(applied(base, b), afterB)).toBe(applied(applied(base, a), afterA))
+        const [afterB, afterA] = transform(a, b)
+        expect(applyChange(applyChange(base, b), afterB)).toBe(
+          applyChange(applyChange(base, a), afterA),
+        )
       }),
     )
   })
@@ -45,9 +47,9 @@ describe('two concurrent edits', () => {
       fc.property(twoChanges, ([base, a, b]) => {
         const listInsertions = (change: text.Change): string[] =>
           change.filter((step) => typeof step === 'string')
-        const [afterB] = past(a, b)
+        const [afterB] = transform(a, b)
         expect(listInsertions(afterB).join('')).toBe(listInsertions(a).join(''))
-        expect(applied(applied(base, b), afterB).length).toBeGreaterThanOrEqual(
+        expect(applyChange(applyChange(base, b), afterB).length).toBeGreaterThanOrEqual(
           listInsertions(a).join('').length + listInsertions(b).join('').length,
         )
       }),
@@ -55,25 +57,25 @@ describe('two concurrent edits', () => {
   })
 
   test("put the first edit's insertion first if both are at the same position", () => {
-    const [first, second] = past([1, 'x'], [1, 'y'])
-    expect(applied(applied('ab', [1, 'y']), first)).toBe('axyb')
-    expect(applied(applied('ab', [1, 'x']), second)).toBe('axyb')
+    const [first, second] = transform([1, 'x'], [1, 'y'])
+    expect(applyChange(applyChange('ab', [1, 'y']), first)).toBe('axyb')
+    expect(applyChange(applyChange('ab', [1, 'x']), second)).toBe('axyb')
   })
 })
 
 test('an edit transformed against a sequence of edits converges', () => {
   const editAndSequence = anyText.chain((base) => {
     const withNextEdit = (change: text.Change) =>
-      fc.tuple(fc.constant(change), anyChange(applied(base, change)))
+      fc.tuple(fc.constant(change), anyChange(applyChange(base, change)))
     return fc.tuple(fc.constant(base), anyChange(base), anyChange(base).chain(withNextEdit))
   })
   fc.assert(
     fc.property(editAndSequence, ([base, change, others]) => {
-      const [transformed, transformedOthers] = pastAll(change, others)
+      const [transformed, transformedOthers] = transformAll(change, others)
       const applyAll = (from: string, changes: readonly text.Change[]): string =>
-        changes.reduce(applied, from)
-      expect(applied(applyAll(base, others), transformed)).toBe(
-        applyAll(applied(base, change), transformedOthers),
+        changes.reduce(applyChange, from)
+      expect(applyChange(applyAll(base, others), transformed)).toBe(
+        applyAll(applyChange(base, change), transformedOthers),
       )
     }),
   )
@@ -82,27 +84,27 @@ test('an edit transformed against a sequence of edits converges', () => {
 test('a computed diff reproduces the new text and splits no surrogate pair', () => {
   fc.assert(
     fc.property(anyText, anyText, (before, after) => {
-      const change = changeOf(before, after)
-      expect(applied(before, change)).toBe(after)
+      const change = computeChange(before, after)
+      expect(applyChange(before, change)).toBe(after)
       expect(change.every((step) => typeof step !== 'string' || !LONE_SURROGATE.test(step))).toBe(
         true,
       )
     }),
   )
-  expect(changeOf('hello', 'help o')).toEqual([3, 'p ', -1])
-  expect(changeOf('same', 'same')).toEqual([])
+  expect(computeChange('hello', 'help o')).toEqual([3, 'p ', -1])
+  expect(computeChange('same', 'same')).toEqual([])
 })
 
 test('the caret keeps its position relative to the text across an edit', () => {
-  expect(placeAfter(2, ['xx'])).toBe(4)
-  expect(placeAfter(2, [2, 'x'])).toBe(2)
-  expect(placeAfter(2, [3, 'x'])).toBe(2)
-  expect(placeAfter(3, [1, -4])).toBe(1)
-  expect(placeAfter(5, [1, -2])).toBe(3)
+  expect(transformCaret(2, ['xx'])).toBe(4)
+  expect(transformCaret(2, [2, 'x'])).toBe(2)
+  expect(transformCaret(2, [3, 'x'])).toBe(2)
+  expect(transformCaret(3, [1, -4])).toBe(1)
+  expect(transformCaret(5, [1, -2])).toBe(3)
 })
 
 test('malformed edits from the network are rejected', () => {
   expect([[], [1, 'a', -1]].every(isChange)).toBe(true)
   expect([null, 'a', [0], [1.5], [null], [[1]]].some(isChange)).toBe(false)
-  expect(() => applied('ab', [3])).toThrow(RangeError)
+  expect(() => applyChange('ab', [3])).toThrow(RangeError)
 })

@@ -9,8 +9,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
-import { readAsked, Room } from '../../examples/rooms/room.js'
-import { rowsOf } from '../../examples/rooms/rows.js'
+import { parseRequest, Room } from '../../examples/rooms/room.js'
+import { createRoomStorage } from '../../examples/rooms/rows.js'
 import serveRooms from '../../examples/rooms/server.js'
 import { Writer } from '../../examples/rooms/writer.js'
 import { runAgent, type Agent } from '../../src/compose/agent.js'
@@ -63,7 +63,7 @@ class RoomSimulation {
 
   /** Delivers all pending edits to all writers. */
   async syncAll(): Promise<void> {
-    while (this.writers.some(({ waiting }) => waiting > 0))
+    while (this.writers.some(({ unconfirmedCount }) => unconfirmedCount > 0))
       for (const writer of this.writers) {
         await this.send(writer)
         await this.receive(writer)
@@ -83,7 +83,7 @@ class RoomSimulation {
   }
 
   private async send(writer: Writer): Promise<void> {
-    const request = readAsked(JSON.stringify({ kind: 'edit', ...writer.prepareBatch() }))
+    const request = parseRequest(JSON.stringify({ kind: 'edit', ...writer.prepareBatch() }))
     if (request?.kind !== 'edit') return
     const room = await this.open()
     await room.edit(request).catch(() => undefined)
@@ -92,7 +92,7 @@ class RoomSimulation {
   private async receive(writer: Writer): Promise<void> {
     const { by, version } = writer
     const room = await this.open()
-    writer.hear(await room.read({ by, version, wait: 0 }))
+    writer.applyUpdate(await room.read({ by, version, wait: 0 }))
   }
 
   /** Moves the room to a new owner, which has only the stored row. */
@@ -121,7 +121,9 @@ test.each(['', '.', '..'])(
   'the room name "%s" is rejected because it cannot be a URL path segment',
   (room) => {
     const tenure = { lock: 'rooms/1', token: 1, signal: AbortSignal.abort() }
-    expect(() => rowsOf({ api: '127.0.0.1:1' }, room, tenure)).toThrow('no room can be called')
+    expect(() => createRoomStorage({ api: '127.0.0.1:1' }, room, tenure)).toThrow(
+      'no room can be called',
+    )
   },
 )
 
@@ -133,7 +135,7 @@ test("reading a room's row is retried after a broken connection", async () => {
   }
   await withServer(handleRequest, async (api) => {
     const { signal } = new AbortController()
-    const rows = rowsOf({ api }, 'lobby', { lock: 'rooms/1', token: 1, signal })
+    const rows = createRoomStorage({ api }, 'lobby', { lock: 'rooms/1', token: 1, signal })
     expect(await rows.read()).toBe('text')
   })
 })

@@ -62,11 +62,11 @@ async function startStoreWithStubAgent(name: string) {
   await once(agent, 'listening')
   const address = agent.address()
   const store = new WordStore(name)
-  await store.begin(`127.0.0.1:${typeof address === 'object' ? address?.port : 0}`)
+  await store.start(`127.0.0.1:${typeof address === 'object' ? address?.port : 0}`)
   await until(() => stream !== undefined)
   await until(async () => (await fetch(`${storeUrls.get(name)}?${FULL_RANGE_QUERY}`)).ok)
   cleanups.push(() => {
-    store.end()
+    store.stop()
     agent.close()
     agent.closeAllConnections()
   })

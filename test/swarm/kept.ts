@@ -22,7 +22,7 @@ export async function loadSavedRun(bug: PlantedBug): Promise<SwarmRun | undefine
   const read = await readScenarioFile(getScenarioPath(bug), '.')
   if (read.kind === 'ring') return { swarm: 'ring', ...withSeedFromName(read.ring) }
   if (read.kind === 'locks') return { swarm: 'locks', ...withSeedFromName(read.locks) }
-  return { swarm: 'gossip', ...withSeedFromName(read.scenarioOf(0)) }
+  return { swarm: 'gossip', ...withSeedFromName(read.buildScenario(0)) }
 }
 
 function withSeedFromName<S extends { readonly name: string }>(scenario: S) {

@@ -39,7 +39,7 @@ test.each(['gossip', 'ring', 'locks'] as const)(
   'all seeds of the %s swarm pass, and the soak covers every kind of event',
   async (swarm) => {
     const runs = SEEDS_PER_SWARM[swarm]
-    const what = { swarm, first: 1, runs, threads: THREADS }
+    const what = { swarm, firstSeed: 1, runs, threads: THREADS }
     const found = await surveySeeds(assertDefined(pool, 'the threads'), what)
     expect(found.failures).toEqual([])
     // A few seeds cannot be expected to cover rare events.

@@ -106,7 +106,7 @@ describe('a removal that waits for a majority', () => {
   test('is withdrawn even if the requesting agent cannot persist the withdrawal', () => {
     const { world, hosts } = requestRemovalWithoutQuorum()
     const [n1, n5] = [nth(hosts, 0), nth(hosts, 4)]
-    n1.storing = 'fails'
+    n1.diskMode = 'fails'
     startHosts(world, hosts.slice(2))
     world.run(5000)
     expect(hosts.slice(1).flatMap((host) => getRingView(host).pendingRequests)).toEqual([])

@@ -236,7 +236,7 @@ test("a restarted node's persisted down state does not make peers mark a slow me
   const isolated = nth(hosts, 5)
   world.run(10 * SECOND)
   const delay = { kind: 'uniform', from: 200, to: 210 } as const
-  world.network.links.override({ from: ['n3'], link: { delay } })
+  world.network.links.addOverride({ from: ['n3'], link: { delay } })
   world.run(MINUTE)
   const from = world.now
   partitionHosts(world, [isolated])

@@ -41,7 +41,7 @@ describe.each([2 * YEAR_MS, -2 * YEAR_MS, -53 * YEAR_MS])(
     const wrong = nth(hosts, 3)
     const newcomer = world.add('new')
     restartWithClockOffset(world, wrong, offsetMs)
-    newcomer.clockOff = offsetMs
+    newcomer.wallClockOffset = offsetMs
     world.start(newcomer, world.seedsOf(newcomer))
     const took = world.until(() => hasGossipConverged(world), 20_000)
 
@@ -116,7 +116,7 @@ test('a skewed new node joins even if an existing member has the same skew', () 
     world.setClock(nth(hosts, place), 2 * YEAR_MS)
     world.run(20_000)
     const newcomer = world.add('new')
-    newcomer.clockOff = 2 * YEAR_MS
+    newcomer.wallClockOffset = 2 * YEAR_MS
     world.start(newcomer, world.seedsOf(newcomer))
     expect(world.until(() => hasGossipConverged(world), 20_000)).toBeDefined()
   }
@@ -126,7 +126,7 @@ test('a cluster whose clocks were all ahead keeps working after the correction a
   const world = new World({ seed: 13 })
   const hosts = [1, 2, 3].map((number) => world.add(`n${number}`))
   for (const host of hosts) {
-    host.clockOff = 2 * YEAR_MS
+    host.wallClockOffset = 2 * YEAR_MS
     world.start(host, world.seedsOf(host))
   }
   expect(world.until(() => hasGossipConverged(world), 20_000)).toBeDefined()
@@ -158,9 +158,9 @@ test.each([2, 5])(
     const sleeper = nth(hosts, 0)
     // The monotonic clock does not advance during a suspend.
     world.stall(sleeper, hour)
-    world.drift(sleeper, 1e-9)
+    world.setClockRate(sleeper, 1e-9)
     world.run(hour - 1)
-    world.drift(sleeper, 1)
+    world.setClockRate(sleeper, 1)
     world.run(2)
     const since = world.now
     world.setClock(sleeper, hour)
@@ -232,7 +232,7 @@ test.each([2, 4])(
 test('a host that keeps restarting with an empty disk has only one vote on the cluster time (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1 })
   const wrong = world.add('wrong')
-  wrong.clockOff = 3_600_000
+  wrong.wallClockOffset = 3_600_000
   for (let starts = 0; starts < 4; starts++) {
     world.start(wrong, world.seedsOf(wrong))
     world.run(500)

@@ -25,12 +25,12 @@ test.each([1, 3])(
     const { world, hosts } = bootstrapCluster(count, { seed: 31 })
     createShopKeyspace(world, hosts)
     const epoch = getRingEpoch(nth(hosts, 0))
-    for (const host of hosts) host.storing = 'fails'
+    for (const host of hosts) host.diskMode = 'fails'
     submitChange(world, nth(hosts, 0), drop)
     world.run(20_000)
     expect(hosts.map(getRingEpoch)).toEqual(hosts.map(() => epoch))
     expect(getRingView(nth(hosts, 0)).votes).toBe(false)
-    for (const host of hosts) host.storing = 'works'
+    for (const host of hosts) host.diskMode = 'works'
     waitForRingRecord(world, hosts, ({ keyspaces }) => keyspaces.length === 0)
     world.run(1000)
     expect(hosts.map((host) => getRingView(host).votes)).toEqual(hosts.map(() => true))
@@ -43,11 +43,11 @@ test('a voter that cannot persist its vote advertises that it is not voting, unt
   const isAdvertisedAsVoting = (): boolean | undefined =>
     getRingView(first).peers.find(({ hostId }) => hostId === third.hostId)?.votes
   createShopKeyspace(world, hosts)
-  third.storing = 'fails'
+  third.diskMode = 'fails'
   submitChange(world, first, drop)
   world.run(5000)
   expect([getRingEpoch(first), isAdvertisedAsVoting()]).toEqual([3, false])
-  third.storing = 'works'
+  third.diskMode = 'works'
   waitForRingRecord(world, hosts, ({ epoch }) => epoch === 3)
   world.run(12_000)
   expect(isAdvertisedAsVoting()).toBe(true)
@@ -64,12 +64,12 @@ test('a voter with a stale disk stays non-voting even if persisting that status 
   partitionHosts(world, [host])
   world.start(host, world.seedsOf(host))
   world.until(() => host.node?.running === true, 3000)
-  host.storing = 'fails'
+  host.diskMode = 'fails'
   healPartition(world)
   world.run(8000)
   expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual(['n3'])
   expect(host.disk.has(ringKeys.staleDiskReason)).toBe(false)
-  host.storing = 'works'
+  host.diskMode = 'works'
   world.run(12_000)
   expect(host.disk.has(ringKeys.staleDiskReason)).toBe(true)
   expect(getRingView(host).votes).toBe(false)
@@ -79,10 +79,10 @@ test('bootstrap completes once the disks accept the bootstrap votes', () => {
   const world = new World({ seed: 34, expect: 3 })
   const hosts = world.boot(3)
   world.until(() => hosts.every((host) => host.node?.running === true), 3000)
-  for (const host of hosts) host.storing = 'fails'
+  for (const host of hosts) host.diskMode = 'fails'
   world.run(20_000)
   expect(hosts.map(getRingEpoch)).toEqual([0, 0, 0])
-  for (const host of hosts) host.storing = 'works'
+  for (const host of hosts) host.diskMode = 'works'
   waitForRingRecord(world, hosts, ({ epoch }) => epoch === 1)
 })
 
@@ -91,12 +91,12 @@ test('finished streaming is acknowledged only after the acknowledgement has been
   createShopKeyspace(world, hosts)
   const fourth = startJoiningHost(world, 'n4')
   world.until(() => findEvents(world, 'ring.copy').length > 0, 9000)
-  fourth.storing = 'fails'
+  fourth.diskMode = 'fails'
   const { move } = nth(findEvents(world, 'ring.copy'), 0).event
   world.tell(fourth, { kind: 'copied', move })
   world.run(10_000)
   expect(listRingMembers(getRingRecord(nth(hosts, 0)))).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
-  fourth.storing = 'works'
+  fourth.diskMode = 'works'
   waitForRingRecord(world, world.hosts, ({ members }) =>
     members.every(({ state }) => state === 'normal'),
   )

@@ -24,8 +24,8 @@ test('a crash fault stops a host, and a start fault starts only stopped hosts (s
   const { world, hosts } = runWithFault(1, { kind: 'crash', nodes: ['n2'] }, 8000)
   expect(new Set(listObservedStates(world, world.live, nth(hosts, 1)))).toEqual(new Set(['down']))
   injectFault(world, { kind: 'start', nodes: ['n2', 'n3'] })
-  expect(nth(hosts, 1).life).toBe(2)
-  expect(nth(hosts, 2).life).toBe(1)
+  expect(nth(hosts, 1).startCount).toBe(2)
+  expect(nth(hosts, 2).startCount).toBe(1)
   expect(world.until(() => hasGossipConverged(world), 8000)).toBeDefined()
 })
 
@@ -152,7 +152,7 @@ describe('network faults', () => {
     }
     injectFault(world, fault)
     const count = (at: number): number =>
-      world.network.barriers.loss(nth(hosts, 2).index, nth(hosts, 0).index, at * 1000)
+      world.network.faults.getLossRate(nth(hosts, 2).index, nth(hosts, 0).index, at * 1000)
     for (let at = since; at < since + 20_000; at += 100) arrived += 1 - count(at)
     expect(arrived).toBe(100)
     world.run(20_000)
@@ -209,12 +209,12 @@ describe('network faults', () => {
   test("lossy drops a fraction of one host's outgoing traffic (seed 11)", () => {
     const { world, hosts } = formCluster(6, { seed: 11 })
     injectFault(world, { kind: 'lossy', nodes: ['n2'], way: 'out', share: 0.8, span: 5000 })
-    const { barriers } = world.network
+    const { faults } = world.network
     const micros = world.now * 1000
-    expect(barriers.loss(nth(hosts, 1).index, 0, micros)).toBeCloseTo(0.8)
-    expect(barriers.loss(0, nth(hosts, 1).index, micros)).toBe(0)
+    expect(faults.getLossRate(nth(hosts, 1).index, 0, micros)).toBeCloseTo(0.8)
+    expect(faults.getLossRate(0, nth(hosts, 1).index, micros)).toBe(0)
     world.run(6000)
-    expect(barriers.loss(nth(hosts, 1).index, 0, micros)).toBe(0)
+    expect(faults.getLossRate(nth(hosts, 1).index, 0, micros)).toBe(0)
   })
 
   test('link temporarily overrides the delay between two datacenters', () => {
@@ -222,10 +222,10 @@ describe('network faults', () => {
     const { links } = world.network
     const link = { delay: { kind: 'constant', of: 50 } } as const
     injectFault(world, { kind: 'link', between: ['dc1', 'dc2'], link, span: 1000 })
-    expect(links.between('dc2', 'dc1').delay).toEqual(link.delay)
-    expect(links.between('dc1', 'dc1').delay.kind).toBe('uniform')
+    expect(links.getDatacenterLink('dc2', 'dc1').delay).toEqual(link.delay)
+    expect(links.getDatacenterLink('dc1', 'dc1').delay.kind).toBe('uniform')
     world.run(1000)
-    expect(links.between('dc2', 'dc1').delay.kind).toBe('uniform')
+    expect(links.getDatacenterLink('dc2', 'dc1').delay.kind).toBe('uniform')
   })
 
   test('link temporarily adds loss from one node to another, in one direction', () => {
@@ -233,7 +233,9 @@ describe('network faults', () => {
     const { links } = world.network
     const [one, two, three] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
     const losses = (): number[] =>
-      [links.from(one, two), links.from(two, one), links.from(one, three)].map(({ loss }) => loss)
+      [links.getLink(one, two), links.getLink(two, one), links.getLink(one, three)].map(
+        ({ loss }) => loss,
+      )
     const ends = { from: [one.name], to: [two.name] }
     injectFault(world, { kind: 'link', ...ends, link: { loss: 0.3 }, span: 1000 })
     expect(losses()).toEqual([0.3, 0, 0])
@@ -248,7 +250,7 @@ test('a disk fault fails writes for the given span (seed 13)', () => {
   injectFault(world, { kind: 'rejoin', nodes: ['n2'] })
   world.run(3000)
   expect(findEvents(world, 'store.failed').map(({ by }) => by)).toContain('n2')
-  expect(world.host('n2').storing).toBe('works')
+  expect(world.host('n2').diskMode).toBe('works')
 })
 
 test('a slow disk keeps writes in order, and a crash loses pending writes (seed 15)', () => {
@@ -268,7 +270,7 @@ test('a slow disk keeps writes in order, and a crash loses pending writes (seed 
   for (let value = 0; value < 5; value++) store(value)
   world.run(1000)
   expect(written).toEqual(['0', '1', '2', '3', '4'])
-  expect(host.writes).toBe(0)
+  expect(host.maxExtraWriteLatency).toBe(0)
   store(5)
   injectFault(world, { kind: 'crash', nodes: ['n2'] })
   world.run(1000)

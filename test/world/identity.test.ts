@@ -116,7 +116,7 @@ test('a clone that starts later with the same generation, due to a slow clock, i
   const copy = cloneHost(world, original)
   world.start(original)
   world.run(10_000)
-  copy.clockOff = -10_000
+  copy.wallClockOffset = -10_000
   world.start(copy, [nth(hosts, 0).address])
   world.run(10_000)
   expect(findEvents(world, 'identity.conflict')).toHaveLength(1)
@@ -134,7 +134,7 @@ test('a node restored from a backup with a slow clock does not conflict with its
   world.crash(host)
   world.run(8000)
   host.disk = backup
-  host.clockOff = -3_600_000
+  host.wallClockOffset = -3_600_000
   world.start(host)
   world.run(10_000)
   expect(findEvents(world, 'identity.conflict')).toEqual([])

@@ -111,7 +111,7 @@ test('a node that left can restart with a new generation (seed 8)', () => {
 test('a node that left can rejoin in the same process without suspecting its peers (seed 9)', () => {
   const { world, hosts } = formCluster(5, { seed: 9 })
   const leaver = nth(hosts, 2)
-  leaver.quits = false
+  leaver.exitsOnStop = false
   world.tell(leaver, { kind: 'leave' })
   world.run(60_000)
   expect(listObservedStates(world, hosts, leaver)).toEqual(['left', 'left', 'left', 'left'])

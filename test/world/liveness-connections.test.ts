@@ -139,7 +139,7 @@ test('a peer that closes idle connections is not marked down, and reconnects bac
     if ('kind' in message || message.body.kind !== 'ping' || via === 'datagram') return
     if (from === one) calls++
     world.after(5000, () => {
-      world.breakLine(one, other)
+      world.breakConnection(one, other)
     })
   }
   world.run(3_600_000)

@@ -55,7 +55,7 @@ describe('with a thousand tombstones in the member table', () => {
 
   test('indirect probes still find relays, so one broken link causes no suspicion', () => {
     const { world } = createWithTombstones(5, 1)
-    world.network.links.override({ from: ['n1'], to: ['n2'], link: { loss: 1 } })
+    world.network.links.addOverride({ from: ['n1'], to: ['n2'], link: { loss: 1 } })
     world.run(30_000)
     expect(findEvents(world, 'member.suspect').length).toBe(0)
   })
@@ -88,7 +88,7 @@ describe('a wrong clock', () => {
       const right = getClusterTime(world, first) - world.now
       for (let i = 0; i < 5; i++) {
         const copy = world.add(`copy${i}`)
-        copy.clockOff = 5 * HOUR
+        copy.wallClockOffset = 5 * HOUR
         world.start(copy, [first.address])
         world.run(10_000)
         if (how === 'leaves') world.tell(copy, { kind: 'leave' })
@@ -106,7 +106,7 @@ describe('a wrong clock', () => {
       const world = new World({ seed: 5, settings: SLOW_PROBING })
       const [stays, goes] = [world.add('stays'), world.add('goes')]
       world.start(stays)
-      goes.clockOff = off
+      goes.wallClockOffset = off
       world.start(goes, [stays.address])
       world.run(20 * MINUTE)
       expect(getGossipView(world, stays).clocks).toMatchObject([{ name: 'goes' }])

@@ -8,7 +8,7 @@ import { listMarkedDown, findEvents, hasGossipConverged } from './cluster-helper
  */
 function startOnSharedCore(world: World, count: number, stepMs: number): void {
   const hosts = Array.from({ length: count }, (_, index) => world.add(`n${index + 1}`))
-  world.crowd(hosts, 1, stepMs)
+  world.shareCores(hosts, 1, stepMs)
   hosts.forEach((host, index) =>
     world.after(index * 20, () => world.start(host, world.seedsOf(host))),
   )

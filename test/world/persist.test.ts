@@ -31,7 +31,7 @@ test('nothing is sent before the generation is stored (seeds 1 to 5)', () => {
 test('a node whose disk hangs at startup sends nothing (seed 6)', () => {
   const { world, hosts } = formCluster(3, { seed: 6 })
   const stuck = world.add('stuck')
-  stuck.storing = 'hangs'
+  stuck.diskMode = 'hangs'
   world.start(stuck, [nth(hosts, 0).address])
   world.run(10_000)
   expect(stuck.packetsSent).toBe(0)
@@ -42,14 +42,14 @@ test('a node whose disk hangs at startup sends nothing (seed 6)', () => {
 test('a node that cannot persist its generation sends nothing and emits store.failed (seed 7)', () => {
   const { world, hosts } = formCluster(3, { seed: 7 })
   const full = world.add('full')
-  full.storing = 'fails'
+  full.diskMode = 'fails'
   world.start(full, [nth(hosts, 0).address])
   world.run(10_000)
   expect(full.packetsSent).toBe(0)
   expect(findEvents(world, 'store.failed').map(({ event }) => event.key)).toContain(
     GOSSIP_STORAGE_KEYS.generation,
   )
-  full.storing = 'works'
+  full.diskMode = 'works'
   world.run(5000)
   expect(full.packetsSent).toBe(0)
   expect(hasGossipConverged(world, hosts)).toBe(true)
@@ -58,7 +58,7 @@ test('a node that cannot persist its generation sends nothing and emits store.fa
 test('a disk failure after startup is reported and does not stop the node (seed 8)', () => {
   const { world, hosts } = formCluster(3, { seed: 8 })
   const host = nth(hosts, 0)
-  host.storing = 'fails'
+  host.diskMode = 'fails'
   world.start(world.add('late'), [nth(hosts, 1).address])
   world.run(5000)
   expect(findEvents(world, 'store.failed').map(({ by }) => by)).toEqual([host.name])
@@ -68,11 +68,11 @@ test('a disk failure after startup is reported and does not stop the node (seed 
 test('failed member writes are retried after the disk recovers (seed 14)', () => {
   const { world, hosts } = formCluster(3, { seed: 14 })
   const [host, late] = [nth(hosts, 0), world.add('late')]
-  host.storing = 'fails'
+  host.diskMode = 'fails'
   world.start(late, [nth(hosts, 1).address])
   world.run(5000)
   expect(host.disk.has(GOSSIP_STORAGE_KEYS.member(late.hostId))).toBe(false)
-  host.storing = 'works'
+  host.diskMode = 'works'
   world.run(10_000)
   expect(host.disk.has(GOSSIP_STORAGE_KEYS.member(late.hostId))).toBe(true)
 })
@@ -86,7 +86,7 @@ describe.each([
   const host = nth(hosts, 2)
   const before = findMemberView(world, host, host.hostId)?.generation ?? 0
   world.crash(host)
-  host.clockOff = clockOff
+  host.wallClockOffset = clockOff
   world.start(host)
   const took = world.until(() => hasGossipConverged(world), 3000)
 
@@ -99,11 +99,11 @@ describe.each([
 test('a node whose clock is a month ahead can join, but one ten years ahead is rejected (seed 12)', () => {
   const { world, hosts } = formCluster(3, { seed: 12 })
   const month = world.add('month')
-  month.clockOff = 30 * 86_400_000
+  month.wallClockOffset = 30 * 86_400_000
   world.start(month, [nth(hosts, 0).address])
   expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
   const decade = world.add('decade')
-  decade.clockOff = 3650 * 86_400_000
+  decade.wallClockOffset = 3650 * 86_400_000
   world.start(decade, [nth(hosts, 0).address])
   world.run(5000)
   expect(findMemberView(world, nth(hosts, 0), decade.hostId)).toBeUndefined()

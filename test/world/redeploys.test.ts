@@ -84,7 +84,7 @@ class RedeployScenario {
     if (this.holders.size < 2) return
     const awake = [...this.holders].filter(({ host }) => {
       const now = this.world.now * 1000
-      return host.heldUntil <= now && !host.keeps && host.dueAt > now
+      return host.pausedUntil <= now && !host.hasBacklog && host.dueAt > now
     })
     if (awake.length > 1)
       this.problems.push(`${this.world.now}: ${awake.map(({ host }) => host.name).join(' and ')}`)
@@ -97,7 +97,7 @@ class RedeployScenario {
 
   private start(host: VirtualHost): void {
     if (host.node !== undefined) return
-    if (host.life > 0 && !this.durable.has(host)) this.world.loseDisk(host)
+    if (host.startCount > 0 && !this.durable.has(host)) this.world.loseDisk(host)
     const seeds = this.instances.filter((copy) => copy !== host).map(({ address }) => address)
     this.world.start(host, seeds)
     this.requestLock(host)

@@ -119,12 +119,12 @@ const scenarios: Readonly<Record<string, RequestScenario>> = {
   },
   'a request is not gossiped before it is persisted': {
     change: () => setting,
-    before: ({ hosts }) => void (nth(hosts, 0).storing = 'fails'),
+    before: ({ hosts }) => void (nth(hosts, 0).diskMode = 'fails'),
     then: {
       asked: ({ world, hosts }) => {
         world.run(20_000)
         expect(nth(hosts, 0).disk.has('ring/intents')).toBe(false)
-        nth(hosts, 0).storing = 'works'
+        nth(hosts, 0).diskMode = 'works'
       },
     },
     states: ['asked', 'stored', 'told', 'done'],

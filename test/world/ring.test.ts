@@ -351,7 +351,7 @@ test('a voter with a hung disk is reported as lagging and does not block changes
   const { world, hosts } = bootstrapCluster(4, { seed: 16 })
   const stuck = nth(hosts, 3)
   // With a hung disk the node stays alive but cannot advance its record.
-  stuck.storing = 'hangs'
+  stuck.diskMode = 'hangs'
   createShopKeyspace(world, hosts.slice(0, 3))
   submitChange(world, nth(hosts, 0), { kind: 'drop', name: 'shop' })
   waitForRingRecord(world, hosts.slice(0, 3), ({ keyspaces }) => keyspaces.length === 0, 30_000)

@@ -77,20 +77,20 @@ describe('a bandwidth-limited link', () => {
 
   test('sends packets sequentially at its capacity', () => {
     const links = new Links(Random.from(1), link)
-    const left = [500, 500, 1000].map((size) => links.leaves(link, one, two, size, 0))
+    const left = [500, 500, 1000].map((size) => links.enqueue(link, one, two, size, 0))
     expect(left).toEqual([50_000, 100_000, 200_000])
-    expect(links.leaves(link, one, two, 100, 1_000_000)).toBe(1_010_000)
+    expect(links.enqueue(link, one, two, 100, 1_000_000)).toBe(1_010_000)
   })
 
   test('has a separate queue per sender', () => {
     const links = new Links(Random.from(1), link)
-    links.leaves(link, one, three, 1000, 0)
-    expect(links.leaves(link, two, three, 1000, 0)).toBe(100_000)
+    links.enqueue(link, one, three, 1000, 0)
+    expect(links.enqueue(link, two, three, 1000, 0)).toBe(100_000)
   })
 
   test('drops packets that overflow its buffer', () => {
     const links = new Links(Random.from(1), link)
-    const left = Array.from({ length: 8 }, () => links.leaves(link, one, two, 1000, 0))
+    const left = Array.from({ length: 8 }, () => links.enqueue(link, one, two, 1000, 0))
     expect(left.filter((at) => at === NEVER)).toHaveLength(2)
     expect(Math.max(...left.filter((at) => at !== NEVER))).toBe(600_000)
   })
@@ -106,7 +106,7 @@ describe('a bandwidth-limited link', () => {
 describe('a slow host', () => {
   test('processes messages sequentially, each with the configured delay', () => {
     const { kernel, host } = startTicker()
-    kernel.slow(host, 20)
+    kernel.setInputTime(host, 20)
     for (let i = 0; i < 4; i++) kernel.inject(host.address, host.address, new Uint8Array(1))
     kernel.run(PERIOD_MS - 1)
     expect(kernel.told.map(({ at }) => at)).toEqual([0, 20, 40, 60])
@@ -115,9 +115,9 @@ describe('a slow host', () => {
   test("recovers after the fault's span and is not marked down (seed 22)", () => {
     const { world, hosts } = formCluster(6, { seed: 22 })
     injectFault(world, { kind: 'slow', nodes: ['n2'], perInput: 30, span: 5000 })
-    expect(nth(hosts, 1).perInput).toBe(30_000)
+    expect(nth(hosts, 1).timePerInput).toBe(30_000)
     world.run(5000)
-    expect(nth(hosts, 1).perInput).toBe(0)
+    expect(nth(hosts, 1).timePerInput).toBe(0)
     expect(listMarkedDown(world)).toEqual([])
   })
 })
@@ -126,7 +126,7 @@ describe('a clock', () => {
   test('that jumps forward fires the skipped timer once', () => {
     const { kernel, host } = startTicker()
     kernel.run(50)
-    kernel.jump(host, 60)
+    kernel.jumpClock(host, 60)
     kernel.run(0)
     expect(kernel.told.map(({ at, event }) => [at, event.now])).toEqual([[50, 110]])
     kernel.run(100)
@@ -147,7 +147,7 @@ describe('a clock', () => {
     [0.5, 5],
   ])('with rate %f fires a 100 ms timer %i times per second', (rate, beats) => {
     const { kernel, host } = startTicker()
-    kernel.drift(host, rate)
+    kernel.setClockRate(host, rate)
     kernel.run(1000)
     expect(kernel.told).toHaveLength(beats)
     expect(kernel.told.at(-1)?.event.now).toBeCloseTo(beats * PERIOD_MS, 2)

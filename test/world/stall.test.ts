@@ -121,7 +121,7 @@ test('a pause with an ack in flight does not inflate the round-trip estimate (se
   world.stall(paused, 30_000)
   world.run(32_000)
   const since = world.now
-  victim.dark = true
+  victim.isPoweredOff = true
   world.crash(victim)
   const isDown = (): boolean => findEvents(world, 'member.down', since).length > 0
   expect(world.until(isDown, 10_000)).toBeDefined()
@@ -135,7 +135,7 @@ test.each(seeds(12, 13))(
     world.stall(victim, 30_000)
     world.run(40_000)
     const since = world.now
-    victim.dark = true
+    victim.isPoweredOff = true
     world.crash(victim)
     const isMarkedDown = (): boolean => findEvents(world, 'member.down', since).length === 7
     expect(world.until(isMarkedDown, 6000)).toBeDefined()

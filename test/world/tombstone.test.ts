@@ -142,7 +142,7 @@ test('a node that restarts with its clock set back does not resurrect a departed
   world.run(5000)
   world.tell(leaver, { kind: 'leave' })
   world.run(3 * MIN_AGE_MS)
-  staleNode.clockOff = -3_600_000
+  staleNode.wallClockOffset = -3_600_000
   const since = world.now
   world.start(staleNode)
   world.run(10_000)

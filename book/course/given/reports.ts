@@ -18,7 +18,7 @@ export function reporting(
     new Map([...counts].map(([address, count]) => [nameOf.get(address) ?? address, count]))
   const read = (): { now: Millis; lives: number[]; clocks: Millis[] } => ({
     now: world.now,
-    lives: world.hosts.map(({ life }) => life),
+    lives: world.hosts.map(({ startCount }) => startCount),
     clocks: world.hosts.map(({ clock }) => clock.at(world.now * 1000)),
   })
   let last = read()
@@ -26,12 +26,12 @@ export function reporting(
     const before = last
     last = read()
     const span = last.now - before.now
-    return world.hosts.map(({ name, node, dark }, i) => {
+    return world.hosts.map(({ name, node, isPoweredOff }, i) => {
       const { late, sent, heard } = node?.count() ?? new Counters()
       const clock = ((last.clocks[i] ?? 0) - (before.clocks[i] ?? 0)) / span
       return {
         name,
-        answer: node !== undefined ? 'counters' : dark ? 'silence' : 'refused',
+        answer: node !== undefined ? 'counters' : isPoweredOff ? 'silence' : 'refused',
         starts: (last.lives[i] ?? 0) - (before.lives[i] ?? 0),
         clock: node === undefined ? 0 : clock,
         late,

@@ -51,7 +51,7 @@
       this.readingAtChange += toMicros(by);
     }
     /** @param rate clock seconds per second of world time */
-    run(time, rate) {
+    setRate(time, rate) {
       assert(rate > 0, "a positive clock rate");
       this.rebase(time);
       this.rate = rate;
@@ -145,8 +145,8 @@
      * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
      * pruned.
      */
-    streams = /* @__PURE__ */ new Map();
-    streamsMax = STREAM_PRUNE_THRESHOLD;
+    lastFrameArrivals = /* @__PURE__ */ new Map();
+    pruneThreshold = STREAM_PRUNE_THRESHOLD;
     /** When a sender's queue to a datacenter will be empty; bounded by senders and datacenters. */
     busyUntil = /* @__PURE__ */ new Map();
     constructor(random, link, overrides = []) {
@@ -163,26 +163,26 @@
       this.base = link;
       this.invalidate();
     }
-    /** Applies an override until `lift` is called. */
-    override(what) {
-      this.overrides.push(what);
+    /** Applies an override until `removeOverride` is called. */
+    addOverride(override) {
+      this.overrides.push(override);
       this.invalidate();
     }
-    lift(what) {
-      const index = this.overrides.indexOf(what);
+    removeOverride(override) {
+      const index = this.overrides.indexOf(override);
       if (index >= 0) this.overrides.splice(index, 1);
       this.invalidate();
     }
-    from(from, to) {
-      const link = this.between(from.dc, to.dc);
+    getLink(from, to) {
+      const link = this.getDatacenterLink(from.dc, to.dc);
       if (this.nodeOverrides.length === 0) return link;
       const applies = (each) => (each.from?.has(from.name) ?? true) && (each.to?.has(to.name) ?? true) && (each.between === void 0 || connects(each.between, from.dc, to.dc));
       return applyOverrides(link, this.nodeOverrides.filter(applies));
     }
     /** The link between two datacenters, ignoring overrides for specific nodes. */
-    between(from, to) {
-      const found = this.effective.get(from)?.get(to);
-      if (found !== void 0) return found;
+    getDatacenterLink(from, to) {
+      const cached = this.effective.get(from)?.get(to);
+      if (cached !== void 0) return cached;
       const applicable = this.overrides.filter(
         (each) => !isNodeOverride(each) && (each.between === void 0 || connects(each.between, from, to))
       );
@@ -196,28 +196,31 @@
      *
      * @param loss the additional loss rate from network faults, 0..1
      */
-    datagram(link, loss, now) {
+    drawDatagramArrival(link, loss, now) {
       if (this.chance(link.loss) || this.chance(loss)) return NEVER;
       const late = this.chance(link.late) ? this.drawLateness(link) : 0;
-      return now + this.delay(link) + late;
+      return now + this.drawDelay(link) + late;
     }
     /** Returns the arrival time of a datagram's duplicate, or `NEVER` if there is none. */
-    again(link, now) {
-      return this.chance(link.repeated) ? now + this.delay(link) + this.drawLateness(link) : NEVER;
+    drawDuplicateArrival(link, now) {
+      return this.chance(link.repeated) ? now + this.drawDelay(link) + this.drawLateness(link) : NEVER;
     }
     /** Returns the delay of a frame's duplicate, or `NEVER` if there is none. */
-    echo({ share, late }) {
+    drawFrameDuplicateDelay({
+      share,
+      late
+    }) {
       return this.chance(share) ? Math.round(this.random.between(0, late)) : NEVER;
     }
     /** Returns when the bytes will have left the sender, or `NEVER` if its queue is full. */
-    leaves(link, from, to, size, now) {
+    enqueue(link, from, to, size, now) {
       if (link.capacity === null) return now;
       const pair = `${from.index} ${to.dc}`;
-      const free = Math.max(now, this.busyUntil.get(pair) ?? 0);
-      if (free - now > MAX_QUEUE_DELAY_US) return NEVER;
-      const left = free + Math.ceil(size * 1e6 / link.capacity);
-      this.busyUntil.set(pair, left);
-      return left;
+      const freeAt = Math.max(now, this.busyUntil.get(pair) ?? 0);
+      if (freeAt - now > MAX_QUEUE_DELAY_US) return NEVER;
+      const sentAt = freeAt + Math.ceil(size * 1e6 / link.capacity);
+      this.busyUntil.set(pair, sentAt);
+      return sentAt;
     }
     /**
      * Returns a frame's arrival time, which never precedes that of the previous frame, or `NEVER` if
@@ -225,8 +228,8 @@
      *
      * @param lag extra delay
      */
-    frame(link, from, to, { loss, lag }, now) {
-      let wait = this.delay(link) + this.delay(link) + this.delay(link);
+    drawFrameArrival(link, from, to, { loss, lag }, now) {
+      let wait = this.drawDelay(link) + this.drawDelay(link) + this.drawDelay(link);
       let retransmitDelay = INITIAL_RETRANSMIT_MS;
       while (this.chance(link.loss) || this.chance(loss)) {
         wait += toMicros(retransmitDelay);
@@ -234,12 +237,12 @@
         if (wait > toMicros(STREAM_TIMEOUT_MS)) return NEVER;
       }
       const pair = from.index * 4294967296 + to.index;
-      const arrival = Math.max(now + wait + lag, this.streams.get(pair) ?? 0);
-      if (this.streams.size >= this.streamsMax) this.pruneStreams(now);
-      this.streams.set(pair, arrival);
+      const arrival = Math.max(now + wait + lag, this.lastFrameArrivals.get(pair) ?? 0);
+      if (this.lastFrameArrivals.size >= this.pruneThreshold) this.pruneStreams(now);
+      this.lastFrameArrivals.set(pair, arrival);
       return arrival;
     }
-    delay(link) {
+    drawDelay(link) {
       return toMicros(drawDelay(link.delay, this.random));
     }
     drawLateness(link) {
@@ -259,8 +262,9 @@
     }
     /** Drops the entries of frames that have arrived, which can no longer delay others. */
     pruneStreams(now) {
-      for (const [pair, arrival] of this.streams) if (arrival <= now) this.streams.delete(pair);
-      this.streamsMax = Math.max(STREAM_PRUNE_THRESHOLD, this.streams.size * 2);
+      for (const [pair, arrival] of this.lastFrameArrivals)
+        if (arrival <= now) this.lastFrameArrivals.delete(pair);
+      this.pruneThreshold = Math.max(STREAM_PRUNE_THRESHOLD, this.lastFrameArrivals.size * 2);
     }
   };
   function isNodeOverride({ from, to }) {
@@ -563,20 +567,20 @@
       const end = Math.min(best + ARITY, this.size);
       for (let child = best + 1; child < end; child++) {
         const [time, least] = [times[child] ?? 0, times[best] ?? 0];
-        const sooner = time === least && (orders[child] ?? 0) < (orders[best] ?? 0);
-        if (time < least || sooner) best = child;
+        const winsTie = time === least && (orders[child] ?? 0) < (orders[best] ?? 0);
+        if (time < least || winsTie) best = child;
       }
       return best;
     }
     grow() {
-      const former = this.slots.length;
-      this.times = copyInto(this.times, new Float64Array(former * 2));
-      this.orders = copyInto(this.orders, new Float64Array(former * 2));
-      this.firsts = copyInto(this.firsts, new Float64Array(former * 2));
-      this.seconds = copyInto(this.seconds, new Float64Array(former * 2));
-      this.slots = copyInto(this.slots, new Int32Array(former * 2));
-      this.kinds = copyInto(this.kinds, new Uint8Array(former * 2));
-      for (let slot = former; slot < this.slots.length; slot++) this.slots[slot] = slot;
+      const oldCapacity = this.slots.length;
+      this.times = copyInto(this.times, new Float64Array(oldCapacity * 2));
+      this.orders = copyInto(this.orders, new Float64Array(oldCapacity * 2));
+      this.firsts = copyInto(this.firsts, new Float64Array(oldCapacity * 2));
+      this.seconds = copyInto(this.seconds, new Float64Array(oldCapacity * 2));
+      this.slots = copyInto(this.slots, new Int32Array(oldCapacity * 2));
+      this.kinds = copyInto(this.kinds, new Uint8Array(oldCapacity * 2));
+      for (let slot = oldCapacity; slot < this.slots.length; slot++) this.slots[slot] = slot;
     }
   };
   function copyInto(from, into) {
@@ -598,7 +602,7 @@
     /** The source address of the host's packets. */
     address;
     /** The network's index of `address`. */
-    addressNumber = -1;
+    addressIndex = -1;
     /** The advertised address, if it differs from `address`. */
     advertised;
     /** The cluster name, if it differs from the world's. */
@@ -606,36 +610,37 @@
     /** The dead member that this host replaces in the ring; '' for a normal join. */
     replaces = "";
     /** Whether the host ever started from a stale disk, and so may have forgotten members. */
-    recalled = false;
-    clockOff = 0;
+    hadStaleDisk = false;
+    /** The offset of the host's wall clock. It persists across restarts. */
+    wallClockOffset = 0;
     /** Whether disk writes succeed, fail, or never complete. */
-    storing = "works";
+    diskMode = "works";
     /** The maximum latency of a write, in addition to the base latency. */
-    writes = 0;
+    maxExtraWriteLatency = 0;
     /** When the last write will complete. Writes complete in order. */
-    writtenAt = 0;
+    lastWriteDoneAt = 0;
     /** Whether the process exits when its node signals that it may or must stop, as an agent does. */
-    quits = true;
+    exitsOnStop = true;
     /** Bounded by the keys of a node. */
     disk = /* @__PURE__ */ new Map();
     /** A backup of the disk, taken at each start but the first; bounded like the disk. */
-    formerDisk = /* @__PURE__ */ new Map();
+    backupDisk = /* @__PURE__ */ new Map();
     /** The most recently lost disk and its identity, in case it is found again. */
     lostDisk;
     /** The state machine of the process; undefined while the process is not running. */
     node;
     /** Whether the whole machine is off, so that connections time out instead of being refused. */
-    dark = false;
+    isPoweredOff = false;
     /** When the process last exited. */
     diedAt = 0;
     /** The number of starts. Events scheduled before the latest start are dropped. */
-    life = 0;
+    startCount = 0;
     /** The process handles no input until then, because it is stopped or busy. */
-    heldUntil = 0;
+    pausedUntil = 0;
     /** The sockets neither send nor receive until then, while timers keep firing. */
     blockedUntil = 0;
     /** The processing time of each input; 0 unless the host is slow. */
-    perInput = 0;
+    timePerInput = 0;
     /** The cores shared with other hosts. If undefined, steps take no time. */
     processor;
     /** The time of the next scheduled wake event. */
@@ -643,7 +648,7 @@
     /** The wake-up time that the state machine requested in its last step. */
     dueAt = 0;
     /** Inputs taken from the backlog since the timer was last checked. */
-    readInARow = 0;
+    inputsSinceTimer = 0;
     bytesSent = 0;
     packetsSent = 0;
     /** Inputs that arrived while the process was paused; at most `MAX_BACKLOG`. */
@@ -661,45 +666,47 @@
       this.lostDisk = { hostId: this.hostId, disk: this.disk };
       this.hostId = hostId;
       this.disk = disk;
-      this.formerDisk = /* @__PURE__ */ new Map();
+      this.backupDisk = /* @__PURE__ */ new Map();
     }
-    findDisk() {
+    /** Swaps in the most recently lost disk, with its identity. */
+    reattachLostDisk() {
       if (this.lostDisk !== void 0) this.changeDisk(this.lostDisk.hostId, this.lostDisk.disk);
     }
-    recallDisk() {
-      this.recalled = true;
-      this.disk = new Map(this.formerDisk);
+    /** Replaces the disk with its backup, which may be stale. */
+    restoreBackup() {
+      this.hadStaleDisk = true;
+      this.disk = new Map(this.backupDisk);
     }
-    keep(input) {
+    addToBacklog(input) {
       if (this.backlog.length < MAX_BACKLOG) this.backlog.push(input);
     }
-    takeKept() {
+    takeFromBacklog() {
       return this.backlog.shift();
     }
-    get keeps() {
+    get hasBacklog() {
       return this.backlog.length > 0;
     }
     /** Stops the process and discards its backlog. */
-    end() {
+    stopProcess() {
       this.node = void 0;
       this.backlog = [];
     }
     /** Resets the per-process state for a new start. The disk is retained. */
-    begin() {
-      this.life++;
-      this.dark = false;
-      this.heldUntil = 0;
+    resetForStart() {
+      this.startCount++;
+      this.isPoweredOff = false;
+      this.pausedUntil = 0;
       this.blockedUntil = 0;
-      this.writtenAt = 0;
-      this.readInARow = 0;
+      this.lastWriteDoneAt = 0;
+      this.inputsSinceTimer = 0;
       this.armedAt = NEVER;
       this.dueAt = 0;
-      if (this.disk.size > 0) this.formerDisk = new Map(this.disk);
+      if (this.disk.size > 0) this.backupDisk = new Map(this.disk);
     }
     write(key, bytes) {
       if (bytes === null) this.disk.delete(key);
       else this.disk.set(key, bytes);
-      if (this.formerDisk.size === 0) this.formerDisk = new Map(this.disk);
+      if (this.backupDisk.size === 0) this.backupDisk = new Map(this.disk);
     }
   };
 
@@ -707,35 +714,35 @@
   var NetworkFaults = class {
     /** Bounded by the scenario. */
     active = [];
-    raise(fault) {
+    add(fault) {
       this.active.push(fault);
     }
-    lift(fault) {
+    remove(fault) {
       const index = this.active.indexOf(fault);
       if (index >= 0) this.active.splice(index, 1);
     }
     /** The fraction of messages from one host to another that is lost, 0..1. */
-    loss(from, to, now) {
-      let passes = 1;
-      for (const fault of this.active) passes *= 1 - computeLossRate(fault, from, to, now);
-      return 1 - passes;
+    getLossRate(from, to, now) {
+      let deliveryRate = 1;
+      for (const fault of this.active) deliveryRate *= 1 - computeLossRate(fault, from, to, now);
+      return 1 - deliveryRate;
     }
-    lag(from, to) {
+    getLag(from, to) {
       let lag = 0;
       for (const fault of this.active)
         if (fault.kind === "lag" && fault.from.has(from) && fault.to.has(to)) lag += fault.by;
       return lag;
     }
     /** Whether connections from one host to another are refused, or datagrams dropped. */
-    refuses(from, to, what) {
+    refuses(from, to, traffic) {
       for (const fault of this.active)
         if (fault.kind === "refuse" && fault.from.has(from) && fault.to.has(to)) {
-          if (what === "streams" || fault.datagrams) return true;
+          if (traffic === "streams" || fault.datagrams) return true;
         }
       return false;
     }
     /** Returns the fault that duplicates frames to a host, if there is one. */
-    echo(to) {
+    findEchoFault(to) {
       for (const fault of this.active) if (fault.kind === "echo" && fault.hosts.has(to)) return fault;
       return void 0;
     }
@@ -746,8 +753,8 @@
         return fault.from.has(from) && fault.to.has(to) ? 1 : 0;
       case "flipflop": {
         const { on, off, since } = fault;
-        const closed = (now - since) % (on + off) < on;
-        return closed && fault.from.has(from) && fault.to.has(to) ? 1 : 0;
+        const isCut = (now - since) % (on + off) < on;
+        return isCut && fault.from.has(from) && fault.to.has(to) ? 1 : 0;
       }
       case "partition":
         return fault.sides.get(from) === fault.sides.get(to) ? 0 : 1;
@@ -813,11 +820,11 @@
     /** Called for every message that is sent. */
     onSent;
     links;
-    barriers = new NetworkFaults();
+    faults = new NetworkFaults();
     connections = new IdleConnections();
     scheduler;
     /** The index of each address ever used; bounded by the run. */
-    numbers = /* @__PURE__ */ new Map();
+    addressIndexes = /* @__PURE__ */ new Map();
     /** The addresses by index; bounded by the run. */
     addresses = [];
     /** The current host of each address, by index; bounded by the run. */
@@ -827,87 +834,90 @@
       this.scheduler = scheduler;
     }
     attach(host) {
-      host.addressNumber = this.numberOf(host.address);
-      this.owners[host.addressNumber] = host;
+      host.addressIndex = this.registerAddress(host.address);
+      this.owners[host.addressIndex] = host;
     }
     detach(host) {
-      this.owners[this.numberOf(host.address)] = void 0;
+      this.owners[this.registerAddress(host.address)] = void 0;
     }
+    /** Returns the host that currently has this address. */
     at(address) {
-      const number = this.numbers.get(address);
-      return number === void 0 ? void 0 : this.owners[number];
+      const index = this.addressIndexes.get(address);
+      return index === void 0 ? void 0 : this.owners[index];
     }
-    owner(number) {
-      return this.owners[number];
+    /** Like `at`, by the index of the address. */
+    owner(index) {
+      return this.owners[index];
     }
-    addressOf(number) {
-      return at(this.addresses, number);
+    addressOf(index) {
+      return at(this.addresses, index);
     }
-    numberOf(address) {
-      const found = this.numbers.get(address);
-      if (found !== void 0) return found;
-      const number = this.addresses.length;
-      this.numbers.set(address, number);
+    /** Returns the index of an address, and assigns one if the address is new. */
+    registerAddress(address) {
+      const existing = this.addressIndexes.get(address);
+      if (existing !== void 0) return existing;
+      const index = this.addresses.length;
+      this.addressIndexes.set(address, index);
       this.addresses.push(address);
       this.owners.push(void 0);
-      return number;
+      return index;
     }
-    datagram(from, to, bytes, now) {
+    sendDatagram(from, to, bytes, now) {
       const size = bytes.length + DATAGRAM_OVERHEAD_BYTES;
       from.bytesSent += size;
       from.packetsSent++;
       this.onSent?.({ at: now / 1e3, from, to, bytes, via: "datagram" });
-      const destination = this.numbers.get(to) ?? UNKNOWN_ADDRESS;
+      const destination = this.addressIndexes.get(to) ?? UNKNOWN_ADDRESS;
       const target = this.owners[destination];
       if (target === void 0 || !this.passes(from, target)) return;
-      if (this.barriers.refuses(from.index, target.index, "datagrams")) return;
-      const loss = this.barriers.loss(from.index, target.index, now);
+      if (this.faults.refuses(from.index, target.index, "datagrams")) return;
+      const loss = this.faults.getLossRate(from.index, target.index, now);
       if (loss === 1) return;
-      const link = this.links.from(from, target);
-      const sentAt = this.links.leaves(link, from, target, size, now);
-      const first = sentAt === NEVER ? NEVER : this.links.datagram(link, loss, sentAt);
+      const link = this.links.getLink(from, target);
+      const sentAt = this.links.enqueue(link, from, target, size, now);
+      const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt);
       if (first === NEVER) return;
-      const lag = this.barriers.lag(from.index, target.index);
-      this.scheduler.deliver(first + lag, "datagram", destination, from.addressNumber, bytes);
-      const second = this.links.again(link, sentAt);
+      const lag = this.faults.getLag(from.index, target.index);
+      this.scheduler.deliver(first + lag, "datagram", destination, from.addressIndex, bytes);
+      const second = this.links.drawDuplicateArrival(link, sentAt);
       if (second === NEVER) return;
-      this.scheduler.deliver(second + lag, "datagram", destination, from.addressNumber, bytes);
+      this.scheduler.deliver(second + lag, "datagram", destination, from.addressIndex, bytes);
     }
-    frame(from, to, bytes, now, hold) {
+    sendFrame(from, to, bytes, now, hold) {
       const target = this.at(to);
-      const open = hold !== void 0 && target !== void 0 && this.connections.isOpen(from, target);
-      const size = bytes.length + (open ? SEGMENT_OVERHEAD_BYTES : STREAM_OVERHEAD_BYTES);
+      const isOpen = hold !== void 0 && target !== void 0 && this.connections.isOpen(from, target);
+      const size = bytes.length + (isOpen ? SEGMENT_OVERHEAD_BYTES : STREAM_OVERHEAD_BYTES);
       from.bytesSent += size;
-      from.packetsSent += open ? SEGMENT_PACKETS : STREAM_PACKETS;
+      from.packetsSent += isOpen ? SEGMENT_PACKETS : STREAM_PACKETS;
       this.onSent?.({ at: now / 1e3, from, to, bytes, via: "stream" });
       if (target === void 0 || !this.passes(from, target) || !this.passes(target, from)) {
         return this.failStream(from, to, "lost", now);
       }
-      if (!open && this.barriers.refuses(from.index, target.index, "streams"))
+      if (!isOpen && this.faults.refuses(from.index, target.index, "streams"))
         return this.failStream(from, to, "refused", now);
       const arrival = this.computeFrameArrival(from, target, size, now);
       if (arrival === NEVER) return this.failStream(from, to, "lost", now);
       if (target.node === void 0) {
-        return this.failStream(from, to, target.dark ? "lost" : "refused", now);
+        return this.failStream(from, to, target.isPoweredOff ? "lost" : "refused", now);
       }
       if (hold === "own") this.connections.open(from, target);
-      const destination = this.numberOf(to);
-      this.scheduler.deliver(arrival, "stream", destination, from.addressNumber, bytes);
-      const echo = this.barriers.echo(target.index);
-      const late = echo === void 0 ? NEVER : this.links.echo(echo);
+      const destination = this.registerAddress(to);
+      this.scheduler.deliver(arrival, "stream", destination, from.addressIndex, bytes);
+      const echo = this.faults.findEchoFault(target.index);
+      const late = echo === void 0 ? NEVER : this.links.drawFrameDuplicateDelay(echo);
       if (late < NEVER)
-        this.scheduler.deliver(arrival + late, "stream", destination, from.addressNumber, bytes);
+        this.scheduler.deliver(arrival + late, "stream", destination, from.addressIndex, bytes);
     }
     /**
      * Closes the connections of an exited process, as its operating system would. If the machine is
      * off, the peers are not notified.
      */
-    hangUp(ended, now) {
+    closeConnections(ended, now) {
       for (const other of this.connections.closeAll(ended))
-        if (!ended.dark) this.notifyClosed(other, ended, now);
+        if (!ended.isPoweredOff) this.notifyClosed(other, ended, now);
     }
     /** Closes the connection between two hosts at both ends, as a proxy could. */
-    breakLine(one, other, now) {
+    breakConnection(one, other, now) {
       if (!this.connections.isOpen(one, other)) return;
       this.connections.close(one, other);
       this.notifyClosed(one, other, now);
@@ -919,23 +929,23 @@
       if (arrival < NEVER) this.scheduler.close(arrival, host, peer.address, "ended");
     }
     computeFrameArrival(from, target, size, now) {
-      const { barriers, links } = this;
-      const forwardLoss = barriers.loss(from.index, target.index, now);
-      const reverseLoss = barriers.loss(target.index, from.index, now);
+      const { faults, links } = this;
+      const forwardLoss = faults.getLossRate(from.index, target.index, now);
+      const reverseLoss = faults.getLossRate(target.index, from.index, now);
       const loss = 1 - (1 - forwardLoss) * (1 - reverseLoss);
       if (loss === 1) return NEVER;
-      const link = links.from(from, target);
-      const sentAt = links.leaves(link, from, target, size, now);
+      const link = links.getLink(from, target);
+      const sentAt = links.enqueue(link, from, target, size, now);
       if (sentAt === NEVER) return NEVER;
-      const lag = barriers.lag(from.index, target.index);
-      return links.frame(link, from, target, { loss, lag }, sentAt);
+      const lag = faults.getLag(from.index, target.index);
+      return links.drawFrameArrival(link, from, target, { loss, lag }, sentAt);
     }
     failStream(host, peer, why, now) {
       const { links } = this;
       const other = this.at(peer);
       if (other !== void 0) this.connections.close(host, other);
-      const refused = () => links.delay(links.from(host, other ?? host));
-      const wait = why === "lost" ? toMicros(STREAM_TIMEOUT_MS) : refused();
+      const drawRefusalDelay = () => links.drawDelay(links.getLink(host, other ?? host));
+      const wait = why === "lost" ? toMicros(STREAM_TIMEOUT_MS) : drawRefusalDelay();
       this.scheduler.close(now + wait, host, peer, why);
     }
   };
@@ -1004,7 +1014,7 @@
   var MAX_INPUTS_BEFORE_TIMER = 32;
   var EVENT_KIND = {
     /** A callback; the numbers are unused. */
-    act: 0,
+    callback: 0,
     /**
      * The indexes of the destination and source addresses. The host that owns the destination at
      * delivery receives the message.
@@ -1026,6 +1036,7 @@
     hosts = [];
     /** All emitted events, unless `onTold` was replaced; bounded by the length of the run. */
     told = [];
+    /** Called for every event that a machine emits. Replace it to avoid retaining the events. */
     onTold = (entry) => void this.told.push(entry);
     /** Called after every step of a host's machine. */
     onStep = () => void 0;
@@ -1045,7 +1056,7 @@
     byName = /* @__PURE__ */ new Map();
     heap = new EventHeap();
     trace = new RunTrace();
-    micros = 0;
+    nowMicros = 0;
     networkRandom;
     diskRandom;
     constructor(options) {
@@ -1069,12 +1080,12 @@
           );
         },
         close: (at2, host, peer, why) => {
-          this.heap.push(at2, EVENT_KIND.closed, host.index, host.life, { peer, why });
+          this.heap.push(at2, EVENT_KIND.closed, host.index, host.startCount, { peer, why });
         }
       });
     }
     get now() {
-      return this.micros / 1e3;
+      return this.nowMicros / 1e3;
     }
     /** The host whose message caused the current step; undefined for timers and commands. */
     get sender() {
@@ -1085,16 +1096,17 @@
       return this.trace.hash;
     }
     /** Adds a host without starting it. */
-    add(name, place2 = {}) {
+    add(name, location = {}) {
       const index = this.hosts.length;
       const hostId = this.drawHostId(`host ${index}`);
-      const where = { ...DEFAULT_LOCATION, ...place2 };
-      const host = new VirtualHost(name, index, where, hostId, addressForIndex(index));
+      const fullLocation = { ...DEFAULT_LOCATION, ...location };
+      const host = new VirtualHost(name, index, fullLocation, hostId, addressForIndex(index));
       this.hosts.push(host);
       this.byName.set(name, host);
       this.network.attach(host);
       return host;
     }
+    /** Returns the host with this name, which must exist. */
     host(name) {
       return assertDefined(this.byName.get(name), `host ${name}`);
     }
@@ -1102,9 +1114,9 @@
      * Starts a host's process: creates its machine from the disk, and sends it the initial commands.
      */
     begin(host, commands) {
-      host.begin();
-      const random = this.random.fork(`${host.address} life ${host.life}`);
-      const node = this.options.birth(host, host.clock.at(this.micros), random);
+      host.resetForStart();
+      const random = this.random.fork(`${host.address} life ${host.startCount}`);
+      const node = this.options.birth(host, host.clock.at(this.nowMicros), random);
       host.node = node;
       for (const command of commands) this.tell(host, command);
       return node;
@@ -1112,15 +1124,15 @@
     /** Kills a host's process immediately. The disk is retained. */
     crash(host) {
       if (host.node !== void 0) host.diedAt = this.now;
-      host.end();
-      this.network.hangUp(host, this.micros);
+      host.stopProcess();
+      this.network.closeConnections(host, this.nowMicros);
     }
-    breakLine(one, other) {
-      this.network.breakLine(one, other, this.micros);
+    breakConnection(one, other) {
+      this.network.breakConnection(one, other, this.nowMicros);
     }
     /** Wipes a host's disk, and with it the identity, so that the host restarts as a new node. */
     loseDisk(host) {
-      host.changeDisk(this.drawHostId(`${host.address} after life ${host.life}`), /* @__PURE__ */ new Map());
+      host.changeDisk(this.drawHostId(`${host.address} after life ${host.startCount}`), /* @__PURE__ */ new Map());
     }
     /** Changes a host's address. Messages to the old address are lost from now on. */
     move(host, address) {
@@ -1130,19 +1142,19 @@
     }
     /** Pauses a host's process, as SIGSTOP does. */
     stall(host, span) {
-      this.pauseUntil(host, this.micros + toMicros(span));
+      this.pauseUntil(host, this.nowMicros + toMicros(span));
     }
     /** Blocks a host's sockets in both directions, while its timers keep firing. */
-    block(host, span) {
-      host.blockedUntil = Math.max(host.blockedUntil, this.micros + toMicros(span));
-      this.heap.push(host.blockedUntil, EVENT_KIND.resume, host.index, host.life, void 0);
+    blockSockets(host, span) {
+      host.blockedUntil = Math.max(host.blockedUntil, this.nowMicros + toMicros(span));
+      this.heap.push(host.blockedUntil, EVENT_KIND.resume, host.index, host.startCount, void 0);
     }
     /** Sets the processing time of each input; 0 restores full speed. */
-    slow(host, perInput) {
-      host.perInput = toMicros(perInput);
+    setInputTime(host, perInput) {
+      host.timePerInput = toMicros(perInput);
     }
     /** Makes hosts share `cores` cores. Each step of a machine occupies one for `step`. */
-    crowd(hosts, cores, step) {
+    shareCores(hosts, cores, step) {
       const processor = new Processor(cores, toMicros(step));
       for (const host of hosts) host.processor = processor;
       return processor;
@@ -1151,27 +1163,34 @@
      * Makes a host's clocks jump. A backward jump affects only the wall clock, which the machine
      * reads at its next start; the monotonic clock never goes back.
      */
-    jump(host, by) {
-      if (by < 0) host.clockOff += by;
-      else host.clock.jump(this.micros, by);
+    jumpClock(host, by) {
+      if (by < 0) host.wallClockOffset += by;
+      else host.clock.jump(this.nowMicros, by);
       this.rearm(host);
     }
     /** @param rate clock seconds per second of world time */
-    drift(host, rate) {
-      host.clock.run(this.micros, rate);
+    setClockRate(host, rate) {
+      host.clock.setRate(this.nowMicros, rate);
       this.rearm(host);
     }
-    /** Calls `act` after `span` of world time. */
-    after(span, act) {
-      this.heap.push(this.micros + Math.max(0, toMicros(span)), EVENT_KIND.act, 0, 0, act);
+    /** Calls `callback` after `span` of world time. */
+    after(span, callback) {
+      this.heap.push(
+        this.nowMicros + Math.max(0, toMicros(span)),
+        EVENT_KIND.callback,
+        0,
+        0,
+        callback
+      );
     }
+    /** Sends a command to a host's machine, and applies the effects. */
     tell(host, command) {
       this.drive(host, (node, now) => node.command(command, now));
     }
     /** Runs one step of a host's machine now, even if the host is paused. */
     drive(host, step) {
       const { node } = host;
-      if (node !== void 0) this.applyEffects(host, step(node, host.clock.at(this.micros)));
+      if (node !== void 0) this.applyEffects(host, step(node, host.clock.at(this.nowMicros)));
     }
     /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
     inject(to, from, bytes, via = "datagram") {
@@ -1185,15 +1204,15 @@
      * @returns whether the whole span has elapsed
      */
     run(span, maxEvents = Infinity) {
-      const until = this.micros + toMicros(span);
+      const until = this.nowMicros + toMicros(span);
       const { heap } = this;
       for (let eventCount = 0; heap.next <= until; eventCount++) {
         if (eventCount >= maxEvents) return false;
         heap.pop();
-        this.micros = heap.time;
+        this.nowMicros = heap.time;
         this.dispatch(heap.kind, heap.a, heap.b, heap.payload);
       }
-      this.micros = until;
+      this.nowMicros = until;
       return true;
     }
     /**
@@ -1212,17 +1231,17 @@
      * Like `run`, for machines with async code: time advances only once all of that code is blocked.
      */
     async flow(span) {
-      const until = this.micros + toMicros(span);
+      const until = this.nowMicros + toMicros(span);
       const { heap } = this;
       await this.promises();
       while (heap.next <= until) {
         heap.pop();
-        this.micros = heap.time;
+        this.nowMicros = heap.time;
         this.dispatch(heap.kind, heap.a, heap.b, heap.payload);
         const pending = this.promises();
         if (pending !== void 0) await pending;
       }
-      this.micros = until;
+      this.nowMicros = until;
     }
     /** Like `until`, for machines with async code. */
     async flowUntil(condition, limit, step = 50) {
@@ -1250,8 +1269,9 @@
       }
       if (typeof payload === "function") return payload();
       const host = at(this.hosts, a);
-      if (host.life !== b || host.node === void 0) return;
-      if (kind === EVENT_KIND.wake) return this.micros === host.armedAt ? this.wake(host) : void 0;
+      if (host.startCount !== b || host.node === void 0) return;
+      if (kind === EVENT_KIND.wake)
+        return this.nowMicros === host.armedAt ? this.wake(host) : void 0;
       if (kind === EVENT_KIND.resume) return this.resume(host);
       if (payload !== void 0)
         this.handleInput(
@@ -1262,53 +1282,53 @@
     deliver(host, from, bytes, via) {
       const { node } = host;
       if (node === void 0) return;
-      const pausedUntil = Math.max(host.heldUntil, host.blockedUntil);
-      if (this.micros < pausedUntil) return host.keep({ kind: "arrive", from, bytes, via });
+      const pausedUntil = Math.max(host.pausedUntil, host.blockedUntil);
+      if (this.nowMicros < pausedUntil) return host.addToBacklog({ kind: "arrive", from, bytes, via });
       this.deliveringFrom = from;
-      this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.micros)));
+      this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.nowMicros)));
       this.deliveringFrom = void 0;
     }
     handleInput(host, input) {
       if (input.kind === "arrive") return this.deliver(host, input.from, input.bytes, input.via);
-      if (this.micros < host.heldUntil) return host.keep(input);
+      if (this.nowMicros < host.pausedUntil) return host.addToBacklog(input);
       const { node } = host;
-      const now = host.clock.at(this.micros);
+      const now = host.clock.at(this.nowMicros);
       if (node === void 0) return;
       if (input.kind === "stored") this.applyEffects(host, node.stored(input.ticket, input.ok, now));
       else this.applyEffects(host, node.closed(input.peer, input.why, now));
     }
     completeWrite(host, { ticket, key, bytes }) {
-      const ok = host.storing === "works";
+      const ok = host.diskMode === "works";
       if (ok) host.write(key, bytes);
       return { kind: "stored", ticket, ok };
     }
     wake(host) {
       host.armedAt = NEVER;
       const { node } = host;
-      if (node === void 0 || this.micros < host.heldUntil) return;
-      if (this.micros + 1 < host.dueAt) return this.armAt(host, host.dueAt);
-      const now = host.clock.at(this.micros);
+      if (node === void 0 || this.nowMicros < host.pausedUntil) return;
+      if (this.nowMicros + 1 < host.dueAt) return this.armAt(host, host.dueAt);
+      const now = host.clock.at(this.nowMicros);
       if (node.wakeAt <= now) this.applyEffects(host, node.wake(now));
       else this.arm(host);
     }
     pauseUntil(host, until) {
-      host.heldUntil = Math.max(host.heldUntil, until);
-      this.heap.push(until, EVENT_KIND.resume, host.index, host.life, void 0);
+      host.pausedUntil = Math.max(host.pausedUntil, until);
+      this.heap.push(until, EVENT_KIND.resume, host.index, host.startCount, void 0);
     }
     /**
      * Handles the inputs that arrived during a pause in the order of a real process: messages first,
      * then timers.
      */
     resume(host) {
-      while (this.micros >= Math.max(host.heldUntil, host.blockedUntil)) {
+      while (this.nowMicros >= Math.max(host.pausedUntil, host.blockedUntil)) {
         if (host.node === void 0) return;
-        const input = host.readInARow < MAX_INPUTS_BEFORE_TIMER ? host.takeKept() : void 0;
+        const input = host.inputsSinceTimer < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : void 0;
         if (input === void 0) {
-          host.readInARow = 0;
+          host.inputsSinceTimer = 0;
           this.wake(host);
-          if (!host.keeps) return;
+          if (!host.hasBacklog) return;
         } else {
-          host.readInARow++;
+          host.inputsSinceTimer++;
           this.handleInput(host, input);
         }
       }
@@ -1316,31 +1336,31 @@
     applyEffects(host, effects) {
       const { trace } = this;
       this.steps++;
-      trace.addNumber(this.micros);
+      trace.addNumber(this.nowMicros);
       trace.addNumber(host.index);
       for (const effect of effects) this.applyEffect(host, effect);
       this.onStep(host);
-      if (host.perInput > 0) this.pauseUntil(host, this.micros + host.perInput);
-      if (host.processor !== void 0) this.pauseUntil(host, host.processor.work(this.micros));
+      if (host.timePerInput > 0) this.pauseUntil(host, this.nowMicros + host.timePerInput);
+      if (host.processor !== void 0) this.pauseUntil(host, host.processor.work(this.nowMicros));
       this.arm(host);
     }
     applyEffect(host, effect) {
       const { trace } = this;
-      const sentAt = Math.max(this.micros, host.blockedUntil);
+      const sentAt = Math.max(this.nowMicros, host.blockedUntil);
       switch (effect.kind) {
         case "send":
           trace.addBytes(effect.bytes);
-          return this.network.datagram(host, effect.to, effect.bytes, sentAt);
+          return this.network.sendDatagram(host, effect.to, effect.bytes, sentAt);
         case "stream":
           trace.addBytes(effect.bytes);
-          return this.network.frame(host, effect.to, effect.bytes, sentAt, effect.hold);
+          return this.network.sendFrame(host, effect.to, effect.bytes, sentAt, effect.hold);
         case "persist":
           trace.addText(effect.key);
           return this.scheduleWrite(host, effect);
         case "event":
           trace.addText(effect.event.kind);
           this.onTold({ at: this.now, by: host.name, event: effect.event });
-          if (host.quits && this.options.ends?.(effect.event) === true) this.crash(host);
+          if (host.exitsOnStop && this.options.ends?.(effect.event) === true) this.crash(host);
           return;
         default:
           return assertNever(effect);
@@ -1353,19 +1373,22 @@
     arm(host) {
       const { node } = host;
       if (node === void 0) return;
-      host.dueAt = Math.max(this.micros, host.clock.when(node.wakeAt));
+      host.dueAt = Math.max(this.nowMicros, host.clock.when(node.wakeAt));
       this.armAt(host, host.dueAt);
     }
     armAt(host, when) {
       if (when >= host.armedAt) return;
       host.armedAt = when;
-      this.heap.push(when, EVENT_KIND.wake, host.index, host.life, void 0);
+      this.heap.push(when, EVENT_KIND.wake, host.index, host.startCount, void 0);
     }
     scheduleWrite(host, write) {
-      if (host.storing === "hangs") return;
-      const more = host.writes > 0 ? toMicros(this.diskRandom.between(0, host.writes)) : 0;
-      host.writtenAt = Math.max(this.micros + BASE_WRITE_LATENCY_US + more, host.writtenAt);
-      this.heap.push(host.writtenAt, EVENT_KIND.written, host.index, host.life, write);
+      if (host.diskMode === "hangs") return;
+      const extraLatency = host.maxExtraWriteLatency > 0 ? toMicros(this.diskRandom.between(0, host.maxExtraWriteLatency)) : 0;
+      host.lastWriteDoneAt = Math.max(
+        this.nowMicros + BASE_WRITE_LATENCY_US + extraLatency,
+        host.lastWriteDoneAt
+      );
+      this.heap.push(host.lastWriteDoneAt, EVENT_KIND.written, host.index, host.startCount, write);
     }
   };
   function toClosedInput({ peer, why }) {

@@ -525,9 +525,9 @@ ${formatTextTable(rows)}${end}`;
       const value = `var(--series-${i},${colour})`;
       return `.figure .s${i}{stroke:${value}}.figure .f${i}{fill:${value}}`;
     });
-    const ink = ".figure text{fill:var(--fg,#222)}.figure .axis{stroke:var(--fg,#222)}";
-    const faint = ".figure .grid{stroke:var(--fg,#222);stroke-opacity:.13}";
-    return `<style>${ink}${faint}.figure .line{fill:none;stroke-width:2}${series.join("")}</style>`;
+    const textStyle = ".figure text{fill:var(--fg,#222)}.figure .axis{stroke:var(--fg,#222)}";
+    const gridStyle = ".figure .grid{stroke:var(--fg,#222);stroke-opacity:.13}";
+    return `<style>${textStyle}${gridStyle}.figure .line{fill:none;stroke-width:2}${series.join("")}</style>`;
   }
   function createScales(figure, top) {
     return {
@@ -551,22 +551,22 @@ ${formatTextTable(rows)}${end}`;
   }
   function renderGrid(figure, scales, top) {
     const [bottom, right] = [HEIGHT - MARGIN_BOTTOM, WIDTH - MARGIN_RIGHT];
-    const across = figure.y.ticks.flatMap((tick) => [
+    const horizontalGrid = figure.y.ticks.flatMap((tick) => [
       renderLine(MARGIN_LEFT, scales.y(tick), right, scales.y(tick), "grid"),
       svgText(MARGIN_LEFT - 6, scales.y(tick) + 5, String(tick), { "text-anchor": "end" })
     ]);
-    const upright = figure.x.ticks.flatMap((tick) => [
+    const verticalLines = figure.x.ticks.flatMap((tick) => [
       renderLine(scales.x(tick), bottom, scales.x(tick), bottom + 4, "axis"),
       svgText(scales.x(tick), bottom + 19, String(tick), { "text-anchor": "middle" })
     ]);
     const middle = (top + bottom) / 2;
-    const turned = { "text-anchor": "middle", transform: `rotate(-90 14 ${middle})` };
+    const rotated = { "text-anchor": "middle", transform: `rotate(-90 14 ${middle})` };
     return [
-      ...across,
-      ...upright,
+      ...horizontalGrid,
+      ...verticalLines,
       renderLine(MARGIN_LEFT, bottom, right, bottom, "axis"),
       svgText((MARGIN_LEFT + right) / 2, HEIGHT - 8, figure.x.label, { "text-anchor": "middle" }),
-      svgText(14, middle, figure.y.label, turned)
+      svgText(14, middle, figure.y.label, rotated)
     ];
   }
   function renderLine(x1, y1, x2, y2, className) {
@@ -579,7 +579,7 @@ ${formatTextTable(rows)}${end}`;
     });
   }
   function renderMarker(x2, label, top) {
-    const upright = svgElement("line", {
+    const verticalLines = svgElement("line", {
       x1: roundToTenth(x2),
       y1: top,
       x2: roundToTenth(x2),
@@ -587,14 +587,14 @@ ${formatTextTable(rows)}${end}`;
       class: "axis",
       "stroke-dasharray": "3 3"
     });
-    return upright + svgText(roundToTenth(x2) + 4, top + 12, label);
+    return verticalLines + svgText(roundToTenth(x2) + 4, top + 12, label);
   }
   function renderSeries({ points, as, words }, index, scales) {
     const at2 = points.map(([x2, y2]) => [roundToTenth(scales.x(x2)), roundToTenth(scales.y(y2))]);
     if (as === "dots") {
       const dots = at2.map(([cx, cy]) => svgElement("circle", { cx, cy, r: 3, class: `f${index}` }));
-      const beside = at2.map(([x2, y2], i) => svgText(x2 + 6, y2 - 5, words?.[i] ?? ""));
-      return [...dots, ...words === void 0 ? [] : beside].join("");
+      const labels = at2.map(([x2, y2], i) => svgText(x2 + 6, y2 - 5, words?.[i] ?? ""));
+      return [...dots, ...words === void 0 ? [] : labels].join("");
     }
     const steps = as === "steps";
     const path = at2.map(([x2, y2], i) => i === 0 ? `M${x2} ${y2}` : steps ? `H${x2}V${y2}` : `L${x2} ${y2}`);
@@ -606,12 +606,12 @@ ${formatTextTable(rows)}${end}`;
   }
   function renderLegendEntry({ name, as }, index) {
     const [x2, y2] = [MARGIN_LEFT + index % 2 * 195, 15 + LEGEND_ROW_HEIGHT * Math.floor(index / 2)];
-    const sign = as === "dots" ? svgElement("circle", { cx: x2 + 11, cy: y2 - 4, r: 3, class: `f${index}` }) : svgElement("path", {
+    const symbol = as === "dots" ? svgElement("circle", { cx: x2 + 11, cy: y2 - 4, r: 3, class: `f${index}` }) : svgElement("path", {
       d: `M${x2} ${y2 - 4}H${x2 + 22}`,
       class: `line s${index}`,
       ...getDashPattern(index)
     });
-    return `${sign}<text x="${x2 + 28}" y="${y2}">${escapeXml(name)}</text>`;
+    return `${symbol}<text x="${x2 + 28}" y="${y2}">${escapeXml(name)}</text>`;
   }
   function roundToTenth(value) {
     return Math.round(value * 10) / 10;

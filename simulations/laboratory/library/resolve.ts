@@ -75,8 +75,8 @@ function buildScenario(
     typeof source === 'function' ? source(options) : source,
     'custom',
   )
-  if (parsed.kind === 'scenario') return parsed.scenarioOf(seed)
-  const problems = parsed.problems.map(({ path, says }) => `${path}: ${says}`)
+  if (parsed.kind === 'scenario') return parsed.buildScenario(seed)
+  const problems = parsed.problems.map(({ path, message }) => `${path}: ${message}`)
   throw new RangeError(`invalid scenario: ${problems.join('; ')}`)
 }
 
@@ -90,11 +90,11 @@ function buildNamedScenario(name: string, options: ParameterValues, seed: number
     )
   const unknown = Object.keys(options).find((key) => !Object.hasOwn(named.options, key))
   if (unknown !== undefined) {
-    const near = suggestName({ ...gossipSettings, ...named.options }, unknown)
+    const closest = suggestName({ ...gossipSettings, ...named.options }, unknown)
     const hint =
-      near === undefined
+      closest === undefined
         ? `its options are ${Object.keys(named.options).join(', ')}`
-        : `did you mean the ${near in named.options ? 'option' : 'setting'} ${near}?`
+        : `did you mean the ${closest in named.options ? 'option' : 'setting'} ${closest}?`
     throw new RangeError(`${name} has no option ${unknown}: ${hint}`)
   }
   const built = named.build(options, Random.from(seed))
@@ -116,7 +116,7 @@ export async function resolveProtocolChoice(
   rejectUnknownFields(choice, ['use', 'name', 'settings'])
   const result = await configureProtocol(choice)
   if (result.kind === 'refused') throw createProblemsError(result.problems)
-  return { name: choice.name ?? result.configuration.name, variant: result.configuration }
+  return { name: choice.name ?? result.variant.name, variant: result.variant }
 }
 
 async function configureProtocol({
@@ -149,7 +149,8 @@ function createProblemsError(problems: readonly SettingProblem[]): RangeError {
 }
 
 function createUnknownNameError(what: string, name: string, known: readonly string[]): RangeError {
-  const near = findClosestName(name, known)
-  const hint = near === undefined ? `expected one of ${known.join(', ')}` : `did you mean ${near}?`
+  const closest = findClosestName(name, known)
+  const hint =
+    closest === undefined ? `expected one of ${known.join(', ')}` : `did you mean ${closest}?`
   return new RangeError(`unknown ${what} ${name}: ${hint}`)
 }

@@ -4,9 +4,9 @@ import type { VariantResult } from '../run-plan.js'
 import { renderPlot, palette, type Drawing } from './drawing.js'
 
 export function plotFalseAlarms(results: readonly VariantResult[]): Drawing | undefined {
-  const bars = results.map(({ configuration, measured }) => {
-    const { falseAlarms, falseAtHealthy } = measured.recorded.alarms
-    return { name: configuration.name, all: falseAlarms, healthy: falseAtHealthy }
+  const bars = results.map(({ variant, measured }) => {
+    const { falseAlarms, falseAlarmsAtHealthy } = measured.recorded.alarms
+    return { name: variant.name, all: falseAlarms, healthy: falseAlarmsAtHealthy }
   })
   const most = Math.max(...bars.map(({ all }) => all))
   if (results.length < 2 || most === 0) return undefined

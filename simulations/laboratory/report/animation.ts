@@ -26,7 +26,7 @@ const UPDATE_PHRASES: Readonly<Record<UpdateKind, string>> = {
 interface Animation {
   readonly name: string
   readonly protocol: string
-  readonly spread: Propagation
+  readonly propagation: Propagation
 }
 
 /** Returns '' if no update propagated, or if there are too many nodes. */
@@ -40,12 +40,14 @@ export function renderAnimationSection(
   if (animations.length === 0 || nodes.length > MAX_NODES) return ''
   const indexByName = new Map(nodes.map(({ name }, i) => [name, i]))
   // For each animation: its name, and each node's index with its arrival time.
-  const payload = animations.map(({ name, spread: { receivers, delays, audience, about } }) => ({
-    name,
-    audience,
-    about: indexByName.get(about) ?? -1,
-    known: receivers.map((node, i) => [indexByName.get(node) ?? -1, delays[i] ?? 0]),
-  }))
+  const payload = animations.map(
+    ({ name, propagation: { receivers, delays, audience, about } }) => ({
+      name,
+      audience,
+      about: indexByName.get(about) ?? -1,
+      known: receivers.map((node, i) => [indexByName.get(node) ?? -1, delays[i] ?? 0]),
+    }),
+  )
   const options = animations.map(({ name }, i) => `<option value="${i}">${name}</option>`).join('')
   const controls =
     `<div class="film" data-film='${JSON.stringify(payload)}'>` +
@@ -53,9 +55,9 @@ export function renderAnimationSection(
     '<button type="button">Play</button>' +
     '<input type="range" min="0" value="0" aria-label="Step through the animation">' +
     '</div>'
-  const data = animations.flatMap(({ protocol, spread }) =>
-    spread.receivers.map((node, i): Datum => {
-      const { kind, about, delays } = spread
+  const data = animations.flatMap(({ protocol, propagation }) =>
+    propagation.receivers.map((node, i): Datum => {
+      const { kind, about, delays } = propagation
       return { protocol, news: kind, about, node, ms: delays[i] ?? 0 }
     }),
   )
@@ -70,14 +72,14 @@ export function renderAnimationSection(
 
 /** Selects the first update of each kind for every protocol. */
 function selectAnimations(results: readonly VariantResult[]): Animation[] {
-  return results.flatMap(({ configuration: { name: protocol }, measured }) => {
-    const known = measured.recorded.spreads.filter(({ delays }) => delays.length > 1)
-    const firsts = known.filter(
-      ({ kind }, i) => known.findIndex((other) => other.kind === kind) === i,
+  return results.flatMap(({ variant: { name: protocol }, measured }) => {
+    const propagations = measured.recorded.propagations.filter(({ delays }) => delays.length > 1)
+    const firsts = propagations.filter(
+      ({ kind }, i) => propagations.findIndex((other) => other.kind === kind) === i,
     )
     return firsts.map((spread) => {
       const name = `${protocol}: ${UPDATE_PHRASES[spread.kind]} ${spread.about}`
-      return { name, protocol, spread }
+      return { name, protocol, propagation: spread }
     })
   })
 }

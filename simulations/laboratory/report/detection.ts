@@ -20,9 +20,9 @@ interface Mark {
 
 export function plotDetectionTimes(results: readonly VariantResult[]): Drawing | undefined {
   const rows = results.map(toRow)
-  const known = rows.filter(({ delays }) => delays.length > 0)
-  if (known.length === 0) return undefined
-  const longest = known.reduce((most, { delays }) => Math.max(most, delays.at(-1) ?? 0), 0)
+  const detected = rows.filter(({ delays }) => delays.length > 0)
+  if (detected.length === 0) return undefined
+  const longest = detected.reduce((most, { delays }) => Math.max(most, delays.at(-1) ?? 0), 0)
   const svg = renderPlot(
     { label: 'Crash detection time by protocol', height: 70 + 34 * rows.length },
     {
@@ -40,7 +40,7 @@ export function plotDetectionTimes(results: readonly VariantResult[]): Drawing |
         labelArrow: 'none',
         tickSize: 0,
       },
-      marks: createMarks(known),
+      marks: createMarks(detected),
     },
   )
   return {
@@ -55,10 +55,10 @@ export function plotDetectionTimes(results: readonly VariantResult[]): Drawing |
   }
 }
 
-function toRow({ configuration, measured }: VariantResult): Row {
-  const crashes = measured.recorded.spreads.filter(({ kind }) => kind === 'fall')
-  const delays = crashes.flatMap((spread) => spread.delays.map((ms) => ms / 1000))
-  return { name: configuration.name, delays: delays.sort((a, b) => a - b) }
+function toRow({ variant, measured }: VariantResult): Row {
+  const crashes = measured.recorded.propagations.filter(({ kind }) => kind === 'fall')
+  const delays = crashes.flatMap((propagation) => propagation.delays.map((ms) => ms / 1000))
+  return { name: variant.name, delays: delays.sort((a, b) => a - b) }
 }
 
 function createMarks(rows: readonly Row[]): Plot.Markish[] {
@@ -68,13 +68,13 @@ function createMarks(rows: readonly Row[]): Plot.Markish[] {
     downsample(delays).map((seconds): Mark => ({ name, seconds })),
   )
   const colour = ({ name }: Mark): string => getVariantColour(name)
-  const place = { x: 'seconds', y: 'name' } as const
+  const channels = { x: 'seconds', y: 'name' } as const
   return [
-    Plot.tickX(ticks, { ...place, stroke: colour, strokeOpacity: 0.35, inset: 6 }),
+    Plot.tickX(ticks, { ...channels, stroke: colour, strokeOpacity: 0.35, inset: 6 }),
     Plot.dot(
       pick((delays) => delays[Math.floor((delays.length - 1) / 2)]),
       {
-        ...place,
+        ...channels,
         r: 5,
         fill: colour,
         stroke: 'var(--card)',
@@ -83,7 +83,7 @@ function createMarks(rows: readonly Row[]): Plot.Markish[] {
     Plot.text(
       pick((delays) => delays.at(-1)),
       {
-        ...place,
+        ...channels,
         text: ({ seconds }: Mark) => `${seconds.toFixed(1)} s`,
         textAnchor: 'start',
         dx: 8,

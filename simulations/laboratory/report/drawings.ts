@@ -26,6 +26,6 @@ const plotByFigure: Readonly<Record<PlotKind, PlotFunction>> = {
 /** The scenario's main plot comes first. */
 export function createPlots(plan: SimulationPlan, results: readonly VariantResult[]): Drawing[] {
   const others = Object.entries(plotByFigure).filter(([figure]) => figure !== plan.figure)
-  const draws = [plotByFigure[plan.figure], ...others.map(([, draw]) => draw)]
-  return draws.flatMap((draw) => draw(plan, results) ?? [])
+  const plotFunctions = [plotByFigure[plan.figure], ...others.map(([, draw]) => draw)]
+  return plotFunctions.flatMap((draw) => draw(plan, results) ?? [])
 }

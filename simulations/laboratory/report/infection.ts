@@ -26,9 +26,9 @@ export function plotPropagation(
   { scenario }: SimulationPlan,
   results: readonly VariantResult[],
 ): Drawing | undefined {
-  const spreads = results[0]?.measured.recorded.spreads ?? []
+  const propagations = results[0]?.measured.recorded.propagations ?? []
   const measured = PLOTTED_UPDATES.flatMap((kind) => {
-    const all = spreads.filter((each) => each.kind === kind && each.delays.length > 1)
+    const all = propagations.filter((each) => each.kind === kind && each.delays.length > 1)
     return all.length === 0
       ? []
       : computeCoverageCurve(all).map((point): CoveragePoint => ({ ...point, kind }))
@@ -68,24 +68,24 @@ export function plotPropagation(
   }
 }
 
-function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel): Plot.Markish[] {
-  const place = { x: 'after', y: 'share' } as const
+function createMarks(measured: readonly CoveragePoint[], model: EpidemicModel): Plot.Markish[] {
+  const channels = { x: 'after', y: 'share' } as const
   const colour = ({ kind }: CoveragePoint): string =>
     kind === 'fact' ? palette.ours : palette.ablated
   return [
     createLegendMark('Dashed: epidemic model. Dotted: gossip in rounds only.'),
-    Plot.lineY(clampToAxis(computeLogisticCurve(setting)), {
-      ...place,
+    Plot.lineY(clampToAxis(computeLogisticCurve(model)), {
+      ...channels,
       stroke: palette.other,
       strokeDasharray: '2 4',
     }),
-    Plot.lineY(clampToAxis(computeEpidemicCurve(setting)), {
-      ...place,
+    Plot.lineY(clampToAxis(computeEpidemicCurve(model)), {
+      ...channels,
       stroke: palette.theory,
       strokeDasharray: '6 4',
     }),
     Plot.lineY(measured, {
-      ...place,
+      ...channels,
       z: 'kind',
       curve: 'step-after',
       stroke: colour,
@@ -94,7 +94,7 @@ function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel)
     Plot.text(
       measured,
       Plot.selectLast({
-        ...place,
+        ...channels,
         z: 'kind',
         text: ({ kind }: CoveragePoint) => (kind === 'fact' ? 'metadata' : 'join'),
         textAnchor: 'start',
@@ -107,9 +107,9 @@ function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel)
 }
 
 /** The fraction of nodes reached over time, pooled over all updates of one kind. */
-function computeCoverageCurve(spreads: readonly Propagation[]): CoverageSample[] {
-  const delays = spreads.flatMap((each) => each.delays).sort((a, b) => a - b)
-  const audience = spreads.reduce((sum, each) => sum + each.audience, 0)
+function computeCoverageCurve(propagations: readonly Propagation[]): CoverageSample[] {
+  const delays = propagations.flatMap((each) => each.delays).sort((a, b) => a - b)
+  const audience = propagations.reduce((sum, each) => sum + each.audience, 0)
   return clampToAxis(delays.map((after, i) => ({ after, share: (i + 1) / audience })))
 }
 

@@ -97,8 +97,8 @@ function renderComparison(results: readonly VariantResult[]): string {
   const head = columns
     .map(([, short]) => `<th scope="col" class="number">${escapeXml(short)}</th>`)
     .join('')
-  const rows = results.map(({ configuration, measured }) => {
-    const { name, description } = configuration
+  const rows = results.map(({ variant, measured }) => {
+    const { name, description } = variant
     const cells = columns.map(([key]) =>
       formatMeasureValue(measured.summary[key], measureLabels[key]?.unit ?? 'count'),
     )

@@ -10,28 +10,28 @@ import {
 } from './value-axis.js'
 
 export function plotPaperComparison({ plot }: Paper, { head, rows }: PaperComparison): Drawing {
-  const { title, unit, here, published } = plot
+  const { title, unit, measuredColumn, publishedColumn } = plot
   const column = (index: number) =>
     rows
       .map((row) => ({ label: row[0] ?? '', value: Number.parseFloat(row[index] ?? '') }))
       .filter(({ value }) => !Number.isNaN(value))
-  const [ours, theirs] = [column(here), column(published)]
-  const all = [...ours, ...theirs].map(({ value }) => value)
+  const [measuredPoints, publishedPoints] = [column(measuredColumn), column(publishedColumn)]
+  const all = [...measuredPoints, ...publishedPoints].map(({ value }) => value)
   const labels = rows.map(([label = '']) => label)
-  const key = createLegendMark('Dots: measured here. Rings: published.')
+  const legend = createLegendMark('Dots: measured here. Rings: published.')
   const dot = { fill: palette.ours, r: 3.5 }
   const ring = { stroke: palette.text, r: 6.5, strokeWidth: 1 }
   const frame = { marginTop: 28, marginBottom: LEGEND_OFFSET_PX }
-  const named = { label: head[0] ?? '', labelArrow: 'none' } as const
+  const labelAxis = { label: head[0] ?? '', labelArrow: 'none' } as const
   const renderCurves = (): string => {
     const { scale, marks } = createValueAxis('y', unit, all, all)
-    const at = { x: ({ label }: { label: string }) => Number(label), y: 'value' }
+    const channels = { x: ({ label }: { label: string }) => Number(label), y: 'value' }
     return renderPlot(
       { label: title, height: 360 },
       {
         ...frame,
         x: {
-          ...named,
+          ...labelAxis,
           labelOffset: LABEL_OFFSET_PX,
           ticks: labels.map(Number),
           tickFormat: String,
@@ -40,33 +40,37 @@ export function plotPaperComparison({ plot }: Paper, { head, rows }: PaperCompar
         y: scale,
         marks: [
           ...marks,
-          Plot.line(theirs, {
-            ...at,
+          Plot.line(publishedPoints, {
+            ...channels,
             stroke: palette.text,
             strokeWidth: 1,
             strokeDasharray: '4 3',
           }),
-          Plot.line(ours, { ...at, stroke: palette.ours }),
-          ...[Plot.dot(theirs, { ...at, ...ring }), Plot.dot(ours, { ...at, ...dot }), key],
+          Plot.line(measuredPoints, { ...channels, stroke: palette.ours }),
+          ...[
+            Plot.dot(publishedPoints, { ...channels, ...ring }),
+            Plot.dot(measuredPoints, { ...channels, ...dot }),
+            legend,
+          ],
         ],
       },
     )
   }
   const renderCategories = (): string => {
     const { scale, marks } = createValueAxis('x', unit, all, all)
-    const at = { x: 'value', y: 'label' }
+    const channels = { x: 'value', y: 'label' }
     return renderPlot(
       { label: title, height: 104 + 24 * labels.length },
       {
         ...frame,
         marginLeft: 44 + LETTER_WIDTH_PX * Math.max(...labels.map(({ length }) => length)),
         x: { ...scale, insetLeft: 8 },
-        y: { ...named, domain: labels, tickSize: 0, grid: true },
+        y: { ...labelAxis, domain: labels, tickSize: 0, grid: true },
         marks: [
           ...marks,
-          Plot.dot(theirs, { ...at, ...ring }),
-          Plot.dot(ours, { ...at, ...dot }),
-          key,
+          Plot.dot(publishedPoints, { ...channels, ...ring }),
+          Plot.dot(measuredPoints, { ...channels, ...dot }),
+          legend,
         ],
       },
     )

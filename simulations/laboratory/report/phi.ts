@@ -16,7 +16,7 @@ export function plotPhi(
 ): Drawing | undefined {
   // The first result is the default protocol's.
   const recorded = results[0]?.measured.recorded
-  const edge = recorded?.edge ?? null
+  const edge = recorded?.monitoredPair ?? null
   if (recorded === undefined || edge === null) return undefined
   // A flat line is uninformative: the observer learned of the crash by other means.
   if (!recorded.phi.some(({ value }) => value >= 1)) return undefined

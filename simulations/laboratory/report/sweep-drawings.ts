@@ -49,7 +49,7 @@ export function createSweepPlots(
 /** Returns undefined for a protocol with a separate implementation, whose parameters are unknown. */
 function createGroupModel(sweep: Sweep, { varied, protocol }: RunGroup): EpidemicModel | undefined {
   const combination = sweep.combinations.find((each) => each.varied === varied)
-  const variant = sweep.configurations.find(({ name }) => name === protocol)
+  const variant = sweep.variants.find(({ name }) => name === protocol)
   if (combination === undefined || variant === undefined || variant.implementation !== undefined)
     return undefined
   const { scenario, seed } = sweep.buildPlan(combination, sweep.seeds.at(0))

@@ -52,12 +52,14 @@ function renderGroupTable(group: RunGroup): string {
     (each) => `<th scope="col" class="number">${each}</th>`,
   )
   const rows = Object.entries(measureLabels).flatMap(([name, { description, unit }]) => {
-    const spread = group.spreads[name]
-    if (spread === undefined) return []
-    const cells = [spread.median, spread.p95, spread.worst].map((value) =>
+    const distribution = group.spreads[name]
+    if (distribution === undefined) return []
+    const cells = [distribution.median, distribution.p95, distribution.worst].map((value) =>
       formatMeasureValue(value, unit),
     )
-    return [renderTableRow(escapeXml(description), [...formatMeanCells(spread, unit), ...cells])]
+    return [
+      renderTableRow(escapeXml(description), [...formatMeanCells(distribution, unit), ...cells]),
+    ]
   })
   const table = `<table><tr><th></th>${heads.join('')}</tr>${rows.join('')}</table>`
   const label = escapeXml(getGroupLabel(group).join(' '))

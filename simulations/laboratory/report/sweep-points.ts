@@ -31,26 +31,26 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
 export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
   const { description, unit } = getMeasureLabel(measure)
   const points = groups.flatMap((group) => {
-    const spread = group.spreads[measure]
-    return spread === undefined ? [] : [{ ...toDisplayUnit(spread, unit), group }]
+    const distribution = group.spreads[measure]
+    return distribution === undefined ? [] : [{ ...toDisplayUnit(distribution, unit), group }]
   })
   return { measure, title: capitalize(description), unit: UNIT_LABELS[unit], points }
 }
 
-function toDisplayUnit(spread: Distribution, unit: MeasureUnit): Distribution {
-  if (unit !== 'ms') return spread
+function toDisplayUnit(distribution: Distribution, unit: MeasureUnit): Distribution {
+  if (unit !== 'ms') return distribution
   const seconds = (value: number | null): number | null => (value === null ? null : value / 1000)
   return {
-    least: spread.least / 1000,
-    median: spread.median / 1000,
-    p95: spread.p95 / 1000,
-    worst: spread.worst / 1000,
-    runs: spread.runs,
-    mean: spread.mean / 1000,
-    deviation: seconds(spread.deviation),
-    meanLow: seconds(spread.meanLow),
-    meanHigh: seconds(spread.meanHigh),
-    percentiles: spread.percentiles.map((value) => value / 1000),
+    least: distribution.least / 1000,
+    median: distribution.median / 1000,
+    p95: distribution.p95 / 1000,
+    worst: distribution.worst / 1000,
+    runs: distribution.runs,
+    mean: distribution.mean / 1000,
+    deviation: seconds(distribution.deviation),
+    meanLow: seconds(distribution.meanLow),
+    meanHigh: seconds(distribution.meanHigh),
+    percentiles: distribution.percentiles.map((value) => value / 1000),
   }
 }
 
@@ -133,10 +133,10 @@ export function createMeanLegend(
   notes: readonly string[],
 ): Plot.Markish {
   const runs = points.map((point) => point.runs)
-  const [fewest, most] = [Math.min(...runs), Math.max(...runs)]
-  const count = fewest === most ? `${most}` : `${fewest} to ${most}`
+  const [fewest, maximum] = [Math.min(...runs), Math.max(...runs)]
+  const count = fewest === maximum ? `${maximum}` : `${fewest} to ${maximum}`
   const mean =
-    most === 1 ? 'One run each' : `Mean of ${count} runs with its 95 % confidence interval`
+    maximum === 1 ? 'One run each' : `Mean of ${count} runs with its 95 % confidence interval`
   return createLegendMark(`${[mean, ...notes].join('; ')}.`)
 }
 

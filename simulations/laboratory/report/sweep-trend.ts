@@ -68,8 +68,8 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
   const drawCurve = (curve: Curve, index: number): Plot.Markish[] => {
     const curvePoints = selectRows(sorted, curve)
     const bars = clampIntervals(curvePoints, values)
-    const spread = Math.min(MAX_SPREAD_PX, CURVE_SPACING_PX * curves.length)
-    const dx = Math.round(((index + 0.5) / curves.length - 0.5) * spread)
+    const distribution = Math.min(MAX_SPREAD_PX, CURVE_SPACING_PX * curves.length)
+    const dx = Math.round(((index + 0.5) / curves.length - 0.5) * distribution)
     const line = { dx, stroke: curve.colour }
     return [
       Plot.line(selectRows(theory, curve), {

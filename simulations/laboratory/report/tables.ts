@@ -10,7 +10,7 @@ export function plotDistinctTables(
   results: readonly VariantResult[],
 ): Drawing | undefined {
   const [primary] = results
-  const swim = results.find(({ configuration }) => configuration.name === 'swim')
+  const swim = results.find(({ variant }) => variant.name === 'swim')
   const points = toPoints(primary)
   if (points.length < 2) return undefined
   const others = toPoints(swim)

@@ -20,10 +20,10 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
       return { from: at / 1000, to: (at + getFaultDuration(fault)) / 1000, what }
     })
     .slice(0, MAX_FAULT_BANDS)
-  const lasting = bands.filter(({ from, to }) => to > from)
+  const periods = bands.filter(({ from, to }) => to > from)
   const instants = bands.filter(({ from, to }) => to === from)
   return [
-    Plot.rectX(lasting, { x1: 'from', x2: 'to', fill: palette.trouble, fillOpacity: 0.14 }),
+    Plot.rectX(periods, { x1: 'from', x2: 'to', fill: palette.trouble, fillOpacity: 0.14 }),
     Plot.ruleX(instants, { x: 'from', stroke: palette.trouble, strokeWidth: 1.5 }),
     Plot.text(selectLabelledBands(bands), {
       x: 'from',
@@ -59,20 +59,20 @@ export function secondsAxis(scenario: Scenario): Plot.ScaleOptions {
 /** The ticks ..., 1, 2, 5, 10, 20, ... of a logarithmic axis for these values. */
 export function roundTicks(values: readonly number[]): number[] {
   const known = values.filter((value) => !Number.isNaN(value))
-  const [least, most] = [Math.min(...known), Math.max(...known)]
+  const [minimum, maximum] = [Math.min(...known), Math.max(...known)]
   const decades = [0.001, 0.01, 0.1, 1, 10, 100, 1000, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9]
   const all = decades.flatMap((decade) => [decade, 2 * decade, 5 * decade])
-  return all.filter((tick) => tick >= least && tick <= most * 1.001)
+  return all.filter((tick) => tick >= minimum && tick <= maximum * 1.001)
 }
 
 /** An axis with a label at every tick. The default logarithmic axis omits most labels. */
 export function numberedAxis(
-  of: 'x' | 'y',
+  axis: 'x' | 'y',
   ticks: readonly number[],
-  more: Plot.AxisOptions = {},
+  options: Plot.AxisOptions = {},
 ): Plot.Markish {
-  const text = { text: formatCount, labelArrow: 'none', ...more } as const
-  return of === 'x' ? Plot.axisX(ticks, text) : Plot.axisY(ticks, text)
+  const text = { text: formatCount, labelArrow: 'none', ...options } as const
+  return axis === 'x' ? Plot.axisX(ticks, text) : Plot.axisY(ticks, text)
 }
 
 /** `500`, `2k`, `10k`, `1M`. */

@@ -10,7 +10,7 @@ export function plotTraffic(
   results: readonly VariantResult[],
 ): Drawing | undefined {
   const [primary] = results
-  const swim = results.find(({ configuration }) => configuration.name === 'swim')
+  const swim = results.find(({ variant }) => variant.name === 'swim')
   const points = toPoints(primary)
   if (primary === undefined || points.length < 2) return undefined
   const others = toPoints(swim)

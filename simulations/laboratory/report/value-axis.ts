@@ -39,32 +39,33 @@ export function createLegendMark(text: string): Plot.Markish {
  * @param all the values that must fit
  */
 export function createValueAxis(
-  of: 'x' | 'y',
+  axis: 'x' | 'y',
   unit: string,
   typical: readonly number[],
   all: readonly number[],
 ): ValueAxis {
-  const placed = of === 'x' ? { labelOffset: LABEL_OFFSET_PX } : {}
-  const common = { labelArrow: 'none', grid: true, ...placed } as const
-  const [least, most] = [Math.min(...all), Math.max(...all)]
+  const labelOptions = axis === 'x' ? { labelOffset: LABEL_OFFSET_PX } : {}
+  const common = { labelArrow: 'none', grid: true, ...labelOptions } as const
+  const [minimum, maximum] = [Math.min(...all), Math.max(...all)]
   // A logarithmic scale cannot show 0, so the axis is then linear below 1.
-  const hasZero = least <= 0
+  const hasZero = minimum <= 0
   const smallest = Math.max(Math.min(...typical), hasZero ? 1 : 0)
   if (Math.max(...typical) <= LOG_SCALE_RATIO * smallest) {
-    const scale = { ...common, label: unit, domain: [0, most || 1], nice: true }
-    return { scale, marks: [], floor: 0, positionOf: (value) => value / (most || 1) }
+    const scale = { ...common, label: unit, domain: [0, maximum || 1], nice: true }
+    return { scale, marks: [], floor: 0, positionOf: (value) => value / (maximum || 1) }
   }
   // Include a nearby power of ten, or the largest values would lie far above the last tick.
-  const power = Number(`1e${Math.floor(log10(most * 2))}`)
-  const [floor, top] = [hasZero ? 0 : least * 0.8, Math.max(most * 1.25, power)]
-  const fine = roundTicks([hasZero ? 1 : floor, top])
-  const round = fine.length > MAX_TICKS ? fine.filter((tick) => /^[0.]*10*$/.test(`${tick}`)) : fine
-  const ticks = hasZero ? [0, ...round] : round
+  const power = Number(`1e${Math.floor(log10(maximum * 2))}`)
+  const [floor, top] = [hasZero ? 0 : minimum * 0.8, Math.max(maximum * 1.25, power)]
+  const allTicks = roundTicks([hasZero ? 1 : floor, top])
+  const mainTicks =
+    allTicks.length > MAX_TICKS ? allTicks.filter((tick) => /^[0.]*10*$/.test(`${tick}`)) : allTicks
+  const ticks = hasZero ? [0, ...mainTicks] : mainTicks
   const label = `${unit} (logarithmic${hasZero ? ' above 1' : ''})`
   const scaleValue = (value: number): number => ln(hasZero ? 1 + value : value / floor)
   return {
     scale: { ...common, label, type: hasZero ? 'symlog' : 'log', domain: [floor, top], ticks },
-    marks: [numberedAxis(of, ticks, placed)],
+    marks: [numberedAxis(axis, ticks, labelOptions)],
     floor,
     positionOf: (value) => scaleValue(Math.max(value, floor)) / scaleValue(top),
   }

@@ -15,6 +15,7 @@ export interface SwarmSurvey {
   readonly excused: Readonly<Record<string, number>>
   /** The counters that stayed 0, meaning that those cases were not tested. */
   readonly idle: readonly string[]
+  /** The simulated time, summed over all nodes. */
   readonly nodeHours: number
   /** The longest convergence time after the last fault in any run, in milliseconds. */
   readonly slowestAgreement: number
@@ -22,7 +23,7 @@ export interface SwarmSurvey {
 
 export interface SurveyOptions {
   readonly swarm: SwarmKind
-  readonly first: number
+  readonly firstSeed: number
   readonly runs: number
   readonly threads: number
   /** Ends the survey at once, without the trials that are still running. */
@@ -45,11 +46,11 @@ export async function surveySeeds(
   const work = async (): Promise<void> => {
     while (signal?.aborted !== true && next < options.runs) {
       const response = await pool.run({
-        kind: 'try',
+        kind: 'run',
         swarm: options.swarm,
-        seed: options.first + next++,
+        seed: options.firstSeed + next++,
       })
-      if (response.kind === 'tried') aggregator.add(response.trial)
+      if (response.kind === 'trial') aggregator.add(response.trial)
       options.onTrial?.(aggregator.runs, aggregator.failures.length)
     }
   }
@@ -65,16 +66,16 @@ class TrialAggregator {
   /** Bounded by the kinds that are counted. */
   private readonly counts = new Map<string, number>()
   /** Bounded by the exemptions in the checks. */
-  private readonly excused = new Map<string, number>()
+  private readonly exemptions = new Map<string, number>()
   private nodeHours = 0
-  private slowest = 0
+  private slowestConvergence = 0
 
   add(trial: SeedTrial): void {
     this.runs++
     this.nodeHours += trial.nodeHours
-    this.slowest = Math.max(this.slowest, trial.agreedAfter ?? 0)
+    this.slowestConvergence = Math.max(this.slowestConvergence, trial.agreedAfter ?? 0)
     addCounts(this.counts, trial.counts)
-    addCounts(this.excused, trial.excused)
+    addCounts(this.exemptions, trial.excused)
     if (trial.violation !== null && this.failures.length < MAX_FAILURES) this.failures.push(trial)
   }
 
@@ -84,14 +85,14 @@ class TrialAggregator {
       runs: this.runs,
       failures: this.failures.sort((a, b) => a.seed - b.seed),
       counts: Object.fromEntries(this.counts),
-      excused: Object.fromEntries([...this.excused].sort(([, a], [, b]) => b - a)),
+      excused: Object.fromEntries([...this.exemptions].sort(([, a], [, b]) => b - a)),
       idle,
       nodeHours: this.nodeHours,
-      slowestAgreement: this.slowest,
+      slowestAgreement: this.slowestConvergence,
     }
   }
 }
 
-function addCounts(sums: Map<string, number>, more: Readonly<Record<string, number>>): void {
-  for (const [name, count] of Object.entries(more)) sums.set(name, (sums.get(name) ?? 0) + count)
+function addCounts(sums: Map<string, number>, counts: Readonly<Record<string, number>>): void {
+  for (const [name, count] of Object.entries(counts)) sums.set(name, (sums.get(name) ?? 0) + count)
 }

@@ -70,22 +70,25 @@ function formatExemptions(excused: Readonly<Record<string, number>>): string[] {
     : ['excused:', ...formatPaddedTable(rows).map((line) => `  ${line}`), '']
 }
 
-function formatFailure({ seed, nodes, violation, repeat, file }: FailedSeed, c: Colours): string[] {
+function formatFailure(
+  { seed, nodes, violation, repeat, file }: FailedSeed,
+  colours: Colours,
+): string[] {
   const where = `seed ${seed}, ${nodes} nodes`
-  if (violation === null) return [`${c.red('failed')}  ${where}`]
+  if (violation === null) return [`${colours.red('failed')}  ${where}`]
   const { check, at, host, what } = violation
   return [
-    `${c.red(check)}  ${where}, at ${formatSeconds(at)} s: ${host} ${what}`,
+    `${colours.red(check)}  ${where}, at ${formatSeconds(at)} s: ${host} ${what}`,
     `  repeat with: ${repeat}`,
     ...(file === null ? [] : [`  reduced to:  murmur simulate ${file} --seed ${seed}`]),
   ]
 }
 
-function formatVerdict(failed: number, isConclusive: boolean, c: Colours): string {
-  if (failed > 0) return `${c.red('FAILED')} in ${failed} run${failed === 1 ? '' : 's'}`
+function formatVerdict(failed: number, isConclusive: boolean, colours: Colours): string {
+  if (failed > 0) return `${colours.red('FAILED')} in ${failed} run${failed === 1 ? '' : 's'}`
   return isConclusive
-    ? c.green('PASSED')
-    : `${c.yellow('NOT PROVED')}: no run failed, but the runs were cut short or missed some cases`
+    ? colours.green('PASSED')
+    : `${colours.yellow('NOT PROVED')}: no run failed, but the runs were cut short or missed some cases`
 }
 
 function formatSeconds(millis: number): string {

@@ -34,16 +34,19 @@ export async function runSwarm(options: SwarmOptions, context: CommandContext): 
   const threads = Math.min(options.workers ?? availableParallelism(), options.runs)
   const pool = new WorkerPool<SwarmTask, SwarmResponse>(WORKER_URL, threads)
   try {
-    const found = await surveyWithProgress(pool, options, threads, context)
-    const complete = found.runs === options.runs
+    const survey = await surveyWithProgress(pool, options, threads, context)
+    const complete = survey.runs === options.runs
     // After Ctrl-C no further runs start, neither to shrink failures nor for a transcript.
-    const shrinking = { swarm: getSwarmKind(options), limit: complete ? MAX_SHRUNK_FAILURES : 0 }
-    const failures = await shrinkFailures(pool, found.failures, shrinking, context)
-    const idle = found.runs >= MIN_RUNS_FOR_COVERAGE[getSwarmKind(options)] ? found.idle : []
-    const passed = complete && failures.length === 0 && idle.length === 0
-    const json = { ...found, passed, complete, seed: options.seed, failures }
-    const text = formatSwarmResult(options, found, failures, idle, createColours(context))
-    if (complete) context.out.write(await collectTranscript(pool, found, options))
+    const shrinkOptions = {
+      swarm: getSwarmKind(options),
+      limit: complete ? MAX_SHRUNK_FAILURES : 0,
+    }
+    const failures = await shrinkFailures(pool, survey.failures, shrinkOptions, context)
+    const uncovered = survey.runs >= MIN_RUNS_FOR_COVERAGE[getSwarmKind(options)] ? survey.idle : []
+    const passed = complete && failures.length === 0 && uncovered.length === 0
+    const json = { ...survey, passed, complete, seed: options.seed, failures }
+    const text = formatSwarmResult(options, survey, failures, uncovered, createColours(context))
+    if (complete) context.out.write(await collectTranscript(pool, survey, options))
     context.out.write(options.json ? `${JSON.stringify(json)}\n` : text)
     if (!complete) throw new CommandFailure('interrupted.')
     if (!passed) throw new CommandFailure('the swarm failed.')
@@ -66,7 +69,7 @@ async function surveyWithProgress(
   return withProgress(context, (progress, signal) =>
     surveySeeds(pool, {
       swarm: getSwarmKind(options),
-      first: seed,
+      firstSeed: seed,
       runs,
       threads,
       signal,
@@ -86,8 +89,13 @@ async function collectTranscript(
   const shown = toTranscriptFilter(options)
   const seed = failures[0]?.seed ?? (runs === 1 ? options.seed : undefined)
   if (shown === undefined || seed === undefined) return ''
-  const response = await pool.run({ kind: 'show', swarm: getSwarmKind(options), seed, shown })
-  return response.kind === 'shown' ? formatTranscript(response.lines) : ''
+  const response = await pool.run({
+    kind: 'show',
+    swarm: getSwarmKind(options),
+    seed,
+    filter: shown,
+  })
+  return response.kind === 'transcript' ? formatTranscript(response.lines) : ''
 }
 
 /**

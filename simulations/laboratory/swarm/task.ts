@@ -8,15 +8,15 @@ import type { TranscriptFilter } from '../../transcript.js'
 export type SwarmKind = 'gossip' | 'ring' | 'locks'
 
 export type SwarmTask = { readonly swarm: SwarmKind; readonly seed: number } & (
-  | { readonly kind: 'try' }
+  | { readonly kind: 'run' }
   /** Reruns the seed to record its messages. */
-  | { readonly kind: 'show'; readonly shown: TranscriptFilter }
+  | { readonly kind: 'show'; readonly filter: TranscriptFilter }
   | { readonly kind: 'shrink' }
 )
 
 export type SwarmResponse =
-  | { readonly kind: 'tried'; readonly trial: SeedTrial }
-  | { readonly kind: 'shown'; readonly lines: readonly string[] }
+  | { readonly kind: 'trial'; readonly trial: SeedTrial }
+  | { readonly kind: 'transcript'; readonly lines: readonly string[] }
   | {
       readonly kind: 'shrunk'
       readonly shrunk: ShrinkResult | ShrinkResult<RingScenario> | ShrinkResult<LockScenario>

@@ -24,12 +24,12 @@ async function handleTask(task: SwarmTask): Promise<SwarmResponse> {
   const { seed } = task
   const { attempt, shrink } = swarms[task.swarm]
   switch (task.kind) {
-    case 'try':
-      return { kind: 'tried', trial: await attempt(seed) }
+    case 'run':
+      return { kind: 'trial', trial: await attempt(seed) }
     case 'show': {
-      const transcript = new Transcript(task.shown)
+      const transcript = new Transcript(task.filter)
       await attempt(seed, transcript)
-      return { kind: 'shown', lines: transcript.lines() }
+      return { kind: 'transcript', lines: transcript.lines() }
     }
     case 'shrink':
       return { kind: 'shrunk', shrunk: await shrink(seed) }

@@ -30,15 +30,11 @@ export class SweepCollector {
 
   /** @param onRow called with each run, in run order */
   constructor(
-    {
-      combinations,
-      configurations,
-      seeds,
-    }: Pick<Sweep, 'combinations' | 'configurations' | 'seeds'>,
+    { combinations, variants, seeds }: Pick<Sweep, 'combinations' | 'variants' | 'seeds'>,
     onRow: (row: RunRow) => void,
   ) {
     this.tallies = combinations.flatMap(({ varied }) =>
-      configurations.map(({ name }) => new GroupTally(name, varied)),
+      variants.map(({ name }) => new GroupTally(name, varied)),
     )
     this.seedCount = seeds.count
     this.planned = this.tallies.length * seeds.count

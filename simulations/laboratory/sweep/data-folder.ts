@@ -45,36 +45,38 @@ export class DataFolder {
    * Opens or creates a folder.
    *
    * @param command the sweep's command line
-   * @param basis a digest of all other inputs that determine the results
+   * @param inputDigest a digest of all other inputs that determine the results
    * @param onRow called with each run already in the folder, in order
    * @throws {CommandFailure} if the folder holds the data of another command
    */
   static async open(
     path: string,
     command: string,
-    basis: string,
+    inputDigest: string,
     columns: readonly string[],
     onRow: (row: RunRow) => void,
   ): Promise<DataFolder> {
     await mkdir(path, { recursive: true })
     const commandFile = join(path, 'command.txt')
-    const before = await readIfExists(commandFile)
-    if (before !== undefined && before.trim() !== command)
+    const storedCommand = await readIfExists(commandFile)
+    if (storedCommand !== undefined && storedCommand.trim() !== command)
       throw new CommandFailure(
-        `${path} holds the results of another sweep (${before.trim()}). Use another folder.`,
+        `${path} holds the results of another sweep (${storedCommand.trim()}). Use another folder.`,
       )
     const folder = new DataFolder(path, columns)
-    if (before === undefined) {
+    if (storedCommand === undefined) {
       await writeFile(join(path, 'series.csv'), formatCsvLine(['run', ...SERIES_COLUMNS]))
       await writeFile(join(path, 'runs.csv'), formatCsvLine(columns))
       await writeFile(join(path, 'runs.jsonl'), '')
-      await writeFile(join(path, INPUT_DIGEST_FILE), basis)
+      await writeFile(join(path, INPUT_DIGEST_FILE), inputDigest)
       await writeFile(commandFile, `${command}\n`)
       return folder
     }
     // Folders written by older releases lack this file.
-    const storedBasis = await readFile(join(path, INPUT_DIGEST_FILE), 'utf8').catch(() => basis)
-    folder.isOutdated = storedBasis !== basis
+    const storedDigest = await readFile(join(path, INPUT_DIGEST_FILE), 'utf8').catch(
+      () => inputDigest,
+    )
+    folder.isOutdated = storedDigest !== inputDigest
     await folder.resume(onRow)
     return folder
   }

@@ -9,7 +9,7 @@ import type { RunGroup } from './tally.js'
 export interface Sweep {
   readonly combinations: readonly Combination[]
   readonly seeds: SeedSeries
-  readonly configurations: readonly ProtocolVariant[]
+  readonly variants: readonly ProtocolVariant[]
   readonly buildPlan: (combination: Combination, seed: number) => SimulationPlan
   /** The options and settings that vary. The first is the x axis of a plot. */
   readonly parameters: readonly string[]

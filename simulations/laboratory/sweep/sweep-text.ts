@@ -73,7 +73,7 @@ export function formatSweepResult(
     `${plan.scenario.name}: ${plan.question}`,
     colours.dim(`seeds ${sweep.seeds.text}, ${runs} runs`),
     ...names.flatMap((name) => ['', ...formatMeasureTable(name, groups, colours)]),
-    ...formatLegend(sweep.configurations, colours),
+    ...formatLegend(sweep.variants, colours),
     '',
     ...(allMeasures ? [] : [colours.dim(MORE_MEASURES_HINT)]),
     ...failures.flatMap(({ what, repeat }) => [`${colours.red('FAILED')} ${what}`, `  ${repeat}`]),
@@ -91,10 +91,12 @@ function describeRange(name: string, groups: readonly RunGroup[]): string {
   const hasProtocols = new Set(groups.map(({ protocol }) => protocol)).size > 1
   const means = groups
     .flatMap(({ spreads, varied, protocol }) => {
-      const spread = spreads[name]
+      const distribution = spreads[name]
       const values = Object.entries(varied).map(([key, value]) => formatParameter(key, value))
       const label = [...values, ...(hasProtocols ? [protocol] : [])].join(', ')
-      return spread ? [{ value: spread.mean, text: formatMean(spread.mean, unit), label }] : []
+      return distribution
+        ? [{ value: distribution.mean, text: formatMean(distribution.mean, unit), label }]
+        : []
     })
     .sort((one, other) => one.value - other.value)
   const [low, high] = [at(means, 0), at(means, means.length - 1)]
@@ -106,8 +108,8 @@ function describeRange(name: string, groups: readonly RunGroup[]): string {
 }
 
 /** Compares murmur with a variant of SWIM, by their means over all combinations. */
-function listTradeOffs({ configurations }: Sweep, groups: readonly RunGroup[]): string[] {
-  const [ours, other] = configurations
+function listTradeOffs({ variants }: Sweep, groups: readonly RunGroup[]): string[] {
+  const [ours, other] = variants
   if (ours === undefined || other?.isSwim !== true) return []
   const average = (protocol: string): Summary => {
     const matching = groups.filter((group) => group.protocol === protocol)
@@ -137,15 +139,15 @@ function formatVerdict({ failures }: SweepOutcome, colours: Colours): string {
 function formatMeasureTable(name: string, groups: readonly RunGroup[], colours: Colours): string[] {
   const { description, unit } = getMeasureLabel(name)
   if (!isEverPositive(name, groups)) return [`${description}: 0 in all runs`]
-  const most = Math.max(...groups.map(({ spreads }) => spreads[name]?.worst ?? 0))
+  const maximum = Math.max(...groups.map(({ spreads }) => spreads[name]?.worst ?? 0))
   const rows = groups.map((group) => {
-    const spread = group.spreads[name]
-    const figures = [spread?.median, spread?.p95, spread?.worst]
+    const distribution = group.spreads[name]
+    const figures = [distribution?.median, distribution?.p95, distribution?.worst]
     return [
       ...getGroupLabel(group),
-      ...formatMeanCells(spread, unit),
+      ...formatMeanCells(distribution, unit),
       ...figures.map((value) => formatMeasureValue(value, unit)),
-      renderRangeStrip(spread, most),
+      renderRangeStrip(distribution, maximum),
     ]
   })
   const head = [...getLabelHeaders(groups[0]), ...MEAN_HEADERS, 'median', 'p95', 'worst', '']
@@ -155,11 +157,16 @@ function formatMeasureTable(name: string, groups: readonly RunGroup[], colours: 
 export const MEAN_HEADERS = ['mean', '95 % interval']
 
 /** Returns the mean, and the half-width of its confidence interval. */
-export function formatMeanCells(spread: Distribution | undefined, unit: MeasureUnit): string[] {
-  if (spread === undefined) return ['-', '-']
+export function formatMeanCells(
+  distribution: Distribution | undefined,
+  unit: MeasureUnit,
+): string[] {
+  if (distribution === undefined) return ['-', '-']
   const margin =
-    spread.meanHigh === null ? '-' : `± ${formatMean(spread.meanHigh - spread.mean, unit)}`
-  return [formatMean(spread.mean, unit), margin]
+    distribution.meanHigh === null
+      ? '-'
+      : `± ${formatMean(distribution.meanHigh - distribution.mean, unit)}`
+  return [formatMean(distribution.mean, unit), margin]
 }
 
 function formatMean(value: number, unit: MeasureUnit): string {
@@ -180,13 +187,14 @@ function getLabelHeaders(group: RunGroup | undefined): string[] {
  * Draws a line from the minimum to the maximum with a dot at the median, on an axis that starts at
  * 0.
  */
-function renderRangeStrip(spread: Distribution | undefined, most: number): string {
-  if (spread === undefined || most === 0) return ''
-  const toColumn = (value: number): number => Math.round((value / most) * (STRIP_WIDTH_CHARS - 1))
+function renderRangeStrip(distribution: Distribution | undefined, maximum: number): string {
+  if (distribution === undefined || maximum === 0) return ''
+  const toColumn = (value: number): number =>
+    Math.round((value / maximum) * (STRIP_WIDTH_CHARS - 1))
   const [from, median, to] = [
-    toColumn(spread.least),
-    toColumn(spread.median),
-    toColumn(spread.worst),
+    toColumn(distribution.least),
+    toColumn(distribution.median),
+    toColumn(distribution.worst),
   ]
   return Array.from({ length: STRIP_WIDTH_CHARS }, (_, i) =>
     i === median ? '●' : i >= from && i <= to ? '─' : ' ',

@@ -30,11 +30,11 @@ interface SweepOptions extends SimulateOptions {
  * import.
  */
 async function computeInputDigest(
-  { configurations }: Sweep,
+  { variants }: Sweep,
   plans: readonly SimulationPlan[],
 ): Promise<string> {
   const hash = createHash('sha256').update(JSON.stringify([getVersion(), plans]))
-  for (const { implementation } of configurations)
+  for (const { implementation } of variants)
     if (implementation !== undefined && 'url' in implementation)
       hash.update(await readFile(new URL(implementation.url)))
   return hash.digest('hex')
@@ -51,11 +51,11 @@ export async function runSweep(
   options: SweepOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { combinations, configurations, seeds } = sweep
+  const { combinations, variants, seeds } = sweep
   const plans = combinations.map((combination) => sweep.buildPlan(combination, seeds.at(0)))
   const maxThreads = limitThreadsByMemory(
     plans.map(({ scenario }) => scenario),
-    configurations,
+    variants,
   )
   const first = at(plans, 0)
   const columns = listColumns(first)
@@ -76,7 +76,7 @@ export async function runSweep(
   const workByCombination = plans.map(estimateWork)
   let totalWork = 0
   for (const run of collector.listMissing())
-    totalWork += at(workByCombination, Math.floor(run / (seeds.count * configurations.length)))
+    totalWork += at(workByCombination, Math.floor(run / (seeds.count * variants.length)))
   const batch: RunBatch = {
     tasks: generateTasks(sweep, collector.listMissing()),
     totalWork,
@@ -197,13 +197,13 @@ function* generateTasks(sweep: Sweep, runs: Iterable<number>): Generator<[number
  * combination.
  */
 function resolveRun(
-  { combinations, configurations, seeds, buildPlan }: Sweep,
+  { combinations, variants, seeds, buildPlan }: Sweep,
   run: number,
 ): { plan: SimulationPlan; configuration: ProtocolVariant } {
   const group = Math.floor(run / seeds.count)
-  const combination = at(combinations, Math.floor(group / configurations.length))
-  const configuration = at(configurations, group % configurations.length)
-  return { plan: buildPlan(combination, seeds.at(run % seeds.count)), configuration }
+  const combination = at(combinations, Math.floor(group / variants.length))
+  const variant = at(variants, group % variants.length)
+  return { plan: buildPlan(combination, seeds.at(run % seeds.count)), configuration: variant }
 }
 
 /** All runs have the same columns, so a dummy run suffices. */

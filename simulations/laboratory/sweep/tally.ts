@@ -10,10 +10,12 @@ import type { Summary } from '../../measures/summary.js'
 
 /** The statistics of one measure over the runs of a group. */
 export interface Distribution extends MeanInterval {
+  /** The minimum. */
   readonly least: number
   readonly median: number
   readonly mean: number
   readonly p95: number
+  /** The maximum. */
   readonly worst: number
   /**
    * The number of runs that have this measure. A run without a crash has no detection time, for
@@ -30,6 +32,7 @@ export interface RunGroup {
   /** This group's values of the options and settings that vary in the sweep. */
   readonly varied: Readonly<Record<string, string>>
   readonly runs: number
+  /** The distribution of each measure, by its name. The field is part of the JSON output. */
   readonly spreads: Readonly<Record<string, Distribution>>
   /** The mean fraction of nodes that have a metadata update, over time; empty without updates. */
   readonly informed: readonly InformedSample[]

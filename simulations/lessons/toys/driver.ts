@@ -8,7 +8,7 @@ import { Toy, type ToyContext, type Words } from './toy.js'
 
 export interface PlacementEvent {
   /**
-   * `hasDecided`: a driver evaluates the loads for the first time. `moved`: a store gave a range away.
+   * `decides`: a driver evaluates the loads for the first time. `moved`: a store gave a range away.
    */
   readonly kind: 'decides' | 'moved'
 }

@@ -10,6 +10,7 @@ import { injectDisturbance, type Disturbance } from '../../disturbance.js'
 import { Kernel, type MachineEvent } from '../../kernel.js'
 import type { Link } from '../../links.js'
 
+/** A message or a command: its name, followed by its arguments. */
 export type Words = readonly string[]
 
 export abstract class Toy<Event extends MachineEvent> implements Machine<Words, Event> {

@@ -19,10 +19,10 @@ export class FastPaxos {
   private readonly self: number
   private readonly send: Send
   private proposal: RapidCut = [] // bounded by the members and the joiners
-  private promised = 0
-  private voted: Pick<PromiseMessage, 'votedIn' | 'cut'> = { votedIn: 0, cut: [] }
+  private promisedRank = 0
+  private lastVote: Pick<PromiseMessage, 'votedIn' | 'cut'> = { votedIn: 0, cut: [] }
   /** The rank of the round that this process leads, until it sends `accept`. */
-  private leading: number | undefined
+  private leadingRank: number | undefined
   private readonly promises = new Map<number, PromiseMessage>() // bounded by the members
   /** The voters by rank and cut; bounded by the members and the rounds. */
   private readonly votes = new Map<string, Set<number>>()
@@ -40,9 +40,9 @@ export class FastPaxos {
 
   propose(cut: RapidCut): void {
     this.proposal = cut
-    if (this.promised >= FAST_ROUND_RANK) return
-    this.promised = FAST_ROUND_RANK
-    this.voted = { votedIn: FAST_ROUND_RANK, cut }
+    if (this.promisedRank >= FAST_ROUND_RANK) return
+    this.promisedRank = FAST_ROUND_RANK
+    this.lastVote = { votedIn: FAST_ROUND_RANK, cut }
     this.send(undefined, { kind: 'vote', of: this.rings.id, by: this.self, cut })
   }
 
@@ -50,10 +50,11 @@ export class FastPaxos {
   startClassicRound(): void {
     const { members, id: of } = this.rings
     const index = members.filter(({ id }) => id < this.self).length
-    const round = Math.floor(Math.max(this.promised, this.leading ?? 0) / members.length) + 2
-    this.leading = round * members.length + index
+    const round =
+      Math.floor(Math.max(this.promisedRank, this.leadingRank ?? 0) / members.length) + 2
+    this.leadingRank = round * members.length + index
     this.promises.clear()
-    this.send(undefined, { kind: 'prepare', of, rank: this.leading })
+    this.send(undefined, { kind: 'prepare', of, rank: this.leadingRank })
   }
 
   /** @returns the cut, if it is decided now */
@@ -66,20 +67,26 @@ export class FastPaxos {
       case 'accepted':
         return this.countVote(message.rank, message) > size / 2 ? message.cut : undefined
       case 'prepare':
-        if (message.rank <= this.promised) break
-        this.promised = message.rank
-        this.send(from, { kind: 'promise', of, by: this.self, rank: message.rank, ...this.voted })
+        if (message.rank <= this.promisedRank) break
+        this.promisedRank = message.rank
+        this.send(from, {
+          kind: 'promise',
+          of,
+          by: this.self,
+          rank: message.rank,
+          ...this.lastVote,
+        })
         break
       case 'promise':
-        if (message.rank !== this.leading) break
+        if (message.rank !== this.leadingRank) break
         if (this.promises.set(message.by, message).size <= size / 2) break
-        this.leading = undefined
+        this.leadingRank = undefined
         this.send(undefined, { kind: 'accept', of, rank: message.rank, cut: this.chooseSafeCut() })
         break
       case 'accept':
-        if (message.rank < this.promised) break
-        this.promised = message.rank
-        this.voted = { votedIn: message.rank, cut: message.cut }
+        if (message.rank < this.promisedRank) break
+        this.promisedRank = message.rank
+        this.lastVote = { votedIn: message.rank, cut: message.cut }
         this.send(undefined, { ...message, kind: 'accepted', by: this.self })
     }
     return undefined

@@ -13,7 +13,7 @@ export type RapidCut = Infer<typeof Cut>
 const Alert = struct({ subject: Process, rings: list(varint, 64) })
 export type EdgeAlert = Infer<typeof Alert>
 
-/** `of` is the ID of the configuration to which a message belongs. */
+/** `of` is the ID of the configuration to which a message belongs, and `by` that of its sender. */
 const consensus = {
   /** The fast round. */
   vote: { of: u32, by: varint, cut: Cut },

@@ -120,7 +120,7 @@ class Rapid implements SimulatedMachine {
   wakeAt: Millis
   private readonly node: SimulatedNode
   private readonly settings: Settings
-  private readonly out = new StepEffects<RapidMessage>(RapidMessage, 'stream')
+  private readonly effects = new StepEffects<RapidMessage>(RapidMessage, 'stream')
   /** Messages to this process itself; bounded by one step. */
   private readonly loopback: RapidMessage[] = []
   private self: RapidProcess
@@ -130,10 +130,10 @@ class Rapid implements SimulatedMachine {
   private membership: Membership | undefined
   private joinAt: Millis
   /** The configuration that this process has requested to join. */
-  private joining: number | undefined
+  private joiningConfiguration: number | undefined
   /** The number of attempts since a seed last responded. */
   private seedAttempts = 0
-  private round = 0
+  private probeRound = 0
 
   constructor(node: SimulatedNode, settings: Settings) {
     const { members, now } = node
@@ -171,7 +171,7 @@ class Rapid implements SimulatedMachine {
   }
 
   receive(from: Address, bytes: Uint8Array, now: Millis): SimulatedEffect[] {
-    this.handleMessage(from, this.out.decode(bytes), now)
+    this.handleMessage(from, this.effects.decode(bytes), now)
     return this.finishStep(now)
   }
 
@@ -181,7 +181,7 @@ class Rapid implements SimulatedMachine {
       kind: 'leave',
       subject: this.self,
     })
-    return this.out.drain()
+    return this.effects.drain()
   }
 
   publish(): SimulatedEffect[] {
@@ -200,14 +200,15 @@ class Rapid implements SimulatedMachine {
       const isRelevant =
         state !== undefined || message.members.some(({ id }) => id === this.self.id)
       if (isRelevant && message.epoch > latest.epoch)
-        this.install(message.epoch, message.members, now)
+        this.installConfiguration(message.epoch, message.members, now)
     } else if (state !== undefined) this.handleAsMember(state, from, message, now)
     else if (message.kind === 'observers') {
       this.seedAttempts = 0
-      this.joining = message.of
+      this.joiningConfiguration = message.of
       this.joinAt = now + JOIN_TIMEOUT_MS
       this.send(message.addresses, { kind: 'join', of: message.of, joiner: this.self })
-    } else if (message.kind === 'again' && message.of === this.joining) this.requestJoin(now)
+    } else if (message.kind === 'again' && message.of === this.joiningConfiguration)
+      this.requestJoin(now)
   }
 
   private handleAsMember(
@@ -220,7 +221,7 @@ class Rapid implements SimulatedMachine {
     switch (message.kind) {
       case 'answer': {
         const failed = state.edges.get(message.subject)?.failed
-        if (message.round === this.round) failed?.fill(false, -1)
+        if (message.round === this.probeRound) failed?.fill(false, -1)
         return
       }
       case 'prejoin': {
@@ -232,9 +233,9 @@ class Rapid implements SimulatedMachine {
         if (rings.has(message.joiner)) return this.sendConfiguration([from])
         if (message.of !== rings.id) return this.send([from], { kind: 'again', of: message.of })
         state.joiners.set(message.joiner.id, message.joiner)
-        return this.alert(state, message.joiner, now)
+        return this.queueAlert(state, message.joiner, now)
       case 'leave':
-        if (rings.has(message.subject)) this.alert(state, message.subject, now)
+        if (rings.has(message.subject)) this.queueAlert(state, message.subject, now)
         return
       case 'alerts': {
         if (message.of !== rings.id || paxos.hasProposed) return
@@ -249,7 +250,7 @@ class Rapid implements SimulatedMachine {
       case 'accept':
       case 'accepted': {
         const cut = message.of === rings.id ? paxos.receive(from, message) : undefined
-        if (cut !== undefined) this.install(rings.epoch + 1, rings.applyCut(cut), now)
+        if (cut !== undefined) this.installConfiguration(rings.epoch + 1, rings.applyCut(cut), now)
         return
       }
       default:
@@ -266,11 +267,11 @@ class Rapid implements SimulatedMachine {
     // A removed node must not bootstrap again, unless the cut left no members.
     const mayBootstrap = isFirst && this.latest.members.length === 0
     if (mayBootstrap && this.seedAttempts > 0)
-      return this.install(this.latest.epoch + 1, [this.self], now)
+      return this.installConfiguration(this.latest.epoch + 1, [this.self], now)
     const known = [...new Set([...seeds, ...this.latest.addresses])]
     const targets = this.latest.members.length === 0 ? seeds : [random.pick(known)]
     this.seedAttempts++
-    this.joining = undefined
+    this.joiningConfiguration = undefined
     this.joinAt = now + SEED_TIMEOUT_MS
     this.send(targets, { kind: 'prejoin', joiner: this.self })
   }
@@ -278,23 +279,23 @@ class Rapid implements SimulatedMachine {
   private probe(state: Membership, now: Millis): void {
     const { failures, failureDetectorIntervalInMs, reinforcementTimeout } = this.settings
     state.probeAt = now + failureDetectorIntervalInMs
-    const [round, { epoch }] = [++this.round, state.rings]
+    const [round, { epoch }] = [++this.probeRound, state.rings]
     for (const edge of state.edges.values()) {
       const { subject, failed } = edge
       if (!edge.isFaulty && failed.filter(Boolean).length >= failures) {
         edge.isFaulty = true
-        this.out.emit('suspect', subject)
-        this.alert(state, subject, now)
+        this.effects.emit('suspect', subject)
+        this.queueAlert(state, subject, now)
       }
       if (failed.push(true) > PROBE_WINDOW) failed.shift()
       this.send([subject.address], { kind: 'probe', subject: subject.id, epoch, round })
     }
     for (const subject of state.detector.takeOverdue(reinforcementTimeout, now))
-      this.alert(state, subject, now)
+      this.queueAlert(state, subject, now)
   }
 
   /** Queues an alert for the rings in which this process observes the subject, if there are any. */
-  private alert(state: Membership, subject: RapidProcess, now: Millis): void {
+  private queueAlert(state: Membership, subject: RapidProcess, now: Millis): void {
     const observers = state.rings.observersOf(subject)
     const rings = observers.flatMap(({ id }, ring) => (id === this.self.id ? [ring] : []))
     if (rings.length === 0) return
@@ -311,14 +312,14 @@ class Rapid implements SimulatedMachine {
     state.recoverAt = now + FAST_ROUND_TIMEOUT_MS + jitter
   }
 
-  private install(epoch: number, members: readonly RapidProcess[], now: Millis): void {
-    const { latest: former, membership: state, node } = this
+  private installConfiguration(epoch: number, members: readonly RapidProcess[], now: Millis): void {
+    const { latest: previous, membership: state, node } = this
     const rings = new Rings(epoch, members, this.settings.K)
     this.latest = rings
-    this.emitChanges(former, rings)
+    this.emitChanges(previous, rings)
     for (const joiner of state?.joiners.values() ?? [])
       if (rings.has(joiner)) this.sendConfiguration([joiner.address])
-      else this.send([joiner.address], { kind: 'again', of: former.id })
+      else this.send([joiner.address], { kind: 'again', of: previous.id })
     this.membership = rings.has(this.self) ? this.createMembership(rings, now) : undefined
     if (this.membership !== undefined) return
     this.self = { ...this.self, id: node.random.bits() * 2 ** 20 + node.random.int(2 ** 20) }
@@ -330,16 +331,16 @@ class Rapid implements SimulatedMachine {
    * A restarted node may be a member twice for a while. It counts as up as long as its latest
    * process is.
    */
-  private emitChanges(former: Rings, rings: Rings): void {
+  private emitChanges(previous: Rings, rings: Rings): void {
     const latestOf = ({ members }: Rings): Map<string, RapidProcess> => {
       const inOrder = members.toSorted((a, b) => a.started - b.started)
       const others = inOrder.filter(({ name }) => name !== this.self.name)
       return new Map(others.map((each) => [each.name, each]))
     }
-    const [before, after] = [latestOf(former), latestOf(rings)]
-    for (const each of before.values()) if (!rings.has(each)) this.out.emit('down', each)
+    const [before, after] = [latestOf(previous), latestOf(rings)]
+    for (const each of before.values()) if (!rings.has(each)) this.effects.emit('down', each)
     for (const each of after.values())
-      if (before.get(each.name)?.id !== each.id) this.out.emit('up', each)
+      if (before.get(each.name)?.id !== each.id) this.effects.emit('up', each)
   }
 
   private createMembership(rings: Rings, now: Millis): Membership {
@@ -370,7 +371,7 @@ class Rapid implements SimulatedMachine {
     const all = [...to]
     const others = all.filter((address) => address !== this.self.address)
     if (others.length < all.length) this.loopback.push(message)
-    this.out.send(others, message)
+    this.effects.send(others, message)
   }
 
   /** Handles the messages that this process sent to itself, and returns the step's effects. */
@@ -379,7 +380,7 @@ class Rapid implements SimulatedMachine {
       this.handleMessage(this.self.address, next, now)
     const { membership: state } = this
     this.wakeAt = state ? Math.min(state.probeAt, state.batchAt, state.recoverAt) : this.joinAt
-    return this.out.drain()
+    return this.effects.drain()
   }
 }
 

@@ -36,16 +36,16 @@ export class Rings {
 
   /** Returns the members after a cut. */
   applyCut(cut: RapidCut): RapidProcess[] {
-    const named = new Set(cut.map(({ id }) => id))
-    const kept = this.members.filter(({ id }) => !named.has(id))
-    return [...kept, ...cut.filter((each) => !this.has(each))]
+    const cutIds = new Set(cut.map(({ id }) => id))
+    const remaining = this.members.filter(({ id }) => !cutIds.has(id))
+    return [...remaining, ...cut.filter((each) => !this.has(each))]
   }
 
   /** Returns one observer per ring. The subject may also be a joiner. */
   observersOf(subject: RapidProcess): readonly RapidProcess[] {
-    const found = this.observers.get(subject.id) ?? this.neighbours(subject, -1)
-    this.observers.set(subject.id, found)
-    return found
+    const observers = this.observers.get(subject.id) ?? this.neighbours(subject, -1)
+    this.observers.set(subject.id, observers)
+    return observers
   }
 
   subjectsOf(observer: RapidProcess): readonly RapidProcess[] {
@@ -59,9 +59,9 @@ export class Rings {
   private neighbours({ id }: RapidProcess, direction: 1 | -1): RapidProcess[] {
     const others = this.members.filter((member) => member.id !== id)
     return Array.from({ length: others.length === 0 ? 0 : this.ringCount }, (_, ring) => {
-      const here = positionInRing(id, ring)
+      const position = positionInRing(id, ring)
       const distances = others.map(
-        (other) => (direction * (positionInRing(other.id, ring) - here)) >>> 0,
+        (other) => (direction * (positionInRing(other.id, ring) - position)) >>> 0,
       )
       return at(others, distances.indexOf(Math.min(...distances)))
     })

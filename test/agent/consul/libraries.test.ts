@@ -8,7 +8,7 @@ import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { promisify } from 'node:util'
-import { missing } from '../../../examples/postgresql/hosts.js'
+import { findMissingProgram } from '../../../examples/postgresql/hosts.js'
 import { createErrorBody } from '../../../src/agent/api/error-response.js'
 
 /** The interpreter that Debian's Patroni uses, regardless of PATH. */
@@ -65,7 +65,7 @@ async function collectPatroniOutcomes(): Promise<
   )
 }
 
-const testWithPatroni = missing() === '' ? test : test.skip
+const testWithPatroni = findMissingProgram() === '' ? test : test.skip
 
 testWithPatroni(
   'Patroni never mistakes an error from the Consul listener for a result',

@@ -99,9 +99,9 @@ class PatroniSimulation implements PatroniOutcome {
 
   private start(host: VirtualLockHost): void {
     this.world.start(host)
-    const { life } = host
-    const random = this.random.fork(`${host.name} ${life}`)
-    const clock = this.createClock(host, life)
+    const { startCount } = host
+    const random = this.random.fork(`${host.name} ${startCount}`)
+    const clock = this.createClock(host, startCount)
     const registry = new ConsulStore({
       scope: createTestScope(clock),
       locks: {
@@ -125,7 +125,7 @@ class PatroniSimulation implements PatroniOutcome {
     this.schedulePromises(host.name)
   }
 
-  private createClock(host: VirtualLockHost, life: number): ServiceClock {
+  private createClock(host: VirtualLockHost, startCount: number): ServiceClock {
     const after: ServiceClock['after'] = (span, act) => {
       let isCancelled = false
       const fire = (): void => {
@@ -136,7 +136,7 @@ class PatroniSimulation implements PatroniOutcome {
       // Most timers are cancelled. Checking that first avoids queueing them for a paused host.
       this.world.after(
         Math.max(MIN_TIMER_MS, span),
-        () => isCancelled || this.world.whenAwake(host, life, 0, fire),
+        () => isCancelled || this.world.whenAwake(host, startCount, 0, fire),
       )
       return () => void (isCancelled = true)
     }

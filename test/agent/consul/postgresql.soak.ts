@@ -7,7 +7,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { membersOf, missing, primaryOf, threeHosts } from '../../../examples/postgresql/hosts.js'
+import {
+  fetchMembers,
+  findMissingProgram,
+  findPrimary,
+  createHosts,
+} from '../../../examples/postgresql/hosts.js'
 import type { Host } from '../../../examples/postgresql/hosts.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { buildCommand, freeBasePort } from '../../cli/live-cluster.js'
@@ -19,7 +24,7 @@ import { Writers } from './writers.js'
 /** The number of faults in the soak test: a mix of crashes and 10 s pauses. */
 const FAULT_COUNT = 50
 
-const missingProgram = missing()
+const missingProgram = findMissingProgram()
 const describeWithPostgres = missingProgram === '' ? describe : describe.skip
 
 describeWithPostgres(
@@ -32,7 +37,7 @@ describeWithPostgres(
     beforeAll(async () => {
       await buildCommand()
       folder = mkdtempSync(join(tmpdir(), 'murmur-postgresql-'))
-      hosts = threeHosts({ folder, port: await freeBasePort(), loopWait: 2 })
+      hosts = createHosts({ folder, port: await freeBasePort(), loopWait: 2 })
       writers = new Writers(hosts)
       for (const host of hosts) host.start()
       await until(async () => (await fetchRoles()).join() === 'leader,replica,sync_standby')
@@ -47,7 +52,7 @@ describeWithPostgres(
 
     /** Returns the sorted roles of the running servers. */
     async function fetchRoles(): Promise<readonly string[]> {
-      const running = (await membersOf(hosts)).filter(({ state }) =>
+      const running = (await fetchMembers(hosts)).filter(({ state }) =>
         /running|streaming/.test(state),
       )
       return running.map(({ role }) => role).sort()
@@ -55,7 +60,7 @@ describeWithPostgres(
 
     async function waitForPrimary(): Promise<Host> {
       let name: string | undefined
-      await until(async () => (name = primaryOf(await membersOf(hosts))) !== undefined)
+      await until(async () => (name = findPrimary(await fetchMembers(hosts))) !== undefined)
       return assertDefined(
         hosts.find((host) => host.name === name),
         'the primary',

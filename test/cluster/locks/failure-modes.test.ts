@@ -37,8 +37,8 @@ describe('lock takeover with clock drift', () => {
   function runTakeover(slow: number, fast: number) {
     const cluster = new LockCluster(5, 3)
     const { world } = cluster
-    world.drift(cluster.host('n4'), slow)
-    for (const name of ['n1', 'n2', 'n3']) world.drift(cluster.host(name), fast)
+    world.setClockRate(cluster.host('n4'), slow)
+    for (const name of ['n1', 'n2', 'n3']) world.setClockRate(cluster.host(name), fast)
     const first = cluster.acquire('n4', 'report')
     const old = cluster.waitForGrant(first)
     world.run(2 * LEASE_TTL_MS)

@@ -143,7 +143,7 @@ test('a write whose replies were lost is reported as successful, even after late
 
 test('a value that a majority has not yet persisted is never returned by a read', () => {
   const cluster = new RegisterCluster(4, 3)
-  for (const name of ['n1', 'n2']) cluster.host(name).storing = 'hangs'
+  for (const name of ['n1', 'n2']) cluster.host(name).diskMode = 'hangs'
   const writeQuery = cluster.submit('n3', { kind: 'lock.write', after: 0, text: 'one' })
   cluster.world.run(50)
   const readQuery = cluster.submit('n4', { kind: 'lock.read', seen: 0, waits: false })
@@ -154,11 +154,11 @@ test('a value that a majority has not yet persisted is never returned by a read'
 
 test('a value whose disk writes failed is written again by the next read', () => {
   const cluster = new RegisterCluster(4, 3)
-  for (const name of ['n1', 'n2']) cluster.host(name).storing = 'fails'
+  for (const name of ['n1', 'n2']) cluster.host(name).diskMode = 'fails'
   const failedWrite = cluster.submit('n3', { kind: 'lock.write', after: 0, text: 'one' })
   cluster.world.run(4000)
   expect(cluster.findResponse(failedWrite)).toMatchObject({ kind: 'lock.unanswered' })
-  for (const name of ['n1', 'n2']) cluster.host(name).storing = 'works'
+  for (const name of ['n1', 'n2']) cluster.host(name).diskMode = 'works'
   expect(cluster.read('n4')).toMatchObject({ text: 'one' })
 })
 

@@ -110,7 +110,7 @@ test('an agent that has ended its session acquires no lock for its remaining wai
 test('a grant stores the note of the new holder, not that of a request withdrawn during the accept phase', () => {
   const cluster = new LockCluster(4, 3)
   const { world } = cluster
-  for (const host of world.hosts) host.writes = 100
+  for (const host of world.hosts) host.maxExtraWriteLatency = 100
   const claims = ['gives up', 'gets it'].map((note, claim) => ({ claim, name: 'doc', note }))
   world.tell(cluster.host('n4'), { kind: 'lock.acquire', claims })
   let isProposed = false

@@ -11,7 +11,7 @@ import { DataFolder, type RunRecord } from '../../../simulations/laboratory/swee
 const RUNS = [0, 1, 2, 3, 4, 5]
 const SWEEP = {
   combinations: ['1', '2'].map((nodes) => ({ given: {}, set: [], varied: { nodes } })),
-  configurations: [DEFAULT_VARIANT],
+  variants: [DEFAULT_VARIANT],
   seeds: { count: 3, at: (index: number) => index, text: '0-2' },
 }
 

@@ -24,8 +24,8 @@ const page = readFileSync(`${root}docs/scenarios.md`, 'utf8')
 
 function parseScenario(file: object, seed = 1): Scenario {
   const read = parseGossipScenario(file, 'mine')
-  if (read.kind === 'broken') throw new Error(JSON.stringify(read.problems))
-  return read.scenarioOf(seed)
+  if (read.kind === 'invalid') throw new Error(JSON.stringify(read.problems))
+  return read.buildScenario(seed)
 }
 
 describe('the scenario schema', () => {
@@ -45,7 +45,7 @@ describe('the scenario schema', () => {
     ['a node without a name', { nodes: [{ dc: 'dc1' }] }],
   ])('rejects %s, as the parser does', (_, file) => {
     expect(check(file)).toBe(false)
-    expect(parseGossipScenario(file, 'mine').kind).toBe('broken')
+    expect(parseGossipScenario(file, 'mine').kind).toBe('invalid')
   })
 })
 
@@ -95,7 +95,7 @@ test('an unknown node in a link is rejected', () => {
     { nodes: 3, links: [{ from: ['n4'], link: { loss: 1 } }] },
     'mine',
   )
-  expect(read).toMatchObject({ kind: 'broken', problems: [{ path: 'links.0.from.0' }] })
+  expect(read).toMatchObject({ kind: 'invalid', problems: [{ path: 'links.0.from.0' }] })
 })
 
 test('an unknown datacenter in a link is only a warning, since earlier releases accepted it', () => {

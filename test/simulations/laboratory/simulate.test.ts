@@ -227,7 +227,7 @@ describe('a scenario file', () => {
       },
       'mine',
     )
-    expect(read.kind === 'broken' ? read.problems.map(({ path }) => path).sort() : read).toEqual([
+    expect(read.kind === 'invalid' ? read.problems.map(({ path }) => path).sort() : read).toEqual([
       'nodes.2.rak',
       'steps.0.at',
       'steps.1.fault.kind',
@@ -245,10 +245,10 @@ describe('a scenario file', () => {
       },
       'mine',
     )
-    expect(read.kind === 'broken' ? read.problems : read).toEqual([
-      { path: 'steps.0.fault.nodes.0', says: expect.stringContaining('unknown node n4') },
-      { path: 'settings.profile', says: 'must be one of lan, calm, wan' },
-      { path: 'settings.relais', says: expect.stringContaining('did you mean indirectProbes?') },
+    expect(read.kind === 'invalid' ? read.problems : read).toEqual([
+      { path: 'steps.0.fault.nodes.0', message: expect.stringContaining('unknown node n4') },
+      { path: 'settings.profile', message: 'must be one of lan, calm, wan' },
+      { path: 'settings.relais', message: expect.stringContaining('did you mean indirectProbes?') },
     ])
   })
 
@@ -274,7 +274,7 @@ describe('a scenario file', () => {
     }
     const findProblemPaths = (change: object): unknown => {
       const read = parseRingScenario({ ...ring, ...change }, 'mine')
-      return read.kind === 'broken' ? read.problems.map(({ path }) => path) : read
+      return read.kind === 'invalid' ? read.problems.map(({ path }) => path) : read
     }
     const steps = (act: object): unknown => findProblemPaths({ steps: [{ at: 1, act }] })
     expect(findProblemPaths({ founders: 0, copies: 1.5, speed: 1 })).toEqual([
@@ -290,8 +290,8 @@ describe('a scenario file', () => {
       { ...ring, steps: [{ at: 1, act: { kind: 'trapp' } }] },
       'mine',
     )
-    expect(mistyped.kind === 'broken' ? mistyped.problems : mistyped).toEqual([
-      { path: 'steps.0.act.kind', says: 'unknown fault "trapp", did you mean trap?' },
+    expect(mistyped.kind === 'invalid' ? mistyped.problems : mistyped).toEqual([
+      { path: 'steps.0.act.kind', message: 'unknown fault "trapp", did you mean trap?' },
     ])
     expect(steps({ kind: 'trap', on: 'proposed', wait: 1, what: 'hug', span: 1 })).toEqual([
       'steps.0.act.what',

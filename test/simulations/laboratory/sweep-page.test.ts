@@ -18,7 +18,7 @@ function plan(): SimulationPlan {
     options: [],
     settings: {},
     profile: 'calm',
-    configurations: [],
+    variants: [],
     command: '',
   }
 }
@@ -30,7 +30,7 @@ test.each([
   ['failed', 40, [failure], 'stall: some of 40 runs failed'],
   ['whole', 40, [], 'stall: all 40 runs passed'],
 ])('the report heading gives the outcome of a sweep: %s', (_, runs, failures, heading) => {
-  const sweep = { combinations: [], seeds: singleSeed(1), configurations: [], buildPlan: plan }
+  const sweep = { combinations: [], seeds: singleSeed(1), variants: [], buildPlan: plan }
   const outcome = { groups: [], runs, planned: 40, failures }
   const page = renderSweepReport(
     plan(),
