@@ -69,5 +69,6 @@ export function parseServiceSetting(text: string): ServiceSetting | string {
  * as in `command="/opt/my app/check"`. The shell needs those.
  */
 function getShellCommand(option: string, value: string): string {
-  return existsSync(value) ? option.slice('command='.length) : value
+  const path = value.replace(/\$\{?(\w+)\}?/g, (_, name: string) => process.env[name] ?? '')
+  return existsSync(path) ? option.slice('command='.length) : value
 }
