@@ -11,6 +11,8 @@ import {
 import { World } from '../../../simulations/world.js'
 import { toEventPayload } from '../../../src/agent/events/events.js'
 import { Catalogue } from '../../../src/features/services/agent/catalogue.js'
+import { handleDiscoveryCall } from '../../../src/features/consul/agent/discovery.js'
+import { noServices } from './no-services.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { isLockEvent } from '../../../src/cluster/locks/lock-event.js'
 import {
@@ -48,7 +50,7 @@ function createFixture() {
     await turn()
     return [events.splice(0).sort(), catalogue.getIndex('services') > index]
   }
-  return { world, node, publish, runAndCollect }
+  return { world, node, catalogue, publish, runAndCollect }
 }
 
 test('each change of a service or its node emits exactly one event', async () => {
@@ -78,6 +80,30 @@ test('each change of a service or its node emits exactly one event', async () =>
   expect(await runAndCollect()).toEqual([['n4 gone'], true])
   world.start(world.add('n5'), [world.host('n1').address])
   expect(await runAndCollect()).toEqual([[], false])
+})
+
+test('a watch that saw a state which was reverted in the same tick is woken', async () => {
+  const { catalogue, publish, runAndCollect } = createFixture()
+  const query = async () => {
+    const call = {
+      method: 'GET',
+      path: '/v1/health/service/web',
+      query: new URLSearchParams('passing'),
+      body: new Uint8Array(),
+      signal: new AbortController().signal,
+    }
+    const response = await handleDiscoveryCall(call, { ...noServices, catalogue, warn: jest.fn() })
+    return { body: response?.body, index: Number(response?.headers['x-consul-index']) }
+  }
+  publish('n1', SERVICES_METADATA_KEY, encodeServices([WEB]))
+  await runAndCollect()
+  const failing = encodeServiceHealth({ unhealthy: [{ id: 'web', state: 'failing', words: '' }] })
+  publish('n1', UNHEALTHY_SERVICES_METADATA_KEY, failing)
+  const during = await query()
+  publish('n1', UNHEALTHY_SERVICES_METADATA_KEY, null)
+  await runAndCollect()
+  expect(during.body).toBe('[]')
+  expect((await query()).index).toBeGreaterThan(during.index)
 })
 
 test('a change of one member does not reread the others', async () => {

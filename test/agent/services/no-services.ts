@@ -10,6 +10,7 @@ export const noServices: ServiceSources = {
     self: { node: 'n1', dc: 'dc1', dcs: ['dc1', 'dc2'] },
     warmedUp: Promise.resolve(),
     getIndex: () => 1,
+    flushChanges: () => undefined,
     getNodeHost: () => undefined,
     getInstances: () => [],
     waitForChange: () => Promise.resolve(),

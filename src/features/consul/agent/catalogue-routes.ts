@@ -115,6 +115,7 @@ function blockingQuery(
       const waitMs = Math.ceil(getParameter(QUERY_PARAMETERS.wait) ?? 0) || DEFAULT_BLOCKING_WAIT_MS
       await catalogue.waitForChange(scope, Math.min(waitMs, MAX_BLOCKING_WAIT_MS), call.signal)
     }
+    catalogue.flushChanges()
     const entries =
       dependsOn === 'service'
         ? selectEntries(request, catalogue.getInstances(argument))

@@ -108,6 +108,16 @@ export class Catalogue {
     return this.indexes.get(scope)
   }
 
+  /**
+   * Records the changes of the current tick in the indexes. Call it before pairing a result with an
+   * index: a change that is reverted within the tick would otherwise never wake those who saw it.
+   */
+  flushChanges(): void {
+    if (this.emitTimer === undefined || this.isClosed) return
+    clearImmediate(this.emitTimer)
+    this.emitChanges()
+  }
+
   /** Resolves on the next change in the scope, on timeout or close, or when the signal aborts. */
   async waitForChange(scope: IndexScope, timeoutMs: Millis, signal: AbortSignal): Promise<void> {
     const index = this.getIndex(scope)
