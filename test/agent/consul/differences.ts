@@ -134,12 +134,14 @@ export const BEHAVIOUR_DIFFERENCES: readonly BehaviourDifference[] = [
     consul: 400,
   },
   {
-    name: 'a check with two types is rejected, where Consul runs one of them',
-    run: registrationStatus(({ port }) => ({
-      Check: { HTTP: `http://127.0.0.1:${port}/200`, TCP: `127.0.0.1:${port}`, Interval: '1s' },
-    })),
-    agent: 400,
-    consul: 200,
+    name: 'TCP beside another type is a second check, where Consul runs only one of them',
+    async run({ peer, port, register }) {
+      const [HTTP, TCP] = [`http://127.0.0.1:${port}/200`, `127.0.0.1:${port}`]
+      await register({ Name: 'web', Check: { HTTP, TCP, Interval: '1s', Status: 'passing' } })
+      return (await peer.listChecks('web')).map(({ CheckID }) => CheckID)
+    },
+    agent: ['service:web', 'service:web:tcp'],
+    consul: ['service:web'],
   },
   {
     name: 'a rejected field gets 501',

@@ -118,6 +118,35 @@ test('a registration whose HTTP check cannot be run is rejected as a whole', asy
   expect(agent.services()).toEqual([])
 })
 
+test('deregistering a maintenance check ends maintenance mode', async () => {
+  const { peer } = await startAgent({})
+  await peer.register({ Name: 'web' })
+  await peer.put('agent/service/maintenance/web?enable=true')
+  await peer.put('agent/maintenance?enable=true')
+  for (const id of ['_service_maintenance:web', '_node_maintenance'])
+    await peer.put(`agent/check/deregister/${id}`)
+  expect(await getStatuses(peer)).toEqual({ 'service:web': 'passing' })
+})
+
+test('a check with both HTTP and TCP runs both', async () => {
+  const server = createServer((socket) => socket.destroy())
+  const address = `127.0.0.1:${await listen(server)}`
+  cleanups.push(() => server.close())
+  const { peer } = await startAgent({})
+  await peer.register({ Name: 'web', Check: { HTTP: `http://${address}/`, TCP: address } })
+  await until(async () => (await getStatuses(peer))['service:web:tcp'] === 'passing')
+  expect(await getStatuses(peer)).toMatchObject({ 'service:web': 'critical' })
+})
+
+test.each([{ Status: 'critical' }, { CheckID: 'alive' }])(
+  'a check without a type is rejected if it has %j',
+  async (fields) => {
+    const { peer } = await startAgent({})
+    const Check = { DeregisterCriticalServiceAfter: '1m', ...fields }
+    expect(await peer.register({ Name: 'web', Check })).toMatchObject({ status: 400 })
+  },
+)
+
 test('other agents see named checks, sort by distance and notice a node that is down', async () => {
   const first = await startAgent({ name: 'n1', dc: 'east' })
   const seeds = [first.agent.address]

@@ -131,7 +131,7 @@ test.each([
   { field: 'Name', body: { Name: 'a\u001b[2Jb' } },
   { field: 'Address', body: { Address: 'app1:80' } },
   { field: 'TCP', body: { Check: { TCP: 'app1' } } },
-  { field: 'TCP', body: { Check: { TCP: 'app1:1', HTTP: 'http://app1/' } } },
+  { field: 'TTL', body: { Check: { TTL: '1s', HTTP: 'http://app1/' } } },
   { field: 'HTTP', body: { Check: { HTTP: 'app1:80/health' } } },
   { field: 'Header', body: { Check: { HTTP: 'http://app1/', Header: { A: ['b\r\nC: d'] } } } },
   { field: 'TTL', body: { Check: { TTL: '600h' } } },

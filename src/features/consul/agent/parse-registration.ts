@@ -10,7 +10,13 @@ import {
 } from '../../services/agent/registration.js'
 import { ConsulError, unsupportedError } from './call.js'
 import { isEmpty, readFields, type FieldValues } from './field-reader.js'
-import { CHECK_FIELDS, SERVICE_FIELDS, TAGGED_ADDRESS_FIELDS, WEIGHT_FIELDS } from './fields.js'
+import {
+  CHECK_FIELDS,
+  SERVICE_FIELDS,
+  TAGGED_ADDRESS_FIELDS,
+  WEIGHT_FIELDS,
+  type Field,
+} from './fields.js'
 import { DEFAULT_SERVICE_OPTIONS, isReservedCheckId } from './responses.js'
 
 // These limits and defaults are Consul's.
@@ -97,16 +103,33 @@ function parseEmbeddedChecks(
       throw new ConsulError(400, `Invalid ${path}ServiceID: it differs from the service's ID`)
     const deregisterAfterMs = getDeregisterAfter(get)
     // Without a probe of its own, this field applies to the agent's check of the service's port.
-    if (listProbeFields(get).length === 0 && deregisterAfterMs !== undefined) {
+    const needsProbe = (get(CHECK_FIELDS.CheckID) ?? get(CHECK_FIELDS.Status)) !== undefined
+    if (listProbeFields(get).length === 0 && !needsProbe && deregisterAfterMs !== undefined) {
       forget = deregisterAfterMs / 1000
       continue
     }
-    const check = parseCheck(get, `service:${serviceId}${inputs.length > 1 ? `:${index + 1}` : ''}`)
-    if (checks.some(({ id }) => id === check.id))
-      throw new ConsulError(400, `Invalid ${path}CheckID: two checks have the ID ${check.id}`)
-    checks.push(check)
+    const defaultId = `service:${serviceId}${inputs.length > 1 ? `:${index + 1}` : ''}`
+    for (const check of parseCheckDefinition(get, defaultId)) {
+      if (checks.some(({ id }) => id === check.id))
+        throw new ConsulError(400, `Invalid ${path}CheckID: two checks have the ID ${check.id}`)
+      checks.push(check)
+    }
   }
   return { checks, forget }
+}
+
+/** `TCP` beside another type becomes a second check, whose ID has the suffix `:tcp`. */
+function parseCheckDefinition(get: FieldValues, defaultId: string): NamedCheck[] {
+  const { HTTP, TCP, TTL, Interval } = CHECK_FIELDS
+  if (get(TCP) === undefined || listProbeFields(get).length === 1)
+    return [parseCheck(get, defaultId)]
+  const main = parseCheck(omitFields(get, get(TTL) ? [TCP, Interval] : [TCP]), defaultId)
+  const tcp = parseCheck(omitFields(get, [HTTP, TTL]), defaultId)
+  return [main, { ...tcp, id: `${main.id}:tcp` }]
+}
+
+function omitFields(get: FieldValues, omitted: readonly Field[]): FieldValues {
+  return (field) => (omitted.includes(field) ? undefined : get(field))
 }
 
 function parseCheck(get: FieldValues, defaultId: string): NamedCheck {

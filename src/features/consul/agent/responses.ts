@@ -15,8 +15,8 @@ export const DEFAULT_SERVICE_OPTIONS: ServiceOptions = {
 
 /** The IDs, or their prefixes, of the checks that the agent adds. The first three are Consul's. */
 const NODE_LIVENESS_CHECK = 'serfHealth'
-const NODE_MAINTENANCE_CHECK = '_node_maintenance'
-const SERVICE_MAINTENANCE_PREFIX = '_service_maintenance:'
+export const NODE_MAINTENANCE_CHECK = '_node_maintenance'
+export const SERVICE_MAINTENANCE_PREFIX = '_service_maintenance:'
 const SERVICE_STATE_PREFIX = '_service_state:'
 
 /** Serf's numbers for the states of a member. */

@@ -9,6 +9,7 @@ import { ConsulError } from './call.js'
 import { parseJsonBody, readFields } from './field-reader.js'
 import { CHECK_UPDATE_FIELDS, QUERY_PARAMETERS, type QueryParameter } from './fields.js'
 import { parseService, parseStandaloneCheck } from './parse-registration.js'
+import { NODE_MAINTENANCE_CHECK, SERVICE_MAINTENANCE_PREFIX } from './responses.js'
 import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.js'
 
 const HOST_NAME_LABEL_PATTERN = /^[a-z0-9-]{1,63}$/i
@@ -34,9 +35,7 @@ export const UPDATE_ROUTES: DiscoveryRoutes = {
     request.local.setNodeMaintenance(parseMaintenance(request)),
   ),
   'agent/check/register': durableUpdate([], registerCheck),
-  'agent/check/deregister/ID': durableUpdate([], ({ local, argument }) =>
-    local.removeCheck(argument),
-  ),
+  'agent/check/deregister/ID': durableUpdate([], deregisterCheck),
   'agent/check/pass/ID': heartbeat('passing'),
   'agent/check/warn/ID': heartbeat('warning'),
   'agent/check/fail/ID': heartbeat('critical'),
@@ -100,6 +99,14 @@ async function registerCheck({ call, local }: DiscoveryRequest): Promise<void> {
   // The service may have changed during the name lookup.
   const service = getService()
   local.add(serviceId, { ...service, checks: mergeChecks(service, [check]) })
+}
+
+/** In Consul, maintenance mode is a check, so removing that check ends it. */
+function deregisterCheck({ local, argument: checkId }: DiscoveryRequest): void {
+  if (checkId === NODE_MAINTENANCE_CHECK) local.setNodeMaintenance(undefined)
+  else if (checkId.startsWith(SERVICE_MAINTENANCE_PREFIX))
+    local.reportStatus(checkId.slice(SERVICE_MAINTENANCE_PREFIX.length), 'resumed', '')
+  else local.removeCheck(checkId)
 }
 
 function mergeChecks(
