@@ -53,6 +53,18 @@ test.each([
   expect(await planOwnership(text)).toMatchObject(RING_OWNERSHIP)
 })
 
+test('plan reads the tokens from nodetool status if every node has one', async () => {
+  const status = `Datacenter: eu
+--  Address   Load    Owns (effective)  Host ID                               Token  Rack
+UN  10.0.0.1  70 KiB  75.0%             6d194555-f6eb-41d0-c000-000000000001  -${QUARTER}  r1
+DN  10.0.0.2  ?       ?                 6d194555-f6eb-41d0-c000-000000000002  0  r2
+`
+  expect(await planOwnership(status, ['--topology', '-', '--replication', '1'])).toMatchObject([
+    { name: '10.0.0.1', dc: 'eu', rack: 'r1', tokens: 1, effective: 0.75 },
+    { name: '10.0.0.2', dc: 'eu', rack: 'r2', tokens: 1, effective: 0.25 },
+  ])
+})
+
 test("plan reads a keyspace's ring from a running agent", async () => {
   await withServer(
     ({ url }, response) => sendJson(response, url === '/v1/ring?keyspace=shop' ? RING : {}),

@@ -32,6 +32,9 @@ const RING_HEADER = /^Address\s.*\bStatus\s+State\b.*\bToken$/
 const RING_ROW = /^(\S.*?)(?:Up|Down|\?)\s+(?:Normal|Joining|Leaving|Moving)\s.*?(-?\d+)$/
 const STATUS_HEADER = /^--\s+Address\s.*\bTokens\s.*\bHost ID\s+Rack\b/
 const STATUS_ROW = /^[UD?][NLJM]\s+(\S+)\s.*?\s(\d+)\s+(?:[\d.,]+ ?%|\?)\s+\S+\s+(\S+(?: \S+)*)/
+/** If every node has one token, `nodetool status` prints the token instead of their number. */
+const SINGLE_TOKEN_HEADER = /^--\s+Address\s.*\bHost ID\s+Token\s+Rack\b/
+const SINGLE_TOKEN_ROW = /^[UD?][NLJM]\s+(\S+)\s.*?[%?]\s+\S+\s+(-?\d+)\s+(\S+(?: \S+)*)/
 /** Java's properties: the key ends at an unescaped `=`, `:` or space. */
 const PROPERTY_LINE = /^((?:\\.|[^\s=:\\])+)\s*[=:\s]\s*([^:]+):([^:]+)$/
 
@@ -43,6 +46,7 @@ export function parseCassandraText(text: string): ImportedRing | undefined {
   const lines = text.split('\n').map((line) => line.trim())
   if (lines.some((line) => RING_HEADER.test(line))) return parseRingTable(lines)
   if (lines.some((line) => STATUS_HEADER.test(line))) return parseStatusTable(lines)
+  if (lines.some((line) => SINGLE_TOKEN_HEADER.test(line))) return parseSingleTokenTable(lines)
   const firstEntry = lines.find((line) => !isPropertiesComment(line)) ?? ''
   return /^[\w.\\:-]+\s*=\s*[^:=]+:/.test(firstEntry) ? parseProperties(lines) : undefined
 }
@@ -88,8 +92,7 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
       /^(.+?)\s{2,}(.+)$/.exec(location.trim()) ?? /^(\S+)\s(.+)$/.exec(location.trim()) ?? []
     if (name === undefined || rack === undefined)
       throw new LineError(index, 'is not a row of a ring')
-    if (parseToken(token) === undefined)
-      throw new LineError(index, 'has no 64-bit token; only Murmur3Partitioner is supported')
+    checkToken(token, index)
     const key = JSON.stringify([name, dc, rack])
     const node = nodes.get(key) ?? { name, dc, rack, tokens: [] }
     nodes.set(key, node)
@@ -111,6 +114,23 @@ function parseStatusTable(lines: readonly string[]): ImportedRing {
     return { name, dc, rack, tokens: Number(count) }
   })
   return { nodes: nodes.filter(({ tokens }) => tokens > 0) }
+}
+
+function parseSingleTokenTable(lines: readonly string[]): ImportedRing {
+  const rows = [...listTableLines(lines, SINGLE_TOKEN_HEADER, SINGLE_TOKEN_ROW)]
+  const nodes = rows.map(({ index, text, dc }) => {
+    const [, name, token = '', rack] = SINGLE_TOKEN_ROW.exec(text) ?? []
+    if (name === undefined || rack === undefined)
+      throw new LineError(index, 'is not a row of a node')
+    checkToken(token, index)
+    return { name, dc, rack, tokens: [token] }
+  })
+  return { nodes }
+}
+
+function checkToken(token: string, lineIndex: number): void {
+  if (parseToken(token) === undefined)
+    throw new LineError(lineIndex, 'has no 64-bit token; only Murmur3Partitioner is supported')
 }
 
 function parseProperties(lines: readonly string[]): ImportedRing {
