@@ -80,6 +80,7 @@ const RENAMED_FIELDS: Record<string, Record<string, string>> = {
   },
   'a vote': { ballots: 'voteCount', by: 'proposer' },
   'votes that were seen': { ballots: 'voteCount' },
+  'a message to another copy': { message: 'messageId', at: 'offset' },
   'a pledge': { refused: 'rejected' },
   'the fact of the ring': { intents: 'requestsHash', votes: 'canVote', ballots: 'voteCount' },
   proofs: { proofs: 'keyspaces', more: 'lastUnhintedMissAt' },

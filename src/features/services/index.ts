@@ -119,7 +119,7 @@ function createFacade(catalogue: Catalogue, local: LocalServices): ServicesFacad
       }
       const served: ServedService = {
         drain: (isDraining = true) => setStatus(isDraining ? 'draining' : 'resumed'),
-        say: (isWell, output) => setStatus(isWell ? 'up' : 'failing', output),
+        say: (isHealthy, output) => setStatus(isHealthy ? 'up' : 'failing', output),
         end,
         [Symbol.dispose]: end,
       }

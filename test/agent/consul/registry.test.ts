@@ -96,7 +96,7 @@ test('a change rejected by a full store does not fail the rest of its batch', as
   const large = put('history', MAX_REGISTER_VALUE_BYTES)
   const renewed = one.update((document) => renewSession(document, 'a'))
   await first
-  await expect(large).rejects.toMatchObject({ why: 'full', largestKey: 'history' })
+  await expect(large).rejects.toMatchObject({ reason: 'full', largestKey: 'history' })
   expect(await renewed).toMatchObject({ renewals: 1 })
   expect([...one.latest.keys.keys()]).toEqual(['config'])
 })
@@ -174,7 +174,7 @@ test('a completely full store evicts old terms to fit a new leader or a renewal'
   }
   for (let i = 0; i < 9; i++) await renew()
   await fill()
-  await expect(put(one, 'service/shop/sync', 1)).rejects.toMatchObject({ why: 'full' })
+  await expect(put(one, 'service/shop/sync', 1)).rejects.toMatchObject({ reason: 'full' })
   expect(await renew()).toMatchObject({ renewals: 10 })
   expect(one.latest.terms).toMatchObject([{ primary: 'pg1', until: null }, { primary: 'pg2' }])
 })

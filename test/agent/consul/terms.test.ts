@@ -14,12 +14,16 @@ function withPrimary(
   before: ConsulDocument,
   primary: string | undefined,
   now: number,
-  heard?: number,
+  lastRenewedAt?: number,
 ): ConsulDocument {
   const value = Buffer.from(primary ?? '').toString('base64')
   const entry = { value, session: 's', flags: 0, created: 1, modified: 1, locks: 1 }
   const keys = new Map(primary === undefined ? [] : [['service/shop/leader', entry]])
-  return updateTerms(before, { ...before, keys }, { host: 'h', now, heard: heard ?? null })
+  return updateTerms(
+    before,
+    { ...before, keys },
+    { host: 'h', now, lastRenewedAt: lastRenewedAt ?? null },
+  )
 }
 
 test('a term ended by a host with a slow clock does not end before it began', () => {
@@ -48,7 +52,7 @@ test('the same scope in different namespaces counts as different databases', () 
     ['staging/shop/leader', leader('pg7')],
     ['shop/leader', leader('pg9')],
   ])
-  const observer = { host: 'h', now: MINUTE, heard: null }
+  const observer = { host: 'h', now: MINUTE, lastRenewedAt: null }
   const { terms } = updateTerms(EMPTY_DOCUMENT, { ...EMPTY_DOCUMENT, keys }, observer)
   expect(terms).toMatchObject([
     { namespace: '', database: 'shop', primary: 'pg9' },
@@ -79,7 +83,7 @@ function withSessionKey(before: ConsulDocument, key: string, text?: string): Con
   return updateTerms(
     before,
     { ...before, keys },
-    { host: 'h'.repeat(36), now: MINUTE, heard: null },
+    { host: 'h'.repeat(36), now: MINUTE, lastRenewedAt: null },
   )
 }
 

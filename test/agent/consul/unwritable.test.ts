@@ -30,7 +30,10 @@ function createDocument(
 const documentWithLeader = (config: object): ConsulDocument =>
   createDocument({ leader: 'pg1', 'members/pg1': '{}', config: JSON.stringify(config) })
 const findUnwritable = (document: ConsulDocument, seconds = 0, outage?: typeof NO_QUORUM_FINDING) =>
-  findUnwritableDatabases({ document, silence: seconds * 1000, asked: ['service/asked/'] }, outage)
+  findUnwritableDatabases(
+    { document, msSinceLastResponse: seconds * 1000, requestedFolders: ['service/requested/'] },
+    outage,
+  )
 
 test("without a lock quorum, a database is unwritable after Patroni's timeout, with the quorum advice", () => {
   expect(findUnwritable(documentWithLeader({}), 60)).toEqual([])
@@ -60,7 +63,7 @@ test.each([{ pause: true }, { failsafe_mode: true }])(
 
 test('an agent that never read the store reports the databases that Patroni requested', () => {
   expect(findUnwritable(EMPTY_DOCUMENT, 20, NO_QUORUM_FINDING)).toMatchObject([
-    { database: 'asked' },
+    { database: 'requested' },
   ])
   expect(findUnwritable(EMPTY_DOCUMENT, 20)).toEqual([])
 })

@@ -24,7 +24,7 @@ interface ApplicationRpcDeps {
 export class ApplicationRpc {
   private readonly deps: ApplicationRpcDeps
   /** Each call's recipient, and a deferred that fails the call. Bounded by the callers. */
-  private readonly inFlight = new Set<{ readonly to: HostId; readonly end: Deferred<never> }>()
+  private readonly inFlight = new Set<{ readonly to: HostId; readonly failure: Deferred<never> }>()
   private readonly unsubscribe: () => void
 
   constructor(deps: ApplicationRpcDeps) {
@@ -53,11 +53,11 @@ export class ApplicationRpc {
     // Check liveness first, because a down member keeps its address.
     const address = this.deps.isPresent(to) ? this.deps.addressOf(to) : undefined
     if (address === undefined) throw new RpcError('unreachable', `${to} is not a live member`)
-    const call = { to, end: deferred<never>() }
+    const call = { to, failure: deferred<never>() }
     this.inFlight.add(call)
     try {
       const response = this.deps.rpc.ask(address, method, body, options)
-      return await Promise.race([response, call.end.promise])
+      return await Promise.race([response, call.failure.promise])
     } finally {
       this.inFlight.delete(call)
     }
@@ -73,17 +73,17 @@ export class ApplicationRpc {
    * they time out.
    */
   private failCallsToDownHosts(): void {
-    for (const { to, end } of this.inFlight)
-      if (!this.deps.isPresent(to)) end.reject(new RpcError('broken', 'the node is down'))
+    for (const { to, failure } of this.inFlight)
+      if (!this.deps.isPresent(to)) failure.reject(new RpcError('broken', 'the node is down'))
   }
 }
 
 export function openApplicationRpc(host: Host): ApplicationRpc {
   const { configuration, node, address, transport, sources } = host
-  const data = sources.features.states.find(({ dataPlane }) => dataPlane)?.dataPlane
+  const dataPlane = sources.features.states.find((state) => state.dataPlane)?.dataPlane
   const rpc = createNodeRpc(node, transport, configuration.cluster, address)
   const services = new ServiceRouter()
-  if (data === undefined) {
+  if (dataPlane === undefined) {
     rpc.serve(services)
     transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
   }
@@ -94,6 +94,6 @@ export function openApplicationRpc(host: Host): ApplicationRpc {
     subscribe: (listener) => host.subscribe(listener),
     // A data plane already receives all RPC connections, so register with it if there is one.
     serve: (prefix, service) =>
-      (data ?? { serve: services.add.bind(services) }).serve(prefix, service),
+      (dataPlane ?? { serve: services.add.bind(services) }).serve(prefix, service),
   })
 }

@@ -51,9 +51,10 @@ const ChannelChunk = struct({
   /** The sender's host ID. */
   from: text(MAX_NAME_BYTES),
   /** The message's sequence number, unique per sender. */
-  message: varint,
-  /** The chunk's byte offset in the message and, below, the message's total size. */
-  at: varint,
+  messageId: varint,
+  /** The chunk's byte offset in the message. */
+  offset: varint,
+  /** The size of the whole message. */
   size: checked(varint, (size) => size <= MAX_CHANNEL_MESSAGE_BYTES),
   bytes: remainingBytes,
 })
@@ -61,16 +62,16 @@ export type ChannelChunk = Infer<typeof ChannelChunk>
 
 /** Splits a message into encoded chunks, one per RPC request. */
 export function encodeMessageChunks(
-  message: Omit<ChannelChunk, 'at' | 'size'>,
+  message: Omit<ChannelChunk, 'offset' | 'size'>,
 ): readonly Uint8Array[] {
   const size = message.bytes.length
   return Array.from({ length: Math.max(1, Math.ceil(size / MAX_CHUNK_PAYLOAD_BYTES)) }, (_, i) => {
-    const at = i * MAX_CHUNK_PAYLOAD_BYTES
+    const offset = i * MAX_CHUNK_PAYLOAD_BYTES
     return encodeChannelChunk({
       ...message,
-      at,
+      offset,
       size,
-      bytes: message.bytes.subarray(at, at + MAX_CHUNK_PAYLOAD_BYTES),
+      bytes: message.bytes.subarray(offset, offset + MAX_CHUNK_PAYLOAD_BYTES),
     })
   })
 }

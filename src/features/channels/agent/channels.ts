@@ -140,7 +140,7 @@ interface PeerInstance {
 }
 
 interface PartialMessage {
-  readonly message: number
+  readonly messageId: number
   readonly chunks: Uint8Array[]
   length: number
 }
@@ -247,8 +247,8 @@ export class Channels implements Service {
         'channel.long',
         `The message has ${size} bytes; the limit is ${MAX_CHANNEL_MESSAGE_BYTES}.`,
       )
-    const message = ++this.lastMessageId
-    return encodeMessageChunks({ channel, from: this.deps.hostId, message, bytes })
+    const messageId = ++this.lastMessageId
+    return encodeMessageChunks({ channel, from: this.deps.hostId, messageId, bytes })
   }
 
   /** @throws {ChannelError} */
@@ -274,15 +274,15 @@ export class Channels implements Service {
     try {
       // All chunks are sent synchronously, so no other message can come between them.
       const options = { timeout: wait ?? DEFAULT_TIMEOUT_MS, lane: SERVICE_PREFIX }
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         chunks.map((chunk) => this.deps.rpc.ask(to, SEND_METHOD_PREFIX + to, chunk, options)),
       )
-      return answers.at(-1) ?? EMPTY_RESPONSE
+      return responses.at(-1) ?? EMPTY_RESPONSE
     } catch (error) {
       throw error instanceof RpcError ? toChannelError(name, error) : error
     } finally {
-      const left = (this.inFlightBytes.get(to) ?? 0) - size
-      if (left > 0) this.inFlightBytes.set(to, left)
+      const remainingBytes = (this.inFlightBytes.get(to) ?? 0) - size
+      if (remainingBytes > 0) this.inFlightBytes.set(to, remainingBytes)
       else this.inFlightBytes.delete(to)
     }
   }
@@ -304,10 +304,17 @@ export class Channels implements Service {
   }
 
   /** Returns the message once its last chunk has arrived, and undefined before that. */
-  private reassemble({ from, message, at, size, bytes }: ChannelChunk): Uint8Array | undefined {
-    if (at === 0 && bytes.length === size) return bytes
-    const partial = at === 0 ? { message, chunks: [], length: 0 } : this.partialMessages.get(from)
-    if (partial?.message !== message || partial.length !== at)
+  private reassemble({
+    from,
+    messageId,
+    offset,
+    size,
+    bytes,
+  }: ChannelChunk): Uint8Array | undefined {
+    if (offset === 0 && bytes.length === size) return bytes
+    const partial =
+      offset === 0 ? { messageId, chunks: [], length: 0 } : this.partialMessages.get(from)
+    if (partial?.messageId !== messageId || partial.length !== offset)
       throw new Error('an earlier chunk of the message is missing')
     partial.chunks.push(bytes)
     partial.length += bytes.length
@@ -352,8 +359,8 @@ function toHandlerError(error: unknown): Error {
 }
 
 function toChannelError(name: string, error: RpcError): ChannelError {
-  const { trouble, code, message } = error
-  switch (trouble) {
+  const { trouble: failureKind, code, message } = error
+  switch (failureKind) {
     case 'closed':
       return new ChannelError('channel.closed', 'This agent has stopped.', error)
     case 'refused':
@@ -440,14 +447,14 @@ class OpenChannel implements ProgramChannel {
 
   /** Calls `left` and `joined` for the changes since the last call. */
   notifyMembershipChanges(): void {
-    const now = new Map(this.others.map((instance) => [instance.hostId, instance]))
+    const current = new Map(this.others.map((instance) => [instance.hostId, instance]))
     const before = this.notifiedPeers
-    this.notifiedPeers = now
+    this.notifiedPeers = current
     // A callback may close the channel.
     for (const [hostId, instance] of before)
-      if (!this.closed && !now.has(hostId))
+      if (!this.closed && !current.has(hostId))
         callListenerSafely((departed) => this.options.left?.(departed), instance)
-    for (const [hostId, instance] of now)
+    for (const [hostId, instance] of current)
       if (!this.closed && !before.has(hostId))
         callListenerSafely((arrived) => this.options.joined?.(arrived), instance)
   }

@@ -13,13 +13,13 @@ export function publishServerUrl(
   const publish = (): void => {
     const listenAddress = server.address()
     if (listenAddress === null || typeof listenAddress === 'string') return
-    const reached = getReachableAddress(
+    const reachableAddress = getReachableAddress(
       joinAddress(listenAddress.address, listenAddress.port),
       address,
     )
     // Only TLS servers have this method.
     const scheme = 'setSecureContext' in server ? 'https' : 'http'
-    if (reached !== undefined) agent.url ??= `${scheme}://${reached}`
+    if (reachableAddress !== undefined) agent.url ??= `${scheme}://${reachableAddress}`
   }
   if (server.address() === null) server.once('listening', publish)
   else publish()

@@ -88,8 +88,8 @@ export function parseNumberParameter(query: URLSearchParams, name: string): numb
  * Consul ignores case and null values.
  */
 export function normalizeFields(input: unknown): Readonly<Record<string, unknown>> {
-  const read = input instanceof Uint8Array ? tryParseJson(Buffer.from(input).toString()) : input
-  const fields = Object.entries(typeof read === 'object' && read !== null ? read : {})
+  const parsed = input instanceof Uint8Array ? tryParseJson(Buffer.from(input).toString()) : input
+  const fields = Object.entries(typeof parsed === 'object' && parsed !== null ? parsed : {})
   const nonNull = fields.filter(([, value]) => value !== null)
   return Object.fromEntries(nonNull.map(([name, value]) => [name.toLowerCase(), value]))
 }

@@ -43,14 +43,14 @@ export function trimTermsToFit(
   after: ConsulDocument,
 ): { document: ConsulDocument; text: string } {
   const text = serializeDocument(after)
-  const isVital = after.terms !== before.terms || after.sessions !== before.sessions
-  let excess = isVital ? utf8Length(text) - MAX_REGISTER_VALUE_BYTES : 0
+  const changesLeadership = after.terms !== before.terms || after.sessions !== before.sessions
+  let excess = changesLeadership ? utf8Length(text) - MAX_REGISTER_VALUE_BYTES : 0
   // Do not free space for a large update that happens to be batched with a renewal.
   if (excess <= 0 || excess > SMALL_UPDATE_BYTES) return { document: after, text }
   const kept = new Set(after.terms)
-  const endOf = ({ until }: Term): number => until ?? Number.MAX_SAFE_INTEGER
+  const getEndTime = ({ until }: Term): number => until ?? Number.MAX_SAFE_INTEGER
   // Terms are stored newest first. Reversing them drops the older of two that end together.
-  for (const term of [...kept].reverse().sort((a, b) => endOf(a) - endOf(b))) {
+  for (const term of [...kept].reverse().sort((a, b) => getEndTime(a) - getEndTime(b))) {
     if (excess <= 0) break
     excess -= utf8Length(JSON.stringify(term))
     kept.delete(term)

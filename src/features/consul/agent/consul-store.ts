@@ -32,14 +32,14 @@ const RETRY_DELAY_MS: Millis = 250
 
 /** Thrown if the store is unavailable or full. */
 export class StoreUnavailableError extends Error {
-  readonly why: QueryFailure['why'] | 'full'
+  readonly reason: QueryFailure['why'] | 'full'
   /** Set if the store is full. */
   readonly largestKey: string
 
-  constructor(why: QueryFailure['why'] | 'full', largest = '') {
-    super(why)
-    this.why = why
-    this.largestKey = largest
+  constructor(reason: StoreUnavailableError['reason'], largestKey = '') {
+    super(reason)
+    this.reason = reason
+    this.largestKey = largestKey
   }
 }
 
@@ -51,9 +51,9 @@ export class StoreUnavailableError extends Error {
 export async function readPrimaryTerms(
   locks: Pick<AgentLocks, 'read' | 'host'>,
 ): Promise<readonly Term[]> {
-  const answer = await locks.read(REGISTER_NAME, 0, false)
-  if (answer.kind === 'lock.unanswered') throw createNoResponseError(answer.why, locks.host)
-  return parseDocument(answer.text ?? '')?.terms ?? []
+  const response = await locks.read(REGISTER_NAME, 0, false)
+  if (response.kind === 'lock.unanswered') throw createNoResponseError(response.why, locks.host)
+  return parseDocument(response.text ?? '')?.terms ?? []
 }
 
 interface PendingUpdate {
@@ -93,10 +93,7 @@ export class ConsulStore {
   constructor(options: ConsulStoreOptions) {
     this.options = options
     this.lastResponseAt = this.now
-    const end = (
-      id: string,
-      { renewals, heard: lastRenewedAt }: ObservedSession,
-    ): Promise<boolean> =>
+    const end = (id: string, { renewals, lastRenewedAt }: ObservedSession): Promise<boolean> =>
       this.update((document) => endSession(document, id, renewals), lastRenewedAt)
     this.sessions = watchSessions(options, end)
     options.scope.spawn(() => this.followChanges())
@@ -141,19 +138,19 @@ export class ConsulStore {
   ): Promise<T> {
     const { self: host, wall } = this.options
     const outcome = deferred<unknown>()
-    let answer: { readonly is: T } | undefined
+    let applied: { readonly result: T } | undefined
     this.queue.push({
       apply: (document) => {
-        const [next, is] = apply(document)
-        answer = { is }
-        return updateTerms(document, next, { host, now: wall(), heard: lastRenewedAt })
+        const [next, result] = apply(document)
+        applied = { result }
+        return updateTerms(document, next, { host, now: wall(), lastRenewedAt })
       },
       outcome,
     })
     if (!this.isBusy) void this.drainQueue()
     await outcome.promise
-    if (answer === undefined) throw new StoreUnavailableError('majority')
-    return answer.is
+    if (applied === undefined) throw new StoreUnavailableError('majority')
+    return applied.result
   }
 
   /** Resolves when the document changes, the timeout passes or the signal aborts. */
@@ -183,34 +180,34 @@ export class ConsulStore {
   private async drainQueue(): Promise<void> {
     this.isBusy = true
     while (this.queue.length > 0) {
-      const changes = this.queue
+      const updates = this.queue
       this.queue = []
-      await this.commitOrSplit(changes)
+      await this.commitOrSplit(updates)
     }
     this.isBusy = false
   }
 
   /** Commits the updates as one batch, or one by one if the batch does not fit in the store. */
-  private async commitOrSplit(changes: readonly PendingUpdate[]): Promise<void> {
+  private async commitOrSplit(updates: readonly PendingUpdate[]): Promise<void> {
     try {
-      await this.commitBatch(changes)
-      for (const { outcome } of changes) outcome.resolve(undefined)
+      await this.commitBatch(updates)
+      for (const { outcome } of updates) outcome.resolve(undefined)
     } catch (error) {
       // An oversized write, such as a long history, must not fail a session renewal in the same
       // batch.
-      if (changes.length > 1 && error instanceof StoreUnavailableError && error.why === 'full')
-        for (const change of changes) await this.commitOrSplit([change])
-      else for (const { outcome } of changes) outcome.reject(error)
+      if (updates.length > 1 && error instanceof StoreUnavailableError && error.reason === 'full')
+        for (const update of updates) await this.commitOrSplit([update])
+      else for (const { outcome } of updates) outcome.reject(error)
     }
   }
 
   /** Applies the updates in one compare-and-set, retrying on conflict until the timeout. */
-  private async commitBatch(changes: readonly PendingUpdate[]): Promise<void> {
+  private async commitBatch(updates: readonly PendingUpdate[]): Promise<void> {
     const { locks } = this.options
     const deadline = this.now + UPDATE_TIMEOUT_MS
     for (let isFresh = false; this.now < deadline; isFresh = true) {
       const { version, document } = this
-      const changed = changes.reduce((before, { apply }) => apply(before), document)
+      const changed = updates.reduce((before, { apply }) => apply(before), document)
       if (changed === document) {
         // A no-op is valid only against a document that was read after the updates were requested.
         if (isFresh) return
@@ -221,9 +218,9 @@ export class ConsulStore {
       const size = utf8Length(text)
       if (!fitsInStore(size, size - this.size))
         throw new StoreUnavailableError('full', findLargestKey(next))
-      const answer = await locks.write(REGISTER_NAME, version, text)
-      this.handleResponse(answer, { text, document: next })
-      if (answer.kind === 'lock.text' && answer.made) return
+      const response = await locks.write(REGISTER_NAME, version, text)
+      this.handleResponse(response, { text, document: next })
+      if (response.kind === 'lock.text' && response.made) return
     }
     throw new StoreUnavailableError('majority')
   }
@@ -233,24 +230,24 @@ export class ConsulStore {
    * @param written the document that this agent wrote, to avoid parsing it again
    */
   private handleResponse(
-    answer: ValueResponse | QueryFailure,
+    response: ValueResponse | QueryFailure,
     written?: { readonly text: string; readonly document: ConsulDocument },
   ): void {
-    if (answer.kind === 'lock.unanswered') throw new StoreUnavailableError(answer.why)
+    if (response.kind === 'lock.unanswered') throw new StoreUnavailableError(response.why)
     this.lastResponseAt = this.now
-    const { token, text } = answer
+    const { token: version, text } = response
     // Responses can arrive out of order, so older versions are ignored. Version 0 is always
     // accepted: the register was never written, or a ring recovery has cleared it.
-    if (text === null || (token <= this.version && token !== 0)) return
+    if (text === null || (version <= this.version && version !== 0)) return
     const document = written?.text === text ? written.document : parseDocument(text)
     if (document === undefined) throw new StoreUnavailableError('majority')
     // The first document loaded is a baseline, not a change.
     if (this.version > 0) this.notifyNewPrimaries(document)
-    this.version = token
+    this.version = version
     this.document = document
     this.size = utf8Length(text)
     this.options.onChange(document, this.size)
-    this.sessions.see(document.sessions)
+    this.sessions.update(document.sessions)
     const { nextChange } = this
     this.nextChange = deferred()
     nextChange.resolve(undefined)

@@ -26,20 +26,22 @@ interface HistorySources extends Pick<AgentSources, 'view' | 'record'> {
 }
 
 export async function serveDatabaseHistories(sources: HistorySources): Promise<HttpResponse> {
-  const all = await sources.primaries().catch(toLockErrorResponse)
-  if (all instanceof HttpResponse) return all
-  return new HttpResponse(200, { databases: groupTermsByDatabase(all, sources) })
+  const allTerms = await sources.primaries().catch(toLockErrorResponse)
+  if (allTerms instanceof HttpResponse) return allTerms
+  return new HttpResponse(200, { databases: groupTermsByDatabase(allTerms, sources) })
 }
 
 function groupTermsByDatabase(
-  all: readonly PrimaryTerm[],
+  allTerms: readonly PrimaryTerm[],
   sources: HistorySources,
 ): readonly DatabaseHistoryResponse[] {
-  const groups = groupBy(all, ({ namespace, database }) => JSON.stringify([namespace, database]))
-  return [...groups.values()].flatMap(([first, ...more]) => {
+  const groups = groupBy(allTerms, ({ namespace, database }) =>
+    JSON.stringify([namespace, database]),
+  )
+  return [...groups.values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return []
     const { namespace, database } = first
-    const terms = [first, ...more].map((term) => toTermResponse(term, sources))
+    const terms = [first, ...rest].map((term) => toTermResponse(term, sources))
     return [{ ...(namespace !== undefined && { namespace }), database, terms }]
   })
 }
@@ -49,13 +51,13 @@ export async function serveDatabaseHistory(
   name: string,
   sources: AgentSources & HistorySources,
 ): Promise<HttpResponse> {
-  const all = await sources.primaries().catch((error: unknown) => {
-    const found = collectFindings(sources).find(({ database }) => database === name)
-    if (found === undefined || !(error instanceof LockError)) return toLockErrorResponse(error)
-    return errorResponse(503, error.code, `${found.what}. ${error.message}`, found.steps)
+  const allTerms = await sources.primaries().catch((error: unknown) => {
+    const finding = collectFindings(sources).find(({ database }) => database === name)
+    if (finding === undefined || !(error instanceof LockError)) return toLockErrorResponse(error)
+    return errorResponse(503, error.code, `${finding.what}. ${error.message}`, finding.steps)
   })
-  if (all instanceof HttpResponse) return all
-  const histories = groupTermsByDatabase(all, sources)
+  if (allTerms instanceof HttpResponse) return allTerms
+  const histories = groupTermsByDatabase(allTerms, sources)
   const history =
     histories.find((each) => formatDatabaseName(each) === name) ??
     histories.find(({ database }) => database === name)
@@ -74,13 +76,13 @@ function toTermResponse(
 ): DatabaseHistoryResponse['terms'][number] {
   const member = sources.view().members.find(({ hostId }) => hostId === host)
   const name = member?.name ?? getNodeName(sources.record()?.record, host)
-  const seen = {
+  const nodeStatus = {
     liveness: member?.liveness ?? null,
     seenSince: member ? toIsoString(member.since) : null,
   }
   return {
     primary,
-    node: { hostId: host, name, ...seen },
+    node: { hostId: host, name, ...nodeStatus },
     since: toIsoString(since),
     until: until === null ? null : toIsoString(until),
     silentSince: heard === null ? null : toIsoString(heard),

@@ -49,7 +49,7 @@ const termSchema = v.object({
   since: v.number(),
   /** Null for the current primary. */
   until: v.nullable(v.number()),
-  /** If the term ended because its session expired, the time of the last renewal. */
+  /** The session's last renewal, if the term ended by its expiry. The stored name is frozen. */
   heard: v.nullable(v.number()),
 })
 /** A period in which one member was the primary of a database. */
@@ -87,10 +87,10 @@ export const EMPTY_DOCUMENT: ConsulDocument = {
 /** Returns undefined if the text is malformed. */
 export function parseDocument(text: string): ConsulDocument | undefined {
   if (text === '') return EMPTY_DOCUMENT
-  const read = v.safeParse(documentSchema, tryParseJson(text))
-  if (!read.success) return undefined
-  const { keys, sessions } = read.output
-  return { ...read.output, keys: new Map(keys), sessions: new Map(sessions) }
+  const parsed = v.safeParse(documentSchema, tryParseJson(text))
+  if (!parsed.success) return undefined
+  const { keys, sessions } = parsed.output
+  return { ...parsed.output, keys: new Map(keys), sessions: new Map(sessions) }
 }
 
 export function serializeDocument(document: ConsulDocument): string {
@@ -102,7 +102,7 @@ export function serializeDocument(document: ConsulDocument): string {
  * The document after an operation, and the operation's result. If nothing changed, the document is
  * the same object.
  */
-export type UpdateResult<T> = readonly [next: ConsulDocument, answer: T]
+export type UpdateResult<T> = readonly [next: ConsulDocument, result: T]
 
 export function createSession(
   document: ConsulDocument,

@@ -49,36 +49,36 @@ const MAX_BLOCKING_WAIT_MS: Millis = 50_000
 /**
  * Handles a request, and converts expected errors to responses.
  *
- * @param record returns the current ring record, for error messages
+ * @param getRecord returns the current ring record, for error messages
  */
 export async function handleConsulCall(
   call: ConsulCall,
-  registry: ConsulStore,
+  store: ConsulStore,
   services: DiscoverySources,
-  record: () => RingRecord | undefined,
+  getRecord: () => RingRecord | undefined,
 ) {
   try {
-    return (await handleDiscoveryCall(call, services)) ?? (await dispatch(call, registry))
+    return (await handleDiscoveryCall(call, services)) ?? (await dispatch(call, store))
   } catch (error) {
     if (error instanceof ConsulError) return textResponse(error.status, error.message)
     if (error instanceof StoreUnavailableError)
-      return textResponse(500, String(describeUnavailable(error, record())))
+      return textResponse(500, String(describeUnavailable(error, getRecord())))
     throw error
   }
 }
 
-function dispatch(call: ConsulCall, registry: ConsulStore): Promise<HttpResponse> | HttpResponse {
+function dispatch(call: ConsulCall, store: ConsulStore): Promise<HttpResponse> | HttpResponse {
   const { method, path } = call
   const methodAndPath = `${method} ${path}`
   if (path.startsWith('/v1/kv/')) {
     const key = decodePathSuffix(path, '/v1/kv/')
-    if (method === 'GET') return handleGetKeys(call, key, registry)
-    if (method === 'PUT') return handlePutKey(call, key, registry)
-    if (method === 'DELETE') return handleDeleteKey(call, key, registry)
+    if (method === 'GET') return handleGetKeys(call, key, store)
+    if (method === 'PUT') return handlePutKey(call, key, store)
+    if (method === 'DELETE') return handleDeleteKey(call, key, store)
   }
-  if (methodAndPath === 'PUT /v1/session/create') return handleCreateSession(call, registry)
+  if (methodAndPath === 'PUT /v1/session/create') return handleCreateSession(call, store)
   if (methodAndPath.startsWith('PUT /v1/session/renew/'))
-    return handleRenewSession(call, decodePathSuffix(path, '/v1/session/renew/'), registry)
+    return handleRenewSession(call, decodePathSuffix(path, '/v1/session/renew/'), store)
   throw unsupportedError(methodAndPath)
 }
 
@@ -87,16 +87,16 @@ function dispatch(call: ConsulCall, registry: ConsulStore): Promise<HttpResponse
 async function handleGetKeys(
   call: ConsulCall,
   key: string,
-  registry: ConsulStore,
+  store: ConsulStore,
 ): Promise<HttpResponse> {
   const { query } = call
   checkQuery(call, ['recurse', 'index', 'wait', 'consistent', 'stale'])
   const recurse = query.has('recurse')
-  const after = parseNumberParameter(query, 'index') ?? 0
+  const afterIndex = parseNumberParameter(query, 'index') ?? 0
   // As in Consul, index 0 does not block. The wait uses the cached document, which may be stale, so
   // a linearizable read follows.
-  if (after > 0) await waitForIndex(after, call, key, registry)
-  const document = await registry.read()
+  if (afterIndex > 0) await waitForIndex(afterIndex, call, key, store)
+  const document = await store.read()
   const found = selectKeys(document, key, recurse)
   const headers = blockingQueryHeaders(getQueryIndex(document, key, recurse))
   if (found.length === 0) return new HttpResponse(404, '', headers)
@@ -104,24 +104,22 @@ async function handleGetKeys(
   return new HttpResponse(200, formatJson(call, entries), headers)
 }
 
-/**
- * Implements a blocking query: waits until the cached index exceeds `after`, or until the timeout.
- */
+/** Implements a blocking query: waits for the timeout, or a cached index above `afterIndex`. */
 async function waitForIndex(
-  after: number,
+  afterIndex: number,
   { query, signal }: ConsulCall,
   key: string,
-  registry: ConsulStore,
+  store: ConsulStore,
 ): Promise<void> {
   const wait = query.get('wait')
-  const until =
-    registry.now +
+  const deadline =
+    store.now +
     Math.min(wait === null ? MAX_BLOCKING_WAIT_MS : parseGoDuration(wait), MAX_BLOCKING_WAIT_MS)
   for (;;) {
-    if (getQueryIndex(registry.latest, key, query.has('recurse')) > after) return
-    const left = until - registry.now
-    if (left <= 0 || signal.aborted || registry.isClosed) return
-    await registry.waitForChange(left, signal)
+    if (getQueryIndex(store.latest, key, query.has('recurse')) > afterIndex) return
+    const remainingMs = deadline - store.now
+    if (remainingMs <= 0 || signal.aborted || store.isClosed) return
+    await store.waitForChange(remainingMs, signal)
   }
 }
 
@@ -143,7 +141,7 @@ function toConsulEntry(
 async function handlePutKey(
   call: ConsulCall,
   key: string,
-  registry: ConsulStore,
+  store: ConsulStore,
 ): Promise<HttpResponse> {
   const { query, body } = call
   checkQuery(call, ['cas', 'acquire', 'flags'])
@@ -155,20 +153,21 @@ async function handlePutKey(
     cas: parseNumberParameter(query, 'cas'),
     acquire,
   }
-  const isPut = await registry.update((document) => putKey(document, key, options))
-  if (isPut === undefined) throw new ConsulError(500, `invalid session ${JSON.stringify(acquire)}`)
-  return jsonResponse(isPut)
+  const isWritten = await store.update((document) => putKey(document, key, options))
+  if (isWritten === undefined)
+    throw new ConsulError(500, `invalid session ${JSON.stringify(acquire)}`)
+  return jsonResponse(isWritten)
 }
 
 async function handleDeleteKey(
   call: ConsulCall,
   key: string,
-  registry: ConsulStore,
+  store: ConsulStore,
 ): Promise<HttpResponse> {
   const { query } = call
   checkQuery(call, ['cas', 'recurse'])
   const options = { cas: parseNumberParameter(query, 'cas'), recurse: query.has('recurse') }
-  return jsonResponse(await registry.update((document) => deleteKey(document, key, options)))
+  return jsonResponse(await store.update((document) => deleteKey(document, key, options)))
 }
 
 // ---- Sessions ----
@@ -183,15 +182,15 @@ const sessionSchema = v.strictObject({
   ttl: v.string(),
 })
 
-async function handleCreateSession(call: ConsulCall, registry: ConsulStore): Promise<HttpResponse> {
+async function handleCreateSession(call: ConsulCall, store: ConsulStore): Promise<HttpResponse> {
   checkQuery(call, [])
-  const read = v.safeParse(sessionSchema, normalizeFields(call.body))
-  if (!read.success) {
-    const [{ path = [], message }] = read.issues
+  const parsed = v.safeParse(sessionSchema, normalizeFields(call.body))
+  if (!parsed.success) {
+    const [{ path = [], message }] = parsed.issues
     const field = path.map(({ key }) => String(key)).join('.')
     throw unsupportedError(`a session with this ${field || 'request body'} (${message})`)
   }
-  const { name, lockdelay, behavior, ttl: ttlText } = read.output
+  const { name, lockdelay, behavior, ttl: ttlText } = parsed.output
   if (parseGoDuration(lockdelay) > MAX_LOCK_DELAY_MS)
     throw unsupportedError(`a session with LockDelay ${lockdelay}`)
   const ttl = parseGoDuration(ttlText)
@@ -205,17 +204,17 @@ async function handleCreateSession(call: ConsulCall, registry: ConsulStore): Pro
   const id = randomUUID()
   const newSession = { name, ttl, behavior }
   return jsonResponse({
-    ID: await registry.update((document) => createSession(document, id, newSession)),
+    ID: await store.update((document) => createSession(document, id, newSession)),
   })
 }
 
 async function handleRenewSession(
   call: ConsulCall,
   id: string,
-  registry: ConsulStore,
+  store: ConsulStore,
 ): Promise<HttpResponse> {
   checkQuery(call, [])
-  const session = await registry.update((document) => renewSession(document, id))
+  const session = await store.update((document) => renewSession(document, id))
   if (session === undefined) throw new ConsulError(404, `Session id '${id}' not found`)
   const { name: Name, ttl, behavior: Behavior } = session
   return jsonResponse([{ ID: id, Name, TTL: `${ttl / 1000}s`, Behavior, LockDelay: 0, Checks: [] }])
@@ -224,16 +223,16 @@ async function handleRenewSession(
 // ---- Error messages ----
 
 function describeUnavailable(
-  { why, largestKey }: StoreUnavailableError,
+  { reason, largestKey }: StoreUnavailableError,
   record: RingRecord | undefined,
 ): MessageText {
-  if (why === 'full')
+  if (reason === 'full')
     return (
       'The write would exceed the 256 KiB limit of the Consul-compatible store. Session ' +
       `renewals and leader changes still work. The largest key is ${largestKey}; if it is ` +
       'a failover history, set max_timelines_history in Patroni.'
     )
-  if (why === 'majority')
+  if (reason === 'majority')
     return msg`No quorum of lock voters. Run ${command('doctor')} to see which are unavailable.`
   if (record === undefined)
     return msg`The Consul-compatible store is unavailable until this agent joins a ring. Run

@@ -81,17 +81,17 @@ const MAX_REQUESTED_FOLDERS = 64
  */
 export async function openConsul(
   scope: Scope,
-  place: { readonly host: string; readonly port: number },
+  bindAddress: { readonly host: string; readonly port: number },
   sources: Promise<ConsulSources>,
   access: AccessControl | undefined,
 ): Promise<ConsulListener> {
-  const host = await resolveHost(place.host, SETTING)
+  const host = await resolveHost(bindAddress.host, SETTING)
   const permittedHosts = {
     boundToLoopback: isLoopback(host),
-    names: [place.host, hostname()],
+    names: [bindAddress.host, hostname()],
     anyName: true,
   }
-  let registry: ConsulStore | undefined
+  let store: ConsulStore | undefined
   const requestedFolders = new Set<string>()
   let hasWarned = false
 
@@ -101,11 +101,11 @@ export async function openConsul(
   ): Promise<HttpResponse> => {
     const { url: target = '', headers } = request
     const method = getEffectiveMethod(request)
-    const why = checkHostAndOrigin(
+    const originError = checkHostAndOrigin(
       { method, host: headers.host, origin: headers.origin },
       permittedHosts,
     )
-    if (why !== undefined) return new HttpResponse(403, why)
+    if (originError !== undefined) return new HttpResponse(403, originError)
     const url = new URL(target, 'http://agent')
     copyTokenToAuthorization(request, url)
     const grant = access?.getGrant(request)
@@ -126,7 +126,7 @@ export async function openConsul(
     const body = await readBody(request, response)
     if (body instanceof HttpResponse) return new HttpResponse(400, getBodyText(body))
     const agent = await sources
-    registry ??= createRegistry(scope.child(NO_WAIT), agent, address, access !== undefined)
+    store ??= createStore(scope.child(NO_WAIT), agent, address, access !== undefined)
     const [, folder] = DATABASE_READ_PATTERN.exec(target) ?? []
     if (folder !== undefined && requestedFolders.size < MAX_REQUESTED_FOLDERS)
       requestedFolders.add(folder)
@@ -150,7 +150,7 @@ export async function openConsul(
     })
     return handleConsulCall(
       { method, path: url.pathname, query: url.searchParams, body, signal: disconnected.signal },
-      registry,
+      store,
       { ...agent.services, warn },
       () => agent.record()?.record,
     )
@@ -162,7 +162,7 @@ export async function openConsul(
       .then((result) => sendResponse(result, request, response))
   const server = createServer()
   const gate = new ConnectionGate(server, listener, { closesSilently: true })
-  const port = await listenTcp(server, host, place.port, SETTING)
+  const port = await listenTcp(server, host, bindAddress.port, SETTING)
   const address = joinAddress(host, port)
   const listeningAddress = {
     address: `HTTP ${address} (Consul API)`,
@@ -173,19 +173,19 @@ export async function openConsul(
     address,
     listeners: [listeningAddress],
     findUnwritableDatabases: (outage) =>
-      registry === undefined
+      store === undefined
         ? []
         : findUnwritableDatabases(
             {
-              document: registry.latest,
-              silence: registry.msSinceLastResponse,
-              asked: requestedFolders,
+              document: store.latest,
+              msSinceLastResponse: store.msSinceLastResponse,
+              requestedFolders,
             },
             outage,
           ),
     close: async () => {
       gate.close()
-      registry?.close()
+      store?.close()
       await closeServer(server)
     },
   }
@@ -213,7 +213,7 @@ function getRequiredRole(method: string, path: string): Role {
 /**
  * Called on the first request, so that an agent without a Patroni never has to follow the store.
  */
-function createRegistry(
+function createStore(
   scope: Scope,
   agent: ConsulSources,
   address: Address,

@@ -20,7 +20,7 @@ const EXPIRY_RETRY_MS: Millis = 3000
 export interface ObservedSession {
   readonly renewals: number
   /** When this renewal count was first seen, in epoch milliseconds. */
-  readonly heard: number
+  readonly lastRenewedAt: number
   /** On the monotonic clock. */
   readonly dueAt: Millis
 }
@@ -40,24 +40,24 @@ export interface SessionWatchOptions {
 /** @param end ends a session unless it was renewed meanwhile, and returns whether it did */
 export function watchSessions(
   { scope, clock, random, wall, onExpired }: SessionWatchOptions,
-  end: (id: string, seen: ObservedSession) => Promise<boolean>,
+  end: (id: string, observed: ObservedSession) => Promise<boolean>,
 ) {
   let sessions: ConsulDocument['sessions'] = new Map()
   /** By session ID. Bounded by the sessions in the document. */
-  const seen = new Map<string, ObservedSession>()
+  const observed = new Map<string, ObservedSession>()
   const expiryTimer = scope.timer(() => expireDueSessions())
 
   const arm = (): void => {
-    const due = Math.min(...[...seen.values()].map(({ dueAt }) => dueAt))
+    const due = Math.min(...[...observed.values()].map(({ dueAt }) => dueAt))
     if (due === Infinity) expiryTimer.cancel()
     else expiryTimer.restart(Math.max(1, due - clock.now()))
   }
 
   const expireDueSessions = async (): Promise<void> => {
     const now = clock.now()
-    for (const [id, session] of seen) {
+    for (const [id, session] of observed) {
       if (session.dueAt > now) continue
-      seen.set(id, { ...session, dueAt: now + EXPIRY_RETRY_MS })
+      observed.set(id, { ...session, dueAt: now + EXPIRY_RETRY_MS })
       const name = sessions.get(id)?.name ?? id
       if (await end(id, session).catch(() => false)) onExpired(name)
     }
@@ -66,14 +66,14 @@ export function watchSessions(
 
   return {
     /** Updates the timers from the sessions in the latest document. */
-    see: (latest: ConsulDocument['sessions']): void => {
+    update: (latest: ConsulDocument['sessions']): void => {
       sessions = latest
-      for (const id of seen.keys()) if (!sessions.has(id)) seen.delete(id)
+      for (const id of observed.keys()) if (!sessions.has(id)) observed.delete(id)
       for (const [id, session] of sessions) {
-        if (seen.get(id)?.renewals === session.renewals) continue
+        if (observed.get(id)?.renewals === session.renewals) continue
         const dueAt =
           clock.now() + 2 * session.ttl * (1 + MAX_CLOCK_DRIFT) + random() * EXPIRY_JITTER_MS
-        seen.set(id, { renewals: session.renewals, heard: wall(), dueAt })
+        observed.set(id, { renewals: session.renewals, lastRenewedAt: wall(), dueAt })
       }
       arm()
     },

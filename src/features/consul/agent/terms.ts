@@ -28,7 +28,7 @@ export interface UpdateContext {
   /** Epoch milliseconds. */
   readonly now: number
   /** If the update expires a session, its last renewal. Null for an update requested by Patroni. */
-  readonly heard: number | null
+  readonly lastRenewedAt: number | null
 }
 
 /** Returns `after` with the terms that the update begins and ends. */
@@ -45,10 +45,10 @@ export function updateTerms(
       terms = applyPrimaryChange(terms, parseLeaderKey(key), newLeaders.get(key), context)
   if (terms === after.terms) return after
   const databasesWithLeader = [...newLeaders.keys()].map(parseLeaderKey)
-  let idle = 0
+  let leaderlessCount = 0
   const isKept = (term: Term): boolean =>
     databasesWithLeader.some((each) => isTermOfDatabase(term, each)) ||
-    idle++ < MAX_LEADERLESS_TERMS
+    leaderlessCount++ < MAX_LEADERLESS_TERMS
   return { ...after, terms: terms.filter(isKept) }
 }
 
@@ -67,20 +67,20 @@ function applyPrimaryChange(
   terms: readonly Term[],
   database: Database,
   primary: string | undefined,
-  { host, now, heard }: UpdateContext,
+  { host, now, lastRenewedAt }: UpdateContext,
 ): readonly Term[] {
   const others = terms.filter((term) => !isTermOfDatabase(term, database))
   const [last, ...earlier] = terms
     .filter((term) => isTermOfDatabase(term, database))
     .map((term) => ({ ...term, ...database }))
-  const ended = last && endTerm(last, now, heard)
+  const ended = last && endTerm(last, now, lastRenewedAt)
   if (primary === undefined) return [...(ended ? [ended] : []), ...earlier, ...others]
-  const isSame = ended?.primary === primary && now - ended.until < TERM_MERGE_WINDOW_MS
+  const continuesTerm = ended?.primary === primary && now - ended.until < TERM_MERGE_WINDOW_MS
   // Despite clock skew between hosts, a term must start after the previous one started, and not
   // before it ended.
   const since = ended === undefined ? now : Math.max(now, ended.since + 1, ended.until)
   const newTerm = { ...database, primary, host, since, until: null, heard: null }
-  const kept = isSame
+  const kept = continuesTerm
     ? [{ ...ended, until: null, heard: null }, ...earlier]
     : [newTerm, ...(ended ? [ended] : []), ...earlier]
   return [...kept.slice(0, MAX_TERMS_PER_DATABASE), ...others]
@@ -90,11 +90,15 @@ function applyPrimaryChange(
  * Ends a term unless it has already ended. If this clock is behind, the end is clamped to the
  * term's start.
  */
-function endTerm(term: Term, now: number, heard: number | null): Term & { readonly until: number } {
+function endTerm(
+  term: Term,
+  now: number,
+  lastRenewedAt: number | null,
+): Term & { readonly until: number } {
   if (term.until !== null) return { ...term, until: term.until }
   const until = Math.max(now, term.since)
   // Shift the renewal time along with the end, to preserve the interval that one clock measured.
-  return { ...term, until, heard: heard === null ? null : heard + (until - now) }
+  return { ...term, until, heard: lastRenewedAt === null ? null : lastRenewedAt + (until - now) }
 }
 
 /**
@@ -110,14 +114,14 @@ function parseLeaderKey(key: string): Database {
 
 /** Maps leader keys, such as `service/shop/leader`, to the name of the primary. */
 function findLeaders({ keys }: ConsulDocument): ReadonlyMap<string, string> {
-  const found = new Map<string, string>()
+  const leaders = new Map<string, string>()
   for (const [key, { value, session }] of keys) {
     if (session === '' || !LEADER_KEY_PATTERN.test(key)) continue
     const name = Buffer.from(value ?? '', 'base64').toString()
     // A member named `leader` has a matching key too, but its value is a JSON object.
-    if (!name.startsWith('{')) found.set(key, name)
+    if (!name.startsWith('{')) leaders.set(key, name)
   }
-  return found
+  return leaders
 }
 
 /**
@@ -133,6 +137,6 @@ export interface PrimaryTerm {
   readonly host: string
   readonly since: number
   readonly until: number | null
-  /** If the term ended by timeout, the time of the last contact. */
+  /** The session's last renewal, if the term ended by its expiry. The stored name is frozen. */
   readonly heard: number | null
 }

@@ -9,12 +9,13 @@ import { formatPatronictlCommand } from './patronictl.js'
 
 export interface StoreObservation {
   readonly document: ConsulDocument
-  readonly silence: Millis
+  /** The time since the lock voters last responded. */
+  readonly msSinceLastResponse: Millis
   /**
-   * Key prefixes that local Patronis have requested, such as `service/shop/`. Used if a starting
-   * agent could not load the document.
+   * The folders, or key prefixes, that local Patronis have requested, such as `service/shop/`.
+   * Used if a starting agent could not load the document.
    */
-  readonly asked: Iterable<string>
+  readonly requestedFolders: Iterable<string>
 }
 
 /**
@@ -35,15 +36,16 @@ const INITIALIZE_KEY = 'initialize'
  *   unavailable
  */
 export function findUnwritableDatabases(
-  { document, silence, asked }: StoreObservation,
+  { document, msSinceLastResponse, requestedFolders }: StoreObservation,
   outage: Finding<string> | undefined,
 ): Finding[] {
-  const known = [...document.keys.keys()]
+  const storedFolders = [...document.keys.keys()]
     .filter(
       (key) => key.endsWith(`/${INITIALIZE_KEY}`) && !key.endsWith(`/members/${INITIALIZE_KEY}`),
     )
     .map((key) => key.slice(0, -INITIALIZE_KEY.length))
-  const folders = outage !== undefined && document.index === 0 ? [...asked] : known
+  const folders =
+    outage !== undefined && document.index === 0 ? [...requestedFolders] : storedFolders
   return folders.sort().flatMap((folder): Finding[] => {
     const database = folder.replace(/^service\/|\/$/g, '')
     const config = Buffer.from(document.keys.get(`${folder}config`)?.value ?? '', 'base64')
@@ -54,7 +56,8 @@ export function findUnwritableDatabases(
     // A paused Patroni leaves its server alone, whatever the state of the store.
     if (patroniConfig.pause) return []
     if (outage !== undefined) {
-      const hasTimedOut = silence >= (patroniConfig.loop_wait + patroniConfig.retry_timeout) * 1000
+      const hasTimedOut =
+        msSinceLastResponse >= (patroniConfig.loop_wait + patroniConfig.retry_timeout) * 1000
       if (!hasTimedOut || patroniConfig.failsafe_mode) return []
       return [createFinding('database.unwritable', { database, reason: 'no-store' }, outage.steps)]
     }

@@ -82,8 +82,8 @@ function addPlanSubcommand(plan: Command, name: string, description: string): Co
 function defineChangeCommand(plan: Command, context: CommandContext): void {
   /** The changes in the order of their flags, which is the order in which they are applied. */
   const changes: WhatIf[] = []
-  const change = (flags: string, description: string, read: (text: string) => WhatIf): Option =>
-    new Option(flags, description).argParser((text: string) => changes.push(read(text)))
+  const change = (flags: string, description: string, parse: (text: string) => WhatIf): Option =>
+    new Option(flags, description).argParser((text: string) => changes.push(parse(text)))
   addPlanSubcommand(
     plan,
     'change',

@@ -84,7 +84,7 @@ export async function planChanges(
   const source = await loadTopology(options, context)
   const { tokens, data, rate } = options
   const withTokenCounts =
-    tokens === undefined ? changes : changes.map((one) => ({ ...one, tokens }))
+    tokens === undefined ? changes : changes.map((change) => ({ ...change, tokens }))
   // Escape the names as `parseTopology` does, so that they match.
   const escapedChanges = options.json ? withTokenCounts : escapeDeep(withTokenCounts)
   const plan = computePlan(parseTopologyOrThrow(source, options), escapedChanges, source.seed)
@@ -108,9 +108,9 @@ export async function planChanges(
 
 /** @throws {CommandFailure} if a change is impossible */
 function computePlan(from: Topology, changes: readonly WhatIf[], seed: string): Plan {
-  const found = planChange(from, changes, seed)
-  if (found.kind === 'refused') throw usageError(toSentence(found.says))
-  return found.plan
+  const result = planChange(from, changes, seed)
+  if (result.kind === 'refused') throw usageError(toSentence(result.says))
+  return result.plan
 }
 
 /** Writes the SVG drawing and the HTML report, if requested. */
@@ -148,8 +148,8 @@ function parseTopologyOrThrow({ name, content }: TopologySource, { json }: PlanO
   const lines = problems
     .slice(0, MAX_PRINTED_PROBLEMS)
     .map(({ place, says }) => `  ${escapeText(place === '' ? says : `${place}: ${says}`)}`)
-  const more = problems.length - lines.length
-  if (more > 0) lines.push(`  and ${more} more`)
+  const hiddenCount = problems.length - lines.length
+  if (hiddenCount > 0) lines.push(`  and ${hiddenCount} more`)
   const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
   throw usageError(`${name} has ${count}:\n${lines.join('\n')}`)
 }

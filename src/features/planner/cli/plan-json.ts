@@ -25,35 +25,36 @@ export function listRangeRows(placement: Placement): RangeRow[] {
  * 1.
  */
 export function ownershipToJson(placement: Placement): object[] {
-  const holdings = getOwnershipById(placement)
+  const ownership = getOwnershipById(placement)
   return placement.ring.members.map(({ id, dc, rack }) => ({
     name: id,
     dc,
     rack,
-    ...holdings.get(id),
+    ...ownership.get(id),
   }))
 }
 
 /**
  * Amounts are fractions of the ring: a `moved` of 1 is one replica of all data. `movedPart` is the
- * fraction of all replicas.
+ * fraction of all replicas. A flow sums the transfers between two nodes. A refill streams a range
+ * between its remaining replicas, which may have missed writes.
  */
 export function planToJson(plan: Plan, sizes?: DataSizes): object {
   const { imbalance, moved, after, warnings } = plan
-  const bytes = (share: number): object =>
+  const toBytesField = (share: number): object =>
     sizes === undefined ? {} : { bytes: Math.round(share * sizes.data) }
   return {
     imbalance,
     moved,
     movedPart: moved / Math.max(after.width, 1),
-    ...bytes(moved),
+    ...toBytesField(moved),
     ...(sizes === undefined ? {} : { seconds: Math.ceil(estimateDurationSeconds(plan, sizes)) }),
-    nodes: plan.nodes.map(({ member, before, after: holds, receives, sends }) => ({
+    nodes: plan.nodes.map(({ member, before, after: afterChange, receives, sends }) => ({
       name: member.id,
       dc: member.dc,
       rack: member.rack,
       before: before ?? null,
-      after: holds ?? null,
+      after: afterChange ?? null,
       receives,
       sends,
     })),
@@ -62,13 +63,13 @@ export function planToJson(plan: Plan, sizes?: DataSizes): object {
       to: to.id,
       share,
       ranges,
-      ...bytes(share),
+      ...toBytesField(share),
     })),
     transfers: plan.transfers.map(transferToJson),
-    refills: plan.refills.map(({ range, olds, targets, share }) => ({
+    refills: plan.refills.map(({ range, olds: sources, targets, share }) => ({
       left: formatToken(range.left),
       right: formatToken(range.right),
-      from: olds.map(({ id }) => id),
+      from: sources.map(({ id }) => id),
       to: targets.map(({ id }) => id),
       share,
     })),
@@ -93,9 +94,9 @@ function transferToJson({ range, source, others, target, dc, share }: Transfer):
  * are omitted, because a file that assigns replicas to one is invalid.
  */
 export function formatTopologyFile({ ring, replication }: Placement): string {
-  const simple = replication.kind === 'simple'
+  const isSimple = replication.kind === 'simple'
   const dcs = new Set(ring.members.map(({ dc }) => dc))
-  const factors = simple
+  const factors = isSimple
     ? factorToJson(formatFactor(replication.factor))
     : Object.fromEntries(
         [...replication.factors]
@@ -107,7 +108,7 @@ export function formatTopologyFile({ ring, replication }: Placement): string {
     ...location,
     tokens: tokens.map(formatToken),
   }))
-  const strategy = simple ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
+  const strategy = isSimple ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
   return `${JSON.stringify({ strategy, replication: factors, nodes }, null, 2)}\n`
 }
 

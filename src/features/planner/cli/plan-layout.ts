@@ -15,7 +15,7 @@ import type { RangeRow } from './plan-json.js'
 import { renderStrip } from '../../../cli/layout/strip.js'
 import { formatTable } from '../../../cli/layout/table.js'
 
-/** Flows and nodes beyond this number are only counted. */
+/** Nodes and flows (the transfers between two nodes) beyond this number are only counted. */
 const MAX_TABLE_ROWS = 40
 
 export function formatRangeReplicas(ranges: readonly RangeRow[]): string {
@@ -29,12 +29,12 @@ export function formatOwnership(placement: Placement, columns: number): string {
   const plan = comparePlacements(placement, placement)
   const { primary } = getOwnership(placement)
   const { members } = placement.ring
-  const share = new Map(members.map(({ id }, i) => [id, primary[i] ?? 0]))
+  const primaryShares = new Map(members.map(({ id }, i) => [id, primary[i] ?? 0]))
   const rows = plan.nodes.map(({ member, after }) => [
     member.id,
     formatMemberLocation(member),
     String(after?.tokens ?? 0),
-    formatPercent(share.get(member.id) ?? 0),
+    formatPercent(primaryShares.get(member.id) ?? 0),
     formatPercent(after?.effective ?? 0),
   ])
   const table = formatCappedTable(
@@ -42,9 +42,9 @@ export function formatOwnership(placement: Placement, columns: number): string {
     'nodes',
   )
   const balance = `The fullest node owns ${plan.imbalance.after.toFixed(3)} times its rack's mean.`
-  const head = `${describeReplication(placement.replication)}, ${members.length} nodes. ${balance}`
+  const summary = `${describeReplication(placement.replication)}, ${members.length} nodes. ${balance}`
   return [
-    head,
+    summary,
     '',
     table,
     formatStrip(placement, columns),
@@ -62,28 +62,34 @@ export function formatPlan(plan: Plan, title: string, columns: number, sizes?: D
     receives > 0 ? formatPercent(receives) : '',
     sends > 0 ? formatPercent(sends) : '',
   ])
-  const heads = ['Node', 'Location', 'Tokens', 'Owns now', 'Owns after', 'Receives', 'Sends']
+  const headers = ['Node', 'Location', 'Tokens', 'Owns now', 'Owns after', 'Receives', 'Sends']
   return [
     `${title}. ${summarizePlan(plan, sizes)}`,
     '',
-    formatCappedTable([heads, ...nodes], 'nodes'),
+    formatCappedTable([headers, ...nodes], 'nodes'),
     ...formatFlows(plan, sizes),
     formatStrip(plan.after, columns),
     formatWarnings(plan.warnings),
   ].join('\n')
 }
 
-function formatFlows({ flows: all, after }: Plan, sizes?: DataSizes): string[] {
-  if (all.length === 0) return []
-  const rows = all.map(({ from, to, share, ranges }) => [
+function formatFlows({ flows, after }: Plan, sizes?: DataSizes): string[] {
+  if (flows.length === 0) return []
+  const rows = flows.map(({ from, to, share, ranges }) => [
     from?.id ?? 'no source',
     to.id,
     formatPercent(share / Math.max(after.width, 1)),
     String(ranges),
     ...(sizes === undefined ? [] : [formatBytes(share * sizes.data)]),
   ])
-  const heads = ['From', 'To', 'Share of data', 'Ranges', ...(sizes === undefined ? [] : ['Bytes'])]
-  return [formatCappedTable([heads, ...rows], 'streams')]
+  const headers = [
+    'From',
+    'To',
+    'Share of data',
+    'Ranges',
+    ...(sizes === undefined ? [] : ['Bytes']),
+  ]
+  return [formatCappedTable([headers, ...rows], 'streams')]
 }
 
 function formatStrip({ ring }: Placement, columns: number): string {
@@ -92,7 +98,7 @@ function formatStrip({ ring }: Placement, columns: number): string {
 }
 
 function formatWarnings(warnings: readonly PlacementWarning[]): string {
-  return warnings.map(({ says }) => `Warning: ${says}.\n`).join('')
+  return warnings.map(({ says: message }) => `Warning: ${message}.\n`).join('')
 }
 
 function formatCappedTable(rows: readonly (readonly string[])[], itemName: string): string {

@@ -1,6 +1,9 @@
 /**
  * Draws a topology plan as SVG: the ring with its transfers, key figures in the centre, and a
  * legend with each node's ownership. Supports light and dark themes.
+ *
+ * A transfer streams a range to a new replica, and a flow sums the transfers between two nodes. A
+ * refill streams a range between its remaining replicas, which may have missed writes.
  */
 import type { Member } from '../../../ring/member.js'
 import type { Placement } from '../../../ring/placement.js'
@@ -59,10 +62,10 @@ export function drawPlan(plan: Plan): string {
 export function drawRingAndLegend(plan: Plan): readonly [string, string] {
   const colours = assignColours(plan.nodes)
   const ring = { x: 0, width: LEGEND_X, height: MIN_HEIGHT }
-  const beside = { x: LEGEND_X, width: WIDTH - LEGEND_X, height: legendHeight(plan) }
+  const legend = { x: LEGEND_X, width: WIDTH - LEGEND_X, height: legendHeight(plan) }
   return [
     renderSvg(ring, drawRing(plan, colours, MIN_HEIGHT)),
-    renderSvg(beside, drawLegend(plan, colours)),
+    renderSvg(legend, drawLegend(plan, colours)),
   ]
 }
 
@@ -81,9 +84,9 @@ function renderSvg({ x, width, height }: Viewport, children: readonly string[]):
     'font-family': 'system-ui, sans-serif',
     'font-size': 14,
   }
-  const paper = svgRect(x, 0, width, height, { class: 'paper' })
-  const all = [svgElement('style', {}, [STYLE]), paper, ...children]
-  const lines = all.map((one) => `\n${one}`)
+  const background = svgRect(x, 0, width, height, { class: 'paper' })
+  const all = [svgElement('style', {}, [STYLE]), background, ...children]
+  const lines = all.map((element) => `\n${element}`)
   return `${svgElement('svg', attributes, lines)}\n`
 }
 
@@ -115,20 +118,21 @@ function drawMinTokenMarker(): string[] {
 }
 
 function drawCentreSummary({ before, after, moved, imbalance }: Plan): string[] {
-  const part = moved / Math.max(after.width, 1)
-  const even = imbalance.after.toFixed(2)
-  const times = before === after ? even : `${imbalance.before.toFixed(2)} → ${even}`
+  const movedFraction = moved / Math.max(after.width, 1)
+  const imbalanceAfter = imbalance.after.toFixed(2)
+  const imbalanceText =
+    before === after ? imbalanceAfter : `${imbalance.before.toFixed(2)} → ${imbalanceAfter}`
   const lines: readonly (readonly [string, number])[] = [
     [`${after.ring.members.length} nodes`, 24],
     [`${after.ring.size} tokens`, 15],
     [describeReplication(after.replication), 12],
-    [moved > 0 ? `${formatPercent(part)} of all data moves` : 'nothing moves', 17],
-    [`fullest node ${times} times`, 13],
+    [moved > 0 ? `${formatPercent(movedFraction)} of all data moves` : 'nothing moves', 17],
+    [`fullest node ${imbalanceText} times`, 13],
     ["its rack's mean", 13],
   ]
   return lines.map(([content, size], i) => {
-    const strong = size > 15 ? { 'font-weight': 600 } : { class: 'soft' }
-    const style = { 'text-anchor': 'middle', 'font-size': size, ...strong }
+    const emphasis = size > 15 ? { 'font-weight': 600 } : { class: 'soft' }
+    const style = { 'text-anchor': 'middle', 'font-size': size, ...emphasis }
     return svgText(CENTER, CENTER - 56 + i * 27, content, style)
   })
 }
@@ -197,13 +201,13 @@ function drawOwnerArcs({ ring }: Placement, colours: Colours): string[] {
 }
 
 function drawTransferArcs(transfers: readonly DrawnTransfer[], colours: Colours): string[] {
-  const ends = Array.from({ length: STREAM_LANE_COUNT }, () => -1)
+  const laneEnds = Array.from({ length: STREAM_LANE_COUNT }, () => -1)
   return transfers.map(({ range, share, source, target }) => {
     const left = fractionBetween(MIN_TOKEN, range.left)
     const start = left + share > 1 + 1e-9 ? left - 1 : left
-    const free = ends.findIndex((end) => end <= start + 1e-9)
-    const lane = free < 0 ? STREAM_LANE_COUNT - 1 : free
-    ends[lane] = start + share
+    const freeLane = laneEnds.findIndex((end) => end <= start + 1e-9)
+    const lane = freeLane < 0 ? STREAM_LANE_COUNT - 1 : freeLane
+    laneEnds[lane] = start + share
     const from = source === undefined ? '' : ` from ${source.id}`
     const tooltip = `${formatRange(range)} ${formatPercent(share)}, streamed to ${target.id}${from}`
     return drawArc(range, laneRadius(lane), STREAM_LANE_WIDTH, colours.get(target.id), tooltip)
@@ -235,11 +239,11 @@ function drawArc(
 function drawCircle(
   radius: number,
   width: number,
-  more: SvgAttributes,
+  attributes: SvgAttributes,
   children: readonly string[] = [],
 ): string {
-  const place = { cx: CENTER, cy: CENTER, r: radius, 'stroke-width': width }
-  return svgElement('circle', { ...place, ...more }, children)
+  const geometry = { cx: CENTER, cy: CENTER, r: radius, 'stroke-width': width }
+  return svgElement('circle', { ...geometry, ...attributes }, children)
 }
 
 /** Marks the tokens by thin gaps in the band of owners. */

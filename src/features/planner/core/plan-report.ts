@@ -21,6 +21,7 @@ export function summarizePlan(plan: Plan, sizes?: DataSizes): string {
   const { imbalance, moved, after } = plan
   const fullest = `The fullest node owns ${imbalance.after.toFixed(3)} times its rack's mean`
   const balance = `${fullest} (${imbalance.before.toFixed(3)} before).`
+  // A refill streams a range between its remaining replicas.
   const ranges = plan.transfers.length + plan.refills.length
   if (ranges === 0) return `Nothing moves. ${balance}`
   const percentage = formatPercent(moved / Math.max(after.width, 1))
@@ -40,7 +41,7 @@ export function estimateDurationSeconds(plan: Plan, { data, rate }: DataSizes): 
   return plan.nodes.reduce((max, { receives }) => Math.max(max, (receives * data) / rate), 0)
 }
 
-/** Further flows are only counted. */
+/** A flow sums the transfers between two nodes. Further flows are only counted. */
 const MAX_LISTED_FLOWS = 100
 
 export function renderPlanPage(plan: Plan, title: string, sizes?: DataSizes): string {
@@ -62,7 +63,7 @@ ${renderNodeTable(plan.nodes)}`
 
 function renderWarnings({ warnings }: Plan): string {
   if (warnings.length === 0) return ''
-  const items = warnings.map(({ says }) => `<li>${escapeXml(says)}</li>`).join('\n')
+  const items = warnings.map(({ says: message }) => `<li>${escapeXml(message)}</li>`).join('\n')
   return `<section class="card headline warn">\n<h2>Before you do this</h2>\n<ul>\n${items}\n</ul>\n</section>`
 }
 
@@ -111,7 +112,7 @@ function renderTableRow(
   texts: readonly string[],
   numbers: readonly string[],
 ): string {
-  const left = texts.map((one) => `<${cell}>${escapeXml(one)}</${cell}>`)
-  const right = numbers.map((one) => `<${cell} class="number">${escapeXml(one)}</${cell}>`)
+  const left = texts.map((text) => `<${cell}>${escapeXml(text)}</${cell}>`)
+  const right = numbers.map((text) => `<${cell} class="number">${escapeXml(text)}</${cell}>`)
   return `<tr>${[...left, ...right].join('')}</tr>`
 }

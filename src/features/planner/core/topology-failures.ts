@@ -11,6 +11,9 @@ import {
 import { createPlacement } from '../../../ring/plan.js'
 import type { Topology } from '../../../ring/topology.js'
 
+/** The ring record stores weights in thousandths. */
+const DEFAULT_WEIGHT = 1000
+
 /**
  * Chooses the voters as the agents would. Their number in each datacenter and rack is therefore
  * realistic, but a real cluster may choose other members among equals.
@@ -24,7 +27,7 @@ export function predictHarmfulFailures(topology: Topology): SingleFailure[] {
       address: '',
       dc,
       rack,
-      weight: 1000,
+      weight: DEFAULT_WEIGHT,
       state: 'normal',
       tokens,
       features,

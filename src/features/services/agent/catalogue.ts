@@ -81,7 +81,7 @@ export class Catalogue {
    * table.
    */
   private readonly lastEmitted: {
-    facts: MetadataSet
+    metadata: MetadataSet
     state: MemberState
     services: CatalogueSnapshot['all']
     maintenance: string | undefined
@@ -180,7 +180,7 @@ export class Catalogue {
     const { name = '', dc = '' } = view.members.find(({ self }) => self) ?? {}
     const self = { node: name, dc, dcs: [...new Set([dc, ...members.map((each) => each.dc)])] }
     const all = listClusterServices(view)
-    const named = groupBy(all, (each) => each.name.toLowerCase())
+    const byName = groupBy(all, (each) => each.name.toLowerCase())
     const nodes = members.map((member) => ({
       name: member.name,
       hostId: member.hostId,
@@ -191,7 +191,7 @@ export class Catalogue {
       isSelf: member.self,
       maintenance: getMemberHealth(member).nodeMaintenance,
     }))
-    return (this.snapshot = { digest, all, nodes, byName: named, hosts, self })
+    return (this.snapshot = { digest, all, nodes, byName, hosts, self })
   }
 
   private emitChanges(): void {
@@ -201,26 +201,26 @@ export class Catalogue {
     // Decode only the members that changed. Decoding a thousand would take milliseconds.
     for (let index = 0; index < Math.max(table.end, this.lastEmitted.length); index++) {
       const previous = this.lastEmitted[index]
-      const facts = table.has(index) ? table.metadata(index) : NO_METADATA
+      const metadata = table.has(index) ? table.metadata(index) : NO_METADATA
       const state = table.state(index)
-      if (previous?.facts === facts && previous.state === state) continue
-      const member = facts === NO_METADATA ? undefined : buildHostView(table, index)
+      if (previous?.metadata === metadata && previous.state === state) continue
+      const member = metadata === NO_METADATA ? undefined : buildHostView(table, index)
       const services = member ? listMemberServices(member) : []
       const maintenance = member && getMemberHealth(member).nodeMaintenance
       if (maintenance !== previous?.maintenance) this.indexes.recordNodeChange()
-      this.lastEmitted[index] = { facts, state, services, maintenance }
+      this.lastEmitted[index] = { metadata, state, services, maintenance }
       before.push(...(previous?.services ?? []))
       after.push(...services)
     }
     this.serviceCount += after.length - before.length
     this.indexes.recordServiceChanges(before, after)
     this.changes.emit('change')
-    const [oldInstances, all] = [indexByInstance(before), indexByInstance(after)]
-    for (const [key, instance] of all)
+    const [oldInstances, newInstances] = [indexByInstance(before), indexByInstance(after)]
+    for (const [key, instance] of newInstances)
       if (instance.state === 'up' && oldInstances.get(key)?.state !== 'up')
         this.deps.emit('service.up', instance, toServiceDetails(instance))
     for (const [key, instance] of oldInstances) {
-      const { state = 'gone', words = '' } = all.get(key) ?? {}
+      const { state = 'gone', words = '' } = newInstances.get(key) ?? {}
       if (instance.state === 'up' && state !== 'up')
         this.deps.emit('service.down', instance, { ...toServiceDetails(instance), state, words })
     }

@@ -126,20 +126,27 @@ class SocketTable {
   }
 
   private readTablePrefix(): string {
-    const file = openSync(this.path, 'r')
+    const fd = openSync(this.path, 'r')
     try {
       let text = ''
-      for (let next = Math.min(this.readSize, READ_BUFFER.length); ; next = READ_BUFFER.length) {
-        const read = readSync(file, READ_BUFFER, 0, next, null)
-        text += READ_BUFFER.toString('latin1', 0, read)
-        const last = [...text.slice(-read - MAX_LINE_BYTES).matchAll(SOCKET_LINE_PATTERN)].at(
-          -1,
-        )?.[3]
-        if (read === 0 || (last !== undefined && last !== STATE_LISTEN && last !== STATE_SYN_RECV))
+      for (
+        let length = Math.min(this.readSize, READ_BUFFER.length);
+        ;
+        length = READ_BUFFER.length
+      ) {
+        const bytesRead = readSync(fd, READ_BUFFER, 0, length, null)
+        text += READ_BUFFER.toString('latin1', 0, bytesRead)
+        const lastState = [
+          ...text.slice(-bytesRead - MAX_LINE_BYTES).matchAll(SOCKET_LINE_PATTERN),
+        ].at(-1)?.[3]
+        if (
+          bytesRead === 0 ||
+          (lastState !== undefined && lastState !== STATE_LISTEN && lastState !== STATE_SYN_RECV)
+        )
           return text
       }
     } finally {
-      closeSync(file)
+      closeSync(fd)
     }
   }
 }
@@ -149,8 +156,11 @@ export function parseListeningSockets(tables: string): PortTable {
   const found = new Map<number, Map<string, string>>()
   for (const [, host = '', port = '', state, socket = ''] of tables.matchAll(SOCKET_LINE_PATTERN)) {
     if (state !== STATE_LISTEN) continue
-    const at = Number.parseInt(port, 16)
-    found.set(at, (found.get(at) ?? new Map<string, string>()).set(socket, parseProcAddress(host)))
+    const portNumber = Number.parseInt(port, 16)
+    found.set(
+      portNumber,
+      (found.get(portNumber) ?? new Map<string, string>()).set(socket, parseProcAddress(host)),
+    )
   }
   return found
 }
@@ -170,19 +180,22 @@ export function isUdpPortBound(port: number): boolean {
   })
 }
 
-export function getListenAddresses(listeners: PortTable, port: number): readonly string[] {
-  return [...new Set(listeners.get(port)?.values())]
+export function getListenAddresses(table: PortTable, port: number): readonly string[] {
+  return [...new Set(table.get(port)?.values())]
 }
 
 /** Returns the inodes of the sockets that would accept a connection to this host and port. */
 export function findListeningSockets(
-  listeners: PortTable,
+  table: PortTable,
   host: string,
   port: number,
 ): readonly string[] {
   // A socket bound to :: also accepts IPv4, unless it is IPv6-only, which /proc does not show.
-  return [...(listeners.get(port) ?? [])]
-    .filter(([, at]) => at === host || at === '::' || (isIPv4(host) && at === '0.0.0.0'))
+  return [...(table.get(port) ?? [])]
+    .filter(
+      ([, address]) =>
+        address === host || address === '::' || (isIPv4(host) && address === '0.0.0.0'),
+    )
     .map(([socket]) => socket)
 }
 

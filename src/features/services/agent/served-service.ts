@@ -6,9 +6,9 @@ export interface ServedService extends Disposable {
   drain(isDraining?: boolean): void
   /**
    * Reports the service's health, if the application knows more than the open port shows.
-   * @param words the reason, shown to operators
+   * @param reason shown to operators
    */
-  say(isWell: boolean, words?: string): void
+  say(isHealthy: boolean, reason?: string): void
   /** Deregisters the service. */
   end(): void
 }

@@ -84,12 +84,12 @@ function formatServiceTable(
   const rows = sorted.map(({ name, state, address, node, tags, words }) => {
     return [name, state, address, node, tags.join(' '), words]
   })
-  const [head = '', ...lines] = formatTable([
+  const [header = '', ...lines] = formatTable([
     ['Service', 'State', 'Address', 'Node', 'Tags', 'Check output'],
     ...rows,
   ])
   return [
-    colours.dim(head),
+    colours.dim(header),
     ...lines.map((line, i) => (sorted[i]?.state === 'up' ? line : colours.bold(line))),
   ]
 }
@@ -100,15 +100,15 @@ export async function addService(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const read = parseServiceSetting(args.join(' '))
-  if (typeof read === 'string') throw usageError(`${read}.`)
-  const { command: script, ...body } = read
+  const setting = parseServiceSetting(args.join(' '))
+  if (typeof setting === 'string') throw usageError(`${setting}.`)
+  const { command: script, ...body } = setting
   if (script !== undefined)
     throw usageError(
       'Script checks can be set only when the agent starts, with --service or in its configuration file.',
     )
   const url = resolveTargetUrl(options.api, context)
-  const id = getDefaultServiceId(read)
+  const id = getDefaultServiceId(setting)
   await callAgent(url, 'PUT /v1/services/:id', { id, body })
   const text = `Registered ${id} with the agent at ${shortUrl(url)}.`
   context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)
