@@ -113,8 +113,8 @@ export class Catalogue {
    * index: a change that is reverted within the tick would otherwise never wake those who saw it.
    */
   flushChanges(): void {
-    if (this.emitTimer === undefined || this.isClosed) return
-    clearImmediate(this.emitTimer)
+    if (!this.emitTimer.isPending) return
+    this.emitTimer.cancel()
     this.emitChanges()
   }
 
