@@ -14,21 +14,21 @@ const ID_LABELS: MessageLabels = {
 
 /** Yields the header, then one line per input until the stop condition or the segment's end. */
 export function* listInputs(segment: RecordedSegment, until: StopCondition): Generator<string> {
-  const { head } = segment
-  yield `Node:     ${head.name} (${head.hostId})`
-  yield `Version:  ${head.release}`
-  yield `Segment:  ${head.number}`
-  yield `Started:  ${new Date(head.wall).toISOString()}`
+  const { header } = segment
+  yield `Node:     ${header.name} (${header.hostId})`
+  yield `Version:  ${header.release}`
+  yield `Segment:  ${header.number}`
+  yield `Started:  ${new Date(header.wall).toISOString()}`
   yield ''
-  for (let number = head.steps + 1; ; number++) {
+  for (let number = header.steps + 1; ; number++) {
     const next = segment.next()
     if (next.kind === 'end') {
       yield formatEnd(next.end)
       return
     }
     const { trace } = next
-    const elapsed = trace.now - head.now
-    if (until.kind === 'time' && head.wall + elapsed > until.wall) return
+    const elapsed = trace.now - header.now
+    if (until.kind === 'time' && header.wall + elapsed > until.wall) return
     const input = formatInput(trace, ID_LABELS)
     yield `${String(number).padStart(6)}  ${formatElapsed(elapsed)}  ${input}`
     if (until.kind === 'event' && hasEvent(trace.outcome, until.event)) return
@@ -37,12 +37,12 @@ export function* listInputs(segment: RecordedSegment, until: StopCondition): Gen
 
 function hasEvent(outcome: StepOutcome, event: string): boolean {
   if (outcome.kind === 'failed') return false
-  return outcome.prints.some(({ kind, name }) => kind === 'event' && name === event)
+  return outcome.fingerprints.some(({ kind, name }) => kind === 'event' && name === event)
 }
 
 function formatEnd(end: SegmentEnd): string {
   switch (end.kind) {
-    case 'whole':
+    case 'complete':
       return `End of the segment, recorded trace hash ${end.hash}.`
     case 'cut':
       return 'The file is truncated after this step.'

@@ -24,7 +24,7 @@ export async function replayFile(
   const recording = openOrList(await readRecordingFile(file, context.cwd), file, flags, context)
   const replayer = new Replayer(recording)
   const replay = replayer.run(
-    toStopCondition(flags, recording.head.wall),
+    toStopCondition(flags, recording.header.wall),
     createStepPrinter(flags, context, recording),
   )
   const report = createReplayReport(file, recording, replayer, replay)
@@ -60,7 +60,7 @@ function openOrList(
     if (error instanceof OperatorError && error.code === 'recording.version') {
       const segment = new RecordedSegment(bytes, file, getVersion())
       const out = flags.json ? context.err : context.out
-      for (const line of listInputs(segment, toStopCondition(flags, segment.head.wall)))
+      for (const line of listInputs(segment, toStopCondition(flags, segment.header.wall)))
         out.write(`${escapeText(line)}\n`)
     }
     throw error
@@ -85,13 +85,13 @@ function toStopCondition({ until, untilEvent }: ReplayFlags, start: number): Sto
 function createStepPrinter(
   flags: ReplayFlags,
   context: CommandContext,
-  { head, node }: Recording,
+  { header, node }: Recording,
 ): Parameters<Replayer['run']>[1] {
   if (!flags.trace) return undefined
   const legend = new NodeLegend(node)
   const out = flags.json ? context.err : context.out
   return (step) =>
-    out.write(`${formatReplayedStep(step, head.now, legend).map(escapeText).join('\n')}\n`)
+    out.write(`${formatReplayedStep(step, header.now, legend).map(escapeText).join('\n')}\n`)
 }
 
 /**

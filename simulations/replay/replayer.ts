@@ -60,13 +60,13 @@ export class Replayer {
   constructor(recording: Recording) {
     this.recording = recording
     this.node = recording.node
-    this.hash = new TraceHash(recording.head.hash)
-    this.now = recording.head.now
+    this.hash = new TraceHash(recording.header.hash)
+    this.now = recording.header.now
   }
 
   /** Converts a time of the node to epoch milliseconds. */
   toWallTime(now: Millis): number {
-    return this.recording.head.wall + now - this.recording.head.now
+    return this.recording.header.wall + now - this.recording.header.now
   }
 
   /** @param onStep called for every step, before it is compared with the recording */
@@ -99,7 +99,7 @@ export class Replayer {
   }
 
   private executeStep({ now, input }: Trace<NodeCommand>): ReplayedStep {
-    const number = this.recording.head.steps + this.steps + 1
+    const number = this.recording.header.steps + this.steps + 1
     try {
       const effects = this.applyInput(input, now)
       return { number, now, input, effects, outcome: toStepOutcome(effects) }

@@ -48,7 +48,7 @@ export interface DifferenceReport {
 
 export function createReplayReport(
   file: string,
-  { head, node }: Recording,
+  { header, node }: Recording,
   replayer: Replayer,
   { stop, steps, now, traceHash }: ReplayResult,
 ): ReplayReport {
@@ -57,17 +57,17 @@ export function createReplayReport(
   const end = stop.kind === 'end' ? stop.end : undefined
   return {
     file,
-    release: head.release,
-    node: head.name,
+    release: header.release,
+    node: header.name,
     hostId: node.self,
-    segment: head.number,
-    began: iso(head.now),
+    segment: header.number,
+    began: iso(header.now),
     at: iso(now),
     steps,
-    step: head.steps + steps,
-    stopped: end === undefined || end.kind === 'whole' ? stop.kind : end.kind,
+    step: header.steps + steps,
+    stopped: end === undefined || end.kind === 'complete' ? stop.kind : end.kind,
     traceHash,
-    recordedHash: end?.kind === 'whole' ? end.hash : null,
+    recordedHash: end?.kind === 'complete' ? end.hash : null,
     difference: stop.kind === 'difference' ? createDifferenceReport(stop, node, iso) : null,
     status: node.status(now),
     evidence: view.members.map((member) => createExplanation(member, node.evidence(member.hostId))),
@@ -89,7 +89,7 @@ function createDifferenceReport(
     input: formatInput(difference, legend),
     expected: formatRecordedOutcome(difference.expected),
     found: formatEffects(difference, legend).map((line, i) => {
-      const fingerprint = outcome.kind === 'effects' ? outcome.prints[i] : undefined
+      const fingerprint = outcome.kind === 'effects' ? outcome.fingerprints[i] : undefined
       return fingerprint === undefined ? line : `${line} [${formatChecksum(fingerprint)}]`
     }),
   }

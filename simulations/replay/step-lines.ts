@@ -53,7 +53,7 @@ export function formatEffects({ effects }: ReplayedStep, legend: MessageLabels):
 
 /** A recording has only the kind, the name and a checksum of each effect. */
 export function formatRecordedOutcome(outcome: StepOutcome): string[] {
-  return outcome.kind === 'failed' ? [outcome.why] : outcome.prints.map(formatEffectPrint)
+  return outcome.kind === 'failed' ? [outcome.why] : outcome.fingerprints.map(formatEffectPrint)
 }
 
 function formatEffectPrint(fingerprint: EffectFingerprint): string {
@@ -61,8 +61,8 @@ function formatEffectPrint(fingerprint: EffectFingerprint): string {
 }
 
 /** `checksum 0badcafe` */
-export function formatChecksum({ sum }: EffectFingerprint): string {
-  return `checksum ${sum.toString(16).padStart(8, '0')}`
+export function formatChecksum({ checksum }: EffectFingerprint): string {
+  return `checksum ${checksum.toString(16).padStart(8, '0')}`
 }
 
 /** `+12.345 s` */

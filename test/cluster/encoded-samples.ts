@@ -199,7 +199,7 @@ export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefin
     source: hostA,
   }),
   'note over': encodeJournalRecord({ kind: 'moveEnded', move: 'm' }),
-  'share ask': encodeShareRequest({ group: 'workers', key: 'k', patience: 2000, bytes: value }),
+  'share ask': encodeShareRequest({ group: 'workers', key: 'k', maxWaitMs: 2000, bytes: value }),
   'share answered': encodeShareReply({ kind: 'answered', bytes: value }),
   'share elsewhere': encodeShareReply({ kind: 'elsewhere', owner: hostA }),
 }

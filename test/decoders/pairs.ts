@@ -142,7 +142,7 @@ const locks: readonly Format[] = [
     },
   ),
   format('the groups of a program', fc.record({ group: word, parts: fc.constant(64), since: count }).map((one) => [one]), { write: encodeGroupMemberships, read: decodeGroupMemberships }), // prettier-ignore
-  format('a question to an owner', fc.record({ group: word, key: word, patience: count, bytes: shortBytes }), { write: shares.encodeShareRequest, read: shares.decodeShareRequest }), // prettier-ignore
+  format('a question to an owner', fc.record({ group: word, key: word, maxWaitMs: count, bytes: shortBytes }), { write: shares.encodeShareRequest, read: shares.decodeShareRequest }), // prettier-ignore
   format('what a program says of itself', fc.record({ url: word, channels: fc.tuple(word) }), { write: channels.encodeApplicationMetadata, read: channels.decodeApplicationMetadata }), // prettier-ignore
   format('a message to another copy', fc.record({ channel: word, from: hostId, messageId: count, offset: count, size: count, bytes: shortBytes }), { write: channels.encodeChannelChunk, read: channels.decodeChannelChunk }), // prettier-ignore
 ]

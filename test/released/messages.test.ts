@@ -78,6 +78,7 @@ const RENAMED_FIELDS: Record<string, Record<string, string>> = {
     'inputs.copied': 'streamed',
     intents: 'requests',
   },
+  'a question to an owner': { patience: 'maxWaitMs' },
   'a vote': { ballots: 'voteCount', by: 'proposer' },
   'votes that were seen': { ballots: 'voteCount' },
   'a message to another copy': { message: 'messageId', at: 'offset' },

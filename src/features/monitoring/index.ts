@@ -43,8 +43,8 @@ export const feature: Feature = {
       'GET /v1/sd': ({ request: { socket } }) => {
         // A Unix socket has no remote address and is always local.
         const from = socket.remoteAddress?.replace(/^::ffff:/, '')
-        const isNear = from === undefined || isLoopback(from)
-        return listScrapeTargets(sources.view(), { isNear, isSecure: 'encrypted' in socket })
+        const isLocal = from === undefined || isLoopback(from)
+        return listScrapeTargets(sources.view(), { isLocal, isSecure: 'encrypted' in socket })
       },
       'GET /metrics': async () => {
         const { renderMetrics, METRICS_CONTENT_TYPE } = await loadMetrics()

@@ -22,12 +22,14 @@ export const feature: Feature = {
 
     async openEncryption({ configuration, log, scope }) {
       const { Encryption } = await import('./encryption/encryption.js')
-      const isOwn = configuration.keyring === getManagedKeyringPath(configuration.dataDir)
-      const encryption = await Encryption.open(scope, { ...configuration, isOwn }, (level, text) =>
-        log.say(level, text),
+      const isManaged = configuration.keyring === getManagedKeyringPath(configuration.dataDir)
+      const encryption = await Encryption.open(
+        scope,
+        { ...configuration, isManaged },
+        (level, text) => log.say(level, text),
       )
       return {
-        cipher: encryption.shield,
+        cipher: encryption.cipher,
         get counters() {
           return encryption.counters
         },

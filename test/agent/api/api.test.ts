@@ -463,8 +463,8 @@ test('loopback agents are scrape targets only for a local requester', () => {
     const facts = [{ key: 'apiAddress', version: 1, value: Buffer.from(`127.0.0.${i}:7980`) }]
     return createMember(i, `n${i}`, { address: `127.0.0.${i}:7946`, facts })
   })
-  const listTargets = (isNear: boolean) =>
-    listScrapeTargets({ ...view, members }, { isNear, isSecure: false })
+  const listTargets = (isLocal: boolean) =>
+    listScrapeTargets({ ...view, members }, { isLocal, isSecure: false })
   expect([listTargets(true).length, listTargets(false).length]).toEqual([2, 0])
 })
 
@@ -474,9 +474,9 @@ test('an HTTPS agent is listed as an HTTPS scrape target, even over plain HTTP',
     { key: 'apiAddress', version: 2, value: Buffer.from('10.0.0.1:7980') },
   ]
   const members = [createMember(1, 'n1', { facts })]
-  expect(listScrapeTargets({ ...view, members }, { isNear: true, isSecure: false })).toMatchObject([
-    { labels: { __scheme__: 'https' } },
-  ])
+  expect(listScrapeTargets({ ...view, members }, { isLocal: true, isSecure: false })).toMatchObject(
+    [{ labels: { __scheme__: 'https' } }],
+  )
 })
 
 test.each([
@@ -488,7 +488,7 @@ test.each([
     { key: 'murmur.build', version: 2, value: Buffer.from(build) },
   ]
   const members = [createMember(1, 'n1', { facts })]
-  expect(listScrapeTargets({ ...view, members }, { isNear: true, isSecure: true })).toMatchObject([
+  expect(listScrapeTargets({ ...view, members }, { isLocal: true, isSecure: true })).toMatchObject([
     { labels: { __scheme__: scheme } },
   ])
 })

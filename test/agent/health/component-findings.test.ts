@@ -88,7 +88,7 @@ test('a peer with an unknown key raises key.unknown until the key is added', asy
   try {
     // All agents share one SIGCONT listener. With one each, Node.js would warn of a leak.
     expect(process.listenerCount('SIGCONT')).toBe(listenerCount + 1)
-    encryption.shield.open(peer.shield.seal(Buffer.from('hello')), '127.0.0.1:1')
+    encryption.cipher.open(peer.cipher.seal(Buffer.from('hello')), '127.0.0.1:1')
     await until(() => activeCodes.has('key.unknown'))
     writeFileSync(path, key2 ?? '')
     await encryption.reloadKeyring()

@@ -338,8 +338,8 @@ test('a request that may have been executed is retried only if it is repeatable'
   const createScriptedOwner = (...script: readonly (ShareReply | RpcError)[]) => {
     const remaining = [...script]
     return {
-      pause,
-      owner: () => 'a',
+      backOff: pause,
+      findOwner: () => 'a',
       send: () => {
         const next = assertDefined(remaining.shift(), 'a reply')
         return next instanceof Error ? Promise.reject(next) : Promise.resolve(next)
@@ -361,7 +361,11 @@ test('a request that may have been executed is retried only if it is repeatable'
   )
   const failed = forwardToOwner(createScriptedOwner({ kind: 'failed', why: 'no such room' }), {})
   await expect(failed).rejects.toThrow('no such room')
-  const noOwner = { owner: () => undefined, send: () => Promise.reject(unreachable), pause }
+  const noOwner = {
+    findOwner: () => undefined,
+    send: () => Promise.reject(unreachable),
+    backOff: pause,
+  }
   await expect(forwardToOwner(noOwner, { wait: 30 })).rejects.toMatchObject({ code: 'share.late' })
 })
 
@@ -379,7 +383,11 @@ test('a wait of NaN falls back to the default timeout with a warning', async () 
     jest.advanceTimersByTime(maxMs || 1)
     return ++pauses < 100 ? Promise.resolve() : Promise.reject(new Error('it does not end'))
   }
-  const noOwner = { owner: () => undefined, send: () => Promise.reject(new Error('nobody')), pause }
+  const noOwner = {
+    findOwner: () => undefined,
+    send: () => Promise.reject(new Error('nobody')),
+    backOff: pause,
+  }
   const outcome = await forwardToOwner(noOwner, { wait: NaN }).catch((error: unknown) => error)
   jest.useRealTimers()
   expect(outcome).toMatchObject({

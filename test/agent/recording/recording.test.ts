@@ -91,7 +91,7 @@ describe('a recording', () => {
     expect(replay.traceHash).toBe(pair.recorder.traceHash)
     expect(replay.stop).toEqual({
       kind: 'end',
-      end: { kind: 'whole', hash: pair.recorder.traceHash },
+      end: { kind: 'complete', hash: pair.recorder.traceHash },
     })
     expect(serializeNode(replayer.node)).toEqual(serializeNode(pair.node))
   })
@@ -144,14 +144,14 @@ describe('a recording', () => {
       const recording = Recording.open(readFileSync(segmentPath), segmentPath, getVersion())
       const start = serializeNode(recording.node)
       const replay = new Replayer(recording).run(UNTIL_END)
-      return { head: recording.head, start, end: serializeNode(recording.node), replay }
+      return { head: recording.header, start, end: serializeNode(recording.node), replay }
     })
     expect(segments.map(({ head }) => head.number)).toEqual(
       [0, 1, 2].map((n) => n + assertDefined(numbers[0], 'a number')),
     )
     for (const [i, { replay, end, head }] of segments.entries()) {
       const next = segments[i + 1]
-      expect(replay.stop).toMatchObject({ end: { kind: 'whole', hash: replay.traceHash } })
+      expect(replay.stop).toMatchObject({ end: { kind: 'complete', hash: replay.traceHash } })
       if (next === undefined) expect(replay.traceHash).toBe(pair.recorder.traceHash)
       else {
         expect([next.head.steps, next.start]).toEqual([head.steps + replay.steps, end])
@@ -180,7 +180,7 @@ describe('a recording', () => {
     for (const next of [1, 2])
       pair.command(0, { kind: 'publish', key: 'k', value: value.fill(next) })
     await pair.recorder.close()
-    expect(replayBytes(readFileSync(path)).replay.stop).toMatchObject({ end: { kind: 'whole' } })
+    expect(replayBytes(readFileSync(path)).replay.stop).toMatchObject({ end: { kind: 'complete' } })
   })
 
   test('of a previous run is kept as a numbered segment', async () => {
@@ -188,7 +188,7 @@ describe('a recording', () => {
     const previousRun = readFileSync(path)
     await (await recordScenario()).recorder.close()
     expect(readFileSync(`${path}.1`)).toEqual(previousRun)
-    expect(Recording.open(readFileSync(path), path, getVersion()).head.number).toBe(2)
+    expect(Recording.open(readFileSync(path), path, getVersion()).header.number).toBe(2)
   })
 })
 
@@ -200,7 +200,7 @@ describe('a replay that diverges', () => {
     // Simulates a build that behaves differently, by giving the node an extra command.
     recording.node.command(
       { kind: 'publish', key: 'x', value: new Uint8Array(1) },
-      recording.head.now,
+      recording.header.now,
     )
     const { stop, steps } = new Replayer(recording).run(UNTIL_END)
     if (stop.kind !== 'difference') throw new Error(stop.kind)
@@ -349,8 +349,8 @@ test('a state too large to record does not prevent startup', async () => {
   const self = { node, hostId: 'a', name: 'n1' }
   const recorder = await openRecorder({
     path: join(folder, 'x.rec'),
-    size: 1e6,
-    keep: 4,
+    segmentBytes: 1e6,
+    maxSegments: 4,
     self,
     log,
   })
@@ -393,7 +393,7 @@ describe('a class that snapshots do not support', () => {
     const warnings: string[] = []
     const log = { say: (_: string, text: string) => void warnings.push(text) } as unknown as Log
     const self = { node, hostId: 'a', name: 'n1' }
-    await (await openRecorder({ path, size: 1e6, keep: 4, self, log }))?.close()
+    await (await openRecorder({ path, segmentBytes: 1e6, maxSegments: 4, self, log }))?.close()
     expect(warnings).toEqual([expect.stringMatching(/^Stopped recording .*Unknown/)])
   })
 })
@@ -412,7 +412,7 @@ test.each([new TypeError('of no assertion'), new Bug('long '.repeat(300))])(
     const stored = recording.node.stored.bind(recording.node)
     recording.node.stored = (writeId, ...rest) =>
       writeId === 9999 ? fail() : stored(writeId, ...rest)
-    expect(new Replayer(recording).run(UNTIL_END).stop).toMatchObject({ end: { kind: 'whole' } })
+    expect(new Replayer(recording).run(UNTIL_END).stop).toMatchObject({ end: { kind: 'complete' } })
   },
 )
 
@@ -462,7 +462,7 @@ test('a pipe or device as recording path is left untouched, with a warning', asy
   const { node, recorder } = new RecordedPair(files, Infinity)
   await recorder.close()
   const self = { node, hostId: 'a', name: 'n1' }
-  expect(await openRecorder({ path, size: 1, keep: 1, self, log })).toBeUndefined()
+  expect(await openRecorder({ path, segmentBytes: 1, maxSegments: 1, self, log })).toBeUndefined()
   expect(warnings).toEqual([expect.stringContaining('not a regular file')])
   expect(statSync(path).mode & 0o777).toBe(0o666)
 })

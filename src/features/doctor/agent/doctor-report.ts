@@ -1,4 +1,8 @@
-/** `GET /v1/doctor` */
+/**
+ * Builds the response of `GET /v1/doctor`. Its field names are frozen: `well` means that no finding
+ * is critical (`grave`), `mayFail` is the number of further node failures that the ring tolerates,
+ * and `needed` lists the nodes that must not stop.
+ */
 import { isLiveMember } from '../../../gossip/member-status.js'
 import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
@@ -16,21 +20,22 @@ export function createDoctorReport(sources: AgentSources) {
     return { ...each, steps: each.steps.map(toApiStep) }
   })
   const record = ring.current?.record
-  const reserve = record && computeFailureTolerance(record, view, ring, getRecentActivity(sources))
-  const away = record && assessOutage(record, view, ring)
+  const tolerance =
+    record && computeFailureTolerance(record, view, ring, getRecentActivity(sources))
+  const outage = record && assessOutage(record, view, ring)
   return {
     well: findings.every(({ grave }) => !grave),
     impact: summarizeImpact(findings),
     ranges:
-      record && away
-        ? countAllRanges(record, new Set([...away.down, ...away.rejectingWrites]))
+      record && outage
+        ? countAllRanges(record, new Set([...outage.down, ...outage.rejectingWrites]))
         : null,
     findings,
-    mayFail: reserve?.mayFail ?? null,
+    mayFail: tolerance?.mayFail ?? null,
     singleFailures: record === undefined ? [] : findHarmfulFailures(toClusterLayout(record)),
-    removalLoses: away !== undefined && away.quorumLoss !== 'nothing',
+    removalLoses: outage !== undefined && outage.quorumLoss !== 'nothing',
     needed: view.members.filter(isLiveMember).flatMap(({ name, hostId }) => {
-      const reasons = reserve?.needed.get(hostId)
+      const reasons = tolerance?.needed.get(hostId)
       return reasons === undefined ? [] : [{ name, hostId, reasons }]
     }),
   }

@@ -54,23 +54,23 @@ const WAIT_FOR_STREAMING = waitStep(
 /** Reports ranges that are under-replicated because nodes are down or reject writes. */
 function checkRangeAvailability(record: RingRecord, outage: Outage): Finding[] {
   const { down, rejectingWrites } = outage
-  const refuse = new Set([...rejectingWrites].filter((hostId) => !down.has(hostId)))
-  const absent = new Set([...down, ...refuse])
+  const upButRejecting = new Set([...rejectingWrites].filter((hostId) => !down.has(hostId)))
+  const absent = new Set([...down, ...upButRejecting])
   if (absent.size === 0) return []
   const getNames = (hostIds: ReadonlySet<HostId>): string[] =>
     [...hostIds].map((hostId) => getNodeName(record, hostId))
   return record.keyspaces.flatMap((keyspace): Finding[] => {
     const counts = countKeyspaceRanges(record, keyspace, absent)
     if (counts.underReplicated === 0) return []
-    const [step = WAIT_FOR_STREAMING, ...more] = adviseQuorumRecovery(record, outage)
+    const [step = WAIT_FOR_STREAMING, ...laterSteps] = adviseQuorumRecovery(record, outage)
     const evidence = {
       keyspace: keyspace.name,
       ...counts,
       down: getNames(down),
-      rejectingWrites: getNames(refuse),
+      rejectingWrites: getNames(upButRejecting),
     }
     const code = counts.unavailable === 0 ? 'ranges.degraded' : 'ranges.unavailable'
-    return [createFinding(code, evidence, [step, ...more])]
+    return [createFinding(code, evidence, [step, ...laterSteps])]
   })
 }
 
@@ -136,9 +136,9 @@ function checkPendingAutoReplace(
   const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
   if (!autoReplace || outage.quorumLoss === 'voters') return []
   // A node named by a range movement is either joining or already being removed.
-  const moved = record.moves.flatMap(({ nodes, by }) => [...nodes, by])
+  const inMovement = record.moves.flatMap(({ nodes, by }) => [...nodes, by])
   const replaceable = findSafelyRemovable(record, [...outage.down], outage.down).filter(
-    (id) => !moved.includes(id),
+    (id) => !inMovement.includes(id),
   )
   return replaceable.flatMap((hostId) => {
     // A member that has not been seen since this agent started is missing from the view.

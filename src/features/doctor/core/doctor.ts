@@ -61,23 +61,25 @@ export function diagnose(gossipView: GossipView, ring: RingView, now: number): F
         return { ...each, ...createAdvice(...adviseDiskReplacement(record, outage, member.hostId)) }
       // A node that receives an unknown key cannot tell which keyring is right, so use the
       // cluster-wide advice.
-      const copy = outage.steps.find((step) => step.do === 'copy keyring')
-      const isKnown = each.code === 'key.unknown' && copy !== undefined
-      return isKnown ? { ...each, ...createAdvice(copy) } : refineKeyMismatchFinding(record, each)
+      const copyKeyringStep = outage.steps.find((step) => step.do === 'copy keyring')
+      const hasClusterAdvice = each.code === 'key.unknown' && copyKeyringStep !== undefined
+      return hasClusterAdvice
+        ? { ...each, ...createAdvice(copyKeyringStep) }
+        : refineKeyMismatchFinding(record, each)
     }),
   )
-  const found = keepRootCauses([
+  const findings = keepRootCauses([
     ...(record && outage
-      ? checkRing(view, ring, { record, away: outage }, now)
+      ? checkRing(view, ring, { record, outage }, now)
       : checkWithoutRing(view, ring)),
     // Clocks and keys also concern gossip-only members.
     ...checkClocks(gossipView),
-    ...checkEncryption(gossipView, record && outage && { record, away: outage }),
+    ...checkEncryption(gossipView, record && outage && { record, outage }),
     ...selfReported.filter(({ code }) => code !== 'locks.resting'),
     // All lock voters report the same grace period.
     ...selfReported.filter(({ code }) => code === 'locks.resting').slice(0, 1),
   ])
-  return found.map(({ hostId: _, ...each }) => ({ ...each, ...localizeAdvice(each, view) }))
+  return findings.map(({ hostId: _, ...each }) => ({ ...each, ...localizeAdvice(each, view) }))
 }
 
 /** Adapts the commands of a finding to this agent. The original text is kept if no step changes. */
@@ -94,12 +96,12 @@ function checkWithoutRing(view: GossipView, ring: RingView): Finding[] {
 
 interface RingAssessment {
   readonly record: RingRecord
-  readonly away: Outage
+  readonly outage: Outage
 }
 
-function checkEncryption(view: GossipView, seen: RingAssessment | undefined): Finding[] {
-  if (seen === undefined) return checkEncryptionRollout(view)
-  const { record, away: outage } = seen
+function checkEncryption(view: GossipView, assessment: RingAssessment | undefined): Finding[] {
+  if (assessment === undefined) return checkEncryptionRollout(view)
+  const { record, outage } = assessment
   // Members that a recovery removed do not come back.
   const members = record.members.filter(({ state }) => state !== 'lost')
   return checkEncryptionRollout(view, members, ({ hostId }, flags) =>
@@ -110,7 +112,7 @@ function checkEncryption(view: GossipView, seen: RingAssessment | undefined): Fi
 function checkRing(
   view: GossipView,
   ring: RingView,
-  { record, away: outage }: RingAssessment,
+  { record, outage }: RingAssessment,
   now: number,
 ): HostFinding[] {
   const { current } = ring
@@ -157,9 +159,9 @@ function checkVersionTooOld({ current, unsupportedRecord }: RingView): Finding[]
 
 /** Reports that all members support a higher feature level, so an operator may raise it. */
 function checkUnusedFeatures({ features, members }: RingRecord): Finding[] {
-  const understood = Math.min(...members.map((member) => member.features))
-  if (understood <= features) return []
-  return [createFinding('features.unused', { level: features, supportedLevel: understood })]
+  const supportedLevel = Math.min(...members.map((member) => member.features))
+  if (supportedLevel <= features) return []
+  return [createFinding('features.unused', { level: features, supportedLevel })]
 }
 
 /** Reports keyspaces for which no full repair has completed for a day. */
@@ -231,7 +233,7 @@ function checkUnconfirmedRecords(
     const isAgreed = others.every((each) => each.digest === current?.digest)
     const isRefuted = replacementSteps.length > 0 && outage.down.size === 0 && isAgreed
     // If all voters are running but too few are voting, advising a start would not help.
-    const certain = isRefuted
+    const definiteSteps = isRefuted
       ? replacementSteps
       : hasQuorum || outage.down.size > 0
         ? []
@@ -239,7 +241,7 @@ function checkUnconfirmedRecords(
     const ifRefuted = replacementSteps.map((step, i): AdvisedStep =>
       i === 0 ? { ...step, when: 'refuted' } : step,
     )
-    const steps = certain.length > 0 ? certain : [start, ...ifRefuted]
+    const steps = definiteSteps.length > 0 ? definiteSteps : [start, ...ifRefuted]
     return createFinding('record.doubted', { node: name, epoch, digest, confirmed, needed }, steps)
   })
 }
@@ -296,11 +298,16 @@ function checkSettingMismatches(
  * Whether each of two agents runs at the address, datacenter and rack with which the other joined.
  */
 function isSwapped(record: RingRecord, one: MemberView, other: MemberView): boolean {
-  const isIn = ({ address, dc, rack }: MemberView, { hostId }: MemberView): boolean => {
+  const hasLocationOf = ({ address, dc, rack }: MemberView, { hostId }: MemberView): boolean => {
     const recorded = findRingMember(record, hostId)
     return recorded?.address === address && recorded.dc === dc && recorded.rack === rack
   }
-  return one !== other && other.liveness !== 'down' && isIn(one, other) && isIn(other, one)
+  return (
+    one !== other &&
+    other.liveness !== 'down' &&
+    hasLocationOf(one, other) &&
+    hasLocationOf(other, one)
+  )
 }
 
 /**
@@ -324,7 +331,7 @@ function checkBlockedChanges(
   const startable = steps.flatMap((step) =>
     step.do === 'start' && step.at === undefined ? step.nodes : [],
   )
-  return ring.blockedChanges.map(({ id, why, missing, next, behind, steps: own = [] }) => {
+  return ring.blockedChanges.map(({ id, why, missing, next, behind, steps: ownSteps = [] }) => {
     const move = record.moves.find((other) => other.id === id)
     const intent = ring.pendingRequests.find((other) => other.id === id)
     const change = move
@@ -339,20 +346,20 @@ function checkBlockedChanges(
       names.length > 0
         ? { do: 'start', nodes: names }
         : { do: 'wait', for: 'the change continues automatically' }
-    const wish = { kind: 'cancel', move: id } as const
+    const cancellation = { kind: 'cancel', move: id } as const
     // Do not suggest cancelling a movement that is already rolling back or that a recovery started,
     // nor a request that is merely queued behind another.
     const mayCancel =
       move === undefined
         ? behind === undefined && intent?.wish.kind !== 'cancel'
-        : previewChange(current, wish, view.self).kind === 'done'
+        : previewChange(current, cancellation, view.self).kind === 'done'
     const isRollingBack = move?.stage === 'back' && next !== undefined
     const code = move ? 'movement.waits' : 'intent.waits'
     const report = (advice: readonly (AdvisedStep | string)[]): Finding =>
       createFinding(code, { id, change, reason: why, waitingFor: missing }, advice)
     // The change waits not for a node but for space in the ring record, which only an operator can
     // free.
-    if (missing.length === 0 && own.length > 0) return report(own)
+    if (missing.length === 0 && ownSteps.length > 0) return report(ownSteps)
     if (isRollingBack) return report([next])
     // Without a quorum, a cancel would wait too.
     const needsRecovery =
@@ -396,11 +403,11 @@ function checkMixedStores(view: GossipView, record: RingRecord, outage: Outage):
   const stores = members.map(({ name, hostId }) => ({ name, store: storeByHost.get(hostId) ?? '' }))
   // The built-in store wins regardless of numbers, because an agent with rows does not start
   // without --kv.
-  const usual = kinds.has('kv') ? 'kv' : 'own'
+  const expectedKind = kinds.has('kv') ? 'kv' : 'own'
   // Advise on one member at a time. The finding then names the next.
   const [outlier] = kinds.get('') ?? kinds.get('own') ?? []
-  const off = kinds.has('') ? [] : ['--own-data', 'false']
-  const flags = [...off, FLAG_BY_STORE_KIND[usual] ?? '']
+  const disableFlags = kinds.has('') ? [] : ['--own-data', 'false']
+  const flags = [...disableFlags, FLAG_BY_STORE_KIND[expectedKind] ?? '']
   const steps = outlier === undefined ? [] : adviseRestart(record, outage, outlier.hostId, flags)
   return [createFinding('data.mixed', { members: stores }, steps)]
 }
@@ -421,10 +428,11 @@ function checkRingQuorum(record: RingRecord, outage: Outage, { members }: Gossip
   const { availableVoters } = outage
   const voters = getRingVoters(record)
   const needed = majority(voters.length)
-  const frozen = availableVoters < needed
-  if (availableVoters > needed || (!frozen && voters.length < 3)) return []
+  const hasNoQuorum = availableVoters < needed
+  if (availableVoters > needed || (!hasNoQuorum && voters.length < 3)) return []
   const count = { voters: voters.length, available: availableVoters, needed }
-  if (!frozen) return [createFinding('voters.few', count, adviseQuorumRecovery(record, outage))]
+  if (!hasNoQuorum)
+    return [createFinding('voters.few', count, adviseQuorumRecovery(record, outage))]
   // Include the addresses: the voters may all be running, but have restarted at new addresses at
   // the same time.
   const down = voters
@@ -513,17 +521,17 @@ const KEY_MISMATCH_SYMPTOMS: readonly string[] = [
  * Drops findings that another finding explains. Key mismatches come first, because they make nodes
  * appear down to each other.
  */
-function keepRootCauses(found: readonly HostFinding<string>[]): HostFinding<string>[] {
+function keepRootCauses(findings: readonly HostFinding<string>[]): HostFinding<string>[] {
   const isCause = ({ code }: Finding<string>): boolean => code === 'key.unknown'
-  const hasKeyMismatch = found.some(isCause)
-  const left = found.filter(({ code, hostId }) => {
+  const hasKeyMismatch = findings.some(isCause)
+  const rootCauses = findings.filter(({ code, hostId }) => {
     if (hasKeyMismatch && KEY_MISMATCH_SYMPTOMS.includes(code)) return false
-    return !found.some(
+    return !findings.some(
       (other) =>
         hostId !== undefined &&
         other.hostId === hostId &&
         SYMPTOMS_BY_CAUSE[other.code]?.includes(code),
     )
   })
-  return [...left.filter(isCause), ...left.filter((each) => !isCause(each))]
+  return [...rootCauses.filter(isCause), ...rootCauses.filter((each) => !isCause(each))]
 }

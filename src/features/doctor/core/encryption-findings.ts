@@ -80,8 +80,8 @@ function describeNode(
   member: Pick<MemberView, 'hostId' | 'name' | 'liveness' | 'facts'>,
 ): NodeEncryption {
   const { hostId, name, liveness, facts } = member
-  const seen = { isDown: liveness === 'down', isUnknown: facts.length === 0 }
-  return { hostId, name, ...seen, ...findEncryptionState(facts) }
+  const status = { isDown: liveness === 'down', isUnknown: facts.length === 0 }
+  return { hostId, name, ...status, ...findEncryptionState(facts) }
 }
 
 function checkPartialEncryption(
@@ -99,8 +99,8 @@ function checkPartialEncryption(
   const tooFarAhead = live.find((node) => rank(node) >= lowestRank + 2)
   if (tooFarAhead !== undefined) {
     const tooFar = { name: tooFarAhead.name, mode: tooFarAhead.mode }
-    const back = `Set ${tooFarAhead.name} back to mode ${nextMode} until all other nodes are in that mode`
-    return [createFinding('encryption.partial', { ...evidence, tooFar }, [back])]
+    const revertAdvice = `Set ${tooFarAhead.name} back to mode ${nextMode} until all other nodes are in that mode`
+    return [createFinding('encryption.partial', { ...evidence, tooFar }, [revertAdvice])]
   }
   const unready = all.filter((node) => node.isDown && rank(node) < lowestRank)
   if (unready.length > 0)
@@ -152,34 +152,38 @@ function checkKeyRotation(
   live: readonly NodeEncryption[],
   all: readonly NodeEncryption[],
 ): Finding[] {
-  const keyed = live.filter(({ keys }) => keys.length > 0)
-  const [newest, ...older] = sortKeysNewestFirst([...new Set(keyed.flatMap(({ keys }) => keys))])
+  const nodesWithKeys = live.filter(({ keys }) => keys.length > 0)
+  const [newest, ...older] = sortKeysNewestFirst([
+    ...new Set(nodesWithKeys.flatMap(({ keys }) => keys)),
+  ])
   if (newest === undefined || older.length === 0) return []
-  return checkKeyMismatch(keyed) ?? [createRotationFinding(newest, older, keyed, all)]
+  return (
+    checkKeyMismatch(nodesWithKeys) ?? [createRotationFinding(newest, older, nodesWithKeys, all)]
+  )
 }
 
 /** Key IDs increase with each key, and wrap around after the maximum. */
 function sortKeysNewestFirst(keys: readonly string[]): string[] {
   const hasWrapped = keys.some((key) => parseKeyId(key) === MAX_KEY_ID)
-  const rankOf = (id: number): number => (hasWrapped && id < MAX_KEY_ID / 2 ? id + MAX_KEY_ID : id)
-  return keys.toSorted((a, b) => rankOf(parseKeyId(b)) - rankOf(parseKeyId(a)))
+  const getRank = (id: number): number => (hasWrapped && id < MAX_KEY_ID / 2 ? id + MAX_KEY_ID : id)
+  return keys.toSorted((a, b) => getRank(parseKeyId(b)) - getRank(parseKeyId(a)))
 }
 
 /**
  * Reports nodes whose keys do not match. Advises copying the keyring that conflicts with the fewest
  * nodes, or on a tie the one with more keys.
  */
-function checkKeyMismatch(keyed: readonly NodeEncryption[]): Finding[] | undefined {
+function checkKeyMismatch(nodesWithKeys: readonly NodeEncryption[]): Finding[] | undefined {
   const findNodesMissingKey = ({ keys: [activeKey = ''] }: NodeEncryption): NodeEncryption[] =>
-    keyed.filter(({ keys }) => !keys.includes(activeKey))
-  const isolated = keyed.find((node) => findNodesMissingKey(node).length > 0)
+    nodesWithKeys.filter(({ keys }) => !keys.includes(activeKey))
+  const isolated = nodesWithKeys.find((node) => findNodesMissingKey(node).length > 0)
   if (isolated === undefined) return undefined
   const findConflicting = (from: NodeEncryption): NodeEncryption[] =>
-    keyed.filter(
+    nodesWithKeys.filter(
       (node) =>
         findNodesMissingKey(from).includes(node) || findNodesMissingKey(node).includes(from),
     )
-  const [best = isolated] = [...keyed].sort(
+  const [best = isolated] = [...nodesWithKeys].sort(
     (a, b) =>
       findConflicting(a).length - findConflicting(b).length || b.keys.length - a.keys.length,
   )
@@ -188,12 +192,12 @@ function checkKeyMismatch(keyed: readonly NodeEncryption[]): Finding[] | undefin
     key: isolated.keys[0] ?? '',
     missingOn: getNames(findNodesMissingKey(isolated)),
   }
-  const copy: AdvisedStep = {
+  const copyKeyringStep: AdvisedStep = {
     do: 'copy keyring',
     from: best.name,
     to: findConflicting(best).map(({ name }) => name),
   }
-  return [createFinding('key.unknown', evidence, [copy])]
+  return [createFinding('key.unknown', evidence, [copyKeyringStep])]
 }
 
 /**
@@ -203,7 +207,7 @@ function checkKeyMismatch(keyed: readonly NodeEncryption[]): Finding[] | undefin
 function createRotationFinding(
   newest: string,
   older: readonly string[],
-  keyed: readonly NodeEncryption[],
+  nodesWithKeys: readonly NodeEncryption[],
   all: readonly NodeEncryption[],
 ): Finding {
   const [keyId, oldKeyIds] = [parseKeyId(newest), older.map(parseKeyId)]
@@ -222,16 +226,18 @@ function createRotationFinding(
           adviseStartFirst(unready),
         )
   }
-  const without = getNames(keyed.filter(({ keys }) => !keys.includes(newest)))
-  if (without.length > 0) {
-    const add = `Add key ${keyId} as the last line of the keyring on ${formatList(without)}. No agent may encrypt with it before that`
+  const nodesWithoutKey = getNames(nodesWithKeys.filter(({ keys }) => !keys.includes(newest)))
+  if (nodesWithoutKey.length > 0) {
+    const addKeyAdvice = `Add key ${keyId} as the last line of the keyring on ${formatList(nodesWithoutKey)}. No agent may encrypt with it before that`
     // Each host may have generated its own new key, and a keyring with a duplicate ID is rejected.
-    const from = keyed.find(({ keys }) => keys.includes(newest))?.name ?? ''
-    const copy = { do: 'copy keyring', from, to: without } as const
-    const stage = { stage: 'distribute', keyId, pending: without } as const
-    return createFinding('key.rotation', stage, [oldKeyIds.includes(keyId) ? copy : add])
+    const from = nodesWithKeys.find(({ keys }) => keys.includes(newest))?.name ?? ''
+    const copyKeyringStep = { do: 'copy keyring', from, to: nodesWithoutKey } as const
+    const stage = { stage: 'distribute', keyId, pending: nodesWithoutKey } as const
+    return createFinding('key.rotation', stage, [
+      oldKeyIds.includes(keyId) ? copyKeyringStep : addKeyAdvice,
+    ])
   }
-  const pending = getNames(keyed.filter(({ keys: [activeKey] }) => activeKey !== newest))
+  const pending = getNames(nodesWithKeys.filter(({ keys: [activeKey] }) => activeKey !== newest))
   if (pending.length > 0)
     return report(
       { stage: 'activate', keyId, pending },

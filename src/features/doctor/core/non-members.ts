@@ -43,7 +43,7 @@ export function checkForeignRings(
     (findRingMember(record, hostId) ?? findBannedNode(record, hostId))?.name ??
     members.find((member) => member.hostId === hostId)?.name ??
     hostId
-  const found = [
+  const foreignNodes = [
     ...findActivePeersInOtherRings({ members }, ring).map(({ hostId, clusterId }) => {
       const node = findName(hostId)
       const from = members.find((member) => member.hostId === hostId)?.address ?? node
@@ -54,16 +54,16 @@ export function checkForeignRings(
       .filter(({ from }) => !hasLiveMemberAt(from))
       .map(({ id, from }) => {
         // A member may have been started with the data directory of another cluster.
-        const at = members.find(({ address }) => address === from)
-        const known = at ?? record.members.find(({ address }) => address === from)
+        const gossiped = members.find(({ address }) => address === from)
+        const recorded = gossiped ?? record.members.find(({ address }) => address === from)
         // A node that gossip has not seen is known only by its host ID or its address.
-        const hostId = known?.hostId ?? from
+        const hostId = recorded?.hostId ?? from
         const node = findName(hostId)
-        return { hostId, node, isAddressOnly: at !== undefined, id, from }
+        return { hostId, node, isAddressOnly: gossiped !== undefined, id, from }
       }),
   ]
   const soleFounder = findSoleFounder(record)
-  return found.map(({ hostId, node, isAddressOnly, id, from }) => {
+  return foreignNodes.map(({ hostId, node, isAddressOnly, id, from }) => {
     const evidence = {
       node,
       ...(isAddressOnly && { address: from }),
@@ -128,14 +128,14 @@ function adviseOnForeignRing(
   hostId: HostId,
   { node, from, self }: Readonly<Record<'node' | 'self', string> & { from: Address }>,
 ): AdvisedStep[] {
-  const known = findRingMember(record, hostId)
-  const wasRemoved = known?.state === 'lost' || findBannedNode(record, hostId) !== undefined
+  const recorded = findRingMember(record, hostId)
+  const wasRemoved = recorded?.state === 'lost' || findBannedNode(record, hostId) !== undefined
   if (wasRemoved)
     return [
       ...listRejoinAsNewNodeSteps(node),
       { do: 'mend', how: 'Keep its old data directory until you have verified your data' },
     ]
-  if (known !== undefined) return adviseRemoteDoctor(node)
+  if (recorded !== undefined) return adviseRemoteDoctor(node)
   const keepBothStep = manualStep(
     msg`To keep both rings, give one of them a different ${setting('cluster')} name`,
   )
@@ -146,7 +146,7 @@ function adviseOnForeignRing(
 }
 
 export function checkNonMembers(view: GossipView, record: RingRecord, ring: RingView): Finding[] {
-  const [storeByHost, elsewhere] = [getStoreKinds(view), findHostsInOtherRings(ring)]
+  const [storeByHost, hostsInOtherRings] = [getStoreKinds(view), findHostsInOtherRings(ring)]
   const members = new Set(record.members.flatMap(({ hostId }) => storeByHost.get(hostId) ?? []))
   const reportsNonMembership = (member: MemberView): boolean =>
     decodeMemberFindings(member).some(({ code }) => code === 'node.outside')
@@ -160,7 +160,7 @@ export function checkNonMembers(view: GossipView, record: RingRecord, ring: Ring
     if (banned !== undefined && liveness === 'down')
       return [{ ...forget, why: 'to clear this finding' }]
     if (banned !== undefined) return listRejoinAsNewNodeSteps(banned.name)
-    if (elsewhere.has(hostId))
+    if (hostsInOtherRings.has(hostId))
       return [
         {
           do: 'wait',

@@ -84,15 +84,15 @@ function streamStoreTasks(
   const unsubscribe = sources.journal.subscribe(({ event }) => {
     if (event.startsWith('ring.')) sendUpdates()
   })
-  let unfollow: (() => void) | undefined
+  let unsubscribeFromRepair: (() => void) | undefined
   stores.openStream(response, ': range movements of this node\n\n', () => {
     stopPolling()
     unsubscribe()
-    unfollow?.()
+    unsubscribeFromRepair?.()
   })
   sendUpdates()
   if (includeRepair)
-    unfollow = sources.externalStore?.subscribe((order) =>
+    unsubscribeFromRepair = sources.externalStore?.subscribe((order) =>
       send(order.kind, toRepairOrderResponse(order, sources)),
     )
 }
@@ -139,8 +139,8 @@ async function setServedEpoch(sources: KvSources, epoch: number | null): Promise
   const stored = deferred<true>()
   const unsubscribe = sources.journal.subscribe(({ event }) => {
     const { served } = sources.ring()
-    const isKnown = epoch === null ? served === null : served !== null && served >= epoch
-    if (event === 'ring.served' && isKnown) stored.resolve(true)
+    const isPersisted = epoch === null ? served === null : served !== null && served >= epoch
+    if (event === 'ring.served' && isPersisted) stored.resolve(true)
   })
   try {
     const rejection = sources.command({ kind: 'served', epoch })

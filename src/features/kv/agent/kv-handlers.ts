@@ -132,41 +132,41 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     )
   }
 
-  /** @param answer returns undefined if the memory budget is exhausted */
+  /** @param handle returns undefined if the memory budget is exhausted */
   const withRowQuery = async (
     { params, query }: Pick<RouteRequest<'POST /v1/kv/:keyspace'>, 'params' | 'query'>,
-    answer: (kv: KeyValue, rowQuery: RowQuery) => Promise<HttpResponse | undefined>,
+    handle: (kv: KeyValue, rowQuery: RowQuery) => Promise<HttpResponse | undefined>,
   ): Promise<HttpResponse> => {
     if (sources.kv === undefined) return rejectKvDisabled()
     const rowQuery = parseRowQuery(params.keyspace, query)
     return rowQuery instanceof HttpResponse
       ? rowQuery
-      : ((await answer(sources.kv, rowQuery)) ?? BUSY)
+      : ((await handle(sources.kv, rowQuery)) ?? BUSY)
   }
 
   const handleSingleRow = async (
     routeRequest: RouteRequest<SingleRowRoute>,
   ): Promise<HttpResponse> => {
-    const from = performance.now()
+    const startedAt = performance.now()
     const { params, request, response } = routeRequest
     const isRead = request.method === 'GET' || request.method === 'HEAD'
     const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
-    const answer = await withRowQuery(routeRequest, async (kv, rowQuery) => {
+    const result = await withRowQuery(routeRequest, async (kv, rowQuery) => {
       if (body instanceof HttpResponse) return body
       return semaphores.inProgress.runWithPermit(
         isRead ? ESTIMATED_ROW_BYTES : (body?.length ?? 0),
         () => (isRead ? getRow(kv, rowQuery, params.key) : putRow(kv, rowQuery, params.key, body)),
       )
     })
-    throughput.recordRequest(isRead ? 'read' : 'write', from)
-    return answer
+    throughput.recordRequest(isRead ? 'read' : 'write', startedAt)
+    return result
   }
   return {
     'GET /v1/kv/:keyspace/:key': handleSingleRow,
     'PUT /v1/kv/:keyspace/:key': handleSingleRow,
     'DELETE /v1/kv/:keyspace/:key': handleSingleRow,
     'POST /v1/kv/:keyspace': async (routeRequest) => {
-      const from = performance.now()
+      const startedAt = performance.now()
       const body = await readText(routeRequest.request, routeRequest.response, BATCH_TOO_LONG)
       return withRowQuery(routeRequest, async (kv, rowQuery) => {
         if (body instanceof HttpResponse) return body
@@ -175,7 +175,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
           rowQuery,
           body,
           semaphores,
-          (kind) => throughput.recordRequest(kind, from),
+          (kind) => throughput.recordRequest(kind, startedAt),
           onLoneSurrogate,
         )
       })
@@ -272,10 +272,10 @@ async function putRows(
         colliding.has(key) ? SURROGATE_COLLISION : createPutRequest(rowQuery, key, value),
       ] as const,
   )
-  const last = new Map<string, PutRequest>()
-  for (const [key, put] of puts) if (!(put instanceof HttpResponse)) last.set(key, put)
-  const all = await kv.putAll([...last.values()], rowQuery.patience)
-  const writeResult = new Map([...last.keys()].map((key, i) => [key, all[i]]))
+  const lastPutByKey = new Map<string, PutRequest>()
+  for (const [key, put] of puts) if (!(put instanceof HttpResponse)) lastPutByKey.set(key, put)
+  const all = await kv.putAll([...lastPutByKey.values()], rowQuery.patience)
+  const writeResult = new Map([...lastPutByKey.keys()].map((key, i) => [key, all[i]]))
   return puts.map(([key, put]) =>
     put instanceof HttpResponse
       ? put
@@ -416,12 +416,12 @@ export async function serveBatch(
     )
   const rows = listBatchWrites(read.output)
   if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
-  const answers = await semaphores.inProgress.runWithPermit(text.length, () =>
+  const responses = await semaphores.inProgress.runWithPermit(text.length, () =>
     putRows(kv, rowQuery, rows),
   )
   onDone('write')
-  if (answers === undefined) return BUSY
-  const results = answers.map(({ body }) => body)
+  if (responses === undefined) return BUSY
+  const results = responses.map(({ body }) => body)
   return new HttpResponse(200, { results, seen: formatHlcTime(kv.clockTime) })
 }
 
@@ -469,8 +469,8 @@ async function* streamBatchReads(
   let index = 0
   /** Estimated size of the next row, from the previous ones. Rows in a batch tend to be similar. */
   let rowLength = READ_AHEAD_BYTES
-  const formatResult = (answer: unknown): string =>
-    `${index++ === 0 ? '' : ','}${JSON.stringify(answer)}`
+  const formatResult = (result: unknown): string =>
+    `${index++ === 0 ? '' : ','}${JSON.stringify(result)}`
 
   /** Reads enough rows to fill a chunk, exceeding it by at most the read-ahead window. */
   const readChunk = async (): Promise<string> => {
@@ -543,9 +543,9 @@ export async function getReplicas(
   return new HttpResponse(200, { keyspace, key, replicas })
 }
 
-function describeMissingReply(answer: ReplicaResponse | undefined): string {
-  if (answer?.kind === 'refused') return describeRejection(answer.why)
-  return answer === undefined ? 'no response' : 'its ranges changed during the request'
+function describeMissingReply(result: ReplicaResponse | undefined): string {
+  if (result?.kind === 'refused') return describeRejection(result.why)
+  return result === undefined ? 'no response' : 'its ranges changed during the request'
 }
 
 // Fenced rows: `?fence=NAME:TOKEN`.
@@ -626,8 +626,8 @@ function toFailureResponse(
   attemptTimestamp?: RowTimestamp,
 ): HttpResponse {
   if (outcome.kind !== 'failed') return BUSY
-  const guarded = toFencingError(outcome, key, fence)
-  if (guarded !== undefined) return new HttpResponse(409, guarded)
+  const fencingError = toFencingError(outcome, key, fence)
+  if (fencingError !== undefined) return new HttpResponse(409, fencingError)
   const { trouble, short, said } = outcome
   if (trouble === 'no keyspace') return rejectUnknownKeyspace(keyspace, record)
   if (trouble === 'forgotten') {
@@ -721,11 +721,11 @@ function formatTimestamp(stamp: RowTimestamp): string {
  */
 function parseTimestamp(text: string): RowTimestamp | undefined {
   const [time = '', hostId] = text.split('@')
-  const moment = parseHlcTime(time)
-  if (moment === undefined || (hostId !== undefined && !isHostId(hostId))) return undefined
+  const hlcTime = parseHlcTime(time)
+  if (hlcTime === undefined || (hostId !== undefined && !isHostId(hostId))) return undefined
   return hostId === undefined
-    ? { ...nextHlcTime(moment), hostId: UNKNOWN_HOST_ID }
-    : { ...moment, hostId }
+    ? { ...nextHlcTime(hlcTime), hostId: UNKNOWN_HOST_ID }
+    : { ...hlcTime, hostId }
 }
 
 function formatHlcTime({ millis, counter }: HlcTime): string {
@@ -734,8 +734,10 @@ function formatHlcTime({ millis, counter }: HlcTime): string {
 
 function parseHlcTime(text: string): HlcTime | undefined {
   const match = /^(\d{1,15})\.(\d{1,5})$/.exec(text)
-  const moment = { millis: Number(match?.[1]), counter: Number(match?.[2]) }
-  return match === null || moment.millis >= 2 ** 48 || moment.counter > 65_535 ? undefined : moment
+  const hlcTime = { millis: Number(match?.[1]), counter: Number(match?.[2]) }
+  return match === null || hlcTime.millis >= 2 ** 48 || hlcTime.counter > 65_535
+    ? undefined
+    : hlcTime
 }
 
 /** Encodes a value as text if it is valid UTF-8, otherwise as base64. */

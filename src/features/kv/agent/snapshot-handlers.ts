@@ -52,9 +52,9 @@ export function serveSnapshot(
       'This agent cannot take a snapshot of the data, because its key-value store is not enabled.'
     return errorResponse(409, 'kv.off', message, msg`Use an agent started with ${setting('kv')}.`)
   }
-  const noHolders = { readable: [], unreadable: [], incompleteKeyspaces: [] }
+  const noCoverage = { readable: [], unreadable: [], incompleteKeyspaces: [] }
   const { readable, unreadable, incompleteKeyspaces } =
-    snapshots?.checkCoverage(record, partial) ?? noHolders
+    snapshots?.checkCoverage(record, partial) ?? noCoverage
   const unavailableNames = unreadable.map((hostId) => getNodeName(record, hostId)).sort()
   if (incompleteKeyspaces.length > 0 && !partial) {
     const message =
@@ -64,9 +64,10 @@ export function serveSnapshot(
     return errorResponse(503, 'snapshot.partial', message, next)
   }
   /** Labels of keyspaces in which some row is readable on too few nodes. */
-  const damaged = new Set<string>()
+  const corruptKeyspaces = new Set<string>()
   const rows =
-    snapshots?.mergeRows(readable, partial ? (label) => damaged.add(label) : undefined) ?? []
+    snapshots?.mergeRows(readable, partial ? (label) => corruptKeyspaces.add(label) : undefined) ??
+    []
   const header = {
     snapshot: 1,
     cluster: sources.view().cluster,
@@ -83,7 +84,7 @@ export function serveSnapshot(
     config: Object.fromEntries(record.config.map(({ name, value }) => [name, value])),
   }
   const chunks = withKeepaliveSpaces(
-    streamSnapshot(header, rows, record, allowsTrailer ? damaged : []),
+    streamSnapshot(header, rows, record, allowsTrailer ? corruptKeyspaces : []),
   )
   return new HttpResponse(200, chunks, { 'content-type': 'application/x-ndjson' })
 }
@@ -105,7 +106,7 @@ async function* streamSnapshot(
   header: object,
   rows: AsyncIterable<Entry> | readonly Entry[],
   record: RingRecord,
-  damaged: Iterable<string>,
+  corruptKeyspaces: Iterable<string>,
 ): AsyncGenerator<Uint8Array> {
   const utf8 = new TextEncoder()
   // Send the header immediately, so that no keepalive space precedes it.
@@ -126,9 +127,11 @@ async function* streamSnapshot(
       text = ''
       sentAt = monotonic()
     }
-    const short = [...damaged].flatMap((label) => findKeyspaceByLabel(record, label)?.name ?? [])
+    const incomplete = [...corruptKeyspaces].flatMap(
+      (label) => findKeyspaceByLabel(record, label)?.name ?? [],
+    )
     text += `${JSON.stringify({ rows: count })}\n`
-    if (short.length > 0) text += `${JSON.stringify({ short })}\n`
+    if (incomplete.length > 0) text += `${JSON.stringify({ short: incomplete })}\n`
   } catch (error) {
     text += `${JSON.stringify({ error: error instanceof Error ? error.message : String(error) })}\n`
   }

@@ -30,8 +30,8 @@ export async function lead(
   const { signal } = options
   while (signal?.aborted !== true) {
     const lock = await campaign(locks, name, options)
-    if (lock === 'over') return
-    if (lock === 'again') continue
+    if (lock === 'stopped') return
+    if (lock === 'retry') continue
     if (await runTerm(lock, run, signal)) await abortableSleep(CAMPAIGN_PAUSE_MS, signal)
   }
 }
@@ -60,20 +60,20 @@ async function runTerm(
 }
 
 /**
- * @returns the lock, 'again' if the request should be retried, or 'over' if the caller aborted or
+ * @returns the lock, 'retry' if the request should be retried, or 'stopped' if the caller aborted or
  *   the agent has stopped
  */
 async function campaign(
   locks: AgentLocks,
   name: string,
   options: LeadOptions,
-): Promise<Lock | 'again' | 'over'> {
+): Promise<Lock | 'retry' | 'stopped'> {
   try {
     return await locks.lock(name, options)
   } catch (error) {
-    if (options.signal?.aborted === true) return 'over'
+    if (options.signal?.aborted === true) return 'stopped'
     if (!(error instanceof LockError)) throw error
-    if (error.code === 'lock.closed') return 'over'
+    if (error.code === 'lock.closed') return 'stopped'
     if (error.waiting || error.code === 'lock.name') throw error
     // The remaining errors need an operator. `lock` waits several seconds before it throws them, so
     // retrying does not spin. The agent reports a missing ring separately.
@@ -81,6 +81,6 @@ async function campaign(
       locks.host.warn(
         `${error.message} ${error.next} Until then, no leader can be elected for ${name}.`,
       )
-    return 'again'
+    return 'retry'
   }
 }

@@ -55,11 +55,11 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
   const addClient = (clientKey: string | ServerResponse, onLost: LockClient['onLost']) => {
     const client = new LockClient(locks, onLost)
     clients.set(clientKey, client)
-    const gone = (): void => {
+    const onDisconnect = (): void => {
       clients.delete(clientKey)
       client.disconnect()
     }
-    return { client, gone, mayBeat: () => client.mayHeartbeat }
+    return { client, onDisconnect, mayHeartbeat: () => client.mayHeartbeat }
   }
 
   /** Acquires a lock that is held for as long as this response stays open. */
@@ -69,7 +69,7 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
     response: ServerResponse,
   ): Promise<HttpResponse> => {
     if (streams.isFull) return rejectOverLimit(`The limit of ${MAX_LOCK_STREAMS} lock streams`)
-    const { client, gone, mayBeat } = addClient(response, (_, why) => {
+    const { client, onDisconnect, mayHeartbeat } = addClient(response, (_, why) => {
       streams.write(response, formatJsonLine({ event: 'lost', why: why.message }))
       // If the agent is stopping instead, it waits for the client to close the stream.
       if (why.code === 'lock.lost') response.end()
@@ -78,13 +78,13 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
       formatJsonLine({ event: 'granted', name, token, node })
     if (lockOptions.wait === 0) {
       // A single attempt: delay the headers, so that the HTTP status reports the outcome.
-      response.once('close', gone)
+      response.once('close', onDisconnect)
       const lock = await client.acquire(name, lockOptions).catch(toLockErrorResponse)
       if (lock instanceof HttpResponse) return lock
-      streams.openStream(response, formatGrant(lock), () => undefined, mayBeat)
+      streams.openStream(response, formatGrant(lock), () => undefined, mayHeartbeat)
       return ALREADY_SENT
     }
-    streams.openStream(response, NDJSON_FORMAT.heartbeat, gone, mayBeat)
+    streams.openStream(response, NDJSON_FORMAT.heartbeat, onDisconnect, mayHeartbeat)
     const onWaiting = (why: LockError): void => streams.write(response, formatWaitingLine(why))
     client.acquire(name, { ...lockOptions, onWaiting }).then(
       (lock) => streams.write(response, formatGrant(lock)),
@@ -113,17 +113,17 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
     if (client.size >= MAX_LOCKS_PER_SESSION)
       return rejectOverLimit(`The limit of ${MAX_LOCKS_PER_SESSION} locks per session`)
     // oxlint-disable-next-line murmur/scoped -- hot path: once per request
-    const stop = new AbortController()
+    const cancellation = new AbortController()
     let lock: Lock | undefined
     response.once('close', () => {
-      stop.abort(createDisconnectError())
+      cancellation.abort(createDisconnectError())
       // The response was not delivered, so the client does not know that it has the lock.
       if (lock !== undefined && !response.writableFinished) void client.release(lock)
     })
     // Disable the idle timeout: nothing is sent during the wait, which may be arbitrarily long.
     response.socket?.setTimeout(0)
     try {
-      lock = await client.acquire(name, lockOptions, stop)
+      lock = await client.acquire(name, lockOptions, cancellation)
       return new HttpResponse(200, { name, token: lock.token, node })
     } catch (error) {
       return toLockErrorResponse(error)
@@ -148,14 +148,14 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
         : acquireForSession(name, lockOptions, session, response)
     },
     'DELETE /v1/locks/:name': async ({ params: { name }, query: { token = '' } }) => {
-      const number = Number(token)
-      if (!/^\d+$/.test(token) || !Number.isSafeInteger(number))
+      const fencingToken = Number(token)
+      if (!/^\d+$/.test(token) || !Number.isSafeInteger(fencingToken))
         return rejectMalformed(
           '`token` is not a valid fencing token',
           'Set ?token= to the fencing token that was returned with the lock.',
         )
       for (const [clientKey, client] of clients) {
-        const lock = client.find(name, number)
+        const lock = client.find(name, fencingToken)
         if (lock === undefined) continue
         await client.release(lock)
         if (typeof clientKey !== 'string') clientKey.end()
@@ -171,10 +171,15 @@ export function createLockHandlers(locks: AgentLocks, { journal, scope }: ApiSou
     'POST /v1/sessions': ({ response }) => {
       if (sessions.isFull) return rejectOverLimit(`The limit of ${MAX_SESSIONS} sessions`)
       const session = randomUUID()
-      const { gone, mayBeat } = addClient(session, ({ name, token }, why) =>
+      const { onDisconnect, mayHeartbeat } = addClient(session, ({ name, token }, why) =>
         sessions.write(response, formatJsonLine({ event: 'lost', name, token, why: why.message })),
       )
-      sessions.openStream(response, formatJsonLine({ event: 'session', session }), gone, mayBeat)
+      sessions.openStream(
+        response,
+        formatJsonLine({ event: 'session', session }),
+        onDisconnect,
+        mayHeartbeat,
+      )
       return ALREADY_SENT
     },
   } satisfies Partial<Handlers>
@@ -192,8 +197,8 @@ export function rejectInvalidLockName(name: string): HttpResponse | undefined {
   }
 }
 
-function rejectMalformed(what: string, next: string): HttpResponse {
-  return errorResponse(400, 'lock.malformed', `Invalid request: ${what}.`, next)
+function rejectMalformed(subject: string, next: string): HttpResponse {
+  return errorResponse(400, 'lock.malformed', `Invalid request: ${subject}.`, next)
 }
 
 /** Formats the last line of a stream whose lock was never granted. */
@@ -203,9 +208,9 @@ function formatRejectionLine(error: unknown): string {
   return formatJsonLine({ event: 'refused', error: { code, message, next } })
 }
 
-function rejectOverLimit(what: string): HttpResponse {
+function rejectOverLimit(subject: string): HttpResponse {
   const next = 'Release unused locks and sessions, or use another agent.'
-  return errorResponse(503, 'lock.full', `${what} has been reached.`, next)
+  return errorResponse(503, 'lock.full', `${subject} has been reached.`, next)
 }
 
 /** The locks of one API client, for the lifetime of its stream. */
@@ -244,31 +249,35 @@ class LockClient {
   }
 
   /**
-   * @param stop aborted if the client no longer waits for the result
+   * @param cancellation aborted if the client no longer waits for the result
    * @throws {LockError}
    */
   // oxlint-disable-next-line murmur/scoped -- hot path: once per request
-  async acquire(name: string, options: LockOptions, stop = new AbortController()): Promise<Lock> {
-    this.pendingAcquisitions.add(stop)
+  async acquire(
+    name: string,
+    options: LockOptions,
+    cancellation = new AbortController(),
+  ): Promise<Lock> {
+    this.pendingAcquisitions.add(cancellation)
     this.locks.hasClients = true
     try {
       for (let { wait } = options; ;) {
         const startedAt = monotonic()
-        const lock = await this.locks.lock(name, { ...options, wait, signal: stop.signal })
+        const lock = await this.locks.lock(name, { ...options, wait, signal: cancellation.signal })
         // The client relies on a grant for as long as on a heartbeat, so wait for a renewal that
         // leaves enough lease. Over a slow link there may be none.
         await this.locks.host.scope.until(() => this.hasLeaseMargin || lock.signal.aborted, {
           intervalMs: LEASE_POLL_INTERVAL_MS,
           timeoutMs: CLIENT_HEARTBEAT_TIMEOUT_MS,
         })
-        if (this.hasLeaseMargin && !lock.signal.aborted && !stop.signal.aborted) {
+        if (this.hasLeaseMargin && !lock.signal.aborted && !cancellation.signal.aborted) {
           this.trackLock(lock)
           return lock
         }
         // Releasing is safe, because the client was never notified of the grant.
         const why: unknown = lock.signal.reason
         await lock.release()
-        stop.signal.throwIfAborted()
+        cancellation.signal.throwIfAborted()
         if (why instanceof LockError && why.code !== 'lock.lost') throw why
         if (wait !== undefined) wait -= monotonic() - startedAt
         if (wait !== undefined && wait <= 0)
@@ -278,7 +287,7 @@ class LockClient {
           )
       }
     } finally {
-      this.pendingAcquisitions.delete(stop)
+      this.pendingAcquisitions.delete(cancellation)
     }
   }
 
@@ -293,7 +302,7 @@ class LockClient {
 
   /** Cancels pending acquisitions and releases all locks after the stream has ended. */
   disconnect(): void {
-    for (const stop of this.pendingAcquisitions) stop.abort(createDisconnectError())
+    for (const cancellation of this.pendingAcquisitions) cancellation.abort(createDisconnectError())
     const releaseAll = (held: readonly Lock[]): void =>
       held.forEach((lock) => void this.release(lock))
     // A client that was asked to stop confirms this by disconnecting, so those locks need no grace

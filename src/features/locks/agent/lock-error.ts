@@ -141,28 +141,28 @@ function formatHolderSuffix(holder: LockHolder | null): string {
 }
 
 function createNoMajorityError(ring: LockRingView): LockError {
-  const resting = ring.explainGracePeriod?.()
-  return resting === undefined
+  const gracePeriod = ring.explainGracePeriod?.()
+  return gracePeriod === undefined
     ? new LockError('lock.majority', 'No majority of the lock voters is responding.')
     : new LockError(
         'lock.majority',
-        msg`Locks are not available yet: ${resting.what}.`,
+        msg`Locks are not available yet: ${gracePeriod.what}.`,
         null,
-        resting.next,
+        gracePeriod.next,
       )
 }
 
 function createNoVotersError(ring: LockRingView): LockError {
   const record = ring.record()
   if (record === undefined) {
-    const outside = ring.explainNotJoined()
-    return outside === undefined
+    const notJoined = ring.explainNotJoined()
+    return notJoined === undefined
       ? new LockError('lock.ring', 'Locks need a ring, and this agent has not joined one.')
       : new LockError(
           'lock.ring',
-          msg`Locks are not available on this agent yet: ${outside.what}.`,
+          msg`Locks are not available on this agent yet: ${notJoined.what}.`,
           null,
-          outside.next,
+          notJoined.next,
         )
   }
   if (hasFeature(record.features, 'locks')) return createNoMajorityError(ring)

@@ -74,23 +74,24 @@ const LOCK_PAGE_SIZE = 1000
 async function listLockPage(
   locks: AgentLocks,
   { prefix, holder }: LockFilter,
-  from: string,
+  startAfter: string,
 ): Promise<DeepReadonly<KnownFields<LockPage>>> {
-  const rows: HeldLock[] = []
-  let after = from
+  const entries: HeldLock[] = []
+  let after = startAfter
   for (;;) {
     // Always fetch a full page, because the holder filter may match only a few of its locks.
-    const answer = await locks.list(after, prefix, LOCK_PAGE_SIZE)
+    const response = await locks.list(after, prefix, LOCK_PAGE_SIZE)
     const record = locks.host.record()
-    if (answer.kind === 'lock.unanswered') throw createNoResponseError(answer.why, locks.host)
-    const all = answer.locks.map((lock) => toHeldLock(lock, record))
-    const found = all.filter((row) => holder === '' || isHeldBy(row, holder))
-    const fitting = found.slice(0, LOCK_PAGE_SIZE - rows.length)
-    rows.push(...fitting)
-    if (fitting.length < found.length) return { locks: rows, next: rows.at(-1)?.name ?? null }
-    if (answer.next === null || rows.length >= LOCK_PAGE_SIZE)
-      return { locks: rows, next: answer.next }
-    after = answer.next
+    if (response.kind === 'lock.unanswered') throw createNoResponseError(response.why, locks.host)
+    const all = response.locks.map((lock) => toHeldLock(lock, record))
+    const matching = all.filter((entry) => holder === '' || isHeldBy(entry, holder))
+    const fitting = matching.slice(0, LOCK_PAGE_SIZE - entries.length)
+    entries.push(...fitting)
+    if (fitting.length < matching.length)
+      return { locks: entries, next: entries.at(-1)?.name ?? null }
+    if (response.next === null || entries.length >= LOCK_PAGE_SIZE)
+      return { locks: entries, next: response.next }
+    after = response.next
   }
 }
 
@@ -120,7 +121,7 @@ const MAX_UNSENT_BYTES = 4 * 1024 * 1024
 
 /** The result of one poll. */
 interface LockListing {
-  readonly rows: ReadonlyMap<string, HeldLock>
+  readonly entries: ReadonlyMap<string, HeldLock>
   /** The last name covered by a truncated listing, or null if the listing is complete. */
   readonly end: string | null
 }
@@ -157,7 +158,7 @@ class LockWatch extends StreamSet {
       } else {
         const before = lastSent ?? new Map<string, HeldLock>()
         const isListed = (name: string): boolean => current.end === null || name <= current.end
-        const change = diffLocks(before, current.rows, isListed)
+        const change = diffLocks(before, current.entries, isListed)
         if (
           lastSent === undefined ||
           lastErrorCode !== '' ||
@@ -168,26 +169,26 @@ class LockWatch extends StreamSet {
         // A lock beyond the end of a truncated listing may still be held, so keep its last known
         // state.
         const unlisted = [...before].filter(([name]) => !isListed(name)).slice(0, MAX_WATCHED_LOCKS)
-        lastSent = new Map([...current.rows, ...unlisted])
+        lastSent = new Map([...current.entries, ...unlisted])
       }
       await scope.sleep(POLL_INTERVAL_MS)
     }
   }
 
   private async listHeldLocks(filter: LockFilter): Promise<LockListing | LockError> {
-    const rows = new Map<string, HeldLock>()
+    const entries = new Map<string, HeldLock>()
     try {
       let end: string | null = ''
-      while (end !== null && rows.size < MAX_WATCHED_LOCKS) {
+      while (end !== null && entries.size < MAX_WATCHED_LOCKS) {
         const page: Awaited<ReturnType<typeof listLockPage>> = await listLockPage(
           this.locks,
           filter,
           end,
         )
-        for (const row of page.locks) rows.set(row.name, row)
+        for (const entry of page.locks) entries.set(entry.name, entry)
         end = page.next
       }
-      return { rows, end }
+      return { entries, end }
     } catch (error) {
       if (error instanceof LockError) return error
       throw error
@@ -201,9 +202,9 @@ function diffLocks(
   current: ReadonlyMap<string, HeldLock>,
   isListed: (name: string) => boolean,
 ): { readonly held: readonly HeldLock[]; readonly free: readonly string[] } {
-  const held = [...current.values()].filter((row) => {
-    const old = before.get(row.name)
-    return old?.token !== row.token || old.waiting !== row.waiting
+  const held = [...current.values()].filter((entry) => {
+    const previous = before.get(entry.name)
+    return previous?.token !== entry.token || previous.waiting !== entry.waiting
   })
   return { held, free: [...before.keys()].filter((name) => !current.has(name) && isListed(name)) }
 }
@@ -216,10 +217,10 @@ function diffLocks(
  * @throws {LockError} if there are no lock voters
  */
 async function inspectLock(locks: AgentLocks, name: string) {
-  const answer = await locks.inspect(name)
+  const response = await locks.inspect(name)
   const record = locks.host.record()
-  if (answer.kind === 'lock.unanswered') throw createNoResponseError(answer.why, locks.host)
-  const { value, sights, voters } = answer
+  if (response.kind === 'lock.unanswered') throw createNoResponseError(response.why, locks.host)
+  const { value, sights, voters } = response
   const isKnown = sights.length > voters.length / 2
   return {
     name,

@@ -220,7 +220,7 @@ export class AgentLocks {
     const timeout = wait === 0 ? RING_TIMEOUT_MS : (wait ?? RING_TIMEOUT_MS)
     const cancelTimeout = this.host.scope.after(timeout, onTimeout)
     const abort = (): void => rejectCall(call, signal?.reason)
-    const forget = signal && onAbort(signal, abort)
+    const removeAbortListener = signal && onAbort(signal, abort)
     this.calls.set(claim.claim, call)
     this.pendingAcquires.set(claim.claim, claim)
     this.flushTimer.start(0)
@@ -232,7 +232,7 @@ export class AgentLocks {
       throw error
     } finally {
       cancelTimeout()
-      forget?.()
+      removeAbortListener?.()
       if (--waitState.count === 0) this.waitStates.delete(name)
     }
   }
@@ -314,8 +314,8 @@ export class AgentLocks {
     if (pendingReleases.length > 0)
       this.host.command({ kind: 'lock.release', claims: pendingReleases })
     const claims = [...pendingAcquires.values()]
-    for (let from = 0; from < claims.length; from += MAX_REQUESTS_PER_COMMAND)
-      this.acquire(claims.slice(from, from + MAX_REQUESTS_PER_COMMAND))
+    for (let start = 0; start < claims.length; start += MAX_REQUESTS_PER_COMMAND)
+      this.acquire(claims.slice(start, start + MAX_REQUESTS_PER_COMMAND))
   }
 
   private acquire(claims: readonly AcquireRequest[]): void {
@@ -352,13 +352,13 @@ export class AgentLocks {
    * Reads a value register, either immediately or after its next change.
    * @param seen the token of the version that the caller already has
    */
-  read(name: string, seen: number, waits: boolean): QueryResponse<'lock.text'> {
+  read(name: string, seen: number, waitForChange: boolean): QueryResponse<'lock.text'> {
     return this.sendQuery('lock.text', {
       kind: 'lock.read',
       query: ++this.lastQueryId,
       name,
       seen,
-      waits,
+      waits: waitForChange,
     })
   }
 
@@ -399,8 +399,8 @@ export class AgentLocks {
     // Release each lock explicitly: the voters acknowledge a release, but not the end of a session.
     for (const lock of this.held) void lock.release()
     this.flush()
-    const leaving = [...this.calls.values()].flatMap(({ lock }) => lock?.released.promise ?? [])
-    await within(Promise.all(leaving), RELEASE_TIMEOUT_MS)
+    const releases = [...this.calls.values()].flatMap(({ lock }) => lock?.released.promise ?? [])
+    await within(Promise.all(releases), RELEASE_TIMEOUT_MS)
     if (this.lastRequestId > 0) this.host.command({ kind: 'lock.end' })
   }
 
@@ -413,10 +413,10 @@ export class AgentLocks {
   /** Rejects waiting and future calls, aborts held locks and fails pending queries. */
   private abortAll(): void {
     if (this.shutdownError !== undefined) return
-    const ended = new LockError('lock.closed', 'The agent is shutting down.')
-    this.shutdownError = ended
-    for (const call of this.calls.values()) if (call.isWaiting) rejectCall(call, ended)
-    for (const lock of this.held) lock.abort(() => ended)
+    const error = new LockError('lock.closed', 'The agent is shutting down.')
+    this.shutdownError = error
+    for (const call of this.calls.values()) if (call.isWaiting) rejectCall(call, error)
+    for (const lock of this.held) lock.abort(() => error)
     for (const query of this.pendingQueries.keys()) this.handleEvent(createQueryFailure(query))
   }
 }
@@ -439,11 +439,11 @@ class LockHandle implements GrantedLock {
   private createAbortReason: (() => LockError) | undefined
   private releasing: Promise<undefined> | undefined
 
-  constructor(name: string, token: number, host: LockHost, giveBack: () => void) {
+  constructor(name: string, token: number, host: LockHost, onRelease: () => void) {
     this.name = name
     this.token = token
     this.host = host
-    this.onRelease = giveBack
+    this.onRelease = onRelease
   }
 
   get signal(): AbortSignal {

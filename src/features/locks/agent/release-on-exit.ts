@@ -29,16 +29,16 @@ export interface ExitDatagram {
  */
 const WAIT_FOR_EXIT_SCRIPT = `
 trap '' HUP INT TERM
-words= tries=0
-while read -r line; do words=$line; done
-[ "$words" ] || exit
+datagrams= tries=0
+while read -r line; do datagrams=$line; done
+[ "$datagrams" ] || exit
 while read -r _ _ _ parent _ < /proc/$$/stat && [ "$parent" = $PPID ]; do
   [ $((tries += 1)) -gt 500 ] && exit
   sleep 0.01
 done
-say=$1
+send_script=$1
 shift
-[ "$parent" ] && bash -c "$say" murmur $words || exec "$@" $PPID "$words"
+[ "$parent" ] && bash -c "$send_script" murmur $datagrams || exec "$@" $PPID "$datagrams"
 `
 
 /** Sends each datagram three times, because some may be lost. */
@@ -56,16 +56,16 @@ const NODE_SEND_SCRIPT = `
 for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => undefined)
 const { createSocket } = require('node:dgram')
 const { setTimeout: sleep } = require('node:timers/promises')
-const [parent, words] = process.argv.slice(-2)
-const letters = words.match(/\\S+ \\S+ \\S+/g)
-const say = async () => {
+const [parent, encoded] = process.argv.slice(-2)
+const datagrams = encoded.match(/\\S+ \\S+ \\S+/g)
+const sendAfterExit = async () => {
   for (let tries = 0; process.ppid === Number(parent); tries++) {
     if (tries === 500) return
     await sleep(10)
   }
   for (const pause of [50, 200, 0]) {
-    for (const letter of letters) {
-      const [host, port, bytes] = letter.split(' ')
+    for (const datagram of datagrams) {
+      const [host, port, bytes] = datagram.split(' ')
       const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4')
       socket.on('error', () => undefined)
       socket.send(Buffer.from(bytes, 'base64'), port, host, () => socket.close())
@@ -73,7 +73,7 @@ const say = async () => {
     await sleep(pause)
   }
 }
-void say()
+void sendAfterExit()
 `
 
 export class ReleaseOnExit {

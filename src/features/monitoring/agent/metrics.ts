@@ -52,12 +52,12 @@ export function registerMetrics(sources: AgentSources, registry: MetricRegistry)
     setImmediate(() => (latest = undefined))
     for (const { name, help, type } of latest.getMetricsAsArray()) {
       if (registry.getSingleMetric(name) !== undefined) continue
-      const Kind = String(type) === 'counter' ? Counter : Gauge
-      const metric = Object.assign(new Kind({ name, help, registers: [] }), { name })
+      const MetricClass = String(type) === 'counter' ? Counter : Gauge
+      const metric = Object.assign(new MetricClass({ name, help, registers: [] }), { name })
       const get = async (): Promise<object> => {
-        const now = await scrape().getSingleMetric(name)?.get()
+        const current = await scrape().getSingleMetric(name)?.get()
         // Use the metric's current name, which an OpenMetrics registry changes.
-        return { help, type, values: [], ...now, name: metric.name }
+        return { help, type, values: [], ...current, name: metric.name }
       }
       registry.registerMetric(Object.assign(metric, { get }))
     }
@@ -135,7 +135,7 @@ const MAX_NODE_LABELS_PER_CODE = 20
 /** Exposes the doctor's findings for alerting. Unknown codes are labelled `other`. */
 function reportFindings(report: MetricReporter, sources: AgentSources, view: GossipView): void {
   const counts = new Map<string, number>()
-  const found = collectFindings(sources, view).map(
+  const samples = collectFindings(sources, view).map(
     ({ code: findingCode, grave, node = '', database }): MetricSample => {
       const code = Object.hasOwn(FINDINGS, findingCode) ? findingCode : 'other'
       const before = counts.get(code) ?? 0
@@ -148,7 +148,7 @@ function reportFindings(report: MetricReporter, sources: AgentSources, view: Gos
       return [database === undefined ? labels : { ...labels, database: escapeText(database) }, 1]
     },
   )
-  report('findings', found)
+  report('findings', samples)
 }
 
 function reportRepairMetrics(
@@ -190,8 +190,8 @@ function reportAgentMetrics(report: MetricReporter, sources: AgentSources, view:
   report('resident_memory_bytes', process.memoryUsage.rss())
   const { user, system } = process.cpuUsage()
   report('cpu_seconds', (user + system) / 1e6)
-  const end = sources.certificateExpiry?.()
-  if (end !== undefined) report('api_certificate_end_timestamp_seconds', end / 1000)
+  const expiresAt = sources.certificateExpiry?.()
+  if (expiresAt !== undefined) report('api_certificate_end_timestamp_seconds', expiresAt / 1000)
   const labels = { cluster: escapeText(view.cluster), host_id: view.self, release: sources.release }
   report('info', [[labels, 1]])
 }

@@ -17,14 +17,14 @@ interface ScrapeTarget {
 
 interface ScraperInfo {
   /** The scraper runs on this host, so it can reach agents that listen only on loopback. */
-  readonly isNear: boolean
+  readonly isLocal: boolean
   /** The scraper used HTTPS. */
   readonly isSecure: boolean
 }
 
 export function listScrapeTargets(
   { cluster, members }: Pick<GossipView, 'cluster' | 'members'>,
-  { isNear, isSecure }: ScraperInfo,
+  { isLocal, isSecure }: ScraperInfo,
 ): ScrapeTarget[] {
   const self = assertDefined(
     members.find((member) => member.self),
@@ -35,7 +35,7 @@ export function listScrapeTargets(
     .flatMap(({ name, address, dc, rack, facts }) => {
       const api = getMemberApiAddress({ facts }) ?? ''
       const host = splitAddress(api)?.host
-      const isOnScraperHost = isNear && isSameHost(address, self.address)
+      const isOnScraperHost = isLocal && isSameHost(address, self.address)
       if (host === undefined || (isLoopback(host) && !isOnScraperHost)) return []
       const scheme = getSchemeLabel({ facts }, isSecure)
       // The label is `agent`, because `node` is used by metrics that describe another node.

@@ -19,7 +19,7 @@ const MAX_QUEUED_BYTES = MAX_SNAPSHOT_BYTES
 
 type QueuedWrite =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
-  | { readonly kind: 'segment'; readonly head: SegmentHeader; readonly snapshot: Uint8Array }
+  | { readonly kind: 'segment'; readonly header: SegmentHeader; readonly snapshot: Uint8Array }
 
 const deflateAsync = promisify(deflate)
 
@@ -27,8 +27,8 @@ export class RecordingFiles {
   /** The number of this run's first segment. */
   readonly firstSegmentNumber: number
   private readonly path: string
-  private readonly keep: number
-  private readonly onFailure: (why: string) => void
+  private readonly maxSegments: number
+  private readonly onFailure: (reason: string) => void
   private handle: FileHandle | undefined
   private segmentNumber = 0
   private position = 0
@@ -38,9 +38,14 @@ export class RecordingFiles {
   private draining: Promise<void> | undefined
   private failed = false
 
-  private constructor(path: string, keep: number, first: number, onFailure: (why: string) => void) {
+  private constructor(
+    path: string,
+    maxSegments: number,
+    first: number,
+    onFailure: (reason: string) => void,
+  ) {
     this.path = path
-    this.keep = keep
+    this.maxSegments = maxSegments
     this.firstSegmentNumber = first
     this.onFailure = onFailure
   }
@@ -52,8 +57,8 @@ export class RecordingFiles {
    */
   static async open(
     configuredPath: string,
-    keep: number,
-    onFailure: (why: string) => void,
+    maxSegments: number,
+    onFailure: (reason: string) => void,
   ): Promise<RecordingFiles> {
     try {
       const path = await resolveSymlink(configuredPath)
@@ -65,7 +70,7 @@ export class RecordingFiles {
       for (const segment of await filterSegmentPaths(path, numbers)) await setPrivateMode(segment)
       if (hasPrevious) await setPrivateMode(`${path}.${last + 1}`)
       await setPrivateMode(path)
-      const files = new RecordingFiles(path, keep, last + (hasPrevious ? 2 : 1), onFailure)
+      const files = new RecordingFiles(path, maxSegments, last + (hasPrevious ? 2 : 1), onFailure)
       await files.prune(files.firstSegmentNumber)
       return files
     } catch (error) {
@@ -79,8 +84,8 @@ export class RecordingFiles {
     }
   }
 
-  startSegment(head: SegmentHeader, snapshot: Uint8Array): void {
-    this.enqueue({ kind: 'segment', head, snapshot }, snapshot.length)
+  startSegment(header: SegmentHeader, snapshot: Uint8Array): void {
+    this.enqueue({ kind: 'segment', header, snapshot }, snapshot.length)
   }
 
   append(bytes: Uint8Array): void {
@@ -103,8 +108,8 @@ export class RecordingFiles {
     try {
       for (const entry of this.queue) {
         if (entry.kind === 'segment') {
-          fd = this.rotateSync(entry.head, fd)
-          this.writeAtPosition(fd, encodeSegmentHeader(entry.head, deflateSync(entry.snapshot)))
+          fd = this.rotateSync(entry.header, fd)
+          this.writeAtPosition(fd, encodeSegmentHeader(entry.header, deflateSync(entry.snapshot)))
         } else if (fd !== undefined) this.writeAtPosition(fd, entry.bytes)
       }
     } catch {
@@ -156,30 +161,33 @@ export class RecordingFiles {
    * Renames the current file to its segment number and opens a new one. Returns the new segment's
    * header.
    */
-  private async rotate({ head, snapshot }: QueuedWrite & { kind: 'segment' }): Promise<Uint8Array> {
-    if (this.segmentNumber !== head.number) {
+  private async rotate({
+    header,
+    snapshot,
+  }: QueuedWrite & { kind: 'segment' }): Promise<Uint8Array> {
+    if (this.segmentNumber !== header.number) {
       await this.handle?.close()
       this.handle = undefined
       if (this.segmentNumber > 0) await rename(this.path, `${this.path}.${this.segmentNumber}`)
       // Otherwise an exit at this point would rename the new, empty file over the finished segment.
       this.segmentNumber = 0
       this.handle = await open(this.path, 'w', PRIVATE_FILE_MODE)
-      this.segmentNumber = head.number
+      this.segmentNumber = header.number
       this.position = 0
-      await this.prune(head.number)
+      await this.prune(header.number)
     }
-    return encodeSegmentHeader(head, await deflateAsync(snapshot))
+    return encodeSegmentHeader(header, await deflateAsync(snapshot))
   }
 
   /**
    * The asynchronous `rotate` may already have closed or renamed the file. A descriptor left open
    * is closed by the exit.
    */
-  private rotateSync(head: SegmentHeader, fd: number | undefined): number {
-    if (this.segmentNumber === head.number && fd !== undefined) return fd
+  private rotateSync(header: SegmentHeader, fd: number | undefined): number {
+    if (this.segmentNumber === header.number && fd !== undefined) return fd
     if (this.segmentNumber > 0 && existsSync(this.path))
       renameSync(this.path, `${this.path}.${this.segmentNumber}`)
-    this.segmentNumber = head.number
+    this.segmentNumber = header.number
     this.position = 0
     return openSync(this.path, 'w', PRIVATE_FILE_MODE)
   }
@@ -194,13 +202,13 @@ export class RecordingFiles {
    */
   private async prune(current: number): Promise<void> {
     const old = (await listSegmentNumbers(this.path)).filter(
-      (number) => number <= current - this.keep,
+      (number) => number <= current - this.maxSegments,
     )
     for (const segment of await filterSegmentPaths(this.path, old))
       await rm(segment, { force: true })
   }
 
-  private fail(why: string): void {
+  private fail(reason: string): void {
     if (this.failed) return
     this.failed = true
     this.queue = []
@@ -208,7 +216,7 @@ export class RecordingFiles {
     this.handle = undefined
     // Deferred, because an oversized first segment fails while the recorder is still being
     // constructed.
-    queueMicrotask(() => this.onFailure(why))
+    queueMicrotask(() => this.onFailure(reason))
   }
 }
 
@@ -243,8 +251,8 @@ async function filterSegmentPaths(path: string, numbers: readonly number[]): Pro
  * changed.
  */
 export async function isSpecialFile(path: string): Promise<boolean> {
-  const found = await stat(path).catch(() => undefined)
-  return found !== undefined && !found.isFile() && !found.isDirectory()
+  const stats = await stat(path).catch(() => undefined)
+  return stats !== undefined && !stats.isFile() && !stats.isDirectory()
 }
 
 /**
@@ -252,8 +260,8 @@ export async function isSpecialFile(path: string): Promise<boolean> {
  * target.
  */
 async function resolveSymlink(path: string): Promise<string> {
-  const found = await lstat(path).catch(() => undefined)
-  if (found?.isSymbolicLink() !== true) return path
+  const stats = await lstat(path).catch(() => undefined)
+  if (stats?.isSymbolicLink() !== true) return path
   // Create the target if it does not exist yet.
   await (await open(path, 'a', PRIVATE_FILE_MODE)).close()
   return realpath(path)
@@ -267,8 +275,8 @@ async function classifyFile(path: string): Promise<'nothing' | 'recording' | 'ot
     if ((await file.stat()).isDirectory()) return 'other'
     const { bytesRead, buffer } = await file.read(Buffer.alloc(MAGIC.length), 0, MAGIC.length, 0)
     if (bytesRead === 0) return 'nothing'
-    const isOurs = buffer.subarray(0, bytesRead).equals(MAGIC.subarray(0, bytesRead))
-    if (isOurs) return 'recording'
+    const hasMagic = buffer.subarray(0, bytesRead).equals(MAGIC.subarray(0, bytesRead))
+    if (hasMagic) return 'recording'
     return (await isAllZeros(file)) ? 'nothing' : 'other'
   } finally {
     await file.close()

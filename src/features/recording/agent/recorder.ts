@@ -175,9 +175,9 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     this.timer ??= this.schedule(ENCODE_DELAY_MS, () => this.encodeInBatches(STEPS_PER_TICK))
   }
 
-  private schedule(pause: Millis, work: () => void): NodeJS.Timeout {
+  private schedule(delayMs: Millis, work: () => void): NodeJS.Timeout {
     // oxlint-disable-next-line murmur/scoped -- hot path; `runOrStop` handles the errors
-    return setTimeout(() => this.runOrStop(work), pause).unref()
+    return setTimeout(() => this.runOrStop(work), delayMs).unref()
   }
 
   /**
@@ -186,10 +186,10 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
    */
   private encodeInBatches(maxSteps: number): void {
     this.encodeSteps(maxSteps)
-    const left = this.pending.length
+    const backlog = this.pending.length
     const encodeNextBatch = (): void =>
-      this.encodeInBatches(STEPS_PER_TICK + 2 * (this.pending.length - left))
-    this.timer = left > 0 ? this.schedule(0, encodeNextBatch) : undefined
+      this.encodeInBatches(STEPS_PER_TICK + 2 * (this.pending.length - backlog))
+    this.timer = backlog > 0 ? this.schedule(0, encodeNextBatch) : undefined
     if (this.timer === undefined && this.segmentSize >= this.segmentLimit) this.rotateSegment()
   }
 
@@ -250,8 +250,8 @@ function copyCommandBytes(command: NodeCommand): NodeCommand {
 export interface OpenRecorderOptions {
   readonly path: string
   /** The segment size in bytes and, below, the number of segments to keep. */
-  readonly size: number
-  readonly keep: number
+  readonly segmentBytes: number
+  readonly maxSegments: number
   readonly self: { readonly node: Node; readonly hostId: string; readonly name: string }
   readonly log: Log
 }
@@ -262,17 +262,17 @@ export interface OpenRecorderOptions {
  * @throws {OperatorError} if the recording cannot be written
  */
 export async function openRecorder(options: OpenRecorderOptions): Promise<Recorder | undefined> {
-  const { path, size, keep, self, log } = options
+  const { path, segmentBytes, maxSegments, self, log } = options
   if (await isSpecialFile(path)) {
     const next = msg`Set ${setting('record')} to another file, or remove it.`
     logMessage(log, 'warn', msg`Recording is disabled: ${path} is not a regular file. ${next}`)
     return undefined
   }
-  const files = await RecordingFiles.open(path, keep, (why) => recorder.stop(why))
+  const files = await RecordingFiles.open(path, maxSegments, (why) => recorder.stop(why))
   const onStopped = (why: string): void => {
     log.say('warn', `Stopped recording to ${path}: ${why}. The agent keeps running.`)
   }
   const timing = { wall: wallTime, now: monotonic }
-  const recorder = new Recorder({ ...self, ...timing, files, segmentBytes: size, onStopped })
+  const recorder = new Recorder({ ...self, ...timing, files, segmentBytes, onStopped })
   return recorder
 }

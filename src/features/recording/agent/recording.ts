@@ -23,7 +23,7 @@ import { TraceReader, type Trace } from './trace.js'
 /** How a segment ends. */
 export type SegmentEnd =
   /** The segment is complete. `hash` is its recorded trace hash. */
-  | { readonly kind: 'whole'; readonly hash: string }
+  | { readonly kind: 'complete'; readonly hash: string }
   /** The file is truncated: the agent crashed, or is still writing. */
   | { readonly kind: 'cut' }
   /** The file is corrupt from this point on. */
@@ -35,10 +35,10 @@ export type RecordedStep =
 
 /** The header and steps of a segment. Unlike its snapshot, these are readable by later versions. */
 export class RecordedSegment {
-  readonly head: SegmentHeader
+  readonly header: SegmentHeader
   /** The deflated snapshot of the node. */
-  readonly packed: Uint8Array
-  private readonly segment: SegmentReader
+  readonly deflatedSnapshot: Uint8Array
+  private readonly reader: SegmentReader
   private readonly traces = new TraceReader(isNodeCommand)
 
   /**
@@ -48,19 +48,19 @@ export class RecordedSegment {
    */
   constructor(bytes: Uint8Array, name: string, release: string) {
     const offset = checkPreamble(bytes, name, release)
-    this.segment = new SegmentReader(bytes)
-    const read = this.segment.readHeader(offset)
-    if (read === 'cut')
+    this.reader = new SegmentReader(bytes)
+    const parsed = this.reader.readHeader(offset)
+    if (parsed === 'cut')
       throw recordingError('recording.cut', `${name} is truncated before its first step`)
-    if (read === 'damaged') throw corruptRecordingError(name)
-    this.head = read.head
-    this.packed = read.packed
+    if (parsed === 'damaged') throw corruptRecordingError(name)
+    this.header = parsed.header
+    this.deflatedSnapshot = parsed.deflatedSnapshot
   }
 
   next(): RecordedStep {
-    const frame = this.segment.next()
+    const frame = this.reader.next()
     if (frame.kind === 'end')
-      return { kind: 'end', end: { kind: 'whole', hash: formatTraceHash(frame.hash) } }
+      return { kind: 'end', end: { kind: 'complete', hash: formatTraceHash(frame.hash) } }
     if (frame.kind !== 'step') return { kind: 'end', end: frame }
     const trace = this.traces.read(frame.bytes)
     if (trace === undefined) return { kind: 'end', end: { kind: 'damaged' } }
@@ -70,13 +70,13 @@ export class RecordedSegment {
 
 /** A segment with its restored node, which this build can re-execute. */
 export class Recording {
-  readonly head: SegmentHeader
+  readonly header: SegmentHeader
   /** The node's state at the start of the segment. */
   readonly node: Node
   private readonly segment: RecordedSegment
 
   private constructor(segment: RecordedSegment, node: Node) {
-    this.head = segment.head
+    this.header = segment.header
     this.node = node
     this.segment = segment
   }
@@ -88,9 +88,9 @@ export class Recording {
    */
   static open(bytes: Uint8Array, name: string, release: string): Recording {
     const segment = new RecordedSegment(bytes, name, release)
-    const { head, packed } = segment
-    if (head.release !== release) throw versionMismatchError(name, head.release, release)
-    const node = deserializeNode(inflateSnapshot(packed, name))
+    const { header, deflatedSnapshot } = segment
+    if (header.release !== release) throw versionMismatchError(name, header.release, release)
+    const node = deserializeNode(inflateSnapshot(deflatedSnapshot, name))
     if (node === undefined) throw versionMismatchError(name, `another build of ${release}`, release)
     return new Recording(segment, node)
   }
@@ -115,9 +115,9 @@ function checkPreamble(bytes: Uint8Array, name: string, release: string): number
   return bytes.length - reader.remaining
 }
 
-function inflateSnapshot(packed: Uint8Array, name: string): Uint8Array {
+function inflateSnapshot(deflatedSnapshot: Uint8Array, name: string): Uint8Array {
   try {
-    return inflateSync(packed, { maxOutputLength: MAX_SNAPSHOT_BYTES })
+    return inflateSync(deflatedSnapshot, { maxOutputLength: MAX_SNAPSHOT_BYTES })
   } catch (error) {
     if (!errorCodes(error).includes('ERR_BUFFER_TOO_LARGE')) throw corruptRecordingError(name)
     // Guards against decompression bombs.

@@ -43,15 +43,18 @@ const HeaderCodec = struct({
 })
 export type SegmentHeader = Infer<typeof HeaderCodec>
 
-/** @param packed the deflated snapshot */
-export function encodeSegmentHeader(head: SegmentHeader, packed: Uint8Array): Uint8Array {
+/** @param deflatedSnapshot the deflated snapshot */
+export function encodeSegmentHeader(
+  header: SegmentHeader,
+  deflatedSnapshot: Uint8Array,
+): Uint8Array {
   const out = new Writer(MAX_HEADER_BYTES)
   out.raw(MAGIC)
   out.varint(FORMAT_VERSION)
-  HeaderCodec.write(out, head)
-  out.varint(packed.length)
-  const first = out.take()
-  return appendChecksum(Buffer.concat([first, packed]))
+  HeaderCodec.write(out, header)
+  out.varint(deflatedSnapshot.length)
+  const prefix = out.take()
+  return appendChecksum(Buffer.concat([prefix, deflatedSnapshot]))
 }
 
 export function encodeStepFrame(step: Uint8Array): Uint8Array {
@@ -100,6 +103,7 @@ export type SegmentFrame =
   | { readonly kind: 'end'; readonly hash: Uint8Array }
   /** The file ends here or within a frame, as after a crash. */
   | { readonly kind: 'cut' }
+  /** A checksum does not match. `cut` and `damaged` also appear in the output of `replay --json`. */
   | { readonly kind: 'damaged' }
 
 /** Reads a segment's header and then its frames, verifying each checksum. */
@@ -117,24 +121,24 @@ export class SegmentReader {
    */
   readHeader(
     offset: number,
-  ): { readonly head: SegmentHeader; readonly packed: Uint8Array } | 'cut' | 'damaged' {
-    const from = new Reader(this.bytes.subarray(offset))
-    const head = HeaderCodec.read(from)
-    const size = from.varint()
-    const start = this.bytes.length - from.remaining
-    if (from.failed) return this.bytes.length < MAX_HEADER_BYTES ? 'cut' : 'damaged'
-    if (size + 4 > from.remaining) return 'cut'
+  ): { readonly header: SegmentHeader; readonly deflatedSnapshot: Uint8Array } | 'cut' | 'damaged' {
+    const reader = new Reader(this.bytes.subarray(offset))
+    const header = HeaderCodec.read(reader)
+    const size = reader.varint()
+    const start = this.bytes.length - reader.remaining
+    if (reader.failed) return this.bytes.length < MAX_HEADER_BYTES ? 'cut' : 'damaged'
+    if (size + 4 > reader.remaining) return 'cut'
     if (!this.hasValidChecksum(0, start + size)) return 'damaged'
     this.offset = start + size + 4
-    return { head, packed: this.bytes.subarray(start, start + size) }
+    return { header, deflatedSnapshot: this.bytes.subarray(start, start + size) }
   }
 
   next(): SegmentFrame {
-    const from = new Reader(this.bytes.subarray(this.offset))
-    const size = from.varint()
-    const start = this.bytes.length - from.remaining
+    const reader = new Reader(this.bytes.subarray(this.offset))
+    const size = reader.varint()
+    const start = this.bytes.length - reader.remaining
     const end = start + (size === 0 ? HASH_BYTES : size)
-    if (from.failed) return { kind: this.bytes.length - this.offset < 8 ? 'cut' : 'damaged' }
+    if (reader.failed) return { kind: this.bytes.length - this.offset < 8 ? 'cut' : 'damaged' }
     if (end + 4 > this.bytes.length) return { kind: this.hasEndFrame() ? 'damaged' : 'cut' }
     const content = this.bytes.subarray(start, end)
     const isValid = this.hasValidChecksum(this.offset, end)
@@ -144,9 +148,9 @@ export class SegmentReader {
     return this.offset < this.bytes.length ? { kind: 'damaged' } : { kind: 'end', hash: content }
   }
 
-  private hasValidChecksum(from: number, to: number): boolean {
+  private hasValidChecksum(reader: number, to: number): boolean {
     const checksum = new Reader(this.bytes.subarray(to, to + 4)).u32()
-    return crc32(this.bytes.subarray(from, to)) === checksum
+    return crc32(this.bytes.subarray(reader, to)) === checksum
   }
 
   /** A machine crash can leave zeros in place of unwritten data. */

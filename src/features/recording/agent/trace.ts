@@ -35,13 +35,13 @@ export interface EffectFingerprint {
   /** An address, a key, or the kind of an event. */
   readonly name: string
   /** CRC-32 of the effect's content. */
-  readonly sum: number
+  readonly checksum: number
 }
 
 /** The step threw, which stopped the machine and its agent. */
 export type StepFailure = Readonly<{ kind: 'failed'; why: string }>
 export type StepOutcome =
-  Readonly<{ kind: 'effects'; prints: readonly EffectFingerprint[] }> | StepFailure
+  Readonly<{ kind: 'effects'; fingerprints: readonly EffectFingerprint[] }> | StepFailure
 
 export interface Trace<Command> {
   readonly now: Millis
@@ -78,20 +78,24 @@ export function toStepFailure(thrown: unknown): StepFailure {
 export function toStepOutcome(
   result: readonly Effect<{ kind: string }>[] | StepFailure,
 ): StepOutcome {
-  return 'why' in result ? result : { kind: 'effects', prints: result.map(fingerprintEffect) }
+  return 'why' in result ? result : { kind: 'effects', fingerprints: result.map(fingerprintEffect) }
 }
 
 export function fingerprintEffect(effect: Effect<{ readonly kind: string }>): EffectFingerprint {
   switch (effect.kind) {
     case 'send':
     case 'stream':
-      return { kind: effect.kind, name: effect.to, sum: crc32(effect.bytes) }
+      return { kind: effect.kind, name: effect.to, checksum: crc32(effect.bytes) }
     case 'persist': {
       const { ticket, key, bytes } = effect
-      return { kind: 'persist', name: key, sum: crc32(writeSnapshot([ticket, bytes])) }
+      return { kind: 'persist', name: key, checksum: crc32(writeSnapshot([ticket, bytes])) }
     }
     case 'event':
-      return { kind: 'event', name: effect.event.kind, sum: crc32(writeSnapshot(effect.event)) }
+      return {
+        kind: 'event',
+        name: effect.event.kind,
+        checksum: crc32(writeSnapshot(effect.event)),
+      }
   }
 }
 
@@ -140,11 +144,11 @@ export class TraceWriter<Command> {
       this.out.text(outcome.why)
       return
     }
-    this.out.varint(outcome.prints.length + 1)
-    for (const { kind, name, sum } of outcome.prints) {
+    this.out.varint(outcome.fingerprints.length + 1)
+    for (const { kind, name, checksum } of outcome.fingerprints) {
       this.out.u8(EFFECT_CODES.indexOf(kind))
       this.names.write(this.out, name)
-      this.out.u32(sum)
+      this.out.u32(checksum)
     }
   }
 }
@@ -203,13 +207,17 @@ export class TraceReader<Command> {
   private readOutcome(reader: Reader): StepOutcome {
     const count = reader.varint()
     if (count === 0) return { kind: 'failed', why: reader.text(MAX_FAILURE_BYTES) }
-    const prints: EffectFingerprint[] = []
+    const fingerprints: EffectFingerprint[] = []
     for (let i = 1; i < count && !reader.failed; i++) {
       const kind = EFFECT_CODES[reader.u8()]
       if (kind === undefined) reader.fail()
-      prints.push({ kind: kind ?? 'send', name: this.names.read(reader), sum: reader.u32() })
+      fingerprints.push({
+        kind: kind ?? 'send',
+        name: this.names.read(reader),
+        checksum: reader.u32(),
+      })
     }
-    return { kind: 'effects', prints }
+    return { kind: 'effects', fingerprints }
   }
 }
 
@@ -278,16 +286,16 @@ class StringTable {
   private readonly indexes = new Map<string, number>()
 
   write(out: Writer, text: string): void {
-    const number = this.indexes.get(text)
-    if (number !== undefined) return out.varint(number + 1)
+    const index = this.indexes.get(text)
+    if (index !== undefined) return out.varint(index + 1)
     out.varint(LITERAL_MARKER)
     out.text(text)
     this.intern(text)
   }
 
   read(reader: Reader): string {
-    const number = reader.varint()
-    if (number !== LITERAL_MARKER) return this.strings[number - 1] ?? failRead(reader)
+    const index = reader.varint()
+    if (index !== LITERAL_MARKER) return this.strings[index - 1] ?? failRead(reader)
     const text = reader.text(MAX_STRING_BYTES)
     this.intern(text)
     return text

@@ -47,15 +47,15 @@ export async function openAccessControl(
   path: string,
   log: (level: LogLevel, text: string) => void,
 ): Promise<AccessControl> {
-  const first = await readTokensFile(path)
-  if (first.problems.length > 0)
+  const initial = await readTokensFile(path)
+  if (initial.problems.length > 0)
     throw new OperatorError(
       'tokens.damaged',
-      `Invalid tokens file ${path}: ${first.problems.join('; ')}.`,
+      `Invalid tokens file ${path}: ${initial.problems.join('; ')}.`,
       msg`Each line must have the form NAME ROLES SHA-256. To add one, run
         ${command('access new')}.`,
     )
-  let { grants } = first
+  let { grants } = initial
   let findings: FindingReporter | undefined
   /** The last problem logged, so that repeated reloads do not log it again. */
   let lastProblem = ''
@@ -103,7 +103,7 @@ export async function openAccessControl(
   new FileWatch(scope, [path], reload)
 
   return {
-    startReporting: (to: FindingReporter): void => void (findings = to),
+    startReporting: (reporter: FindingReporter): void => void (findings = reporter),
 
     admit: (request, response, role) => {
       const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`

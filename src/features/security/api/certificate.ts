@@ -62,16 +62,16 @@ export async function openCertificate(
 
   const checkExpiry = (): void => {
     if (findings === undefined) return
-    const end = getExpiryTime()
-    const lifetime = end - Date.parse(new X509Certificate(pair.cert).validFrom)
-    const remaining = end - now()
+    const expiresAt = getExpiryTime()
+    const lifetime = expiresAt - Date.parse(new X509Certificate(pair.cert).validFrom)
+    const remaining = expiresAt - now()
     if (remaining > Math.min(EXPIRY_WARNING_MS, lifetime * EXPIRY_WARNING_LIFETIME_FRACTION)) {
       findings.clear('certificate.ends')
       return
     }
     const finding = createFinding('certificate.ends', {
       file: files.apiCert,
-      expiresOn: new Date(end).toISOString().slice(0, 10),
+      expiresOn: new Date(expiresAt).toISOString().slice(0, 10),
       daysLeft: Math.floor(remaining / DAY_MS),
     })
     findings.report(finding)
@@ -109,8 +109,8 @@ export async function openCertificate(
   const watch = new FileWatch(scope, [files.apiCert, files.apiKey], reload)
 
   return {
-    startReporting: (to: FindingReporter): void => {
-      findings = to
+    startReporting: (reporter: FindingReporter): void => {
+      findings = reporter
       // A mismatch is only reported, not fatal at startup, because released versions start with
       // such a pair.
       if (!keyMatchesCertificate(pair))

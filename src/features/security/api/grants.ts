@@ -26,10 +26,10 @@ const DIGEST_PATTERN = /^[0-9a-f]{64}$/i
 
 export function parseGrants(text: string): Grants {
   const lines = text.split('\n').map((line) => line.replace(/#.*/, '').trim())
-  const read = lines.flatMap((line, i) => (line === '' ? [] : [parseLine(line, i + 1)]))
+  const parsed = lines.flatMap((line, i) => (line === '' ? [] : [parseLine(line, i + 1)]))
   return {
-    grants: read.filter((each) => typeof each !== 'string'),
-    problems: read.filter((each) => typeof each === 'string'),
+    grants: parsed.filter((each) => typeof each !== 'string'),
+    problems: parsed.filter((each) => typeof each === 'string'),
   }
 }
 
@@ -60,20 +60,21 @@ export function hashToken(token: string): Uint8Array {
   return createHash('sha256').update(token).digest()
 }
 
-/** Whether the token has the role. Every token implicitly has `read`. */
+/** Whether the token has the role. Every token implicitly has `parsed`. */
 export function hasRole({ roles }: TokenGrant, role: Role): boolean {
   return role === 'read' || roles.includes(role)
 }
 
-function parseLine(line: string, number: number): TokenGrant | string {
-  const [name = '', roles = '', digest = '', ...more] = line.split(/\s+/)
-  const known = parseRoles(roles)
+function parseLine(line: string, lineNumber: number): TokenGrant | string {
+  const [name = '', roles = '', digest = '', ...extraFields] = line.split(/\s+/)
+  const parsedRoles = parseRoles(roles)
   const problem = validateGrant(name, roles)
-  if (problem !== undefined || known === undefined) return `line ${number}: ${problem ?? ''}`
-  if (DIGEST_PATTERN.test(digest) && more.length === 0)
-    return { name, roles: known, digest: Buffer.from(digest, 'hex') }
+  if (problem !== undefined || parsedRoles === undefined)
+    return `line ${lineNumber}: ${problem ?? ''}`
+  if (DIGEST_PATTERN.test(digest) && extraFields.length === 0)
+    return { name, roles: parsedRoles, digest: Buffer.from(digest, 'hex') }
   return (
-    `line ${number}: expected the token's SHA-256 hash (64 ` +
+    `line ${lineNumber}: expected the token's SHA-256 hash (64 ` +
     'hexadecimal digits) as the third and last field'
   )
 }

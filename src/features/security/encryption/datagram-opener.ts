@@ -60,15 +60,15 @@ export class DatagramOpener {
    */
   setKeys(keys: readonly ClusterKey[]): void {
     this.keys = keys
-    for (const [name, { clusterKey }] of this.sessions)
-      if (!keys.includes(clusterKey)) this.sessions.delete(name)
+    for (const [cacheKey, { clusterKey }] of this.sessions)
+      if (!keys.includes(clusterKey)) this.sessions.delete(cacheKey)
   }
 
   open(bytes: Uint8Array): Uint8Array | DatagramFault {
     if (bytes.length < DATAGRAM_HEADER_BYTES + TAG_BYTES) return 'truncated'
     const header = Buffer.from(bytes.subarray(0, DATAGRAM_HEADER_BYTES))
-    const name = header.toString('latin1', 1, SESSION_END)
-    const session = this.sessions.get(name) ?? this.acceptSession(name, header)
+    const cacheKey = header.toString('latin1', 1, SESSION_END)
+    const session = this.sessions.get(cacheKey) ?? this.acceptSession(cacheKey, header)
     if (typeof session === 'string') return session
     const counter = header.readUInt32BE(COUNTER_OFFSET)
     const freshness = session.window.classify(counter)
@@ -81,12 +81,12 @@ export class DatagramOpener {
     )
     if (content === undefined) return 'damaged'
     session.window.markSeen(counter)
-    this.sessions.delete(name)
-    this.sessions.set(name, session)
+    this.sessions.delete(cacheKey)
+    this.sessions.set(cacheKey, session)
     return content
   }
 
-  private acceptSession(name: string, header: Buffer): PeerSession | DatagramFault {
+  private acceptSession(cacheKey: string, header: Buffer): PeerSession | DatagramFault {
     const key = this.keys.find(({ id }) => id === header[1])
     if (key === undefined) return 'unknownKey'
     const id = header.subarray(SESSION_OFFSET, SESSION_END)
@@ -94,7 +94,7 @@ export class DatagramOpener {
     if (!key.verifySessionId(id)) return 'foreign'
     if (!this.tryCountNewSession()) return 'crowded'
     const session = { clusterKey: key, key: key.deriveSessionKey(id), window: new ReplayWindow() }
-    this.sessions.set(name, session)
+    this.sessions.set(cacheKey, session)
     return session
   }
 

@@ -45,7 +45,7 @@ import type { Scope } from '../../../agent/system/scope.js'
 
 type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
   /** Whether the agent manages the keyring itself, and so may rewrite it. */
-  readonly isOwn?: boolean
+  readonly isManaged?: boolean
 }
 
 /** What encryption needs from the running agent. */
@@ -60,7 +60,7 @@ export interface EncryptionDeps {
   /** The ring's members, or undefined if this node knows no ring. */
   ring(): readonly HostId[] | undefined
   /** Subscribes to all events for the lifetime of the agent. */
-  subscribe(then: (status: Announcement) => void): void
+  subscribe(listener: (event: Announcement) => void): void
   /**
    * Whether the address belongs to a member or seed. Bad traffic from other addresses produces no
    * finding.
@@ -88,7 +88,7 @@ const MAX_REJECTION_AGE_MS: Millis = 30_000
 const MAX_REPORTED_PEERS = 3
 
 export class Encryption {
-  readonly shield: KeyringCipher
+  readonly cipher: KeyringCipher
   private readonly settings: EncryptionSettings
   private readonly log: Log['say']
   private readonly scope: Scope
@@ -108,7 +108,7 @@ export class Encryption {
   private startupRejections: readonly PeerRejections[] = []
   /** Key mismatches by peer address, from the last report. Bounded by its size. */
   private readonly mismatches = new Map<Address, KeyMismatch>()
-  private exchange: KeyRotation | undefined
+  private rotation: KeyRotation | undefined
   private isProbingSeed = false
 
   private constructor(
@@ -122,7 +122,7 @@ export class Encryption {
     this.settings = settings
     this.keyring = keyring
     this.log = log
-    this.shield = new KeyringCipher(
+    this.cipher = new KeyringCipher(
       settings.cluster,
       keyring,
       this.getEffectiveMode(keyring),
@@ -132,7 +132,7 @@ export class Encryption {
       onRead: (read) => this.handleKeyringRead(read),
       onError: (error) => this.handleKeyringError(error),
     })
-    renewSessionOnResume(scope, this.shield)
+    renewSessionOnResume(scope, this.cipher)
   }
 
   /** @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable or keyring.damaged */
@@ -153,14 +153,14 @@ export class Encryption {
       if (this.pendingKeyring !== undefined && event.startsWith('member.'))
         this.deferKeyring(this.pendingKeyring)
     })
-    if (this.settings.isOwn !== true) return
-    const exchange = (this.exchange = new KeyRotation(this.scope, {
+    if (this.settings.isManaged !== true) return
+    const rotation = (this.rotation = new KeyRotation(this.scope, {
       ...deps,
       keyring: () => this.keyring,
       write: (keys) => this.storeKeys(keys),
     }))
     deps.subscribe(({ event }) => {
-      if (event.startsWith('member.') || event === 'ring.changed') exchange.scheduleStep()
+      if (event.startsWith('member.') || event === 'ring.changed') rotation.scheduleStep()
     })
   }
 
@@ -172,16 +172,16 @@ export class Encryption {
    */
   async waitUntilKeyAccepted(seeds: readonly Address[]): Promise<boolean> {
     for (let wasRejected = false; ; wasRejected = true) {
-      const known = await this.probeSeeds(seeds)
-      if (known.includes(true) || !known.includes(false)) return wasRejected
+      const results = await this.probeSeeds(seeds)
+      if (results.includes(true) || !results.includes(false)) return wasRejected
       if (!(await this.scope.sleep(SEED_RETRY_DELAY_MS))) return true
     }
   }
 
   /** Returns for each seed whether it has this node's key, or undefined if it does not respond. */
   probeSeeds(seeds: readonly Address[]): Promise<(boolean | undefined)[]> {
-    const places = seeds.flatMap((seed) => splitAddress(seed) ?? [])
-    return Promise.all(places.map((to) => this.shield.probeKey(to, HANDSHAKE_TIMEOUT_MS)))
+    const addresses = seeds.flatMap((seed) => splitAddress(seed) ?? [])
+    return Promise.all(addresses.map((to) => this.cipher.probeKey(to, HANDSHAKE_TIMEOUT_MS)))
   }
 
   /**
@@ -198,9 +198,9 @@ export class Encryption {
   }
 
   get counters(): readonly Counter[] {
-    return TRAFFIC_REJECTION_REASONS.map((why) => ({
-      name: REJECTION_METRICS[why],
-      value: this.rejections.count(why),
+    return TRAFFIC_REJECTION_REASONS.map((reason) => ({
+      name: REJECTION_METRICS[reason],
+      value: this.rejections.count(reason),
     }))
   }
 
@@ -232,9 +232,9 @@ export class Encryption {
    */
   private deferKeyring(keyring: Keyring): void {
     const next = formatKeyLabel(keyring.keys[0])
-    const status = this.describeKeyring(keyring)
+    const state = this.describeKeyring(keyring)
     const isReady = ({ facts }: MemberView): boolean =>
-      !areKeyringsIncompatible(status, findEncryptionState(facts)) ||
+      !areKeyringsIncompatible(state, findEncryptionState(facts)) ||
       facts.some(
         ({ key, value }) => key === NEXT_KEY_METADATA_KEY && Buffer.from(value).toString() === next,
       )
@@ -243,7 +243,7 @@ export class Encryption {
     if (this.pendingKeyring === undefined || formatKeyLabel(this.pendingKeyring.keys[0]) !== next)
       this.deps?.publish(NEXT_KEY_METADATA_KEY, Buffer.from(next))
     this.pendingKeyring = keyring
-    this.shield.onFirstUseOfKey(keyring.keys[0], () => this.applyKeyring(keyring))
+    this.cipher.onFirstUseOfKey(keyring.keys[0], () => this.applyKeyring(keyring))
     const error = `${this.settings.keyring} contains no key that the other nodes have`
     this.deps?.findings.report(createFinding('keyring.refused', { error }))
   }
@@ -255,8 +255,8 @@ export class Encryption {
     if (wasPending) this.deps?.publish(NEXT_KEY_METADATA_KEY, null)
     const before = this.statusText
     this.keyring = keyring
-    this.shield.setKeyring(keyring, this.getEffectiveMode(keyring))
-    this.exchange?.scheduleStep()
+    this.cipher.setKeyring(keyring, this.getEffectiveMode(keyring))
+    this.rotation?.scheduleStep()
     if (this.statusText === before) return
     this.log('info', `Reloaded the keyring: encryption ${this.statusText}.`)
     // Mismatches with the previous keys no longer apply.
@@ -281,7 +281,7 @@ export class Encryption {
     this.deps?.publish(ENCRYPTION_METADATA_KEY, Buffer.from(this.statusText))
   }
 
-  /** Persists a step of the key exchange. A failed step is retried at the next membership event. */
+  /** Persists a step of the key rotation. A failed step is retried at the next membership event. */
   private async storeKeys(keys: Keyring['keys']): Promise<void> {
     try {
       await writeKeyring(this.settings.keyring, { keys, mode: this.keyring.mode })
@@ -296,14 +296,14 @@ export class Encryption {
    * last rejection.
    */
   private reportRejections(rejections: readonly PeerRejections[]): void {
-    for (const { from, why, count } of rejections) {
+    for (const { from, reason, count } of rejections) {
       // Harmless: an agent that took over a dead member's address probes that address and receives
       // its own messages.
-      const level = why === 'reflected' ? 'debug' : 'warn'
+      const level = reason === 'reflected' ? 'debug' : 'warn'
       this.log(
         level,
         `Rejected ${count} ${count === 1 ? 'message' : 'messages'} ` +
-          `from ${from}. Latest reason: ${REJECTION_DESCRIPTIONS[why]}.`,
+          `from ${from}. Latest reason: ${REJECTION_DESCRIPTIONS[reason]}.`,
       )
     }
     if (this.deps === undefined) this.startupRejections = rejections
@@ -313,16 +313,16 @@ export class Encryption {
   private updateMismatches(rejections: readonly PeerRejections[], deps: EncryptionDeps): void {
     const since = monotonic() - MAX_REJECTION_AGE_MS
     this.mismatches.clear()
-    for (const { from, why, key, at } of rejections) {
-      const problem = MISMATCH_BY_REJECTION[why]
-      if (problem === undefined || at < since || !deps.isPeer(from)) continue
+    for (const { from, reason, keyId, lastAt } of rejections) {
+      const problem = MISMATCH_BY_REJECTION[reason]
+      if (problem === undefined || lastAt < since || !deps.isPeer(from)) continue
       // A rolling change of the encryption mode among members has its own finding.
-      if (why === 'plain' && deps.ring()?.length !== 1) continue
-      if (key !== undefined) deps.reportUnknownKey(from, key)
+      if (reason === 'plain' && deps.ring()?.length !== 1) continue
+      if (keyId !== undefined) deps.reportUnknownKey(from, keyId)
       this.mismatches.set(from, {
         address: from,
         problem,
-        ...(key !== undefined && { keyId: key }),
+        ...(keyId !== undefined && { keyId }),
       })
     }
     this.updateMismatchFinding()

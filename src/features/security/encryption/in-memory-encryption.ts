@@ -69,10 +69,10 @@ export class InMemoryEncryption implements MemberEncryption {
   }
 
   private warnOfRejections(report: readonly PeerRejections[]): void {
-    for (const { from, why } of report) {
+    for (const { from, reason } of report) {
       // Harmless: a member that took over a dead member's address probes that address.
-      if (why === 'reflected') continue
-      const message = `Rejected traffic from ${from}: ${REJECTION_DESCRIPTIONS[why]}.`
+      if (reason === 'reflected') continue
+      const message = `Rejected traffic from ${from}: ${REJECTION_DESCRIPTIONS[reason]}.`
       this.host?.warn({ code: 'traffic.rejected', message })
     }
   }

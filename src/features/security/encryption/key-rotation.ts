@@ -117,12 +117,14 @@ export function computeRotationStep(
   const hasOnlyNewest: KeyLabelsPredicate = (keys) => keys.length === 1 && hasNewest(keys)
   const peerKeys = peers.map(getAdvertisedKeys)
   const offer = peerKeys.every(hasNewest) ? null : newest
-  const known = new Map(members.map((member) => [member.hostId, member]))
+  const membersById = new Map(members.map((member) => [member.hostId, member]))
   const ringMemberKeys = (ring ?? [])
     .filter((id) => id !== self)
-    .map((id) => getAdvertisedKeys(known.get(id)))
-  const mayAdvance = (all: KeyLabelsPredicate, ahead: KeyLabelsPredicate): boolean =>
-    ring === undefined ? peerKeys.some(ahead) : [...peerKeys, ...ringMemberKeys].every(all)
+    .map((id) => getAdvertisedKeys(membersById.get(id)))
+  const mayAdvance = (isReady: KeyLabelsPredicate, hasAdvanced: KeyLabelsPredicate): boolean =>
+    ring === undefined
+      ? peerKeys.some(hasAdvanced)
+      : [...peerKeys, ...ringMemberKeys].every(isReady)
   const older = localKeys.filter((key) => !key.bytes.equals(newest.bytes))
   if (!primary.bytes.equals(newest.bytes))
     return {
@@ -164,8 +166,8 @@ function findKeyOffer({ facts }: Pick<MemberView, 'facts'>, localKeys: Keys): Ke
 
 /** Returns undefined if the offer is malformed or none of the keys decrypts it. */
 export function decodeKeyOffer(value: Uint8Array, localKeys: Keys): Key | undefined {
-  const [by, id = 0] = value
-  const key = localKeys.find((each) => each.id === by)
+  const [wrappingKeyId, id = 0] = value
+  const key = localKeys.find((each) => each.id === wrappingKeyId)
   if (key === undefined || id === 0 || value.length !== OFFER_BYTES) return undefined
   const [nonce, ciphertext, tag] = [
     value.subarray(2, 2 + NONCE_BYTES),

@@ -49,7 +49,7 @@ export class KeyringCipher implements TransportCipher {
   private readonly sealer: DatagramSealer
   private readonly opener: DatagramOpener
   /** A key that is not in use yet, and the callback to run when a peer first encrypts with it. */
-  private pendingKey: { readonly key: ClusterKey; readonly then: () => void } | undefined
+  private pendingKey: { readonly key: ClusterKey; readonly onFirstUse: () => void } | undefined
   private readonly tunnels = new TunnelAcceptor(() => this.keys)
   /** Bounded by the connection limits of the components that own these sockets. */
   private readonly connections = new Map<Socket, ConnectionProtection>()
@@ -80,9 +80,9 @@ export class KeyringCipher implements TransportCipher {
     }
   }
 
-  /** Calls `then` when a datagram encrypted with this key arrives. */
-  onFirstUseOfKey(key: Key, then: () => void): void {
-    this.pendingKey = { key: new ClusterKey(key, this.cluster), then }
+  /** Calls `onFirstUse` when a datagram encrypted with this key arrives. */
+  onFirstUseOfKey(key: Key, onFirstUse: () => void): void {
+    this.pendingKey = { key: new ClusterKey(key, this.cluster), onFirstUse }
   }
 
   /**
@@ -113,9 +113,9 @@ export class KeyringCipher implements TransportCipher {
     }
     const opened = this.opener.open(bytes)
     if (typeof opened !== 'string') return opened
-    const { key, then } = this.pendingKey ?? {}
+    const { key, onFirstUse } = this.pendingKey ?? {}
     if (key?.verifySessionId(Buffer.from(bytes.subarray(SESSION_OFFSET, SESSION_END))) === true)
-      then?.()
+      onFirstUse?.()
     this.rejections.add(opened, from, bytes[1])
     return undefined
   }
@@ -139,26 +139,27 @@ export class KeyringCipher implements TransportCipher {
     if (this.tunnelKey === undefined) return Promise.resolve(undefined)
     const socket = this.connect(to)
     return new Promise((resolve) => {
-      const end = (answer: boolean | undefined): void => {
+      const finish = (hasKey: boolean | undefined): void => {
         socket.destroy()
-        resolve(answer)
+        resolve(hasKey)
       }
-      socket.setTimeout(timeoutMs, () => end(undefined))
-      socket.once('secureConnect', () => end(true))
-      socket.once('error', (error) => end(isKeyRejection(error) ? false : undefined))
-      socket.once('close', () => end(undefined))
+      socket.setTimeout(timeoutMs, () => finish(undefined))
+      socket.once('secureConnect', () => finish(true))
+      socket.once('error', (error) => finish(isKeyRejection(error) ? false : undefined))
+      socket.once('close', () => finish(undefined))
     })
   }
 
-  admit(socket: Socket, first: Buffer, enter: (inner: Socket) => void): void {
+  admit(socket: Socket, firstBytes: Buffer, accept: (innerSocket: Socket) => void): void {
     const from = formatPeerAddress(socket.remoteAddress ?? '', socket.remotePort ?? 0)
-    if (this.mode !== 'off' && isTlsHandshake(first)) {
-      this.tunnels.accept(socket, first, {
-        onStarted: enter,
-        onAuthenticated: (inner, by) => {
+    if (this.mode !== 'off' && isTlsHandshake(firstBytes)) {
+      this.tunnels.accept(socket, firstBytes, {
+        onStarted: accept,
+        onAuthenticated: (innerSocket, usedKey) => {
           // The key may have been removed during the handshake.
-          if (this.isAllowed(by)) this.trackConnection(inner, { key: by, isOutgoing: false })
-          else inner.destroy()
+          if (this.isAllowed(usedKey))
+            this.trackConnection(innerSocket, { key: usedKey, isOutgoing: false })
+          else innerSocket.destroy()
         },
         onFailed: (why, key) => this.rejections.add(`tunnel.${why}`, from, key),
       })
@@ -167,7 +168,7 @@ export class KeyringCipher implements TransportCipher {
       socket.destroy()
     } else {
       this.trackConnection(socket, { key: undefined, isOutgoing: false })
-      enter(socket)
+      accept(socket)
     }
   }
 
@@ -180,8 +181,8 @@ export class KeyringCipher implements TransportCipher {
     return this.encryptsOutgoing ? this.keys[0] : undefined
   }
 
-  private isAllowed(by: ClusterKey | undefined): boolean {
-    return by === undefined ? this.mode !== 'require' : this.keys.includes(by)
+  private isAllowed(usedKey: ClusterKey | undefined): boolean {
+    return usedKey === undefined ? this.mode !== 'require' : this.keys.includes(usedKey)
   }
 
   private trackConnection(socket: Socket, protection: ConnectionProtection): void {
@@ -214,11 +215,11 @@ function toClusterKeys(
   cluster: string,
   previous: readonly ClusterKey[] = [],
 ): Keys {
-  const [first, ...others] = keys.map(
-    (key) => previous.find((one) => one.equals(key)) ?? new ClusterKey(key, cluster),
+  const [firstBytes, ...others] = keys.map(
+    (key) => previous.find((existing) => existing.equals(key)) ?? new ClusterKey(key, cluster),
   )
-  if (first === undefined) throw new RangeError('the keyring contains no keys')
-  return [first, ...others]
+  if (firstBytes === undefined) throw new RangeError('the keyring contains no keys')
+  return [firstBytes, ...others]
 }
 
 /**

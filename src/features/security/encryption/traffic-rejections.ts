@@ -41,16 +41,16 @@ export const REJECTION_METRICS: Readonly<Record<TrafficRejectionReason, MetricNa
 
 export const TRAFFIC_REJECTION_REASONS: readonly TrafficRejectionReason[] = Object.keys(
   REJECTION_DESCRIPTIONS,
-).filter((why): why is TrafficRejectionReason => why in REJECTION_DESCRIPTIONS)
+).filter((reason): reason is TrafficRejectionReason => reason in REJECTION_DESCRIPTIONS)
 
 export interface PeerRejections {
   readonly from: Address
-  readonly why: TrafficRejectionReason
+  readonly reason: TrafficRejectionReason
   /** The key ID that the sender used, if any. */
-  readonly key: number | undefined
+  readonly keyId: number | undefined
   readonly count: number
   /** The time of the last rejection, on the monotonic clock. */
-  readonly at: Millis
+  readonly lastAt: Millis
 }
 
 /** A short delay, so that the first report covers a whole burst. */
@@ -77,15 +77,15 @@ export class TrafficRejections {
     })
   }
 
-  count(why: TrafficRejectionReason): number {
-    return this.counts.get(why) ?? 0
+  count(reason: TrafficRejectionReason): number {
+    return this.counts.get(reason) ?? 0
   }
 
-  add(why: TrafficRejectionReason, from: Address, key?: number): void {
-    this.counts.set(why, this.count(why) + 1)
-    const times = (this.recent.get(from)?.count ?? 0) + 1
-    if (times > 1 || this.recent.size < MAX_ADDRESSES_PER_REPORT)
-      this.recent.set(from, { from, why, key, count: times, at: monotonic() })
+  add(reason: TrafficRejectionReason, from: Address, keyId?: number): void {
+    this.counts.set(reason, this.count(reason) + 1)
+    const count = (this.recent.get(from)?.count ?? 0) + 1
+    if (count > 1 || this.recent.size < MAX_ADDRESSES_PER_REPORT)
+      this.recent.set(from, { from, reason, keyId, count, lastAt: monotonic() })
     this.reportTimer.start(FIRST_REPORT_DELAY_MS)
   }
 

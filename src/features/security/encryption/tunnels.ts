@@ -32,8 +32,8 @@ const secureContext = createSecureContext({
 
 export type KeyProvider = () => readonly ClusterKey[]
 
-export function isTlsHandshake(first: Uint8Array): boolean {
-  return first[0] === TLS_HANDSHAKE_BYTE
+export function isTlsHandshake(firstBytes: Uint8Array): boolean {
+  return firstBytes[0] === TLS_HANDSHAKE_BYTE
 }
 
 /** Starts connecting. Writes are buffered until both sides have proved that they have the key. */
@@ -57,11 +57,11 @@ export type TunnelFault = 'unknownKey' | 'foreign'
 
 export interface HandshakeCallbacks {
   /** The peer is not authenticated yet. The socket yields no data until it is. */
-  onStarted(inner: TLSSocket): void
+  onStarted(tlsSocket: TLSSocket): void
   /** The peer has proved that it has the key. */
-  onAuthenticated(inner: TLSSocket, key: ClusterKey): void
+  onAuthenticated(tlsSocket: TLSSocket, key: ClusterKey): void
   /** @param key the key ID that the peer sent, if any */
-  onFailed(why: TunnelFault, key: number | undefined): void
+  onFailed(fault: TunnelFault, key: number | undefined): void
 }
 
 /**
@@ -76,10 +76,10 @@ export class TunnelAcceptor {
     this.keys = keys
   }
 
-  /** @param first the bytes already read from the socket */
-  accept(socket: Socket, first: Buffer, callbacks: HandshakeCallbacks): void {
+  /** @param firstBytes the bytes already read from the socket */
+  accept(socket: Socket, firstBytes: Buffer, callbacks: HandshakeCallbacks): void {
     socket.pause()
-    socket.unshift(first)
+    socket.unshift(firstBytes)
     this.throttle.enqueue(() => {
       if (!socket.destroyed) this.startHandshake(socket, callbacks)
     })
@@ -99,16 +99,16 @@ export class TunnelAcceptor {
         return requestedKey?.tlsPsk ?? null
       },
     }
-    const inner = new TLSSocket(socket, options)
+    const tlsSocket = new TLSSocket(socket, options)
     let isSecure = false
-    inner.once('secure', () => {
+    tlsSocket.once('secure', () => {
       isSecure = true
-      if (requestedKey !== undefined) callbacks.onAuthenticated(inner, requestedKey)
+      if (requestedKey !== undefined) callbacks.onAuthenticated(tlsSocket, requestedKey)
     })
-    inner.on('error', () => {
+    tlsSocket.on('error', () => {
       if (!isSecure) callbacks.onFailed(requestedKey === undefined ? 'unknownKey' : 'foreign', id)
     })
-    callbacks.onStarted(inner)
+    callbacks.onStarted(tlsSocket)
   }
 }
 

@@ -81,12 +81,12 @@ function assignByRendezvous(
   isParticipant: (member: Member) => boolean,
 ): Uint16Array {
   const quotas = computeQuotas(ring, shardCount, isParticipant)
-  let fractions = shardCount - quotas.reduce((sum, { remaining }) => sum + remaining, 0)
+  let extraShards = shardCount - quotas.reduce((sum, { remaining }) => sum + remaining, 0)
   return new Uint16Array(shardCount).fill(NO_OWNER).map((noOwner, shard) => {
     let best: Quota | undefined
     let bestWeight = -1
     for (const quota of quotas) {
-      if (quota.remaining === 0 && !(quota.hasFraction && fractions > 0)) continue
+      if (quota.remaining === 0 && !(quota.hasFraction && extraShards > 0)) continue
       const weight = scramble(quota.seed, shard)
       if (weight > bestWeight) [best, bestWeight] = [quota, weight]
     }
@@ -94,7 +94,7 @@ function assignByRendezvous(
     if (best.remaining > 0) best.remaining--
     else {
       best.hasFraction = false
-      fractions--
+      extraShards--
     }
     return best.index
   })
@@ -107,13 +107,20 @@ function computeQuotas(
 ): Quota[] {
   const tokens = new Uint32Array(ring.members.length)
   for (const owner of ring.tokens.owners) tokens[owner] = (tokens[owner] ?? 0) + 1
-  const chosen = ring.members.flatMap((member, index) => (isParticipant(member) ? [index] : []))
-  const all = chosen.reduce((sum, index) => sum + (tokens[index] ?? 0), 0)
-  return chosen.map((index) => {
+  const participants = ring.members.flatMap((member, index) =>
+    isParticipant(member) ? [index] : [],
+  )
+  const totalTokens = participants.reduce((sum, index) => sum + (tokens[index] ?? 0), 0)
+  return participants.map((index) => {
     const product = shardCount * (tokens[index] ?? 0)
     tokenInto(scratch, ring.members[index]?.id ?? '')
-    const remaining = all === 0 ? 0 : Math.floor(product / all)
-    return { index, seed: scratch[0] ?? 0, remaining, hasFraction: remaining * all < product }
+    const remaining = totalTokens === 0 ? 0 : Math.floor(product / totalTokens)
+    return {
+      index,
+      seed: scratch[0] ?? 0,
+      remaining,
+      hasFraction: remaining * totalTokens < product,
+    }
   })
 }
 
@@ -128,19 +135,19 @@ function assignClockwise(
   isParticipant: (member: Member) => boolean,
 ): Uint16Array {
   const { hi, owners } = ring.tokens
-  const chosen = Uint8Array.from(ring.members, (member) => (isParticipant(member) ? 1 : 0))
-  const found = new Uint16Array(shardCount).fill(NO_OWNER)
+  const participants = Uint8Array.from(ring.members, (member) => (isParticipant(member) ? 1 : 0))
+  const assignment = new Uint16Array(shardCount).fill(NO_OWNER)
   // The loop runs counterclockwise, so `next` is the first participant clockwise from the current
   // position. After the last token the ring wraps around.
-  let next = owners.find((owner) => chosen[owner] === 1) ?? NO_OWNER
+  let next = owners.find((owner) => participants[owner] === 1) ?? NO_OWNER
   let shard = shardCount - 1
   for (let position = ring.size - 1; position >= 0; position--) {
     for (; shard >= 0 && computeShardStart(shard, shardCount) > (hi[position] ?? 0); shard--)
-      found[shard] = next
+      assignment[shard] = next
     const owner = owners[position] ?? NO_OWNER
-    if (chosen[owner] === 1) next = owner
+    if (participants[owner] === 1) next = owner
   }
-  return found.fill(next, 0, shard + 1)
+  return assignment.fill(next, 0, shard + 1)
 }
 
 /** Returns the upper 32 bits of a shard's first token. The lower 32 bits are 0. */
@@ -161,14 +168,14 @@ const GroupMembership = struct({
   since: count,
 })
 export type GroupMembership = Infer<typeof GroupMembership>
-const GroupMemberships = checked(list(GroupMembership, MAX_SHARED_GROUPS), (all) =>
-  isStrictlyAscending(all, ({ group }) => group),
+const GroupMemberships = checked(list(GroupMembership, MAX_SHARED_GROUPS), (totalTokens) =>
+  isStrictlyAscending(totalTokens, ({ group }) => group),
 )
 
 /** @returns null, which deletes the metadata entry, for an agent without groups */
-export function encodeGroupMemberships(all: readonly GroupMembership[]): Uint8Array | null {
-  if (all.length === 0) return null
-  const ordered = [...all].sort((a, b) => (a.group < b.group ? -1 : 1))
+export function encodeGroupMemberships(totalTokens: readonly GroupMembership[]): Uint8Array | null {
+  if (totalTokens.length === 0) return null
+  const ordered = [...totalTokens].sort((a, b) => (a.group < b.group ? -1 : 1))
   return tryEncode((out) => GroupMemberships.write(out, ordered)) ?? null
 }
 

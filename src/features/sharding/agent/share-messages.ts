@@ -27,7 +27,7 @@ const ShareRequest = struct({
    * Milliseconds that the request may wait at a node that is assigned the shard but does not own it
    * yet.
    */
-  patience: varint,
+  maxWaitMs: varint,
   bytes: remainingBytes,
 })
 export type ShareRequest = Infer<typeof ShareRequest>

@@ -2,6 +2,8 @@
  * One shared group that the local application has joined. The ring and the set of participants
  * determine which node is assigned each shard, and the shard's lock determines which node owns it.
  *
+ * The public API calls a shard a `part`.
+ *
  * - The agent acquires the lock of each shard assigned to it. The application owns the shard from
  *   `start` to `stop`, both within the lifetime of the lock, so a shard is handed over only after
  *   it has stopped. If the lock is lost, the shard stops at once and any response that completes
@@ -42,7 +44,7 @@ export interface ShareOptions {
    * Called when this instance becomes the owner of a shard. Requests are served once it has
    * completed.
    */
-  start?(part: number, tenure: ShardLease): unknown
+  start?(part: number, lease: ShardLease): unknown
   /**
    * Called before a shard is handed over, which happens once it has completed. No request for the
    * shard is still in flight, unless its lock was lost. In that case another instance may start the
@@ -102,7 +104,7 @@ export interface GroupHost {
   readonly locks: Pick<AgentLocks, 'lock'>
   endpoint(hostId: HostId): ProgramNode | undefined
   /** Sends a request to another participant. */
-  send(to: HostId, ask: ShareRequest, timeout: number): Promise<ShareReply>
+  send(to: HostId, request: ShareRequest, timeout: number): Promise<ShareReply>
   /** Recomputes the shard assignment immediately, instead of at the end of this event loop tick. */
   refreshOwners(): void
   warn(text: string): void
@@ -145,16 +147,16 @@ export class SharedGroup implements Share {
     this.host = host
     this.onClose = onClose
     this.owners = new Uint16Array(this.parts).fill(NO_OWNER)
-    const work = {
+    const callbacks = {
       lock: (part: number, signal: AbortSignal) => host.locks.lock(`${group}/${part}`, { signal }),
-      start: (part: number, tenure: ShardLease) => {
+      start: (part: number, lease: ShardLease) => {
         this.acquiredCount++
-        return options.start?.(part, tenure)
+        return options.start?.(part, lease)
       },
       stop: (part: number) => options.stop?.(part),
       warn: (text: string) => this.warn(text),
     }
-    this.shards = Array.from({ length: this.parts }, (_, part) => new LocalShard(part, work))
+    this.shards = Array.from({ length: this.parts }, (_, part) => new LocalShard(part, callbacks))
   }
 
   get own(): readonly number[] {
@@ -186,16 +188,16 @@ export class SharedGroup implements Share {
       if (this.closedError !== undefined) throw this.closedError
       return this.findOwner(part)
     }
-    const send = async (to: HostId, patience: number, timeout: number): Promise<ShareReply> => {
-      const ask = { group: this.group, key, patience, bytes }
-      if (to !== this.host.hostId) return this.host.send(to, ask, timeout)
-      const reply = await within(this.handleRequest(ask, this.host.address), timeout)
+    const send = async (to: HostId, maxWaitMs: number, timeout: number): Promise<ShareReply> => {
+      const request = { group: this.group, key, maxWaitMs, bytes }
+      if (to !== this.host.hostId) return this.host.send(to, request, timeout)
+      const reply = await within(this.handleRequest(request, this.host.address), timeout)
       if (reply === undefined) throw new RpcError('timeout', '`answer` did not return in time')
       return reply
     }
     try {
       return await forwardToOwner(
-        { owner, send, pause: (maxMs) => this.ownersChanged.wait(maxMs) },
+        { findOwner: owner, send, backOff: (maxMs) => this.ownersChanged.wait(maxMs) },
         options,
       )
     } catch (error) {
@@ -207,11 +209,11 @@ export class SharedGroup implements Share {
   }
 
   /** Handles a request from any participant, including this one. */
-  async handleRequest({ key, bytes, patience }: ShareRequest, from: Address): Promise<ShareReply> {
-    const number = this.partOf(key)
-    const answer = (): Promise<ShareReply> => this.callHandler(number, key, bytes, from)
-    const reply = await this.shards[number]?.handleRequest(patience, answer)
-    return reply ?? { kind: 'elsewhere', owner: this.findOwner(number) ?? '' }
+  async handleRequest({ key, bytes, maxWaitMs }: ShareRequest, from: Address): Promise<ShareReply> {
+    const shard = this.partOf(key)
+    const respond = (): Promise<ShareReply> => this.callHandler(shard, key, bytes, from)
+    const reply = await this.shards[shard]?.handleRequest(maxWaitMs, respond)
+    return reply ?? { kind: 'elsewhere', owner: this.findOwner(shard) ?? '' }
   }
 
   /**
@@ -224,10 +226,10 @@ export class SharedGroup implements Share {
     this.ring = ring
     this.owners = assignShards(ring, this.parts, features, ({ id }) => participants.has(id))
     this.ownersChanged.notify()
-    const own = ring.indexOf(this.host.hostId) ?? NO_OWNER
-    this.owners.forEach((owner, number) => {
-      if (owner === own && own !== NO_OWNER) this.shards[number]?.assign()
-      else void this.shards[number]?.unassign()
+    const localIndex = ring.indexOf(this.host.hostId) ?? NO_OWNER
+    this.owners.forEach((owner, shard) => {
+      if (owner === localIndex && localIndex !== NO_OWNER) this.shards[shard]?.assign()
+      else void this.shards[shard]?.unassign()
     })
   }
 
@@ -319,7 +321,7 @@ export interface ShardLease {
 /** The operations that a shard needs from its group. */
 interface ShardCallbacks {
   lock(part: number, signal: AbortSignal): Promise<GrantedLock>
-  start(part: number, tenure: ShardLease): unknown
+  start(part: number, lease: ShardLease): unknown
   stop(part: number): unknown
   warn(text: string): void
 }
@@ -347,9 +349,9 @@ class LocalShard {
   /** Why the application's last `start` failed, as a sentence. */
   failure: string | undefined
 
-  constructor(number: number, work: ShardCallbacks) {
-    this.index = number
-    this.callbacks = work
+  constructor(shard: number, callbacks: ShardCallbacks) {
+    this.index = shard
+    this.callbacks = callbacks
   }
 
   /** Whether this instance owns the shard and serves its requests. */
@@ -380,29 +382,29 @@ class LocalShard {
    * Runs a request once this instance owns the shard. While the lock is held, `stop` waits for the
    * response.
    *
-   * @returns undefined if the shard is not owned here within `patience`
+   * @returns undefined if the shard is not owned here within `maxWaitMs`
    */
   async handleRequest(
     maxWaitMs: Millis,
-    act: () => Promise<ShareReply>,
+    run: () => Promise<ShareReply>,
   ): Promise<ShareReply | undefined> {
-    const end = monotonic() + maxWaitMs
+    const deadline = monotonic() + maxWaitMs
     for (
-      let left = maxWaitMs;
-      !this.isOwned && this.isAssigned && left > 0;
-      left = end - monotonic()
+      let remainingMs = maxWaitMs;
+      !this.isOwned && this.isAssigned && remainingMs > 0;
+      remainingMs = deadline - monotonic()
     )
-      await this.stateChanged.wait(left)
+      await this.stateChanged.wait(remainingMs)
     const lock = this.servingLock
     if (lock === undefined || !isHeld(lock)) return undefined
-    const answer = deferred<ShareReply>()
-    this.inFlight.add(answer)
-    void act().then((reply) => {
-      answer.resolve(isHeld(lock) ? reply : UNKNOWN_OUTCOME_REPLY)
-      this.inFlight.delete(answer)
+    const pendingReply = deferred<ShareReply>()
+    this.inFlight.add(pendingReply)
+    void run().then((reply) => {
+      pendingReply.resolve(isHeld(lock) ? reply : UNKNOWN_OUTCOME_REPLY)
+      this.inFlight.delete(pendingReply)
       this.stateChanged.notify()
     })
-    return answer.promise
+    return pendingReply.promise
   }
 
   private async runOwnershipLoop(): Promise<void> {
@@ -457,16 +459,16 @@ class LocalShard {
     lock.signal.addEventListener('abort', () => this.stateChanged.notify())
     this.stateChanged.notify()
     while (this.inFlight.size > 0 && !lock.signal.aborted) await this.stateChanged.wait()
-    for (const answer of this.inFlight) answer.resolve(UNKNOWN_OUTCOME_REPLY)
+    for (const pendingReply of this.inFlight) pendingReply.resolve(UNKNOWN_OUTCOME_REPLY)
   }
 
   /**
    * Runs a callback of the application, and logs a warning if it throws.
    * @returns whether it succeeded
    */
-  private async runCallback(what: 'start' | 'stop', act: () => unknown): Promise<boolean> {
+  private async runCallback(what: 'start' | 'stop', run: () => unknown): Promise<boolean> {
     try {
-      await act()
+      await run()
       return true
     } catch (error) {
       const why = `\`${what}\` of shard ${this.index} failed: ${errorMessage(error)}`
@@ -518,11 +520,11 @@ const MAX_BACKOFF_MS: Millis = 500
 /** How to reach the owner of one shard. */
 interface ShardRoute {
   /** Returns the node that is assigned the shard according to the local view. */
-  owner(): HostId | undefined
+  findOwner(): HostId | undefined
   /** @throws {RpcError} if no complete response was received */
-  send(to: HostId, patience: Millis, timeout: Millis): Promise<ShareReply>
+  send(to: HostId, maxWaitMs: Millis, timeout: Millis): Promise<ShareReply>
   /** Waits for the given time, or until the assignment may have changed. */
-  pause(maxMs: Millis): Promise<void>
+  backOff(maxMs: Millis): Promise<void>
 }
 
 /** Sends a request to the owner of a shard, following redirects and retrying until the timeout. */
@@ -530,8 +532,8 @@ export async function forwardToOwner(
   to: ShardRoute,
   { wait = DEFAULT_REQUEST_TIMEOUT_MS, repeatable = false }: AskOptions,
 ): Promise<Uint8Array> {
-  const end = monotonic() + wait
-  if (Number.isNaN(end)) {
+  const deadline = monotonic() + wait
+  if (Number.isNaN(deadline)) {
     warnOnce(
       'wait',
       `wait must be a number of milliseconds, not ${wait}. Using ${DEFAULT_REQUEST_TIMEOUT_MS} ms.`,
@@ -543,18 +545,21 @@ export async function forwardToOwner(
    * may redirect to each other.
    */
   let redirectedTo: HostId | undefined
-  let last = to.owner()
-  for (let pause = MIN_BACKOFF_MS; ; pause = Math.min(pause * 2, MAX_BACKOFF_MS)) {
-    const left = end - monotonic()
-    if (left <= 0) throw new ShareError('share.late', `No shard owner responded within ${wait} ms.`)
-    const owner = to.owner()
+  let previousOwner = to.findOwner()
+  for (let backoffMs = MIN_BACKOFF_MS; ; backoffMs = Math.min(backoffMs * 2, MAX_BACKOFF_MS)) {
+    const remainingMs = deadline - monotonic()
+    if (remainingMs <= 0)
+      throw new ShareError('share.late', `No shard owner responded within ${wait} ms.`)
+    const owner = to.findOwner()
     // A new owner may not know of its assignment yet, but soon will, so restart the backoff.
-    if (owner !== last) pause = MIN_BACKOFF_MS
-    last = owner
+    if (owner !== previousOwner) backoffMs = MIN_BACKOFF_MS
+    previousOwner = owner
     const host = redirectedTo ?? owner
-    const patience = Math.floor(Math.min(MAX_OWNERSHIP_WAIT_MS, left / 2))
+    const maxWaitMs = Math.floor(Math.min(MAX_OWNERSHIP_WAIT_MS, remainingMs / 2))
     const reply =
-      host === undefined ? undefined : await awaitReply(to.send(host, patience, left), repeatable)
+      host === undefined
+        ? undefined
+        : await awaitReply(to.send(host, maxWaitMs, remainingMs), repeatable)
     if (reply?.kind === 'answered') return reply.bytes
     if (reply?.kind === 'unsure') {
       if (!repeatable) throw createUnknownOutcomeError('the owner lost the shard')
@@ -567,7 +572,7 @@ export async function forwardToOwner(
       )
     const next = reply?.owner === host || reply?.owner === '' ? undefined : reply?.owner
     redirectedTo = redirectedTo === undefined ? next : undefined
-    if (redirectedTo === undefined) await to.pause(Math.min(pause, left))
+    if (redirectedTo === undefined) await to.backOff(Math.min(backoffMs, remainingMs))
   }
 }
 
@@ -584,8 +589,8 @@ async function awaitReply(
   } catch (error) {
     if (!(error instanceof RpcError)) throw error
     if (error.trouble === 'closed') throw new ShareError('share.closed', 'The agent has stopped.')
-    const isUnsure = error.trouble === 'broken' || error.trouble === 'timeout'
-    if (!isUnsure || repeatable) return undefined
+    const isOutcomeUnknown = error.trouble === 'broken' || error.trouble === 'timeout'
+    if (!isOutcomeUnknown || repeatable) return undefined
     throw createUnknownOutcomeError(error.message, error)
   }
 }

@@ -58,8 +58,8 @@ export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
 
 /** A joined group, and the entry that advertises it to the other agents. */
 interface JoinedGroup {
-  readonly sharing: GroupMembership
-  readonly shared: SharedGroup
+  readonly membership: GroupMembership
+  readonly instance: SharedGroup
 }
 
 export class SharedGroups implements Pick<Service, 'answer'> {
@@ -94,8 +94,8 @@ export class SharedGroups implements Pick<Service, 'answer'> {
     validateGroup(group, parts)
     if (this.groups.has(group))
       throw new ShareError('share.twice', `This instance has already joined the group ${group}.`)
-    const other = this.listParticipants(group).find((each) => each.parts !== parts)
-    if (other !== undefined) throw createShardCountError(group, parts, other.parts)
+    const conflicting = this.listParticipants(group).find((each) => each.parts !== parts)
+    if (conflicting !== undefined) throw createShardCountError(group, parts, conflicting.parts)
     const { host } = this
     const groupHost: GroupHost = {
       ...host,
@@ -106,14 +106,14 @@ export class SharedGroups implements Pick<Service, 'answer'> {
       send: (to, request, timeout) => this.send(to, request, timeout),
       refreshOwners: () => this.refreshOwners(),
     }
-    const shared = new SharedGroup(group, options, groupHost, () => {
+    const instance = new SharedGroup(group, options, groupHost, () => {
       this.groups.delete(group)
       this.publish()
-      const closing = shared.close()
+      const closing = instance.close()
       this.leaving.add(closing)
       void closing.finally(() => this.leaving.delete(closing))
     })
-    this.groups.set(group, { sharing: { group, parts, since: this.host.time() }, shared })
+    this.groups.set(group, { membership: { group, parts, since: this.host.time() }, instance })
     const rejection =
       this.groups.size > MAX_SHARED_GROUPS
         ? `the limit is ${MAX_SHARED_GROUPS} groups`
@@ -123,28 +123,28 @@ export class SharedGroups implements Pick<Service, 'answer'> {
       throw new ShareError('share.full', `Cannot join the group ${group}: ${rejection}.`)
     }
     this.refreshTimer.start(0)
-    return shared
+    return instance
   }
 
   get joinedGroups(): readonly SharedGroup[] {
-    return [...this.groups.values()].map(({ shared }) => shared)
+    return [...this.groups.values()].map(({ instance }) => instance)
   }
 
   /** Leaves all groups. Resolves once other instances can take over the shards. */
   async close(): Promise<void> {
     this.unsubscribe()
     this.refreshTimer.cancel()
-    for (const { shared } of this.groups.values()) void shared.close()
+    for (const { instance } of this.groups.values()) void instance.close()
     await Promise.all(this.leaving)
   }
 
-  async answer(method: string, body: Uint8Array, by: Address): Promise<Uint8Array> {
+  async answer(method: string, body: Uint8Array, from: Address): Promise<Uint8Array> {
     const request = method === RPC_METHOD ? decodeShareRequest(body) : undefined
     if (request === undefined) throw new Error(`malformed ${method} request`)
     const joined = this.groups.get(request.group)
     // The requester's view is outdated or ahead: this instance is not a participant. Make it retry.
     if (joined === undefined) return encodeShareReply({ kind: 'elsewhere', owner: '' })
-    return encodeShareReply(await joined.shared.handleRequest(request, by))
+    return encodeShareReply(await joined.instance.handleRequest(request, from))
   }
 
   private async send(to: HostId, request: ShareRequest, timeout: number): Promise<ShareReply> {
@@ -158,16 +158,16 @@ export class SharedGroups implements Pick<Service, 'answer'> {
   private refreshOwners(): void {
     const ring = this.host.ring()
     const features = this.host.features()
-    for (const [group, { sharing, shared }] of this.groups) {
+    for (const [group, { membership, instance }] of this.groups) {
       const all = this.listParticipants(group)
-      const [first = sharing] = all
-      if (first.parts !== sharing.parts) {
-        const why = createShardCountError(group, sharing.parts, first.parts)
+      const [first = membership] = all
+      if (first.parts !== membership.parts) {
+        const why = createShardCountError(group, membership.parts, first.parts)
         this.host.warn(`${why.message} ${why.next}`)
-        void shared.closeWithError(why)
+        void instance.closeWithError(why)
       } else {
-        const agreed = all.filter(({ parts }) => parts === sharing.parts)
-        shared.reassignShards(ring, features, new Set(agreed.map(({ hostId }) => hostId)))
+        const compatible = all.filter(({ parts }) => parts === membership.parts)
+        instance.reassignShards(ring, features, new Set(compatible.map(({ hostId }) => hostId)))
       }
     }
   }
@@ -177,14 +177,14 @@ export class SharedGroups implements Pick<Service, 'answer'> {
     return [...this.host.getMetadata(SHARES_METADATA_KEY)]
       .flatMap(([hostId, bytes]) =>
         decodeGroupMemberships(bytes)
-          .filter((sharing) => sharing.group === group)
-          .map((sharing) => ({ ...sharing, hostId })),
+          .filter((membership) => membership.group === group)
+          .map((membership) => ({ ...membership, hostId })),
       )
       .sort((a, b) => a.since - b.since || (a.hostId < b.hostId ? -1 : 1))
   }
 
   private publish(): string | undefined {
-    const all = [...this.groups.values()].map(({ sharing }) => sharing)
+    const all = [...this.groups.values()].map(({ membership }) => membership)
     return this.host.publish(SHARES_METADATA_KEY, encodeGroupMemberships(all))
   }
 }
@@ -208,7 +208,11 @@ function validateGroup(group: string, parts: number): void {
     throw new RangeError(`parts must be a power of two up to ${MAX_SHARDS}, not ${parts}`)
 }
 
-function createShardCountError(group: string, own: number, others: number): ShareError {
-  const message = `The group ${group} has ${others} shards on other instances, but ${own} on this one.`
+function createShardCountError(
+  group: string,
+  localCount: number,
+  clusterCount: number,
+): ShareError {
+  const message = `The group ${group} has ${clusterCount} shards on other instances, but ${localCount} on this one.`
   return new ShareError('share.parts', message)
 }
