@@ -18,10 +18,10 @@ const v6 = fc
 function roundTrip(address: string): string {
   const out = new Writer(32)
   writeAddress(out, address)
-  const from = new Reader(out.take())
-  const back = readAddress(from)
-  expect([from.failed, from.remaining]).toEqual([false, 0])
-  return back
+  const reader = new Reader(out.take())
+  const decoded = readAddress(reader)
+  expect([reader.failed, reader.remaining]).toEqual([false, 0])
+  return decoded
 }
 
 describe('address parsing', () => {
@@ -31,8 +31,8 @@ describe('address parsing', () => {
     ['[::ffff:1.2.3.4]:1', '::ffff:1.2.3.4', 1],
     ['n1.example.org:65535', 'n1.example.org', 65535],
     ['host:0', 'host', 0],
-  ])('%s is split into host and port', (text, host, number) => {
-    expect(splitAddress(text)).toEqual({ host, port: number })
+  ])('%s is split into host and port', (text, host, portNumber) => {
+    expect(splitAddress(text)).toEqual({ host, port: portNumber })
   })
 
   test.each([
@@ -56,8 +56,8 @@ describe('address parsing', () => {
   test('joining and splitting round-trip, with brackets around IPv6 hosts', () => {
     expect(joinAddress('::1', 7946)).toBe('[::1]:7946')
     fc.assert(
-      fc.property(fc.oneof(v4, fc.ipV6(), fc.domain()), port, (host, number) => {
-        expect(splitAddress(joinAddress(host, number))).toEqual({ host, port: number })
+      fc.property(fc.oneof(v4, fc.ipV6(), fc.domain()), port, (host, portNumber) => {
+        expect(splitAddress(joinAddress(host, portNumber))).toEqual({ host, port: portNumber })
       }),
     )
   })
@@ -73,20 +73,20 @@ describe('address encoding', () => {
     writeAddress(out, '10.1.2.3:258')
     expect([...out.take()]).toEqual([4, 10, 1, 2, 3, 1, 2])
     fc.assert(
-      fc.property(v4, port, (host, number) => {
-        expect(roundTrip(joinAddress(host, number))).toBe(joinAddress(host, number))
+      fc.property(v4, port, (host, portNumber) => {
+        expect(roundTrip(joinAddress(host, portNumber))).toBe(joinAddress(host, portNumber))
       }),
     )
   })
 
   test('an IPv6 address decodes to the canonical form of RFC 5952', () => {
     fc.assert(
-      fc.property(v6, port, (host, number) => {
-        const back = roundTrip(joinAddress(host, number))
-        expect(roundTrip(back)).toBe(back)
-        expect(isIP(splitAddress(back)?.host ?? '')).toBe(6)
-        const same = new URL(`http://[${host}]/`).hostname
-        expect(back).toBe(`${same}:${number}`)
+      fc.property(v6, port, (host, portNumber) => {
+        const decoded = roundTrip(joinAddress(host, portNumber))
+        expect(roundTrip(decoded)).toBe(decoded)
+        expect(isIP(splitAddress(decoded)?.host ?? '')).toBe(6)
+        const canonicalHost = new URL(`http://[${host}]/`).hostname
+        expect(decoded).toBe(`${canonicalHost}:${portNumber}`)
       }),
       { numRuns: 300 },
     )
@@ -121,15 +121,15 @@ describe('address encoding', () => {
 
   test('random bytes either fail to decode or give an address that round-trips', () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 24 }), fc.constantFrom(4, 6, 7), (junk, family) => {
-        const from = new Reader(Uint8Array.from([family, ...junk]))
-        const address = readAddress(from)
-        if (!from.failed) expect(roundTrip(address)).toBe(address)
-        else expect(from.remaining).toBe(0)
+      fc.property(fc.uint8Array({ maxLength: 24 }), fc.constantFrom(4, 6, 7), (garbage, family) => {
+        const reader = new Reader(Uint8Array.from([family, ...garbage]))
+        const address = readAddress(reader)
+        if (!reader.failed) expect(roundTrip(address)).toBe(address)
+        else expect(reader.remaining).toBe(0)
       }),
     )
-    const strange = new Reader(Uint8Array.from([5, 1, 2, 3, 4, 5, 6]))
-    readAddress(strange)
-    expect(strange.failed).toBe(true)
+    const unknownFamily = new Reader(Uint8Array.from([5, 1, 2, 3, 4, 5, 6]))
+    readAddress(unknownFamily)
+    expect(unknownFamily.failed).toBe(true)
   })
 })

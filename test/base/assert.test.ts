@@ -4,7 +4,7 @@ import { assert, assertNever, at, Bug, assertDefined } from '../../src/base/asse
 
 describe('assert', () => {
   test('passes on true, and throws with its message on false', () => {
-    expect(() => assert(true, 'never said')).not.toThrow()
+    expect(() => assert(true, 'never thrown')).not.toThrow()
     expect(() => assert(false, 'water is wet')).toThrow(new Bug('assertion failed: water is wet'))
   })
 
@@ -20,9 +20,9 @@ describe('assert', () => {
 })
 
 test('assertNever names the value that no case covered', () => {
-  const invented: unknown = { kind: 'tea' }
-  const pretend = (value: unknown): value is never => value === invented
-  expect(() => (pretend(invented) ? assertNever(invented, 'drink') : undefined)).toThrow(
+  const unexpected: unknown = { kind: 'tea' }
+  const isNever = (value: unknown): value is never => value === unexpected
+  expect(() => (isNever(unexpected) ? assertNever(unexpected, 'drink') : undefined)).toThrow(
     'unexpected drink: {"kind":"tea"}',
   )
 })
@@ -40,7 +40,7 @@ describe('at', () => {
   })
 })
 
-describe('known', () => {
+describe('assertDefined', () => {
   test('returns the value, including falsy values', () => {
     expect(assertDefined('', 'name')).toBe('')
     expect(assertDefined(0, 'count')).toBe(0)

@@ -18,16 +18,16 @@ function createPendingTask(): { readonly done: Promise<string>; end: () => void 
 test('the semaphore admits waiters in FIFO order, even if a later one would fit', async () => {
   const semaphore = new ByteSemaphore(10, startTimer)
   const first = createPendingTask()
-  const began: string[] = []
-  const begin = (name: string, bytes: number): Promise<string | undefined> =>
-    semaphore.runWithPermit(bytes, () => (began.push(name), Promise.resolve(name)))
+  const started: string[] = []
+  const submit = (name: string, bytes: number): Promise<string | undefined> =>
+    semaphore.runWithPermit(bytes, () => (started.push(name), Promise.resolve(name)))
   const large = semaphore.runWithPermit(8, () => first.done)
-  const all = [begin('medium', 5), begin('small', 1)]
+  const all = [submit('medium', 5), submit('small', 1)]
   await sleep(0)
-  expect(began).toEqual([])
+  expect(started).toEqual([])
   first.end()
   expect(await Promise.all([large, ...all])).toEqual(['done', 'medium', 'small'])
-  expect(began).toEqual(['medium', 'small'])
+  expect(started).toEqual(['medium', 'small'])
 })
 
 test('a task that fails releases its bytes', async () => {
@@ -41,14 +41,14 @@ test('a task that fails releases its bytes', async () => {
 test('a task is dropped if it times out or the queue is full', async () => {
   const semaphore = new ByteSemaphore(10, startTimer, SHORT_TIMEOUT_MS)
   const first = createPendingTask()
-  const held = semaphore.runWithPermit(10, () => first.done)
-  const late = semaphore.runWithPermit(10, () => Promise.resolve('late'))
-  const behind = Array.from({ length: 4 }, () =>
+  const running = semaphore.runWithPermit(10, () => first.done)
+  const timedOut = semaphore.runWithPermit(10, () => Promise.resolve('late'))
+  const queued = Array.from({ length: 4 }, () =>
     semaphore.runWithPermit(10, () => Promise.resolve('behind')),
   )
-  expect(await behind[3]).toBeUndefined()
-  expect(await late).toBeUndefined()
+  expect(await queued[3]).toBeUndefined()
+  expect(await timedOut).toBeUndefined()
   first.end()
-  expect(await held).toBe('done')
+  expect(await running).toBe('done')
   expect(await semaphore.runWithPermit(10, () => Promise.resolve('in'))).toBe('in')
 })

@@ -32,29 +32,29 @@ const field: fc.Arbitrary<Field> = fc.oneof(
   fc.record({ kind: fc.constant('text'), value: fc.string({ unit: 'grapheme', maxLength: 20 }) }),
 )
 
-function writeField(out: Writer, one: Field): void {
-  switch (one.kind) {
+function writeField(out: Writer, field: Field): void {
+  switch (field.kind) {
     case 'raw':
-      return out.raw(one.value)
+      return out.raw(field.value)
     case 'blob':
-      return out.blob(one.value)
+      return out.blob(field.value)
     case 'text':
-      return out.text(one.value)
+      return out.text(field.value)
     default:
-      out[one.kind](one.value)
+      out[field.kind](field.value)
   }
 }
 
-function readField(from: Reader, like: Field): unknown {
-  switch (like.kind) {
+function readField(reader: Reader, template: Field): unknown {
+  switch (template.kind) {
     case 'raw':
-      return from.raw(like.value.length)
+      return reader.raw(template.value.length)
     case 'blob':
-      return from.blob(40)
+      return reader.blob(40)
     case 'text':
-      return from.text(400)
+      return reader.text(400)
     default:
-      return from[like.kind]()
+      return reader[template.kind]()
   }
 }
 
@@ -67,9 +67,9 @@ function encodeFields(...fields: Field[]): Uint8Array {
 test('any sequence of fields round-trips and consumes all bytes', () => {
   fc.assert(
     fc.property(fc.array(field, { maxLength: 20 }), (fields) => {
-      const from = new Reader(encodeFields(...fields))
-      expect(fields.map((one) => readField(from, one))).toEqual(fields.map(({ value }) => value))
-      expect([from.failed, from.remaining]).toEqual([false, 0])
+      const reader = new Reader(encodeFields(...fields))
+      expect(fields.map((one) => readField(reader, one))).toEqual(fields.map(({ value }) => value))
+      expect([reader.failed, reader.remaining]).toEqual([false, 0])
     }),
   )
 })
@@ -110,9 +110,9 @@ describe('a varint', () => {
     [2 ** 48, 7],
     [MAX_VARINT, 8],
   ])('of %d takes %d bytes', (value, size) => {
-    const found = encodeFields({ kind: 'varint', value })
-    expect(found).toHaveLength(size)
-    expect(new Reader(found).varint()).toBe(value)
+    const encoded = encodeFields({ kind: 'varint', value })
+    expect(encoded).toHaveLength(size)
+    expect(new Reader(encoded).varint()).toBe(value)
   })
 
   test.each([[MAX_VARINT + 1], [128.5], [NaN], [Infinity], [-1]])(
@@ -123,11 +123,11 @@ describe('a varint', () => {
   )
 
   test('that is truncated or exceeds the safe integer range fails the reader', () => {
-    const past = [128, 128, 128, 128, 128, 128, 128, 16]
-    const endless = [255, 255, 255, 255, 255, 255, 255, 255, 1]
-    for (const junk of [past, endless, [128], []]) {
-      const from = new Reader(Uint8Array.from(junk))
-      expect([from.varint(), from.failed]).toEqual([0, true])
+    const tooLarge = [128, 128, 128, 128, 128, 128, 128, 16]
+    const overlong = [255, 255, 255, 255, 255, 255, 255, 255, 1]
+    for (const garbage of [tooLarge, overlong, [128], []]) {
+      const reader = new Reader(Uint8Array.from(garbage))
+      expect([reader.varint(), reader.failed]).toEqual([0, true])
     }
   })
 })
@@ -149,10 +149,10 @@ describe('a writer with a size limit', () => {
   test('can rewind after an overflow and continue writing', () => {
     const out = new Writer(4)
     out.u16(7)
-    const mark = out.length
+    const offset = out.length
     out.u32(1)
     expect([out.full, out.length]).toEqual([true, 2])
-    out.rewind(mark)
+    out.rewind(offset)
     out.u16(8)
     expect([...out.take()]).toEqual([0, 7, 0, 8])
   })
@@ -176,15 +176,15 @@ describe('a writer with a size limit', () => {
       fc.property(
         fc.array(message, { maxLength: 40 }),
         fc.integer({ min: 400, max: 5000 }),
-        (all, most) => {
-          const out = new Writer(most)
-          const taken = all.map((fields) => {
+        (messages, maxBytes) => {
+          const out = new Writer(maxBytes)
+          const taken = messages.map((fields) => {
             for (const one of fields) writeField(out.reset(), one)
             out.reset()
             for (const one of fields) writeField(out, one)
             return out.take()
           })
-          expect(taken).toEqual(all.map((fields) => encodeFields(...fields)))
+          expect(taken).toEqual(messages.map((fields) => encodeFields(...fields)))
         },
       ),
     )
@@ -202,13 +202,13 @@ describe('a writer with a size limit', () => {
 describe('a reader', () => {
   test('never throws on arbitrary input, and returns empty values after a failure', () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 60 }), fc.array(field), (junk, fields) => {
-        const from = new Reader(junk)
-        for (const like of fields) {
-          const broken = from.failed
-          const value = readField(from, like)
-          expect(from.remaining).toBeGreaterThanOrEqual(0)
-          if (broken) expect([0, '', new Uint8Array(0)]).toContainEqual(value)
+      fc.property(fc.uint8Array({ maxLength: 60 }), fc.array(field), (garbage, fields) => {
+        const reader = new Reader(garbage)
+        for (const template of fields) {
+          const failed = reader.failed
+          const value = readField(reader, template)
+          expect(reader.remaining).toBeGreaterThanOrEqual(0)
+          if (failed) expect([0, '', new Uint8Array(0)]).toContainEqual(value)
         }
       }),
     )
@@ -216,43 +216,43 @@ describe('a reader', () => {
 
   test('rejects blobs and strings over their limit, and invalid UTF-8', () => {
     const four = Uint8Array.from([4, 97, 98, 99, 100])
-    for (const [most, failed] of [
+    for (const [maxBytes, failed] of [
       [3, true],
       [4, false],
     ] as const) {
       const [blob, text] = [new Reader(four), new Reader(four)]
-      expect([blob.blob(most).length, text.text(most).length]).toEqual(failed ? [0, 0] : [4, 4])
+      expect([blob.blob(maxBytes).length, text.text(maxBytes).length]).toEqual(failed ? [0, 0] : [4, 4])
       expect([blob.failed, text.failed]).toEqual([failed, failed])
     }
-    const broken = new Reader(Uint8Array.from([1, 0xff]))
-    expect([broken.text(10), broken.failed]).toEqual(['', true])
+    const failed = new Reader(Uint8Array.from([1, 0xff]))
+    expect([failed.text(10), failed.failed]).toEqual(['', true])
   })
 })
 
 test('bytes returned by a reader do not alias its input, whether Buffer or Uint8Array', () => {
-  for (const arrived of [Uint8Array.from([7, 8]), Buffer.from([7, 8])]) {
-    const read = new Reader(arrived).raw(2)
-    arrived[0] = 0
+  for (const input of [Uint8Array.from([7, 8]), Buffer.from([7, 8])]) {
+    const read = new Reader(input).raw(2)
+    input[0] = 0
     expect([...read]).toEqual([7, 8])
   }
 })
 
 describe('a length-limited section of a reader', () => {
   test('ends at the given length, and its unread bytes are skipped', () => {
-    const from = new Reader(Uint8Array.from([1, 2, 3, 4, 5]))
-    const outer = from.pushLimit(3)
-    expect([from.u8(), from.remaining]).toEqual([1, 2])
-    from.popLimit(outer)
-    expect([from.u8(), from.remaining, from.failed]).toEqual([4, 1, false])
+    const reader = new Reader(Uint8Array.from([1, 2, 3, 4, 5]))
+    const outer = reader.pushLimit(3)
+    expect([reader.u8(), reader.remaining]).toEqual([1, 2])
+    reader.popLimit(outer)
+    expect([reader.u8(), reader.remaining, reader.failed]).toEqual([4, 1, false])
   })
 
   test('can contain nested sections', () => {
-    const from = new Reader(Uint8Array.from([1, 2, 3, 4]))
-    const outer = from.pushLimit(3)
-    from.popLimit(from.pushLimit(1))
-    expect([from.u8(), from.remaining]).toEqual([2, 1])
-    from.popLimit(outer)
-    expect([from.u8(), from.remaining]).toEqual([4, 0])
+    const reader = new Reader(Uint8Array.from([1, 2, 3, 4]))
+    const outer = reader.pushLimit(3)
+    reader.popLimit(reader.pushLimit(1))
+    expect([reader.u8(), reader.remaining]).toEqual([2, 1])
+    reader.popLimit(outer)
+    expect([reader.u8(), reader.remaining]).toEqual([4, 0])
   })
 
   test('fails if it exceeds the remaining input, and propagates a failure to the outer reader', () => {

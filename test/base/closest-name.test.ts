@@ -20,8 +20,8 @@ describe('the nearest name', () => {
     ['phiTreshold', 'phiThreshold'],
     ['banana', undefined],
     ['', undefined],
-  ])('to %j is %j', (given, expected) => {
-    expect(findClosestName(given, names)).toBe(expected)
+  ])('to %j is %j', (input, expected) => {
+    expect(findClosestName(input, names)).toBe(expected)
   })
 
   test('is undefined if there are no candidates', () => {
@@ -34,10 +34,10 @@ describe('the nearest name', () => {
 })
 
 test('a name with one letter dropped, doubled or changed is still found', () => {
-  const slip = fc.record({ name: fc.constantFrom(...names), place: fc.nat(), kind: fc.nat(2) })
+  const typo = fc.record({ name: fc.constantFrom(...names), position: fc.nat(), kind: fc.nat(2) })
   fc.assert(
-    fc.property(slip, ({ name, place, kind }) => {
-      const at = place % name.length
+    fc.property(typo, ({ name, position, kind }) => {
+      const at = position % name.length
       const middle = kind === 0 ? '' : kind === 1 ? name.slice(at, at + 1).repeat(2) : '_'
       expect(findClosestName(name.slice(0, at) + middle + name.slice(at + 1), names)).toBe(name)
     }),
@@ -46,11 +46,11 @@ test('a name with one letter dropped, doubled or changed is still found', () => 
 
 test('a suggestion differs in length by at most a third of the input, or by one letter', () => {
   fc.assert(
-    fc.property(fc.string(), (given) => {
-      const found = findClosestName(given, names)
-      if (found === undefined) return
-      const most = Math.floor(Math.max(given.length, 3) / 3)
-      expect(Math.abs(found.length - given.length)).toBeLessThanOrEqual(most)
+    fc.property(fc.string(), (input) => {
+      const suggestion = findClosestName(input, names)
+      if (suggestion === undefined) return
+      const maxDifference = Math.floor(Math.max(input.length, 3) / 3)
+      expect(Math.abs(suggestion.length - input.length)).toBeLessThanOrEqual(maxDifference)
     }),
   )
 })

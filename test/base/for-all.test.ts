@@ -5,11 +5,11 @@ import { expect, test } from '@jest/globals'
 import { forEachDeferringErrors } from '../../src/base/for-all.js'
 
 test('every item is processed even if a callback throws, and the first error is rethrown', () => {
-  const done: number[] = []
-  const act = (n: number): void => {
-    done.push(n)
+  const processed: number[] = []
+  const callback = (n: number): void => {
+    processed.push(n)
     if (n > 1) throw new Error(String(n))
   }
-  expect(() => forEachDeferringErrors([1, 2, 3, 4], act)).toThrow('2')
-  expect(done).toEqual([1, 2, 3, 4])
+  expect(() => forEachDeferringErrors([1, 2, 3, 4], callback)).toThrow('2')
+  expect(processed).toEqual([1, 2, 3, 4])
 })

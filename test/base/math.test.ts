@@ -60,8 +60,8 @@ test.each([
   ['e', exp(1), 2.718281828459045],
   ['e^-pi', exp(-Math.PI), 0.04321391826377225],
   ['e^10', exp(10), 22026.465794806718],
-])('%s is the known constant', (_, found, truth) => {
-  expect(Math.abs(found - truth)).toBeLessThanOrEqual(truth * LN_ERROR)
+])('%s is the known constant', (_, actual, expected) => {
+  expect(Math.abs(actual - expected)).toBeLessThanOrEqual(expected * LN_ERROR)
 })
 
 describe('agreement with Math.* within the documented error', () => {
@@ -69,18 +69,18 @@ describe('agreement with Math.* within the documented error', () => {
   const nearOne = fc.double({ min: 0.5, max: 2, noNaN: true })
 
   test('ln, including near 1 where the result approaches zero', () => {
-    const close = (x: number): void => {
+    const expectClose = (x: number): void => {
       expect(Math.abs(ln(x) - Math.log(x))).toBeLessThanOrEqual(LN_ERROR * Math.abs(Math.log(x)))
     }
-    fc.assert(fc.property(positive, close), { numRuns: sample(1000, 300) })
-    fc.assert(fc.property(nearOne, close), { numRuns: sample(1000, 300) })
+    fc.assert(fc.property(positive, expectClose), { numRuns: sample(1000, 300) })
+    fc.assert(fc.property(nearOne, expectClose), { numRuns: sample(1000, 300) })
   })
 
   test('log10', () => {
     fc.assert(
       fc.property(positive, (x) => {
-        const truth = Math.log10(x)
-        expect(Math.abs(log10(x) - truth)).toBeLessThanOrEqual(LN_ERROR * Math.abs(truth))
+        const expected = Math.log10(x)
+        expect(Math.abs(log10(x) - expected)).toBeLessThanOrEqual(LN_ERROR * Math.abs(expected))
       }),
       { numRuns: sample(1000, 300) },
     )

@@ -42,26 +42,26 @@ const defaults = {
 
 describe('a setting accepts', () => {
   test.each([
-    ['probePeriod', 50, 50],
-    ['probePeriod', 60000, 60000],
-    ['probePeriod', '250', 250],
-    ['probePeriod', ' 250 ', 250],
-    ['factor', 0.5, 0.5],
-    ['factor', '0.5', 0.5],
-    ['name', 'node', 'node'],
-    ['name', 42, '42'],
-    ['profile', 'calm', 'calm'],
-    ['json', true, true],
-    ['json', 'true', true],
-    ['json', '1', true],
-    ['json', '0', false],
-    ['json', 'false', false],
-    ['seeds', 'ab,cd', ['ab', 'cd']],
-    ['seeds', 'ab,,cd,', ['ab', 'cd']],
-    ['seeds', '', []],
-    ['seeds', ['ab', 'cd'], ['ab', 'cd']],
-  ])('%s: %j as %j', (key, given, expected) => {
-    const { values, problems } = resolveSettings(declarations, { [key]: given })
+    { key: 'probePeriod', input: 50, expected: 50 },
+    { key: 'probePeriod', input: 60000, expected: 60000 },
+    { key: 'probePeriod', input: '250', expected: 250 },
+    { key: 'probePeriod', input: ' 250 ', expected: 250 },
+    { key: 'factor', input: 0.5, expected: 0.5 },
+    { key: 'factor', input: '0.5', expected: 0.5 },
+    { key: 'name', input: 'node', expected: 'node' },
+    { key: 'name', input: 42, expected: '42' },
+    { key: 'profile', input: 'calm', expected: 'calm' },
+    { key: 'json', input: true, expected: true },
+    { key: 'json', input: 'true', expected: true },
+    { key: 'json', input: '1', expected: true },
+    { key: 'json', input: '0', expected: false },
+    { key: 'json', input: 'false', expected: false },
+    { key: 'seeds', input: 'ab,cd', expected: ['ab', 'cd'] },
+    { key: 'seeds', input: 'ab,,cd,', expected: ['ab', 'cd'] },
+    { key: 'seeds', input: '', expected: [] },
+    { key: 'seeds', input: ['ab', 'cd'], expected: ['ab', 'cd'] },
+  ])('$key: $input as $expected', ({ key, input, expected }) => {
+    const { values, problems } = resolveSettings(declarations, { [key]: input })
     expect(problems).toEqual([])
     expect(values).toEqual({ ...defaults, [key]: expected })
   })
@@ -69,36 +69,36 @@ describe('a setting accepts', () => {
 
 describe('a setting rejects', () => {
   test.each([
-    ['probePeriod', 49, '49 is not valid; expected 50 to 60000 ms'],
-    ['probePeriod', 60001, '60001 is not valid; expected 50 to 60000 ms'],
-    ['probePeriod', 100.5, '100.5 is not valid; expected 50 to 60000 ms, as an integer'],
-    ['probePeriod', '1s', '"1s" is not valid; expected 50 to 60000 ms'],
-    ['probePeriod', '', '"" is not valid; expected 50 to 60000 ms'],
-    ['probePeriod', NaN, 'NaN is not valid; expected 50 to 60000 ms'],
-    ['probePeriod', Infinity, 'Infinity is not valid; expected 50 to 60000 ms'],
-    ['probePeriod', 100n, 'the bigint 100 is not valid; expected 50 to 60000 ms'],
-    ['probePeriod', null, 'has no value; expected 50 to 60000 ms'],
-    ['factor', 9.1, '9.1 is not valid; expected 0 to 9'],
-    ['name', 'odd', 'odd has an odd number of letters'],
-    ['name', true, 'true is not valid; expected NAME'],
-    ['profile', 'wan', '"wan" is not valid; expected one of lan, calm'],
-    ['json', 'yes', '"yes" is not valid; expected true or false'],
-    ['json', 1, '1 is not valid; expected true or false'],
-    ['seeds', 'ab,odd', 'odd has an odd number of letters'],
-    ['seeds', [1], '[1] is not valid; expected HOST:PORT,...'],
-    ['seeds', 7, '7 is not valid; expected HOST:PORT,...'],
-  ])('%s: %p', (key, given, says) => {
-    const { values, problems } = resolveSettings(declarations, { [key]: given })
-    expect(problems).toEqual([{ setting: key, says: `${key}: ${says}` }])
+    { key: 'probePeriod', input: 49, message: '49 is not valid; expected 50 to 60000 ms' },
+    { key: 'probePeriod', input: 60001, message: '60001 is not valid; expected 50 to 60000 ms' },
+    { key: 'probePeriod', input: 100.5, message: '100.5 is not valid; expected 50 to 60000 ms, as an integer' },
+    { key: 'probePeriod', input: '1s', message: '"1s" is not valid; expected 50 to 60000 ms' },
+    { key: 'probePeriod', input: '', message: '"" is not valid; expected 50 to 60000 ms' },
+    { key: 'probePeriod', input: NaN, message: 'NaN is not valid; expected 50 to 60000 ms' },
+    { key: 'probePeriod', input: Infinity, message: 'Infinity is not valid; expected 50 to 60000 ms' },
+    { key: 'probePeriod', input: 100n, message: 'the bigint 100 is not valid; expected 50 to 60000 ms' },
+    { key: 'probePeriod', input: null, message: 'has no value; expected 50 to 60000 ms' },
+    { key: 'factor', input: 9.1, message: '9.1 is not valid; expected 0 to 9' },
+    { key: 'name', input: 'odd', message: 'odd has an odd number of letters' },
+    { key: 'name', input: true, message: 'true is not valid; expected NAME' },
+    { key: 'profile', input: 'wan', message: '"wan" is not valid; expected one of lan, calm' },
+    { key: 'json', input: 'yes', message: '"yes" is not valid; expected true or false' },
+    { key: 'json', input: 1, message: '1 is not valid; expected true or false' },
+    { key: 'seeds', input: 'ab,odd', message: 'odd has an odd number of letters' },
+    { key: 'seeds', input: [1], message: '[1] is not valid; expected HOST:PORT,...' },
+    { key: 'seeds', input: 7, message: '7 is not valid; expected HOST:PORT,...' },
+  ])('$key: $input', ({ key, input, message }) => {
+    const { values, problems } = resolveSettings(declarations, { [key]: input })
+    expect(problems).toEqual([{ setting: key, says: `${key}: ${message}` }])
     expect(values).toEqual(defaults)
   })
 })
 
 describe('multiple invalid settings', () => {
   test('are reported together, with suggestions for unknown names', () => {
-    const given = { probePeriode: 1, probePeriod: 1, tea: 'hot', profile: 'moon', json: true }
-    const { values, problems } = resolveSettings(declarations, given)
-    expect(problems.map(({ says }) => says)).toEqual([
+    const input = { probePeriode: 1, probePeriod: 1, tea: 'hot', profile: 'moon', json: true }
+    const { values, problems } = resolveSettings(declarations, input)
+    expect(problems.map(({ says: message }) => message)).toEqual([
       'probePeriode: unknown setting, did you mean probePeriod?',
       'tea: unknown setting',
       'probePeriod: 1 is not valid; expected 50 to 60000 ms',
@@ -136,12 +136,12 @@ test('undefined counts as not set, and names inherited from Object are unknown s
 test('validation of arbitrary input never throws and always yields valid values', () => {
   const key = fc.oneof(fc.constantFrom(...Object.keys(declarations)), fc.string())
   fc.assert(
-    fc.property(fc.dictionary(key, fc.jsonValue()), (given) => {
-      const { values, problems } = resolveSettings(declarations, given)
+    fc.property(fc.dictionary(key, fc.jsonValue()), (input) => {
+      const { values, problems } = resolveSettings(declarations, input)
       expect(values.probePeriod >= 50 && values.probePeriod <= 60000).toBe(true)
       expect(['lan', 'calm']).toContain(values.profile)
       expect(typeof values.json).toBe('boolean')
-      for (const { setting } of problems) expect(Object.keys(given)).toContain(setting)
+      for (const { setting } of problems) expect(Object.keys(input)).toContain(setting)
     }),
   )
 })

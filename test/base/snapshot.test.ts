@@ -68,8 +68,8 @@ describe('a snapshot', () => {
   )
 
   test('preserves lone surrogates and special keys such as __proto__', () => {
-    const strange: unknown = JSON.parse('{"__proto__":{"a":1},"constructor":"\\ud800"}')
-    const copy = roundTrip(strange)
+    const unusual: unknown = JSON.parse('{"__proto__":{"a":1},"constructor":"\\ud800"}')
+    const copy = roundTrip(unusual)
     expect(JSON.stringify(copy)).toBe('{"__proto__":{"a":1},"constructor":"\\ud800"}')
   })
 
@@ -139,17 +139,17 @@ describe('an invalid snapshot', () => {
   })
 
   test('never makes the reader throw', () => {
-    const place = fc.nat(bytes.length - 1)
+    const position = fc.nat(bytes.length - 1)
     fc.assert(
-      fc.property(place, fc.nat(255), (at, byte) => {
+      fc.property(position, fc.nat(255), (at, byte) => {
         const changed = Uint8Array.from(bytes)
         changed[at] = byte
         expect(['decoded', 'unreadable']).toContain(readSnapshot(changed, classes).kind)
       }),
     )
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 64 }), (junk) => {
-        expect(['decoded', 'unreadable']).toContain(readSnapshot(junk, classes).kind)
+      fc.property(fc.uint8Array({ maxLength: 64 }), (garbage) => {
+        expect(['decoded', 'unreadable']).toContain(readSnapshot(garbage, classes).kind)
       }),
     )
   })

@@ -32,7 +32,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { soaking } from '../soak.js'
 
-const all = await chapters()
+const allChapters = await chapters()
 const folder = mkdtempSync(join(tmpdir(), 'murmur-languages-'))
 afterAll(() => {
   endPrograms()
@@ -41,7 +41,7 @@ afterAll(() => {
 
 const chapter = (number: number): Chapter =>
   assertDefined(
-    all.find((each) => each.number === number),
+    allChapters.find((each) => each.number === number),
     `chapter ${number}`,
   )
 
@@ -49,10 +49,10 @@ const chapter = (number: number): Chapter =>
  * Returns `describe`, or `describe.skip` if the tool is missing or its minor version is too low.
  */
 function describeIfInstalled(
-  call: string,
+  commandLine: string,
   minMinorVersion: number,
 ): typeof describe | typeof describe.skip {
-  const { stdout } = spawnSync(call, { shell: true, encoding: 'utf8' })
+  const { stdout } = spawnSync(commandLine, { shell: true, encoding: 'utf8' })
   return Number(/\d\.(\d+)/.exec(stdout)?.[1]) >= minMinorVersion ? describe : describe.skip
 }
 
@@ -62,8 +62,8 @@ const createStart = (disk = new Map<string, string>()): Start => {
 }
 
 async function findFailedChecks(subject: Subject, checks: readonly AnyCheck[], seed = SEED) {
-  const wrong = (await judge(subject, checks, seed)).filter(({ verdict }) => !verdict.ok)
-  return wrong.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
+  const failed = (await judge(subject, checks, seed)).filter(({ verdict }) => !verdict.ok)
+  return failed.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
 }
 
 const createSinglePartSubject = (name: string, PartClass: ProgramPart): Subject => ({
@@ -73,32 +73,32 @@ const createSinglePartSubject = (name: string, PartClass: ProgramPart): Subject 
 
 let scripts = 0
 
-function createScriptPart(text: string, how: Partial<Recipe> = {}): ProgramPart {
+function createScriptPart(text: string, recipe: Partial<Recipe> = {}): ProgramPart {
   writeFileSync(join(folder, `${++scripts}.sh`), text)
-  return program({ folder, run: `sh ${scripts}.sh`, ...how })
+  return program({ folder, run: `sh ${scripts}.sh`, ...recipe })
 }
 
 describe('an external program used as a course part', () => {
   const faults = [
     ['crashes', 'exit 3', /given "1 start 0.5 a b,c \d+", and ended with status 3. Begin with/],
-    ['names no time', 'echo done NaN', /wrote "done NaN". Write `done TIME` or `done never`/],
+    ['gives an invalid time', 'echo done NaN', /wrote "done NaN". Write `done TIME` or `done never`/],
     ['reads one line only', 'echo done 1', /given "1 due 1", and ended with status 0. It has to/],
     ['prints for debugging', 'echo here I am', /wrote "here I am". A line begins .* stderr/],
-    ['prints behind its answer', 'printf "done 1\\nx\\n"', /wrote "x" after `done`/],
+    ['prints after its response', 'printf "done 1\\nx\\n"', /wrote "x" after `done`/],
     ['is killed', 'kill -9 $$', /ended with SIGKILL/],
-    ['leaves a space bare', 'echo tell fact a k two words', /`tell fact OF KEY VALUE`.*%20/],
-    ['leaves a % bare', 'echo tell answer 90%', /write the sign itself as %25/],
+    ['does not escape a space', 'echo tell fact a k two words', /`tell fact OF KEY VALUE`.*%20/],
+    ['does not escape a percent sign', 'echo tell answer 90%', /write the sign itself as %25/],
     ['sends at its start', 'printf "send b x\\ndone 1\\n"', /answer `done 0`, and do it when/],
-    ['asks an inner part that is none', 'echo inner due 1', /Give it an inner module/],
+    ['calls an inner part that does not exist', 'echo inner due 1', /Give it an inner module/],
     ['writes lines for ever', 'exec yes send b x', /10000 lines without `done`/],
     ['writes one line for ever', 'exec cat /dev/zero', /a line without an end/],
   ] as const
 
   test.each(soaking ? faults : faults.slice(0, 4))(
     'produces an actionable error if it %s',
-    (_, text, says) => {
+    (_, text, expectedError) => {
       const PartClass = createScriptPart(`read line; ${text}`)
-      expect(() => new PartClass(createStart()).due(1)).toThrow(says)
+      expect(() => new PartClass(createStart()).due(1)).toThrow(expectedError)
     },
   )
 
@@ -145,25 +145,25 @@ describe('an external program used as a course part', () => {
     }
     const start = { ...createStart(new Map([['a key', '']])), peers: ['b'] }
     const part = new PartClass(start, (own) => new Echo(own))
-    const done: unknown[] = []
+    const outputs: unknown[] = []
     part.save = (key, text, next) => {
-      done.push([key, text, part.wakeAt])
+      outputs.push([key, text, part.wakeAt])
       next?.()
     }
-    part.tell = (told) => done.push(told)
+    part.tell = (event) => outputs.push(event)
     start.peers.push('c')
     part.command(['90 %', '', 'ä\n'], 2)
     expect(readFileSync(join(folder, 'heard'), 'utf8').split('\n')).toEqual([
       `1 start 0.5 a b ${Random.from(SEED).bits()} a%20key `,
-      ...['done never', '1 meet 2 c', '1 command 2 90%20%25  ä%0A'],
-      ...['send b a#2 x%20y', 'save own ', 'done never'],
-      ...['1 saved 2 k', 'tell up b', 'done never', ''],
+      'done never', '1 meet 2 c', '1 command 2 90%20%25  ä%0A',
+      'send b a#2 x%20y', 'save own ', 'done never',
+      '1 saved 2 k', 'tell up b', 'done never', '',
     ])
-    expect(done).toEqual([['k', 'v', 1500], { kind: 'fact', of: 'a', key: '', value: 'ä\n' }])
+    expect(outputs).toEqual([['k', 'v', 1500], { kind: 'fact', of: 'a', key: '', value: 'ä\n' }])
   })
 
   test('is reported as nondeterministic if its messages differ between processes', () => {
-    const saying = (word: string): Subject => {
+    const createSender = (word: string): Subject => {
       const due = `[ $verb = due ] && echo send 10.0.0.1:7946 ${word}`
       const done = '[ $verb = start ] && echo done 0 || echo done never'
       return createSinglePartSubject(
@@ -171,8 +171,8 @@ describe('an external program used as a course part', () => {
         createScriptPart(`while read n verb rest; do ${due}; ${done}; done`),
       )
     }
-    expect(unseeded(saying('same'))).toBeUndefined()
-    expect(unseeded(saying('$$'))).toMatch(/first in a message of the module `swim`/)
+    expect(unseeded(createSender('same'))).toBeUndefined()
+    expect(unseeded(createSender('$$'))).toMatch(/first in a message of the module `swim`/)
   })
 })
 
@@ -183,8 +183,8 @@ test('the trace of a failing run shows node names, even for URL-encoded addresse
       this.command = () => this.send(peers[0] ?? '', self, encodeURIComponent(self))
     }
   }
-  const its = { ...chapter(17), checks: chapter(17).checks.slice(0, 1) }
-  const { lines } = await reportOf(its, [its], createSinglePartSubject('facts', Greeting), {
+  const firstCheckOnly = { ...chapter(17), checks: chapter(17).checks.slice(0, 1) }
+  const { lines } = await reportOf(firstCheckOnly, [firstCheckOnly], createSinglePartSubject('facts', Greeting), {
     show: true,
   })
   expect(lines.at(-1)).toMatch(/facts (n\d+) \1\b/)
@@ -214,28 +214,28 @@ const TYPESCRIPT = { facts: Facts, swim: Swim, doubt: Doubt, members: Members } 
 /**
  * Builds the book's solution up to a chapter, substituting the given classes for chapters 17 to 20.
  */
-async function createMixedNode(upTo: number, some: Partial<Classes>): Promise<Subject> {
-  const [book, its] = [await solution(upTo), { ...TYPESCRIPT, ...some }]
+async function createMixedNode(upTo: number, overrides: Partial<Classes>): Promise<Subject> {
+  const [book, current] = [await solution(upTo), { ...TYPESCRIPT, ...overrides }]
   const swim = (start: Start): Part =>
-    upTo < 19 ? new its.swim(start) : new its.doubt(start, new its.swim(start))
+    upTo < 19 ? new current.swim(start) : new current.doubt(start, new current.swim(start))
   const facts = (start: Start): Part =>
-    upTo < 20 ? new its.facts(start) : new its.members(start, (own) => new its.facts(own))
+    upTo < 20 ? new current.facts(start) : new current.members(start, (own) => new current.facts(own))
   return {
     cluster: clusterOf((start) => ({
       ...book.partsOf(start),
       facts: facts(start),
       ...(upTo < 18 ? {} : { swim: swim(start) }),
     })),
-    file: (name) => (name === 'doubt' ? { Doubt: its.doubt } : book.file(name)),
+    file: (name) => (name === 'doubt' ? { Doubt: current.doubt } : book.file(name)),
   }
 }
 
 const compiledParts = new Map<string, ProgramPart>()
 
-function compilePart(language: Language, stand: Stand, file: string): ProgramPart {
-  const recipe = { folder: join(folder, language.name, stand), ...language.commands(file) }
+function compilePart(language: Language, variant: Stand, file: string): ProgramPart {
+  const recipe = { folder: join(folder, language.name, variant), ...language.commands(file) }
   const key = join(recipe.folder, file)
-  if (layOut(language, stand, file, recipe.folder)) {
+  if (layOut(language, variant, file, recipe.folder)) {
     expect(built(recipe)).toBeUndefined()
     compiledParts.set(key, program(recipe))
   }
@@ -248,32 +248,32 @@ function compilePart(language: Language, stand: Stand, file: string): ProgramPar
  */
 const TOOLS = {
   // With an empty cache Go compiles its runtime first, which costs 17 s.
-  go: { asked: ['go version', 23], isSlow: true, linters: ['gofmt -l .', 'go vet ./...'] },
+  go: { version: ['go version', 23], isSlow: true, linters: ['gofmt -l .', 'go vet ./...'] },
   rust: {
-    asked: ['cargo --version', 85],
+    version: ['cargo --version', 85],
     isSlow: false,
     linters: ['cargo fmt --check', 'cargo clippy --quiet --locked -- -D warnings'],
   },
 } as const
 
-function expectSilent(call: string, cwd: string): void {
-  const { status, stdout, stderr } = spawnSync(call, { cwd, shell: true, encoding: 'utf8' })
-  expect({ call, status, said: stdout + stderr }).toEqual({ call, status: 0, said: '' })
+function expectSilent(commandLine: string, cwd: string): void {
+  const { status, stdout, stderr } = spawnSync(commandLine, { cwd, shell: true, encoding: 'utf8' })
+  expect({ call: commandLine, status, output: stdout + stderr }).toEqual({ call: commandLine, status: 0, output: '' })
 }
 
-describeIfInstalled(...TOOLS.go.asked)('the files in Go', () => {
+describeIfInstalled(...TOOLS.go.version)('the files in Go', () => {
   test('parse and pass gofmt', () => expectSilent('gofmt -l .', 'book/course/go'))
 })
 
 const PORTED_CHAPTERS = [17, 18, 19, 20].map(chapter)
 
 for (const language of LANGUAGES) {
-  const { asked, isSlow, linters } = TOOLS[language.name as keyof typeof TOOLS]
+  const { version, isSlow, linters } = TOOLS[language.name as keyof typeof TOOLS]
   if (isSlow && !soaking) continue
-  const compileChapters = (stand: Stand, some: readonly Chapter[]): Partial<Classes> =>
-    Object.fromEntries(some.map(({ file }) => [file, compilePart(language, stand, file)]))
+  const compileChapters = (variant: Stand, selected: readonly Chapter[]): Partial<Classes> =>
+    Object.fromEntries(selected.map(({ file }) => [file, compilePart(language, variant, file)]))
 
-  describeIfInstalled(asked[0], asked[1])(`the course in ${language.name}`, () => {
+  describeIfInstalled(version[0], version[1])(`the course in ${language.name}`, () => {
     test('the ported Doubt part can pause the clock of a TypeScript inner part', async () => {
       const subject = await createMixedNode(19, compileChapters('solution', [chapter(19)]))
       const checks = chapter(19).checks.filter(({ promise }) => promise.includes('waits 3 s'))
@@ -296,73 +296,73 @@ for (const language of LANGUAGES) {
       expect(await findFailedChecks(subject, checks)).toEqual([])
     })
 
-    describe.each(PORTED_CHAPTERS)('chapter $number', (its) => {
+    describe.each(PORTED_CHAPTERS)('chapter $number', (current) => {
       test.each([SEED, 8, 9])('the solution passes with the seed %d', async (seed) => {
         const subject = await createMixedNode(
-          its.number,
+          current.number,
           compileChapters('solution', PORTED_CHAPTERS),
         )
         expect(unseeded(subject)).toBeUndefined()
-        expect(await findFailedChecks(subject, its.checks, seed)).toEqual([])
+        expect(await findFailedChecks(subject, current.checks, seed)).toEqual([])
       })
 
       test('the skeleton fails with the same report as the TypeScript skeleton', async () => {
         const report = await reportOf(
-          its,
-          [its],
-          await createMixedNode(its.number, compileChapters('skeleton', [its])),
+          current,
+          [current],
+          await createMixedNode(current.number, compileChapters('skeleton', [current])),
         )
-        expect(report.failures).toBe(its.checks.length)
-        expect(report).toEqual(await reportOf(its, [its], await skeleton(its.number)))
+        expect(report.failures).toBe(current.checks.length)
+        expect(report).toEqual(await reportOf(current, [current], await skeleton(current.number)))
       })
     })
 
-    const later = all.filter(({ number }) => number > 20)
+    const later = allChapters.filter(({ number }) => number > 20)
     test.each(later)(
       'chapter $number passes on top of the ported parts',
       async ({ number, checks }) => {
-        const now = checks.filter(({ until = number }) => until <= number)
+        const applicable = checks.filter(({ until = number }) => until <= number)
         expect(
           await findFailedChecks(
             await createMixedNode(number, compileChapters('solution', PORTED_CHAPTERS)),
-            now,
+            applicable,
           ),
         ).toEqual([])
       },
     )
 
-    test.each(['skeleton', 'solution'] as const)('the linters find nothing: %s', (stand) => {
-      compileChapters(stand, PORTED_CHAPTERS)
-      for (const call of linters) expectSilent(call, join(folder, language.name, stand))
+    test.each(['skeleton', 'solution'] as const)('the linters find nothing: %s', (variant) => {
+      compileChapters(variant, PORTED_CHAPTERS)
+      for (const commandLine of linters) expectSilent(commandLine, join(folder, language.name, variant))
     })
 
     test("the start, take and draw commands work in a reader's checkout", () => {
-      const top = mkdtempSync(join(folder, 'reader-'))
-      cpSync('book/course', join(top, 'book/course'), { recursive: true })
+      const checkout = mkdtempSync(join(folder, 'reader-'))
+      cpSync('book/course', join(checkout, 'book/course'), { recursive: true })
       for (const name of ['src', 'simulations', 'node_modules', 'tsconfig.json', 'package.json'])
-        symlinkSync(resolve(name), join(top, name))
-      const mine = (words: string): string => {
-        const call = ['--import', 'tsx', 'book/course/mine.ts', ...words.split(' ')]
-        const { status, stdout, stderr } = spawnSync(process.execPath, call, { cwd: top })
+        symlinkSync(resolve(name), join(checkout, name))
+      const runMine = (args: string): string => {
+        const commandLine = ['--import', 'tsx', 'book/course/mine.ts', ...args.split(' ')]
+        const { status, stdout, stderr } = spawnSync(process.execPath, commandLine, { cwd: checkout })
         return `${stderr.toString()}${stdout.toString()}status ${status}`
       }
       const { name, place } = language
-      expect(mine(`start 19 --in ${name}`)).toContain(`take 18 --in ${name}\nstatus 2`)
-      expect(mine(`take 18 --in ${name}`)).toContain(`mine/${name}/${place('swim')} is the book's`)
-      expect(mine(`start 19 --in ${name}`)).toContain('npm run mine -- 19\nstatus 0')
-      expect(mine('19 --only')).toMatch(/FAIL {2}every node detects a crash[^]*status 1/)
-      const own = join(top, 'mine', name, place('doubt'))
-      writeFileSync(own, 'no program')
-      expect(mine('19 --only')).toContain('fix the errors above.\nstatus 1')
-      rmSync(join(top, 'mine/doubt.ts'))
-      expect(mine(`take 20 --in ${name}`)).toContain(`${place('doubt')} is left as it was`)
-      cpSync(join('book/course', name, 'solution', language.source('doubt')), own)
-      expect(mine('20 --only')).toMatch(/^20 .*\n( {2}ok .*\n){4}status 0/)
+      expect(runMine(`start 19 --in ${name}`)).toContain(`take 18 --in ${name}\nstatus 2`)
+      expect(runMine(`take 18 --in ${name}`)).toContain(`mine/${name}/${place('swim')} is the book's`)
+      expect(runMine(`start 19 --in ${name}`)).toContain('npm run mine -- 19\nstatus 0')
+      expect(runMine('19 --only')).toMatch(/FAIL {2}every node detects a crash[^]*status 1/)
+      const partFile = join(checkout, 'mine', name, place('doubt'))
+      writeFileSync(partFile, 'no program')
+      expect(runMine('19 --only')).toContain('fix the errors above.\nstatus 1')
+      rmSync(join(checkout, 'mine/doubt.ts'))
+      expect(runMine(`take 20 --in ${name}`)).toContain(`${place('doubt')} is left as it was`)
+      cpSync(join('book/course', name, 'solution', language.source('doubt')), partFile)
+      expect(runMine('20 --only')).toMatch(/^20 .*\n( {2}ok .*\n){4}status 0/)
       writeFileSync(
-        join(top, 'mine/doubt.ts'),
+        join(checkout, 'mine/doubt.ts'),
         standIn(chapter(19), { folder: 'mine', run: 'false' }),
       )
-      expect(mine('draw 19')).toMatch(/^`false` was given .* above\.\nstatus 1$/)
+      expect(runMine('draw 19')).toMatch(/^`false` was given .* above\.\nstatus 1$/)
     })
   })
 }

@@ -62,40 +62,40 @@ describeIfAvailable(
       const summary = readFileSync('book/src/SUMMARY.md', 'utf8')
       const titles = [...summary.matchAll(/\[(?:[\d.]+ )?(.*)\]\(/g)].map(([, title = '']) => title)
       const contents = pages.slice(2, 4).join(' ')
-      const wrong = titles.filter((title) => {
+      const mismatches = titles.filter((title) => {
         const page = pages[parseInt(contents.split(` ${title} `)[1] ?? '', 10)]
         return page?.replace(/^[\d.]+ /, '').startsWith(title) !== true
       })
       expect(titles.length).toBeGreaterThan(40)
-      expect(wrong).toEqual([])
+      expect(mismatches).toEqual([])
     })
 
     test("each question and its answer refer to each other's page number", () => {
-      const folded = readdirSync('book/src', { recursive: true, encoding: 'utf8' })
+      const questions = readdirSync('book/src', { recursive: true, encoding: 'utf8' })
         .filter((name) => name.endsWith('.md'))
         .flatMap((name) => readFileSync(`book/src/${name}`, 'utf8').match(/<details/g) ?? [])
-      const turns = pages.flatMap((text, from) =>
+      const references = pages.flatMap((text, from) =>
         [...text.matchAll(/answer (\d+) ?, page (\d+)/g)].map(([, n, to]) => ({ n, from, to })),
       )
-      const wrong = turns.filter(
+      const mismatches = references.filter(
         ({ n, from, to }) =>
           !new RegExp(`\\b${n}\\. .*back ?, page ${from}\\b`).test(pages[Number(to)] ?? ''),
       )
-      expect(turns).toHaveLength(folded.length)
-      expect(wrong).toEqual([])
+      expect(references).toHaveLength(questions.length)
+      expect(mismatches).toEqual([])
     })
 
     test('no word extends into the right margin', () => {
       const words = poppler('pdftotext', ['-bbox'], '-').matchAll(/xMax="([\d.]+)"[^>]*>([^<]*)/g)
-      const beyond = [...words].filter(([, x]) => Number(x) > RIGHT_MARGIN_POINTS)
-      expect(beyond.map(([, , word]) => word)).toEqual([])
+      const overflowing = [...words].filter(([, x]) => Number(x) > RIGHT_MARGIN_POINTS)
+      expect(overflowing.map(([, , word]) => word)).toEqual([])
     })
 
     test('PDF bookmarks do not repeat their heading text', () => {
       const xml = poppler('pdftohtml', ['-xml', '-stdout', '-i', '-l', '1'])
-      const marks = [...xml.matchAll(/<item page="\d+">([^<]*)/g)].map(([, title = '']) => title)
-      expect(marks).toContain('18 SWIM failure detection')
-      expect(marks.filter((title) => /^(.{3,})\1$/.test(title))).toEqual([])
+      const bookmarks = [...xml.matchAll(/<item page="\d+">([^<]*)/g)].map(([, title = '']) => title)
+      expect(bookmarks).toContain('18 SWIM failure detection')
+      expect(bookmarks.filter((title) => /^(.{3,})\1$/.test(title))).toEqual([])
     })
   },
 )

@@ -29,24 +29,25 @@ import {
   encodeRepairMetadata,
 } from '../../src/cluster/reports/repair-metadata.js'
 import * as services from '../../src/cluster/reports/service-metadata.js'
-import * as facts from '../../src/cluster/ring-metadata.js'
+import * as ringMetadata from '../../src/cluster/ring-metadata.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { createIdentity } from '../../src/gossip/identity.js'
 import {
   encodeJournalRecord,
   decodeJournalRecord,
 } from '../../src/features/kv/core/streaming/streaming-journal.js'
-import * as copies from '../../src/features/kv/core/streaming/streaming-codec.js'
+import * as streaming from '../../src/features/kv/core/streaming/streaming-codec.js'
 import * as hints from '../../src/features/kv/core/repair/hint-codec.js'
-import * as questions from '../../src/features/kv/core/repair/repair-messages.js'
+import * as repairMessages from '../../src/features/kv/core/repair/repair-messages.js'
 import * as requests from '../../src/features/kv/core/requests/request-codec.js'
 import { decodeRowVersion, encodeRowVersion } from '../../src/features/kv/core/version.js'
-import * as chain from '../cluster/arbitrary.js'
+import * as ringArbitrary from '../cluster/arbitrary.js'
 import { lockMessage, value as lockValue } from '../cluster/locks/arbitrary.js'
 import * as gossip from '../gossip/arbitrary.js'
 import { checkSizeLimit, type CodecUnderTest } from './size-limits.js'
 
 export interface Format {
+  /** Frozen: the fixtures in test/released/ refer to a format by this name. */
   readonly name: string
   /** Property that grows a random field of a random value and checks the round trip. */
   readonly property: fc.IProperty<[unknown, number]>
@@ -60,27 +61,27 @@ export interface Format {
 function format<T extends object>(
   name: string,
   values: fc.Arbitrary<T>,
-  pair: CodecUnderTest<T>,
+  codec: CodecUnderTest<T>,
 ): Format {
-  const property = fc.property(values, fc.nat(), (value, which) =>
-    checkSizeLimit(pair, value, which),
+  const property = fc.property(values, fc.nat(), (value, fieldIndex) =>
+    checkSizeLimit(codec, value, fieldIndex),
   )
-  const encoded = values.map((value) => pair.write(value))
-  const reencode = (bytes: Uint8Array) => pair.write(pair.read(bytes) as T)
-  return { name, property, encoded, decode: pair.read, reencode }
+  const encoded = values.map((value) => codec.write(value))
+  const reencode = (bytes: Uint8Array) => codec.write(codec.read(bytes) as T)
+  return { name, property, encoded, decode: codec.read, reencode }
 }
 
 const count = fc.nat(1_000_000)
 const shortBytes = fc.uint8Array({ minLength: 1, maxLength: 9 })
 const word = fc.string({ minLength: 1, maxLength: 8 })
-const { hostId } = chain
+const { hostId } = ringArbitrary
 const stamp = fc.record({ millis: count, counter: fc.nat(65_535), hostId })
-const moment = fc.record({ millis: count, counter: fc.nat(65_535) })
+const clockTime = fc.record({ millis: count, counter: fc.nat(65_535) })
 
 /** Restores the ring state from a single stored entry. */
 function restoreRingEntry(key: string, bytes: Uint8Array): durable.RestoredRing | undefined {
-  const found = durable.restoreRing(new Map([[key, bytes]]))
-  return found.kind === 'restored' ? found.ring : undefined
+  const result = durable.restoreRing(new Map([[key, bytes]]))
+  return result.kind === 'restored' ? result.ring : undefined
 }
 
 const { ringKeys } = durable
@@ -88,12 +89,12 @@ const ballot = fc.record({ round: count, proposer: hostId })
 const accepted = fc.record({ ballot, value: shortBytes })
 
 const ring: readonly Format[] = [
-  format('a record', chain.record, {
+  format('a record', ringArbitrary.record, {
     write: (record) => encodeRecord(record)?.bytes,
     read: (bytes) => decodeRecord(bytes)?.record,
   }),
-  format('a message of the chain', chain.message, { write: encodeRingMessage, read: decodeRingMessage, cuts: true }), // prettier-ignore
-  format('intents', fc.array(chain.changeRequest, { minLength: 1, maxLength: 3 }), { write: encodeChangeRequests, read: decodeChangeRequests, cuts: true }), // prettier-ignore
+  format('a message of the chain', ringArbitrary.message, { write: encodeRingMessage, read: decodeRingMessage, truncates: true }),
+  format('intents', fc.array(ringArbitrary.changeRequest, { minLength: 1, maxLength: 3 }), { write: encodeChangeRequests, read: decodeChangeRequests, truncates: true }),
   format('a vote', fc.record({ epoch: count, voteCount: count, promised: ballot, accepted }), {
     write: durable.encodeAcceptorState,
     read: (bytes) => restoreRingEntry(ringKeys.vote, bytes)?.vote,
@@ -102,13 +103,12 @@ const ring: readonly Format[] = [
     'votes that were seen',
     fc
       .array(fc.record({ hostId, epoch: count, voteCount: count }), { minLength: 1 })
-      .map((seen) => ({ seen })),
+      .map((marks) => ({ marks })),
     {
-      // prettier-ignore
-      write: ({ seen }) => durable.encodeHighWaterMarks(seen),
+      write: ({ marks }) => durable.encodeHighWaterMarks(marks),
       read: (bytes) => {
-        const seen = restoreRingEntry(ringKeys.highWaterMarks, bytes)?.highWaterMarks
-        return seen && { seen }
+        const marks = restoreRingEntry(ringKeys.highWaterMarks, bytes)?.highWaterMarks
+        return marks && { marks }
       },
     },
   ),
@@ -116,11 +116,10 @@ const ring: readonly Format[] = [
     'a pledge',
     fc.record({
       value: fc.constant(null),
-      rejected: fc.array(chain.digest, { minLength: 1 }),
+      rejected: fc.array(ringArbitrary.digest, { minLength: 1 }),
       attempt: count,
     }),
     {
-      // prettier-ignore
       write: durable.encodeBootstrapVote,
       read: (bytes) => restoreRingEntry(ringKeys.bootstrapVote, bytes)?.bootstrapVote,
     },
@@ -128,44 +127,43 @@ const ring: readonly Format[] = [
 ]
 
 const locks: readonly Format[] = [
-  format('a message of the locks', lockMessage, { write: encodeLockMessage, read: decodeLockMessage, cuts: true }), // prettier-ignore
+  format('a message of the locks', lockMessage, { write: encodeLockMessage, read: decodeLockMessage, truncates: true }),
   format(
     'a register',
     lockValue.map((value) => ({ acceptedBallot: 7, value })),
     {
       write: (register) => createRegisterWrite('nightly', register)[1],
       read: (bytes) => {
-        const found = restoreLocks(new Map([['lock/held/nightly', bytes]]))
-        return typeof found === 'string' ? undefined : found
+        const result = restoreLocks(new Map([['lock/held/nightly', bytes]]))
+        return typeof result === 'string' ? undefined : result
       },
-      cuts: true,
+      truncates: true,
     },
   ),
-  format('the groups of a program', fc.record({ group: word, parts: fc.constant(64), since: count }).map((one) => [one]), { write: encodeGroupMemberships, read: decodeGroupMemberships }), // prettier-ignore
-  format('a question to an owner', fc.record({ group: word, key: word, maxWaitMs: count, bytes: shortBytes }), { write: shares.encodeShareRequest, read: shares.decodeShareRequest }), // prettier-ignore
-  format('what a program says of itself', fc.record({ url: word, channels: fc.tuple(word) }), { write: channels.encodeApplicationMetadata, read: channels.decodeApplicationMetadata }), // prettier-ignore
-  format('a message to another copy', fc.record({ channel: word, from: hostId, messageId: count, offset: count, size: count, bytes: shortBytes }), { write: channels.encodeChannelChunk, read: channels.decodeChannelChunk }), // prettier-ignore
+  format('the groups of a program', fc.record({ group: word, parts: fc.constant(64), since: count }).map((one) => [one]), { write: encodeGroupMemberships, read: decodeGroupMemberships }),
+  format('a question to an owner', fc.record({ group: word, key: word, maxWaitMs: count, bytes: shortBytes }), { write: shares.encodeShareRequest, read: shares.decodeShareRequest }),
+  format('what a program says of itself', fc.record({ url: word, channels: fc.tuple(word) }), { write: channels.encodeApplicationMetadata, read: channels.decodeApplicationMetadata }),
+  format('a message to another copy', fc.record({ channel: word, from: hostId, messageId: count, offset: count, size: count, bytes: shortBytes }), { write: channels.encodeChannelChunk, read: channels.decodeChannelChunk }),
 ]
 
 const progress = fc.record({
-  ...{ move: word, ranges: count, rangesDone: count, bytes: count, fraction: fc.constant(0.5) },
-  ...{ bytesLeft: count, secondsLeft: count, waitsFor: fc.tuple(word), causes: fc.constant([]) },
+   move: word, ranges: count, rangesDone: count, bytes: count, fraction: fc.constant(0.5),
+   bytesLeft: count, secondsLeft: count, waitsFor: fc.tuple(word), causes: fc.constant([]),
 })
-const proof = fc.record({ keyspace: word, upTo: count, since: count, marks: count, waitsFor: fc.tuple(hostId) }) // prettier-ignore
+const repairStatus = fc.record({ keyspace: word, upTo: count, since: count, marks: count, waitsFor: fc.tuple(hostId) })
 const service = fc.record({
-  ...{ id: word, name: word, host: word, port: fc.nat({ max: 65_535 }) },
-  ...{
+   id: word, name: word, host: word, port: fc.nat({ max: 65_535 }),
+  
     tags: fc.array(word, { maxLength: 3 }),
     texts: fc.array(fc.tuple(word, word), { maxLength: 3 }),
-  },
 })
-const unwell = fc.record({
+const unhealthyService = fc.record({
   id: word,
   state: fc.constantFrom('starting', 'failing', 'draining'),
   words: word,
 })
-const missed = fc.record({ hostId, keyspace: word, epoch: count, from: count, away: count, since: count }) // prettier-ignore
-const finding = fc.record({ code: fc.constant('ring.none' as const), grave: fc.boolean(), what: word, next: word }) // prettier-ignore
+const missed = fc.record({ hostId, keyspace: word, epoch: count, from: count, away: count, since: count })
+const finding = fc.record({ code: fc.constant('ring.none' as const), grave: fc.boolean(), what: word, next: word })
 
 /**
  * Metadata decoders return an empty list for malformed input. This maps that result to undefined.
@@ -175,14 +173,14 @@ function nonEmptyOrUndefined<T>(list: readonly T[]): readonly T[] | undefined {
 }
 
 const metadataFormats: readonly Format[] = [
-  format('the fact of the ring', fc.record({ clusterId: chain.digest, epoch: count, digest: chain.digest, requestsHash: count, canVote: fc.boolean(), voteCount: count }), { write: facts.encodeRingState, read: facts.decodeRingState }), // prettier-ignore
-  format('finished copies', fc.array(word, { minLength: 1 }), { write: facts.encodeStreamedMoves, read: (bytes) => nonEmptyOrUndefined(facts.decodeStreamedMoves(bytes)), cuts: true }), // prettier-ignore
-  format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), { write: encodeStreamProgress, read: (bytes) => nonEmptyOrUndefined(decodeStreamProgress(bytes)), cuts: true }), // prettier-ignore
-  format('proofs', fc.record({ keyspaces: fc.tuple(proof), hints: fc.tuple(fc.record({ hostId, count, lastUnhintedMissAt: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => nonEmptyOrUndefined(decodeRepairMetadata(bytes).keyspaces), cuts: true }), // prettier-ignore
-  format('findings', fc.tuple(finding), { write: encodeFindings, read: (bytes) => nonEmptyOrUndefined(decodeFindings(bytes)), cuts: true }), // prettier-ignore
-  format('services', fc.tuple(service), { write: services.encodeServices, read: (bytes) => nonEmptyOrUndefined(services.decodeServices(bytes)), cuts: true }), // prettier-ignore
-  format('services that are not up', fc.tuple(unwell), { write: (unhealthy) => services.encodeServiceHealth({ unhealthy }), read: (bytes) => nonEmptyOrUndefined(services.decodeServiceHealth(bytes).unhealthy), cuts: true }), // prettier-ignore
-  format('missed writes', fc.tuple(missed), { write: encodeMissedWrites, read: (bytes) => nonEmptyOrUndefined(decodeMissedWrites(bytes)), cuts: true }), // prettier-ignore
+  format('the fact of the ring', fc.record({ clusterId: ringArbitrary.digest, epoch: count, digest: ringArbitrary.digest, requestsHash: count, canVote: fc.boolean(), voteCount: count }), { write: ringMetadata.encodeRingState, read: ringMetadata.decodeRingState }),
+  format('finished copies', fc.array(word, { minLength: 1 }), { write: ringMetadata.encodeStreamedMoves, read: (bytes) => nonEmptyOrUndefined(ringMetadata.decodeStreamedMoves(bytes)), truncates: true }),
+  format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), { write: encodeStreamProgress, read: (bytes) => nonEmptyOrUndefined(decodeStreamProgress(bytes)), truncates: true }),
+  format('proofs', fc.record({ keyspaces: fc.tuple(repairStatus), hints: fc.tuple(fc.record({ hostId, count, lastUnhintedMissAt: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => nonEmptyOrUndefined(decodeRepairMetadata(bytes).keyspaces), truncates: true }),
+  format('findings', fc.tuple(finding), { write: encodeFindings, read: (bytes) => nonEmptyOrUndefined(decodeFindings(bytes)), truncates: true }),
+  format('services', fc.tuple(service), { write: services.encodeServices, read: (bytes) => nonEmptyOrUndefined(services.decodeServices(bytes)), truncates: true }),
+  format('services that are not up', fc.tuple(unhealthyService), { write: (unhealthy) => services.encodeServiceHealth({ unhealthy }), read: (bytes) => nonEmptyOrUndefined(services.decodeServiceHealth(bytes).unhealthy), truncates: true }),
+  format('missed writes', fc.tuple(missed), { write: encodeMissedWrites, read: (bytes) => nonEmptyOrUndefined(decodeMissedWrites(bytes)), truncates: true }),
 ]
 
 const members: readonly Format[] = [
@@ -202,27 +200,27 @@ const members: readonly Format[] = [
       const read = decodeGossipMessage(bytes, 1_048_576)
       return 'reason' in read ? undefined : read
     },
-    cuts: true,
+    truncates: true,
     // Gossip does not range-check its numbers: counters that start at 0 never reach the 48-bit
     // limit.
     bits: 47,
     // Bounded by their producers: member table digests, accuser lists, socket addresses and ordered
     // versions.
-    typed: ['fold', 'told', 'buckets', 'accusers', 'address', 'after', 'version'],
+    boundedFields: ['fold', 'told', 'buckets', 'accusers', 'address', 'after', 'version'],
   }),
-  format('an introduction', fc.record({ cluster: word, clusterId: word, address: word }), { write: encodeRpcHandshake, read: decodeRpcHandshake }), // prettier-ignore
+  format('an introduction', fc.record({ cluster: word, clusterId: word, address: word }), { write: encodeRpcHandshake, read: decodeRpcHandshake }),
 ]
 
 const request = { epoch: count, by: hostId, to: hostId }
 const entry = fc.record({ key: shortBytes, value: shortBytes })
-const bid = fc.record({ lock: word, token: count, stamp })
-const ask = fc.oneof(
+const presentedToken = fc.record({ lock: word, token: count, stamp })
+const replicaOperation = fc.oneof(
   fc.record({ kind: fc.constant('write' as const), entry }),
   fc.record({ kind: fc.constant('read' as const), key: shortBytes }),
-  fc.record({ kind: fc.constant('bid' as const), key: shortBytes, bid }),
+  fc.record({ kind: fc.constant('bid' as const), key: shortBytes, bid: presentedToken }),
 )
 const guard = fc.record({ lock: word, token: count, own: fc.boolean(), free: fc.boolean() })
-const answer = fc.oneof(
+const replicaResult = fc.oneof(
   fc.record({ kind: fc.constant('row' as const), value: shortBytes }),
   fc.record({ kind: fc.constant('refused' as const), why: word }),
   fc.record({ kind: fc.constant('guarded' as const), guard }),
@@ -234,18 +232,18 @@ const repairRequest = fc.oneof(
   fc.record({ kind: fc.constant('fetch' as const), keys: fc.tuple(shortBytes) }),
   fc.record({ kind: fc.constant('merge' as const), entries: fc.tuple(entry) }),
 )
-const round = { sessionId: count, keyspace: word, range: fc.record({ left: token, right: token }), writeBarrier: count, upTo: count, purgeWatermark: count } // prettier-ignore
+const round = { sessionId: count, keyspace: word, range: fc.record({ left: token, right: token }), writeBarrier: count, upTo: count, purgeWatermark: count }
 
 const rows: readonly Format[] = [
-  format('a request to a replica', fc.record({ ...request, ask }), { write: requests.encodeReplicaRequest, read: requests.decodeReplicaRequest }), // prettier-ignore
-  format('its reply', fc.record({ moment, answer }), { write: requests.encodeReplicaReply, read: requests.decodeReplicaReply, cuts: true }), // prettier-ignore
-  format('many rows', fc.record({ ...request, entries: fc.tuple(entry) }), { write: requests.encodeWriteBatch, read: requests.decodeWriteBatch }), // prettier-ignore
-  format('a version of a row', fc.record({ stamp, value: shortBytes, guard, bid }), { write: encodeRowVersion, read: decodeRowVersion, cuts: true }), // prettier-ignore
-  format('what is asked of a source', fc.record({ source: hostId, move: word, epoch: count, from: shortBytes, to: shortBytes }), { write: copies.encodeStreamingRequest, read: copies.decodeStreamingRequest }), // prettier-ignore
-  format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), { write: copies.encodeSpanDigest, read: copies.decodeSpanDigest }), // prettier-ignore
-  format('a note of a copy', fc.record({ kind: fc.constant('checkpoint' as const), move: word, spanId: word, source: hostId, key: shortBytes }), { write: encodeJournalRecord, read: decodeJournalRecord }), // prettier-ignore
-  format('the number of hints', fc.record({ hostId: fc.constant('10000000-0000-0000-0000-000000000001'), count, bytes: count, lastUnhintedMissAt: count }), { write: (heap) => hints.encodeHintTotals(heap).value, read: (value) => hints.decodeHintTotals({ ...hints.encodeHintTotals({ hostId: '10000000-0000-0000-0000-000000000001', count: 1, bytes: 1, lastUnhintedMissAt: 1 }), value }), cuts: true }), // prettier-ignore
-  format('a question of a repair', fc.record({ leader: hostId, epoch: request.epoch, to: request.to, ...round, operation: repairRequest }), { write: questions.encodeRepairRequest, read: questions.decodeRepairRequest }), // prettier-ignore
+  format('a request to a replica', fc.record({ ...request, ask: replicaOperation }), { write: requests.encodeReplicaRequest, read: requests.decodeReplicaRequest }),
+  format('its reply', fc.record({ moment: clockTime, answer: replicaResult }), { write: requests.encodeReplicaReply, read: requests.decodeReplicaReply, truncates: true }),
+  format('many rows', fc.record({ ...request, entries: fc.tuple(entry) }), { write: requests.encodeWriteBatch, read: requests.decodeWriteBatch }),
+  format('a version of a row', fc.record({ stamp, value: shortBytes, guard, bid: presentedToken }), { write: encodeRowVersion, read: decodeRowVersion, truncates: true }),
+  format('what is asked of a source', fc.record({ source: hostId, move: word, epoch: count, from: shortBytes, to: shortBytes }), { write: streaming.encodeStreamingRequest, read: streaming.decodeStreamingRequest }),
+  format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), { write: streaming.encodeSpanDigest, read: streaming.decodeSpanDigest }),
+  format('a note of a copy', fc.record({ kind: fc.constant('checkpoint' as const), move: word, spanId: word, source: hostId, key: shortBytes }), { write: encodeJournalRecord, read: decodeJournalRecord }),
+  format('the number of hints', fc.record({ hostId: fc.constant('10000000-0000-0000-0000-000000000001'), count, bytes: count, lastUnhintedMissAt: count }), { write: (totals) => hints.encodeHintTotals(totals).value, read: (value) => hints.decodeHintTotals({ ...hints.encodeHintTotals({ hostId: '10000000-0000-0000-0000-000000000001', count: 1, bytes: 1, lastUnhintedMissAt: 1 }), value }), truncates: true }),
+  format('a question of a repair', fc.record({ leader: hostId, epoch: request.epoch, to: request.to, ...round, operation: repairRequest }), { write: repairMessages.encodeRepairRequest, read: repairMessages.decodeRepairRequest }),
 ]
 
 export const formats: readonly Format[] = [

@@ -5,23 +5,23 @@
 import vm from 'node:vm'
 import { Reader } from '../../src/base/bytes.js'
 
-/** Allowed reader calls: `each` per input byte, plus the constant `least`. */
-const READER_CALL_BUDGET = { each: 8, least: 400 }
-/** Allowed size of the decoded value: `each` per input byte, plus the constant `least`. */
-const OUTPUT_SIZE_BUDGET = { each: 8, least: 400 }
+/** Allowed reader calls: `each` per input byte, plus the constant `base`. */
+const READER_CALL_BUDGET = { perByte: 8, base: 400 }
+/** Allowed size of the decoded value: `each` per input byte, plus the constant `base`. */
+const OUTPUT_SIZE_BUDGET = { perByte: 8, base: 400 }
 /**
  * The first timeout is generous enough for a busy machine. After a failure, the shorter one applies
  * while fast-check shrinks the input.
  */
-const TIMEOUT_MS = { first: 60_000, then: 2000 }
+const TIMEOUT_MS = { first: 60_000, shrinking: 2000 }
 
 const READER_METHODS = [
-  ...['u8', 'u16', 'u32', 'u48', 'varint', 'raw', 'blob', 'view', 'text', 'skip', 'skipSame'],
-  ...['peek', 'glance', 'confine', 'resume'],
-] as const
+  'u8', 'u16', 'u32', 'u48', 'varint', 'raw', 'blob', 'view', 'text', 'skip', 'skipIfEqual',
+  'peek', 'peekHash', 'pushLimit', 'popLimit',
+] as const satisfies readonly (keyof Reader)[]
 
 /** Reader calls made by the running decoder, and their limit. */
-const count = { steps: 0, most: Infinity }
+const readerCalls = { used: 0, limit: Infinity }
 let timeoutMs = TIMEOUT_MS.first
 
 /** Patches `Reader` to count calls. Returns a function that removes the patch. */
@@ -29,16 +29,16 @@ export function instrumentReader(): () => void {
   const originals = new Map(
     READER_METHODS.map((name) => [name, Reflect.get(Reader.prototype, name)]),
   )
-  for (const [name, work] of originals) {
-    if (typeof work !== 'function') continue
+  for (const [name, method] of originals) {
+    if (typeof method !== 'function') continue
     const counted = function (this: Reader, ...args: unknown[]): unknown {
-      if (++count.steps > count.most) throw new Error(`more than ${count.most} steps`)
-      return Reflect.apply(work, this, args)
+      if (++readerCalls.used > readerCalls.limit) throw new Error(`more than ${readerCalls.limit} steps`)
+      return Reflect.apply(method, this, args)
     }
     Reflect.set(Reader.prototype, name, counted)
   }
   return () => {
-    for (const [name, work] of originals) Reflect.set(Reader.prototype, name, work)
+    for (const [name, method] of originals) Reflect.set(Reader.prototype, name, method)
   }
 }
 
@@ -47,8 +47,8 @@ const sandbox = vm.createContext({ work: () => undefined })
 
 /** @throws {Error} if decoding exceeds the call budget, the size budget or the timeout */
 export function checkResourceLimits(read: (bytes: Uint8Array) => unknown, bytes: Uint8Array): void {
-  count.steps = 0
-  count.most = READER_CALL_BUDGET.least + READER_CALL_BUDGET.each * bytes.length
+  readerCalls.used = 0
+  readerCalls.limit = READER_CALL_BUDGET.base + READER_CALL_BUDGET.perByte * bytes.length
   let decoded: unknown
   sandbox['work'] = () => {
     decoded = read(bytes)
@@ -56,34 +56,34 @@ export function checkResourceLimits(read: (bytes: Uint8Array) => unknown, bytes:
   try {
     run.runInContext(sandbox, { timeout: timeoutMs })
   } catch (error) {
-    timeoutMs = TIMEOUT_MS.then
+    timeoutMs = TIMEOUT_MS.shrinking
     throw error
   }
-  count.most = Infinity
+  readerCalls.limit = Infinity
   const size = measureSize(decoded)
-  const most = OUTPUT_SIZE_BUDGET.least + OUTPUT_SIZE_BUDGET.each * bytes.length
-  if (size > most) throw new Error(`${size} things of ${bytes.length} bytes`)
+  const maxSize = OUTPUT_SIZE_BUDGET.base + OUTPUT_SIZE_BUDGET.perByte * bytes.length
+  if (size > maxSize) throw new Error(`a result of size ${size} from ${bytes.length} bytes`)
 }
 
 /** Counts the values, array slots, characters and bytes in a value. Shared objects count once. */
 function measureSize(root: unknown): number {
-  const seen = new Set<unknown>()
-  const waiting = [root]
+  const visited = new Set<unknown>()
+  const stack = [root]
   let sum = 0
-  while (waiting.length > 0) {
-    const value = waiting.pop()
+  while (stack.length > 0) {
+    const value = stack.pop()
     sum++
     if ((typeof value !== 'object' && typeof value !== 'string') || value === null) continue
-    if (seen.has(value)) continue
-    seen.add(value)
+    if (visited.has(value)) continue
+    visited.add(value)
     if (typeof value === 'string') sum += value.length
     else if (ArrayBuffer.isView(value)) sum += value.byteLength
-    else if (value instanceof Map) waiting.push(...value.keys(), ...value.values())
-    else if (value instanceof Set) waiting.push(...value)
+    else if (value instanceof Map) stack.push(...value.keys(), ...value.values())
+    else if (value instanceof Set) stack.push(...value)
     else if (Array.isArray(value)) {
       sum += value.length
-      for (const each of value) waiting.push(each)
-    } else for (const each of Object.values(value)) waiting.push(each)
+      for (const each of value) stack.push(each)
+    } else for (const each of Object.values(value)) stack.push(each)
   }
   return sum
 }

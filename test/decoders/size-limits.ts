@@ -15,11 +15,11 @@ export interface CodecUnderTest<T> {
    * True if the encoder deliberately truncates oversized values. The output then only has to be
    * decodable.
    */
-  readonly cuts?: boolean
+  readonly truncates?: boolean
   /** Width in bits of the largest number to try. Defaults to 53. */
   readonly bits?: number
   /** Additional fields to leave unchanged because their producers already bound them. */
-  readonly typed?: readonly string[]
+  readonly boundedFields?: readonly string[]
 }
 
 /** Exceeds every format's limit for strings and byte arrays. */
@@ -37,21 +37,21 @@ const BOUNDED_FIELDS = new Set<PropertyKey>(['kind', 'hi', 'lo', 'millis', 'coun
 const IDENTIFYING_FIELDS = new Set(['name', 'group', 'keyspace', 'id', 'move', 'lock'])
 
 interface FieldRef {
-  readonly holder: object
+  readonly parent: object
   readonly key: PropertyKey
   readonly value: unknown
 }
 
 /** Finds the strings, lists, byte arrays and numbers in a value, each with its parent object. */
-function findGrowableFields(root: object, typed: readonly PropertyKey[]): FieldRef[] {
+function findGrowableFields(root: object, boundedFields: readonly PropertyKey[]): FieldRef[] {
   const found: FieldRef[] = []
-  const visit = (holder: object): void => {
-    if (ArrayBuffer.isView(holder)) return
-    for (const key of Reflect.ownKeys(holder)) {
-      const value: unknown = Reflect.get(holder, key)
-      if (key === 'length' || BOUNDED_FIELDS.has(key) || typed.includes(key)) continue
+  const visit = (parent: object): void => {
+    if (ArrayBuffer.isView(parent)) return
+    for (const key of Reflect.ownKeys(parent)) {
+      const value: unknown = Reflect.get(parent, key)
+      if (key === 'length' || BOUNDED_FIELDS.has(key) || boundedFields.includes(key)) continue
       if (value === undefined || value === null) continue
-      if (typeof value !== 'boolean' && !(value instanceof Map)) found.push({ holder, key, value })
+      if (typeof value !== 'boolean' && !(value instanceof Map)) found.push({ parent, key, value })
       if (typeof value === 'object') visit(value)
     }
   }
@@ -73,14 +73,14 @@ function getMaxSize({ value }: FieldRef, bits: number): number {
 }
 
 /** Replaces the field with a value of `size` characters, items, bytes or bits. */
-function resizeField({ holder, key, value }: FieldRef, size: number): void {
-  if (typeof value === 'number') Reflect.set(holder, key, size === 0 ? 0 : 2 ** size - 1)
-  else if (typeof value === 'string') Reflect.set(holder, key, 'x'.repeat(size))
-  else if (value instanceof Uint8Array) Reflect.set(holder, key, new Uint8Array(size))
+function resizeField({ parent, key, value }: FieldRef, size: number): void {
+  if (typeof value === 'number') Reflect.set(parent, key, size === 0 ? 0 : 2 ** size - 1)
+  else if (typeof value === 'string') Reflect.set(parent, key, 'x'.repeat(size))
+  else if (value instanceof Uint8Array) Reflect.set(parent, key, new Uint8Array(size))
   else if (Array.isArray(value)) {
     const first: unknown = value[0]
     Reflect.set(
-      holder,
+      parent,
       key,
       Array.from({ length: size }, (_, i) => createDistinctItem(first, i)),
     )
@@ -111,7 +111,7 @@ function createDistinctItem(item: unknown, i: number): unknown {
  *   rejected the value
  */
 function checkRoundTrip<T>(
-  { write, read, cuts }: CodecUnderTest<T>,
+  { write, read, truncates }: CodecUnderTest<T>,
   value: T,
 ): string | undefined | null {
   let bytes: Uint8Array | undefined | null
@@ -122,31 +122,31 @@ function checkRoundTrip<T>(
     throw error
   }
   if (bytes === undefined || bytes === null) return null
-  const back = read(bytes)
-  if (back === undefined) return 'is not read'
-  return cuts === true || isDeepStrictEqual(back, value) ? undefined : 'is read as another value'
+  const decoded = read(bytes)
+  if (decoded === undefined) return 'is not read'
+  return truncates === true || isDeepStrictEqual(decoded, value) ? undefined : 'is read as another value'
 }
 
 /**
- * Grows the field selected by `which`.
+ * Grows the field selected by `fieldIndex`.
  * @throws {Error} if the encoder accepts a size that does not round-trip
  */
 export function checkSizeLimit<T extends object>(
-  pair: CodecUnderTest<T>,
+  codec: CodecUnderTest<T>,
   value: T,
-  which: number,
+  fieldIndex: number,
 ): void {
   const copy = structuredClone(value)
-  const places = findGrowableFields(copy, pair.typed ?? [])
-  const place = places[which % places.length]
-  if (place === undefined) return
-  let [accepted, rejected] = [0, getMaxSize(place, pair.bits ?? 53) + 1]
+  const fields = findGrowableFields(copy, codec.boundedFields ?? [])
+  const field = fields[fieldIndex % fields.length]
+  if (field === undefined) return
+  let [accepted, rejected] = [0, getMaxSize(field, codec.bits ?? 53) + 1]
   let size = rejected - 1
   while (accepted + 1 < rejected) {
-    resizeField(place, size)
-    const wrong = checkRoundTrip(pair, copy)
-    if (typeof wrong === 'string') throw new Error(`${String(place.key)} of ${size} ${wrong}`)
-    if (wrong === null) rejected = size
+    resizeField(field, size)
+    const failure = checkRoundTrip(codec, copy)
+    if (typeof failure === 'string') throw new Error(`${String(field.key)} of ${size} ${failure}`)
+    if (failure === null) rejected = size
     else accepted = size
     size = Math.floor((accepted + rejected) / 2)
   }

@@ -14,9 +14,9 @@ const rewriting = process.env['GOLDEN'] === 'rewrite'
 test.each(scripts)('%s produces its recorded output (update it with npm run golden)', (name) => {
   const path = join(folder, name)
   const script = readFileSync(path, 'utf8')
-  const now = runScript(script)
-  if (rewriting) writeFileSync(path, now)
-  else expect(now).toBe(script)
+  const actual = runScript(script)
+  if (rewriting) writeFileSync(path, actual)
+  else expect(actual).toBe(script)
 })
 
 describe('the golden scripts', () => {
@@ -36,14 +36,14 @@ describe('the golden scripts', () => {
   test('have a README that lists every command', () => {
     const page = readFileSync(new URL('README.md', import.meta.url), 'utf8')
     const missing = commands.filter(
-      ({ usage, does }) => !page.includes(`| \`${usage}\` | ${does} |`),
+      ({ usage, description }) => !page.includes(`| \`${usage}\` | ${description} |`),
     )
-    expect(missing.map(({ usage, does }) => `| \`${usage}\` | ${does} |`)).toEqual([])
+    expect(missing.map(({ usage, description }) => `| \`${usage}\` | ${description} |`)).toEqual([])
   })
 
   test('print an error directly below an invalid command', () => {
-    const wrong = '# Wrong.\n> settled a\n> cras a\n> crash b\n'
-    expect(runScript(wrong).split('\n')).toEqual([
+    const invalidScript = '# Wrong.\n> settled a\n> cras a\n> crash b\n'
+    expect(runScript(invalidScript).split('\n')).toEqual([
       '# Wrong.',
       '> settled a',
       'a knows itself at 0.005 s',

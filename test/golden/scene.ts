@@ -99,15 +99,15 @@ export class Scene {
     if (isLockEvent(event) || !this.matchesFilter(['events', event.kind], [by])) return
     const { level, event: kind, about, details } = toEventPayload(event)
     if (level === 'debug') return
-    const words = formatEventSummary({ time: '', event: kind, node: about?.name, ...details })
-    this.print(`${by} says ${this.replaceHostIds(words)}`)
+    const text = formatEventSummary({ time: '', event: kind, node: about?.name, ...details })
+    this.print(`${by} says ${this.replaceHostIds(text)}`)
   }
 
   /** Replaces random host IDs with node labels, for readability. */
-  private replaceHostIds(words: string): string {
+  private replaceHostIds(text: string): string {
     return [...this.hosts].reduce(
       (text, [label, host]) => text.replaceAll(host.hostId, label),
-      words,
+      text,
     )
   }
 
@@ -117,7 +117,7 @@ export class Scene {
     return filter.nodes.length === 0 || labels.some((label) => filter.nodes.includes(label))
   }
 
-  private print(words: string): void {
-    this.lines.push(`${formatTranscriptTime(this.world.now)}  ${words}`)
+  private print(text: string): void {
+    this.lines.push(`${formatTranscriptTime(this.world.now)}  ${text}`)
   }
 }

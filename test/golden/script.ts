@@ -48,9 +48,9 @@ export function runScript(script: string): string {
   let printed = false
   for (const line of script.trimEnd().split('\n')) {
     // Drop the recorded output and the blank lines after it; both are regenerated.
-    const kept =
+    const isInput =
       line.startsWith(COMMAND_PREFIX) || line.startsWith('#') || (line === '' && !printed)
-    if (!kept) continue
+    if (!isInput) continue
     if (printed) lines.push('')
     printed = false
     lines.push(line)
@@ -63,11 +63,11 @@ export function runScript(script: string): string {
 }
 
 function runCommand(scene: Scene, line: string): readonly string[] {
-  const [name = '', ...words] = line.trim().split(/\s+/)
-  const command = commands.find((one) => one.name === name)
+  const [name = '', ...args] = line.trim().split(/\s+/)
+  const command = commands.find((each) => each.name === name)
   if (command === undefined) return [`there is no command ${name}`]
   try {
-    return command.run(scene, words)
+    return command.run(scene, args)
   } catch (error) {
     if (!(error instanceof Error)) throw error
     return [`${error.message}; write it as ${command.usage}`]

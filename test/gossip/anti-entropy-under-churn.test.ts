@@ -13,24 +13,24 @@ import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.js'
  * @returns the seconds at which the node starts anti-entropy
  */
 function listSyncTimes(isEqual: (second: number) => boolean): number[] {
-  const noticed = jest.spyOn(AntiEntropy.prototype, 'handlePeerDigest')
+  const digestSpy = jest.spyOn(AntiEntropy.prototype, 'handlePeerDigest')
   const world = new World({ seed: 1 })
   const hosts = [world.add('n1'), world.add('n2')]
   world.settle(hosts)
   world.run(3000)
-  const [sync] = noticed.mock.contexts
-  noticed.mockRestore()
-  if (!(sync instanceof AntiEntropy)) throw new Error('No table was shown')
+  const [sync] = digestSpy.mock.contexts
+  digestSpy.mockRestore()
+  if (!(sync instanceof AntiEntropy)) throw new Error('No peer digest was received')
   const { digest } = assertDefined(hosts[0]?.node, 'a node').table
-  const begin = jest.spyOn(sync, 'startSync')
+  const startSpy = jest.spyOn(sync, 'startSync')
   for (let second = 10; second < 150; second++) {
-    const shown = {
+    const peerDigest = {
       digest: isEqual(second) ? digest : digest + second,
       acknowledgesTombstones: true,
     }
-    sync.handlePeerDigest(1, shown, second * 1000, second * 1000)
+    sync.handlePeerDigest(1, peerDigest, second * 1000, second * 1000)
   }
-  return begin.mock.calls.map(([, , now]) => now / 1000)
+  return startSpy.mock.calls.map(([, , now]) => now / 1000)
 }
 
 test('under constant churn, anti-entropy runs about once a minute if no peer digest ever matches', () => {

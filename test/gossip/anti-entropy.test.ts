@@ -34,7 +34,7 @@ function createPeer(members: MemberTable, datagram: number): Peer {
   const outbox = new Outbox()
   const rumors = new RumorQueue(4)
   const rumorWriter = new RumorWriter(members, noSuspicions, 256, datagram)
-  const post = new MessageSender(
+  const messageSender = new MessageSender(
     {
       members,
       rumors,
@@ -49,7 +49,7 @@ function createPeer(members: MemberTable, datagram: number): Peer {
   const sync = new AntiEntropy(1000, {
     members,
     rumorWriter,
-    messageSender: post,
+    messageSender,
     counters: new Counters(),
   })
   return { members, outbox, sync }
@@ -62,11 +62,11 @@ interface Sent {
   readonly message: Message
 }
 
-function drainSent(side: Peer): Sent[] {
-  return side.outbox.drain().flatMap((effect) => {
+function drainSent(node: Peer): Sent[] {
+  return node.outbox.drain().flatMap((effect) => {
     if (effect.kind !== 'send' && effect.kind !== 'stream') return []
     const message = decodeGossipMessage(effect.bytes, MAX_SENT_FRAME_BYTES)
-    if ('kind' in message) throw new Error(`sent junk: ${message.reason}`)
+    if ('kind' in message) throw new Error(`sent a malformed message: ${message.reason}`)
     const via = effect.kind === 'stream' ? 'stream' : 'datagram'
     return [{ to: effect.to, via, size: effect.bytes.length, message }]
   })
@@ -76,28 +76,28 @@ function drainSent(side: Peer): Sent[] {
  * Runs one anti-entropy exchange initiated by `a`.
  * @returns all messages, in order
  */
-function runAntiEntropy(a: Peer, b: Peer, rowOfB: number, rowOfA: number): Sent[] {
-  a.sync.startSync(rowOfB, 'datagram', 0)
-  const all: Sent[] = []
-  let [sender, receiver, rowOfSpeaker] = [a, b, rowOfA]
+function runAntiEntropy(a: Peer, b: Peer, indexOfB: number, indexOfA: number): Sent[] {
+  a.sync.startSync(indexOfB, 'datagram', 0)
+  const messages: Sent[] = []
+  let [sender, receiver, senderIndex] = [a, b, indexOfA]
   for (let turn = 0; turn < 8; turn++) {
     const sent = drainSent(sender)
-    all.push(...sent)
-    for (const { message, via } of sent) deliver(receiver, message, via, rowOfSpeaker)
-    const next = [receiver, sender, rowOfSpeaker === rowOfA ? rowOfB : rowOfA] as const
-    ;[sender, receiver, rowOfSpeaker] = next
+    messages.push(...sent)
+    for (const { message, via } of sent) deliver(receiver, message, via, senderIndex)
+    const next = [receiver, sender, senderIndex === indexOfA ? indexOfB : indexOfA] as const
+    ;[sender, receiver, senderIndex] = next
   }
-  return all
+  return messages
 }
 
-function deliver(side: Peer, message: Message, via: 'datagram' | 'stream', row: number): void {
-  const { members, sync } = side
+function deliver(node: Peer, message: Message, via: 'datagram' | 'stream', index: number): void {
+  const { members, sync } = node
   for (const rumor of message.rumors) {
     if (rumor.kind !== 'introduction') continue
     const { identity, state, incarnation } = rumor
     if (members.indexOfHost(identity.hostId) < 0) members.add({ identity, state, incarnation }, 0)
   }
-  const peer = { to: members.identity(row).address, via, index: row }
+  const peer = { to: members.identity(index).address, via, index }
   if (message.buckets.length > 0) sync.handleBucketHashes(message.buckets, peer)
   if (message.memberDigests !== null) sync.handleMemberDigests(message.memberDigests, peer)
   if (message.fetchRequests.length > 0) sync.handleFetchRequests(message.fetchRequests, peer)
@@ -112,16 +112,16 @@ function createJoiningPeer(number: number, datagram: number): Peer {
 }
 
 describe.each([
-  [3, 1400],
-  [100, 1400],
-  [700, 512],
-  [9000, 1400],
-])('anti-entropy with %d members and %d-byte datagrams', (size, datagram) => {
+  { size: 3, datagram: 1400 },
+  { size: 100, datagram: 1400 },
+  { size: 700, datagram: 512 },
+  { size: 9000, datagram: 1400 },
+])('anti-entropy with $size members and $datagram-byte datagrams', ({ size, datagram }) => {
   test('converges if the joining node initiates', () => {
     const large = createPeer(createMemberTable(size), datagram)
     const small = createJoiningPeer(size, datagram)
-    const rowOfSmall = large.members.add(small.members.member(SELF), 0)
-    const sent = runAntiEntropy(small, large, 1, rowOfSmall)
+    const indexOfSmall = large.members.add(small.members.member(SELF), 0)
+    const sent = runAntiEntropy(small, large, 1, indexOfSmall)
     expect(small.members.size).toBe(size + 1)
     expect(small.members.digest).toBe(large.members.digest)
     for (const { via, size: bytes } of sent) {
@@ -134,17 +134,17 @@ describe.each([
   test('converges if the existing member initiates', () => {
     const large = createPeer(createMemberTable(size), datagram)
     const small = createJoiningPeer(size, datagram)
-    const rowOfSmall = large.members.add(small.members.member(SELF), 0)
-    runAntiEntropy(large, small, rowOfSmall, 1)
+    const indexOfSmall = large.members.add(small.members.member(SELF), 0)
+    runAntiEntropy(large, small, indexOfSmall, 1)
     expect(small.members.digest).toBe(large.members.digest)
   })
 })
 
 test('a reply with maximal incarnations and versions is sent over a stream', () => {
   const large = createPeer(createMemberTable(80), 1400)
-  for (let row = 1; row < 80; row++) {
-    large.members.set(row, 'alive', 2 ** 48 - 1, 0)
-    large.members.setMetadata(row, [], 2 ** 48 - 1)
+  for (let index = 1; index < 80; index++) {
+    large.members.set(index, 'alive', 2 ** 48 - 1, 0)
+    large.members.setMetadata(index, [], 2 ** 48 - 1)
   }
   large.sync.handleBucketHashes([1], {
     to: createTestIdentity(1).address,
@@ -155,21 +155,21 @@ test('a reply with maximal incarnations and versions is sent over a stream', () 
 })
 
 test('anti-entropy still runs every ten seconds on a node that keeps postponing it', () => {
-  const side = createPeer(createMemberTable(3), 1400)
-  const shown = { digest: side.members.digest + 1, acknowledgesTombstones: true }
-  const begun: number[] = []
+  const node = createPeer(createMemberTable(3), 1400)
+  const peerDigest = { digest: node.members.digest + 1, acknowledgesTombstones: true }
+  const startTimes: number[] = []
   for (let now = 0; now < 60_000; now += 100) {
-    side.sync.postponeUntil(now + 150)
-    side.sync.handlePeerDigest(1, shown, -Infinity, now)
-    if (drainSent(side).length > 0) begun.push(now)
+    node.sync.postponeUntil(now + 150)
+    node.sync.handlePeerDigest(1, peerDigest, -Infinity, now)
+    if (drainSent(node).length > 0) startTimes.push(now)
   }
-  expect(begun).toEqual([0, 10_000, 20_000, 30_000, 40_000, 50_000])
+  expect(startTimes).toEqual([0, 10_000, 20_000, 30_000, 40_000, 50_000])
 })
 
 test('a pull request from a suspected member is answered', () => {
-  const side = createPeer(createMemberTable(3), 1400)
-  side.members.set(1, 'suspect', 0, 0)
-  const asking = { to: createTestIdentity(1).address, via: 'datagram', index: 1 } as const
-  side.sync.handleFetchRequests([{ about: createTestIdentity(2).tag, afterVersion: 0 }], asking)
-  expect(at(drainSent(side), 0).message.rumors).toMatchObject([{ identity: { name: 'n2' } }])
+  const node = createPeer(createMemberTable(3), 1400)
+  node.members.set(1, 'suspect', 0, 0)
+  const requester = { to: createTestIdentity(1).address, via: 'datagram', index: 1 } as const
+  node.sync.handleFetchRequests([{ about: createTestIdentity(2).tag, afterVersion: 0 }], requester)
+  expect(at(drainSent(node), 0).message.rumors).toMatchObject([{ identity: { name: 'n2' } }])
 })

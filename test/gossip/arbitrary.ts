@@ -67,7 +67,7 @@ export const rumor: fc.Arbitrary<Rumor> = fc.oneof(
       incarnation: count,
       age: count,
     })
-    .map((told) => (isGone(told.state) ? told : { ...told, age: 0 })),
+    .map((introduction) => (isGone(introduction.state) ? introduction : { ...introduction, age: 0 })),
   fc
     .record({
       kind: fc.constant('metadata'),
@@ -91,9 +91,9 @@ export const body: fc.Arbitrary<MessageBody> = fc.oneof(
   fc.record({ kind: fc.constant('foreign'), cluster: name, id: name }),
 )
 
-const fold = fc.constantFrom(1, 2, 8, 256)
+const bucketCount = fc.constantFrom(1, 2, 8, 256)
 
-const rows: fc.Arbitrary<MemberDigestSection> = fold.chain((size) =>
+const memberDigests: fc.Arbitrary<MemberDigestSection> = bucketCount.chain((size) =>
   fc.record({
     bucketCount: fc.constant(size),
     includedBuckets: fc.uniqueArray(fc.nat(size - 1), { maxLength: 8 }),
@@ -116,9 +116,9 @@ export const message: fc.Arbitrary<Message> = fc.record({
   rumors: fc.array(rumor, { maxLength: 5 }),
   buckets: fc.oneof(
     fc.constant([]),
-    fold.chain((size) => fc.array(uint32, { minLength: size, maxLength: size })),
+    bucketCount.chain((size) => fc.array(uint32, { minLength: size, maxLength: size })),
   ),
-  memberDigests: fc.option(rows),
+  memberDigests: fc.option(memberDigests),
   fetchRequests: fc.array(fc.record({ about: tag, afterVersion: count }), { maxLength: 4 }),
   wallClock: fc.nat(2 ** 48 - 1),
   clusterTime: fc.nat(2 ** 48 - 1),
@@ -134,16 +134,16 @@ export function encodeMessage(sent: Message): Uint8Array {
     out.text(sent.clusterId, MAX_NAME_BYTES)
   })
   writeSection(out, SECTION.rumors, () => {
-    for (const one of sent.rumors) writeRumor(out, one)
+    for (const each of sent.rumors) writeRumor(out, each)
   })
   writeSection(out, SECTION.buckets, () => {
-    for (const sum of sent.buckets) out.u32(sum)
+    for (const hash of sent.buckets) out.u32(hash)
   })
   writeSection(out, SECTION.memberDigests, () => {
     if (sent.memberDigests !== null) writeMemberDigests(out, sent.memberDigests)
   })
   writeSection(out, SECTION.fetchRequests, () => {
-    for (const want of sent.fetchRequests) writeFetchRequest(out, want)
+    for (const request of sent.fetchRequests) writeFetchRequest(out, request)
   })
   writeSection(out, SECTION.clock, () => {
     if (sent.wallClock + sent.clusterTime > 0) out.u48(sent.wallClock)
@@ -158,7 +158,7 @@ export function encodeMessage(sent: Message): Uint8Array {
  */
 function writeSection(out: Writer, number: number, write: () => void): void {
   if (out.full) return
-  const mark = openSection(out, number)
+  const sectionStart = openSection(out, number)
   write()
-  closeSection(out, mark)
+  closeSection(out, sectionStart)
 }

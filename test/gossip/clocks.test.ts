@@ -22,10 +22,10 @@ test('skewed clocks are tracked longer than correct ones, but do not shift the c
     times.add(clocks.time - WALL)
   }
   expect([...times]).toEqual([0])
-  const named = clocks.views(createTestIdentity(0))
-  expect(new Set(named.map(({ ahead }) => ahead))).toEqual(new Set([HOUR]))
-  expect(named.length).toBeGreaterThanOrEqual(64)
-  expect(named.length).toBeLessThan(100)
+  const reported = clocks.views(createTestIdentity(0))
+  expect(new Set(reported.map(({ ahead }) => ahead))).toEqual(new Set([HOUR]))
+  expect(reported.length).toBeGreaterThanOrEqual(64)
+  expect(reported.length).toBeLessThan(100)
 })
 
 test('a node whose clock jumps after a suspend keeps the new time although one peer still reports the old time', () => {

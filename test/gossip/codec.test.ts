@@ -33,13 +33,13 @@ const ping: Message = {
   clusterTime: 0,
 }
 
-function isDecodeError(found: Message | DecodeFailure): found is DecodeFailure {
-  return 'kind' in found
+function isDecodeError(decoded: Message | DecodeFailure): decoded is DecodeFailure {
+  return 'kind' in decoded
 }
 
 function decodeOutcome(bytes: Uint8Array, limit = MAX_MESSAGE_BYTES): string {
-  const found = decodeGossipMessage(bytes, limit)
-  return isDecodeError(found) ? found.reason : 'message'
+  const decoded = decodeGossipMessage(bytes, limit)
+  return isDecodeError(decoded) ? decoded.reason : 'message'
 }
 
 function encodePingWithSection(number: number, ...content: number[]): Uint8Array {
@@ -58,12 +58,12 @@ describe('gossip codec round trip', () => {
 
   test('preserves every rumor and consumes all its bytes', () => {
     fc.assert(
-      fc.property(rumor, (told) => {
+      fc.property(rumor, (sentRumor) => {
         const out = new Writer(1024)
-        writeRumor(out, told)
-        const from = new Reader(out.take())
-        expect(readRumor(from)).toEqual(told)
-        expect([from.failed, from.remaining]).toEqual([false, 0])
+        writeRumor(out, sentRumor)
+        const reader = new Reader(out.take())
+        expect(readRumor(reader)).toEqual(sentRumor)
+        expect([reader.failed, reader.remaining]).toEqual([false, 0])
       }),
       { numRuns: sample(300, 100) },
     )
@@ -73,17 +73,17 @@ describe('gossip codec round trip', () => {
     fc.assert(
       fc.property(message, (sent) => {
         const known = new Map<number, Identity>()
-        for (const told of sent.rumors) {
-          if (told.kind === 'introduction') known.set(told.identity.tag, told.identity)
+        for (const sentRumor of sent.rumors) {
+          if (sentRumor.kind === 'introduction') known.set(sentRumor.identity.tag, sentRumor.identity)
         }
-        const found = decodeGossipMessage(encodeMessage(sent), MAX_MESSAGE_BYTES, (tag) =>
+        const decoded = decodeGossipMessage(encodeMessage(sent), MAX_MESSAGE_BYTES, (tag) =>
           known.get(tag),
         )
-        expect(found).toEqual(sent)
-        if (isDecodeError(found)) return
-        for (const told of found.rumors) {
-          if (told.kind !== 'introduction') continue
-          expect(known.get(told.identity.tag)).toBe(told.identity)
+        expect(decoded).toEqual(sent)
+        if (isDecodeError(decoded)) return
+        for (const sentRumor of decoded.rumors) {
+          if (sentRumor.kind !== 'introduction') continue
+          expect(known.get(sentRumor.identity.tag)).toBe(sentRumor.identity)
         }
       }),
     )
@@ -97,8 +97,8 @@ describe('gossip codec round trip', () => {
     const out = new Writer(64)
     const accusers = [8.04, 25.5, 30].map((phi, by) => ({ by: by + 1, phi }))
     writeRumor(out, { kind: 'member-update', about: 1, state: 'suspect', incarnation: 0, accusers })
-    const told = [8, 25.5, 25.5].map((phi, by) => ({ by: by + 1, phi }))
-    expect(readRumor(new Reader(out.take()))).toMatchObject({ accusers: told })
+    const rounded = [8, 25.5, 25.5].map((phi, by) => ({ by: by + 1, phi }))
+    expect(readRumor(new Reader(out.take()))).toMatchObject({ accusers: rounded })
   })
 })
 
@@ -120,10 +120,10 @@ describe('decoding corrupt input never throws', () => {
         const bytes = encodeMessage(sent)
         const step = Math.max(1, Math.floor(bytes.length / 60))
         for (let size = 0; size < bytes.length; size += step) {
-          const found = decodeGossipMessage(bytes.subarray(0, size), MAX_MESSAGE_BYTES)
-          if (isDecodeError(found))
-            expect(['empty', 'truncated', 'malformed']).toContain(found.reason)
-          else expect(found.body).toEqual(sent.body)
+          const decoded = decodeGossipMessage(bytes.subarray(0, size), MAX_MESSAGE_BYTES)
+          if (isDecodeError(decoded))
+            expect(['empty', 'truncated', 'malformed']).toContain(decoded.reason)
+          else expect(decoded.body).toEqual(sent.body)
         }
       }),
       { numRuns: sample(100, 40) },
@@ -133,15 +133,15 @@ describe('decoding corrupt input never throws', () => {
   test('on messages with flipped bits', () => {
     const flips = fc.array(fc.nat(), { minLength: 1, maxLength: 6 })
     fc.assert(
-      fc.property(message, flips, (sent, places) => {
+      fc.property(message, flips, (sent, positions) => {
         const bytes = Uint8Array.from(encodeMessage(sent))
-        for (const place of places) {
-          const index = place % bytes.length
-          bytes[index] = (bytes[index] ?? 0) ^ (1 << (place % 8))
+        for (const position of positions) {
+          const index = position % bytes.length
+          bytes[index] = (bytes[index] ?? 0) ^ (1 << (position % 8))
         }
-        const found = decodeGossipMessage(bytes, MAX_MESSAGE_BYTES)
-        if (isDecodeError(found)) expect(found.reason).not.toBe('')
-        else expect(decodeGossipMessage(encodeMessage(found), MAX_MESSAGE_BYTES)).toEqual(found)
+        const decoded = decodeGossipMessage(bytes, MAX_MESSAGE_BYTES)
+        if (isDecodeError(decoded)) expect(decoded.reason).not.toBe('')
+        else expect(decodeGossipMessage(encodeMessage(decoded), MAX_MESSAGE_BYTES)).toEqual(decoded)
       }),
       { numRuns: sample(1000, 200) },
     )
@@ -152,49 +152,21 @@ describe('a decode error reports its reason', () => {
   const validPing = encodeMessage(ping)
 
   test.each([
-    ['nothing', Uint8Array.of(), 'empty'],
-    ['one byte', Uint8Array.of(WIRE_VERSION), 'empty'],
-    ['a future version', Uint8Array.of(WIRE_VERSION + 1, ...validPing.subarray(1)), 'version'],
-    ['an obsolete version', Uint8Array.of(WIRE_VERSION + 254, ...validPing.subarray(1)), 'version'],
-    [
-      'an unknown message kind',
-      Uint8Array.of(WIRE_VERSION, 0x0f, ...validPing.subarray(2)),
-      'kind',
-    ],
-    ['a truncated header', validPing.subarray(0, 26), 'truncated'],
-    [
-      'a truncated section',
-      encodePingWithSection(SECTION.fetchRequests, 1, 2, 3).subarray(0, 32),
-      'malformed',
-    ],
-    [
-      'a truncated pull request',
-      encodePingWithSection(SECTION.fetchRequests, 1, 2, 3),
-      'malformed',
-    ],
-    [
-      'three buckets',
-      encodePingWithSection(SECTION.buckets, ...new Array<number>(12).fill(1)),
-      'malformed',
-    ],
-    ['a fold of three', encodePingWithSection(SECTION.memberDigests, 3, 0), 'malformed'],
-    [
-      'more listed buckets than exist',
-      encodePingWithSection(SECTION.memberDigests, 1, 2, 0, 0),
-      'malformed',
-    ],
-    [
-      'an unknown member state',
-      encodePingWithSection(SECTION.rumors, 7, 0, 0, 0, 0, 0, 1, 0),
-      'malformed',
-    ],
-    [
-      'a name too long',
-      encodePingWithSection(SECTION.cluster, 65, ...new Array<number>(65).fill(97)),
-      'malformed',
-    ],
-    ['a name that is invalid UTF-8', encodePingWithSection(SECTION.cluster, 1, 0xff), 'malformed'],
-  ])('for %s', (_, bytes, reason) => {
+    { input: 'nothing', bytes: Uint8Array.of(), reason: 'empty' },
+    { input: 'one byte', bytes: Uint8Array.of(WIRE_VERSION), reason: 'empty' },
+    { input: 'a future version', bytes: Uint8Array.of(WIRE_VERSION + 1, ...validPing.subarray(1)), reason: 'version' },
+    { input: 'an obsolete version', bytes: Uint8Array.of(WIRE_VERSION + 254, ...validPing.subarray(1)), reason: 'version' },
+    { input: 'an unknown message kind', bytes: Uint8Array.of(WIRE_VERSION, 0x0f, ...validPing.subarray(2)), reason: 'kind' },
+    { input: 'a truncated header', bytes: validPing.subarray(0, 26), reason: 'truncated' },
+    { input: 'a truncated section', bytes: encodePingWithSection(SECTION.fetchRequests, 1, 2, 3).subarray(0, 32), reason: 'malformed' },
+    { input: 'a truncated pull request', bytes: encodePingWithSection(SECTION.fetchRequests, 1, 2, 3), reason: 'malformed' },
+    { input: 'three buckets', bytes: encodePingWithSection(SECTION.buckets, ...new Array<number>(12).fill(1)), reason: 'malformed' },
+    { input: 'member digests with three buckets', bytes: encodePingWithSection(SECTION.memberDigests, 3, 0), reason: 'malformed' },
+    { input: 'more listed buckets than exist', bytes: encodePingWithSection(SECTION.memberDigests, 1, 2, 0, 0), reason: 'malformed' },
+    { input: 'an unknown member state', bytes: encodePingWithSection(SECTION.rumors, 7, 0, 0, 0, 0, 0, 1, 0), reason: 'malformed' },
+    { input: 'a name too long', bytes: encodePingWithSection(SECTION.cluster, 65, ...new Array<number>(65).fill(97)), reason: 'malformed' },
+    { input: 'a name that is invalid UTF-8', bytes: encodePingWithSection(SECTION.cluster, 1, 0xff), reason: 'malformed' },
+  ])('for $input', ({ bytes, reason }) => {
     expect(decodeOutcome(bytes)).toBe(reason)
   })
 
@@ -221,12 +193,12 @@ describe('wire version compatibility', () => {
   })
 
   test('an unknown section is skipped at any position', () => {
-    const later = fc.record({
+    const unknownSection = fc.record({
       number: fc.integer({ min: Math.max(...Object.values(SECTION)) + 1, max: 255 }),
       content: fc.uint8Array({ maxLength: 20 }),
     })
     fc.assert(
-      fc.property(message, later, (sent, { number, content }) => {
+      fc.property(message, unknownSection, (sent, { number, content }) => {
         const section = [number, 0, 0, content.length, ...content]
         const head = encodeMessage({
           ...sent,
@@ -251,7 +223,7 @@ describe('wire version compatibility', () => {
   })
 })
 
-test('the cluster tag is the FNV-1a hash of the cluster name', () => {
+test('the cluster fingerprint is the FNV-1a hash of the cluster name', () => {
   // Values of the reference tests of FNV-1a, 32 bits (Noll).
   expect(fnv1a('')).toBe(0x811c9dc5)
   expect(fnv1a('a')).toBe(0xe40c292c)

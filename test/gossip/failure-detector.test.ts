@@ -23,12 +23,12 @@ const TARGET: MemberIndex = 1
  * at 500 ms.
  */
 function createProber(
-  unheard: MemberIndex[] = [],
-  more: Partial<Probe> = {},
-  changes: Partial<GossipSettings> = {},
+  pendingRelays: MemberIndex[] = [],
+  overrides: Partial<Probe> = {},
+  settingOverrides: Partial<GossipSettings> = {},
 ): { gossip: Gossip; probe: Probe } {
   const self = createTestIdentity(0)
-  const settings = createGossipSettings('lan', changes)
+  const settings = createGossipSettings('lan', settingOverrides)
   const options = { ...self, settings, cluster: 'test', restored: null, wall: 1_000_000 }
   const gossip = new Gossip({ ...options, random: Random.from(1) }, 0)
   for (let i = 1; i < 8; i++) gossip.transitions.admit(createTestIdentity(i), 0, 0)
@@ -45,10 +45,10 @@ function createProber(
   const outcome = {
     stage: 'indirect',
     deadline: 1000,
-    pendingRelays: unheard,
+    pendingRelays,
     connectionRefused: false,
   } as const
-  return { gossip, probe: { ...probed, ...outcome, ...more } }
+  return { gossip, probe: { ...probed, ...outcome, ...overrides } }
 }
 
 function getTargetState({ members }: Gossip): string {
@@ -97,7 +97,7 @@ describe('phi above the threshold', () => {
     const { gossip } = createProber([], {}, settings)
     gossip.monitoredPeers.takeDueProbes(1000, false)
     const subject =
-      [1, 2, 3, 4, 5, 6, 7].find((row) => gossip.monitoredPeers.isMonitored(row)) ?? SELF
+      [1, 2, 3, 4, 5, 6, 7].find((index) => gossip.monitoredPeers.isMonitored(index)) ?? SELF
     return { gossip, subject }
   }
 
@@ -116,14 +116,14 @@ describe('phi above the threshold', () => {
     const { gossip, subject } = createObserver()
     const about = gossip.members.instanceId(subject)
     const accusers = [{ by: createTestIdentity(9).tag, phi: 9 }]
-    const claim = {
+    const update = {
       kind: 'member-update',
       about,
       state: 'suspect',
       incarnation: 0,
       accusers,
     } as const
-    gossip.detector.handleMemberUpdate(claim, 1000)
+    gossip.detector.handleMemberUpdate(update, 1000)
     gossip.isolation.recordConnectivity(LONG_SILENCE_MS)
     gossip.detector.checkPhi(LONG_SILENCE_MS)
     expect(gossip.suspicions.accusers(subject).map(({ by }) => by)).toEqual([
@@ -166,12 +166,12 @@ test('verifying a down rumor has no effect once the member has been forgotten', 
   const { gossip } = createProber()
   const { tag } = createTestIdentity(TARGET)
   const down = { state: 'down', incarnation: 0, accusers: [] } as const
-  const claim = { kind: 'member-update', about: tag, ...down } as const
-  gossip.detector.handleMemberUpdate(claim, 700)
-  expect(gossip.suspicions.verifying.get(TARGET)).toBe(claim)
+  const update = { kind: 'member-update', about: tag, ...down } as const
+  gossip.detector.handleMemberUpdate(update, 700)
+  expect(gossip.suspicions.verifying.get(TARGET)).toBe(update)
   gossip.detector.markGone(TARGET, 'left', 800)
   gossip.transitions.dropTombstone(TARGET, 900)
-  gossip.detector.acceptDownReport(TARGET, claim, 1000)
+  gossip.detector.acceptDownReport(TARGET, update, 1000)
   expect(gossip.members.has(TARGET)).toBe(false)
 })
 

@@ -15,16 +15,16 @@ const NOW_SECONDS = 1_800_000_000
 class CountedMembers extends MemberTable {
   lookups = 0
 
-  override identity(row: MemberIndex): Identity {
+  override identity(index: MemberIndex): Identity {
     this.lookups++
-    return super.identity(row)
+    return super.identity(index)
   }
 }
 
 /** Creates a table with the given generations, the local node's first. */
-function createTable(own: number, ...others: number[]): CountedMembers {
+function createTable(localGeneration: number, ...others: number[]): CountedMembers {
   const members = new CountedMembers()
-  for (const [number, generation] of [own, ...others].entries()) {
+  for (const [number, generation] of [localGeneration, ...others].entries()) {
     members.add(
       { identity: createTestIdentity(number, { generation }), state: 'alive', incarnation: 0 },
       0,
@@ -34,17 +34,13 @@ function createTable(own: number, ...others: number[]): CountedMembers {
 }
 
 test.each([
-  ['the local clock', NOW_SECONDS, createTable(1)],
-  ['the local generation, if the clock is behind it', 0, createTable(NOW_SECONDS)],
-  [
-    'the median of those accepted, when both are behind',
-    0,
-    createTable(1, NOW_SECONDS, NOW_SECONDS, NOW_SECONDS, 5),
-  ],
-])('the one-year limit on generations is measured from %s', (_, clock, members) => {
-  expect(isPlausibleGeneration(1, members, clock * 1000)).toBe(true)
-  expect(isPlausibleGeneration(NOW_SECONDS + YEAR_SECONDS, members, clock * 1000)).toBe(true)
-  expect(isPlausibleGeneration(NOW_SECONDS + YEAR_SECONDS + 1, members, clock * 1000)).toBe(false)
+  { reference: 'the local clock', clockSeconds: NOW_SECONDS, members: createTable(1) },
+  { reference: 'the local generation, if the clock is behind it', clockSeconds: 0, members: createTable(NOW_SECONDS) },
+  { reference: 'the median of those accepted, when both are behind', clockSeconds: 0, members: createTable(1, NOW_SECONDS, NOW_SECONDS, NOW_SECONDS, 5) },
+])('the one-year limit on generations is measured from $reference', ({ clockSeconds, members }) => {
+  expect(isPlausibleGeneration(1, members, clockSeconds * 1000)).toBe(true)
+  expect(isPlausibleGeneration(NOW_SECONDS + YEAR_SECONDS, members, clockSeconds * 1000)).toBe(true)
+  expect(isPlausibleGeneration(NOW_SECONDS + YEAR_SECONDS + 1, members, clockSeconds * 1000)).toBe(false)
 })
 
 test('a minority of generations far in the future does not raise the limit', () => {

@@ -9,23 +9,23 @@ import { MemberTable, type MemberIndex } from '../../src/gossip/table/members.js
 import { createTestIdentity } from './fixture.js'
 
 function createConnections(): {
-  lines: LivenessConnections
+  connections: LivenessConnections
   subjects: MonitoredInstance[]
-  at: (row: MemberIndex) => string
+  addressOf: (index: MemberIndex) => string
 } {
   const members = new MemberTable()
   for (let i = 0; i < 4; i++)
     members.add({ identity: createTestIdentity(i), state: 'alive', incarnation: 0 }, 0)
-  const subjects = [1, 2].map((row) => ({ index: row, instanceId: members.instanceId(row) }))
+  const subjects = [1, 2].map((index) => ({ index, instanceId: members.instanceId(index) }))
   return {
-    lines: new LivenessConnections(members),
+    connections: new LivenessConnections(members),
     subjects,
-    at: (row) => members.identity(row).address,
+    addressOf: (index) => members.identity(index).address,
   }
 }
 
 test('a liveness connection opens one second after a peer becomes monitored', () => {
-  const { lines: connections, subjects } = createConnections()
+  const { connections, subjects } = createConnections()
   connections.setPeers(subjects, 500)
   expect(connections.takeDuePeers(1499)).toEqual([])
   expect(connections.wakeAt).toBe(1500)
@@ -34,7 +34,7 @@ test('a liveness connection opens one second after a peer becomes monitored', ()
 })
 
 test('a peer that stays monitored keeps its connection', () => {
-  const { lines: connections, subjects } = createConnections()
+  const { connections, subjects } = createConnections()
   connections.setPeers(subjects, 0)
   connections.takeDuePeers(1000)
   connections.setPeers(subjects, 2000)
@@ -43,42 +43,42 @@ test('a peer that stays monitored keeps its connection', () => {
 })
 
 test('a keepalive is sent twice per idle timeout', () => {
-  const { lines: connections, subjects } = createConnections()
+  const { connections, subjects } = createConnections()
   connections.setPeers(subjects, 0)
-  let uses = 0
+  let keepalives = 0
   for (let now = 1000; now <= 1000 + HELD_STREAM_IDLE_TIMEOUT_MS; now += 1000)
-    uses += connections.takeDuePeers(now).length
-  expect(uses / 2).toBe(3)
+    keepalives += connections.takeDuePeers(now).length
+  expect(keepalives / 2).toBe(3)
 })
 
 test('reconnects back off exponentially, and the delay resets after a long-lived connection', () => {
-  const { lines: connections, subjects, at } = createConnections()
+  const { connections, subjects, addressOf } = createConnections()
   connections.setPeers(subjects.slice(0, 1), 0)
-  const waits: number[] = []
+  const backoffSeconds: number[] = []
   for (let i = 0; i < 8; i++) {
     const opened = connections.wakeAt
     expect(connections.takeDuePeers(opened)).toEqual([1])
-    expect(connections.handleClosed(at(1), opened + 5000)).toBe(1)
-    waits.push((connections.wakeAt - opened - 5000) / 1000)
+    expect(connections.handleClosed(addressOf(1), opened + 5000)).toBe(1)
+    backoffSeconds.push((connections.wakeAt - opened - 5000) / 1000)
   }
-  expect(waits).toEqual([30, 60, 120, 240, 480, 960, 960, 960])
+  expect(backoffSeconds).toEqual([30, 60, 120, 240, 480, 960, 960, 960])
   connections.takeDuePeers(connections.wakeAt)
   connections.takeDuePeers(connections.wakeAt)
-  connections.handleClosed(at(1), 1e9)
+  connections.handleClosed(addressOf(1), 1e9)
   expect(connections.wakeAt).toBe(1e9 + 30_000)
 })
 
 test('a closed stream to an unmonitored peer is ignored', () => {
-  const { lines: connections, subjects, at } = createConnections()
+  const { connections, subjects, addressOf } = createConnections()
   connections.setPeers(subjects, 0)
-  expect(connections.handleClosed(at(3), 0)).toBe(-1)
+  expect(connections.handleClosed(addressOf(3), 0)).toBe(-1)
   expect(connections.wakeAt).toBe(1000)
 })
 
 test('a close event that arrives before the connection was opened is ignored', () => {
-  const { lines: connections, subjects, at } = createConnections()
+  const { connections, subjects, addressOf } = createConnections()
   connections.setPeers(subjects, 0)
-  expect(connections.handleClosed(at(1), 300)).toBe(-1)
+  expect(connections.handleClosed(addressOf(1), 300)).toBe(-1)
   connections.takeDuePeers(1000)
-  expect(connections.handleClosed(at(1), 1300)).toBe(1)
+  expect(connections.handleClosed(addressOf(1), 1300)).toBe(1)
 })

@@ -18,10 +18,10 @@ describe('the local health score', () => {
         const health = new LocalHealth(createGossipSettings('lan', { healthMax: max }), outbox)
         let expected = 0
         const expectedScores: number[] = []
-        for (const by of steps) {
-          if (by < 0) health.improve()
-          else health.worsen(by)
-          const next = Math.min(max, Math.max(0, expected + by))
+        for (const delta of steps) {
+          if (delta < 0) health.improve()
+          else health.worsen(delta)
+          const next = Math.min(max, Math.max(0, expected + delta))
           if (next !== expected) expectedScores.push(next)
           expected = next
           expect(health.score).toBe(expected)
@@ -40,17 +40,17 @@ describe('the local health score', () => {
 })
 
 test.each([
-  [0, 1, 1],
-  [1, 2, 1.25],
-  [4, 5, 2],
-  [8, 9, 3],
+  { score: 0, probeMultiplier: 1, suspicionMultiplier: 1 },
+  { score: 1, probeMultiplier: 2, suspicionMultiplier: 1.25 },
+  { score: 4, probeMultiplier: 5, suspicionMultiplier: 2 },
+  { score: 8, probeMultiplier: 9, suspicionMultiplier: 3 },
 ])(
-  'a score of %d multiplies probe timeouts by %d and suspicion timeouts by %d',
-  (score, probes, suspicions) => {
+  'a score of $score multiplies probe timeouts by $probeMultiplier and suspicion timeouts by $suspicionMultiplier',
+  ({ score, probeMultiplier, suspicionMultiplier }) => {
     const health = new LocalHealth(createGossipSettings('lan'), new Outbox())
     health.worsen(score)
-    expect(health.multiplier).toBe(probes)
-    expect(health.suspicionMultiplier(5)).toBe(suspicions)
+    expect(health.multiplier).toBe(probeMultiplier)
+    expect(health.suspicionMultiplier(5)).toBe(suspicionMultiplier)
     for (const present of [1, 2, 3, 4]) expect(health.suspicionMultiplier(present)).toBe(1)
   },
 )

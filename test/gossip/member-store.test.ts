@@ -14,7 +14,7 @@ import { createTestIdentity } from './fixture.js'
 interface Fixture {
   readonly store: MemberStore
   /** Returns the write IDs and events since the last call. */
-  readonly drain: () => { tickets: number[]; events: GossipEvent[] }
+  readonly drain: () => { writeIds: number[]; events: GossipEvent[] }
 }
 
 function createStore(): Fixture {
@@ -22,7 +22,7 @@ function createStore(): Fixture {
   const drain = () => {
     const effects = outbox.drain()
     return {
-      tickets: effects.flatMap((effect) => (effect.kind === 'persist' ? [effect.ticket] : [])),
+      writeIds: effects.flatMap((effect) => (effect.kind === 'persist' ? [effect.ticket] : [])),
       events: effects.flatMap((effect) => (effect.kind === 'event' ? [effect.event] : [])),
     }
   }
@@ -45,9 +45,9 @@ function completeWritesUntil(
   const writeTimes: number[] = []
   for (let now = 0; now <= end; now = store.wakeAt) {
     store.wake(now)
-    for (const ticket of drain().tickets) {
+    for (const writeId of drain().writeIds) {
       writeTimes.push(now)
-      store.handleWriteResult(ticket, ok(now), now)
+      store.handleWriteResult(writeId, ok(now), now)
     }
   }
   return writeTimes
@@ -61,7 +61,7 @@ describe('a tombstone', () => {
       expect(store.areTombstonesPersisted).toBe(true)
       store.save(member(1, state), 0, 0)
       expect(store.areTombstonesPersisted).toBe(false)
-      for (const ticket of drain().tickets) store.handleWriteResult(ticket, true, 1)
+      for (const writeId of drain().writeIds) store.handleWriteResult(writeId, true, 1)
       expect([store.areTombstonesPersisted, store.size, store.wakeAt]).toEqual([true, 0, NEVER])
     },
   )
@@ -70,7 +70,7 @@ describe('a tombstone', () => {
     const { store, drain } = createStore()
     store.save(member(1, 'alive'), 0, 0)
     store.save(member(1, 'left'), 0, 0)
-    const [alive = 0, left = 0] = drain().tickets
+    const [alive = 0, left = 0] = drain().writeIds
     store.handleWriteResult(alive, true, 1)
     expect(store.areTombstonesPersisted).toBe(false)
     store.handleWriteResult(left, true, 2)
@@ -82,7 +82,7 @@ describe('a tombstone', () => {
     store.save(member(1, 'left'), 0, 0)
     store.save(member(1, 'alive'), 0, 5)
     expect(store.areTombstonesPersisted).toBe(true)
-    const [left = 0, alive = 0] = drain().tickets
+    const [left = 0, alive = 0] = drain().writeIds
     store.handleWriteResult(left, false, 6)
     store.handleWriteResult(alive, true, 6)
     expect([store.areTombstonesPersisted, store.size]).toEqual([true, 0])
@@ -113,17 +113,17 @@ describe('a member write', () => {
     store.remove(createTestIdentity(1).hostId, 0)
     drain()
     store.wake(9999)
-    expect(drain().tickets).toEqual([])
+    expect(drain().writeIds).toEqual([])
     store.wake(10_000)
-    expect(drain().tickets).toHaveLength(1)
+    expect(drain().writeIds).toHaveLength(1)
   })
 
   test('that fails emits store.failed only once until a write succeeds', () => {
     const { store, drain } = createStore()
     const completeWrite = (number: number, ok = false) => {
       store.save(member(number, 'alive'), 0, 0)
-      const { tickets } = drain()
-      for (const ticket of tickets) store.handleWriteResult(ticket, ok, 0)
+      const { writeIds } = drain()
+      for (const writeId of writeIds) store.handleWriteResult(writeId, ok, 0)
       return drain().events.map(({ kind }) => kind)
     }
     expect([completeWrite(1), completeWrite(2), completeWrite(3, true), completeWrite(4)]).toEqual([

@@ -19,60 +19,60 @@ import { sample } from '../soak.js'
 import { createTestIdentity, createMemberTable } from './fixture.js'
 
 const state = fc.constantFrom(...MEMBER_STATES)
-const who = fc.nat(11)
+const number = fc.nat(11)
 const small = fc.nat(3)
 
 const step = fc.oneof(
-  fc.record({ kind: fc.constant('add'), who, generation: small, state, incarnation: small }),
-  fc.record({ kind: fc.constant('renew'), who, generation: small, state, incarnation: small }),
-  fc.record({ kind: fc.constant('set'), who, state, incarnation: small }),
-  fc.record({ kind: fc.constant('facts'), who, version: fc.nat(5) }),
-  fc.record({ kind: fc.constantFrom('drop', 'retire'), who }),
+  fc.record({ kind: fc.constant('add'), number, generation: small, state, incarnation: small }),
+  fc.record({ kind: fc.constant('renew'), number, generation: small, state, incarnation: small }),
+  fc.record({ kind: fc.constant('set'), number, state, incarnation: small }),
+  fc.record({ kind: fc.constant('metadata'), number, version: fc.nat(5) }),
+  fc.record({ kind: fc.constantFrom('drop', 'retire'), number }),
 )
 type Step = typeof step extends fc.Arbitrary<infer S> ? S : never
 
 function applyStep(members: MemberTable, one: Step): void {
-  const row = members.indexOfHost(createTestIdentity(one.who).hostId)
+  const index = members.indexOfHost(createTestIdentity(one.number).hostId)
   if (one.kind === 'add') {
     const added = members.add({ ...one, identity: createInstance(one) }, 0)
-    expect(added === NO_MEMBER).toBe(row !== NO_MEMBER)
+    expect(added === NO_MEMBER).toBe(index !== NO_MEMBER)
     return
   }
-  if (row === NO_MEMBER) return
+  if (index === NO_MEMBER) return
   if (one.kind === 'renew')
-    members.replaceGeneration(row, { ...one, identity: createInstance(one) }, 0)
-  else if (one.kind === 'set') members.set(row, one.state, one.incarnation, 0)
-  else if (one.kind === 'facts') members.setMetadata(row, [], one.version)
-  else if (!isGone(members.state(row))) return
-  else if (one.kind === 'drop') members.drop(row)
-  else members.retire(row)
+    members.replaceGeneration(index, { ...one, identity: createInstance(one) }, 0)
+  else if (one.kind === 'set') members.set(index, one.state, one.incarnation, 0)
+  else if (one.kind === 'metadata') members.setMetadata(index, [], one.version)
+  else if (!isGone(members.state(index))) return
+  else if (one.kind === 'drop') members.drop(index)
+  else members.retire(index)
 }
 
-function createInstance({ who: number, generation }: { who: number; generation: number }) {
+function createInstance({ number, generation }: { number: number; generation: number }) {
   return createTestIdentity(number, { generation: 1000 + generation })
 }
 
 function listIndexes(members: MemberTable): MemberIndex[] {
-  return Array.from({ length: members.end }, (_, row) => row).filter((row) => members.has(row))
+  return Array.from({ length: members.end }, (_, index) => index).filter((index) => members.has(index))
 }
 
 /** Reference implementation of a member's contribution to the digest. */
-function computeMemberHash(members: MemberTable, row: MemberIndex): number {
-  if (members.isRetired(row)) return 0
-  const { tag } = members.identity(row)
-  const place = scramble(tag % 4294967296, Math.floor(tag / 4294967296))
-  const version = isGone(members.state(row)) ? 0 : members.metadataVersion(row)
+function computeMemberHash(members: MemberTable, index: MemberIndex): number {
+  if (members.isRetired(index)) return 0
+  const { tag } = members.identity(index)
+  const instanceHash = scramble(tag % 4294967296, Math.floor(tag / 4294967296))
+  const version = isGone(members.state(index)) ? 0 : members.metadataVersion(index)
   return scramble(
-    scramble(place, encodeStateVersion(members.state(row), members.incarnation(row))),
+    scramble(instanceHash, encodeStateVersion(members.state(index), members.incarnation(index))),
     version,
   )
 }
 
-function recomputeBuckets(members: MemberTable, fold: number): number[] {
-  const sums = Array.from({ length: fold }, () => 0)
-  for (const row of listIndexes(members)) {
-    const bucket = (computeInstanceId(members.identity(row).hostId, 0) % 256) % fold
-    sums[bucket] = ((sums[bucket] ?? 0) + computeMemberHash(members, row)) >>> 0
+function recomputeBuckets(members: MemberTable, bucketCount: number): number[] {
+  const sums = Array.from({ length: bucketCount }, () => 0)
+  for (const index of listIndexes(members)) {
+    const bucket = (computeInstanceId(members.identity(index).hostId, 0) % 256) % bucketCount
+    sums[bucket] = ((sums[bucket] ?? 0) + computeMemberHash(members, index)) >>> 0
   }
   return sums
 }
@@ -84,21 +84,21 @@ test('after any operations, all digests, counts and indexes match a recomputatio
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const members = new MemberTable()
       for (const one of steps) applyStep(members, one)
-      const rows = listIndexes(members)
-      expect(members.size).toBe(rows.length)
+      const indexes = listIndexes(members)
+      expect(members.size).toBe(indexes.length)
       expect(members.digest).toBe(sum(recomputeBuckets(members, 1)))
       expect([...members.buckets]).toEqual(recomputeBuckets(members, 256))
-      for (const fold of [1, 4, 64]) {
-        expect(members.foldBucketHashes(fold)).toEqual(recomputeBuckets(members, fold))
-        expect(sum(members.foldBucketHashes(fold))).toBe(members.digest)
+      for (const bucketCount of [1, 4, 64]) {
+        expect(members.foldBucketHashes(bucketCount)).toEqual(recomputeBuckets(members, bucketCount))
+        expect(sum(members.foldBucketHashes(bucketCount))).toBe(members.digest)
       }
       for (const one of MEMBER_STATES) {
-        expect(members.count(one)).toBe(rows.filter((row) => members.state(row) === one).length)
+        expect(members.count(one)).toBe(indexes.filter((index) => members.state(index) === one).length)
       }
-      expect(members.present).toBe(rows.filter((row) => isPresent(members.state(row))).length)
-      for (const row of rows) {
-        expect(members.indexOfInstance(members.instanceId(row))).toBe(row)
-        expect(members.indexOfHost(members.identity(row).hostId)).toBe(row)
+      expect(members.present).toBe(indexes.filter((index) => isPresent(members.state(index))).length)
+      for (const index of indexes) {
+        expect(members.indexOfInstance(members.instanceId(index))).toBe(index)
+        expect(members.indexOfHost(members.identity(index).hostId)).toBe(index)
       }
     }),
     { numRuns: sample(200, 80) },
@@ -116,7 +116,7 @@ test('tables with the same members have the same digest and buckets, in any inse
           number,
         )
       }
-      for (const row of listIndexes(members)) members.set(row, 'alive', 0, 5)
+      for (const index of listIndexes(members)) members.set(index, 'alive', 0, 5)
       expect(members.digest).toBe(createMemberTable(10).digest)
       expect(members.foldBucketHashes(8)).toEqual(createMemberTable(10).foldBucketHashes(8))
     }),
@@ -178,8 +178,8 @@ describe('a member slot', () => {
     members.recordAgreement(2)
     members.drop(2)
     expect([members.has(2), members.size, members.end]).toEqual([false, 3, 4])
-    const row = members.add({ identity: createTestIdentity(7), state: 'alive', incarnation: 0 }, 11)
-    expect(row).toBe(2)
+    const index = members.add({ identity: createTestIdentity(7), state: 'alive', incarnation: 0 }, 11)
+    expect(index).toBe(2)
     expect([
       members.metadataVersion(2),
       members.metadata(2),
@@ -240,21 +240,21 @@ test("once enabled, the change log records each member's state before and after"
   members.keepChanges()
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-      const rows = new Map(listIndexes(members).map((row) => [row, snapshotMember(members, row)]))
+      const model = new Map(listIndexes(members).map((index) => [index, snapshotMember(members, index)]))
       for (const one of steps) applyStep(members, one)
-      for (const { row, before, after } of members.takeChanges()) {
-        expect(before).toEqual(rows.get(row) ?? null)
-        if (after === null) rows.delete(row)
-        else rows.set(row, after)
+      for (const { row: index, before, after } of members.takeChanges()) {
+        expect(before).toEqual(model.get(index) ?? null)
+        if (after === null) model.delete(index)
+        else model.set(index, after)
       }
-      const now = listIndexes(members).map((row) => [row, snapshotMember(members, row)] as const)
-      expect(rows).toEqual(new Map(now))
+      const actual = listIndexes(members).map((index) => [index, snapshotMember(members, index)] as const)
+      expect(model).toEqual(new Map(actual))
     }),
   )
 })
 
-function snapshotMember(members: MemberTable, row: MemberIndex) {
-  return { ...members.member(row), version: members.metadataVersion(row) }
+function snapshotMember(members: MemberTable, index: MemberIndex) {
+  return { ...members.member(index), version: members.metadataVersion(index) }
 }
 
 test('incarnations and versions above 32 bits are exact, and are cleared when the slot is reused', () => {
@@ -267,8 +267,8 @@ test('incarnations and versions above 32 bits are exact, and are cleared when th
   }
   members.set(1, 'left', 0, 0)
   members.drop(1)
-  const row = members.add({ identity: createTestIdentity(7), state: 'alive', incarnation: 0 }, 0)
-  expect([row, members.incarnation(row), members.metadataVersion(row)]).toEqual([1, 0, 0])
+  const index = members.add({ identity: createTestIdentity(7), state: 'alive', incarnation: 0 }, 0)
+  expect([index, members.incarnation(index), members.metadataVersion(index)]).toEqual([1, 0, 0])
 })
 
 test('a copied table has the same content, with its local node at index 0', () => {
@@ -277,42 +277,42 @@ test('a copied table has the same content, with its local node at index 0', () =
       const original = createMemberTable(5)
       for (const one of steps) applyStep(original, one)
       fc.pre(original.has(SELF)) // a node never drops itself
-      const own = listIndexes(original).at(-1) ?? SELF
+      const localIndex = listIndexes(original).at(-1) ?? SELF
       const copy = new MemberTable()
-      copy.add(original.member(own), 0)
+      copy.add(original.member(localIndex), 0)
       copy.copyFrom(original)
-      expect(copy.identity(SELF)).toBe(original.identity(own))
+      expect(copy.identity(SELF)).toBe(original.identity(localIndex))
       expect([copy.digest, copy.size, copy.present]).toEqual([
         original.digest,
         original.size,
         original.present,
       ])
       expect(copy.foldBucketHashes(64)).toEqual(original.foldBucketHashes(64))
-      for (const row of listIndexes(original)) {
-        const found = copy.indexOfInstance(original.instanceId(row))
-        expect(copy.indexOfHost(original.identity(row).hostId)).toBe(found)
-        expect(snapshotMember(copy, found)).toEqual(snapshotMember(original, row))
-        expect(copy.since(found)).toBe(original.since(row))
-        expect(copy.isRetired(found)).toBe(original.isRetired(row))
+      for (const index of listIndexes(original)) {
+        const found = copy.indexOfInstance(original.instanceId(index))
+        expect(copy.indexOfHost(original.identity(index).hostId)).toBe(found)
+        expect(snapshotMember(copy, found)).toEqual(snapshotMember(original, index))
+        expect(copy.since(found)).toBe(original.since(index))
+        expect(copy.isRetired(found)).toBe(original.isRetired(index))
       }
     }),
   )
 })
 
 test('a copied table and its original can be modified independently', () => {
-  const some = fc.array(step, { maxLength: 20 })
+  const steps = fc.array(step, { maxLength: 20 })
   fc.assert(
-    fc.property(some, some, some, (before, inOne, inOther) => {
-      const [original, alone] = [createMemberTable(5), createMemberTable(5)]
-      for (const table of [original, alone]) for (const one of before) applyStep(table, one)
+    fc.property(steps, steps, steps, (before, copySteps, originalSteps) => {
+      const [original, twin] = [createMemberTable(5), createMemberTable(5)]
+      for (const table of [original, twin]) for (const one of before) applyStep(table, one)
       fc.pre(original.has(SELF))
-      const [copy, apart] = [cloneTable(original), cloneTable(alone)]
-      for (const one of inOne) applyStep(copy, one)
-      for (const one of inOther) applyStep(original, one)
-      for (const one of inOne) applyStep(apart, one)
+      const [copy, twinCopy] = [cloneTable(original), cloneTable(twin)]
+      for (const one of copySteps) applyStep(copy, one)
+      for (const one of originalSteps) applyStep(original, one)
+      for (const one of copySteps) applyStep(twinCopy, one)
       const fresh = createMemberTable(5)
-      for (const one of [...before, ...inOther]) applyStep(fresh, one)
-      expect(snapshotTable(copy)).toEqual(snapshotTable(apart))
+      for (const one of [...before, ...originalSteps]) applyStep(fresh, one)
+      expect(snapshotTable(copy)).toEqual(snapshotTable(twinCopy))
       expect(snapshotTable(original)).toEqual(snapshotTable(fresh))
     }),
   )
@@ -329,11 +329,11 @@ function cloneTable(original: MemberTable): MemberTable {
 function snapshotTable(members: MemberTable): unknown {
   return {
     digest: members.digest,
-    rows: listIndexes(members).map((row) => [
-      members.instanceId(row),
-      snapshotMember(members, row),
-      members.since(row),
-      members.indexOfInstance(members.instanceId(row)),
+    rows: listIndexes(members).map((index) => [
+      members.instanceId(index),
+      snapshotMember(members, index),
+      members.since(index),
+      members.indexOfInstance(members.instanceId(index)),
     ]),
   }
 }

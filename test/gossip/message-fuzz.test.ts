@@ -42,39 +42,39 @@ const knownIdentity = fc.constantFrom(...known)
 const knownInstanceId = knownIdentity.map(({ tag }) => tag)
 
 /** Rewrites a random rumor so that it concerns a known identity. */
-function retargetRumor(rumor: Rumor, about: Identity): Rumor {
-  if (rumor.kind === 'introduction') return { ...rumor, identity: about }
-  if (rumor.kind !== 'member-update') return { ...rumor, about: about.tag }
+function retargetRumor(rumor: Rumor, subject: Identity): Rumor {
+  if (rumor.kind === 'introduction') return { ...rumor, identity: subject }
+  if (rumor.kind !== 'member-update') return { ...rumor, about: subject.tag }
   const accusers = rumor.accusers.map((accusation) => ({ ...accusation, by: at(known, 2).tag }))
-  return { ...rumor, about: about.tag, accusers }
+  return { ...rumor, about: subject.tag, accusers }
 }
 
 const fuzzedMessage: fc.Arbitrary<Message> = fc
   .record({
     message,
     sender: knownInstanceId,
-    abouts: fc.array(knownIdentity, { minLength: 5, maxLength: 5 }),
-    aimed: fc.integer({ min: 0, max: 5 }),
+    subjects: fc.array(knownIdentity, { minLength: 5, maxLength: 5 }),
+    retargetedCount: fc.integer({ min: 0, max: 5 }),
     incarnation: fc.oneof(fc.nat(3), fc.constantFrom(WIRE_NUMBER_LIMIT - 1, 2 ** 52 - 1)),
   })
-  .map((parts) => ({
-    ...parts.message,
+  .map((drawn) => ({
+    ...drawn.message,
     clusterFingerprint: computeClusterFingerprint('test'),
     clusterName: '',
     clusterId: '',
-    sender: parts.sender,
-    incarnation: parts.incarnation,
-    rumors: parts.message.rumors.map((rumor, i) =>
-      i < parts.aimed ? retargetRumor(rumor, at(parts.abouts, i)) : rumor,
+    sender: drawn.sender,
+    incarnation: drawn.incarnation,
+    rumors: drawn.message.rumors.map((rumor, i) =>
+      i < drawn.retargetedCount ? retargetRumor(rumor, at(drawn.subjects, i)) : rumor,
     ),
-    fetchRequests: parts.message.fetchRequests.map((want, i) => ({
-      ...want,
-      about: at(parts.abouts, i).tag,
+    fetchRequests: drawn.message.fetchRequests.map((request, i) => ({
+      ...request,
+      about: at(drawn.subjects, i).tag,
     })),
   }))
 
 const delivery = fc.record({
-  told: fuzzedMessage,
+  message: fuzzedMessage,
   from: knownIdentity.map(({ address }) => address),
   via: fc.constantFrom('datagram', 'stream'),
   pause: fc.oneof(fc.constant(0), fc.nat(3000)),
@@ -112,7 +112,7 @@ test('a node survives any sequence of well-formed messages with a consistent vie
   fc.assert(
     fc.property(fc.nat(), fc.array(delivery, { maxLength: 30 }), (seed, deliveries) => {
       const subject = new NodeUnderTest(seed)
-      for (const { told: sent, from, via, pause } of deliveries) {
+      for (const { message: sent, from, via, pause } of deliveries) {
         subject.advanceTo(subject.now + pause)
         subject.perform(subject.gossip.receive(from, encodeMessage(sent), via, subject.now))
       }

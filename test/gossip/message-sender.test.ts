@@ -32,17 +32,17 @@ interface Sender {
   readonly members: MemberTable
   readonly rumors: RumorQueue
   readonly rumorWriter: RumorWriter
-  readonly send: (dispatch?: Partial<GossipSendOptions>) => Message
+  readonly send: (options?: Partial<GossipSendOptions>) => Message
 }
 
-function createSender(datagram = 1400, passed?: MemberUpdate, buddy = true): Sender {
+function createSender(datagram = 1400, forwardedReport?: MemberUpdate, buddy = true): Sender {
   const [members, rumors, outbox] = [createMemberTable(4), new RumorQueue(4), new Outbox()]
   const accusers = {
     accusers: () => [{ by: createTestIdentity(3).tag, phi: 9 }],
-    getUnverifiedReport: () => passed,
+    getUnverifiedReport: () => forwardedReport,
   }
   const rumorWriter = new RumorWriter(members, accusers, MAX_INLINE_BYTES, datagram)
-  const post = new MessageSender(
+  const messageSender = new MessageSender(
     {
       members,
       rumors,
@@ -54,8 +54,8 @@ function createSender(datagram = 1400, passed?: MemberUpdate, buddy = true): Sen
     new ClusterIdentity('test'),
     createGossipSettings('lan', { datagram, buddy }),
   )
-  const send = (dispatch: Partial<GossipSendOptions> = {}): Message => {
-    post.send({ kind: 'gossip' }, { to: TO, via: 'datagram', ...dispatch })
+  const send = (options: Partial<GossipSendOptions> = {}): Message => {
+    messageSender.send({ kind: 'gossip' }, { to: TO, via: 'datagram', ...options })
     const effect = at(outbox.drain(), 0)
     if (effect.kind !== 'send' && effect.kind !== 'stream') throw new Error(effect.kind)
     if (effect.kind === 'send') {
@@ -70,8 +70,8 @@ function createSender(datagram = 1400, passed?: MemberUpdate, buddy = true): Sen
 
 function createMetadata(sizes: readonly number[]): MetadataSet {
   return sizes.reduce<MetadataSet>(
-    (facts, size, i) =>
-      withMetadataEntry(facts, { key: `k${i}`, version: i + 1, value: new Uint8Array(size) }),
+    (metadata, size, i) =>
+      withMetadataEntry(metadata, { key: `k${i}`, version: i + 1, value: new Uint8Array(size) }),
     [],
   )
 }
@@ -99,10 +99,10 @@ describe('every rumor is eventually sent', () => {
         )
         sender.rumors.spread(1, RUMOR_CONTENT.state)
         const sent = sendAllRumors(sender)
-        const reached = sent.map((rumor) =>
+        const versions = sent.map((rumor) =>
           rumor.kind === 'metadata' || rumor.kind === 'version' ? rumor.version : 0,
         )
-        expect(Math.max(...reached)).toBe(list.length)
+        expect(Math.max(...versions)).toBe(list.length)
         if (introduced) expect(sent.some(({ kind }) => kind === 'introduction')).toBe(true)
       }),
     )
@@ -125,14 +125,14 @@ describe('an outgoing message', () => {
     sender.members.set(2, 'suspect', 5, 0)
     expect(sender.send({ index: 1 }).rumors).toEqual([])
     const accusers = [{ by: createTestIdentity(3).tag, phi: 9 }]
-    const claim = {
+    const update = {
       kind: 'member-update',
       about: createTestIdentity(2).tag,
       state: 'suspect',
       incarnation: 5,
       accusers,
     }
-    expect(sender.send({ index: 2, skipRumors: true }).rumors).toEqual([claim])
+    expect(sender.send({ index: 2, skipRumors: true }).rumors).toEqual([update])
   })
 
   test('without the buddy system omits a suspicion of the recipient, but still reports it down', () => {
@@ -145,16 +145,16 @@ describe('an outgoing message', () => {
 
   test("forwards another node's down rumor unchanged", () => {
     const about = createTestIdentity(2).tag
-    const passed: MemberUpdate = {
+    const forwardedReport: MemberUpdate = {
       kind: 'member-update',
       about,
       state: 'down',
       incarnation: 7,
       accusers: [],
     }
-    const sender = createSender(1400, passed)
+    const sender = createSender(1400, forwardedReport)
     sender.rumors.spread(2, RUMOR_CONTENT.state)
-    expect(sender.send().rumors).toEqual([passed])
+    expect(sender.send().rumors).toEqual([forwardedReport])
   })
 
   test('introduces the sender and the cluster name on request', () => {

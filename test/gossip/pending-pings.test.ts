@@ -15,54 +15,54 @@ function createPendingPings(): PendingPings {
 }
 
 test('each pending ping is either acked or expires, exactly once and never early', () => {
-  const step = fc.record({ patience: fc.nat(50), pass: fc.nat(30), answer: fc.boolean() })
+  const step = fc.record({ timeout: fc.nat(50), elapsedMs: fc.nat(30), isAcked: fc.boolean() })
   fc.assert(
     fc.property(fc.array(step), (steps) => {
-      const contacts = createPendingPings()
-      const open = new Map<number, number>()
+      const pings = createPendingPings()
+      const deadlines = new Map<number, number>()
       let now = 0
-      for (const { patience: timeout, pass, answer } of steps) {
-        const { seq, deadline } = contacts.add(purpose, now, timeout)
-        open.set(seq, deadline)
-        now += pass
-        for (const expired of contacts.takeExpired(now)) {
-          expect(open.get(expired.seq)).toBeLessThanOrEqual(now)
-          expect(open.delete(expired.seq)).toBe(true)
+      for (const { timeout, elapsedMs, isAcked } of steps) {
+        const { seq, deadline } = pings.add(purpose, now, timeout)
+        deadlines.set(seq, deadline)
+        now += elapsedMs
+        for (const expired of pings.takeExpired(now)) {
+          expect(deadlines.get(expired.seq)).toBeLessThanOrEqual(now)
+          expect(deadlines.delete(expired.seq)).toBe(true)
         }
-        for (const due of open.values()) expect(due).toBeGreaterThan(now)
-        expect(contacts.wakeAt).toBeLessThanOrEqual(Math.min(NEVER, ...open.values()))
-        const [first] = open.keys()
-        if (!answer || first === undefined) continue
-        expect(contacts.takePending(first)?.purpose).toBe(purpose)
-        expect(contacts.takePending(first)).toBeUndefined()
-        open.delete(first)
+        for (const due of deadlines.values()) expect(due).toBeGreaterThan(now)
+        expect(pings.wakeAt).toBeLessThanOrEqual(Math.min(NEVER, ...deadlines.values()))
+        const [first] = deadlines.keys()
+        if (!isAcked || first === undefined) continue
+        expect(pings.takePending(first)?.purpose).toBe(purpose)
+        expect(pings.takePending(first)).toBeUndefined()
+        deadlines.delete(first)
       }
-      expect(contacts.takeExpired(now + 100).map(({ seq }) => seq)).toEqual([...open.keys()])
-      expect(contacts.wakeAt).toBe(NEVER)
+      expect(pings.takeExpired(now + 100).map(({ seq }) => seq)).toEqual([...deadlines.keys()])
+      expect(pings.wakeAt).toBe(NEVER)
     }),
   )
 })
 
 test('a process pause postpones the deadlines of pending pings', () => {
-  const contacts = createPendingPings()
-  contacts.add(purpose, 0, 100)
-  contacts.compensateForPause(5000)
-  expect(contacts.wakeAt).toBe(5100)
-  expect(contacts.takeExpired(5099)).toEqual([])
-  expect(contacts.takeExpired(5100)).toHaveLength(1)
+  const pings = createPendingPings()
+  pings.add(purpose, 0, 100)
+  pings.compensateForPause(5000)
+  expect(pings.wakeAt).toBe(5100)
+  expect(pings.takeExpired(5099)).toEqual([])
+  expect(pings.takeExpired(5100)).toHaveLength(1)
 })
 
 test('the table is full at 1024 pending pings, until one is acked', () => {
-  const contacts = createPendingPings()
-  const opened = Array.from({ length: 1024 }, () => contacts.add(purpose, 0, 100))
-  expect(contacts.isFull).toBe(true)
-  contacts.takePending(opened[0]?.seq ?? -1)
-  expect(contacts.isFull).toBe(false)
+  const pings = createPendingPings()
+  const opened = Array.from({ length: 1024 }, () => pings.add(purpose, 0, 100))
+  expect(pings.isFull).toBe(true)
+  pings.takePending(opened[0]?.seq ?? -1)
+  expect(pings.isFull).toBe(false)
 })
 
 test('sequence numbers are distinct 32-bit integers', () => {
-  const contacts = new PendingPings(Random.from(2))
-  const taken = Array.from({ length: 100 }, () => contacts.nextSeq())
+  const pings = new PendingPings(Random.from(2))
+  const taken = Array.from({ length: 100 }, () => pings.nextSeq())
   expect(new Set(taken).size).toBe(100)
   expect(taken.every((seq) => seq >= 0 && seq <= 4294967295 && Number.isInteger(seq))).toBe(true)
 })

@@ -37,12 +37,12 @@ const member = fc.record({
 })
 
 test('persisted members and counters are restored unchanged', () => {
-  const members = fc.uniqueArray(member, { selector: (one) => one.identity.hostId, maxLength: 6 })
+  const members = fc.uniqueArray(member, { selector: (stored) => stored.identity.hostId, maxLength: 6 })
   fc.assert(
     fc.property(members, (list) => {
-      const entries = list.map((one): [string, Uint8Array] => [
-        GOSSIP_STORAGE_KEYS.member(one.identity.hostId),
-        encodeStoredMember(one, one.since),
+      const entries = list.map((stored): [string, Uint8Array] => [
+        GOSSIP_STORAGE_KEYS.member(stored.identity.hostId),
+        encodeStoredMember(stored, stored.since),
       ])
       const restored = {
         hostId,
@@ -60,10 +60,10 @@ test('persisted members and counters are restored unchanged', () => {
 })
 
 test('a negative timestamp from a wrong clock is stored as 0', () => {
-  const one = { identity: createTestIdentity(1), state: 'left', incarnation: 0 } as const
+  const stored = { identity: createTestIdentity(1), state: 'left', incarnation: 0 } as const
   const entry: [string, Uint8Array] = [
     GOSSIP_STORAGE_KEYS.member(createTestIdentity(1).hostId),
-    encodeStoredMember(one, -5.5),
+    encodeStoredMember(stored, -5.5),
   ]
   expect(restoreGossipState(createStore(entry), 'test')).toMatchObject({
     restored: { members: [{ since: 0 }] },
@@ -76,18 +76,18 @@ describe('detecting an empty store', () => {
   })
 
   test('a store that lacks only the node key is corrupt', () => {
-    const lost = createStore()
-    lost.delete(GOSSIP_STORAGE_KEYS.node)
-    expect(restoreGossipState(lost, 'test')).toEqual({
+    const incomplete = createStore()
+    incomplete.delete(GOSSIP_STORAGE_KEYS.node)
+    expect(restoreGossipState(incomplete, 'test')).toEqual({
       kind: 'damaged',
       key: GOSSIP_STORAGE_KEYS.node,
     })
   })
 
   test('a store with only the node key is restored with zero counters', () => {
-    const begun = new Map([[GOSSIP_STORAGE_KEYS.node, encodeNodeHeader('test', hostId)]])
+    const minimal = new Map([[GOSSIP_STORAGE_KEYS.node, encodeNodeHeader('test', hostId)]])
     const restored = { hostId, generation: 0, outrun: 0, seen: 0, members: [] }
-    expect(restoreGossipState(begun, 'test')).toEqual({ kind: 'restored', restored })
+    expect(restoreGossipState(minimal, 'test')).toEqual({ kind: 'restored', restored })
   })
 })
 
@@ -101,16 +101,16 @@ test('a store written in a newer format is reported as newer, whatever else it c
 })
 
 describe('restoring a corrupt store', () => {
-  const one = { identity: createTestIdentity(1), state: 'left', incarnation: 3 } as const
+  const stored = { identity: createTestIdentity(1), state: 'left', incarnation: 3 } as const
   const key = GOSSIP_STORAGE_KEYS.member(createTestIdentity(1).hostId)
-  const intact = createStore([key, encodeStoredMember(one, 1_700_000_000_000)])
+  const intact = createStore([key, encodeStoredMember(stored, 1_700_000_000_000)])
   const anyKey = fc.constantFrom(...intact.keys())
 
   test('reports the key of a truncated value', () => {
     for (const [name, bytes] of intact) {
       for (let size = 0; size < bytes.length; size++) {
-        const cut = new Map([...intact, [name, bytes.slice(0, size)]])
-        expect(restoreGossipState(cut, 'test')).toEqual({ kind: 'damaged', key: name })
+        const truncated = new Map([...intact, [name, bytes.slice(0, size)]])
+        expect(restoreGossipState(truncated, 'test')).toEqual({ kind: 'damaged', key: name })
       }
     }
   })
@@ -123,20 +123,20 @@ describe('restoring a corrupt store', () => {
   })
 
   test('never throws on random bytes or flipped bits, and never restores out-of-range numbers', () => {
-    const junk = fc.uint8Array({ maxLength: 80 })
+    const garbage = fc.uint8Array({ maxLength: 80 })
     fc.assert(
-      fc.property(anyKey, junk, fc.nat(), fc.boolean(), (name, random, place, flip) => {
+      fc.property(anyKey, garbage, fc.nat(), fc.boolean(), (name, random, position, flip) => {
         const bytes = Uint8Array.from(intact.get(name) ?? [])
-        const index = place % bytes.length
-        bytes[index] = at(bytes, index) ^ (1 << (place % 8))
-        const found = restoreGossipState(
+        const index = position % bytes.length
+        bytes[index] = at(bytes, index) ^ (1 << (position % 8))
+        const result = restoreGossipState(
           new Map([...intact, [name, flip ? bytes : random]]),
           'test',
         )
-        if (found.kind === 'damaged') expect(found.key).toBe(name)
-        if (found.kind !== 'restored') return
-        const numbers = [found.restored.generation, found.restored.seen]
-        for (const { incarnation, since } of found.restored.members)
+        if (result.kind === 'damaged') expect(result.key).toBe(name)
+        if (result.kind !== 'restored') return
+        const numbers = [result.restored.generation, result.restored.seen]
+        for (const { incarnation, since } of result.restored.members)
           numbers.push(incarnation, since)
         expect(numbers.every((number) => number < WIRE_NUMBER_LIMIT)).toBe(true)
       }),
@@ -146,16 +146,16 @@ describe('restoring a corrupt store', () => {
 
   test("reports a member stored under another member's key", () => {
     const other = GOSSIP_STORAGE_KEYS.member(createTestIdentity(2).hostId)
-    const mixed = createStore([other, encodeStoredMember(one, 0)])
+    const mixed = createStore([other, encodeStoredMember(stored, 0)])
     expect(restoreGossipState(mixed, 'test')).toEqual({ kind: 'damaged', key: other })
   })
 
   test.each([
     [GOSSIP_STORAGE_KEYS.generation, encodeStoredNumber(WIRE_NUMBER_LIMIT)],
     [GOSSIP_STORAGE_KEYS.lastSeenAt, encodeStoredNumber(Number.MAX_SAFE_INTEGER)],
-    [key, encodeStoredMember({ ...one, incarnation: WIRE_NUMBER_LIMIT }, 0)],
+    [key, encodeStoredMember({ ...stored, incarnation: WIRE_NUMBER_LIMIT }, 0)],
   ])('reports %s if its number is out of range', (name, bytes) => {
-    const beyond = new Map([...intact, [name, bytes]])
-    expect(restoreGossipState(beyond, 'test')).toEqual({ kind: 'damaged', key: name })
+    const outOfRange = new Map([...intact, [name, bytes]])
+    expect(restoreGossipState(outOfRange, 'test')).toEqual({ kind: 'damaged', key: name })
   })
 })

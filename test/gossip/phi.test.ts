@@ -58,9 +58,9 @@ describe('phi as a function of standard deviations', () => {
   })
 
   test('is monotonic and lies between 0 and the maximum', () => {
-    const some = fc.double({ min: -100, max: 100, noNaN: true })
+    const deviations = fc.double({ min: -100, max: 100, noNaN: true })
     fc.assert(
-      fc.property(some, some, (a, b) => {
+      fc.property(deviations, deviations, (a, b) => {
         const [low, high] = [computePhi(Math.min(a, b)), computePhi(Math.max(a, b))]
         expect(low >= 0 && low <= high && high <= MAX_PHI).toBe(true)
       }),
@@ -156,12 +156,12 @@ describe('the sampling window', () => {
         const accrual = createDetector([0], { phiWindow, phiFloor: 1e-6 })
         let now = 0
         for (const step of intervals) accrual.recordHeartbeat((now += step))
-        const kept = [750, 1250, ...intervals].slice(-phiWindow)
-        const mean = kept.reduce((all, one) => all + one, 0) / kept.length
-        const squares = kept.reduce((all, one) => all + (one - mean) ** 2, 0)
-        const found = statistics(accrual, now)
-        expect(found[0]).toBeCloseTo(mean, 4)
-        expect(found[1]).toBeCloseTo(Math.sqrt(squares / kept.length), 2)
+        const window = [750, 1250, ...intervals].slice(-phiWindow)
+        const mean = window.reduce((all, one) => all + one, 0) / window.length
+        const squares = window.reduce((all, one) => all + (one - mean) ** 2, 0)
+        const actual = statistics(accrual, now)
+        expect(actual[0]).toBeCloseTo(mean, 4)
+        expect(actual[1]).toBeCloseTo(Math.sqrt(squares / window.length), 2)
       }),
     )
   })
@@ -175,9 +175,9 @@ describe('the sampling window', () => {
       const accrual = createDetector([0], { phiWindow: 3, phiFloor: 1e-6 })
       let now = 0
       for (const sample of samples) accrual.recordHeartbeat((now += sample))
-      const found = statistics(accrual, now)
-      expect(found[0]).toBeCloseTo(mean, 5)
-      expect(found[1] ** 2).toBeCloseTo(variance, 5)
+      const actual = statistics(accrual, now)
+      expect(actual[0]).toBeCloseTo(mean, 5)
+      expect(actual[1] ** 2).toBeCloseTo(variance, 5)
     }
   })
 
@@ -199,12 +199,12 @@ describe("a peer's silence", () => {
   })
 
   test('does not count during a local process pause', () => {
-    const [still, well] = [
+    const [paused, unpaused] = [
       createDetector(regularArrivals(20, 1000)),
       createDetector(regularArrivals(20, 1000)),
     ]
-    still.compensateForPause(5000)
-    expect(still.phi(25000)).toBe(well.phi(20000))
+    paused.compensateForPause(5000)
+    expect(paused.phi(25000)).toBe(unpaused.phi(20000))
   })
 
   test('ended by two simultaneous arrivals yields one interval', () => {

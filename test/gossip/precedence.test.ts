@@ -25,16 +25,16 @@ const stateVersion: fc.Arbitrary<StateVersion> = fc.record({
 })
 
 /** Applies the updates in order and returns the resulting state. */
-function merge(claims: readonly StateVersion[]): StateVersion | undefined {
-  let current = claims[0]
-  for (const received of claims)
+function merge(updates: readonly StateVersion[]): StateVersion | undefined {
+  let current = updates[0]
+  for (const received of updates)
     if (current !== undefined && supersedes(received, current)) current = received
   return current
 }
 
 /** Drops the incarnation of a tombstone, for which it is irrelevant. */
-function normalize(claim: StateVersion | undefined): unknown {
-  return claim === undefined || isGone(claim.state) ? claim?.state : claim
+function normalize(update: StateVersion | undefined): unknown {
+  return update === undefined || isGone(update.state) ? update?.state : update
 }
 
 describe('precedence of member updates', () => {
@@ -43,47 +43,47 @@ describe('precedence of member updates', () => {
    * 5.
    */
   test.each([
-    ['alive', 'alive', '6'],
-    ['alive', 'suspect', '6'],
-    ['alive', 'down', '6'],
-    ['alive', 'left', ''],
-    ['alive', 'removed', ''],
-    ['alive', 'replaced', ''],
-    ['suspect', 'alive', '56'],
-    ['suspect', 'suspect', '6'],
-    ['suspect', 'down', '6'],
-    ['suspect', 'left', ''],
-    ['suspect', 'removed', ''],
-    ['suspect', 'replaced', ''],
-    ['down', 'alive', '56'],
-    ['down', 'suspect', '56'],
-    ['down', 'down', '6'],
-    ['down', 'left', ''],
-    ['down', 'removed', ''],
-    ['down', 'replaced', ''],
-    ['left', 'alive', '456'],
-    ['left', 'suspect', '456'],
-    ['left', 'down', '456'],
-    ['left', 'left', ''],
-    ['left', 'removed', ''],
-    ['left', 'replaced', ''],
-    ['removed', 'alive', '456'],
-    ['removed', 'suspect', '456'],
-    ['removed', 'down', '456'],
-    ['removed', 'left', '456'],
-    ['removed', 'removed', ''],
-    ['removed', 'replaced', '456'],
-    ['replaced', 'alive', '456'],
-    ['replaced', 'suspect', '456'],
-    ['replaced', 'down', '456'],
-    ['replaced', 'left', '456'],
-    ['replaced', 'removed', ''],
-    ['replaced', 'replaced', ''],
-  ] as const)('received %s overrides stored %s at incarnations %j', (received, current, wins) => {
-    const found = [4, 5, 6].filter((incarnation) =>
+    { received: 'alive', stored: 'alive', overriding: '6' },
+    { received: 'alive', stored: 'suspect', overriding: '6' },
+    { received: 'alive', stored: 'down', overriding: '6' },
+    { received: 'alive', stored: 'left', overriding: '' },
+    { received: 'alive', stored: 'removed', overriding: '' },
+    { received: 'alive', stored: 'replaced', overriding: '' },
+    { received: 'suspect', stored: 'alive', overriding: '56' },
+    { received: 'suspect', stored: 'suspect', overriding: '6' },
+    { received: 'suspect', stored: 'down', overriding: '6' },
+    { received: 'suspect', stored: 'left', overriding: '' },
+    { received: 'suspect', stored: 'removed', overriding: '' },
+    { received: 'suspect', stored: 'replaced', overriding: '' },
+    { received: 'down', stored: 'alive', overriding: '56' },
+    { received: 'down', stored: 'suspect', overriding: '56' },
+    { received: 'down', stored: 'down', overriding: '6' },
+    { received: 'down', stored: 'left', overriding: '' },
+    { received: 'down', stored: 'removed', overriding: '' },
+    { received: 'down', stored: 'replaced', overriding: '' },
+    { received: 'left', stored: 'alive', overriding: '456' },
+    { received: 'left', stored: 'suspect', overriding: '456' },
+    { received: 'left', stored: 'down', overriding: '456' },
+    { received: 'left', stored: 'left', overriding: '' },
+    { received: 'left', stored: 'removed', overriding: '' },
+    { received: 'left', stored: 'replaced', overriding: '' },
+    { received: 'removed', stored: 'alive', overriding: '456' },
+    { received: 'removed', stored: 'suspect', overriding: '456' },
+    { received: 'removed', stored: 'down', overriding: '456' },
+    { received: 'removed', stored: 'left', overriding: '456' },
+    { received: 'removed', stored: 'removed', overriding: '' },
+    { received: 'removed', stored: 'replaced', overriding: '456' },
+    { received: 'replaced', stored: 'alive', overriding: '456' },
+    { received: 'replaced', stored: 'suspect', overriding: '456' },
+    { received: 'replaced', stored: 'down', overriding: '456' },
+    { received: 'replaced', stored: 'left', overriding: '456' },
+    { received: 'replaced', stored: 'removed', overriding: '' },
+    { received: 'replaced', stored: 'replaced', overriding: '' },
+  ] as const)('received $received overrides stored $stored at incarnations "$overriding"', ({ received, stored: current, overriding }) => {
+    const actual = [4, 5, 6].filter((incarnation) =>
       supersedes({ state: received, incarnation }, { state: current, incarnation: 5 }),
     )
-    expect(found.join('')).toBe(wins)
+    expect(actual.join('')).toBe(overriding)
   })
 })
 
@@ -119,15 +119,15 @@ describe('precedence is a strict order', () => {
   test('reordered and duplicated updates converge to the same state', () => {
     const reordered = fc
       .array(stateVersion, { minLength: 1, maxLength: 8 })
-      .chain((claims) =>
+      .chain((updates) =>
         fc.tuple(
-          fc.constant(claims),
-          fc.shuffledSubarray([...claims, ...claims], { minLength: claims.length * 2 }),
+          fc.constant(updates),
+          fc.shuffledSubarray([...updates, ...updates], { minLength: updates.length * 2 }),
         ),
       )
     fc.assert(
-      fc.property(reordered, ([claims, again]) => {
-        expect(normalize(merge(again))).toEqual(normalize(merge(claims)))
+      fc.property(reordered, ([updates, reordered]) => {
+        expect(normalize(merge(reordered))).toEqual(normalize(merge(updates)))
       }),
       { numRuns: sample(500, 150) },
     )

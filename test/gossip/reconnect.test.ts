@@ -27,12 +27,12 @@ function createFixture(members: MemberTable, seed = 1): Fixture {
 }
 
 function collectAttempts({ reconnect }: Fixture, until: number): ReconnectAttempt[] {
-  const all: ReconnectAttempt[] = []
+  const attempts: ReconnectAttempt[] = []
   for (let now = reconnect.wakeAt; now <= until; now = reconnect.wakeAt) {
     const attempt = reconnect.takeDueAttempt(now)
-    if (attempt !== undefined) all.push(attempt)
+    if (attempt !== undefined) attempts.push(attempt)
   }
-  return all
+  return attempts
 }
 
 describe('reconnect attempts', () => {
@@ -40,17 +40,17 @@ describe('reconnect attempts', () => {
     'of %d nodes add up to the configured cluster-wide rate',
     (present) => {
       const minutes = 5
-      let all = 0
+      let total = 0
       for (let seed = 0; seed < present; seed++) {
         const members = createMemberTable(present + 1)
         members.set(1, 'down', 0, 0)
         const fixture = createFixture(members, seed)
         fixture.reconnect.start(0)
-        all += collectAttempts(fixture, minutes * 60_000).length
+        total += collectAttempts(fixture, minutes * 60_000).length
       }
-      const pace = all / (minutes * 60)
-      expect(pace).toBeGreaterThan(ATTEMPTS_PER_SECOND * 0.9)
-      expect(pace).toBeLessThan(ATTEMPTS_PER_SECOND * 1.15)
+      const rate = total / (minutes * 60)
+      expect(rate).toBeGreaterThan(ATTEMPTS_PER_SECOND * 0.9)
+      expect(rate).toBeLessThan(ATTEMPTS_PER_SECOND * 1.15)
     },
   )
 
@@ -71,7 +71,7 @@ describe('reconnect attempts', () => {
 
   test('are spread evenly over down members, unjoined seeds and missing members', () => {
     const members = createMemberTable(6)
-    for (const row of [1, 2]) members.set(row, 'down', 0, 0)
+    for (const index of [1, 2]) members.set(index, 'down', 0, 0)
     members.set(3, 'left', 0, 0)
     const fixture = createFixture(members)
     fixture.seeds.set(['10.9.9.9:1'])
@@ -82,13 +82,13 @@ describe('reconnect attempts', () => {
     for (const attempt of collectAttempts(fixture, 400_000)) {
       const target =
         attempt.kind === 'member'
-          ? `row ${attempt.index}`
+          ? `member ${attempt.index}`
           : attempt.kind === 'seed'
             ? attempt.address
             : attempt.member.identity.name
       counts.set(target, (counts.get(target) ?? 0) + 1)
     }
-    expect([...counts.keys()].sort()).toEqual(['10.9.9.9:1', 'n9', 'row 1', 'row 2'])
+    expect([...counts.keys()].sort()).toEqual(['10.9.9.9:1', 'member 1', 'member 2', 'n9'])
     const values = [...counts.values()]
     expect(Math.max(...values) / Math.min(...values)).toBeLessThan(1.5)
   })

@@ -5,7 +5,7 @@ import { deviationsForPhi, computePhi } from '../../src/gossip/probes/phi.js'
 import { RttEstimator } from '../../src/gossip/probes/round-trip.js'
 
 const settings = { ackFloor: 150, ackPrior: 200, ackCap: 500, lagCap: 20000, phiThreshold: 8 }
-const trip = fc.double({ min: 0.01, max: 5000, noNaN: true })
+const roundTripMs = fc.double({ min: 0.01, max: 5000, noNaN: true })
 
 describe('the ack timeout', () => {
   test('equals the prior before any measurement', () => {
@@ -14,80 +14,80 @@ describe('the ack timeout', () => {
 
   test('lies between floor and cap after any measurements', () => {
     fc.assert(
-      fc.property(fc.array(fc.tuple(fc.nat(20), trip), { minLength: 1 }), (measured) => {
-        const trips = new RttEstimator(settings)
-        for (const [row, millis] of measured) trips.addSample(row, millis)
-        for (let row = 0; row < 30; row++) {
-          expect(trips.probeTimeout(row)).toBeGreaterThanOrEqual(150)
-          expect(trips.probeTimeout(row)).toBeLessThanOrEqual(500)
+      fc.property(fc.array(fc.tuple(fc.nat(20), roundTripMs), { minLength: 1 }), (measured) => {
+        const estimator = new RttEstimator(settings)
+        for (const [index, millis] of measured) estimator.addSample(index, millis)
+        for (let index = 0; index < 30; index++) {
+          expect(estimator.probeTimeout(index)).toBeGreaterThanOrEqual(150)
+          expect(estimator.probeTimeout(index)).toBeLessThanOrEqual(500)
         }
       }),
     )
   })
 
   test('is the delay at which phi reaches the threshold', () => {
-    const trips = new RttEstimator({ ...settings, ackFloor: 0, ackCap: 60000 })
-    for (let i = 0; i < 200; i++) trips.addSample(1, 100)
-    expect(trips.probeTimeout(1)).toBeCloseTo(100 + deviationsForPhi(8) * 10, 3)
-    expect(trips.phi(1, trips.probeTimeout(1))).toBeCloseTo(8, 3)
-    expect(trips.phi(1, 110)).toBeCloseTo(computePhi(1), 3)
+    const estimator = new RttEstimator({ ...settings, ackFloor: 0, ackCap: 60000 })
+    for (let i = 0; i < 200; i++) estimator.addSample(1, 100)
+    expect(estimator.probeTimeout(1)).toBeCloseTo(100 + deviationsForPhi(8) * 10, 3)
+    expect(estimator.phi(1, estimator.probeTimeout(1))).toBeCloseTo(8, 3)
+    expect(estimator.phi(1, 110)).toBeCloseTo(computePhi(1), 3)
   })
 
   test('of an unmeasured member is derived from the pooled measurements', () => {
-    const trips = new RttEstimator({ ...settings, ackFloor: 0, ackCap: 60000 })
-    for (let row = 1; row < 50; row++) trips.addSample(row, 40)
-    expect(trips.probeTimeout(99)).toBeGreaterThan(40)
-    expect(trips.probeTimeout(99)).toBeLessThan(150)
+    const estimator = new RttEstimator({ ...settings, ackFloor: 0, ackCap: 60000 })
+    for (let index = 1; index < 50; index++) estimator.addSample(index, 40)
+    expect(estimator.probeTimeout(99)).toBeGreaterThan(40)
+    expect(estimator.probeTimeout(99)).toBeLessThan(150)
   })
 })
 
 describe('the lag of a member', () => {
   test('is 0 while its acks arrive within the timeout cap', () => {
-    const trips = new RttEstimator(settings)
-    expect(trips.slowMemberAllowance(1)).toBe(0)
-    for (let i = 0; i < 20; i++) trips.addSample(1, 400)
-    expect(trips.slowMemberAllowance(1)).toBe(0)
+    const estimator = new RttEstimator(settings)
+    expect(estimator.slowMemberAllowance(1)).toBe(0)
+    for (let i = 0; i < 20; i++) estimator.addSample(1, 400)
+    expect(estimator.slowMemberAllowance(1)).toBe(0)
   })
 
   test('tracks late acks up to the lag cap, and returns to 0 when acks are timely again', () => {
-    const trips = new RttEstimator(settings)
-    for (let i = 0; i < 50; i++) trips.addSample(1, 5000)
-    expect(trips.slowMemberAllowance(1)).toBeCloseTo(4520, 0)
-    for (let i = 0; i < 50; i++) trips.addSample(1, 60_000)
-    expect(trips.slowMemberAllowance(1)).toBe(20_000)
-    for (let i = 0; i < 60; i++) trips.addSample(1, 20)
-    expect(trips.slowMemberAllowance(1)).toBe(0)
+    const estimator = new RttEstimator(settings)
+    for (let i = 0; i < 50; i++) estimator.addSample(1, 5000)
+    expect(estimator.slowMemberAllowance(1)).toBeCloseTo(4520, 0)
+    for (let i = 0; i < 50; i++) estimator.addSample(1, 60_000)
+    expect(estimator.slowMemberAllowance(1)).toBe(20_000)
+    for (let i = 0; i < 60; i++) estimator.addSample(1, 20)
+    expect(estimator.slowMemberAllowance(1)).toBe(0)
   })
 })
 
 describe('the smoothed round-trip time', () => {
   test('starts at the first sample and moves an eighth of the way to each later one', () => {
-    const trips = new RttEstimator(settings)
-    expect(trips.getMean(1)).toBeNull()
-    trips.addSample(1, 80)
-    expect(trips.getMean(1)).toBe(80)
-    trips.addSample(1, 160)
-    expect(trips.getMean(1)).toBe(90)
-    expect(trips.getMean(2)).toBeNull()
+    const estimator = new RttEstimator(settings)
+    expect(estimator.getMean(1)).toBeNull()
+    estimator.addSample(1, 80)
+    expect(estimator.getMean(1)).toBe(80)
+    estimator.addSample(1, 160)
+    expect(estimator.getMean(1)).toBe(90)
+    expect(estimator.getMean(2)).toBeNull()
   })
 
   test('stays within the range of the samples', () => {
     fc.assert(
-      fc.property(fc.array(trip, { minLength: 1 }), (measured) => {
-        const trips = new RttEstimator(settings)
-        for (const millis of measured) trips.addSample(1, millis)
-        const found = trips.getMean(1) ?? NaN
-        expect(found).toBeGreaterThanOrEqual(Math.min(...measured) * 0.999)
-        expect(found).toBeLessThanOrEqual(Math.max(...measured) * 1.001)
+      fc.property(fc.array(roundTripMs, { minLength: 1 }), (measured) => {
+        const estimator = new RttEstimator(settings)
+        for (const millis of measured) estimator.addSample(1, millis)
+        const mean = estimator.getMean(1) ?? NaN
+        expect(mean).toBeGreaterThanOrEqual(Math.min(...measured) * 0.999)
+        expect(mean).toBeLessThanOrEqual(Math.max(...measured) * 1.001)
       }),
     )
   })
 
   test('of a forgotten member is cleared, but the pooled estimate remains', () => {
-    const trips = new RttEstimator(settings)
-    trips.addSample(40, 300)
-    trips.forget(40)
-    expect(trips.getMean(40)).toBeNull()
-    expect(trips.probeTimeout(40)).toBe(500)
+    const estimator = new RttEstimator(settings)
+    estimator.addSample(40, 300)
+    estimator.forget(40)
+    expect(estimator.getMean(40)).toBeNull()
+    expect(estimator.probeTimeout(40)).toBe(500)
   })
 })

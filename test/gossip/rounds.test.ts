@@ -24,16 +24,16 @@ const settings = createGossipSettings('lan')
 
 describe('the bandwidth limiter', () => {
   test('admits at most its rate, plus a one-second burst and one message', () => {
-    const step = fc.record({ pass: fc.nat(400), bytes: fc.integer({ min: 1, max: 1400 }) })
+    const step = fc.record({ elapsedMs: fc.nat(400), bytes: fc.integer({ min: 1, max: 1400 }) })
     fc.assert(
       fc.property(fc.array(step), (steps) => {
-        const allowance = new TokenBucket(1000, 0)
+        const bucket = new TokenBucket(1000, 0)
         let [now, spent] = [0, 0]
-        for (const { pass, bytes } of steps) {
-          now += pass
-          if (!allowance.refillAndCheck(now)) continue
+        for (const { elapsedMs, bytes } of steps) {
+          now += elapsedMs
+          if (!bucket.refillAndCheck(now)) continue
           expect(spent).toBeLessThanOrEqual(1000 + now)
-          allowance.spend(bytes)
+          bucket.spend(bytes)
           spent += bytes
         }
       }),
@@ -41,20 +41,20 @@ describe('the bandwidth limiter', () => {
   })
 
   test('reopens once the overspent bytes are replenished', () => {
-    const allowance = new TokenBucket(1000, 0)
-    allowance.spend(1500)
+    const bucket = new TokenBucket(1000, 0)
+    bucket.spend(1500)
     expect([
-      allowance.refillAndCheck(500),
-      allowance.refillAndCheck(501),
-      allowance.refillAndCheck(999999),
+      bucket.refillAndCheck(500),
+      bucket.refillAndCheck(501),
+      bucket.refillAndCheck(999999),
     ]).toEqual([false, true, true])
-    allowance.spend(1000)
-    expect(allowance.refillAndCheck(999999)).toBe(false)
+    bucket.spend(1000)
+    expect(bucket.refillAndCheck(999999)).toBe(false)
   })
 })
 
 describe('gossip rounds', () => {
-  function createRounds(size: number, more = {}) {
+  function createRounds(size: number, overrides = {}) {
     const [members, rumors, outbox] = [createMemberTable(size), new RumorQueue(4), new Outbox()]
     const rumorWriter = new RumorWriter(
       members,
@@ -62,7 +62,7 @@ describe('gossip rounds', () => {
       256,
       1400,
     )
-    const post = new MessageSender(
+    const messageSender = new MessageSender(
       {
         members,
         rumors,
@@ -74,8 +74,8 @@ describe('gossip rounds', () => {
       new ClusterIdentity('test'),
       createGossipSettings('lan'),
     )
-    const parts = { members, rumors, messageSender: post }
-    const rounds = new GossipRounds({ ...settings, ...more }, parts, Random.from(1), 0)
+    const deps = { members, rumors, messageSender }
+    const rounds = new GossipRounds({ ...settings, ...overrides }, deps, Random.from(1), 0)
     return { rounds, rumors, outbox, members }
   }
 
@@ -140,7 +140,7 @@ describe('gossip rounds', () => {
 
   test('stay within the bandwidth limit with many pending rumors', () => {
     const fixture = createRounds(60, { bandwidth: 4096 })
-    for (let row = 1; row < 60; row++) fixture.rumors.spread(row, RUMOR_CONTENT.introduction)
+    for (let index = 1; index < 60; index++) fixture.rumors.spread(index, RUMOR_CONTENT.introduction)
     const sent = collectSent(fixture, 10_000)
     let bytes = 0
     for (const [now, , size] of sent) {
@@ -159,16 +159,16 @@ describe('random peer selection', () => {
       seed: fc.nat(),
     })
     fc.assert(
-      fc.property(choice, fc.nat(12), fc.nat(12), ({ size, count, seed }, down, without) => {
+      fc.property(choice, fc.nat(12), fc.nat(12), ({ size, count, seed }, down, excluded) => {
         const members = createMemberTable(size)
         if (down > 0 && down < size) members.set(down, 'down', 0, 0)
-        const fits = Array.from({ length: size }, (_, row) => row).filter(
-          (row) => row > 0 && row !== without && members.state(row) === 'alive',
+        const eligible = Array.from({ length: size }, (_, index) => index).filter(
+          (index) => index > 0 && index !== excluded && members.state(index) === 'alive',
         )
-        const chosen = pickRandomMembers(members, Random.from(seed), count, without)
+        const chosen = pickRandomMembers(members, Random.from(seed), count, excluded)
         expect(new Set(chosen).size).toBe(chosen.length)
-        expect(chosen.every((row) => fits.includes(row))).toBe(true)
-        expect(chosen).toHaveLength(Math.min(count, fits.length))
+        expect(chosen.every((index) => eligible.includes(index))).toBe(true)
+        expect(chosen).toHaveLength(Math.min(count, eligible.length))
       }),
     )
   })
@@ -177,8 +177,8 @@ describe('random peer selection', () => {
     const [members, random] = [createMemberTable(10), Random.from(5)]
     const counts = Array.from({ length: 10 }, () => 0)
     for (let i = 0; i < 3000; i++) {
-      for (const row of pickRandomMembers(members, random, 3, NO_MEMBER)) {
-        counts[row] = (counts[row] ?? 0) + 1
+      for (const index of pickRandomMembers(members, random, 3, NO_MEMBER)) {
+        counts[index] = (counts[index] ?? 0) + 1
       }
     }
     const others = counts.slice(1)

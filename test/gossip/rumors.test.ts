@@ -19,21 +19,21 @@ import {
 function fillDatagram(rumors: RumorQueue, capacity: number, present = 9): number[] {
   const out = new Writer(1000).reset(capacity)
   const count = rumors.fill(out, present, (into, { index }) => into.u8(index))
-  const rows = [...out.take()]
-  expect(rows).toHaveLength(count)
-  return rows
+  const indexes = [...out.take()]
+  expect(indexes).toHaveLength(count)
+  return indexes
 }
 
 /** Returns the queued rumors as they are passed to the encoder. */
 function listPendingRumors(rumors: RumorQueue): PendingRumor[] {
   const all: PendingRumor[] = []
-  rumors.fill(new Writer(10), 9, (_, news) => void all.push({ ...news }))
+  rumors.fill(new Writer(10), 9, (_, rumor) => void all.push({ ...rumor }))
   return all
 }
 
 describe('a rumor', () => {
   test('is sent exactly retransmits x ceil(log10(N + 1)) times', () => {
-    for (const [present, times] of [
+    for (const [present, expectedSends] of [
       [2, 4],
       [9, 4],
       [10, 8],
@@ -45,14 +45,14 @@ describe('a rumor', () => {
       rumors.spread(1, RUMOR_CONTENT.state)
       let count = 0
       while (rumors.hasPending) count += fillDatagram(rumors, 10, present).length
-      expect(count).toBe(times)
+      expect(count).toBe(expectedSends)
     }
   })
 
   test('does not leak memory if updates always arrive faster than they can be sent', () => {
     const rumors = new RumorQueue(4)
     for (let sent = 0; sent < 1000; sent++) {
-      for (let row = 1; row <= 10; row++) rumors.spread(row, RUMOR_CONTENT.metadata)
+      for (let member = 1; member <= 10; member++) rumors.spread(member, RUMOR_CONTENT.metadata)
       fillDatagram(rumors, 2)
     }
     expect(serialize(rumors).length).toBeLessThan(1500)
@@ -79,7 +79,7 @@ describe('a rumor', () => {
 describe('rumor priority', () => {
   test('every rumor is sent once before any is repeated', () => {
     const rumors = new RumorQueue(4)
-    for (let row = 1; row <= 9; row++) rumors.spread(row, RUMOR_CONTENT.state)
+    for (let member = 1; member <= 9; member++) rumors.spread(member, RUMOR_CONTENT.state)
     const order = Array.from({ length: 6 }, () => fillDatagram(rumors, 3)).flat()
     expect(order.slice(0, 9)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9])
     expect(new Set(order.slice(9))).toEqual(new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]))
@@ -96,22 +96,22 @@ describe('rumor priority', () => {
 
   test('send counts of pending rumors never differ by more than one', () => {
     const run = fc.record({
-      rows: fc.integer({ min: 1, max: 12 }),
-      rooms: fc.array(fc.nat(6), { maxLength: 20 }),
+      memberCount: fc.integer({ min: 1, max: 12 }),
+      capacities: fc.array(fc.nat(6), { maxLength: 20 }),
     })
     fc.assert(
-      fc.property(run, ({ rows, rooms }) => {
+      fc.property(run, ({ memberCount, capacities }) => {
         const rumors = new RumorQueue(32)
         const counts = new Map<number, number>()
-        for (let row = 1; row <= rows; row++) {
-          rumors.spread(row, RUMOR_CONTENT.state)
-          counts.set(row, 0)
+        for (let member = 1; member <= memberCount; member++) {
+          rumors.spread(member, RUMOR_CONTENT.state)
+          counts.set(member, 0)
         }
-        for (const capacity of rooms) {
-          const now = fillDatagram(rumors, capacity)
-          expect(new Set(now).size).toBe(now.length)
-          expect(now).toHaveLength(Math.min(capacity, rows))
-          for (const row of now) counts.set(row, (counts.get(row) ?? 0) + 1)
+        for (const capacity of capacities) {
+          const included = fillDatagram(rumors, capacity)
+          expect(new Set(included).size).toBe(included.length)
+          expect(included).toHaveLength(Math.min(capacity, memberCount))
+          for (const member of included) counts.set(member, (counts.get(member) ?? 0) + 1)
           const values = [...counts.values()]
           expect(Math.max(...values) - Math.min(...values)).toBeLessThanOrEqual(1)
         }
@@ -128,9 +128,9 @@ describe('updates about one member', () => {
     rumors.spread(1, RUMOR_CONTENT.metadata, 5)
     rumors.spread(1, RUMOR_CONTENT.metadata, 9)
     rumors.spread(1, RUMOR_CONTENT.introduction)
-    const what = RUMOR_CONTENT.metadata | RUMOR_CONTENT.state | RUMOR_CONTENT.introduction
+    const content = RUMOR_CONTENT.metadata | RUMOR_CONTENT.state | RUMOR_CONTENT.introduction
     expect(listPendingRumors(rumors)).toEqual([
-      { index: 1, content: what, afterVersion: 5, sendCount: 0 },
+      { index: 1, content, afterVersion: 5, sendCount: 0 },
     ])
   })
 
@@ -158,7 +158,7 @@ describe('updates about one member', () => {
 describe('filling a datagram', () => {
   test('skips a rumor that does not fit and adds smaller ones after it', () => {
     const rumors = new RumorQueue(4)
-    for (let row = 1; row <= 3; row++) rumors.spread(row, RUMOR_CONTENT.state)
+    for (let member = 1; member <= 3; member++) rumors.spread(member, RUMOR_CONTENT.state)
     const out = new Writer(10).reset(4)
     rumors.fill(out, 9, (into, { index }) =>
       into.raw(new Uint8Array(index === 1 ? 5 : 2).fill(index)),
@@ -169,7 +169,7 @@ describe('filling a datagram', () => {
 
   test('stops after four rumors that do not fit', () => {
     const rumors = new RumorQueue(4)
-    for (let row = 1; row <= 100; row++) rumors.spread(row, RUMOR_CONTENT.state)
+    for (let member = 1; member <= 100; member++) rumors.spread(member, RUMOR_CONTENT.state)
     let encodeCalls = 0
     rumors.fill(new Writer(10).reset(0), 9, (into, { index }) => {
       encodeCalls++

@@ -6,13 +6,13 @@ import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.
 const declared = Object.entries(gossipSettings)
 
 describe('gossip settings', () => {
-  test.each(declared)('%s has a valid default and a description in full sentences', (key, one) => {
-    if (one.kind === 'number') {
-      expect(one.default).toBeGreaterThanOrEqual(one.min)
-      expect(one.default).toBeLessThanOrEqual(one.max)
+  test.each(declared)('%s has a valid default and a description in full sentences', (key, declaration) => {
+    if (declaration.kind === 'number') {
+      expect(declaration.default).toBeGreaterThanOrEqual(declaration.min)
+      expect(declaration.default).toBeLessThanOrEqual(declaration.max)
     }
-    expect(resolveSettings(gossipSettings, { [key]: one.default }).problems).toEqual([])
-    expect(one.why).toMatch(/^[A-Z0-9].*\.$/)
+    expect(resolveSettings(gossipSettings, { [key]: declaration.default }).problems).toEqual([])
+    expect(declaration.why).toMatch(/^[A-Z0-9].*\.$/)
   })
 })
 

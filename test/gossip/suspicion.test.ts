@@ -15,34 +15,31 @@ const settings = createGossipSettings('lan')
 const MEMBER_INDEX = 7
 
 describe('the suspicion timeout', () => {
-  /**
-   * Columns: cluster size, then the timeout in seconds with one, two, and three or more suspecting
-   * nodes.
-   */
+  // The timeouts are in seconds, with one, two, and three or more suspecting nodes.
   test.each([
-    [2, 1.4, 1.4, 1.4],
-    [3, 4.2, 1.4, 1.4],
-    [4, 4.2, 2.433, 1.4],
-    [5, 8.4, 3.983, 1.4],
-    [6, 8.4, 3.983, 1.4],
-    [7, 8.4, 3.983, 1.4],
-    [8, 8.4, 3.983, 1.4],
-    [9, 8.4, 3.983, 1.4],
-    [10, 8.4, 3.983, 1.4],
-    [11, 8.748, 4.148, 1.458],
-    [12, 9.065, 4.299, 1.511],
-    [30, 12.408, 5.884, 2.068],
-    [100, 16.8, 7.967, 2.8],
-    [1000, 25.2, 11.95, 4.2],
-  ])('in a cluster of %d: %d s, %d s, %d s', (present, one, two, three) => {
-    const found = [1, 2, 3, 4].map(
+    { size: 2, withOne: 1.4, withTwo: 1.4, withThree: 1.4 },
+    { size: 3, withOne: 4.2, withTwo: 1.4, withThree: 1.4 },
+    { size: 4, withOne: 4.2, withTwo: 2.433, withThree: 1.4 },
+    { size: 5, withOne: 8.4, withTwo: 3.983, withThree: 1.4 },
+    { size: 6, withOne: 8.4, withTwo: 3.983, withThree: 1.4 },
+    { size: 7, withOne: 8.4, withTwo: 3.983, withThree: 1.4 },
+    { size: 8, withOne: 8.4, withTwo: 3.983, withThree: 1.4 },
+    { size: 9, withOne: 8.4, withTwo: 3.983, withThree: 1.4 },
+    { size: 10, withOne: 8.4, withTwo: 3.983, withThree: 1.4 },
+    { size: 11, withOne: 8.748, withTwo: 4.148, withThree: 1.458 },
+    { size: 12, withOne: 9.065, withTwo: 4.299, withThree: 1.511 },
+    { size: 30, withOne: 12.408, withTwo: 5.884, withThree: 2.068 },
+    { size: 100, withOne: 16.8, withTwo: 7.967, withThree: 2.8 },
+    { size: 1000, withOne: 25.2, withTwo: 11.95, withThree: 4.2 },
+  ])('in a cluster of $size: $withOne s, $withTwo s, $withThree s', ({ size: present, withOne, withTwo, withThree }) => {
+    const timeouts = [1, 2, 3, 4].map(
       (accusers) => suspicionTimeout(settings, present, accusers) / 1000,
     )
-    expect(found.map((seconds) => Math.round(seconds * 1000) / 1000)).toEqual([
-      one,
-      two,
-      three,
-      three,
+    expect(timeouts.map((seconds) => Math.round(seconds * 1000) / 1000)).toEqual([
+      withOne,
+      withTwo,
+      withThree,
+      withThree,
     ])
   })
 
@@ -52,9 +49,9 @@ describe('the suspicion timeout', () => {
     fc.assert(
       fc.property(count, accuser, (present, accusers) => {
         const time = suspicionTimeout(settings, present, accusers)
-        const least = 1400 * Math.max(1, Math.log10(present))
-        expect(time).toBeGreaterThanOrEqual(least - 1e-6)
-        expect(time).toBeLessThanOrEqual(least * 6 + 1e-6)
+        const timeoutMs = 1400 * Math.max(1, Math.log10(present))
+        expect(time).toBeGreaterThanOrEqual(timeoutMs - 1e-6)
+        expect(time).toBeLessThanOrEqual(timeoutMs * 6 + 1e-6)
         expect(suspicionTimeout(settings, present, accusers + 1)).toBeLessThanOrEqual(time)
         if (present > 4) {
           expect(suspicionTimeout(settings, present + 1, accusers)).toBeGreaterThanOrEqual(time)
@@ -67,8 +64,8 @@ describe('the suspicion timeout', () => {
     expect([1, 2, 3, 4, 5, 100].map((n) => expectedConfirmations(settings, n))).toEqual([
       0, 0, 1, 2, 2, 2,
     ])
-    const alone = { ...settings, confirmations: 0 }
-    expect(suspicionTimeout(alone, 100, 1)).toBeCloseTo(2800, 6)
+    const unconfirmed = { ...settings, confirmations: 0 }
+    expect(suspicionTimeout(unconfirmed, 100, 1)).toBeCloseTo(2800, 6)
   })
 })
 
@@ -82,20 +79,20 @@ function startSuspicion(now: number, present = 30, lag = 0): Suspicions {
 
 /** Returns each action with its time, assuming that every wake-up is punctual. */
 function collectDueActions(suspicions: Suspicions): [number, string][] {
-  const all: [number, string][] = []
-  for (let now = suspicions.wakeAt; all.length < 9 && now < Infinity; now = suspicions.wakeAt) {
-    for (const { action } of suspicions.takeDueActions(now)) all.push([Math.round(now), action])
+  const actions: [number, string][] = []
+  for (let now = suspicions.wakeAt; actions.length < 9 && now < Infinity; now = suspicions.wakeAt) {
+    for (const { action } of suspicions.takeDueActions(now)) actions.push([Math.round(now), action])
   }
-  return all
+  return actions
 }
 
 describe('a suspicion', () => {
   test('ends with two final checks and then marks the member down', () => {
-    const least = Math.round(suspicionTimeout(settings, 30, 1))
+    const timeoutMs = Math.round(suspicionTimeout(settings, 30, 1))
     expect(collectDueActions(startSuspicion(0))).toEqual([
-      [least - 240, 'final-ping'],
-      [least - 120, 'final-ping'],
-      [least, 'timeout'],
+      [timeoutMs - 240, 'final-ping'],
+      [timeoutMs - 120, 'final-ping'],
+      [timeoutMs, 'timeout'],
     ])
   })
 
@@ -145,8 +142,8 @@ describe('a suspicion', () => {
   })
 
   test("is extended by the member's ack lag", () => {
-    const least = Math.round(suspicionTimeout(settings, 30, 1))
-    expect(collectDueActions(startSuspicion(0, 30, 7000)).at(-1)).toEqual([least + 7000, 'timeout'])
+    const timeoutMs = Math.round(suspicionTimeout(settings, 30, 1))
+    expect(collectDueActions(startSuspicion(0, 30, 7000)).at(-1)).toEqual([timeoutMs + 7000, 'timeout'])
   })
 
   test('gets a grace period and new checks if a final check is acked', () => {
@@ -165,10 +162,10 @@ describe('a suspicion', () => {
     suspicions.compensateForPause(20000)
     suspicions.grantGracePeriod(20100)
     expect(collectDueActions(suspicions).at(-1)).toEqual([28400, 'timeout'])
-    const nearly = startSuspicion(0, 10)
-    nearly.compensateForPause(1)
-    nearly.grantGracePeriod(8390)
-    expect(collectDueActions(nearly).at(-1)).toEqual([9390, 'timeout'])
+    const almostExpired = startSuspicion(0, 10)
+    almostExpired.compensateForPause(1)
+    almostExpired.grantGracePeriod(8390)
+    expect(collectDueActions(almostExpired).at(-1)).toEqual([9390, 'timeout'])
   })
 
   test('that has ended has no pending actions', () => {

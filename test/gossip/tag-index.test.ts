@@ -30,11 +30,11 @@ const step = fc.oneof(
 /** Creates an index backed by a plain array in place of a member table. */
 function createIndex(): { index: TagIndex; tags: Tagged[] } {
   const tags: Tagged[] = []
-  const rows = {
-    tag: (place: number) => tags[place]?.tag ?? 0,
-    hostTag: (place: number) => tags[place]?.hostTag ?? 0,
+  const source = {
+    tag: (position: number) => tags[position]?.tag ?? 0,
+    hostTag: (position: number) => tags[position]?.hostTag ?? 0,
   }
-  return { index: new TagIndex(rows, 'tag'), tags }
+  return { index: new TagIndex(source, 'tag'), tags }
 }
 
 const createEntry = (tag: number): Tagged => ({ tag, hostTag: 1 })
@@ -63,8 +63,8 @@ test('the index agrees with a Map after any insertions and deletions', () => {
 test('the index grows to thousands of entries and can be emptied again', () => {
   const { index, tags } = createIndex()
   for (let i = 0; i < 5000; i++) tags.push(createEntry((i + 1) * 0x10001))
-  tags.forEach((_, place) => index.add(place))
-  expect(tags.every((key, place) => index.find(key.tag) === place)).toBe(true)
+  tags.forEach((_, position) => index.add(position))
+  expect(tags.every((key, position) => index.find(key.tag) === position)).toBe(true)
   for (const key of tags) index.delete(key.tag)
   expect(tags.some((key) => index.find(key.tag) !== -1)).toBe(false)
 })

@@ -31,18 +31,18 @@ function createWithTombstone(size = 4): Fixture {
 
 /** Runs every sweep up to `end` and returns the time and index of each dropped member. */
 function collectDrops({ members, tombstones }: Fixture, end: number): [number, MemberIndex][] {
-  const all: [number, MemberIndex][] = []
+  const drops: [number, MemberIndex][] = []
   for (let now = tombstones.wakeAt; now <= end; now = tombstones.wakeAt) {
-    for (const row of tombstones.takeDroppable(now)) {
-      members.drop(row)
-      all.push([now, row])
+    for (const index of tombstones.takeDroppable(now)) {
+      members.drop(index)
+      drops.push([now, index])
     }
   }
-  return all
+  return drops
 }
 
 function acknowledgeByAll(members: MemberTable): void {
-  for (let row = SELF + 1; row < members.end; row++) members.recordAgreement(row)
+  for (let index = SELF + 1; index < members.end; index++) members.recordAgreement(index)
 }
 
 describe('a member that has been down for the minimum age', () => {
@@ -76,7 +76,7 @@ describe('a tombstone', () => {
   test('is kept past the minimum age until down members have acknowledged it too', () => {
     const { members, tombstones } = createWithTombstone()
     collectDrops({ members, tombstones }, MIN_AGE_MS / 2)
-    for (const row of [2, 3]) members.recordAgreement(row)
+    for (const index of [2, 3]) members.recordAgreement(index)
     members.set(3, 'down', 0, MIN_AGE_MS / 2)
     members.recordAgreement(2)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 100)).toEqual([[MIN_AGE_MS, GONE]])
@@ -95,9 +95,9 @@ describe('a tombstone', () => {
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS)).toEqual([])
     members.set(2, 'replaced', 0, MIN_AGE_MS + 1)
     const identity = createTestIdentity(9)
-    const row = members.add({ identity, state: 'alive', incarnation: 0 }, MIN_AGE_MS + 1)
+    const index = members.add({ identity, state: 'alive', incarnation: 0 }, MIN_AGE_MS + 1)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 1.1)).toEqual([])
-    members.recordAgreement(row)
+    members.recordAgreement(index)
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 1.2)).toHaveLength(1)
   })
 

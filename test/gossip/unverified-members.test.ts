@@ -75,16 +75,16 @@ describe('unverified members', () => {
 
 test('at most 64 verification pings are in flight after any sequence of operations', () => {
   const step = fc.record({
-    kind: fc.constantFrom('hear', 'take', 'remove', 'handleTimeout'),
-    who: fc.nat(200),
+    kind: fc.constantFrom('add', 'take', 'remove', 'handleTimeout'),
+    number: fc.nat(200),
   })
   fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const unverified = createUnverified(150)
       const inFlight = new Set<number>()
-      for (const { kind, who } of steps) {
-        const { tag } = createTestIdentity(who)
-        if (kind === 'hear') unverified.add(createTestIdentity(who), 0)
+      for (const { kind, number } of steps) {
+        const { tag } = createTestIdentity(number)
+        if (kind === 'add') unverified.add(createTestIdentity(number), 0)
         else if (kind === 'take')
           for (const taken of takeInstanceIds(unverified)) inFlight.add(taken)
         else {

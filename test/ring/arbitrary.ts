@@ -9,9 +9,9 @@ import {
 import { parseToken, type Token } from '../../src/ring/token.js'
 
 export function token(text: string | number | bigint): Token {
-  const read = parseToken(String(text))
-  if (read === undefined) throw new Error(`no token: ${text}`)
-  return read
+  const parsed = parseToken(String(text))
+  if (parsed === undefined) throw new Error(`no token: ${text}`)
+  return parsed
 }
 
 /** Half of the tokens are near zero, to produce collisions and adjacent tokens. */
@@ -22,13 +22,13 @@ export const anyToken: fc.Arbitrary<Token> = fc
 export function anyClaims(
   options: { min?: number; max?: number } = {},
 ): fc.Arbitrary<TokenAssignment[]> {
-  const claim = fc.record({
+  const assignment = fc.record({
     id: fc.integer({ min: 0, max: 99 }).map((n) => `n${String(n).padStart(2, '0')}`),
     dc: fc.constantFrom('dc1', 'dc1', 'dc2'),
     rack: fc.constantFrom('r1', 'r2', 'r3', 'r4'),
     tokens: fc.array(anyToken, { minLength: 1, maxLength: 5 }),
   })
-  return fc.uniqueArray(claim, {
+  return fc.uniqueArray(assignment, {
     selector: ({ id }) => id,
     minLength: options.min ?? 0,
     maxLength: options.max ?? 9,

@@ -69,14 +69,14 @@ describe('token allocation for nodes that join one at a time (16 tokens, RF 3)',
   )
 
   test('gives the same tokens for the same ring and seed, and others for another seed', () => {
-    const shown = (seed: string): string[] =>
+    const allocate = (seed: string): string[] =>
       allocateTokens(growRing(5, 1, 'a'), RF3, { joiner: createMember(6, 1) }, seed).map(
         formatToken,
       )
-    expect(shown('x')).toEqual(shown('x'))
-    const first = (seed: string): string[] =>
+    expect(allocate('x')).toEqual(allocate('x'))
+    const allocateFirst = (seed: string): string[] =>
       allocateTokens(Ring.of([]), RF3, { joiner: createMember(1, 1) }, seed).map(formatToken)
-    expect(first('x')).not.toEqual(first('y'))
+    expect(allocateFirst('x')).not.toEqual(allocateFirst('y'))
   })
 
   test('gives a node of weight 2 twice the tokens and twice the share', () => {
@@ -112,11 +112,11 @@ test('a new datacenter allocated at once is balanced and has no token collisions
   const ring = growRing(9, 3, 'a')
   const both = networkTopologyStrategy({ dc1: 3, dc2: 3 })
   const joiners = [20, 21, 22, 23, 24, 25].map((n) => ({ joiner: createMember(n, 3, 'dc2') }))
-  const claims = allocateTokensForAll(ring, both, joiners, 'd')
-  const wider = claims.reduce((all, claim) => all.with(claim), ring)
-  expect(wider.size).toBe(15 * 16)
-  expect(wider.clashes).toEqual([])
-  const groups = getRackOwnership(new Placement(wider, both)).filter(({ dc }) => dc === 'dc2')
+  const assignments = allocateTokensForAll(ring, both, joiners, 'd')
+  const extended = assignments.reduce((all, assignment) => all.with(assignment), ring)
+  expect(extended.size).toBe(15 * 16)
+  expect(extended.clashes).toEqual([])
+  const groups = getRackOwnership(new Placement(extended, both)).filter(({ dc }) => dc === 'dc2')
   for (const { ratio } of groups) expect(ratio).toBeLessThan(1.001)
 })
 
@@ -134,15 +134,15 @@ describe('rebalancing after half of the nodes left', () => {
       expect(plan.after).toBeLessThanOrEqual(1.0501)
       expect(plan.moved).toBeLessThanOrEqual(plan.unavoidable * 1.3)
       expect(computeImbalance(plan.ring)).toBe(plan.after)
-      const claims = ring.claims().map((claim) => {
-        const moves = plan.moves.filter(({ id }) => id === claim.id)
-        const tokens = claim.tokens.map((token) => {
+      const assignments = ring.claims().map((assignment) => {
+        const moves = plan.moves.filter(({ id }) => id === assignment.id)
+        const tokens = assignment.tokens.map((token) => {
           const move = moves.find(({ from }) => formatToken(from) === formatToken(token))
           return move === undefined ? token : move.to
         })
-        return { ...claim, tokens }
+        return { ...assignment, tokens }
       })
-      expect(Ring.of(claims).tokens).toEqual(plan.ring.tokens)
+      expect(Ring.of(assignments).tokens).toEqual(plan.ring.tokens)
     },
   )
 
@@ -153,11 +153,11 @@ describe('rebalancing after half of the nodes left', () => {
   })
 
   test('also balances nodes that have a single token', () => {
-    const claims = [0, 1, 2, 3, 4].map((n) => ({
+    const assignments = [0, 1, 2, 3, 4].map((n) => ({
       ...createMember(n, 1),
       tokens: [{ hi: n * n * 1000, lo: 0 }],
     }))
-    const plan = rebalance(Ring.of(claims), simpleStrategy(1))
+    const plan = rebalance(Ring.of(assignments), simpleStrategy(1))
     expect(plan.before).toBeGreaterThan(4)
     expect(plan.after).toBeLessThan(1.6)
   })
@@ -167,21 +167,21 @@ function removeHalf(ring: Ring, seed: string): Ring {
   const random = Random.from(0).fork(seed)
   let result = ring
   for (const rack of new Set(ring.members.map((member) => member.rack))) {
-    const here = ring.members.filter((member) => member.rack === rack)
-    for (const { id } of random.sample(here, here.length / 2)) result = result.without(id)
+    const rackMembers = ring.members.filter((member) => member.rack === rack)
+    for (const { id } of random.sample(rackMembers, rackMembers.length / 2)) result = result.without(id)
   }
   return result
 }
 
 test.each([
-  [1, 6, 3],
-  [3, 9, 3],
-  [2, 7, 3],
-  [5, 11, 3],
-  [4, 6, 5],
+  { racks: 1, size: 6, rf: 3 },
+  { racks: 3, size: 9, rf: 3 },
+  { racks: 2, size: 7, rf: 3 },
+  { racks: 5, size: 11, rf: 3 },
+  { racks: 4, size: 6, rf: 5 },
 ])(
-  'incrementally updated ownership matches a recomputation (%i racks, %i nodes, RF %i)',
-  (racks, size, copies) => {
+  'incrementally updated ownership matches a recomputation ($racks racks, $size nodes, RF $rf)',
+  ({ racks, size, rf: replication }) => {
     const random = Random.from(7)
     const nodes = Array.from({ length: size }, (_, i) => createMember(i, racks))
     const tokens = allocateSortedTokens(size * 2)
@@ -191,7 +191,7 @@ test.each([
       tokens.lo[i] = lo
       tokens.owners[i] = i % size
     })
-    const zone = new Zone(nodes, copies, tokens, 100)
+    const zone = new Zone(nodes, replication, tokens, 100)
     const anyToken = (): number => {
       let token = zone.first
       for (let steps = random.int(zone.size); steps > 0; steps--) token = at(zone.next, token)
@@ -204,9 +204,9 @@ test.each([
       zone.computeEffect(effect, gap, node)
       zone.insert(gap, node, { hi: step, lo: step }, width, effect)
       if (step % 2 === 1) zone.remove(anyToken(), effect)
-      const carried = [...zone.loads]
+      const incrementalLoads = [...zone.loads]
       zone.recomputeLoads()
-      carried.forEach((load, i) => expect(load).toBeCloseTo(zone.loads[i] ?? 0, 9))
+      incrementalLoads.forEach((load, i) => expect(load).toBeCloseTo(zone.loads[i] ?? 0, 9))
     }
   },
 )
@@ -214,11 +214,11 @@ test.each([
 test('allocated tokens are sorted and distinct for any ring', () => {
   const count = fc.integer({ min: 1, max: 20 })
   fc.assert(
-    fc.property(anyClaims(), anyReplication, count, (claims, copies, wanted) => {
+    fc.property(anyClaims(), anyReplication, count, (assignments, replication, tokenCount) => {
       const joiner = { id: 'joiner', dc: 'dc1', rack: 'r1' }
-      const tokens = allocateTokens(Ring.of(claims), copies, { joiner, count: wanted })
+      const tokens = allocateTokens(Ring.of(assignments), replication, { joiner, count: tokenCount })
       expect(tokens).toEqual([...tokens].sort(compareTokens))
-      expect(new Set(tokens.map(formatToken)).size).toBe(wanted)
+      expect(new Set(tokens.map(formatToken)).size).toBe(tokenCount)
     }),
   )
 })
@@ -230,10 +230,10 @@ test('a rebalance moves nothing if the best moves found would worsen the balance
     ['-5862188201237345324', '-22', '0', '1678258829099337684'],
     ['1', '2'],
   ]
-  const ring = Ring.of(tokens.map((own, n) => ({ ...createMember(n, 1), tokens: own.map(token) })))
-  const found = searchMoves(ring, simpleStrategy(2), 1.05)
-  expect(found.after).toBeGreaterThan(found.before)
+  const ring = Ring.of(tokens.map((nodeTokens, n) => ({ ...createMember(n, 1), tokens: nodeTokens.map(token) })))
+  const search = searchMoves(ring, simpleStrategy(2), 1.05)
+  expect(search.after).toBeGreaterThan(search.before)
   const plan = rebalance(ring, simpleStrategy(2))
-  expect([plan.ring, plan.moves, plan.moved, plan.after]).toEqual([ring, [], 0, found.before])
+  expect([plan.ring, plan.moves, plan.moved, plan.after]).toEqual([ring, [], 0, search.before])
   expect(plan.reason).toMatch(/^no token moves/)
 })

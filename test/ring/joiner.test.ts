@@ -14,11 +14,11 @@ import { Ring } from '../../src/ring/ring.js'
 const RF3 = networkTopologyStrategy({ dc1: 3 })
 
 const RELEASED_DIGESTS = [
-  [5, 300, 1, '652b1be778b05d61'],
-  [7, 64, 3, 'dc333275d1331fe3'],
-  [40, 60, 5, 'a748aac9cd97286d'],
-  [300, 16, 1, '7e4a77084f8826c3'],
-  [3, 7, 2, '7439ce1936746324'],
+  { nodes: 5, count: 300, racks: 1, digest: '652b1be778b05d61' },
+  { nodes: 7, count: 64, racks: 3, digest: 'dc333275d1331fe3' },
+  { nodes: 40, count: 60, racks: 5, digest: 'a748aac9cd97286d' },
+  { nodes: 300, count: 16, racks: 1, digest: '7e4a77084f8826c3' },
+  { nodes: 3, count: 7, racks: 2, digest: '7439ce1936746324' },
 ] as const
 
 function createTokenRequest(n: number, count: number, racks: number): TokenRequest {
@@ -26,14 +26,14 @@ function createTokenRequest(n: number, count: number, racks: number): TokenReque
 }
 
 test.each(RELEASED_DIGESTS)(
-  'two nodes that join %i nodes with %i tokens in %i racks get the same tokens as in released builds',
-  (nodes, count, racks, digest) => {
-    const claims = Array.from({ length: nodes }, (_, n) => {
+  'two nodes that join $nodes nodes with $count tokens in $racks racks get the same tokens as in released builds',
+  ({ nodes, count, racks, digest }) => {
+    const assignments = Array.from({ length: nodes }, (_, n) => {
       const { joiner } = createTokenRequest(n, count, racks)
       return { ...joiner, tokens: randomTokens(Ring.of([]), count, joiner.id) }
     })
     const hash = createHash('sha256')
-    let ring = Ring.of(claims)
+    let ring = Ring.of(assignments)
     for (const n of [nodes, nodes + 1]) {
       const next = createTokenRequest(n, count, racks)
       const tokens = allocateTokens(ring, RF3, next)

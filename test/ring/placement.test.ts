@@ -44,9 +44,9 @@ const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
 const { cases } = v.parse(v.object({ cases: v.array(Case) }), text)
 
 function readCaseReplication({ strategy, rf }: Case): Replication {
-  const read = parseReplication(strategy, rf)
-  if (read.kind === 'refused') throw new Error(JSON.stringify(read.problems))
-  return read.replication
+  const parsed = parseReplication(strategy, rf)
+  if (parsed.kind === 'refused') throw new Error(JSON.stringify(parsed.problems))
+  return parsed.replication
 }
 
 interface Node {
@@ -60,20 +60,20 @@ interface Node {
  * Builds the nodes of a test case, and a function that converts its tokens. Tokens of other
  * partitioners are mapped by rank, since only their order matters.
  */
-function buildTopology(one: Case): { claims: TokenAssignment[]; place: (text: string) => Token } {
-  const nodes = one.generate === undefined ? one.nodes : generateNodes(one)
-  if (one.partitioner === undefined) {
-    const claims = nodes.map((node) => ({ ...node, tokens: node.tokens.map(token) }))
-    return { claims, place: token }
+function buildTopology(testCase: Case): { assignments: TokenAssignment[]; toToken: (text: string) => Token } {
+  const nodes = testCase.generate === undefined ? testCase.nodes : generateNodes(testCase)
+  if (testCase.partitioner === undefined) {
+    const assignments = nodes.map((node) => ({ ...node, tokens: node.tokens.map(token) }))
+    return { assignments, toToken: token }
   }
-  const asked = Object.keys(one.expect_sizes)
-  const order = [...new Set([...nodes.flatMap((node) => node.tokens), ...asked])].sort()
-  const place = (own: string): Token => token(order.indexOf(own))
-  return { claims: nodes.map((node) => ({ ...node, tokens: node.tokens.map(place) })), place }
+  const queriedTokens = Object.keys(testCase.expect_sizes)
+  const order = [...new Set([...nodes.flatMap((node) => node.tokens), ...queriedTokens])].sort()
+  const toToken = (text: string): Token => token(order.indexOf(text))
+  return { assignments: nodes.map((node) => ({ ...node, tokens: node.tokens.map(toToken) })), toToken }
 }
 
-function generateNodes(one: Case): Node[] {
-  if (one.name.startsWith('python'))
+function generateNodes(testCase: Case): Node[] {
+  if (testCase.name.startsWith('python'))
     return [0, 1, 2].map((host) => ({
       id: `dc1.${host}`,
       dc: 'dc1',
@@ -100,40 +100,40 @@ function generateNodes(one: Case): Node[] {
   )
 }
 
-function listReplicaNames(one: Case, placement: Placement, at: Token): string[] {
+function listReplicaNames(testCase: Case, placement: Placement, at: Token): string[] {
   const names = placement.replicasOf(at).map(({ id }) => id)
-  return one.ordered ? names : names.sort()
+  return testCase.ordered ? names : names.sort()
 }
 
 describe('replica placement in published cases', () => {
-  test.each(cases)('$name ($source)', (one) => {
-    const { claims, place } = buildTopology(one)
-    const placement = new Placement(Ring.of(claims), readCaseReplication(one))
-    for (const [key, all] of Object.entries({ ...one.expect, ...one.expect_keys })) {
+  test.each(cases)('$name ($source)', (testCase) => {
+    const { assignments, toToken } = buildTopology(testCase)
+    const placement = new Placement(Ring.of(assignments), readCaseReplication(testCase))
+    for (const [key, all] of Object.entries({ ...testCase.expect, ...testCase.expect_keys })) {
       // Transient replicas are treated as full replicas.
       const names = all.map((name) => name.replace(' (transient)', ''))
-      expect(listReplicaNames(one, placement, place(key))).toEqual(
-        one.ordered ? names : names.sort(),
+      expect(listReplicaNames(testCase, placement, toToken(key))).toEqual(
+        testCase.ordered ? names : names.sort(),
       )
     }
-    for (const [key, size] of Object.entries(one.expect_sizes))
-      expect(new Set(listReplicaNames(one, placement, place(key))).size).toBe(size)
-    if (one.expect_all_tokens !== undefined)
+    for (const [key, size] of Object.entries(testCase.expect_sizes))
+      expect(new Set(listReplicaNames(testCase, placement, toToken(key))).size).toBe(size)
+    if (testCase.expect_all_tokens !== undefined)
       for (let i = 0; i < placement.ring.size; i++)
         expect(
           placement
             .replicasAt(i)
             .map(({ id }) => id)
             .sort(),
-        ).toEqual(one.expect_all_tokens)
-    if (one.expect_counts !== undefined)
-      expect(countRangesPerNode(placement)).toEqual(one.expect_counts)
+        ).toEqual(testCase.expect_all_tokens)
+    if (testCase.expect_counts !== undefined)
+      expect(countRangesPerNode(placement)).toEqual(testCase.expect_counts)
   })
 
   test('SimpleStrategy takes the next nodes for every RF (SimpleStrategyTest)', () => {
-    const claims = [0, 1, 2, 3, 4].map((i) => ({ ...dc1, id: `n${i}`, tokens: [token(i * 10)] }))
+    const assignments = [0, 1, 2, 3, 4].map((i) => ({ ...dc1, id: `n${i}`, tokens: [token(i * 10)] }))
     for (const rf of [1, 2, 3, 5]) {
-      const placement = new Placement(Ring.of(claims), createReplication('SimpleStrategy', rf))
+      const placement = new Placement(Ring.of(assignments), createReplication('SimpleStrategy', rf))
       for (let i = 0; i < 5; i++)
         expect(placement.replicasOf(token(i * 10 + 5)).map(({ id }) => id)).toEqual(
           Array.from({ length: rf }, (_, k) => `n${(i + 1 + k) % 5}`),
@@ -184,9 +184,9 @@ describe('replication options', () => {
 })
 
 function createReplication(strategy: 'SimpleStrategy', rf: number): Replication {
-  const read = parseReplication(strategy, { replication_factor: rf })
-  if (read.kind === 'refused') throw new Error('refused')
-  return read.replication
+  const parsed = parseReplication(strategy, { replication_factor: rf })
+  if (parsed.kind === 'refused') throw new Error('refused')
+  return parsed.replication
 }
 
 const dc1 = { dc: 'dc1', rack: 'r1' }
@@ -201,17 +201,17 @@ function referenceReplicas(ring: Ring, replication: Replication, from: Token): s
     return nodes.slice(0, replication.factor.all).map(({ id }) => id)
   const chosen = new Set<Member>()
   for (const [dc, { all }] of replication.factors) {
-    const here = nodes.filter((node) => node.dc === dc)
-    const racks = new Set(here.map(({ rack }) => rack))
+    const inDatacenter = nodes.filter((node) => node.dc === dc)
+    const racks = new Set(inDatacenter.map(({ rack }) => rack))
     let repeats = all - racks.size
-    const met = new Set<string>()
-    let left = Math.min(all, here.length)
-    for (const node of here) {
-      if (left === 0) break
-      if (met.has(node.rack) && repeats-- <= 0) continue
-      met.add(node.rack)
+    const usedRacks = new Set<string>()
+    let remaining = Math.min(all, inDatacenter.length)
+    for (const node of inDatacenter) {
+      if (remaining === 0) break
+      if (usedRacks.has(node.rack) && repeats-- <= 0) continue
+      usedRacks.add(node.rack)
       chosen.add(node)
-      left--
+      remaining--
     }
   }
   return nodes.filter((node) => chosen.has(node)).map(({ id }) => id)
@@ -220,8 +220,8 @@ function referenceReplicas(ring: Ring, replication: Replication, from: Token): s
 describe('replica placement properties', () => {
   test('replicas match the reference implementation', () => {
     fc.assert(
-      fc.property(anyClaims(), anyReplication, anyToken, (claims, replication, from) => {
-        const ring = Ring.of(claims)
+      fc.property(anyClaims(), anyReplication, anyToken, (assignments, replication, from) => {
+        const ring = Ring.of(assignments)
         const ids = new Placement(ring, replication).replicasOf(from).map(({ id }) => id)
         expect(ids).toEqual(referenceReplicas(ring, replication, from))
       }),
@@ -231,8 +231,8 @@ describe('replica placement properties', () => {
 
   test('replicas are distinct, and span as many racks as possible', () => {
     fc.assert(
-      fc.property(anyClaims({ min: 1 }), anyReplication, anyToken, (claims, replication, from) => {
-        const ring = Ring.of(claims)
+      fc.property(anyClaims({ min: 1 }), anyReplication, anyToken, (assignments, replication, from) => {
+        const ring = Ring.of(assignments)
         const replicas = new Placement(ring, replication).replicasOf(from)
         expect(new Set(replicas).size).toBe(replicas.length)
         if (replication.kind === 'simple') return
@@ -241,8 +241,8 @@ describe('replica placement properties', () => {
           const racks = new Set(
             [...owning].filter((node) => node.dc === dc).map(({ rack }) => rack),
           )
-          const here = replicas.filter((node) => node.dc === dc).map(({ rack }) => rack)
-          expect(new Set(here).size).toBe(Math.min(all, racks.size))
+          const inDatacenter = replicas.filter((node) => node.dc === dc).map(({ rack }) => rack)
+          expect(new Set(inDatacenter).size).toBe(Math.min(all, racks.size))
         }
       }),
     )
@@ -250,8 +250,8 @@ describe('replica placement properties', () => {
 
   test('the placement table matches single lookups, and ownership sums to the replication factor', () => {
     fc.assert(
-      fc.property(anyClaims({ min: 1 }), anyReplication, (claims, replication) => {
-        const placement = new Placement(Ring.of(claims), replication)
+      fc.property(anyClaims({ min: 1 }), anyReplication, (assignments, replication) => {
+        const placement = new Placement(Ring.of(assignments), replication)
         const table = placement.table()
         const { ring, width } = placement
         for (let i = 0; i < ring.size; i++) {

@@ -32,14 +32,14 @@ const validTopology = {
 }
 
 function parseValidTopology(input: unknown): Topology {
-  const read = parseTopology(input)
-  if (read.kind === 'refused') throw new Error(JSON.stringify(read.problems))
-  return read.topology
+  const parsed = parseTopology(input)
+  if (parsed.kind === 'refused') throw new Error(JSON.stringify(parsed.problems))
+  return parsed.topology
 }
 
 function listProblems(input: unknown): readonly TopologyProblem[] {
-  const read = parseTopology(input)
-  return read.kind === 'refused' ? read.problems : []
+  const parsed = parseTopology(input)
+  return parsed.kind === 'refused' ? parsed.problems : []
 }
 
 function createPlan(input: unknown, ...changes: WhatIf[]): Plan {
@@ -68,7 +68,7 @@ describe('a topology file', () => {
         7,
       ],
     }
-    expect(listProblems(bad).map(({ place }) => place)).toEqual([
+    expect(listProblems(bad).map(({ place: path }) => path)).toEqual([
       'stratgy',
       'nodes[0].tokens[1]',
       'nodes[0].tokens[2]',
@@ -94,17 +94,17 @@ describe('a topology file', () => {
       { ...validTopology, nodes: [{ ...node('a', 'r'), tokens: createMillionTokens() }] },
       'nodes',
     ],
-  ])('with %s is rejected', (_, input, place) => {
-    expect(listProblems(input)[0]?.place).toBe(place)
+  ])('with %s is rejected', (_, input, path) => {
+    expect(listProblems(input)[0]?.place).toBe(path)
   })
 
   test('with SimpleStrategy accepts a plain number as replication', () => {
-    const read = parseValidTopology({
+    const parsed = parseValidTopology({
       ...validTopology,
       strategy: 'SimpleStrategy',
       replication: 3,
     })
-    expect(read.replication).toEqual({ kind: 'simple', factor: { all: 3, transient: 0 } })
+    expect(parsed.replication).toEqual({ kind: 'simple', factor: { all: 3, transient: 0 } })
   })
 })
 
@@ -126,11 +126,11 @@ describe('rebalancing a topology', () => {
 
   test('with adjacent tokens never assigns one token to two nodes', () => {
     const spread = [
-      ...['558446357828861952', '1116892711362756608', '1675339064896651264'],
-      ...['2233785418430545920', '2792231771964440576', '3350678125498335232'],
-      ...['3909124479032229888', '4467570832566124544', '5026017186100019200'],
-      ...['5584463539633913856', '6142909893167808512', '6771162040893440000'],
-      ...['7382977129186804608', '7960358645605160320', '8520357694265649280'],
+      '558446357828861952', '1116892711362756608', '1675339064896651264',
+      '2233785418430545920', '2792231771964440576', '3350678125498335232',
+      '3909124479032229888', '4467570832566124544', '5026017186100019200',
+      '5584463539633913856', '6142909893167808512', '6771162040893440000',
+      '7382977129186804608', '7960358645605160320', '8520357694265649280',
       '9080246883903860736',
     ]
     const nodes = [
@@ -150,10 +150,10 @@ function createMillionTokens(): string[] {
 }
 
 describe('a plan', () => {
-  const joins: WhatIf = { kind: 'add', member: { id: 'd', dc: 'dc1', rack: 'r2' } }
+  const addNode: WhatIf = { kind: 'add', member: { id: 'd', dc: 'dc1', rack: 'r2' } }
 
   test('for a join streams only to the joining node, and sent and received totals match', () => {
-    const plan = createPlan(validTopology, joins)
+    const plan = createPlan(validTopology, addNode)
     expect(plan.nodes.find(({ member }) => member.id === 'd')?.before).toBeUndefined()
     expect(plan.flows.every(({ to }) => to.id === 'd')).toBe(true)
     const received = plan.nodes.reduce((sum, { receives }) => sum + receives, 0)
@@ -170,20 +170,20 @@ describe('a plan', () => {
   })
 
   test('covers a higher replication factor, a rack change, a removal and a rebalance', () => {
-    const more = createPlan(validTopology, {
+    const higherRf = createPlan(validTopology, {
       kind: 'copies',
       dc: 'dc1',
       factor: { all: 3, transient: 0 },
     })
-    expect(more.moved).toBeCloseTo(1, 12)
+    expect(higherRf.moved).toBeCloseTo(1, 12)
     expect(
       createPlan(validTopology, { kind: 'rack', name: 'c', rack: 'r2' }).moved,
     ).toBeGreaterThan(0)
     expect(
       createPlan(validTopology, { kind: 'remove', name: 'c' }).after.ring.members,
     ).toHaveLength(2)
-    const level = createPlan(validTopology, { kind: 'rebalance' })
-    expect(level.imbalance.after).toBeLessThan(level.imbalance.before)
+    const rebalanced = createPlan(validTopology, { kind: 'rebalance' })
+    expect(rebalanced.imbalance.after).toBeLessThan(rebalanced.imbalance.before)
   })
 
   test.each<[WhatIf, RegExp]>([
@@ -193,25 +193,25 @@ describe('a plan', () => {
     [{ kind: 'add', member: { id: 'a', dc: 'dc1', rack: 'r' } }, /a is already in the ring/],
     [{ kind: 'copies', dc: 'dc9', factor: { all: 1, transient: 0 } }, /no node is in dc9/],
     [{ kind: 'copies', dc: '', factor: { all: 1, transient: 0 } }, /DC=FACTOR/],
-  ])('for %j is rejected', (change, says) => {
+  ])('for %j is rejected', (change, message) => {
     const result = planChange(parseValidTopology(validTopology), [change])
-    expect(result.kind === 'refused' && result.says).toMatch(says)
+    expect(result.kind === 'refused' && result.says).toMatch(message)
   })
 
   test('warns about valid but risky topologies', () => {
-    const kinds = (input: unknown): string[] =>
+    const listWarningKinds = (input: unknown): string[] =>
       findPlacementWarnings(createPlacement(parseValidTopology(input))).map(({ kind }) => kind)
-    expect(kinds({ ...validTopology, replication: { dc1: 4 } })).toContain('rf-unreachable')
-    expect(kinds({ ...validTopology, replication: { dc1: 3 } })).toContain('few-racks')
-    expect(kinds(validTopology)).toContain('small-rack')
+    expect(listWarningKinds({ ...validTopology, replication: { dc1: 4 } })).toContain('rf-unreachable')
+    expect(listWarningKinds({ ...validTopology, replication: { dc1: 3 } })).toContain('few-racks')
+    expect(listWarningKinds(validTopology)).toContain('small-rack')
     const uneven = [node('a', 'r', '0'), node('b', 'r', '9'), node('c', 'r', '-4')]
-    expect(kinds({ ...validTopology, nodes: uneven, replication: { dc1: 1 } })).toContain(
+    expect(listWarningKinds({ ...validTopology, nodes: uneven, replication: { dc1: 1 } })).toContain(
       'hot-node',
     )
     const heavy = [...uneven.slice(1), { ...node('a', 'r', '0'), weight: 2 }]
-    expect(kinds({ ...validTopology, nodes: heavy, replication: { dc1: 3 } })).toEqual([])
+    expect(listWarningKinds({ ...validTopology, nodes: heavy, replication: { dc1: 3 } })).toEqual([])
     const idle = { ...node('d', 'r', '5'), dc: 'dc2' }
-    expect(kinds({ ...validTopology, nodes: [...validTopology.nodes, idle] })).toContain(
+    expect(listWarningKinds({ ...validTopology, nodes: [...validTopology.nodes, idle] })).toContain(
       'no-copies',
     )
     const warnings = findPlacementWarnings(
@@ -221,10 +221,10 @@ describe('a plan', () => {
   })
 
   const listWarnings = (input: unknown): string[] =>
-    findPlacementWarnings(createPlacement(parseValidTopology(input))).map(({ says }) => says)
+    findPlacementWarnings(createPlacement(parseValidTopology(input))).map(({ says: message }) => message)
 
   test('does not call any rack the largest if all have the same size', () => {
-    const nodes = ['0', '1', '2'].map((place) => node(`n${place}`, `r${place}`, place))
+    const nodes = ['0', '1', '2'].map((path) => node(`n${path}`, `r${path}`, path))
     const late = node('n3', 'r3', '6917529027641081856')
     expect(
       listWarnings({ ...validTopology, nodes: [...nodes, late], replication: { dc1: 2 } }),
@@ -298,16 +298,16 @@ test('adding a node beyond the limit of 65535 is rejected', () => {
   const nodes = Array.from({ length: 65_535 }, (_, i) => ({ name: `n${i}`, tokens: [i] }))
   const full = parseValidTopology({ strategy: 'SimpleStrategy', replication: 1, nodes })
   const member = { id: 'one more', dc: 'dc1', rack: 'rack1' }
-  const says = 'a plan can have at most 65535 nodes'
-  expect(planChange(full, [{ kind: 'add', member }])).toEqual({ kind: 'refused', says })
+  const message = 'a plan can have at most 65535 nodes'
+  expect(planChange(full, [{ kind: 'add', member }])).toEqual({ kind: 'refused', says: message })
   expect(() => Ring.of(full.nodes).with({ ...member, tokens: [] })).toThrow('65536 members')
 })
 
 test('a plan that ends with a rebalance does not advise one', () => {
   const nodes = [node('a', 'r', '0'), node('b', 'r', '1'), node('c', 'r', '2'), node('d', 'r', '3')]
-  const input = { ...validTopology, nodes: nodes.map((one, i) => ({ ...one, weight: 1 + i })) }
+  const input = { ...validTopology, nodes: nodes.map((each, i) => ({ ...each, weight: 1 + i })) }
   const hot = createPlan(input, { kind: 'rebalance' }).warnings.filter(
     ({ kind }) => kind === 'hot-node',
   )
-  expect(hot.map(({ says }) => says)).toEqual([expect.stringMatching(/even after the rebalance$/)])
+  expect(hot.map(({ says: message }) => message)).toEqual([expect.stringMatching(/even after the rebalance$/)])
 })

@@ -20,11 +20,11 @@ const TokenOwnership = v.object({
 })
 
 /** Reference lookup: the owner of the first token at or after the given one, wrapping around. */
-function findOwnerByScan(claims: readonly TokenAssignment[], wanted: Token): string | undefined {
-  const all = claims
-    .flatMap(({ id, tokens }) => tokens.map((own) => ({ id, own })))
+function findOwnerByScan(assignments: readonly TokenAssignment[], target: Token): string | undefined {
+  const all = assignments
+    .flatMap(({ id, tokens }) => tokens.map((nodeToken) => ({ id, own: nodeToken })))
     .sort((a, b) => compareTokens(a.own, b.own) || (a.id < b.id ? -1 : 1))
-  return (all.find(({ own }) => compareTokens(own, wanted) >= 0) ?? all[0])?.id
+  return (all.find(({ own: nodeToken }) => compareTokens(nodeToken, target) >= 0) ?? all[0])?.id
 }
 
 /** Returns a plain representation of a ring for equality checks. */
@@ -41,16 +41,16 @@ describe('token owners', () => {
     const file = new URL('./vectors/replica-placement-published.json', import.meta.url)
     const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
     const { tokens, owner_of } = v.parse(TokenOwnership, text).token_ownership
-    const claims = tokens.map((own) => ({ ...location, id: `n${own}`, tokens: [token(own)] }))
-    const ring = Ring.of(claims)
+    const assignments = tokens.map((nodeToken) => ({ ...location, id: `n${nodeToken}`, tokens: [token(nodeToken)] }))
+    const ring = Ring.of(assignments)
     for (const [key, owner] of Object.entries(owner_of))
       expect(ring.ownerOf(token(key))?.id).toBe(`n${owner}`)
   })
 
   test('agree with a linear scan', () => {
     fc.assert(
-      fc.property(anyClaims(), anyToken, (claims, wanted) => {
-        expect(Ring.of(claims).ownerOf(wanted)?.id).toBe(findOwnerByScan(claims, wanted))
+      fc.property(anyClaims(), anyToken, (assignments, target) => {
+        expect(Ring.of(assignments).ownerOf(target)?.id).toBe(findOwnerByScan(assignments, target))
       }),
       { numRuns: sample(1000, 200) },
     )
@@ -58,16 +58,16 @@ describe('token owners', () => {
 
   test('are the same for a key and its token, and exactly one range contains the token', () => {
     fc.assert(
-      fc.property(anyClaims({ min: 1 }), fc.string(), (claims, key) => {
-        const ring = Ring.of(claims)
-        const own = tokenOf(key)
-        expect(ring.ownerOfKey(encodeUtf8(key))).toBe(ring.ownerOf(own))
-        expect(ring.ownerOfKey(key)).toBe(ring.ownerOf(own))
-        const held = Array.from({ length: ring.size }, (_, i) =>
-          rangeContains(ring.rangeAt(i), own),
+      fc.property(anyClaims({ min: 1 }), fc.string(), (assignments, key) => {
+        const ring = Ring.of(assignments)
+        const nodeToken = tokenOf(key)
+        expect(ring.ownerOfKey(encodeUtf8(key))).toBe(ring.ownerOf(nodeToken))
+        expect(ring.ownerOfKey(key)).toBe(ring.ownerOf(nodeToken))
+        const isInRange = Array.from({ length: ring.size }, (_, i) =>
+          rangeContains(ring.rangeAt(i), nodeToken),
         )
-        expect(held.filter(Boolean)).toHaveLength(1)
-        expect(held[ring.find(own)]).toBe(true)
+        expect(isInRange.filter(Boolean)).toHaveLength(1)
+        expect(isInRange[ring.find(nodeToken)]).toBe(true)
       }),
     )
   })
@@ -92,21 +92,21 @@ describe('token owners', () => {
 describe('a ring', () => {
   test('is the same in whatever order members join', () => {
     fc.assert(
-      fc.property(anyClaims(), fc.infiniteStream(fc.nat()), (claims, chance) => {
-        const order = [...claims].sort(() => ((chance.next().value ?? 0) % 2 === 0 ? 1 : -1))
-        const grown = order.reduce((ring, claim) => ring.with(claim), Ring.of([]))
-        expect(snapshotRing(grown)).toEqual(snapshotRing(Ring.of(claims)))
+      fc.property(anyClaims(), fc.infiniteStream(fc.nat()), (assignments, randomNumbers) => {
+        const order = [...assignments].sort(() => ((randomNumbers.next().value ?? 0) % 2 === 0 ? 1 : -1))
+        const grown = order.reduce((ring, assignment) => ring.with(assignment), Ring.of([]))
+        expect(snapshotRing(grown)).toEqual(snapshotRing(Ring.of(assignments)))
       }),
     )
   })
 
   test('after a leave equals a ring that never had the member', () => {
     fc.assert(
-      fc.property(anyClaims({ min: 1 }), fc.nat(), (claims, n) => {
-        const gone = claims[n % claims.length]?.id ?? ''
-        const left = Ring.of(claims).without(gone)
-        expect(snapshotRing(left)).toEqual(
-          snapshotRing(Ring.of(claims.filter(({ id }) => id !== gone))),
+      fc.property(anyClaims({ min: 1 }), fc.nat(), (assignments, n) => {
+        const leavingId = assignments[n % assignments.length]?.id ?? ''
+        const afterLeave = Ring.of(assignments).without(leavingId)
+        expect(snapshotRing(afterLeave)).toEqual(
+          snapshotRing(Ring.of(assignments.filter(({ id }) => id !== leavingId))),
         )
       }),
     )
@@ -114,8 +114,8 @@ describe('a ring', () => {
 
   test('can be rebuilt from its token assignments', () => {
     fc.assert(
-      fc.property(anyClaims(), (claims) => {
-        const ring = Ring.of(claims)
+      fc.property(anyClaims(), (assignments) => {
+        const ring = Ring.of(assignments)
         expect(snapshotRing(Ring.of(ring.claims()))).toEqual(snapshotRing(ring))
       }),
     )
@@ -123,11 +123,11 @@ describe('a ring', () => {
 
   test('reassigns tokens only to the joining member (minimal disruption)', () => {
     fc.assert(
-      fc.property(anyClaims({ min: 1 }), anyToken, (claims, wanted) => {
-        const [joiner, ...others] = claims
+      fc.property(anyClaims({ min: 1 }), anyToken, (assignments, target) => {
+        const [joiner, ...others] = assignments
         if (joiner === undefined) return
-        const before = Ring.of(others).ownerOf(wanted)?.id
-        const after = Ring.of(others).with(joiner).ownerOf(wanted)?.id
+        const before = Ring.of(others).ownerOf(target)?.id
+        const after = Ring.of(others).with(joiner).ownerOf(target)?.id
         if (after !== before) expect(after).toBe(joiner.id)
       }),
     )
@@ -141,16 +141,16 @@ describe('a ring', () => {
     expect(ring.clashes).toEqual([
       { token: token(1), winner: { id: 'a', ...location }, loser: { id: 'b', ...location } },
     ])
-    const left = ring.without('a')
-    expect(left.ownerOf(token(1))?.id).toBe('b')
-    expect(left.clashes).toEqual([])
-    expect(left.tokensOf('b').map(formatToken)).toEqual(['1', '5'])
+    const afterLeave = ring.without('a')
+    expect(afterLeave.ownerOf(token(1))?.id).toBe('b')
+    expect(afterLeave.clashes).toEqual([])
+    expect(afterLeave.tokensOf('b').map(formatToken)).toEqual(['1', '5'])
   })
 
   test('has ownership fractions that sum to 1', () => {
     fc.assert(
-      fc.property(anyClaims({ min: 1 }), (claims) => {
-        const ring = Ring.of(claims)
+      fc.property(anyClaims({ min: 1 }), (assignments) => {
+        const ring = Ring.of(assignments)
         const shares = Array.from({ length: ring.size }, (_, i) => ring.shareAt(i))
         expect(shares.reduce((a, b) => a + b, 0)).toBeCloseTo(1, 12)
       }),

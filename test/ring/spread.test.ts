@@ -9,11 +9,11 @@ import { Ring } from '../../src/ring/ring.js'
 const RF3 = networkTopologyStrategy({ dc1: 3 })
 
 function bootstrapRing(counts: readonly number[], racks: number, seed = 'a'): Ring {
-  const wanted = counts.map((count, i) => ({
+  const requests = counts.map((count, i) => ({
     joiner: { id: `n${i}`, dc: 'dc1', rack: `r${i % racks}`, weight: count / 16 },
     count,
   }))
-  return Ring.of(allocateTokensForAll(Ring.of([]), RF3, wanted, seed))
+  return Ring.of(allocateTokensForAll(Ring.of([]), RF3, requests, seed))
 }
 
 function equalTokenCounts(nodes: number, count: number): number[] {
@@ -21,16 +21,16 @@ function equalTokenCounts(nodes: number, count: number): number[] {
 }
 
 test.each([
-  [3, 16, 1],
-  [5, 1, 1],
-  [5, 16, 5],
-  [7, 16, 3],
-  [12, 16, 4],
-  [5, 1024, 1],
-  [100, 256, 3],
+  { nodes: 3, count: 16, racks: 1 },
+  { nodes: 5, count: 1, racks: 1 },
+  { nodes: 5, count: 16, racks: 5 },
+  { nodes: 7, count: 16, racks: 3 },
+  { nodes: 12, count: 16, racks: 4 },
+  { nodes: 5, count: 1024, racks: 1 },
+  { nodes: 100, count: 256, racks: 3 },
 ])(
-  '%i initial nodes with %i tokens each in %i racks are balanced within 1 %%',
-  (nodes, count, racks) => {
+  '$nodes initial nodes with $count tokens each in $racks racks are balanced within 1 percent',
+  ({ nodes, count, racks }) => {
     const ring = bootstrapRing(equalTokenCounts(nodes, count), racks)
     expect(ring.size).toBe(nodes * count)
     expect(ring.clashes).toEqual([])

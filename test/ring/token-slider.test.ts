@@ -21,13 +21,13 @@ function createRandomZone(seed: number): Zone {
   const nodes = Array.from({ length: 5 + random.int(8) }, (_, i) => {
     return { id: `n${100 + i}`, dc: '', rack: '', weight: 1 }
   })
-  const claims = nodes.map((node) => {
+  const assignments = nodes.map((node) => {
     const tokens = Array.from({ length: 4 + random.int(30) }, () => {
       return { hi: random.bits() | 0, lo: 0 }
     })
     return { ...node, tokens }
   })
-  return createZone(Ring.of(claims), {
+  return createZone(Ring.of(assignments), {
     dc: '',
     rack: undefined,
     nodes,
@@ -41,44 +41,44 @@ function createRandomZone(seed: number): Zone {
  */
 function slideNaively(zone: Zone, targetLoad: number): void {
   const { widths, loads, size } = zone
-  const kept = widths.map((width) => width * MIN_RANGE_FRACTION)
-  const found = zone.findBoundaryNodes()
-  const borders = Array.from({ length: size }, (_, position) => position).flatMap((position) => {
-    const [leaves, comes] = [at(found.onlyBefore, position), at(found.onlyAfter, position)]
-    if (leaves < 0 || comes < 0) return []
+  const minWidths = widths.map((width) => width * MIN_RANGE_FRACTION)
+  const boundaryNodes = zone.findBoundaryNodes()
+  const boundaries = Array.from({ length: size }, (_, position) => position).flatMap((position) => {
+    const [nodeBefore, nodeAfter] = [at(boundaryNodes.onlyBefore, position), at(boundaryNodes.onlyAfter, position)]
+    if (nodeBefore < 0 || nodeAfter < 0) return []
     const next = (position + 1) % size
     return [
-      { from: leaves, to: comes, narrows: position, widens: next },
-      { from: comes, to: leaves, narrows: next, widens: position },
+      { from: nodeBefore, to: nodeAfter, narrows: position, widens: next },
+      { from: nodeAfter, to: nodeBefore, narrows: next, widens: position },
     ]
   })
   const stuck = new Set<number>()
   for (;;) {
-    const heavy = [...loads.keys()]
+    const mostLoaded = [...loads.keys()]
       .filter(
         (node) => at(loads, node) / targetLoad > MAX_IMBALANCE + EPSILON * 2 && !stuck.has(node),
       )
       .sort((a, b) => at(loads, b) - at(loads, a))[0]
-    if (heavy === undefined) return
-    const movableWidth = (narrows: number): number => at(widths, narrows) - at(kept, narrows)
-    const [best] = borders
-      .filter(({ from, to }) => from === heavy && at(loads, to) / targetLoad < 1 - EPSILON)
+    if (mostLoaded === undefined) return
+    const movableWidth = (narrows: number): number => at(widths, narrows) - at(minWidths, narrows)
+    const [best] = boundaries
+      .filter(({ from, to }) => from === mostLoaded && at(loads, to) / targetLoad < 1 - EPSILON)
       .filter(({ narrows }) => movableWidth(narrows) > targetLoad * EPSILON)
       .sort(
         (a, b) =>
           at(loads, a.to) - at(loads, b.to) || movableWidth(b.narrows) - movableWidth(a.narrows),
       )
     if (best === undefined) {
-      stuck.add(heavy)
+      stuck.add(mostLoaded)
       continue
     }
     const { to, narrows, widens } = best
-    const excess = at(loads, heavy) - MAX_IMBALANCE * targetLoad
+    const excess = at(loads, mostLoaded) - MAX_IMBALANCE * targetLoad
     const amount = Math.min(movableWidth(narrows), excess, targetLoad - at(loads, to))
-    const slid = Math.max(amount, targetLoad * EPSILON)
-    widths[narrows] = at(widths, narrows) - slid
-    widths[widens] = at(widths, widens) + slid
-    loads[heavy] = at(loads, heavy) - amount
+    const shift = Math.max(amount, targetLoad * EPSILON)
+    widths[narrows] = at(widths, narrows) - shift
+    widths[widens] = at(widths, widens) + shift
+    loads[mostLoaded] = at(loads, mostLoaded) - amount
     loads[to] = at(loads, to) + amount
   }
 }

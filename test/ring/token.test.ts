@@ -19,7 +19,7 @@ const Vectors = v.object({
 /** The part of cassandra-driver's untyped internal tokenizer that is used here. */
 type Tokenizer = new () => { hash(key: Buffer): { getValue(): { toString(): string } } }
 const Driver = v.object({
-  Murmur3Tokenizer: v.custom<Tokenizer>((given) => typeof given === 'function'),
+  Murmur3Tokenizer: v.custom<Tokenizer>((value) => typeof value === 'function'),
 })
 const load = createRequire(import.meta.url)
 
@@ -55,8 +55,8 @@ describe('the Murmur3 token hash', () => {
     const driver = new Murmur3Tokenizer()
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 300 }), (key) => {
-        const theirs = driver.hash(Buffer.from(key)).getValue().toString()
-        expect(tokens.formatToken(tokens.tokenOf(key))).toBe(theirs)
+        const driverToken = driver.hash(Buffer.from(key)).getValue().toString()
+        expect(tokens.formatToken(tokens.tokenOf(key))).toBe(driverToken)
       }),
       { numRuns: sample(2000, 200) },
     )
@@ -140,10 +140,10 @@ function referenceHash(key: Uint8Array): bigint {
   let k1 = 0n
   let k2 = 0n
   for (let i = blocks * 16; i < key.length; i++) {
-    const place = BigInt(i - blocks * 16)
+    const byteIndex = BigInt(i - blocks * 16)
     const signed = BigInt.asIntN(8, BigInt(key[i] ?? 0))
-    if (place < 8n) k1 ^= u(signed << (8n * place))
-    else k2 ^= u(signed << (8n * (place - 8n)))
+    if (byteIndex < 8n) k1 ^= u(signed << (8n * byteIndex))
+    else k2 ^= u(signed << (8n * (byteIndex - 8n)))
   }
   h2 ^= mix2(k2)
   h1 ^= mix1(k1)

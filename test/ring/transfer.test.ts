@@ -32,12 +32,12 @@ function listBoundaryTokens(...rings: readonly Ring[]): Token[] {
  * existing members.
  */
 function withoutTakenTokens(
-  claim: TokenAssignment,
+  assignment: TokenAssignment,
   others: readonly TokenAssignment[],
 ): TokenAssignment {
   const taken = others.flatMap(({ tokens }) => tokens)
   const free = (token: Token): boolean => !taken.some((other) => sameToken(other, token))
-  return { ...claim, tokens: claim.tokens.filter(free) }
+  return { ...assignment, tokens: assignment.tokens.filter(free) }
 }
 
 describe('range transfers', () => {
@@ -47,22 +47,22 @@ describe('range transfers', () => {
       anyClaims({ min: 1 }),
       anyReplication,
       anyReplication,
-      (old, next, r1, r2) => {
-        const before = new Placement(Ring.of(old), r1)
-        const after = new Placement(Ring.of(next), r2)
+      (old, next, oldReplication, newReplication) => {
+        const before = new Placement(Ring.of(old), oldReplication)
+        const after = new Placement(Ring.of(next), newReplication)
         const transfers = computeTransfers(before, after)
         for (const probe of listBoundaryTokens(before.ring, after.ring)) {
-          const olds = before.replicasOf(probe).map(({ id }) => id)
-          const news = after.replicasOf(probe).map(({ id }) => id)
-          const here = transfers.filter(({ range }) => rangeContains(range, probe))
-          const targets = here.map(({ target }) => target.id)
-          expect(targets.sort()).toEqual(news.filter((id) => !olds.includes(id)).sort())
-          const sources = here.flatMap(({ source }) => (source === undefined ? [] : [source.id]))
+          const oldReplicas = before.replicasOf(probe).map(({ id }) => id)
+          const newReplicas = after.replicasOf(probe).map(({ id }) => id)
+          const covering = transfers.filter(({ range }) => rangeContains(range, probe))
+          const targets = covering.map(({ target }) => target.id)
+          expect(targets.sort()).toEqual(newReplicas.filter((id) => !oldReplicas.includes(id)).sort())
+          const sources = covering.flatMap(({ source }) => (source === undefined ? [] : [source.id]))
           expect(new Set(sources).size).toBe(sources.length)
-          for (const id of sources) expect(olds.includes(id) && !news.includes(id)).toBe(true)
-          for (const { source, others } of here)
+          for (const id of sources) expect(oldReplicas.includes(id) && !newReplicas.includes(id)).toBe(true)
+          for (const { source, others } of covering)
             expect([...(source ? [source.id] : []), ...others.map(({ id }) => id)].sort()).toEqual(
-              [...olds].sort(),
+              [...oldReplicas].sort(),
             )
         }
       },
@@ -104,8 +104,8 @@ describe('a union of ranges', () => {
         const union = mergeRanges(ranges)
         const near = ranges.flatMap(({ left, right }) => [left, nextToken(left), right])
         for (const at of [probe, ...near]) {
-          const held = ranges.some((range) => rangeContains(range, at))
-          expect(union.filter((range) => rangeContains(range, at))).toHaveLength(held ? 1 : 0)
+          const isCovered = ranges.some((range) => rangeContains(range, at))
+          expect(union.filter((range) => rangeContains(range, at))).toHaveLength(isCovered ? 1 : 0)
         }
         for (const range of union)
           if (union.length > 1)
@@ -164,20 +164,20 @@ const file = new URL('./vectors/pending-ranges.json', import.meta.url)
 const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
 const vectors = v.parse(Vectors, text)
 
-function toTokenAssignment({ node, token: own }: { node: string; token: number }): TokenAssignment {
-  return { id: node, dc: 'dc1', rack: 'r1', tokens: [token(own)] }
+function toTokenAssignment({ node, token: position }: { node: string; token: number }): TokenAssignment {
+  return { id: node, dc: 'dc1', rack: 'r1', tokens: [token(position)] }
 }
 
 function expectWriteReplicas(
   ring: Ring,
   rf: number,
   changes: readonly PendingChange[],
-  wanted: v.InferOutput<typeof Expected>,
+  expected: v.InferOutput<typeof Expected>,
 ): void {
-  const now = new Placement(ring, simpleStrategy(rf))
-  const pending = pendingRanges(now, changes)
-  for (const [key, names] of Object.entries(wanted)) {
-    const writes = writeReplicas(now, pending, token(key)).map(({ id }) => id)
+  const current = new Placement(ring, simpleStrategy(rf))
+  const pending = pendingRanges(current, changes)
+  for (const [key, names] of Object.entries(expected)) {
+    const writes = writeReplicas(current, pending, token(key)).map(({ id }) => id)
     expect({ key, writes: writes.sort() }).toEqual({ key, writes: [...names].sort() })
   }
 }
@@ -196,35 +196,35 @@ describe('pending ranges', () => {
     const first = [...stage1.leaving.map(leave), ...stage1.bootstrapping.map(join)]
     expectWriteReplicas(ring, rf, first, stage1.write_endpoints_by_key_token)
     const done = [...stage2.now_left.map(leave), ...stage2.now_normal.map(join)]
-    const then = [...stage2.still_leaving.map(leave), ...stage2.still_bootstrapping.map(join)]
+    const pendingChanges = [...stage2.still_leaving.map(leave), ...stage2.still_bootstrapping.map(join)]
     expectWriteReplicas(
       done.reduce(applyPendingChange, ring),
       rf,
-      then,
+      pendingChanges,
       stage2.write_endpoints_by_key_token,
     )
   })
 
   test('while one node bootstraps (SimpleStrategyTest.testGetEndpointsDuringBootstrap)', () => {
-    const one = vectors.write_endpoints.find(({ rfs_in_the_test: rfs }) => rfs.length > 0)
-    for (const rf of one?.rfs_in_the_test ?? []) {
-      const wanted = (one?.key_tokens ?? []).map((key, i) => {
+    const testCase = vectors.write_endpoints.find(({ rfs_in_the_test: rfs }) => rfs.length > 0)
+    for (const rf of testCase?.rfs_in_the_test ?? []) {
+      const expected = (testCase?.key_tokens ?? []).map((key, i) => {
         const old = Array.from({ length: rf }, (_, k) => `127.0.0.${((i + 1 + k) % 10) + 1}`)
         return [String(key), i >= 10 - rf ? [...old, '127.0.0.11'] : old] as const
       })
-      const changes = (one?.bootstrapping ?? []).map(join)
+      const changes = (testCase?.bootstrapping ?? []).map(join)
       expectWriteReplicas(
-        Ring.of((one?.ring ?? []).map(toTokenAssignment)),
+        Ring.of((testCase?.ring ?? []).map(toTokenAssignment)),
         rf,
         changes,
-        Object.fromEntries(wanted),
+        Object.fromEntries(expected),
       )
     }
   })
 
   test('cover the replicas that result from any subset of the changes completing', () => {
     const ring = Ring.of(
-      [10, 20, 30, 40].map((own) => toTokenAssignment({ node: `n${own}`, token: own })),
+      [10, 20, 30, 40].map((position) => toTokenAssignment({ node: `n${position}`, token: position })),
     )
     const changes: PendingChange[] = [
       { kind: 'move', id: 'n10', tokens: [token(35)] },
@@ -232,54 +232,54 @@ describe('pending ranges', () => {
       join({ node: 'n25', token: 25 }),
     ]
     for (const rf of [1, 2]) {
-      const now = new Placement(ring, simpleStrategy(rf))
-      const pending = pendingRanges(now, changes)
-      for (let ended = 0; ended < 2 ** changes.length; ended++) {
-        const then = changes.filter((_, i) => (ended >> i) & 1).reduce(applyPendingChange, ring)
-        for (const probe of listBoundaryTokens(ring, then))
-          expect(writeReplicas(now, pending, probe)).toEqual(
-            expect.arrayContaining(new Placement(then, simpleStrategy(rf)).replicasOf(probe)),
+      const current = new Placement(ring, simpleStrategy(rf))
+      const pending = pendingRanges(current, changes)
+      for (let completedMask = 0; completedMask < 2 ** changes.length; completedMask++) {
+        const resultingRing = changes.filter((_, i) => (completedMask >> i) & 1).reduce(applyPendingChange, ring)
+        for (const probe of listBoundaryTokens(ring, resultingRing))
+          expect(writeReplicas(current, pending, probe)).toEqual(
+            expect.arrayContaining(new Placement(resultingRing, simpleStrategy(rf)).replicasOf(probe)),
           )
       }
     }
   })
 
-  test.each(vectors.pending_ranges)('$name (PendingRangesTest)', (one) => {
-    const ring = Ring.of(one.ring.map(toTokenAssignment))
+  test.each(vectors.pending_ranges)('$name (PendingRangesTest)', (testCase) => {
+    const ring = Ring.of(testCase.ring.map(toTokenAssignment))
     const changes: PendingChange[] = [
-      ...one.leaving.map(leave),
-      ...one.moving.map(({ node, to }): PendingChange => ({
+      ...testCase.leaving.map(leave),
+      ...testCase.moving.map(({ node, to }): PendingChange => ({
         kind: 'move',
         id: node,
         tokens: [token(to)],
       })),
-      ...one.replacing.map(({ node, by }): PendingChange => ({
+      ...testCase.replacing.map(({ node, by }): PendingChange => ({
         kind: 'replace',
         id: node,
         by: { id: by, dc: 'dc1', rack: 'r1' },
       })),
     ]
-    const pending = pendingRanges(new Placement(ring, simpleStrategy(one.rf)), changes)
+    const pending = pendingRanges(new Placement(ring, simpleStrategy(testCase.rf)), changes)
     const findPendingRanges = (name: string): readonly Range[] =>
       pending.find(({ member }) => member.id === name)?.ranges ?? []
-    for (const [name, ranges] of Object.entries(one.pending_by_node ?? {}))
+    for (const [name, ranges] of Object.entries(testCase.pending_by_node ?? {}))
       expect(findPendingRanges(name).map(formatRange).sort()).toEqual(
         mergeAdjacentRanges(ranges).sort(),
       )
-    if (one.pending !== undefined)
-      for (const name of new Set(Object.values(one.pending).flat())) {
-        const ranges = Object.entries(one.pending).filter(([, names]) => names.includes(name))
-        const wanted = mergeAdjacentRanges(ranges.map(([range]) => range))
-        expect(findPendingRanges(name).map(formatRange)).toEqual(wanted)
+    if (testCase.pending !== undefined)
+      for (const name of new Set(Object.values(testCase.pending).flat())) {
+        const ranges = Object.entries(testCase.pending).filter(([, names]) => names.includes(name))
+        const expected = mergeAdjacentRanges(ranges.map(([range]) => range))
+        expect(findPendingRanges(name).map(formatRange)).toEqual(expected)
       }
   })
 })
 
 /** Merges adjacent ranges, which Cassandra's cases sometimes list separately. */
 function mergeAdjacentRanges(ranges: readonly string[]): string[] {
-  const read = ranges.map((range) => {
+  const parsed = ranges.map((range) => {
     const [left = '', right = ''] = range.slice(1, -1).split(',')
     return { left: token(left), right: token(right) }
   })
-  return mergeRanges(read).map(formatRange)
+  return mergeRanges(parsed).map(formatRange)
 }

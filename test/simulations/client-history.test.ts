@@ -7,7 +7,7 @@ import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 const NOON = 1_800_000_000_000
 const NO_PRIOR_VERSION = { version: null, losses: 0 }
 const { record } = bootstrapRing('n1', 'n2', 'n3')
-const by = { dc: 'dc1', record }
+const coordinator = { dc: 'dc1', record }
 
 function encodeVersion(text: string, millis: number, host = 'n1'): Uint8Array {
   const [key, value] = ['cart', text].map((each) => new TextEncoder().encode(each))
@@ -22,14 +22,14 @@ function encodeVersion(text: string, millis: number, host = 'n1'): Uint8Array {
 
 test('a write retried with a later timestamp is accepted only until it is acknowledged', () => {
   const history = new ClientHistory('shop', ['dc1'])
-  const wrong = (got: Uint8Array) => history.checkRead('cart', NO_PRIOR_VERSION, got)
-  const [first, again, later] = [0, 10, 20].map((ms) => encodeVersion('milk', NOON + ms))
-  if (first === undefined || again === undefined || later === undefined) throw new Error()
+  const checkRead = (row: Uint8Array) => history.checkRead('cart', NO_PRIOR_VERSION, row)
+  const [first, retry, later] = [0, 10, 20].map((ms) => encodeVersion('milk', NOON + ms))
+  if (first === undefined || retry === undefined || later === undefined) throw new Error()
   history.recordAttempt('cart', first)
-  expect([first, again, later].map(wrong)).toEqual([undefined, undefined, undefined])
-  history.recordAck('cart', 'QUORUM', by, again, first)
-  expect([first, again].map(wrong)).toEqual([undefined, undefined])
-  expect(wrong(later)).toBe('a row of cart that no client wrote')
+  expect([first, retry, later].map(checkRead)).toEqual([undefined, undefined, undefined])
+  history.recordAck('cart', 'QUORUM', coordinator, retry, first)
+  expect([first, retry].map(checkRead)).toEqual([undefined, undefined])
+  expect(checkRead(later)).toBe('a row of cart that no client wrote')
 })
 
 test("a row with another coordinator's timestamp or another value is reported as never written", () => {

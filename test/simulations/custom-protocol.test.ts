@@ -57,20 +57,16 @@ describe('the heartbeat example', () => {
 describe('a faulty protocol module', () => {
   const machine: SimulatedMachine = { wakeAt: 1000, wake: () => [], receive: () => [] }
   const unknownNodeEvent = { kind: 'event', event: { kind: 'up', member: 'n99' } } as const
-  test.each<[string, Partial<SimulatedMachine>, string]>([
-    ['an invalid wake time', { wakeAt: NaN }, 'wakeAt of n1 must be a time, not NaN'],
-    [
-      'an error',
-      {
+  test.each<{ mistake: string; overrides: Partial<SimulatedMachine>; expected: string }>([
+    { mistake: 'an invalid wake time', overrides: { wakeAt: NaN }, expected: 'wakeAt of n1 must be a time, not NaN' },
+    { mistake: 'an error', overrides: {
         wake: () => {
           throw new Error('oops')
         },
-      },
-      'wake() of n1 failed: Error: oops at ',
-    ],
-    ['an event about an unknown node', { wake: () => [unknownNodeEvent] }, 'unknown node n99'],
-  ])('gets a clear error for %s', (_, wrong, expected) => {
-    const protocol = { start: () => ({ ...machine, ...wrong }) }
+      }, expected: 'wake() of n1 failed: Error: oops at ' },
+    { mistake: 'an event about an unknown node', overrides: { wake: () => [unknownNodeEvent] }, expected: 'unknown node n99' },
+  ])('gets a clear error for $mistake', ({ overrides, expected }) => {
+    const protocol = { start: () => ({ ...machine, ...overrides }) }
     expect(() => runScenario(detectionScenario, { nodes: 3 }, protocol)).toThrow(expected)
   })
 

@@ -6,9 +6,9 @@ import { LockCluster } from '../cluster/locks/lock-cluster.js'
 test.each([0.1, 0.3, 0.5, 0.7, 0.9])(
   'a paused agent ends up with the newer of two ring records, %d ms apart',
   (gap) => {
-    const stage = new LockCluster(3, 1)
-    const { world } = stage
-    const paused = stage.host('n3')
+    const cluster = new LockCluster(3, 1)
+    const { world } = cluster
+    const paused = cluster.host('n3')
     world.stall(paused, 10.05)
     for (const voter of ['n1', 'n2']) {
       world.run(gap)

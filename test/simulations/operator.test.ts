@@ -17,15 +17,15 @@ test('a live joining node counts towards the quorum of the ranges already read f
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   createShopKeyspace(world, hosts, 3)
   const joiningNode = startJoiningHost(world, 'n4')
-  let reading: RingRecord | undefined
+  let readStageRecord: RingRecord | undefined
   const isJoining = (): boolean => {
     const record = getRingRecord(nth(hosts, 0))
     const moves = record.moves.map((move) => ({ ...move, stage: 'read-new' as const }))
-    if (moves.length > 0) reading = { ...record, moves }
-    return reading !== undefined && joiningNode.node?.record !== undefined
+    if (moves.length > 0) readStageRecord = { ...record, moves }
+    return readStageRecord !== undefined && joiningNode.node?.record !== undefined
   }
   world.until(isJoining, 60_000)
-  const record = assertDefined(reading, 'a record with the join')
+  const record = assertDefined(readStageRecord, 'a record with the join')
   world.crash(nth(hosts, 2))
   expect(isSalvageable(world, record)).toBe(true)
   world.crash(nth(hosts, 1))

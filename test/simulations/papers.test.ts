@@ -27,22 +27,22 @@ test('a higher phi threshold makes fewer mistakes, and detection times up to 8 m
   const { rows } = findPaper('phi-accrual').table([])
   const mistakes = rows.map(([, rate]) => Number(rate))
   expect(mistakes).toEqual([...mistakes].sort((a, b) => b - a))
-  for (const [, , , ours = '', published = ''] of rows.filter(([phi]) => Number(phi) <= 8))
-    expect(Math.abs(Number.parseFloat(ours) - Number.parseFloat(published))).toBeLessThan(0.02)
+  for (const [, , , measured = '', published = ''] of rows.filter(([phi]) => Number(phi) <= 8))
+    expect(Math.abs(Number.parseFloat(measured) - Number.parseFloat(published))).toBeLessThan(0.02)
 })
 
 test('SWIM detects a crash within a few periods', () => {
   const { runs, table } = findPaper('swim')
-  const one = runExperiment('swim', 0)
-  const [row] = table(runs.map(() => one)).rows
+  const summary = runExperiment('swim', 0)
+  const [row] = table(runs.map(() => summary)).rows
   expect(Number(row?.[1])).toBeGreaterThan(0)
   expect(Number(row?.[1])).toBeLessThan(12)
 })
 
 test('help and completion offer every experiment', async () => {
-  const world = new FakeContext()
-  await command(['simulate', 'paper', '--help'], world)
-  const offered = [...world.out.text.matchAll(/"([\w-]+)"/g)].map(([, name]) => name)
+  const context = new FakeContext()
+  await command(['simulate', 'paper', '--help'], context)
+  const offered = [...context.out.text.matchAll(/"([\w-]+)"/g)].map(([, name]) => name)
   expect(offered).toEqual(papers.map(({ name }) => name))
 })
 

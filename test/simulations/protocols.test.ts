@@ -22,7 +22,7 @@ type Steps = readonly (readonly [at: number, fault: Fault])[]
 function runProtocol(
   protocol: BuiltInProtocol,
   steps: Steps,
-  more: Partial<Scenario> = {},
+  overrides: Partial<Scenario> = {},
   settings = {},
 ) {
   const scenario = createScenario('test', {
@@ -30,7 +30,7 @@ function runProtocol(
     steps: steps.map(([time, fault]) => ({ at: time, fault })),
     trouble: steps.at(-1)?.[0] ?? 0,
     calm: 30_000,
-    ...more,
+    ...overrides,
   })
   const running = new CustomProtocolRun(scenario, 1, { protocol, settings })
   while (running.step(Infinity)) continue
@@ -38,7 +38,7 @@ function runProtocol(
 }
 
 const crash = (...nodes: string[]): Fault => ({ kind: 'crash', nodes })
-const process = (id: number) => ({ id, name: `n${id}`, address: `${id}`, started: 0 })
+const createProcess = (id: number) => ({ id, name: `n${id}`, address: `${id}`, started: 0 })
 
 describe.each(builtInProtocols)('$name', (protocol) => {
   test('forms a cluster, detects a crash, and readmits the restarted node', () => {
@@ -159,7 +159,7 @@ describe('rapid', () => {
   })
 
   test('delays the cut for an unstable subject until an alert is implied or reinforced', () => {
-    const [a, b, healthy] = [process(1), process(2), process(3)]
+    const [a, b, healthy] = [createProcess(1), createProcess(2), createProcess(3)]
     const alerts = [
       { subject: a, rings: [0, 1, 2] },
       { subject: b, rings: [0, 1] },
@@ -176,16 +176,16 @@ describe('rapid', () => {
     let decided = 0
     for (let seed = 1; seed <= 200; seed++) {
       const random = Random.from(seed)
-      const rings = new Rings(1, [0, 1, 2, 3, 4].map(process), 3)
+      const rings = new Rings(1, [0, 1, 2, 3, 4].map(createProcess), 3)
       const inFlight: { from: number; to: number; message: ConsensusMessage }[] = []
       const members = rings.members.map(
         ({ id: from }) =>
-          new FastPaxos(rings, from, (one, message) => {
-            for (const to of one === undefined ? rings.addresses : [one])
+          new FastPaxos(rings, from, (recipient, message) => {
+            for (const to of recipient === undefined ? rings.addresses : [recipient])
               inFlight.push({ from, to: Number(to), message })
           }),
       )
-      for (const member of members) member.propose([process(random.int(4) === 0 ? 8 : 9)])
+      for (const member of members) member.propose([createProcess(random.int(4) === 0 ? 8 : 9)])
       const decisions = new Set<number>()
       for (let step = 0; step < 250; step++) {
         if (inFlight.length === 0 || random.int(30) === 0) random.pick(members).startClassicRound()

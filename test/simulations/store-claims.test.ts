@@ -20,16 +20,16 @@ function row(millis: number) {
 test('replicas that differ only in a fencing token count as equal, but a missing write does not', () => {
   const stores = new Map(record.members.map(({ hostId }) => [hostId, new RowStore()]))
   const violations: string[] = []
-  const claims = new StoreClaimChecks({
+  const checks = new StoreClaimChecks({
     quorumAckedRows: [],
     history: { mayBePurged: () => false },
     getRowStore: (hostId) => stores.get(hostId) ?? new RowStore(),
     count: () => undefined,
-    reportStoreViolation: (what) => violations.push(what),
+    reportStoreViolation: (violation) => violations.push(violation),
   })
   const [first, ...others] = stores.values()
   const claimRepaired = (): void =>
-    claims.checkRepaired({ keyspace, range, writeBarrier: NOON }, record)
+    checks.checkRepaired({ keyspace, range, writeBarrier: NOON }, record)
   for (const rows of stores.values()) rows.merge(row(NOON - 2))
   const stamp = { millis: NOON + 5, counter: 0, hostId: hostIdFor('n2') }
   first?.presentFencingToken(row(0).key, { lock: 'cart', token: 1, stamp })

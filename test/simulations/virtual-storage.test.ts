@@ -20,20 +20,20 @@ test('a scan never returns a corrupt row, even if the row is repaired during the
   // The first row written is corrupted, so write in reverse to make it the last row scanned.
   store.write([...rows].reverse())
   store.corruptRows(rows.length)
-  const turn = (): Promise<void> => Promise.resolve()
-  const watch = {
+  const resolveAtOnce = (): Promise<void> => Promise.resolve()
+  const observer = {
     count: () => undefined,
     onWatermarkRaised: () => undefined,
     onScanned: () => undefined,
   }
-  const storage = new VirtualStorage(store, { read: turn, write: turn }, watch)
-  const read: Entry[] = []
+  const storage = new VirtualStorage(store, { read: resolveAtOnce, write: resolveAtOnce }, observer)
+  const scanned: Entry[] = []
   const scan = async (): Promise<void> => {
     for await (const batch of storage.scan({ from: encodeUtf8('shop'), to: null })) {
-      read.push(...batch)
+      scanned.push(...batch)
       store.write(rows)
     }
   }
   await expect(scan()).rejects.toThrow(DamagedRow)
-  expect(read).toEqual(rows.slice(0, -1))
+  expect(scanned).toEqual(rows.slice(0, -1))
 })

@@ -14,12 +14,12 @@ function collectReports(
   intervalMs: number,
   epochOf: (ballot: number) => number,
 ): string[] {
-  const work = new WorkBudget()
+  const budget = new WorkBudget()
   const host = new World({ seed: 1 }).add('n1')
   return Array.from(
     { length: count },
-    (_, i) => work.recordBallot(host, epochOf(i), i * intervalMs) ?? '',
-  ).filter((what) => what !== '')
+    (_, i) => budget.recordBallot(host, epochOf(i), i * intervalMs) ?? '',
+  ).filter((report) => report !== '')
 }
 
 test('rapid ballots for one epoch are reported, but slow or progressing ones are not', () => {

@@ -42,9 +42,9 @@ export function createBugPlugin(planted: PlantedBug): Plugin {
     setup: (bundle) => {
       for (const file of new Set(changes.map((change) => getSourcePath(change))))
         bundle.onLoad({ filter: new RegExp(`src/${file}$`) }, ({ path }) => {
-          const here = changes.filter((change) => getSourcePath(change) === file)
+          const fileChanges = changes.filter((change) => getSourcePath(change) === file)
           return {
-            contents: here.reduce(applySourceChange, readFileSync(path, 'utf8')),
+            contents: fileChanges.reduce(applySourceChange, readFileSync(path, 'utf8')),
             loader: 'ts',
           }
         })

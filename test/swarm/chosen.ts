@@ -21,17 +21,17 @@ const { record } = bootstrapRing('n1')
 const evictionRecords = Array.from({ length: EVICTION_RECORD_COUNT }, (_, attempt) =>
   assertDefined(encodeRecord({ ...record, attempt }), 'a record that fits'),
 )
-let before = flushRecordCache()
+let previousRecord = flushRecordCache()
 
 /** @public The index of the active bug. The code that switches.ts generates reads it. */
-export let chosen = NO_BUG
+export let activeBug = NO_BUG
 
 parentPort?.on('message', ({ bug }: PlantedTask) => {
-  chosen = NO_BUG
-  const now = flushRecordCache()
-  assert(now !== before, 'the record cache was flushed')
-  before = now
-  chosen = bug
+  activeBug = NO_BUG
+  const currentRecord = flushRecordCache()
+  assert(currentRecord !== previousRecord, 'the record cache was flushed')
+  previousRecord = currentRecord
+  activeBug = bug
 })
 
 /**
@@ -39,8 +39,8 @@ parentPort?.on('message', ({ bug }: PlantedTask) => {
  * @returns the first of them, newly decoded
  */
 function flushRecordCache(): EncodedRecord {
-  const read = evictionRecords.map(({ bytes }) =>
+  const decoded = evictionRecords.map(({ bytes }) =>
     assertDefined(decodeRecord(bytes), 'a record that can be read'),
   )
-  return assertDefined(read[0], 'the first')
+  return assertDefined(decoded[0], 'the first')
 }

@@ -50,31 +50,31 @@ export interface BugGroup {
 }
 
 export function defineMutationTests(...groups: readonly BugGroup[]): void {
-  const all = groups.flatMap(({ bugs, ...how }) => bugs.map((bug) => ({ ...bug, ...how })))
+  const allBugs = groups.flatMap(({ bugs, ...group }) => bugs.map((bug) => ({ ...bug, ...group })))
   const bugs = sample(
-    all,
-    all.filter(({ quick }) => quick),
+    allBugs,
+    allBugs.filter(({ quick }) => quick),
   )
   let folder = ''
-  let switched: WorkerPool | undefined
+  let switchedPool: WorkerPool | undefined
   const relocated: string[] = []
   /** Serialized runs that are known to pass without a bug. */
   const passed = new Set<string>()
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'murmur-planted-'))
-    switched = new Pool(await bundleThread(folder, 'switches', createSwitchPlugin(bugs)), THREADS)
+    switchedPool = new Pool(await bundleThread(folder, 'switches', createSwitchPlugin(bugs)), THREADS)
   })
   afterAll(async () => {
     if (relocated.length > 0)
       console.log(
         `Found by other runs than before, which the soak writes to ${SAVED_SCENARIOS_DIR}:\n${relocated.join('\n')}`,
       )
-    await switched?.close()
+    await switchedPool?.close()
     rmSync(folder, { recursive: true })
   })
 
   test('every planted bug matches the current source once and still compiles', async () => {
-    const planted = all.flatMap(listSourceChanges).map((change) => {
+    const planted = allBugs.flatMap(listSourceChanges).map((change) => {
       const text = applySourceChange(
         readFileSync(join('src', getSourcePath(change)), 'utf8'),
         change,
@@ -85,50 +85,50 @@ export function defineMutationTests(...groups: readonly BugGroup[]): void {
   })
 
   test('every planted bug has a seed or a readable scenario, and every saved scenario has one bug', async () => {
-    for (const bug of all) expect(bug.seed ?? (await loadSavedRun(bug))?.seed).toBeGreaterThan(0)
+    for (const bug of allBugs) expect(bug.seed ?? (await loadSavedRun(bug))?.seed).toBeGreaterThan(0)
     for (const file of readdirSync(SAVED_SCENARIOS_DIR))
       expect(
-        all.filter((bug) => getScenarioPath(bug) === `${SAVED_SCENARIOS_DIR}/${file}`),
+        allBugs.filter((bug) => getScenarioPath(bug) === `${SAVED_SCENARIOS_DIR}/${file}`),
       ).toHaveLength(1)
   })
 
   test.each(bugs)(
     'the swarm detects the planted bug: $bug',
     async (bug) => {
-      const shared = assertDefined(switched, 'the threads')
+      const shared = assertDefined(switchedPool, 'the threads')
       const bugIndex = bugs.indexOf(bug)
       // A bug in code that runs at module load cannot be switched on, so it needs its own bundle.
-      const own: WorkerPool | undefined = isSwitchable(bug)
+      const dedicatedPool: WorkerPool | undefined = isSwitchable(bug)
         ? undefined
         : new Pool(await bundleThread(folder, `bug-${bugIndex}`, createBugPlugin(bug)), THREADS)
-      const runWithBug: RunExecutor = (run) => (own ?? shared).run({ ...run, bug: bugIndex })
+      const runWithBug: RunExecutor = (run) => (dedicatedPool ?? shared).run({ ...run, bug: bugIndex })
       const runWithoutBug: RunExecutor = (run) => shared.run({ ...run, bug: NO_BUG })
-      await find(bug, runWithBug, runWithoutBug).finally(() => own?.close())
+      await expectDetection(bug, runWithBug, runWithoutBug).finally(() => dedicatedPool?.close())
     },
     900_000,
   )
 
-  async function find(
+  async function expectDetection(
     bug: (typeof bugs)[number],
     runWithBug: RunExecutor,
     runWithoutBug: RunExecutor,
   ): Promise<void> {
     const { swarm, seeds } = bug
     const savedRun = await loadSavedRun(bug)
-    const last = savedRun ?? drawRun(swarm, assertDefined(bug.seed, 'a seed'))
-    const isLast = (await runWithBug(last)) !== null
-    const found = isLast
-      ? last
-      : await findFirstFailure(generateCandidateRuns(bug, last, seeds), runWithBug, THREADS)
-    const run = assertDefined(found, 'a run that finds the bug')
+    const recordedRun = savedRun ?? drawRun(swarm, assertDefined(bug.seed, 'a seed'))
+    const isStillDetected = (await runWithBug(recordedRun)) !== null
+    const detectingRun = isStillDetected
+      ? recordedRun
+      : await findFirstFailure(generateCandidateRuns(bug, recordedRun, seeds), runWithBug, THREADS)
+    const run = assertDefined(detectingRun, 'a run that finds the bug')
     // The run must pass without the bug. For the seeds that the regular suite runs, seeds.test.ts
     // already checks that.
     const text = JSON.stringify(run)
     const isCoveredBySuite =
-      !soaking && isLast && savedRun === undefined && run.seed <= SEEDS_PER_SWARM[swarm]
+      !soaking && isStillDetected && savedRun === undefined && run.seed <= SEEDS_PER_SWARM[swarm]
     if (!isCoveredBySuite && !passed.has(text)) expect(await runWithoutBug(run)).toBeNull()
     passed.add(text)
-    if (isLast) return
+    if (isStillDetected) return
     relocated.push(`${bug.bug}: ${run.scenario.name}, seed ${run.seed}`)
     if (soaking) saveRun(bug, await shrinkRun(run, runWithBug, runWithoutBug))
   }

@@ -19,10 +19,10 @@ export function getScenarioPath({ bug }: PlantedBug): string {
 
 export async function loadSavedRun(bug: PlantedBug): Promise<SwarmRun | undefined> {
   if (!existsSync(getScenarioPath(bug))) return undefined
-  const read = await readScenarioFile(getScenarioPath(bug), '.')
-  if (read.kind === 'ring') return { swarm: 'ring', ...withSeedFromName(read.ring) }
-  if (read.kind === 'locks') return { swarm: 'locks', ...withSeedFromName(read.locks) }
-  return { swarm: 'gossip', ...withSeedFromName(read.buildScenario(0)) }
+  const parsed = await readScenarioFile(getScenarioPath(bug), '.')
+  if (parsed.kind === 'ring') return { swarm: 'ring', ...withSeedFromName(parsed.ring) }
+  if (parsed.kind === 'locks') return { swarm: 'locks', ...withSeedFromName(parsed.locks) }
+  return { swarm: 'gossip', ...withSeedFromName(parsed.buildScenario(0)) }
 }
 
 function withSeedFromName<S extends { readonly name: string }>(scenario: S) {

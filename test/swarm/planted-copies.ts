@@ -7,7 +7,7 @@ import { hasDelayedWrites, movesDuringRepair, restoresDiskDuringRepair } from '.
 
 export const replicaRepairBugs: readonly PlantedBug[] = [
   {
-    bug: 'a mark is dropped by its age',
+    bug: "a row tombstone is purged regardless of the purge watermark",
     file: 'features/kv/core/store/write-rules.ts',
     right: `purgeWatermark === 0 ||
     !isUnguardedTombstone(value) ||
@@ -15,63 +15,63 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     wrong: `!isUnguardedTombstone(value)`,
   },
   {
-    bug: 'replicas take old rows at or below the floor from anybody',
+    bug: "replicas accept streamed rows at or below the purge watermark",
     seed: 30_574,
     file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
     wrong: `origin === 'copy' ? 0 : watermarks.writeBarrier`,
   },
   {
-    bug: 'copies are refused at the promise too, as if it were the floor',
+    bug: "streamed rows are rejected at the write barrier instead of the purge watermark",
     seed: 30_574,
     file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
     wrong: `watermarks.writeBarrier`,
   },
   {
-    bug: 'a new replica takes over the floor of its source before the rows',
+    bug: "a new replica adopts the purge watermark before it has the rows",
     seed: 49,
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
     wrong: `return raiseWatermarksTo(isComplete ? watermarks : watermarks)`,
   },
   {
-    bug: 'a proof of the replicas that are there is taken for all',
+    bug: "a repair of only the reachable replicas counts as complete",
     seed: 15,
     file: 'features/kv/core/repair/round.ts',
     right: `if (!isEqual || !this.allParticipating || !mayRaise()) return result`,
     wrong: `if (!isEqual) return result`,
   },
   {
-    bug: 'whoever lacks a row is believed that it was deleted, though most replicas hold it',
+    bug: "repair treats a row on a majority as deleted if one replica lacks it",
     seed: 30_574,
     file: 'features/kv/core/repair/round.ts',
     right: `const isOnMajority = holders.length >= majority(this.replicas.length)`,
     wrong: `const isOnMajority = holders.length > this.replicas.length`,
   },
   {
-    bug: 'a read believes one replica that a row was deleted, though most hold it',
+    bug: "a read treats a row on a majority as deleted if one replica lacks it",
     file: 'features/kv/core/requests/coordinator.ts',
     right: `holders.length < majority(order.length)`,
     wrong: `true`,
   },
   {
-    bug: 'a proof is taken while a former replica has still to hand over',
-    story: movesDuringRepair,
+    bug: "a repair completes before a former replica has handed over its rows",
+    scenarioFilter: movesDuringRepair,
     file: 'features/kv/core/repair/round.ts',
     right: `!this.allParticipating || !mayRaise()`,
     wrong: `!this.allParticipating`,
   },
   {
-    bug: 'whoever has handed over under an earlier record is believed to hold nothing under this one',
-    story: movesDuringRepair,
+    bug: "a handover in an earlier epoch counts for the current epoch",
+    scenarioFilter: movesDuringRepair,
     file: 'features/kv/core/repair/cleanup-metadata.ts',
     right: `decodeNumberMetadata(cleanedEpochs.get(hostId)) < record.epoch`,
     wrong: `decodeNumberMetadata(cleanedEpochs.get(hostId)) === 0`,
   },
   {
-    bug: 'rows are compared before the promise is made',
-    story: hasDelayedWrites,
+    bug: "rows are compared before the write barrier is raised",
+    scenarioFilter: hasDelayedWrites,
     file: 'features/kv/core/repair/repair-replica.ts',
     right: `    await this.updateWatermarks(round, (current) => {
       before.push(current)
@@ -89,22 +89,22 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: 'a round goes on with a replica that was started anew',
+    bug: "a repair round continues with a replica that has restarted",
     seed: 419,
-    story: restoresDiskDuringRepair,
+    scenarioFilter: restoresDiskDuringRepair,
     file: 'features/kv/core/repair/round-admission.ts',
     right: `sessionId !== 0 && sessionId !== localSessionId`,
     wrong: `sessionId < 0`,
   },
   {
-    bug: 'late writes are refused only once the floor has risen',
-    story: hasDelayedWrites,
+    bug: "late writes are rejected only below the purge watermark",
+    scenarioFilter: hasDelayedWrites,
     file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
     wrong: `watermarks.purgeWatermark`,
   },
   {
-    bug: 'a new replica takes over no promise of its source',
+    bug: "a new replica does not adopt the write barrier of its source",
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
     wrong: `return raiseWatermarksTo(isComplete ? { purgeWatermark: watermarks.purgeWatermark } : {})`,

@@ -7,14 +7,14 @@ import { hasHangingDisk, hasPermanentlyDeadNode } from './stories.js'
 
 export const rowRequestBugs: readonly PlantedBug[] = [
   {
-    bug: 'a write that the disk refused is acknowledged',
+    bug: "a write is acknowledged although the disk rejected it",
     seed: 17,
     file: 'features/kv/core/requests/replica.ts',
     right: `return this.complete(ticket, createRejection(reason))`,
     wrong: `return this.complete(ticket, { kind: 'written' })`,
   },
   {
-    bug: 'a write is stamped by the clock of its coordinator alone',
+    bug: "a write timestamp depends only on the clock of its coordinator",
     seed: 3,
     quick: true,
     file: 'features/kv/core/requests/data-plane.ts',
@@ -22,15 +22,15 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     wrong: `const entry = attemptedEntry ?? this.timestampWrite(request, key, now)`,
   },
   {
-    bug: 'what the new holder of a lock read is not kept under its token',
+    bug: "a row read by a new lock holder is not rewritten under its fencing token",
     seed: 9,
     file: 'features/kv/core/requests/steps.ts',
     right: `const rewriteResult = yield createOperation(target, { kind: 'write', entry: { key, value } })`,
     wrong: `const rewriteResult = { kind: 'written' }`,
   },
   {
-    bug: 'rows that cannot be given hold up those behind them',
-    story: hasPermanentlyDeadNode,
+    bug: "undeliverable hints block the hints behind them",
+    scenarioFilter: hasPermanentlyDeadNode,
     file: 'features/kv/core/repair/hint-replayer.ts',
     right: `      this.deliveredRows += succeeded.filter(Boolean).length`,
     wrong: `      this.deliveredRows += succeeded.filter(Boolean).length
@@ -45,15 +45,15 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: 'a read waits for the replicas that it asked first, however long',
+    bug: "a read does not hedge against slow replicas",
     seed: 67,
-    story: hasHangingDisk,
+    scenarioFilter: hasHangingDisk,
     file: 'features/kv/core/requests/coordinator.ts',
     right: `const hedgeAt = now + HEDGE_DELAY_MS`,
     wrong: `const hedgeAt = now + HEDGE_DELAY_MS * 100`,
   },
   {
-    bug: 'a question that is late ends all others on its connection',
+    bug: "one RPC timeout fails all other calls on its connection",
     file: 'base/pending-calls.ts',
     right: `if (this.owner.receivedCount() === receivedAtStart) this.owner.onUnresponsive()`,
     wrong: `if (this.owner.receivedCount() === receivedAtStart) this.failAll(new Error('broken') as RpcError)`,

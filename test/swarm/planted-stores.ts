@@ -7,31 +7,31 @@ import { crashesExternalStores, movesExternalStore } from './stories.js'
 
 export const externalStoreBugs: readonly PlantedBug[] = [
   {
-    bug: 'copies are called equal though a store did not reach all others',
+    bug: "replicas are reported equal although a store did not reach all others",
     seed: 443,
     file: 'features/kv/core/repair/store-replica.ts',
     right: `callback(reachedAll ? {`,
     wrong: `callback(replicas.length >= 0 ? {`,
   },
   {
-    bug: 'a store that has compared with nobody is called up to date',
-    story: crashesExternalStores,
+    bug: "a store that compared with no replica is reported as up to date",
+    scenarioFilter: crashesExternalStores,
     file: 'features/kv/core/repair/store-replica.ts',
     right: `if (isEnough(reached)) this.raiseWatermarks`,
     wrong: `if (isEnough(replicas)) this.raiseWatermarks`,
   },
   {
-    bug: 'a store that comes back is believed to have what it had compared before',
-    story: crashesExternalStores,
+    bug: "a reconnected store keeps its earlier repair watermarks",
+    scenarioFilter: crashesExternalStores,
     file: 'features/kv/core/repair/store-replica.ts',
     right: `    this.watermarks = WatermarkMap.fromEntries([])
     this.cleanedEpoch = 0`,
     wrong: `    this.cleanedEpoch = 0`,
   },
   {
-    bug: 'coordinators are told of the old replicas alone while a range moves',
+    bug: "coordinators learn only the old replicas while a range moves",
     seed: 3054,
-    story: movesExternalStore,
+    scenarioFilter: movesExternalStore,
     file: 'cluster/reports/served-ranges.ts',
     right: `return {
     writes: writes.map(getIds),
@@ -42,14 +42,14 @@ export const externalStoreBugs: readonly PlantedBug[] = [
   return { writes: olds, reads: olds.flat(), since: assertDefined(since, 'an epoch') }`,
   },
   {
-    bug: 'barriers wait for agents, not for the stores beside them',
-    story: movesExternalStore,
+    bug: "barriers wait for agents but not for their external stores",
+    scenarioFilter: movesExternalStore,
     file: 'cluster/peers.ts',
     right: `Math.min(ringState?.epoch ?? 0, storeEpoch ?? Infinity)`,
     wrong: `Math.min(ringState?.epoch ?? 0, Infinity)`,
   },
   {
-    bug: 'a store has no fence: it answers requests by any earlier ring',
+    bug: "an external store serves requests from any earlier epoch",
     seed: 17,
     file: 'cluster/reports/served-ranges.ts',
     right: `return {

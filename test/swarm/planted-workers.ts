@@ -14,22 +14,22 @@ import {
 
 export const storageWorkerBugs: readonly PlantedBug[] = [
   {
-    bug: 'a write is judged by what is held while another one is on its way to the disk',
+    bug: "a write is merged with the stored row while another write is in flight",
     file: 'features/kv/core/store/versioned-store.ts',
     right: `if (!this.isCommitting) void this.runCommitLoop()`,
     wrong: `void this.runCommitLoop()`,
   },
   {
-    bug: 'a batch that the disk refused counts as stored',
+    bug: "a batch counts as stored although the disk rejected it",
     seed: 18,
     quick: true,
-    story: fillsDisk,
+    scenarioFilter: fillsDisk,
     file: 'features/kv/core/store/versioned-store.ts',
     right: `      for (const { reject } of tasks) reject(error)`,
     wrong: `      for (const { resolve } of tasks) resolve()`,
   },
   {
-    bug: 'a movement is said to be copied while its ranges are on their way',
+    bug: "a movement is reported as streamed while its ranges are in flight",
     seed: 140,
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `const done = await Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))`,
@@ -37,9 +37,9 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     void Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))`,
   },
   {
-    bug: 'a copy that broke off counts as whole',
+    bug: "an interrupted stream counts as complete",
     seed: 237,
-    story: hasSingleReplica,
+    scenarioFilter: hasSingleReplica,
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
       return false`,
@@ -48,28 +48,28 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
       return true`,
   },
   {
-    bug: 'a snapshot has rows that were deleted, from an earlier copy of a disk',
+    bug: "a snapshot includes deleted rows from a stale disk",
     seed: 118,
     file: 'features/kv/core/streaming/snapshots.ts',
     right: `if (!this.isPurged(entry, sources)) yield entry`,
     wrong: `yield entry`,
   },
   {
-    bug: 'a journal takes the copy of one source for that of another',
+    bug: "the streaming journal does not distinguish between sources",
     file: 'features/kv/core/streaming/streaming-journal.ts',
     right: `return \`\${move} \${spanId} \${source}\``,
     wrong: `return \`\${move} \${spanId} \${source.slice(0, 0)}\``,
   },
   {
-    bug: 'rows are deleted by a record that is no longer the last',
+    bug: "rows are deleted on the basis of an outdated record",
     file: 'features/kv/core/streaming/range-cleaner.ts',
     right: `cluster.epoch === epoch && !this.shutdown.isStopped`,
     wrong: `cluster.epoch >= epoch && !this.shutdown.isStopped`,
   },
   {
-    bug: 'to take a few rows back, their owner reads all that lie between them',
+    bug: "a handover of a few rows makes their owner scan the whole span",
     seed: 48,
-    story: scansSlowly,
+    scenarioFilter: scansSlowly,
     file: 'features/kv/core/streaming/range-cleaner.ts',
     right: `if (maxBytes > MAX_UNCOMPARED_BYTES) {`,
     wrong: `if (maxBytes > 0) {`,
@@ -82,9 +82,9 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: 'a copy is compared with its source for as long as the movement lasts',
+    bug: "streamed rows are verified repeatedly until the movement ends",
     seed: 385,
-    story: hasManyRows,
+    scenarioFilter: hasManyRows,
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `  await verifyDigests(from, request, deps)
   await`,
@@ -92,9 +92,9 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   await`,
   },
   {
-    bug: 'one row that the engine does not take has all refused that are written with it',
+    bug: "one row that the engine rejects fails its whole batch",
     seed: 97,
-    story: hasLongKeys,
+    scenarioFilter: hasLongKeys,
     file: 'features/kv/core/store/versioned-store.ts',
     right: `if (
         half > 0 &&
@@ -102,15 +102,15 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     wrong: `if (half > 99 && failures`,
   },
   {
-    bug: 'rows that the disk has no room for are sent again and again, with hardly a pause',
+    bug: "streaming to a full disk is retried without backoff",
     seed: 109,
-    story: fillsDiskWhileStreaming,
+    scenarioFilter: fillsDiskWhileStreaming,
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `this.retryDelayMs = Math.min(retryDelayMs * 2, MAX_RETRY_DELAY_MS)`,
     wrong: `this.retryDelayMs = Math.min(retryDelayMs, 50)`,
   },
   {
-    bug: 'rows are deleted though an owner refused them',
+    bug: "rows are deleted although an owner rejected their handover",
     seed: 152,
     file: 'features/kv/core/streaming/range-cleaner.ts',
     right: `if (!isUnknownMethodError(error)) throw error

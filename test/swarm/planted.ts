@@ -7,7 +7,7 @@ import type { ScenarioFilter } from './stories.js'
 export interface PlantedBug extends SourceChange {
   /** A description of the faulty behaviour. */
   readonly bug: string
-  /** A seed that detects the bug. Omitted if the bug has a saved scenario in `kept/`. */
+  /** A seed that detects the bug. Omitted if the bug has a saved scenario in `saved/`. */
   readonly seed?: number
   /**
    * Set if a search finds the bug within seconds, so that the regular suite tests it. Other bugs
@@ -15,7 +15,7 @@ export interface PlantedBug extends SourceChange {
    */
   readonly quick?: true
   /** Selects the scenarios that can trigger the bug. Other seeds are skipped. */
-  readonly story?: ScenarioFilter
+  readonly scenarioFilter?: ScenarioFilter
   /** Further changes, for when redundant safeguards must all be removed. */
   readonly also?: readonly SourceChange[]
 }
@@ -25,12 +25,13 @@ export interface SourceChange {
   readonly file: string
   /** The source text to replace. It must occur exactly once in the file. */
   readonly right: string
+  /** The faulty text that replaces it. */
   readonly wrong: string
 }
 
 export const gossipBugs: readonly PlantedBug[] = [
   {
-    bug: 'an accusation is heard and not refuted',
+    bug: "a node does not refute a suspicion of itself",
     seed: 2,
     quick: true,
     file: 'gossip/membership/local-member.ts',
@@ -38,14 +39,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: 'a refutation is believed without being newer',
+    bug: "a refutation is accepted without a higher incarnation",
     seed: 19,
     file: 'gossip/precedence.ts',
     right: `alive: precedenceRow('higher', 'higher', 'higher', 'never', 'never', 'never')`,
     wrong: `alive: precedenceRow('higher', 'as high', 'as high', 'never', 'never', 'never')`,
   },
   {
-    bug: 'who is alive outranks who left',
+    bug: "an alive update overrides a leave",
     seed: 232,
     file: 'gossip/precedence.ts',
     right: `alive: precedenceRow('higher', 'higher', 'higher', 'never', 'never', 'never')`,
@@ -60,7 +61,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [by], now)`,
   },
   {
-    bug: 'what others relay is taken as a sign of life',
+    bug: "a relayed alive update clears a suspicion",
     seed: 1,
     quick: true,
     file: 'gossip/detector/failure-detector.ts',
@@ -70,14 +71,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     if (isSameState && current.state === 'suspect') return`,
   },
   {
-    bug: 'strangers are believed at second hand',
+    bug: "a member known only from gossip is admitted unverified",
     seed: 99,
     file: 'gossip/detector/failure-detector.ts',
     right: `if (isPresent(state) && isFirstHand) return this.admit(introduction, now)`,
     wrong: `if (isPresent(state)) return this.admit(introduction, now)`,
   },
   {
-    bug: 'a tombstone is dropped by age, whoever may lack it',
+    bug: "a member tombstone is dropped before all members have it",
     seed: 73,
     file: 'gossip/table/tombstones.ts',
     right: `if (this.members.lastAgreedRevision(other) < revision) return false`,
@@ -92,40 +93,40 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: 'a claim of an older generation is accepted',
+    bug: "an update from an older generation is accepted",
     seed: 12,
     file: 'gossip/detector/failure-detector.ts',
     right: `if (isOlder) return`,
     wrong: `if (isOlder) return this.handleNewInstance(introduction, isFirstHand, now)`,
   },
   {
-    bug: 'a ban is of one generation, and tables differ for ever',
+    bug: "a ban ignores later generations, so tables never converge",
     file: 'gossip/detector/failure-detector.ts',
     right: `if (identity.generation <= current.identity.generation) {`,
     wrong: `if (identity.generation <= current.identity.generation || isBanned(current.state)) {`,
   },
   {
-    bug: 'in a cluster of two nobody is ever found dead',
+    bug: "a suspicion never expires in a cluster of two",
     seed: 31,
     file: 'gossip/detector/suspicions.ts',
     right: `if (expected === 0) return minTimeout`,
     wrong: `if (expected === 0) return Infinity`,
   },
   {
-    bug: 'a repair leaves out one key',
+    bug: "anti-entropy omits one metadata key",
     seed: 83,
     file: 'gossip/wire/metadata-set.ts',
     right: `if (entry.version > version)`,
     wrong: `if (entry.version > version && entry.key !== 'b')`,
   },
   {
-    bug: 'tables compare equal whatever facts they hold',
+    bug: "the table digest ignores metadata versions",
     file: 'gossip/table/members.ts',
     right: `gone ? 0 : this.metadataVersion(index)`,
     wrong: `0`,
   },
   {
-    bug: 'the generation is spoken before it is stored',
+    bug: "the generation is gossiped before it is persisted",
     seed: 1,
     quick: true,
     file: 'gossip/membership/local-member.ts',
@@ -133,7 +134,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `this.deps.outbox.persist(key, encodeStoredNumber(value))`,
   },
   {
-    bug: 'a start in the same second lives the same generation',
+    bug: "a restart within one second reuses the generation",
     seed: 11,
     file: 'gossip/table/generation.ts',
     right: `const next = Math.max(previousGeneration + 1, seconds)`,
@@ -148,14 +149,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `incarnation: 0`,
   },
   {
-    bug: 'a nack is taken for silence',
+    bug: "a nack counts as no response",
     seed: 42,
     file: 'gossip/probes/prober.ts',
     right: `probe.pendingRelays = probe.pendingRelays.filter((other) => other !== relay)`,
     wrong: ``,
   },
   {
-    bug: 'the verdict comes at a quarter of its time',
+    bug: "a suspicion expires after a quarter of its timeout",
     seed: 1,
     quick: true,
     file: 'gossip/detector/suspicions.ts',
@@ -179,7 +180,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `} else if (member.state === 'down') restoreInactiveMember(member, deps, now)`,
   },
   {
-    bug: 'who was held down never comes back',
+    bug: "a member that is marked down never recovers",
     seed: 19,
     file: 'gossip/detector/failure-detector.ts',
     right: `if (isGone(state)) return`,
@@ -193,14 +194,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: 'datagrams leave no room for encryption',
+    bug: "datagrams reserve no space for encryption",
     seed: 78,
     file: 'gossip/dissemination/message-sender.ts',
     right: `this.datagramLimit = settings.datagram - ENCRYPTION_OVERHEAD_BYTES`,
     wrong: `this.datagramLimit = settings.datagram`,
   },
   {
-    bug: 'a new generation inherits the facts of the last',
+    bug: "a new generation inherits the metadata of the previous one",
     seed: 69,
     file: 'gossip/table/members.ts',
     right: `    this.columns.setMetadata(index, NO_METADATA, 0)
@@ -208,7 +209,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `    this.writeState(index`,
   },
   {
-    bug: 'refused connections prove a death though no line ended',
+    bug: "refused connections mark a member down without a closed liveness connection",
     seed: 2,
     quick: true,
     file: 'gossip/detector/crash-detector.ts',
@@ -217,14 +218,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     if (index !== NO_MEMBER) this.startInvestigation(index, now)`,
   },
   {
-    bug: 'one refused connection is enough, and no restart is quick enough',
+    bug: "a single refused connection marks a member down",
     seed: 12,
     file: 'gossip/detector/crash-detector.ts',
     right: `if (evidence.refusedTwice || now - evidence.refusedAt < this.crashTimeout) return`,
     wrong: `if (evidence.refusedTwice) return`,
   },
   {
-    bug: 'one whose line ended is not believed to live though it answers',
+    bug: "a response does not clear the evidence of a closed liveness connection",
     seed: 117,
     file: 'gossip/detector/crash-detector.ts',
     right: `if (
@@ -235,14 +236,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: 'one observer alone proves a death',
+    bug: "one observer's evidence is enough to confirm a crash",
     seed: 191,
     file: 'gossip/detector/crash-detector.ts',
     right: `return evidence.nacked || members.present <= 2 || suspicions.accusers(index).some(hasProof)`,
     wrong: `return members.present > 0 || suspicions.accusers(index).some(hasProof)`,
   },
   {
-    bug: 'who is too late for its own deadlines trusts them, and its silences',
+    bug: "a node that misses its own deadlines still trusts its timeouts",
     file: 'gossip/gossip.ts',
     right: `if (lateness < stall * TOLERATED_LATENESS_FRACTION) return`,
     wrong: `if (lateness < stall) return`,

@@ -54,15 +54,15 @@ test('a planted bug is found, shrunk, and reproduced by the printed command', as
   expect(swarm.status).toBe(1)
   const [, file = '', seed = ''] =
     /reduced to: {2}murmur simulate (ring-\d+\.json) --seed (\d+)/.exec(swarm.stdout) ?? []
-  const read = parseRingScenario(JSON.parse(readFileSync(join(folder, file), 'utf8')), 'small')
-  expect(read).toMatchObject({ kind: 'ring', ring: { name: `ring-${seed}` } })
+  const parsed = parseRingScenario(JSON.parse(readFileSync(join(folder, file), 'utf8')), 'small')
+  expect(parsed).toMatchObject({ kind: 'ring', ring: { name: `ring-${seed}` } })
 
-  const again = runMurmur(`simulate ${file} --seed ${seed} --show messages`)
-  expect(again.status).toBe(1)
+  const replay = runMurmur(`simulate ${file} --seed ${seed} --show messages`)
+  expect(replay.status).toBe(1)
   const failurePattern = new RegExp(`(\\w+) {2}seed ${seed}, \\d+ nodes, at ([\\d.]+) s`)
   const [, check = 'nobody'] = failurePattern.exec(swarm.stdout) ?? []
-  expect(again.stdout).toMatch(new RegExp(`^${check} {2}at [\\d.]+ s: n\\d `, 'm'))
-  expect(again.stdout).toContain('FAILED')
+  expect(replay.stdout).toMatch(new RegExp(`^${check} {2}at [\\d.]+ s: n\\d `, 'm'))
+  expect(replay.stdout).toContain('FAILED')
   // The output includes the messages before the failure, in the format of the golden scripts.
-  expect(again.stdout).toMatch(/^ +[\d.]+ {2}n\d => n\d {2}rows: request \{ id \d+; method \w/m)
+  expect(replay.stdout).toMatch(/^ +[\d.]+ {2}n\d => n\d {2}rows: request \{ id \d+; method \w/m)
 }, 300_000)

@@ -31,13 +31,13 @@ export function drawRun(swarm: SwarmKind, seed: number): SwarmRun {
  * @param count the number of new scenarios, counting only those that match the bug's filter
  */
 export function* generateCandidateRuns(
-  { story }: PlantedBug,
+  { scenarioFilter }: PlantedBug,
   last: SwarmRun,
   count: number,
 ): Generator<SwarmRun> {
   for (let seed = 1, tried = 0; tried < count && seed <= MAX_DRAWN_SCENARIOS; seed++) {
     const run = drawRun(last.swarm, seed)
-    if (run.swarm === 'ring' && story?.(run.scenario) === false) continue
+    if (run.swarm === 'ring' && scenarioFilter?.(run.scenario) === false) continue
     if (++tried <= MAX_RESEEDS) yield { ...last, seed: tried }
     yield run
   }
@@ -49,13 +49,13 @@ export async function findFirstFailure(
   threads: number,
 ): Promise<SwarmRun | undefined> {
   let found: SwarmRun | undefined
-  const work = async (): Promise<void> => {
+  const runWorker = async (): Promise<void> => {
     for (const run of runs) {
       if ((await attempt(run)) !== null) found ??= run
       if (found !== undefined) return
     }
   }
-  await Promise.all(Array.from({ length: threads }, work))
+  await Promise.all(Array.from({ length: threads }, runWorker))
   return found
 }
 
@@ -70,6 +70,6 @@ export async function shrinkRun(
   const detectsBug = async (scenario: SwarmRun['scenario']): Promise<boolean> =>
     (await runWithBug(withScenario(scenario))) !== null &&
     (await runWithoutBug(withScenario(scenario))) === null
-  const same = (scenario: SwarmRun['scenario']) => Promise.resolve(scenario)
-  return withScenario(await shrinkSteps(run.scenario, detectsBug, MAX_SHRINK_RUNS, same))
+  const identity = (scenario: SwarmRun['scenario']) => Promise.resolve(scenario)
+  return withScenario(await shrinkSteps(run.scenario, detectsBug, MAX_SHRINK_RUNS, identity))
 }

@@ -39,13 +39,13 @@ test.each(['gossip', 'ring', 'locks'] as const)(
   'all seeds of the %s swarm pass, and the soak covers every kind of event',
   async (swarm) => {
     const runs = SEEDS_PER_SWARM[swarm]
-    const what = { swarm, firstSeed: 1, runs, threads: THREADS }
-    const found = await surveySeeds(assertDefined(pool, 'the threads'), what)
-    expect(found.failures).toEqual([])
+    const options = { swarm, firstSeed: 1, runs, threads: THREADS }
+    const survey = await surveySeeds(assertDefined(pool, 'the threads'), options)
+    expect(survey.failures).toEqual([])
     // A few seeds cannot be expected to cover rare events.
-    if (soaking) expect(found.idle).toEqual([])
-    expect(found.runs).toBe(runs)
-    if (swarm === 'gossip') expect(found.nodeHours).toBeGreaterThan(runs / 20)
+    if (soaking) expect(survey.idle).toEqual([])
+    expect(survey.runs).toBe(runs)
+    if (swarm === 'gossip') expect(survey.nodeHours).toBeGreaterThan(runs / 20)
   },
   7_200_000,
 )

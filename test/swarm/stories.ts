@@ -54,11 +54,11 @@ export const lowersReplicationAfterMisses: ScenarioFilter = (scenario) =>
 
 /** The first node to apply a record gets a slow disk, so it applies the following records late. */
 export const movesPastSlowDisks: ScenarioFilter = (scenario) => {
-  const slows: ActionFilter = (act) =>
+  const slowsDisk: ActionFilter = (act) =>
     act.kind === 'trap' && act.on === 'changed' && act.what === 'slow disk' && act.span >= 5000
-  const gives: ActionFilter = (act) =>
+  const releasesRanges: ActionFilter = (act) =>
     movesRanges(act, scenario) || lowersReplication(act, scenario)
-  return scenario.outside === undefined && occursWithin(scenario, slows, gives, -6000, 3000)
+  return scenario.outside === undefined && occursWithin(scenario, slowsDisk, releasesRanges, -6000, 3000)
 }
 
 /**
@@ -153,20 +153,20 @@ export const hasHangingDisk: ScenarioFilter = ({ steps }) =>
   steps.some(({ act }) => act.kind === 'hang')
 
 /**
- * Whether a step matching `other` occurs between `from` and `to` ms after a step matching `one`.
+ * Whether a step matching `follower` occurs between `from` and `to` ms after a step matching `trigger`.
  */
 function occursWithin(
   scenario: RingScenario,
-  one: ActionFilter,
-  other: ActionFilter,
+  trigger: ActionFilter,
+  follower: ActionFilter,
   from: Millis,
   to: Millis,
 ): boolean {
   const { steps } = scenario
-  const others = steps.filter(({ act }) => other(act, scenario))
+  const others = steps.filter(({ act }) => follower(act, scenario))
   return steps.some(
     ({ at, act }) =>
-      one(act, scenario) && others.some((step) => step.at >= at + from && step.at <= at + to),
+      trigger(act, scenario) && others.some((step) => step.at >= at + from && step.at <= at + to),
   )
 }
 
@@ -187,9 +187,9 @@ function hasFrequentRepair({ load, outside }: RingScenario): boolean {
 
 /** A node joins or is decommissioned. */
 const movesRanges: ActionFilter = (act, { nodes }) => {
-  const comes = (name: string): boolean =>
+  const isJoiner = (name: string): boolean =>
     nodes.some((node) => node.name === name && node.startAt === null)
-  return act.kind === 'start' ? act.nodes.some(comes) : isRequestOfKind(act, ['decommission'])
+  return act.kind === 'start' ? act.nodes.some(isJoiner) : isRequestOfKind(act, ['decommission'])
 }
 
 const changesRing: ActionFilter = (act) =>
@@ -228,6 +228,6 @@ const failsMajorityOfDisks: ActionFilter = (act, { nodes, founders }) => {
 }
 
 /** An operator repeats or revises a request at another agent: see `draw-revisions.ts`. */
-export function revises(story: RevisionScenarioName): ScenarioFilter {
-  return ({ name }) => name.startsWith(story.replaceAll(' ', '-'))
+export function revises(scenarioName: RevisionScenarioName): ScenarioFilter {
+  return ({ name }) => name.startsWith(scenarioName.replaceAll(' ', '-'))
 }

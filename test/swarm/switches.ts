@@ -45,8 +45,8 @@ export function createSwitchPlugin(bugs: readonly PlantedBug[]): Plugin {
     setup: (bundle) => {
       for (const file of new Set(all.map(({ change }) => getSourcePath(change))))
         bundle.onLoad({ filter: new RegExp(`src/${file}$`) }, ({ path }) => {
-          const here = all.filter(({ change }) => getSourcePath(change) === file)
-          return { contents: insertSwitches(readFileSync(path, 'utf8'), here), loader: 'ts' }
+          const changesHere = all.filter(({ change }) => getSourcePath(change) === file)
+          return { contents: insertSwitches(readFileSync(path, 'utf8'), changesHere), loader: 'ts' }
         })
     },
   }
@@ -55,26 +55,26 @@ export function createSwitchPlugin(bugs: readonly PlantedBug[]): Plugin {
 function insertSwitches(text: string, all: readonly SwitchedChange[]): string {
   const tree = parseSource(text)
   const bodies = new Map<ts.Node, SwitchedChange[]>()
-  for (const one of all) {
-    const body = findEnclosingBody(tree, text, one.change)
-    if (body !== undefined) bodies.set(body, [...(bodies.get(body) ?? []), one])
+  for (const entry of all) {
+    const body = findEnclosingBody(tree, text, entry.change)
+    if (body !== undefined) bodies.set(body, [...(bodies.get(body) ?? []), entry])
   }
   // Rewrite from the end of the file, so that earlier offsets stay valid.
   const rewritten = [...bodies].sort(([a], [b]) => b.pos - a.pos).reduce(withSwitch, text)
-  return `import { chosen } from '${resolve('test/swarm/chosen.ts')}'\n${rewritten}`
+  return `import { activeBug } from '${resolve('test/swarm/chosen.ts')}'\n${rewritten}`
 }
 
-function withSwitch(text: string, [body, here]: [ts.Node, readonly SwitchedChange[]]): string {
+function withSwitch(text: string, [body, changesHere]: [ts.Node, readonly SwitchedChange[]]): string {
   const [from, to] = [body.getStart(), body.getEnd()]
-  const right = text.slice(from, to)
-  const both = [...new Set(here.map(({ bug }) => bug))].reduce((otherwise, bug) => {
-    const changes = here.filter((one) => one.bug === bug).map(({ change }) => change)
-    const wrong = changes.reduce(applySourceChange, right)
+  const original = text.slice(from, to)
+  const switched = [...new Set(changesHere.map(({ bug }) => bug))].reduce((otherwise, bug) => {
+    const changes = changesHere.filter((entry) => entry.bug === bug).map(({ change }) => change)
+    const mutated = changes.reduce(applySourceChange, original)
     return ts.isBlock(body)
-      ? `{ if (chosen === ${bug}) ${wrong} else ${otherwise} }`
-      : `(chosen === ${bug} ? (${wrong}) : (${otherwise}))`
-  }, right)
-  return text.slice(0, from) + both + text.slice(to)
+      ? `{ if (activeBug === ${bug}) ${mutated} else ${otherwise} }`
+      : `(activeBug === ${bug} ? (${mutated}) : (${otherwise}))`
+  }, original)
+  return text.slice(0, from) + switched + text.slice(to)
 }
 
 /** The body of the outermost function that holds the whole change. */
@@ -85,14 +85,14 @@ function findEnclosingBody(
 ): ts.Node | undefined {
   const from = text.indexOf(change.right)
   const to = from + change.right.length
-  const within = (node: ts.Node): ts.Node | undefined => {
+  const search = (node: ts.Node): ts.Node | undefined => {
     if (node.getStart() > from || node.getEnd() < to) return undefined
     const body = ts.isFunctionLike(node) && 'body' in node ? node.body : undefined
     return isNode(body) && body.getStart() <= from && body.getEnd() >= to
       ? body
-      : ts.forEachChild(node, within)
+      : ts.forEachChild(node, search)
   }
-  return ts.forEachChild(tree, within)
+  return ts.forEachChild(tree, search)
 }
 
 function isNode(value: unknown): value is ts.Node {

@@ -22,8 +22,8 @@ import { nth, findEvents } from './cluster-helpers.js'
 
 const ALL_NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 
-function requestRemoval(world: World, by: VirtualHost, who: VirtualHost): void {
-  submitChange(world, by, { kind: 'remove', hostIds: [who.hostId], loseData: false })
+function requestRemoval(world: World, requester: VirtualHost, target: VirtualHost): void {
+  submitChange(world, requester, { kind: 'remove', hostIds: [target.hostId], loseData: false })
 }
 
 /** Creates five nodes, crashes n5, and requests its removal through n1 after 8 s. */
@@ -38,32 +38,32 @@ function requestRemovalOfDeadNode(): BootstrappedCluster {
 
 test('a removal that the voters rejected does not take effect with the next change', () => {
   // Runs are deterministic, so a first run reveals when and by which node the removal is proposed.
-  const first = requestRemovalOfDeadNode()
-  first.world.run(6000)
-  const result = findEvents(first.world, 'ring.proposed').find(({ at }) => at > 8000)
-  const { at, by } = assertDefined(result, 'a proposal')
+  const dryRun = requestRemovalOfDeadNode()
+  dryRun.world.run(6000)
+  const proposal = findEvents(dryRun.world, 'ring.proposed').find(({ at }) => at > 8000)
+  const { at, by } = assertDefined(proposal, 'a proposal')
   const { world, hosts } = requestRemovalOfDeadNode()
   const n5 = nth(hosts, 4)
   world.run(at + 4 - world.now)
   // All nodes except the proposer learn that n5 is back.
   world.network.passes = (a, b) => {
-    const ends = [a.name, b.name]
-    return !(ends.includes('n5') && ends.includes(by))
+    const endpoints = [a.name, b.name]
+    return !(endpoints.includes('n5') && endpoints.includes(by))
   }
   world.start(n5, world.seedsOf(n5))
   world.run(30)
   world.network.passes = () => true
-  const asked = nth(hosts, 0)
-  for (const { id } of getRingView(asked).localRequests) world.tell(asked, { kind: 'withdraw', id })
+  const requester = nth(hosts, 0)
+  for (const { id } of getRingView(requester).localRequests) world.tell(requester, { kind: 'withdraw', id })
   world.run(60_000)
   const lost = findEvents(world, 'ring.lost').map(({ event }) => event)
   expect(lost).toMatchObject([{ reason: expect.stringContaining('n5 still answers') }])
-  const wish = {
+  const change = {
     kind: 'create',
     name: 'other',
     replication: networkTopologyStrategy({ dc1: 3 }),
   } as const
-  submitChange(world, nth(hosts, 1), wish)
+  submitChange(world, nth(hosts, 1), change)
   waitForRingRecord(world, hosts, ({ keyspaces }) => keyspaces.length === 2)
   expect(listRingMembers(getRingRecord(n5))).toEqual(ALL_NODES)
 })
@@ -118,20 +118,20 @@ describe('a removal that waits for a majority', () => {
   test('can be cancelled through another agent, and stays cancelled', () => {
     const { world, hosts } = requestRemovalWithoutQuorum()
     const [n1, n2, n5] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 4)]
-    const [hold] = getRingView(n2).blockedChanges
-    expect(hold?.why).toBe('waits for a majority of the voters')
-    submitChange(world, n2, { kind: 'cancel', move: hold?.id ?? '' })
+    const [blockedChange] = getRingView(n2).blockedChanges
+    expect(blockedChange?.why).toBe('waits for a majority of the voters')
+    submitChange(world, n2, { kind: 'cancel', move: blockedChange?.id ?? '' })
     world.run(2000)
     startHosts(world, hosts.slice(2, 4))
-    const there = hosts.slice(0, 4)
-    waitForRingRecord(world, there, ({ settled }) => settled.length === 1)
+    const survivors = hosts.slice(0, 4)
+    waitForRingRecord(world, survivors, ({ settled }) => settled.length === 1)
     world.run(30_000)
-    expect(there.flatMap((host) => getRingView(host).pendingRequests)).toEqual([])
+    expect(survivors.flatMap((host) => getRingView(host).pendingRequests)).toEqual([])
     expect(getRingView(n1).localRequests).toEqual([])
     expect(listRingMembers(getRingRecord(n1))).toEqual(ALL_NODES)
     // The removal can be requested again.
     requestRemoval(world, n1, n5)
-    waitForRingRecord(world, there, ({ members }) => members.length === 4)
+    waitForRingRecord(world, survivors, ({ members }) => members.length === 4)
   })
 
   test('is withdrawn if the requesting agent restarts', () => {
@@ -168,32 +168,32 @@ describe('a live node is not removed at its next restart', () => {
     let isRenamed = false
     const make: WorldOptions['make'] = (options, now, host) =>
       new Node({ ...options, ...(isRenamed && host.name === 'n5' && { name }) }, now)
-    const result = bootstrapCluster(5, { seed: 3, make })
-    const { world, hosts } = result
+    const cluster = bootstrapCluster(5, { seed: 3, make })
+    const { world, hosts } = cluster
     const n5 = nth(hosts, 4)
     isRenamed = true
     world.crash(n5)
     startHosts(world, [n5])
     world.run(5000)
     requestRemoval(world, nth(hosts, 0), n5)
-    expectMemberAfterRestart(result, n5)
+    expectMemberAfterRestart(cluster, n5)
     const code = 'node-up'
-    expect(findEvents(result.world, 'ring.withdrawn')).toMatchObject([
+    expect(findEvents(cluster.world, 'ring.withdrawn')).toMatchObject([
       { by: 'n1', event: { code } },
     ])
   })
 
   test('because of a replacement node that reached the ring only after the node was back', () => {
-    const result = bootstrapCluster(3, { seed: 3 })
-    const { world, hosts } = result
-    const away = hosts.slice(1)
-    for (const host of away) world.crash(host)
-    const fresh = world.add('n4')
-    fresh.replaces = 'n2'
-    startHosts(world, [fresh])
+    const cluster = bootstrapCluster(3, { seed: 3 })
+    const { world, hosts } = cluster
+    const crashed = hosts.slice(1)
+    for (const host of crashed) world.crash(host)
+    const newHost = world.add('n4')
+    newHost.replaces = 'n2'
+    startHosts(world, [newHost])
     world.run(3000)
-    startHosts(world, away)
-    expectMemberAfterRestart(result, nth(hosts, 1))
+    startHosts(world, crashed)
+    expectMemberAfterRestart(cluster, nth(hosts, 1))
     const code = 'node-up'
     expect(findEvents(world, 'ring.withdrawn')).toMatchObject([{ by: 'n4', event: { code } }])
   })

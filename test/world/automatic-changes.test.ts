@@ -50,35 +50,35 @@ function createRing(settings: Readonly<Record<string, string>> = {}) {
   }
   stream()
   return {
-    ...{ world, hosts, n1, n4, slow },
+     world, hosts, n1, n4, slow,
     start: (host: VirtualHost) => world.start(host, world.seedsOf(host)),
     stop: (host: VirtualHost) => {
       world.tell(host, { kind: 'drain' })
       world.run(2 * SECOND)
       world.crash(host)
     },
-    bans: () => getRingRecord(n1).banned.map(({ name, as }) => `${name} ${as}`),
+    listBans: () => getRingRecord(n1).banned.map(({ name, as }) => `${name} ${as}`),
   }
 }
 
 describe('autoReplace', () => {
   test('does not count a full shutdown as downtime, and counts the time after it', () => {
-    const { world, hosts, start, stop, bans } = createRing(AUTO_REPLACE)
+    const { world, hosts, start, stop, listBans } = createRing(AUTO_REPLACE)
     hosts.toReversed().forEach(stop)
     world.run(HOUR)
     hosts.slice(0, 3).forEach(start)
     world.run(4 * MINUTE)
-    expect(bans()).toEqual([])
+    expect(listBans()).toEqual([])
     world.run(1.5 * MINUTE)
-    expect(bans()).toEqual(['n4 removed'])
+    expect(listBans()).toEqual(['n4 removed'])
   })
 
   test.each(['drain', 'power cut'])(
     'is announced by the doctor with the observed time left after a %s',
-    (how) => {
+    (shutdown) => {
       const { world, hosts, n1, start, stop } = createRing(AUTO_REPLACE)
       for (const host of hosts.toReversed()) {
-        if (how === 'drain') stop(host)
+        if (shutdown === 'drain') stop(host)
         else world.crash(host)
       }
       world.run(HOUR)
@@ -96,17 +96,17 @@ describe('autoReplace', () => {
   )
 
   test('does not count a pause of all voters as downtime', () => {
-    const { world, n4, stop, bans } = createRing(AUTO_REPLACE)
+    const { world, n4, stop, listBans } = createRing(AUTO_REPLACE)
     stop(n4)
     for (const host of world.live) world.stall(host, 10 * MINUTE)
     world.run(11 * MINUTE)
-    expect(bans()).toEqual([])
+    expect(listBans()).toEqual([])
   })
 
   test.each([1, 80])(
     'removes a node that died in a power cut of %i h, also if all voters restart again',
     (hours) => {
-      const { world, hosts, start, bans } = createRing(AUTO_REPLACE)
+      const { world, hosts, start, listBans } = createRing(AUTO_REPLACE)
       for (const downtime of [hours * HOUR, SECOND]) {
         for (const host of hosts) world.crash(host)
         world.run(downtime)
@@ -114,23 +114,23 @@ describe('autoReplace', () => {
         world.run(20 * SECOND)
       }
       world.run(5.5 * MINUTE)
-      expect(bans()).toEqual(['n4 removed'])
+      expect(listBans()).toEqual(['n4 removed'])
     },
   )
 
   test('keeps a node that left on purpose, also after gossip has forgotten it', () => {
-    const { world, hosts, n4, start, bans } = createRing(AUTO_REPLACE)
+    const { world, hosts, n4, start, listBans } = createRing(AUTO_REPLACE)
     world.tell(n4, { kind: 'leave' })
     world.run(5 * SECOND)
     for (const host of hosts) world.crash(host)
     world.run(80 * HOUR)
     hosts.slice(0, 3).forEach(start)
     world.run(6 * MINUTE)
-    expect(bans()).toEqual([])
+    expect(listBans()).toEqual([])
   })
 
   test('removes a node whose replacement died while streaming', () => {
-    const { world, n4, slow, start, bans } = createRing(AUTO_REPLACE)
+    const { world, n4, slow, start, listBans } = createRing(AUTO_REPLACE)
     world.crash(n4)
     const n5 = Object.assign(world.add('n5'), { replaces: 'n4' })
     slow.add('n5')
@@ -138,7 +138,7 @@ describe('autoReplace', () => {
     world.run(30 * SECOND)
     world.crash(n5)
     world.run(5.5 * MINUTE)
-    expect(bans().sort()).toEqual(['n4 removed', 'n5 cancelled'])
+    expect(listBans().sort()).toEqual(['n4 removed', 'n5 cancelled'])
   })
 })
 
@@ -151,17 +151,17 @@ describe('a join that is still streaming', () => {
   }
 
   test('is not cancelled because one voter cannot reach the joiner', () => {
-    const { world, n1, n4, n5, bans } = createJoin()
+    const { world, n1, n4, n5, listBans } = createJoin()
     world.network.passes = (...link) => !(link.includes(n4) && link.includes(n5))
     world.run(10 * SECOND)
     startJoiningHost(world, 'n6')
     world.run(2 * JOINER_TIMEOUT_MS)
     expect(listRingMembers(getRingRecord(n1))).toContain('n5 joining')
-    expect(bans()).toEqual([])
+    expect(listBans()).toEqual([])
   })
 
   test('is not cancelled by a voter that returns from a partition', () => {
-    const { world, n4, bans } = createJoin()
+    const { world, n4, listBans } = createJoin()
     world.run(10 * SECOND)
     startJoiningHost(world, 'n6')
     world.run(10 * SECOND)
@@ -170,36 +170,36 @@ describe('a join that is still streaming', () => {
     expect(getRingView(n4).localRequests).toEqual([])
     healPartition(world)
     world.run(20 * SECOND)
-    expect(bans()).toEqual([])
+    expect(listBans()).toEqual([])
   })
 
   test('is not cancelled by a replacement that starts while the joiner pauses', () => {
-    const { world, n1, n5, start, bans } = createJoin()
+    const { world, n1, n5, start, listBans } = createJoin()
     world.run(10 * SECOND)
     world.stall(n5, 100)
     start(Object.assign(world.add('n6'), { replaces: 'n5' }))
     world.run(40 * SECOND)
     expect(listRingMembers(getRingRecord(n1))).toEqual(['n1', 'n2', 'n3', 'n4', 'n5 joining'])
-    expect(bans()).toEqual([])
+    expect(listBans()).toEqual([])
   })
 
   test('is cancelled after the timeout if the joiner restarts at once with an empty disk', () => {
-    const { world, n5, start, bans } = createJoin()
+    const { world, n5, start, listBans } = createJoin()
     world.run(10 * SECOND)
     world.crash(n5)
     world.loseDisk(n5)
     start(n5)
     world.run(JOINER_TIMEOUT_MS + 20 * SECOND)
-    expect(bans()).toEqual(['n5 cancelled'])
+    expect(listBans()).toEqual(['n5 cancelled'])
   })
 })
 
 describe('after a node has changed its address, a node with its name and an empty disk', () => {
   test.each([
-    ['replaces it if it has the new address', true, ['n4 replaced']],
-    ['does not replace it if it has the former address', false, []],
-  ])('%s', (_, hasNewAddress, expected) => {
-    const { world, n4, start, stop, bans } = createRing()
+    { scenario: 'replaces it if it has the new address', hasNewAddress: true, expected: ['n4 replaced'] },
+    { scenario: 'does not replace it if it has the former address', hasNewAddress: false, expected: [] },
+  ])('$scenario', ({ hasNewAddress, expected }) => {
+    const { world, n4, start, stop, listBans } = createRing()
     const formerAddress = n4.address
     stop(n4)
     world.move(n4, '10.9.9.9:7946')
@@ -210,7 +210,7 @@ describe('after a node has changed its address, a node with its name and an empt
     if (!hasNewAddress) world.move(n4, formerAddress)
     start(n4)
     world.run(30 * SECOND)
-    expect(bans()).toEqual(expected)
+    expect(listBans()).toEqual(expected)
   })
 })
 
@@ -245,8 +245,8 @@ test("a restarted node's persisted down state does not make peers mark a slow me
   healPartition(world)
   world.start(isolated, [nth(hosts, 0).address])
   world.run(20 * SECOND)
-  const verdicts = findEvents(world, 'member.down').filter(
+  const downEvents = findEvents(world, 'member.down').filter(
     ({ at, by, event }) => at > from && by !== 'n6' && event.member.name === 'n3',
   )
-  expect(verdicts).toEqual([])
+  expect(downEvents).toEqual([])
 })

@@ -19,22 +19,22 @@ function crashAndBan(seed: number, as: 'removed' | 'left') {
   world.run(8000)
   world.tell(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as })
   world.run(3000)
-  return { world, hosts, victim, known: listObservedStates(world, world.live, victim) }
+  return { world, hosts, victim, observedStates: listObservedStates(world, world.live, victim) }
 }
 
 describe.each(seeds(1, 2))('a dead member that is removed (seed %i)', (seed) => {
-  const { world, hosts, victim, known } = crashAndBan(seed, 'removed')
+  const { world, hosts, victim, observedStates } = crashAndBan(seed, 'removed')
   const notified = findEvents(world, 'member.removed').map(({ by }) => by)
-  const late = world.add('late')
-  world.start(late, [nth(hosts, 1).address])
+  const lateJoiner = world.add('late')
+  world.start(lateJoiner, [nth(hosts, 1).address])
   world.run(3000)
-  const stateAtLateJoiner = getObservedState(world, late, victim)
+  const stateAtLateJoiner = getObservedState(world, lateJoiner, victim)
   const since = world.now
   world.start(victim)
   world.run(5000)
 
   test('is marked removed by every node, with one event each', () => {
-    expect(known).toEqual(world.hosts.slice(0, 5).map(() => 'removed'))
+    expect(observedStates).toEqual(world.hosts.slice(0, 5).map(() => 'removed'))
     expect([...notified].sort()).toEqual(listHostNames(hosts.filter((host) => host !== victim)))
   })
 
@@ -113,13 +113,13 @@ test('banning an already removed member is rejected, and it stays removed (seed 
 })
 
 describe.each(seeds(7, 8))('a dead member that is forgotten (seed %i)', (seed) => {
-  const { world, hosts, victim, known } = crashAndBan(seed, 'left')
+  const { world, hosts, victim, observedStates } = crashAndBan(seed, 'left')
   const since = world.now
   world.start(victim, [nth(hosts, 1).address])
   world.run(5000)
 
   test('is marked left by every node, and can rejoin', () => {
-    expect(known).toEqual(world.hosts.slice(0, 5).map(() => 'left'))
+    expect(observedStates).toEqual(world.hosts.slice(0, 5).map(() => 'left'))
     expect(findEvents(world, 'self.banned', since)).toEqual([])
     expect(listObservedStates(world, world.live, victim)).toEqual(
       world.hosts.slice(0, 5).map(() => 'up'),

@@ -7,7 +7,7 @@ import { runRing } from '../../simulations/data/ring-run.js'
 import type { RingScenario } from '../../simulations/data/ring-scenario.js'
 import { RowStore } from '../../simulations/data/row-store.js'
 
-const names = ['n1', 'n2', 'n3', 'n4']
+const NODE_NAMES = ['n1', 'n2', 'n3', 'n4']
 const corruptRowsStep = (at: number, node: string) =>
   ({ at, act: { kind: 'rot', node, oneIn: 2 } }) as const
 
@@ -15,7 +15,7 @@ const corruptRowsStep = (at: number, node: string) =>
 const scenario: RingScenario = {
   name: 'rotting rows',
   founders: 3,
-  nodes: names.map((name) => ({ name, dc: 'dc1', rack: 'r1', startAt: 0 })),
+  nodes: NODE_NAMES.map((name) => ({ name, dc: 'dc1', rack: 'r1', startAt: 0 })),
   links: [],
   tokens: 4,
   copies: 3,
@@ -54,7 +54,7 @@ test('with checksums disabled, the history checker detects the corruption', asyn
 const corruptionDuringMove: RingScenario = {
   name: 'damaged while its range moves',
   founders: 3,
-  nodes: names.slice(0, 3).map((name) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })),
+  nodes: NODE_NAMES.slice(0, 3).map((name) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })),
   links: [],
   tokens: 1,
   copies: 2,

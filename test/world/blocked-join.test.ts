@@ -26,11 +26,11 @@ function createBlockedJoin() {
   const joiningNode = startJoiningHost(world, 'n4')
   world.run(5000)
   expect(getRingView(n1).pendingRequests.map(({ wish }) => wish.kind)).toEqual(['join'])
-  return { world, n1, n3, newcomer: joiningNode }
+  return { world, n1, n3, joiningNode }
 }
 
 test('a joining node with a rolled-back disk is advised to start over, and joins with an empty disk', () => {
-  const { world, n1, n3, newcomer: joiningNode } = createBlockedJoin()
+  const { world, n1, n3, joiningNode } = createBlockedJoin()
   world.crash(joiningNode)
   joiningNode.disk.delete(ringKeys.record)
   for (const host of [joiningNode, n3]) world.start(host, world.seedsOf(host))
@@ -49,7 +49,7 @@ test('a joining node with a rolled-back disk is advised to start over, and joins
 test.each(['left', 'removed'] as const)(
   "a dead node's join request ends once the node is marked %s",
   (as) => {
-    const { world, n1, newcomer: joiningNode } = createBlockedJoin()
+    const { world, n1, joiningNode } = createBlockedJoin()
     world.crash(joiningNode)
     world.run(15_000)
     expect(getRingView(n1).pendingRequests).toHaveLength(1)

@@ -52,15 +52,15 @@ describe('ring bootstrap', () => {
   test('does not happen beside a ring that has lost its majority', () => {
     // Every node expects only one member, so each could bootstrap a ring alone.
     const { world, hosts } = bootstrapCluster(1, { seed: 7 })
-    const add = (name: string): VirtualHost => {
+    const startHost = (name: string): VirtualHost => {
       const host = world.add(name)
       world.start(host, [nth(hosts, 0).address])
       return host
     }
-    const others = [add('n2'), add('n3')]
+    const others = [startHost('n2'), startHost('n3')]
     waitForRingRecord(world, [...hosts, ...others], ({ members }) => members.length === 3)
     for (const host of others) world.crash(host)
-    const late = add('n4')
+    const late = startHost('n4')
     world.run(60_000)
     expect(getRingEpoch(late)).toBe(0)
   })
@@ -123,11 +123,11 @@ describe('ring bootstrap', () => {
       const world = new World({ seed })
       const hosts = world.boot(3)
       world.run(3000)
-      const last = nth(
+      const highestId = nth(
         [...hosts].sort((a, b) => (a.hostId < b.hostId ? 1 : -1)),
         0,
       )
-      world.tell(last, { kind: 'found' })
+      world.tell(highestId, { kind: 'found' })
       const late = world.add('n4')
       world.start(late, world.seedsOf(late))
       waitForRingRecord(world, world.hosts, ({ members }) => members.length === 4)
@@ -138,12 +138,12 @@ describe('ring bootstrap', () => {
     for (let seed = 1; seed <= sample(8, 2); seed++) {
       const world = new World({ seed, expect: 3 })
       const hosts = world.boot(3)
-      const pledged = world.until(
+      const votedAfterMs = world.until(
         () => hosts.some((host) => getRingView(host).votedDigest !== ''),
         9000,
         1,
       )
-      expect(pledged).toBeDefined()
+      expect(votedAfterMs).toBeDefined()
       const victim = nth(hosts, seed % 3)
       world.crash(victim)
       world.run(3000)

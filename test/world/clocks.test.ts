@@ -38,15 +38,15 @@ describe.each([2 * YEAR_MS, -2 * YEAR_MS, -53 * YEAR_MS])(
   'one of four nodes starts with a clock offset of %d ms',
   (offsetMs) => {
     const { world, hosts } = formCluster(4, { seed: 11 })
-    const wrong = nth(hosts, 3)
-    const newcomer = world.add('new')
-    restartWithClockOffset(world, wrong, offsetMs)
-    newcomer.wallClockOffset = offsetMs
-    world.start(newcomer, world.seedsOf(newcomer))
-    const took = world.until(() => hasGossipConverged(world), 20_000)
+    const skewed = nth(hosts, 3)
+    const joiningNode = world.add('new')
+    restartWithClockOffset(world, skewed, offsetMs)
+    joiningNode.wallClockOffset = offsetMs
+    world.start(joiningNode, world.seedsOf(joiningNode))
+    const elapsedMs = world.until(() => hasGossipConverged(world), 20_000)
 
     test('it still joins, without an identity conflict', () => {
-      expect(took).toBeDefined()
+      expect(elapsedMs).toBeDefined()
       expect(findEvents(world, 'identity.conflict')).toEqual([])
     })
 
@@ -58,14 +58,14 @@ describe.each([2 * YEAR_MS, -2 * YEAR_MS, -53 * YEAR_MS])(
     })
 
     test('every node reports it and an equally skewed new node until their clocks are corrected', () => {
-      const how = `is \\d+ days ${offsetMs > 0 ? 'ahead of' : 'behind'} the others`
-      const what = ['n4', 'new'].map((name) =>
-        expect.stringMatching(new RegExp(`^The clock of ${name} ${how}`)),
+      const skewPattern = `is \\d+ days ${offsetMs > 0 ? 'ahead of' : 'behind'} the others`
+      const expectedMessages = ['n4', 'new'].map((name) =>
+        expect.stringMatching(new RegExp(`^The clock of ${name} ${skewPattern}`)),
       )
       for (const host of world.live) {
-        expect(listClockFindings(world, host).sort()).toEqual(what)
+        expect(listClockFindings(world, host).sort()).toEqual(expectedMessages)
       }
-      for (const host of [wrong, newcomer]) world.setClock(host, 0)
+      for (const host of [skewed, joiningNode]) world.setClock(host, 0)
       world.run(60_000)
       expect(world.live.flatMap((host) => listClockFindings(world, host))).toEqual([])
       expect(hasGossipConverged(world)).toBe(true)
@@ -76,33 +76,33 @@ describe.each([2 * YEAR_MS, -2 * YEAR_MS, -53 * YEAR_MS])(
 describe('one of two nodes starts two years ahead, so there is no majority clock', () => {
   const startWithSkew = () => {
     const { world, hosts } = formCluster(2, { seed: 12 })
-    const [right, wrong] = [nth(hosts, 0), nth(hosts, 1)]
-    restartWithClockOffset(world, wrong, 2 * YEAR_MS)
+    const [accurate, skewed] = [nth(hosts, 0), nth(hosts, 1)]
+    restartWithClockOffset(world, skewed, 2 * YEAR_MS)
     world.run(20_000)
-    return { world, right, wrong }
+    return { world, accurate, skewed }
   }
 
   test('the skewed node is rejected, and both nodes report the skew', () => {
-    const { world, right, wrong } = startWithSkew()
-    expect(listObservedStates(world, [right], wrong)).toEqual(['down'])
-    expect(listClockFindings(world, right).join()).toMatch(
+    const { world, accurate, skewed } = startWithSkew()
+    expect(listObservedStates(world, [accurate], skewed)).toEqual(['down'])
+    expect(listClockFindings(world, accurate).join()).toMatch(
       /n2 started with a clock 73\d days ahead/,
     )
-    expect(listClockFindings(world, wrong).join()).toMatch(
+    expect(listClockFindings(world, skewed).join()).toMatch(
       /clock of n1 is 73\d days behind this agent's clock/,
     )
-    const told = findEvents(world, 'member.refused')
-    expect(told.map(({ by, event }) => [by, event.member.name])).toEqual([['n1', 'n2']])
-    const kinds = right.node?.evidence(wrong.hostId).map(({ kind }) => kind)
+    const events = findEvents(world, 'member.refused')
+    expect(events.map(({ by, event }) => [by, event.member.name])).toEqual([['n1', 'n2']])
+    const kinds = accurate.node?.evidence(skewed.hostId).map(({ kind }) => kind)
     expect(kinds).toContain('refused')
   })
 
   test.each(['while it runs', 'and it is started again'])(
     'the skewed node rejoins once its clock is corrected, %s',
-    (how) => {
-      const { world, wrong } = startWithSkew()
-      if (how === 'while it runs') world.setClock(wrong, 0)
-      else restartWithClockOffset(world, wrong, 0)
+    (when) => {
+      const { world, skewed } = startWithSkew()
+      if (when === 'while it runs') world.setClock(skewed, 0)
+      else restartWithClockOffset(world, skewed, 0)
       expect(world.until(() => hasGossipConverged(world), 20_000)).toBeDefined()
       world.run(60_000)
       expect(world.live.flatMap((host) => listClockFindings(world, host))).toEqual([])
@@ -111,13 +111,13 @@ describe('one of two nodes starts two years ahead, so there is no majority clock
 })
 
 test('a skewed new node joins even if an existing member has the same skew', () => {
-  for (const place of [0, 1, 2, 3, 4]) {
+  for (const index of [0, 1, 2, 3, 4]) {
     const { world, hosts } = formCluster(5, { seed: 15 })
-    world.setClock(nth(hosts, place), 2 * YEAR_MS)
+    world.setClock(nth(hosts, index), 2 * YEAR_MS)
     world.run(20_000)
-    const newcomer = world.add('new')
-    newcomer.wallClockOffset = 2 * YEAR_MS
-    world.start(newcomer, world.seedsOf(newcomer))
+    const joiningNode = world.add('new')
+    joiningNode.wallClockOffset = 2 * YEAR_MS
+    world.start(joiningNode, world.seedsOf(joiningNode))
     expect(world.until(() => hasGossipConverged(world), 20_000)).toBeDefined()
   }
 })
@@ -132,10 +132,10 @@ test('a cluster whose clocks were all ahead keeps working after the correction a
   expect(world.until(() => hasGossipConverged(world), 20_000)).toBeDefined()
   for (const host of hosts) world.setClock(host, 0)
   restartWithClockOffset(world, nth(hosts, 1), 0)
-  const newcomer = world.add('new')
-  world.start(newcomer, world.seedsOf(newcomer))
+  const joiningNode = world.add('new')
+  world.start(joiningNode, world.seedsOf(joiningNode))
   expect(world.until(() => hasGossipConverged(world), 30_000)).toBeDefined()
-  expect(findMemberView(world, newcomer, nth(hosts, 0).hostId)?.liveness).toBe('up')
+  expect(findMemberView(world, joiningNode, nth(hosts, 0).hostId)?.liveness).toBe('up')
 })
 
 test('a generation from a wrong clock is superseded by the lower one from the corrected clock', () => {
@@ -155,15 +155,15 @@ test.each([2, 5])(
   (count) => {
     const hour = 3_600_000
     const { world, hosts } = formCluster(count, { seed: 16 }, 60_000)
-    const sleeper = nth(hosts, 0)
+    const suspended = nth(hosts, 0)
     // The monotonic clock does not advance during a suspend.
-    world.stall(sleeper, hour)
-    world.setClockRate(sleeper, 1e-9)
+    world.stall(suspended, hour)
+    world.setClockRate(suspended, 1e-9)
     world.run(hour - 1)
-    world.setClockRate(sleeper, 1)
+    world.setClockRate(suspended, 1)
     world.run(2)
     const since = world.now
-    world.setClock(sleeper, hour)
+    world.setClock(suspended, hour)
     world.run(3000)
     const times = hosts.map((host) => {
       let time = 0
@@ -175,8 +175,8 @@ test.each([2, 5])(
     })
     expect(Math.max(...times) - Math.min(...times)).toBeLessThan(1000)
     world.run(60_000)
-    const blamed = findEvents(world, 'clock.differs', since).filter(({ by }) => by === sleeper.name)
-    expect(blamed).toEqual([])
+    const skewReports = findEvents(world, 'clock.differs', since).filter(({ by }) => by === suspended.name)
+    expect(skewReports).toEqual([])
   },
 )
 
@@ -194,24 +194,24 @@ test("a removed node's skewed clock is not reported when it tries to rejoin", ()
 
 test('a node outvoted by two skewed clocks returns to its own once both have left (seed 1)', () => {
   const { world, hosts } = formCluster(3, { seed: 1 })
-  const right = nth(hosts, 0)
-  for (const wrong of hosts.slice(1)) world.setClock(wrong, 3_600_000)
+  const accurate = nth(hosts, 0)
+  for (const skewed of hosts.slice(1)) world.setClock(skewed, 3_600_000)
   world.run(10_000)
-  expect(getGossipView(world, right).clocks).toMatchObject([{ name: right.name }])
-  for (const wrong of hosts.slice(1)) world.tell(wrong, { kind: 'leave' })
+  expect(getGossipView(world, accurate).clocks).toMatchObject([{ name: accurate.name }])
+  for (const skewed of hosts.slice(1)) world.tell(skewed, { kind: 'leave' })
   world.run(CLOCK_SAMPLE_TTL_MS + 5000)
-  expect(getGossipView(world, right).clocks).toEqual([])
-  expect(findEvents(world, 'clock.agrees').at(-1)).toMatchObject({ by: right.name })
+  expect(getGossipView(world, accurate).clocks).toEqual([])
+  expect(findEvents(world, 'clock.agrees').at(-1)).toMatchObject({ by: accurate.name })
 })
 
 test('a paused node does not mistake old timestamps in queued messages for clock skew (seed 1)', () => {
   const { world, hosts } = formCluster(3, { seed: 1 })
-  const [stalled, wrong] = [nth(hosts, 1), nth(hosts, 2)]
+  const [stalled, skewed] = [nth(hosts, 1), nth(hosts, 2)]
   world.stall(stalled, 100_000)
   world.run(110_000)
   expect(findEvents(world, 'clock.differs')).toEqual([])
-  expect(assertDefined(stalled.node, 'it runs').time(world.now)).toBe(wrong.node?.time(world.now))
-  world.setClock(wrong, -100_000)
+  expect(assertDefined(stalled.node, 'it runs').time(world.now)).toBe(skewed.node?.time(world.now))
+  world.setClock(skewed, -100_000)
   world.run(10_000)
   expect(listClockFindings(world, stalled)).toEqual([expect.stringContaining('clock of n3')])
 })
@@ -220,24 +220,24 @@ test.each([2, 4])(
   'one of %i nodes stops reporting skew as soon as its own clock is corrected (seed 1)',
   (count) => {
     const { world, hosts } = formCluster(count, { seed: 1 })
-    const wrong = nth(hosts, 1)
-    world.setClock(wrong, 3_600_000)
+    const skewed = nth(hosts, 1)
+    world.setClock(skewed, 3_600_000)
     world.run(10_000)
-    expect(listClockFindings(world, wrong)).toHaveLength(1)
-    world.setClock(wrong, 0)
-    expect(listClockFindings(world, wrong)).toEqual([])
+    expect(listClockFindings(world, skewed)).toHaveLength(1)
+    world.setClock(skewed, 0)
+    expect(listClockFindings(world, skewed)).toEqual([])
   },
 )
 
 test('a host that keeps restarting with an empty disk has only one vote on the cluster time (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1 })
-  const wrong = world.add('wrong')
-  wrong.wallClockOffset = 3_600_000
+  const skewed = world.add('wrong')
+  skewed.wallClockOffset = 3_600_000
   for (let starts = 0; starts < 4; starts++) {
-    world.start(wrong, world.seedsOf(wrong))
+    world.start(skewed, world.seedsOf(skewed))
     world.run(500)
-    world.crash(wrong)
-    world.loseDisk(wrong)
+    world.crash(skewed)
+    world.loseDisk(skewed)
   }
   for (const host of hosts)
     expect(getGossipView(world, host).clocks).toMatchObject([{ name: 'wrong' }])
@@ -245,10 +245,10 @@ test('a host that keeps restarting with an empty disk has only one vote on the c
 
 test('two of six nodes whose clocks jump together recognize it as skew, not as a suspend (seed 2)', () => {
   const { world, hosts } = formCluster(6, { seed: 2 }, 60_000)
-  const wrong = hosts.slice(4)
-  for (const host of wrong) world.setClock(host, 3_600_000)
+  const skewed = hosts.slice(4)
+  for (const host of skewed) world.setClock(host, 3_600_000)
   world.run(20_000)
-  for (const host of wrong) {
+  for (const host of skewed) {
     const names = getGossipView(world, host).clocks.map(({ name }) => name)
     expect(names.sort()).toEqual(['n5', 'n6'])
   }

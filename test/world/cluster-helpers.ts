@@ -27,8 +27,8 @@ export interface FormedCluster {
 export function formCluster(count: number, options: WorldOptions, idleMs = 5000): FormedCluster {
   const world = new World(options)
   const hosts = world.boot(count)
-  const took = world.until(() => hasGossipConverged(world), 15_000, 250)
-  if (took === undefined) throw new Error(`seed ${options.seed}: ${count} did not form`)
+  const elapsedMs = world.until(() => hasGossipConverged(world), 15_000, 250)
+  if (elapsedMs === undefined) throw new Error(`seed ${options.seed}: ${count} did not form`)
   world.run(idleMs)
   return { world, hosts }
 }
@@ -39,28 +39,28 @@ export function getGossipView(world: World, host: VirtualHost): GossipView {
 
 export function findMemberView(
   world: World,
-  by: VirtualHost,
+  observer: VirtualHost,
   hostId: string,
 ): MemberView | undefined {
-  return getGossipView(world, by).members.find((member) => member.hostId === hostId)
+  return getGossipView(world, observer).members.find((member) => member.hostId === hostId)
 }
 
 /**
  * Returns a host's state in another host's view: up, suspect, down, left, removed, replaced or
  * unknown.
  */
-export function getObservedState(world: World, by: VirtualHost, of: VirtualHost): string {
-  const member = findMemberView(world, by, of.hostId)
+export function getObservedState(world: World, observer: VirtualHost, subject: VirtualHost): string {
+  const member = findMemberView(world, observer, subject.hostId)
   return member === undefined ? 'unknown' : (member.gone ?? member.liveness)
 }
 
 /** Returns a host's state in the view of each of the given hosts, excluding itself. */
 export function listObservedStates(
   world: World,
-  by: readonly VirtualHost[],
-  of: VirtualHost,
+  observers: readonly VirtualHost[],
+  subject: VirtualHost,
 ): string[] {
-  return by.filter((host) => host !== of).map((host) => getObservedState(world, host, of))
+  return observers.filter((host) => host !== subject).map((host) => getObservedState(world, host, subject))
 }
 
 /** Returns whether the hosts have equal table digests and each sees exactly these hosts as up. */

@@ -17,10 +17,10 @@ export interface CraftedMessage {
   readonly incarnation?: number
   readonly rumors?: readonly Rumor[]
   readonly cluster?: string
-  /** The cluster whose tag goes into the header, if different from `cluster`. */
-  readonly marked?: string
+  /** The cluster whose fingerprint goes into the header, if different from `cluster`. */
+  readonly headerCluster?: string
   /** Whether to include the section with the full cluster name. */
-  readonly named?: boolean
+  readonly includesClusterName?: boolean
   /** The sender's wall clock, in epoch milliseconds. */
   readonly clock?: number
 }
@@ -28,29 +28,29 @@ export interface CraftedMessage {
 export function encodeCraftedMessage(fields: CraftedMessage): Uint8Array {
   const out = new Writer(65536)
   const cluster = fields.cluster ?? 'world'
-  const head = {
-    clusterFingerprint: computeClusterFingerprint(fields.marked ?? cluster),
+  const header = {
+    clusterFingerprint: computeClusterFingerprint(fields.headerCluster ?? cluster),
     sender: fields.sender,
     incarnation: fields.incarnation ?? 0,
     digest: 0,
     requestsIntroduction: false,
     acknowledgesTombstones: true,
   }
-  writeHeaderAndBody(out, head, fields.body ?? { kind: 'gossip' })
-  if (fields.named === true) {
-    const mark = openSection(out, SECTION.cluster)
+  writeHeaderAndBody(out, header, fields.body ?? { kind: 'gossip' })
+  if (fields.includesClusterName === true) {
+    const sectionStart = openSection(out, SECTION.cluster)
     out.text(cluster)
-    closeSection(out, mark)
+    closeSection(out, sectionStart)
   }
   if (fields.rumors !== undefined) {
-    const mark = openSection(out, SECTION.rumors)
+    const sectionStart = openSection(out, SECTION.rumors)
     for (const rumor of fields.rumors) writeRumor(out, rumor)
-    closeSection(out, mark)
+    closeSection(out, sectionStart)
   }
   if (fields.clock !== undefined) {
-    const mark = openSection(out, SECTION.clock)
+    const sectionStart = openSection(out, SECTION.clock)
     out.u48(fields.clock)
-    closeSection(out, mark)
+    closeSection(out, sectionStart)
   }
   return out.take()
 }

@@ -18,30 +18,30 @@ import {
 } from './cluster-helpers.js'
 
 interface CrashScenario {
-  readonly of: number
+  readonly clusterSize: number
   readonly victims: number
   readonly seed: number
   /** The time by which every survivor must have detected every crash. */
-  readonly within: number
+  readonly deadlineMs: number
 }
 
 const scenarios: readonly CrashScenario[] = [
-  { of: 2, victims: 1, seed: 1, within: 6000 },
-  { of: 2, victims: 1, seed: 2, within: 6000 },
-  { of: 3, victims: 1, seed: 3, within: 5000 },
-  { of: 5, victims: 1, seed: 4, within: 5000 },
-  { of: 5, victims: 1, seed: 5, within: 5000 },
-  { of: 12, victims: 1, seed: 6, within: 5000 },
-  { of: 30, victims: 1, seed: 7, within: 4500 },
-  { of: 30, victims: 1, seed: 8, within: 4500 },
-  { of: 30, victims: 3, seed: 9, within: 6000 },
-  { of: 30, victims: 3, seed: 10, within: 6000 },
-  { of: 12, victims: 6, seed: 11, within: 25_000 },
-  { of: 12, victims: 6, seed: 12, within: 25_000 },
-  { of: 3, victims: 2, seed: 13, within: 40_000 },
-  { of: 3, victims: 2, seed: 14, within: 40_000 },
-  { of: 4, victims: 3, seed: 15, within: 45_000 },
-  { of: 4, victims: 3, seed: 16, within: 45_000 },
+  { clusterSize: 2, victims: 1, seed: 1, deadlineMs: 6000 },
+  { clusterSize: 2, victims: 1, seed: 2, deadlineMs: 6000 },
+  { clusterSize: 3, victims: 1, seed: 3, deadlineMs: 5000 },
+  { clusterSize: 5, victims: 1, seed: 4, deadlineMs: 5000 },
+  { clusterSize: 5, victims: 1, seed: 5, deadlineMs: 5000 },
+  { clusterSize: 12, victims: 1, seed: 6, deadlineMs: 5000 },
+  { clusterSize: 30, victims: 1, seed: 7, deadlineMs: 4500 },
+  { clusterSize: 30, victims: 1, seed: 8, deadlineMs: 4500 },
+  { clusterSize: 30, victims: 3, seed: 9, deadlineMs: 6000 },
+  { clusterSize: 30, victims: 3, seed: 10, deadlineMs: 6000 },
+  { clusterSize: 12, victims: 6, seed: 11, deadlineMs: 25_000 },
+  { clusterSize: 12, victims: 6, seed: 12, deadlineMs: 25_000 },
+  { clusterSize: 3, victims: 2, seed: 13, deadlineMs: 40_000 },
+  { clusterSize: 3, victims: 2, seed: 14, deadlineMs: 40_000 },
+  { clusterSize: 4, victims: 3, seed: 15, deadlineMs: 45_000 },
+  { clusterSize: 4, victims: 3, seed: 16, deadlineMs: 45_000 },
 ]
 
 /** The quick suite runs every second scenario. */
@@ -50,22 +50,22 @@ const selectedScenarios = sample(
   scenarios.filter((_, i) => i % 2 === 0),
 )
 
-describe.each(selectedScenarios)('$victims of $of crash at once (seed $seed)', (scenario) => {
+describe.each(selectedScenarios)('$victims of $clusterSize crash at once (seed $seed)', (scenario) => {
   const { world, hosts } = formCluster(
-    scenario.of,
+    scenario.clusterSize,
     { seed: scenario.seed },
     5000 + scenario.seed * 97,
   )
   const victims = hosts.slice(1, 1 + scenario.victims)
   const since = world.now
   for (const victim of victims) world.crash(victim)
-  const known = world.until(() => haveAllDetected(world, victims, since), scenario.within, 500)
+  const detectedAfterMs = world.until(() => haveAllDetected(world, victims, since), scenario.deadlineMs, 500)
   world.run(8000)
 
   test('every survivor detects the crashes in time', () => {
-    expect(known).toBeDefined()
+    expect(detectedAfterMs).toBeDefined()
     expect(measureDetectionTime(world, victims, world.live, since)).toBeLessThanOrEqual(
-      scenario.within,
+      scenario.deadlineMs,
     )
     for (const victim of victims) {
       expect(new Set(listObservedStates(world, world.live, victim))).toEqual(new Set(['down']))
@@ -89,13 +89,13 @@ describe.each(selectedScenarios)('$victims of $of crash at once (seed $seed)', (
 })
 
 test.each([
-  [30, 3, 17],
-  [30, 10, 18],
-  [12, 2, 19],
+  { clusterSize: 30, count: 3, seed: 17 },
+  { clusterSize: 30, count: 10, seed: 18 },
+  { clusterSize: 12, count: 2, seed: 19 },
 ])(
-  'in a cluster of %i, all survivors report %i simultaneous crashes as the same cut (seed %i)',
-  (of, count, seed) => {
-    const { world, hosts } = formCluster(of, { seed })
+  'in a cluster of $clusterSize, all survivors report $count simultaneous crashes as the same cut (seed $seed)',
+  ({ clusterSize, count, seed }) => {
+    const { world, hosts } = formCluster(clusterSize, { seed })
     const victims = hosts.slice(2, 2 + count)
     const since = world.now
     for (const victim of victims) world.crash(victim)

@@ -74,24 +74,20 @@ function listMovementKinds(world: World): string[] {
 
 describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
   describe('with one node dead', () => {
-    test.each<[string, (hosts: readonly VirtualHost[]) => RingChange, string[]]>([
-      ['a decommission', (hosts) => leaveChange(nth(hosts, 3)), ['n1', 'n2', 'n3']],
-      [
-        'a higher replication factor',
-        () => ({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 4 }) }),
-        ['n1', 'n2', 'n3', 'n4'],
-      ],
+    test.each<{ change: string; createChange: (hosts: readonly VirtualHost[]) => RingChange; remainingNames: string[] }>([
+      { change: 'a decommission', createChange: (hosts) => leaveChange(nth(hosts, 3)), remainingNames: ['n1', 'n2', 'n3'] },
+      { change: 'a higher replication factor', createChange: () => ({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 4 }) }), remainingNames: ['n1', 'n2', 'n3', 'n4'] },
     ])(
-      '%s reports the blocker and waits until the dead node is removed',
-      (_, createChange, left) => {
+      '$change reports the blocker and waits until the dead node is removed',
+      ({ createChange, remainingNames }) => {
         const { world, hosts } = bootstrapWithData(5, features)
         completeStreams(world)
         const [n1, n5] = [nth(hosts, 0), nth(hosts, 4)]
         crashAndDetect(world, n5)
         const change = createChange(hosts)
         const current = assertDefined(n1.node?.record, 'a record')
-        const isAway = (hostId: string): boolean => hostId === n5.hostId
-        expect(previewChange(current, change, n1.hostId, isAway)).toEqual({
+        const isDown = (hostId: string): boolean => hostId === n5.hostId
+        expect(previewChange(current, change, n1.hostId, isDown)).toEqual({
           kind: 'waits',
           reason: { code: 'wait.nodes-down', nodes: ['n5'] },
           why: expect.stringContaining('n5'),
@@ -107,11 +103,11 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
           },
         ])
         submitChange(world, n1, removeChange(n5))
-        const there = hosts.filter(({ name }) => left.includes(name))
+        const remainingHosts = hosts.filter(({ name }) => remainingNames.includes(name))
         waitForRingRecord(
           world,
-          there,
-          (record) => listRingMembers(record).join() === left.join(),
+          remainingHosts,
+          (record) => listRingMembers(record).join() === remainingNames.join(),
           60_000,
         )
       },
@@ -135,11 +131,11 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
   test('no range is assigned to a node with a stale disk', () => {
     const { world, hosts } = bootstrapCluster(4, { seed: 1, keepsData: true })
     const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
-    const old = new Map(n4.disk)
+    const backup = new Map(n4.disk)
     createShopKeyspace(world, hosts, 3)
     completeStreams(world)
     crashAndDetect(world, n4)
-    n4.disk = old
+    n4.disk = backup
     world.start(n4, world.seedsOf(n4))
     world.run(DETECTION_MS)
     const change = {
@@ -151,9 +147,9 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     const isNonVoting = (hostId: string): boolean =>
       getRingView(n1).peers.some((peer) => peer.hostId === hostId && !peer.votes)
     const current = assertDefined(n1.node?.record, 'a record')
-    const seen = previewChange(current, change, n1.hostId, () => false, isNonVoting)
+    const preview = previewChange(current, change, n1.hostId, () => false, isNonVoting)
     const steps = [{ do: 'run', argv: ['murmur', 'doctor'] }]
-    expect(seen).toMatchObject({ kind: 'waits', reason, steps })
+    expect(preview).toMatchObject({ kind: 'waits', reason, steps })
     submitChange(world, n1, change)
     world.run(20_000)
     expect(listMovementKinds(world)).toEqual([])
@@ -161,11 +157,11 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
   })
 
   test.each([
-    ['', false],
-    [' by an agent that was restarted meanwhile', true],
+    { titleSuffix: '', restarted: false },
+    { titleSuffix: ' by an agent that was restarted meanwhile', restarted: true },
   ])(
-    'removing a dead node rolls back a decommission that waits for it, which is then resubmitted%s',
-    (_, restarted) => {
+    'removing a dead node rolls back a decommission that waits for it, which is then resubmitted$titleSuffix',
+    ({ restarted }) => {
       const { world, hosts } = bootstrapWithData(5, features)
       const [n1, n2, n4, n5] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 3), nth(hosts, 4)]
       submitChange(world, n1, leaveChange(n4))
@@ -178,8 +174,8 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       crashAndDetect(world, n5)
       completeStreams(world)
       world.run(20_000)
-      const [hold] = getRingView(n2).blockedChanges
-      expect(hold).toMatchObject({
+      const [blockedChange] = getRingView(n2).blockedChanges
+      expect(blockedChange).toMatchObject({
         missing: [n5.hostId],
         next: expect.stringMatching(/murmur remove n5/),
       })
@@ -190,8 +186,8 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
         (record) => listRingMembers(record).join() === 'n1,n2,n3',
         60_000,
       )
-      const [told] = findEvents(world, 'ring.withdrawn')
-      expect(told).toMatchObject({
+      const [withdrawal] = findEvents(world, 'ring.withdrawn')
+      expect(withdrawal).toMatchObject({
         by: 'n1',
         event: {
           wish: 'leave',
@@ -216,24 +212,24 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     crashAndDetect(world, n7)
     submitChange(world, n1, removeChange(n6))
     submitChange(world, n2, removeChange(n7))
-    const left = hosts.slice(0, 5)
-    waitForRingRecord(world, left, ({ members }) => members.length === 5, 60_000)
+    const survivors = hosts.slice(0, 5)
+    waitForRingRecord(world, survivors, ({ members }) => members.length === 5, 60_000)
   })
 
   describe('a joining node that dies while streaming', () => {
-    function crashWhileStreaming(): BootstrappedCluster & { readonly lost: VirtualHost } {
+    function crashWhileStreaming(): BootstrappedCluster & { readonly deadJoiner: VirtualHost } {
       const { world, hosts } = bootstrapWithData(3, features)
-      const lost = startJoiningHost(world, 'n4')
+      const deadJoiner = startJoiningHost(world, 'n4')
       world.run(5000)
       expect(listMovementKinds(world)).toContain('join')
-      crashAndDetect(world, lost)
-      return { world, hosts, lost }
+      crashAndDetect(world, deadJoiner)
+      return { world, hosts, deadJoiner }
     }
 
     test('can be removed, which cancels its join', () => {
-      const { world, hosts, lost } = crashWhileStreaming()
+      const { world, hosts, deadJoiner } = crashWhileStreaming()
       completeStreams(world)
-      submitChange(world, nth(hosts, 0), removeChange(lost))
+      submitChange(world, nth(hosts, 0), removeChange(deadJoiner))
       waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1,n2,n3')
       expect(getRingRecord(nth(hosts, 0)).banned).toMatchObject([{ name: 'n4', as: 'cancelled' }])
       startJoiningHost(world, 'n5')
@@ -245,10 +241,10 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     })
 
     test('can be replaced by a new node', () => {
-      const { world, lost } = crashWhileStreaming()
+      const { world, deadJoiner } = crashWhileStreaming()
       completeStreams(world)
       const replacement = world.add('n5')
-      replacement.replaces = lost.name
+      replacement.replaces = deadJoiner.name
       world.start(replacement, world.seedsOf(replacement))
       waitForRingRecord(
         world,
@@ -276,12 +272,12 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
   test('a replacement that dies while streaming can itself be replaced', () => {
     const { world, hosts } = bootstrapWithData(4, features)
     crashAndDetect(world, nth(hosts, 3))
-    const [lost, replacement] = [world.add('n5'), world.add('n6')]
-    lost.replaces = 'n4'
-    world.start(lost, world.seedsOf(lost))
+    const [deadJoiner, replacement] = [world.add('n5'), world.add('n6')]
+    deadJoiner.replaces = 'n4'
+    world.start(deadJoiner, world.seedsOf(deadJoiner))
     world.run(5000)
     expect(listMovementKinds(world)).toContain('replace')
-    crashAndDetect(world, lost)
+    crashAndDetect(world, deadJoiner)
     completeStreams(world)
     replacement.replaces = 'n5'
     world.start(replacement, world.seedsOf(replacement))
@@ -298,28 +294,28 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
  * Crashes a joining node as the movement reaches the `read-new` stage, before that node has
  * persisted the record.
  */
-function crashInReadStage(replicas: number): BootstrappedCluster & { readonly lost: VirtualHost } {
+function crashInReadStage(replicas: number): BootstrappedCluster & { readonly deadJoiner: VirtualHost } {
   const { world, hosts } = bootstrapWithData(1, 3, replicas)
-  const lost = startJoiningHost(world, 'n2')
+  const deadJoiner = startJoiningHost(world, 'n2')
   completeStreams(world)
   waitForReadStage(world)
-  world.crash(lost)
+  world.crash(deadJoiner)
   world.run(DETECTION_MS)
   expect(listMovementKinds(world)).toEqual(['join'])
-  return { world, hosts, lost }
+  return { world, hosts, deadJoiner }
 }
 
 test('a join is rolled back without the joining node if it dies in the read-new stage', () => {
-  const { world, hosts, lost } = crashInReadStage(2)
-  submitChange(world, nth(hosts, 0), removeChange(lost))
+  const { world, hosts, deadJoiner } = crashInReadStage(2)
+  submitChange(world, nth(hosts, 0), removeChange(deadJoiner))
   waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1')
 })
 
 describe('a rollback waits for a dead joining node that is the only read replica of a range', () => {
-  function startBlockedRollback(): BootstrappedCluster & { readonly lost: VirtualHost } {
-    const { world, hosts, lost } = crashInReadStage(1)
+  function startBlockedRollback(): BootstrappedCluster & { readonly deadJoiner: VirtualHost } {
+    const { world, hosts, deadJoiner } = crashInReadStage(1)
     const n1 = nth(hosts, 0)
-    submitChange(world, n1, removeChange(lost))
+    submitChange(world, n1, removeChange(deadJoiner))
     world.run(60_000)
     expect(getRingRecord(n1).moves).toMatchObject([{ kind: 'join', stage: 'back' }])
     expect(getRingView(n1).blockedChanges).toContainEqual(
@@ -328,18 +324,18 @@ describe('a rollback waits for a dead joining node that is the only read replica
         next: expect.stringMatching(/^Start n2 again.*`murmur remove n2 --accept-data-loss`/),
       }),
     )
-    return { world, hosts, lost }
+    return { world, hosts, deadJoiner }
   }
 
   test('until that node restarts', () => {
-    const { world, hosts, lost } = startBlockedRollback()
-    world.start(lost, world.seedsOf(lost))
+    const { world, hosts, deadJoiner } = startBlockedRollback()
+    world.start(deadJoiner, world.seedsOf(deadJoiner))
     waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1')
   })
 
   test('unless the operator accepts data loss', () => {
-    const { world, hosts, lost } = startBlockedRollback()
-    submitChange(world, nth(hosts, 0), { ...removeChange(lost), loseData: true } as RingChange)
+    const { world, hosts, deadJoiner } = startBlockedRollback()
+    submitChange(world, nth(hosts, 0), { ...removeChange(deadJoiner), loseData: true } as RingChange)
     waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1')
   })
 })
@@ -353,9 +349,9 @@ function formatDataLossCommand(name: string): string {
 }
 
 function waitForReadStage(world: World): void {
-  const isRead = (): boolean =>
+  const isInReadStage = (): boolean =>
     world.live.some(({ node }) => node?.record?.record.moves[0]?.stage === 'read-new')
-  expect(world.until(isRead, 20_000, 1)).toBeDefined()
+  expect(world.until(isInReadStage, 20_000, 1)).toBeDefined()
 }
 
 test('a rollback proceeds without a dead old replica once data loss is accepted', () => {
@@ -387,10 +383,10 @@ describe('a survivor that dies during recovery streaming can be removed', () => 
     const survivors = hosts.slice(0, 3)
     for (const host of hosts) world.crash(host)
     const ids = survivors.map(({ hostId }) => hostId)
-    const made = recoverRing(current, ids)
-    if (made.kind === 'refused') throw new Error(made.why)
+    const recovery = recoverRing(current, ids)
+    if (recovery.kind === 'refused') throw new Error(recovery.why)
     for (const host of survivors) {
-      host.disk.set(ringKeys.record, made.encoded.bytes)
+      host.disk.set(ringKeys.record, recovery.encoded.bytes)
       world.start(host, world.seedsOf(host))
     }
     world.run(5000)
@@ -400,15 +396,15 @@ describe('a survivor that dies during recovery streaming can be removed', () => 
   test.each([
     ['before it has finished streaming', 3, false],
     ['in the read-new stage', 2, true],
-  ])('%s', (_, replicas, isRead) => {
+  ])('%s', (_, replicas, inReadStage) => {
     const { world, hosts } = startRecovery(replicas)
     const [n1, n3] = [nth(hosts, 0), nth(hosts, 2)]
-    if (isRead) {
+    if (inReadStage) {
       completeStreams(world)
       waitForReadStage(world)
     }
     crashAndDetect(world, n3)
-    if (!isRead) completeStreams(world)
+    if (!inReadStage) completeStreams(world)
     world.run(5000)
     expect(getRingView(n1).blockedChanges).toMatchObject([
       { next: expect.stringMatching(formatDataLossCommand('n3')) },
@@ -493,12 +489,12 @@ test('a decommission blocked by the quorum proceeds once the preceding one is ca
 test('the decommission of a node with a stale disk is not blocked by other waiting decommissions', () => {
   const { world, hosts } = bootstrapCluster(5, { seed: 1 })
   const [n1, n2, n4] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 3)]
-  const old = new Map(n4.disk)
+  const backup = new Map(n4.disk)
   submitChange(world, n1, { kind: 'configure', name: 'app.a', value: '1' })
   waitForRingRecord(world, hosts, ({ epoch }) => epoch === 2)
   world.run(1000)
   world.crash(n4)
-  n4.disk = old
+  n4.disk = backup
   world.start(n4, world.seedsOf(n4))
   world.run(2000)
   world.crash(n2)

@@ -18,14 +18,14 @@ test(`a node's cached wake-up time always equals its earliest deadline (seed ${S
       throw new Error(`${name} at ${world.now}: ${node.wakeAt}, found ${node.deadline}`)
   }
   const hosts = world.boot(7)
-  const [victim, slow, leaver] = [nth(hosts, 1), nth(hosts, 2), nth(hosts, 3)]
+  const [victim, slow, leavingNode] = [nth(hosts, 1), nth(hosts, 2), nth(hosts, 3)]
   world.run(5000)
   world.tell(nth(hosts, 0), { kind: 'publish', key: 'colour', value: new Uint8Array([7]) })
   world.crash(victim)
   world.stall(slow, 2500)
   world.run(15_000)
   world.start(victim, world.seedsOf(victim))
-  world.tell(leaver, { kind: 'leave' })
+  world.tell(leavingNode, { kind: 'leave' })
   world.run(15_000)
   expect(steps).toBeGreaterThan(1000)
 })

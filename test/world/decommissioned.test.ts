@@ -27,14 +27,14 @@ test('a restarted decommissioned node reports that it left the ring and how to r
   world.run(60_000)
   const reason = expect.stringMatching(/left the ring at epoch \d+/)
   const steps = [{ do: 'stop', node: 'n4' }, { do: 'join' }]
-  const told = findEvents(world, 'ring.refused').map(({ by, event }) => ({ by, event }))
-  expect(told).toEqual([{ by: 'n4', event: { kind: 'ring.refused', wish: 'join', reason, steps } }])
+  const events = findEvents(world, 'ring.refused').map(({ by, event }) => ({ by, event }))
+  expect(events).toEqual([{ by: 'n4', event: { kind: 'ring.refused', wish: 'join', reason, steps } }])
   for (const host of [n1, n4]) {
     const node = assertDefined(host.node, host.name)
     const { nodes } = node.status(world.now)
     expect(nodes.find(({ name }) => name === 'n4')?.state).toBe('left')
-    const found = diagnose(node.view(world.now), getRingView(host), 0)
-    expect(found).toContainEqual(
+    const findings = diagnose(node.view(world.now), getRingView(host), 0)
+    expect(findings).toContainEqual(
       expect.objectContaining({
         code: 'node.banned',
         steps: [
@@ -54,19 +54,19 @@ test('a restarted decommissioned node reports that it left the ring and how to r
 test('a leaving node emits ring.decommissioned even if it learns of its removal together with a later change', () => {
   const { world, hosts } = bootstrapCluster(7, { seed: 4 })
   world.run(5000)
-  const seats = getRingRecord(nth(hosts, 0)).locks?.voters ?? []
-  const leaver = assertDefined(
-    hosts.find(({ hostId }) => !seats.includes(hostId)),
-    'a node without a seat',
+  const lockVoters = getRingRecord(nth(hosts, 0)).locks?.voters ?? []
+  const leavingNode = assertDefined(
+    hosts.find(({ hostId }) => !lockVoters.includes(hostId)),
+    'a node that is no lock voter',
   )
-  const others = hosts.filter((host) => host !== leaver)
-  submitChange(world, nth(others, 0), { kind: 'leave', hostId: leaver.hostId, force: false })
+  const others = hosts.filter((host) => host !== leavingNode)
+  submitChange(world, nth(others, 0), { kind: 'leave', hostId: leavingNode.hostId, force: false })
   // The partition is too short for the node to be marked down.
-  partitionHosts(world, [leaver])
+  partitionHosts(world, [leavingNode])
   waitForRingRecord(world, others, ({ members }) => members.length === 6)
   submitChange(world, nth(others, 0), { kind: 'configure', name: 'app.colour', value: 'red' })
   waitForRingRecord(world, others, ({ config }) => config.length === 1)
   healPartition(world)
   world.run(60_000)
-  expect(findEvents(world, 'ring.decommissioned').map(({ by }) => by)).toEqual([leaver.name])
+  expect(findEvents(world, 'ring.decommissioned').map(({ by }) => by)).toEqual([leavingNode.name])
 })

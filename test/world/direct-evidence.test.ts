@@ -10,14 +10,14 @@ describe('hosts that restart with empty disks (seed 1)', () => {
   const { world, hosts } = formCluster(12, { seed: 1 })
   const since = world.now
   const restarted = hosts.slice(4, 10)
-  const former = restarted.map(({ hostId }) => hostId)
+  const formerHostIds = restarted.map(({ hostId }) => hostId)
   injectFault(world, { kind: 'restart', nodes: restarted.map(({ name }) => name), disk: 'lost' })
   world.run(10_000)
 
   test('get their former instances marked down by answering probes meant for them', () => {
     expect(sumCounter(world, 'probes.displaced')).toBeGreaterThan(0)
     const down = findEvents(world, 'member.down', since).map(({ event }) => event.member.hostId)
-    expect([...new Set(down)].sort()).toEqual([...former].sort())
+    expect([...new Set(down)].sort()).toEqual([...formerHostIds].sort())
   })
 
   test("do not affect any node's local health", () => {
@@ -44,8 +44,8 @@ test('an isolated node eventually marks all its peers down (seed 3)', () => {
     span: 200_000,
   })
   world.run(150_000)
-  const alone = nth(hosts, 0)
+  const isolated = nth(hosts, 0)
   expect(
-    new Set(hosts.slice(1).map((other) => listObservedStates(world, [alone], other)[0])),
+    new Set(hosts.slice(1).map((other) => listObservedStates(world, [isolated], other)[0])),
   ).toEqual(new Set(['down']))
 })

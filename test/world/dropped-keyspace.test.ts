@@ -26,9 +26,9 @@ test('an external store is notified of the remaining stream tasks as keyspaces a
   const n4 = startJoiningHost(world, 'n4')
   const store = new MoveNotifier()
   const takeUpdates = () =>
-    store.takeNotifications(getRingView(n4), 0, 0).map((news) => {
-      if (news.kind !== 'copy') return news.kind
-      return [...new Set(news.copy.tasks.map((task) => task.keyspace.split('@')[0]))]
+    store.takeNotifications(getRingView(n4), 0, 0).map((notification) => {
+      if (notification.kind !== 'copy') return notification.kind
+      return [...new Set(notification.copy.tasks.map((task) => task.keyspace.split('@')[0]))]
     })
   world.until(() => getRingView(n4).copies.length > 0, 20_000)
   expect(takeUpdates()).toEqual([['scratch', 'shop']])

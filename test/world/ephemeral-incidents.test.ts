@@ -30,7 +30,7 @@ function startCluster(seed: number, names = ['a', 'b', 'c']) {
   for (const host of hosts) world.start(host, seeds)
   world.run(15_000)
   const clusterId = (): string | undefined => nth(hosts, 0).node?.ringView().clusterId
-  return { world, hosts, seeds, clusterId, first: clusterId() }
+  return { world, hosts, seeds, clusterId, originalClusterId: clusterId() }
 }
 
 /** Adds a host at the address of a dead one, like a replacement container. */
@@ -52,20 +52,20 @@ function hasExactMembers(hosts: readonly VirtualHost[]): (record: RingRecord) =>
 /** Returns whether the host acquires an uncontended lock within a second. */
 function canAcquireLock(world: World, host: VirtualHost): boolean {
   const since = world.now
-  const claim = Math.round(since)
-  world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name: `at ${claim}`, note: '' }] })
+  const requestId = Math.round(since)
+  world.tell(host, { kind: 'lock.acquire', claims: [{ claim: requestId, name: `at ${requestId}`, note: '' }] })
   return world.until(() => findEvents(world, 'lock.granted', since).length > 0, 1000) !== undefined
 }
 
 test.each([500, 3000, 8000])(
   'locks stay available and the ring recovers if an instance keeps crashing %i ms after each start',
   (uptimeMs) => {
-    const { world, hosts, seeds, clusterId, first: originalClusterId } = startCluster(1)
+    const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(1)
     const [a, b, c] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
     world.crash(c)
     let last = c
-    for (let turn = 0; turn < 10; turn++) {
-      last = addAtSameAddress(world, last, `c${turn}`)
+    for (let restart = 0; restart < 10; restart++) {
+      last = addAtSameAddress(world, last, `c${restart}`)
       world.start(last, seeds)
       world.run(uptimeMs)
       expect(canAcquireLock(world, a)).toBe(true)
@@ -87,44 +87,44 @@ test.each(['disk', 'old'])(
       hosts,
       seeds,
       clusterId,
-      first: originalClusterId,
+      originalClusterId,
     } = startCluster(2, [name, 'b', 'c'])
-    const [kept, ...others] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
-    let living = [kept]
+    const [durableHost, ...others] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    let liveHosts = [durableHost]
     for (const other of others) {
       world.crash(other)
       const next = addAtSameAddress(world, other, `next ${other.name}`)
       world.start(next, seeds)
-      living = [...living, next]
+      liveHosts = [...liveHosts, next]
       world.run(10_000)
     }
-    waitForRingRecord(world, living, hasExactMembers(living))
-    world.crash(kept)
+    waitForRingRecord(world, liveHosts, hasExactMembers(liveHosts))
+    world.crash(durableHost)
     world.run(30_000)
-    expect(canAcquireLock(world, nth(living, 1))).toBe(true)
-    world.start(kept, seeds)
-    waitForRingRecord(world, living, hasExactMembers(living))
+    expect(canAcquireLock(world, nth(liveHosts, 1))).toBe(true)
+    world.start(durableHost, seeds)
+    waitForRingRecord(world, liveHosts, hasExactMembers(liveHosts))
     expect(clusterId()).toBe(originalClusterId)
   },
 )
 
 test("the ring recovers if another cluster reuses a dead instance's address", () => {
-  const { world, hosts, seeds, clusterId, first: originalClusterId } = startCluster(3)
+  const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(3)
   const [a, b, dead] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   world.crash(dead)
   world.run(1000)
-  const stranger = addAtSameAddress(world, dead, 'stranger')
-  stranger.cluster = 'another'
-  world.start(stranger)
+  const foreignNode = addAtSameAddress(world, dead, 'stranger')
+  foreignNode.cluster = 'another'
+  world.start(foreignNode)
   const next = world.add('next')
   world.start(next, seeds)
   waitForRingRecord(world, [a, b, next], hasExactMembers([a, b, next]))
   expect([clusterId(), canAcquireLock(world, next)]).toEqual([originalClusterId, true])
-  expect(stranger.node?.view(world.now).members.map((member) => member.name)).toEqual(['stranger'])
+  expect(foreignNode.node?.view(world.now).members.map((member) => member.name)).toEqual(['stranger'])
 })
 
 test('a new ring is bootstrapped if all instances are killed and restarted at the same addresses', () => {
-  const { world, hosts, seeds, first: originalClusterId } = startCluster(4)
+  const { world, hosts, seeds, originalClusterId } = startCluster(4)
   for (const host of hosts) world.crash(host)
   const next = hosts.map((host) => addAtSameAddress(world, host, `next ${host.name}`))
   for (const host of next) world.start(host, seeds)

@@ -83,12 +83,12 @@ function replayedHostId(node: Node, hostId: string, now: Millis): string {
 function leaveGracefully(world: World, host: VirtualHost): Millis | undefined {
   const since = world.now
   submitChange(world, host, { kind: 'leave', hostId: host.hostId, force: true })
-  const isOut = (): boolean =>
+  const isDecommissioned = (): boolean =>
     findEvents(world, 'ring.decommissioned', since).some(({ by }) => by === host.name)
-  const took = world.until(isOut, 10_000, 1)
+  const elapsedMs = world.until(isDecommissioned, 10_000, 1)
   world.tell(host, { kind: 'leave' })
   world.until(() => host.node === undefined, 1000)
-  return took
+  return elapsedMs
 }
 
 describe.each(seeds(1, 3))('three ephemeral members (seed %i)', (seed) => {
@@ -103,8 +103,8 @@ describe.each(seeds(1, 3))('three ephemeral members (seed %i)', (seed) => {
   test('are removed after being killed, and a new instance joins', () => {
     const { world, hosts } = bootstrapCluster(3, { seed, make: createNode })
     world.crash(nth(hosts, 2))
-    const living = [nth(hosts, 0), nth(hosts, 1), startJoiningHost(world, 'n4')]
-    waitForRingRecord(world, living, hasExactMembers(living), 30_000)
+    const liveHosts = [nth(hosts, 0), nth(hosts, 1), startJoiningHost(world, 'n4')]
+    waitForRingRecord(world, liveHosts, hasExactMembers(liveHosts), 30_000)
   })
 })
 
@@ -126,26 +126,26 @@ test("a new instance at a killed member's address can acquire locks before that 
 
 test('a ring survives the replacement of all its members, killed 10 s apart', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 4, make: createNode })
-  const first = nth(hosts, 0).node?.ringView().clusterId
+  const originalClusterId = nth(hosts, 0).node?.ringView().clusterId
   world.run(12_000)
-  let living = [...hosts]
+  let liveHosts = [...hosts]
   for (const name of ['n4', 'n5', 'n6']) {
-    const [oldest, ...others] = living
+    const [oldest, ...others] = liveHosts
     if (oldest !== undefined) world.crash(oldest)
     const next = world.add(name)
     const seeds = others.map(({ address }) => address)
     world.start(next, seeds)
-    living = [...others, next]
+    liveHosts = [...others, next]
     world.run(10_000)
   }
-  waitForRingRecord(world, living, hasExactMembers(living))
-  expect(nth(living, 0).node?.ringView().clusterId).toBe(first)
+  waitForRingRecord(world, liveHosts, hasExactMembers(liveHosts))
+  expect(nth(liveHosts, 0).node?.ringView().clusterId).toBe(originalClusterId)
 })
 
 test('a member removed during a pause loses its lock and rejoins with a new host ID', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 7, make: createNode })
   const paused = nth(hosts, 2)
-  const former = paused.hostId
+  const formerHostId = paused.hostId
   world.run(12_000)
   const claims = [
     { claim: 1, name: 'held', note: '' },
@@ -155,25 +155,25 @@ test('a member removed during a pause loses its lock and rejoins with a new host
   world.run(1000)
   world.stall(paused, 60_000)
   world.run(65_000)
-  const told = findEvents(world, 'lock.granted').map(({ event }) => event.claim)
-  expect([told, findEvents(world, 'lock.lost').map(({ event }) => event.claim)]).toEqual([
+  const emitted = findEvents(world, 'lock.granted').map(({ event }) => event.claim)
+  expect([emitted, findEvents(world, 'lock.lost').map(({ event }) => event.claim)]).toEqual([
     [1, 2],
     [1],
   ])
   expect(findEvents(world, 'self.reborn').map(({ by }) => by)).toEqual(['n3'])
   const record = getRingRecord(nth(hosts, 0))
   expect(listRingMembers(record)).toEqual(['n1', 'n2', 'n3'])
-  expect(record.members.map(({ hostId }) => hostId)).not.toContain(former)
+  expect(record.members.map(({ hostId }) => hostId)).not.toContain(formerHostId)
   const node = assertDefined(paused.node, 'it runs')
-  expect(replayedHostId(node, former, world.now)).toBe(node.self)
+  expect(replayedHostId(node, formerHostId, world.now)).toBe(node.self)
 })
 
 test.each([
-  ['runs', 0, true],
-  ['stood still', 60_000, false],
+  { situation: 'runs', pauseMs: 0, hasTime: true },
+  { situation: 'was paused', pauseMs: 60_000, hasTime: false },
 ])(
-  'a lock holder that %s and is then removed knows whether time remains to stop its work',
-  (_, stall, hasTime) => {
+  'a lock holder that $situation and is then removed knows whether time remains to stop its work',
+  ({ pauseMs, hasTime }) => {
     const { world, hosts } = bootstrapCluster(3, { seed: 1, make: createNode })
     const holder = nth(hosts, 0)
     world.run(12_000)
@@ -181,18 +181,18 @@ test.each([
     world.run(1000)
     const lost: { why: string; hasTime: boolean }[] = []
     const { onTold } = world
-    world.onTold = (told) => {
-      onTold(told)
-      if (told.event.kind !== 'lock.lost') return
+    world.onTold = (emitted) => {
+      onTold(emitted)
+      if (emitted.event.kind !== 'lock.lost') return
       const until = assertDefined(holder.node, 'it runs').locksHeldUntil
       lost.push({
-        why: told.event.why,
+        why: emitted.event.why,
         hasTime: until + WORK_STOP_MS > holder.clock.at(world.now * 1000),
       })
     }
-    if (stall > 0) world.stall(holder, stall)
+    if (pauseMs > 0) world.stall(holder, pauseMs)
     else world.tell(nth(hosts, 1), { kind: 'ban', hostId: holder.hostId, as: 'removed' })
-    world.run(stall + 5000)
+    world.run(pauseMs + 5000)
     expect(lost).toMatchObject([{ hasTime }])
     expect(findEvents(world, 'self.reborn').map(({ by }) => by)).toEqual(['n1'])
   },
@@ -201,27 +201,27 @@ test.each([
 describe.each(seeds(1, 3))(
   'a majority of ephemeral members is killed at once (seed %i)',
   (seed) => {
-    /** @param next starts the nodes that are already running when the second member dies */
+    /** @param startEarlyNodes starts the nodes that are already running when the second member dies */
     const expectRebootstrap = (
-      next: (world: World) => VirtualHost[],
-      rest: Millis,
-      ...late: string[]
+      startEarlyNodes: (world: World) => VirtualHost[],
+      waitMs: Millis,
+      ...lateNames: string[]
     ): void => {
       const { world, hosts } = bootstrapCluster(3, { seed, make: createNode })
       const first = nth(hosts, 0)
-      const former = first.node?.ringView().clusterId
+      const formerClusterId = first.node?.ringView().clusterId
       world.run(12_000)
       world.crash(nth(hosts, 2))
-      const early = next(world)
+      const early = startEarlyNodes(world)
       world.crash(nth(hosts, 1))
-      world.run(rest)
+      world.run(waitMs)
       expect(getRingRecord(first).epoch).toBe(1)
-      const living = [first, ...early, ...late.map((name) => startJoiningHost(world, name))]
-      const isFounded = (): boolean =>
-        living.every(({ node }) => ![undefined, '', former].includes(node?.ringView().clusterId))
-      expect(world.until(isFounded, 20_000)).toBeDefined()
-      const names = living.map(({ name }) => name).join()
-      waitForRingRecord(world, living, (record) => listRingMembers(record).join() === names)
+      const liveHosts = [first, ...early, ...lateNames.map((name) => startJoiningHost(world, name))]
+      const hasNewRing = (): boolean =>
+        liveHosts.every(({ node }) => ![undefined, '', formerClusterId].includes(node?.ringView().clusterId))
+      expect(world.until(hasNewRing, 20_000)).toBeDefined()
+      const names = liveHosts.map(({ name }) => name).join()
+      waitForRingRecord(world, liveHosts, (record) => listRingMembers(record).join() === names)
     }
 
     test('new nodes bootstrap a new ring with the survivor', () => {
@@ -230,9 +230,9 @@ describe.each(seeds(1, 3))(
 
     test('a node that was joining the old ring takes part in the new one', () => {
       const joining = (world: World): VirtualHost[] => {
-        const next = startJoiningHost(world, 'n4')
-        expect(world.until(() => getRingEpoch(next) === 1, 10_000, 1)).toBeDefined()
-        return [next]
+        const startEarlyNodes = startJoiningHost(world, 'n4')
+        expect(world.until(() => getRingEpoch(startEarlyNodes) === 1, 10_000, 1)).toBeDefined()
+        return [startEarlyNodes]
       }
       expectRebootstrap(joining, 0, 'n5')
     })
@@ -246,32 +246,32 @@ test('new nodes bootstrap a new ring even long after a majority left', () => {
     settings: { tombstoneFloor: 10_000 },
   })
   const first = nth(hosts, 0)
-  const former = first.node?.ringView().clusterId
+  const formerClusterId = first.node?.ringView().clusterId
   world.run(12_000)
   for (const host of hosts.slice(1)) world.tell(host, { kind: 'leave' })
   world.run(60_000)
   expect(first.node?.table.size).toBe(1)
-  const living = [first, startJoiningHost(world, 'n4'), startJoiningHost(world, 'n5')]
-  const isFounded = (record: RingRecord): boolean => listRingMembers(record).join() === 'n1,n4,n5'
-  waitForRingRecord(world, living, isFounded, 40_000)
-  expect(first.node?.ringView().clusterId).not.toBe(former)
+  const liveHosts = [first, startJoiningHost(world, 'n4'), startJoiningHost(world, 'n5')]
+  const hasNewRing = (record: RingRecord): boolean => listRingMembers(record).join() === 'n1,n4,n5'
+  waitForRingRecord(world, liveHosts, hasNewRing, 40_000)
+  expect(first.node?.ringView().clusterId).not.toBe(formerClusterId)
 })
 
-test.each(['killed', 'told to end'])(
+test.each(['killed', 'shut down'])(
   'if a node is %s during bootstrap, a new instance takes its place',
-  (how) => {
+  (ending) => {
     const world = new World({ seed: 1, expect: 3, make: createNode })
     const hosts = world.boot(3)
-    const hasPledged = (host: VirtualHost): boolean => getRingView(host).votedDigest !== ''
-    expect(world.until(() => hosts.every(hasPledged), 9000, 1)).toBeDefined()
+    const hasVoted = (host: VirtualHost): boolean => getRingView(host).votedDigest !== ''
+    expect(world.until(() => hosts.every(hasVoted), 9000, 1)).toBeDefined()
     expect(hosts.some(hasRing)).toBe(false)
-    if (how === 'killed') world.crash(nth(hosts, 0))
+    if (ending === 'killed') world.crash(nth(hosts, 0))
     else world.tell(nth(hosts, 0), { kind: 'leave' })
-    const living = [...hosts.slice(1), startJoiningHost(world, 'n4')]
-    expect(world.until(() => living.every(hasRing), 30_000)).toBeDefined()
+    const liveHosts = [...hosts.slice(1), startJoiningHost(world, 'n4')]
+    expect(world.until(() => liveHosts.every(hasRing), 30_000)).toBeDefined()
     const isComplete = (record: RingRecord): boolean =>
       listRingMembers(record).join() === 'n2,n3,n4'
-    waitForRingRecord(world, living, isComplete, 30_000)
+    waitForRingRecord(world, liveHosts, isComplete, 30_000)
   },
 )
 
@@ -316,54 +316,54 @@ describe('an ephemeral member alongside two members with disks', () => {
   test.each(seeds(1, 8))('counts as one voter despite a crash loop (seed %i)', (seed) => {
     const { world, hosts } = bootstrapCluster(3, { seed, make: createMixedNode })
     const [one, two, looping] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
-    const again = (): void => {
+    const restartWithEmptyDisk = (): void => {
       world.loseDisk(looping)
       world.start(looping, world.seedsOf(looping))
     }
     world.crash(looping)
     waitForRingRecord(world, [one, two], hasExactMembers([one, two]), 30_000)
     // Each instance lives long enough to request a join, but not to complete it.
-    for (let times = 0; times < 5; times++) {
-      again()
+    for (let attempt = 0; attempt < 5; attempt++) {
+      restartWithEmptyDisk()
       world.run(400)
       world.crash(looping)
     }
     world.run(10_000)
-    again()
+    restartWithEmptyDisk()
     waitForRingRecord(world, hosts, hasExactMembers(hosts), 45_000)
   })
 })
 
 test('instances waiting on a ring without quorum bootstrap a new one once its persistent member is wiped', () => {
-  const first: typeof createNode = (options, now, host) =>
+  const createMixedNode: typeof createNode = (options, now, host) =>
     new Node({ ...options, ephemeral: host.name !== 'n1', lockTtl: 5000 }, now)
   // With this seed, the new host ID of n1 is not among the first three, so the waiting instances
   // must initiate the bootstrap.
-  const { world, hosts } = bootstrapCluster(3, { seed: 4, make: first })
-  const kept = nth(hosts, 0)
+  const { world, hosts } = bootstrapCluster(3, { seed: 4, make: createMixedNode })
+  const durableHost = nth(hosts, 0)
   for (const host of hosts.slice(1)) world.crash(host)
   const instances = ['n4', 'n5', 'n6', 'n7'].map((name) => startJoiningHost(world, name))
   world.run(30_000)
-  expect(getRingRecord(kept).epoch).toBe(1)
-  world.crash(kept)
-  world.loseDisk(kept)
+  expect(getRingRecord(durableHost).epoch).toBe(1)
+  world.crash(durableHost)
+  world.loseDisk(durableHost)
   world.start(
-    kept,
+    durableHost,
     instances.map(({ address }) => address),
   )
-  waitForRingRecord(world, [kept, ...instances], hasExactMembers([kept, ...instances]), 60_000)
+  waitForRingRecord(world, [durableHost, ...instances], hasExactMembers([durableHost, ...instances]), 60_000)
 })
 
 test('an instance that restarts with an empty disk replaces its former self', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 5 })
-  const lost = nth(hosts, 2)
-  const former = lost.hostId
-  world.crash(lost)
+  const wiped = nth(hosts, 2)
+  const formerHostId = wiped.hostId
+  world.crash(wiped)
   world.run(1000)
-  world.loseDisk(lost)
-  world.start(lost, world.seedsOf(lost))
+  world.loseDisk(wiped)
+  world.start(wiped, world.seedsOf(wiped))
   waitForRingRecord(world, hosts, hasExactMembers(hosts), 30_000)
-  expect(getRingRecord(lost).banned).toMatchObject([{ hostId: former, as: 'replaced' }])
+  expect(getRingRecord(wiped).banned).toMatchObject([{ hostId: formerHostId, as: 'replaced' }])
 })
 
 test('a waiter that has outlasted many redeploys gets the lock within 2 s of its release', () => {
@@ -397,15 +397,15 @@ test('two survivors of five do not bootstrap with one new node, since the others
   expect(world.until(() => hosts.every(hasRing), 30_000)).toBeDefined()
   waitForRingRecord(world, hosts, hasExactMembers(hosts), 30_000)
   const first = nth(hosts, 0)
-  const former = first.node?.ringView().clusterId
+  const formerClusterId = first.node?.ringView().clusterId
   for (const host of hosts.slice(2)) world.crash(host)
   const early = startJoiningHost(world, 'n6')
   world.run(25_000)
-  expect(first.node?.ringView().clusterId).toBe(former)
-  const living = [...hosts.slice(0, 2), early, startJoiningHost(world, 'n7')]
-  const isAnother = (record: RingRecord): boolean =>
+  expect(first.node?.ringView().clusterId).toBe(formerClusterId)
+  const liveHosts = [...hosts.slice(0, 2), early, startJoiningHost(world, 'n7')]
+  const isNewRing = (record: RingRecord): boolean =>
     listRingMembers(record).join() === 'n1,n2,n6,n7'
-  waitForRingRecord(world, living, isAnother, 40_000)
+  waitForRingRecord(world, liveHosts, isNewRing, 40_000)
 })
 
 test('a replacement node that is itself removed rejoins as an ordinary member', () => {
@@ -433,9 +433,9 @@ test('the ring drops its state about peers that gossip has forgotten', () => {
     settings: { tombstoneFloor: 1000 },
   })
   for (let i = 4; i < 14; i++) {
-    const next = startJoiningHost(world, `n${i}`)
-    waitForRingRecord(world, [...hosts, next], hasExactMembers([...hosts, next]))
-    leaveGracefully(world, next)
+    const startEarlyNodes = startJoiningHost(world, `n${i}`)
+    waitForRingRecord(world, [...hosts, startEarlyNodes], hasExactMembers([...hosts, startEarlyNodes]))
+    leaveGracefully(world, startEarlyNodes)
     world.run(2000)
   }
   expect(getRingView(nth(hosts, 0)).peers.length).toBeLessThanOrEqual(8)
@@ -450,6 +450,6 @@ test('a node that restarts under a new identity contacts its former peers even i
   world.run(12_000)
   world.stall(paused, 20_000)
   world.until(() => findEvents(world, 'self.reborn').length > 0, 40_000)
-  const asked = paused.node?.seeds().map(({ address }) => address)
-  expect(asked).toEqual(expect.arrayContaining([addresses[0], nth(hosts, 0).address]))
+  const seedAddresses = paused.node?.seeds().map(({ address }) => address)
+  expect(seedAddresses).toEqual(expect.arrayContaining([addresses[0], nth(hosts, 0).address]))
 })

@@ -18,34 +18,34 @@ import { nth, getGossipView } from './cluster-helpers.js'
 test('a movement waits until a majority of external stores serve its epoch', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1, keepsData: true })
   createShopKeyspace(world, hosts)
-  const before = getRingEpoch(nth(hosts, 0))
-  for (const host of hosts) world.tell(host, { kind: 'served', epoch: before })
+  const initialEpoch = getRingEpoch(nth(hosts, 0))
+  for (const host of hosts) world.tell(host, { kind: 'served', epoch: initialEpoch })
   const n4 = startJoiningHost(world, 'n4')
   expect(
-    world.until(() => hosts.every((host) => getRingEpoch(host) > before), 20_000),
+    world.until(() => hosts.every((host) => getRingEpoch(host) > initialEpoch), 20_000),
   ).toBeDefined()
-  const now = getRingEpoch(nth(hosts, 0))
+  const joinEpoch = getRingEpoch(nth(hosts, 0))
   // All nodes have the new epoch, but a store may still be writing only to the old replicas.
   const [one, two, slow] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
-  world.tell(one, { kind: 'served', epoch: now })
+  world.tell(one, { kind: 'served', epoch: joinEpoch })
   world.run(10_000)
   expect(getRingView(n4).copies).toEqual([])
   // The reported epoch survives a restart of the agent.
   world.crash(two)
   world.start(two, world.seedsOf(two))
   world.run(10_000)
-  expect([getRingView(two).served, getRingView(n4).copies]).toEqual([before, []])
-  const late = diagnose(getGossipView(world, one), getRingView(one), 0).filter(
+  expect([getRingView(two).served, getRingView(n4).copies]).toEqual([initialEpoch, []])
+  const laggingStores = diagnose(getGossipView(world, one), getRingView(one), 0).filter(
     ({ code }) => code === 'store.behind',
   )
-  expect(late.map(({ evidence }) => evidence)).toEqual(
-    ['n2', 'n3'].map((node) => ({ node, servingEpoch: before, epoch: now })),
+  expect(laggingStores.map(({ evidence }) => evidence)).toEqual(
+    ['n2', 'n3'].map((node) => ({ node, servingEpoch: initialEpoch, epoch: joinEpoch })),
   )
-  world.tell(two, { kind: 'served', epoch: now })
+  world.tell(two, { kind: 'served', epoch: joinEpoch })
   expect(world.until(() => getRingView(n4).copies.length > 0, 10_000)).toBeDefined()
-  expect(getRingView(slow).served).toBe(before)
+  expect(getRingView(slow).served).toBe(initialEpoch)
   for (const { move } of getRingView(n4).copies) world.tell(n4, { kind: 'copied', move })
-  world.until(() => getRingEpoch(one) > now, 10_000)
+  world.until(() => getRingEpoch(one) > joinEpoch, 10_000)
   for (const host of [one, two]) world.tell(host, { kind: 'served', epoch: getRingEpoch(one) })
   waitForRingRecord(world, world.hosts, ({ members }) =>
     members.every(({ state }) => state === 'normal'),

@@ -49,9 +49,9 @@ function injectMessage(
 
 function createMemberRumor(
   identity: Identity,
-  more: Partial<MemberIntroduction> = {},
+  overrides: Partial<MemberIntroduction> = {},
 ): MemberIntroduction {
-  return { kind: 'introduction', identity, state: 'alive', incarnation: 0, age: 0, ...more }
+  return { kind: 'introduction', identity, state: 'alive', incarnation: 0, age: 0, ...overrides }
 }
 
 test('views still converge after a message with an incarnation near the limit (seed 1)', () => {

@@ -56,10 +56,10 @@ test('a voter that cannot persist its vote advertises that it is not voting, unt
 test('a voter with a stale disk stays non-voting even if persisting that status fails at first', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 33 })
   const host = nth(hosts, 2)
-  const old = new Map(host.disk)
+  const backup = new Map(host.disk)
   createShopKeyspace(world, hosts)
   world.crash(host)
-  host.disk = old
+  host.disk = backup
   world.run(3000)
   partitionHosts(world, [host])
   world.start(host, world.seedsOf(host))

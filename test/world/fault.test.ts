@@ -30,23 +30,23 @@ test('a crash fault stops a host, and a start fault starts only stopped hosts (s
 })
 
 test.each([
-  { kind: 'crash', told: ['ended', 'refused'] },
-  { kind: 'outage', told: ['lost'] },
-] as const)('after a $kind connections are $told (seed 6)', ({ kind, told }) => {
+  { kind: 'crash', closeReasons: ['ended', 'refused'] },
+  { kind: 'outage', closeReasons: ['lost'] },
+] as const)('after a $kind connections are $closeReasons (seed 6)', ({ kind, closeReasons }) => {
   const { world, hosts } = formCluster(3, { seed: 6 })
   const { address } = nth(hosts, 1)
-  const endings: string[] = []
+  const observedReasons: string[] = []
   const { node } = nth(hosts, 0)
   if (node === undefined) throw new Error('n1 runs')
   const closed = node.closed.bind(node)
   node.closed = (peer, why, now) => {
-    if (peer === address) endings.push(why)
+    if (peer === address) observedReasons.push(why)
     return closed(peer, why, now)
   }
   injectFault(world, { kind, nodes: ['n2'] })
   world.run(8000)
   expect(getObservedState(world, nth(hosts, 0), nth(hosts, 1))).toBe('down')
-  expect([...new Set(endings)].sort()).toEqual(told)
+  expect([...new Set(observedReasons)].sort()).toEqual(closeReasons)
 })
 
 describe('a restart fault', () => {
@@ -62,9 +62,9 @@ describe('a restart fault', () => {
     injectFault(cluster.world, { kind: 'restart', nodes: ['n2'], disk: 'lost' })
     cluster.world.run(8000)
     expect(nth(cluster.hosts, 1).hostId).not.toBe(hostId)
-    const known = getGossipView(cluster.world, nth(cluster.hosts, 0)).members
-    expect(known.find((member) => member.hostId === hostId)?.liveness).toBe('down')
-    expect(known).toHaveLength(7)
+    const members = getGossipView(cluster.world, nth(cluster.hosts, 0)).members
+    expect(members.find((member) => member.hostId === hostId)?.liveness).toBe('down')
+    expect(members).toHaveLength(7)
   })
 
   test('with an old disk loses the writes made since (seed 4)', () => {
@@ -72,11 +72,11 @@ describe('a restart fault', () => {
     const host = nth(hosts, 1)
     injectFault(world, { kind: 'restart', nodes: ['n2'], disk: 'kept' })
     world.run(5000)
-    const kept = host.disk.size
+    const keyCount = host.disk.size
     host.write('later', new Uint8Array(1))
     injectFault(world, { kind: 'restart', nodes: ['n2'], disk: 'old' })
     expect(host.disk.has('later')).toBe(false)
-    expect(host.disk.size).toBe(kept)
+    expect(host.disk.size).toBe(keyCount)
     expect(world.until(() => hasGossipConverged(world), 8000)).toBeDefined()
   })
 
@@ -98,8 +98,8 @@ test('a readdress fault moves a node, and peers learn the new address (seed 5)',
   const { world, hosts } = runWithFault(5, { kind: 'readdress', nodes: ['n3'] }, 6000)
   const host = nth(hosts, 2)
   expect(host.address).toBe('10.16.0.2:7946')
-  const known = getGossipView(world, nth(hosts, 0)).members.find(({ name }) => name === 'n3')
-  expect(known?.address).toBe(host.address)
+  const member = getGossipView(world, nth(hosts, 0)).members.find(({ name }) => name === 'n3')
+  expect(member?.address).toBe(host.address)
 })
 
 test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
@@ -108,11 +108,11 @@ test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
   injectFault(world, { kind: 'leave', nodes: ['n2'] })
   injectFault(world, { kind: 'ban', node: 'n3', as: 'removed', by: 'n1' })
   world.run(5000)
-  const [teller, left, banned, other] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2), nth(hosts, 5)]
+  const [publisher, left, banned, other] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2), nth(hosts, 5)]
   expect(getObservedState(world, other, left)).toBe('left')
   expect(getObservedState(world, other, banned)).toBe('removed')
   const facts = getGossipView(world, other).members.find(
-    ({ hostId }) => hostId === teller.hostId,
+    ({ hostId }) => hostId === publisher.hostId,
   )?.facts
   expect(facts?.find(({ key }) => key === 'role')?.value).toEqual(new Uint8Array([0xc3, 0xa9]))
 })
@@ -164,17 +164,17 @@ describe('network faults', () => {
     const { world } = formCluster(2, { seed: 11 })
     const measureLatency = (from: string, to: string): number => {
       const sent = world.now
-      let heard = NaN
+      let latencyMs = NaN
       const node = assertDefined(world.host(to).node, to)
       node.receive = () => {
-        heard = world.now - sent
+        latencyMs = world.now - sent
         return []
       }
       world.drive(world.host(from), () => [
         { kind: 'stream', to: world.host(to).address, bytes: new Uint8Array(1) },
       ])
-      world.until(() => heard > 0, 2000, 1)
-      return heard
+      world.until(() => latencyMs > 0, 2000, 1)
+      return latencyMs
     }
     injectFault(world, { kind: 'lag', from: ['n1'], to: ['n2'], by: 500, span: 1000 })
     expect(measureLatency('n1', 'n2')).toBeGreaterThan(500)
@@ -288,9 +288,9 @@ test('a fault script applies its steps at their scheduled times (seed 14)', () =
   scheduleFaults(world, steps)
   const formatLiveness = (): string =>
     hosts.map(({ node }) => (node === undefined ? '-' : '+')).join('')
-  const seenAt = [500, 1000, 1000].map((span) => {
+  const livenessSamples = [500, 1000, 1000].map((span) => {
     world.run(span)
     return formatLiveness()
   })
-  expect(seenAt).toEqual(['++++', '+-++', '++-+'])
+  expect(livenessSamples).toEqual(['++++', '+-++', '++-+'])
 })

@@ -37,19 +37,19 @@ describe.each(seeds(1, 2))(
     const { world, hosts } = formCluster(3, { seed })
     const [seedHost] = hosts
     const before = listDistinctDigests(world)
-    const guest = world.add('guest')
-    guest.cluster = 'elsewhere'
-    world.start(guest, [nth(hosts, 0).address])
+    const foreignHost = world.add('guest')
+    foreignHost.cluster = 'elsewhere'
+    world.start(foreignHost, [nth(hosts, 0).address])
     world.run(40_000)
 
     test('causes cluster.foreign events on both sides', () => {
       const events = findEvents(world, 'cluster.foreign')
-      const here = events.filter(({ by }) => by === seedHost?.name).map(({ event }) => event)
-      const there = events.filter(({ by }) => by === 'guest').map(({ event }) => event)
-      expect(new Set(here.map(({ cluster, own }) => `${cluster} ${own}`))).toEqual(
+      const localEvents = events.filter(({ by }) => by === seedHost?.name).map(({ event }) => event)
+      const foreignEvents = events.filter(({ by }) => by === 'guest').map(({ event }) => event)
+      expect(new Set(localEvents.map(({ cluster, own }) => `${cluster} ${own}`))).toEqual(
         new Set(['elsewhere world']),
       )
-      expect(new Set(there.map(({ cluster, own }) => `${cluster} ${own}`))).toEqual(
+      expect(new Set(foreignEvents.map(({ cluster, own }) => `${cluster} ${own}`))).toEqual(
         new Set(['world elsewhere']),
       )
     })
@@ -61,8 +61,8 @@ describe.each(seeds(1, 2))(
 
     test('merges nothing on either side, and shows its seed as foreign', () => {
       expect(listDistinctDigests(world, hosts)).toEqual(before)
-      expect(getGossipView(world, guest).members).toHaveLength(1)
-      expect(getGossipView(world, guest).seeds.map(({ state }) => state)).toEqual(['foreign'])
+      expect(getGossipView(world, foreignHost).members).toHaveLength(1)
+      expect(getGossipView(world, foreignHost).seeds.map(({ state }) => state)).toEqual(['foreign'])
       expect(findEvents(world, 'seed.silent')).toEqual([])
       expect(hasGossipConverged(world, hosts)).toBe(true)
     })
@@ -71,22 +71,22 @@ describe.each(seeds(1, 2))(
 
 test('two clusters that list each other as seeds stay separate (seed 3)', () => {
   const { world, hosts } = formCluster(3, { seed: 3 })
-  const guests = ['g1', 'g2', 'g3'].map((name) => world.add(name))
-  const first = nth(guests, 0)
-  for (const guest of guests) {
-    guest.cluster = 'elsewhere'
-    world.start(guest, guest === first ? [] : [first.address])
+  const foreignHosts = ['g1', 'g2', 'g3'].map((name) => world.add(name))
+  const first = nth(foreignHosts, 0)
+  for (const foreignHost of foreignHosts) {
+    foreignHost.cluster = 'elsewhere'
+    world.start(foreignHost, foreignHost === first ? [] : [first.address])
   }
   for (const host of hosts) world.tell(host, { kind: 'seeds', addresses: [first.address] })
-  for (const guest of guests) {
-    world.tell(guest, { kind: 'seeds', addresses: [nth(hosts, 0).address, first.address] })
+  for (const foreignHost of foreignHosts) {
+    world.tell(foreignHost, { kind: 'seeds', addresses: [nth(hosts, 0).address, first.address] })
   }
   world.run(20_000)
   expect(hasGossipConverged(world, hosts)).toBe(true)
-  expect(hasGossipConverged(world, guests)).toBe(true)
+  expect(hasGossipConverged(world, foreignHosts)).toBe(true)
 })
 
-test('a packet with the local cluster tag but another cluster name is rejected (seed 4)', () => {
+test('a packet with the local cluster fingerprint but another cluster name is rejected (seed 4)', () => {
   const { world, hosts } = formCluster(2, { seed: 4 })
   const [host, peer] = [nth(hosts, 0), nth(hosts, 1)]
   const before = listDistinctDigests(world)
@@ -94,15 +94,15 @@ test('a packet with the local cluster tag but another cluster name is rejected (
     peer.hostId,
     findMemberView(world, host, peer.hostId)?.generation ?? 0,
   )
-  const left = {
+  const leftRumor = {
     kind: 'member-update',
     about: sender,
     state: 'left',
     incarnation: 0,
     accusers: [],
   } as const
-  const clash = { sender, named: true, cluster: 'elsewhere', marked: 'world', rumors: [left] }
-  world.inject(host.address, '10.50.0.1:7946', encodeCraftedMessage(clash))
+  const message = { sender, includesClusterName: true, cluster: 'elsewhere', headerCluster: 'world', rumors: [leftRumor] }
+  world.inject(host.address, '10.50.0.1:7946', encodeCraftedMessage(message))
   world.run(1000)
   expect(readCounter(world, host, 'junk.foreign')).toBe(1)
   expect(listDistinctDigests(world)).toEqual(before)
@@ -113,49 +113,49 @@ test('a packet with the local cluster tag but another cluster name is rejected (
 
 describe('two rings with the same cluster name', () => {
   test('report each other and do not merge if one uses the other as a seed (seed 5)', () => {
-    const { world, hosts, guests } = bootstrapTwoRings(5)
+    const { world, hosts, foreignHosts } = bootstrapTwoRings(5)
     const listMemberNames = (host: VirtualHost) =>
       getGossipView(world, host).members.map(({ name }) => name)
-    world.tell(nth(hosts, 0), { kind: 'seeds', addresses: [nth(guests, 0).address] })
+    world.tell(nth(hosts, 0), { kind: 'seeds', addresses: [nth(foreignHosts, 0).address] })
     world.run(40_000)
     for (const host of hosts) expect(listMemberNames(host)).toEqual(['n1', 'n2'])
-    for (const guest of guests) expect(listMemberNames(guest)).toEqual(['g1', 'g2'])
+    for (const foreignHost of foreignHosts) expect(listMemberNames(foreignHost)).toEqual(['g1', 'g2'])
     const events = findEvents(world, 'cluster.foreign')
-    const [ours, theirs] = [nth(hosts, 0), nth(guests, 0)].map(
+    const [ours, theirs] = [nth(hosts, 0), nth(foreignHosts, 0)].map(
       (host) => host.node?.ringView().clusterId.slice(0, 16) ?? '',
     )
-    const said = events.map(({ by, event }) => `${by} ${event.id} ${event.ownId}`)
-    expect(new Set(said)).toEqual(new Set([`n1 ${theirs} ${ours}`, `g1 ${ours} ${theirs}`]))
-    for (const host of [nth(hosts, 0), nth(guests, 0)]) {
-      const found = diagnose(
+    const reports = events.map(({ by, event }) => `${by} ${event.id} ${event.ownId}`)
+    expect(new Set(reports)).toEqual(new Set([`n1 ${theirs} ${ours}`, `g1 ${ours} ${theirs}`]))
+    for (const host of [nth(hosts, 0), nth(foreignHosts, 0)]) {
+      const findings = diagnose(
         getGossipView(world, host),
         assertDefined(host.node, 'it runs').ringView(),
         0,
       )
-      const what = found.map((each) => each.what).join('\n')
-      expect(what).toContain(ours?.slice(0, 12))
-      expect(what).toContain(theirs?.slice(0, 12))
+      const messages = findings.map((each) => each.what).join('\n')
+      expect(messages).toContain(ours?.slice(0, 12))
+      expect(messages).toContain(theirs?.slice(0, 12))
     }
   })
 
   test('are not bridged by a node with seeds in both, which joins neither (seed 6)', () => {
-    const { world, hosts, guests } = bootstrapTwoRings(6)
-    const between = world.add('between')
-    world.start(between, [nth(hosts, 0).address, nth(guests, 0).address])
+    const { world, hosts, foreignHosts } = bootstrapTwoRings(6)
+    const bridge = world.add('between')
+    world.start(bridge, [nth(hosts, 0).address, nth(foreignHosts, 0).address])
     world.run(40_000)
     const listMemberNames = (host: VirtualHost) =>
       getGossipView(world, host)
         .members.map(({ name }) => name)
         .filter((name) => name !== 'between')
     for (const host of hosts) expect(listMemberNames(host)).toEqual(['n1', 'n2'])
-    for (const guest of guests) expect(listMemberNames(guest)).toEqual(['g1', 'g2'])
-    expect(between.node?.record).toBeUndefined()
-    const found = diagnose(
-      getGossipView(world, between),
-      assertDefined(between.node, 'it runs').ringView(),
+    for (const foreignHost of foreignHosts) expect(listMemberNames(foreignHost)).toEqual(['g1', 'g2'])
+    expect(bridge.node?.record).toBeUndefined()
+    const findings = diagnose(
+      getGossipView(world, bridge),
+      assertDefined(bridge.node, 'it runs').ringView(),
       0,
     )
-    expect(found.map(({ code }) => code)).toContain('ring.several')
+    expect(findings.map(({ code }) => code)).toContain('ring.several')
   })
 })
 
@@ -167,26 +167,26 @@ describe('two rings with the same cluster name', () => {
 test.each(Array.from({ length: sample(40, 8) }, (_, i) => i + 20))(
   'a new host joins the ring of its seeds even if another ring contacts it first (seed %i)',
   (seed) => {
-    const { world, hosts, guests } = bootstrapTwoRings(seed)
+    const { world, hosts, foreignHosts } = bootstrapTwoRings(seed)
     const random = Random.from(seed)
-    const [dead, seedHost] = [nth(hosts, 1), nth(guests, 0)]
-    const named = [seedHost.address, ...(random.int(3) === 0 ? [dead.address] : [])]
+    const [dead, seedHost] = [nth(hosts, 1), nth(foreignHosts, 0)]
+    const resolvedSeeds = [seedHost.address, ...(random.int(3) === 0 ? [dead.address] : [])]
     world.crash(dead)
     world.run(random.between(1000, 10_000))
-    const fresh = world.add('fresh')
+    const newHost = world.add('fresh')
     const { address } = dead
-    world.move(dead, fresh.address)
-    world.move(fresh, address)
-    const isAway = random.int(2) === 0
-    if (isAway) world.crash(seedHost)
-    const early = random.int(2) === 0 ? [] : [address]
-    world.begin(fresh, [{ kind: 'seeds', addresses: early, unresolved: true }, { kind: 'start' }])
+    world.move(dead, newHost.address)
+    world.move(newHost, address)
+    const isSeedDown = random.int(2) === 0
+    if (isSeedDown) world.crash(seedHost)
+    const initialSeeds = random.int(2) === 0 ? [] : [address]
+    world.begin(newHost, [{ kind: 'seeds', addresses: initialSeeds, unresolved: true }, { kind: 'start' }])
     world.run(random.between(0, 8000))
-    expect(getGossipView(world, fresh).members).toHaveLength(1)
-    world.tell(fresh, { kind: 'seeds', addresses: named })
+    expect(getGossipView(world, newHost).members).toHaveLength(1)
+    world.tell(newHost, { kind: 'seeds', addresses: resolvedSeeds })
     world.run(random.between(0, 3000))
-    if (isAway) world.start(seedHost, [nth(guests, 1).address])
-    waitForRingRecord(world, [...guests, fresh], ({ members }) => members.length === 3)
+    if (isSeedDown) world.start(seedHost, [nth(foreignHosts, 1).address])
+    waitForRingRecord(world, [...foreignHosts, newHost], ({ members }) => members.length === 3)
     expect(getRingEpoch(nth(hosts, 0))).toBe(1)
   },
 )
@@ -194,28 +194,28 @@ test.each(Array.from({ length: sample(40, 8) }, (_, i) => i + 20))(
 /** Creates two clusters with the same name, each with its own ring. */
 function bootstrapTwoRings(seed: number) {
   const world = new World({ seed, expect: 2 })
-  const [hosts, guests] = [
+  const [hosts, foreignHosts] = [
     ['n1', 'n2'],
     ['g1', 'g2'],
   ].map((names) => {
-    const made = names.map((name) => world.add(name))
-    for (const host of made) world.start(host, [nth(made, 0).address])
-    waitForRingRecord(world, made, ({ epoch }) => epoch === 1)
-    return made
+    const group = names.map((name) => world.add(name))
+    for (const host of group) world.start(host, [nth(group, 0).address])
+    waitForRingRecord(world, group, ({ epoch }) => epoch === 1)
+    return group
   })
-  return { world, hosts: hosts ?? [], guests: guests ?? [] }
+  return { world, hosts: hosts ?? [], foreignHosts: foreignHosts ?? [] }
 }
 
 test('a node partitioned before it received the ring record joins after the partition heals (seed 1)', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
-  const newcomer = startJoiningHost(world, 'new')
-  world.until(() => getGossipView(world, newcomer).members.length > hosts.length, 1000, 0.1)
-  partitionHosts(world, [newcomer])
+  const joiningNode = startJoiningHost(world, 'new')
+  world.until(() => getGossipView(world, joiningNode).members.length > hosts.length, 1000, 0.1)
+  partitionHosts(world, [joiningNode])
   world.run(40_000)
-  expect([getRingEpoch(newcomer), newcomer.node?.table.present]).toEqual([0, 1])
+  expect([getRingEpoch(joiningNode), joiningNode.node?.table.present]).toEqual([0, 1])
   healPartition(world)
   expect(
-    world.until(() => hasGossipConverged(world) && getRingEpoch(newcomer) > 1, 30_000),
+    world.until(() => hasGossipConverged(world) && getRingEpoch(joiningNode) > 1, 30_000),
   ).toBeDefined()
 })
 
@@ -227,9 +227,9 @@ test('a silent foreign ring is forgotten exactly at its deadline despite floatin
     assertDefined(nth(hosts, 0).node, 'it runs'),
     'consensus',
   ) as RingConsensus
-  for (const heard of [35_254.485, 40_000.1, 50_000.3]) {
-    learner.observeForeignRing('f00', '10.50.0.1:7946', heard)
-    learner.expireForeignRings(heard + 100_000)
+  for (const observedAt of [35_254.485, 40_000.1, 50_000.3]) {
+    learner.observeForeignRing('f00', '10.50.0.1:7946', observedAt)
+    learner.expireForeignRings(observedAt + 100_000)
     expect(learner.foreignRings).toEqual([])
   }
 })

@@ -72,8 +72,8 @@ test('every node emits view.changed for a single join within two seconds (seed 6
   const since = world.now
   world.start(late, [hosts[5]?.address ?? ''])
   world.run(2000)
-  const told = findEvents(world, 'view.changed', since).filter(({ by }) => by !== 'late')
-  expect(told.map(({ event }) => event.joined)).toEqual(hosts.map(() => [late.hostId]))
+  const events = findEvents(world, 'view.changed', since).filter(({ by }) => by !== 'late')
+  expect(events.map(({ event }) => event.joined)).toEqual(hosts.map(() => [late.hostId]))
 })
 
 /** Runs a scenario and hashes all its messages and events. */

@@ -37,14 +37,14 @@ function createSettings(count: number): RingRecord['config'] {
 
 function createNextRecord(
   { record, digest }: EncodedRecord,
-  more: Partial<RingRecord>,
+  overrides: Partial<RingRecord>,
 ): EncodedRecord {
   const chained = {
     epoch: record.epoch + 1,
     parent: digest,
     clusterId: getClusterId(record, digest),
   }
-  return assertDefined(encodeRecord({ ...record, ...chained, ...more }), 'a record that fits')
+  return assertDefined(encodeRecord({ ...record, ...chained, ...overrides }), 'a record that fits')
 }
 
 /**
@@ -53,7 +53,7 @@ function createNextRecord(
  */
 function restartWithConfig(
   config: RingRecord['config'],
-  write?: (current: EncodedRecord) => Uint8Array,
+  encodeVote?: (current: EncodedRecord) => Uint8Array,
 ): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   world.run(5000)
@@ -65,7 +65,7 @@ function restartWithConfig(
     )
     const next = createNextRecord(current, { config })
     host.disk.set(ringKeys.record, next.bytes)
-    if (write !== undefined) host.disk.set(ringKeys.vote, write(next))
+    if (encodeVote !== undefined) host.disk.set(ringKeys.vote, encodeVote(next))
   }
   for (const host of hosts) world.start(host)
   return { world, hosts }
@@ -93,9 +93,9 @@ test('at the settings limit, a further setting is rejected with advice, and othe
  */
 function encodeOversizedRecord(current: EncodedRecord): Uint8Array {
   const { bytes } = createNextRecord(current, { why: ['app.! is set to 1'] })
-  const [count, more] = [Uint8Array.of(0x80, 0x20), Uint8Array.of(0x81, 0x20)]
+  const [encodedCount, increasedCount] = [Uint8Array.of(0x80, 0x20), Uint8Array.of(0x81, 0x20)]
   const at = Buffer.from(bytes).indexOf(
-    Buffer.concat([count, Uint8Array.of(9), encodeUtf8('app.00000')]),
+    Buffer.concat([encodedCount, Uint8Array.of(9), encodeUtf8('app.00000')]),
   )
   const entry = Buffer.concat([
     Uint8Array.of(5),
@@ -103,7 +103,7 @@ function encodeOversizedRecord(current: EncodedRecord): Uint8Array {
     Uint8Array.of(1),
     encodeUtf8('1'),
   ])
-  return Buffer.concat([bytes.subarray(0, at), more, entry, bytes.subarray(at + count.length)])
+  return Buffer.concat([bytes.subarray(0, at), increasedCount, entry, bytes.subarray(at + encodedCount.length)])
 }
 
 describe('a ring blocked by an accepted value that no node can decode', () => {
@@ -157,20 +157,20 @@ test("a node emits ring.unreadable once if it cannot decode a peer's record", ()
   const { world, hosts } = bootstrapCluster(2, { seed: 4 })
   const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
   const clusterId = n2.node?.record?.digest ?? ''
-  const head = { sender: n2.hostId, clusterId, epoch: 7, digest: clusterId, voteCount: 1 }
+  const header = { sender: n2.hostId, clusterId, epoch: 7, digest: clusterId, voteCount: 1 }
   const body = { kind: 'records', records: [Uint8Array.of(9)] } as const
-  const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message that fits')
-  for (let times = 0; times < 3; times++) world.inject(n1.address, n2.address, bytes, 'stream')
+  const bytes = assertDefined(encodeRingMessage({ head: header, body }), 'a message that fits')
+  for (let attempt = 0; attempt < 3; attempt++) world.inject(n1.address, n2.address, bytes, 'stream')
   world.run(1000)
-  const told = findEvents(world, 'ring.unreadable').map(({ by, event }) => [by, event.epoch])
-  expect(told).toEqual([['n1', 7]])
+  const events = findEvents(world, 'ring.unreadable').map(({ by, event }) => [by, event.epoch])
+  expect(events).toEqual([['n1', 7]])
 })
 
 describe('a removed node that is no longer listed in the record', () => {
   test.each([
-    ['one record', 1],
-    ['many records', 5],
-  ])('does not rejoin, and reports why, after missing %s', (_, missed) => {
+    { scenario: 'one record', missed: 1 },
+    { scenario: 'many records', missed: 5 },
+  ])('does not rejoin, and reports why, after missing $scenario', ({ missed }) => {
     const { world, hosts } = bootstrapCluster(4, { seed: 3 })
     world.run(5000)
     const removed = nth(hosts, 3)
@@ -203,10 +203,10 @@ test('a joined node does not mistake a delayed pre-join record for its removal',
   const { world, hosts } = bootstrapCluster(3, { seed: 4 })
   const first = nth(hosts, 0)
   const before = assertDefined(first.node?.record, 'a record')
-  const fresh = startJoiningHost(world, 'n4')
-  waitForRingRecord(world, [...hosts, fresh], ({ members }) => members.length === 4)
+  const newHost = startJoiningHost(world, 'n4')
+  waitForRingRecord(world, [...hosts, newHost], ({ members }) => members.length === 4)
   const { record, digest } = assertDefined(first.node?.record, 'a record')
-  const head = {
+  const header = {
     sender: first.hostId,
     clusterId: before.digest,
     epoch: record.epoch,
@@ -214,9 +214,9 @@ test('a joined node does not mistake a delayed pre-join record for its removal',
     voteCount: 1,
   }
   const body = { kind: 'records', records: [before.bytes] } as const
-  const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message that fits')
-  world.inject(fresh.address, first.address, bytes, 'stream')
+  const bytes = assertDefined(encodeRingMessage({ head: header, body }), 'a message that fits')
+  world.inject(newHost.address, first.address, bytes, 'stream')
   world.run(1000)
   expect(findEvents(world, 'ring.refused')).toEqual([])
-  expect(fresh.node?.trusted).toBe(true)
+  expect(newHost.node?.trusted).toBe(true)
 })

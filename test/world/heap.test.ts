@@ -6,14 +6,14 @@ import fc from 'fast-check'
 import { EventHeap } from '../../simulations/heap.js'
 
 test('entries are popped by time, and in insertion order for equal times', () => {
-  const turn = fc.oneof(fc.nat(9), fc.constant(null))
+  const operation = fc.oneof(fc.nat(9), fc.constant(null))
   fc.assert(
-    fc.property(fc.array(turn, { maxLength: 400 }), (turns) => {
+    fc.property(fc.array(operation, { maxLength: 400 }), (operations) => {
       const heap = new EventHeap<string>()
-      const waiting: { time: number; order: number }[] = []
-      const take = (): void => {
-        waiting.sort((a, b) => a.time - b.time || a.order - b.order)
-        const first = waiting.shift()
+      const model: { time: number; order: number }[] = []
+      const popAndCompare = (): void => {
+        model.sort((a, b) => a.time - b.time || a.order - b.order)
+        const first = model.shift()
         if (first === undefined) return
         expect(heap.next).toBe(first.time)
         heap.pop()
@@ -25,13 +25,13 @@ test('entries are popped by time, and in insertion order for equal times', () =>
           `${first.order}`,
         ])
       }
-      turns.forEach((time, order) => {
-        if (time === null) return take()
+      operations.forEach((time, order) => {
+        if (time === null) return popAndCompare()
         heap.push(time, order % 7, order, -order, `${order}`)
-        waiting.push({ time, order })
+        model.push({ time, order })
       })
-      while (heap.size > 0) take()
-      expect(waiting).toEqual([])
+      while (heap.size > 0) popAndCompare()
+      expect(model).toEqual([])
       expect(heap.next).toBe(Infinity)
     }),
   )

@@ -13,8 +13,8 @@ import {
   waitForRingRecord,
 } from './ring-helpers.js'
 
-function makeChanges(world: World, hosts: readonly VirtualHost[], times: number): void {
-  for (let i = 0; i < times; i++) {
+function makeChanges(world: World, hosts: readonly VirtualHost[], count: number): void {
+  for (let i = 0; i < count; i++) {
     const before = nth(hosts, 0).node?.record?.record.epoch ?? 0
     const value = `${400 + before}`
     submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'rebalancePause', value })
@@ -31,13 +31,13 @@ const epochsUpTo = (last: number): number[] => Array.from({ length: last }, (_, 
 test('a joining node fetches all earlier ring records', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   makeChanges(world, hosts, 4)
-  const fresh = startJoiningHost(world, 'n4')
-  waitForRingRecord(world, [...hosts, fresh], ({ members }) =>
+  const newHost = startJoiningHost(world, 'n4')
+  waitForRingRecord(world, [...hosts, newHost], ({ members }) =>
     members.every(({ state }) => state === 'normal'),
   )
   world.run(3000)
-  expect(listStoredEpochs(fresh)).toEqual(epochsUpTo(listStoredEpochs(nth(hosts, 0)).at(-1) ?? 0))
-  expect(listStoredEpochs(fresh).length).toBeGreaterThan(5)
+  expect(listStoredEpochs(newHost)).toEqual(epochsUpTo(listStoredEpochs(nth(hosts, 0)).at(-1) ?? 0))
+  expect(listStoredEpochs(newHost).length).toBeGreaterThan(5)
 })
 
 test('the record history survives a full restart and keeps growing', () => {

@@ -41,9 +41,9 @@ test('a name conflict is reported again if it recurs (seed 2)', () => {
 describe.each(seeds(3, 4))("a node that advertises another node's address (seed %i)", (seed) => {
   const { world, hosts } = formCluster(5, { seed })
   const owner = nth(hosts, 1)
-  const wrong = world.add('wrong')
-  wrong.advertised = owner.address
-  world.start(wrong, [nth(hosts, 0).address])
+  const impostor = world.add('wrong')
+  impostor.advertised = owner.address
+  world.start(impostor, [nth(hosts, 0).address])
   const since = world.now
   world.run(30_000)
 
@@ -52,12 +52,12 @@ describe.each(seeds(3, 4))("a node that advertises another node's address (seed 
     expect(conflicts.length).toBeGreaterThan(0)
     for (const { event } of conflicts) {
       expect(event.address).toBe(owner.address)
-      expect(event.hostIds).toEqual([owner.hostId, wrong.hostId].sort())
+      expect(event.hostIds).toEqual([owner.hostId, impostor.hostId].sort())
     }
   })
 
   test('does not harm the owner of the address', () => {
-    const downs = findEvents(world, 'member.down', since).filter(({ by }) => by !== wrong.name)
+    const downs = findEvents(world, 'member.down', since).filter(({ by }) => by !== impostor.name)
     expect(downs.map(({ event }) => event.member.name).filter((name) => name !== 'wrong')).toEqual(
       [],
     )
@@ -67,30 +67,30 @@ describe.each(seeds(3, 4))("a node that advertises another node's address (seed 
 
 /** Adds a host with a copy of another host's data directory. */
 function cloneHost(world: World, from: VirtualHost): VirtualHost {
-  const copy = world.add('copy')
-  copy.hostId = from.hostId
-  copy.disk = new Map(from.disk)
-  return copy
+  const clone = world.add('copy')
+  clone.hostId = from.hostId
+  clone.disk = new Map(from.disk)
+  return clone
 }
 
 describe.each(seeds(5, 6))('a data directory copied to another host (seed %i)', (seed) => {
   const { world, hosts } = formCluster(5, { seed })
   const original = nth(hosts, 3)
-  const copy = cloneHost(world, original)
-  world.start(copy)
+  const clone = cloneHost(world, original)
+  world.start(clone)
   world.run(10_000)
 
   test("stops the older instance, which reports the clone's address", () => {
     const conflicts = findEvents(world, 'identity.conflict')
     expect(conflicts.map(({ by }) => by)).toEqual([original.name])
-    expect(conflicts[0]?.event.address).toBe(copy.address)
+    expect(conflicts[0]?.event.address).toBe(clone.address)
     expect(original.node).toBeUndefined()
   })
 
   test('leaves one member with that host id', () => {
     expect(hasGossipConverged(world)).toBe(true)
     expect(getGossipView(world, nth(hosts, 0)).members).toHaveLength(5)
-    expect(findMemberView(world, nth(hosts, 0), copy.hostId)?.address).toBe(copy.address)
+    expect(findMemberView(world, nth(hosts, 0), clone.hostId)?.address).toBe(clone.address)
   })
 })
 
@@ -99,9 +99,9 @@ test('a clone with the same generation is detected by its address (seed 7)', () 
   const original = nth(hosts, 2)
   world.crash(original)
   world.run(8000)
-  const copy = cloneHost(world, original)
+  const clone = cloneHost(world, original)
   world.start(original)
-  world.start(copy)
+  world.start(clone)
   world.run(15_000)
   const conflicts = findEvents(world, 'identity.conflict').map(({ by }) => by)
   expect(conflicts.length).toBeGreaterThanOrEqual(1)
@@ -113,11 +113,11 @@ test('a clone that starts later with the same generation, due to a slow clock, i
   const original = nth(hosts, 2)
   world.crash(original)
   world.run(8000)
-  const copy = cloneHost(world, original)
+  const clone = cloneHost(world, original)
   world.start(original)
   world.run(10_000)
-  copy.wallClockOffset = -10_000
-  world.start(copy, [nth(hosts, 0).address])
+  clone.wallClockOffset = -10_000
+  world.start(clone, [nth(hosts, 0).address])
   world.run(10_000)
   expect(findEvents(world, 'identity.conflict')).toHaveLength(1)
   expect(hasGossipConverged(world)).toBe(true)

@@ -6,11 +6,11 @@ import { getGossipView } from './cluster-helpers.js'
 
 /** The budget is what Serf's agents send at each cluster size, in bytes per second per node. */
 const budgets = [
-  { count: 30, most: 341 },
+  { count: 30, maxBytesPerSecond: 341 },
   ...sample(
     [
-      { count: 60, most: 295 },
-      { count: 100, most: 271 },
+      { count: 60, maxBytesPerSecond: 295 },
+      { count: 100, maxBytesPerSecond: 271 },
     ],
     [],
   ),
@@ -18,7 +18,7 @@ const budgets = [
 const SECONDS = 15
 const measured: number[] = []
 
-test.each(budgets)('at N = $count a node sends no more than $most B/s (seed 1)', (budget) => {
+test.each(budgets)('at N = $count a node sends no more than $maxBytesPerSecond B/s (seed 1)', (budget) => {
   const world = new World({ seed: 1 })
   const hosts = world.boot(budget.count)
   world.run(9000)
@@ -27,7 +27,7 @@ test.each(budgets)('at N = $count a node sends no more than $most B/s (seed 1)',
   world.run(SECONDS * 1000)
   const rate = (countBytesSent(world) - before) / SECONDS / budget.count
   measured.push(rate)
-  expect(rate).toBeLessThanOrEqual(budget.most)
+  expect(rate).toBeLessThanOrEqual(budget.maxBytesPerSecond)
   expect(rate).toBeGreaterThan(100)
 })
 

@@ -16,9 +16,9 @@ test('a ring decides on more requests than fit into one proposal', () => {
     for (const name of ['app.rules', 'app.schema'])
       submitChange(world, host, { kind: 'configure', name, value })
   const first = nth(hosts, 0)
-  const isOver = (): boolean => world.now > 5000 && getRingView(first).pendingRequests.length === 0
-  expect(world.until(isOver, 20_000, 100)).toBeDefined()
-  expect(getRingView(first).current?.record.config.map(({ name }) => name)).toEqual(['app.rules', 'app.schema']) // prettier-ignore
+  const areAllDecided = (): boolean => world.now > 5000 && getRingView(first).pendingRequests.length === 0
+  expect(world.until(areAllDecided, 20_000, 100)).toBeDefined()
+  expect(getRingView(first).current?.record.config.map(({ name }) => name)).toEqual(['app.rules', 'app.schema'])
 })
 
 test('updating pending requests with larger values is rejected once they exceed their storage limit', () => {
@@ -26,6 +26,6 @@ test('updating pending requests with larger values is rejected once they exceed 
   for (const value of ['x', 'y'.repeat(SETTING_VALUE_BYTES)])
     for (let i = 0; i < MAX_REQUESTS_PER_NODE; i++)
       submitChange(world, nth(hosts, 0), { kind: 'configure', name: `app.n${i}`, value })
-  const refused = findEvents(world, 'command.refused').map(({ event }) => event.reason)
-  expect(new Set(refused)).toEqual(new Set(['this agent has too many pending change requests']))
+  const rejections = findEvents(world, 'command.refused').map(({ event }) => event.reason)
+  expect(new Set(rejections)).toEqual(new Set(['this agent has too many pending change requests']))
 })

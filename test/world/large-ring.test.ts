@@ -14,8 +14,8 @@ test('a join into a large ring completes within 8 s, in three records', () => {
   const world = createWorldWithRing({ nodes })
   world.run(5000)
   world.start(world.add('late', { rack: 'rack1' }), world.seedsOf(nth(world.hosts, nodes - 1)))
-  const took = waitForRingRecord(world, world.hosts, ({ members }) => members.length === nodes + 1)
-  expect(took).toBeLessThan(8000)
+  const elapsedMs = waitForRingRecord(world, world.hosts, ({ members }) => members.length === nodes + 1)
+  expect(elapsedMs).toBeLessThan(8000)
   expect(listRecordedReasons(world)).toMatchObject([
     { code: 'join.started', node: 'late', tokens: 16 },
     { code: 'move.reading-new', nodes: ['late'] },
@@ -45,11 +45,11 @@ test('with autoReplace, nodes of one rack that crash together are removed in one
     { name: 'autoReplace', value: 'true' },
     { name: 'autoReplaceAfter', value: '300' },
   ]
-  const few = sample(nodes, 18)
-  const world = createWorldWithRing({ nodes: few, tokens: 4, config })
+  const nodeCount = sample(nodes, 18)
+  const world = createWorldWithRing({ nodes: nodeCount, tokens: 4, config })
   world.run(5000)
-  const ofOneRack = world.hosts.filter(({ rack }) => rack === 'rack0').slice(0, 10)
-  for (const host of ofOneRack) world.crash(host)
+  const crashed = world.hosts.filter(({ rack }) => rack === 'rack0').slice(0, 10)
+  for (const host of crashed) world.crash(host)
   world.run(290_000)
   const listRemovals = () =>
     listRecordedReasons(world).filter((reason) => reason.code === 'remove.started')
@@ -57,10 +57,10 @@ test('with autoReplace, nodes of one rack that crash together are removed in one
   waitForRingRecord(
     world,
     world.live,
-    ({ members }) => members.length === few - ofOneRack.length,
+    ({ members }) => members.length === nodeCount - crashed.length,
     60_000,
   )
   expect(listRemovals()).toHaveLength(1)
   const removed = getRingRecord(nth(world.live, 0)).banned.map(({ name }) => name)
-  expect(removed.sort()).toEqual(ofOneRack.map(({ name }) => name).sort())
+  expect(removed.sort()).toEqual(crashed.map(({ name }) => name).sort())
 })

@@ -13,11 +13,11 @@ test.each([1, 2, 3, 4, 5])(
     const bob = world.add('bob')
     world.run(1000)
     world.start(bob, alice === undefined ? [] : [alice.address])
-    const met = (): boolean =>
+    const isBobUp = (): boolean =>
       world.told.some(
         ({ by, event }) => by === 'n1' && event.kind === 'member.up' && event.member.name === 'bob',
       )
-    expect(world.until(met, 5000, 1)).toBeDefined()
+    expect(world.until(isBobUp, 5000, 1)).toBeDefined()
     world.run(5)
     world.tell(bob, { kind: 'leave' })
     world.run(20)

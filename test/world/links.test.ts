@@ -14,10 +14,10 @@ import {
 } from './cluster-helpers.js'
 
 describe.each([
-  [0.1, 1],
-  [0.2, 2],
-  [0.3, 3],
-])('with %f of all datagrams lost (seed %i)', (loss, seed) => {
+  { loss: 0.1, seed: 1 },
+  { loss: 0.2, seed: 2 },
+  { loss: 0.3, seed: 3 },
+])('with $loss of all datagrams lost (seed $seed)', ({ loss, seed }) => {
   const { world, hosts } = formCluster(12, { seed })
   world.network.links.link = { ...world.network.links.link, loss }
   const since = world.now
@@ -36,12 +36,12 @@ describe.each([
   test('a crash is still detected', () => {
     const victim = nth(hosts, 7)
     world.crash(victim)
-    const found = world.until(
+    const detectedAfterMs = world.until(
       () => findEvents(world, 'member.down', since).length === hosts.length - 1,
       20_000,
       250,
     )
-    expect(found).toBeDefined()
+    expect(detectedAfterMs).toBeDefined()
     expect(listMarkedDown(world, since)).toEqual([victim.name])
   })
 })
@@ -81,13 +81,10 @@ test('datagrams late by up to 3 s raise no false alarm (seed 7)', () => {
   expect(hasGossipConverged(world)).toBe(true)
 })
 
-describe.each([
-  ['one pair', 8],
-  ['one pair', 9],
-])('%s of nodes with a one-way link failure (seed %i)', (_, seed) => {
+describe.each([8, 9])('two nodes with a one-way link failure (seed %i)', (seed) => {
   const { world, hosts } = formCluster(10, { seed })
-  const [deaf, mute] = [nth(hosts, 2), nth(hosts, 5)]
-  world.network.passes = (from, to) => !(from === mute && to === deaf)
+  const [receiver, sender] = [nth(hosts, 2), nth(hosts, 5)]
+  world.network.passes = (from, to) => !(from === sender && to === receiver)
   const since = world.now
   const before = countPackets(world)
   world.run(40_000)
@@ -105,11 +102,11 @@ describe.each([
 
 test('a node whose outgoing packets are all lost is marked down once, and recovers with its link (seed 10)', () => {
   const { world, hosts } = formCluster(8, { seed: 10 })
-  const mute = nth(hosts, 3)
-  world.network.passes = (from) => from !== mute
+  const sender = nth(hosts, 3)
+  world.network.passes = (from) => from !== sender
   world.run(40_000)
   const downs = findEvents(world, 'member.down').filter(
-    ({ event }) => event.member.name === mute.name,
+    ({ event }) => event.member.name === sender.name,
   )
   expect(downs).toHaveLength(7)
   const before = countPackets(world)
@@ -124,8 +121,8 @@ test('a link that flaps every second gets no node marked down (seed 11)', () => 
   const { world, hosts } = formCluster(10, { seed: 11 })
   const [left, right] = [nth(hosts, 1), nth(hosts, 6)]
   world.network.passes = (from, to) => {
-    const here = (from === left && to === right) || (from === right && to === left)
-    return !here || Math.floor(world.now / 1000) % 2 === 0
+    const isFlappingLink = (from === left && to === right) || (from === right && to === left)
+    return !isFlappingLink || Math.floor(world.now / 1000) % 2 === 0
   }
   world.run(40_000)
   expect(listMarkedDown(world)).toEqual([])
@@ -135,14 +132,14 @@ test('a link that flaps every second gets no node marked down (seed 11)', () => 
 test('a member with repeated 900 ms outages causes no cut (seed 12)', () => {
   const { world, hosts } = formCluster(10, { seed: 12 })
   const flapper = nth(hosts, 6)
-  const chance = Random.from(12).fork('flap')
-  let open = true
-  world.network.passes = (from, to) => open || (from !== flapper && to !== flapper)
-  for (let at = 0; at < 40_000; at += 1000 + chance.int(1000)) {
+  const random = Random.from(12).fork('flap')
+  let isConnected = true
+  world.network.passes = (from, to) => isConnected || (from !== flapper && to !== flapper)
+  for (let at = 0; at < 40_000; at += 1000 + random.int(1000)) {
     world.after(at, () => {
-      open = false
+      isConnected = false
       world.after(900, () => {
-        open = true
+        isConnected = true
       })
     })
   }

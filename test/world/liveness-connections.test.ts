@@ -23,23 +23,23 @@ const SEED_COUNT = sample(4, 1)
 
 describe('a crash is detected by all nodes', () => {
   test.each([
-    { of: 2, victims: 1, within: 500 },
-    { of: 3, victims: 1, within: 500 },
-    { of: 5, victims: 1, within: 700 },
-    { of: 30, victims: 1, within: 800 },
-    { of: 30, victims: 3, within: 900 },
-    { of: 120, victims: 1, within: 800 },
-  ])('$victims of $of within $within ms (from seed 1 on)', ({ of, victims, within }) => {
+    { clusterSize: 2, victims: 1, deadlineMs: 500 },
+    { clusterSize: 3, victims: 1, deadlineMs: 500 },
+    { clusterSize: 5, victims: 1, deadlineMs: 700 },
+    { clusterSize: 30, victims: 1, deadlineMs: 800 },
+    { clusterSize: 30, victims: 3, deadlineMs: 900 },
+    { clusterSize: 120, victims: 1, deadlineMs: 800 },
+  ])('$victims of $clusterSize within $deadlineMs ms (from seed 1 on)', ({ clusterSize, victims, deadlineMs }) => {
     for (let seed = 1; seed <= SEED_COUNT; seed++) {
       const world = new World({ seed })
-      const hosts = Array.from({ length: of }, (_, index) => world.add(`n${index + 1}`))
+      const hosts = Array.from({ length: clusterSize }, (_, index) => world.add(`n${index + 1}`))
       world.settle(hosts)
       world.run(2000 + 617 * seed)
       const since = world.now
       const dead = hosts.slice(1, 1 + victims)
       for (const host of dead) world.crash(host)
-      world.run(within)
-      expect(measureDetectionTime(world, dead, world.live, since)).toBeLessThan(within)
+      world.run(deadlineMs)
+      expect(measureDetectionTime(world, dead, world.live, since)).toBeLessThan(deadlineMs)
       expect(listMarkedDown(world, since)).toEqual(listHostNames(dead))
     }
   })
@@ -52,8 +52,8 @@ describe('a crash is detected by all nodes', () => {
     for (const { node } of world.live) {
       const evidence = node?.evidence(hostId) ?? []
       expect(evidence.some(({ by, phi }) => /^n\d+$/.test(by) && (phi ?? 0) > 0)).toBe(true)
-      const verdict = evidence.find(({ kind }) => kind === 'down')
-      expect(verdict?.detail).toMatch(/^its process exited: it refused connections from n\d+$/)
+      const downEntry = evidence.find(({ kind }) => kind === 'down')
+      expect(downEntry?.detail).toMatch(/^its process exited: it refused connections from n\d+$/)
     }
   })
 
@@ -80,12 +80,12 @@ describe('a crash is detected by all nodes', () => {
 
 describe('no node is marked down', () => {
   const others = ['n1', 'n2', 'n4', 'n5', 'n6', 'n7', 'n8']
-  const to = ['n3']
+  const target = ['n3']
   const faults: Record<string, Fault> = {
     'if a firewall briefly refuses connections': {
       kind: 'refuse',
       from: others,
-      to,
+      to: target,
       breaks: false,
       datagrams: true,
       span: 1000,
@@ -93,20 +93,20 @@ describe('no node is marked down', () => {
     'if a proxy restarts': {
       kind: 'refuse',
       from: others,
-      to,
+      to: target,
       breaks: true,
       datagrams: false,
       span: 5000,
     },
     "if an observer's outgoing connections break": {
       kind: 'refuse',
-      from: to,
+      from: target,
       to: others,
       breaks: true,
       datagrams: true,
       span: 1000,
     },
-    'if a process pauses briefly': { kind: 'stall', nodes: to, span: 1300 },
+    'if a process pauses briefly': { kind: 'stall', nodes: target, span: 1300 },
   }
 
   test.each(Object.entries(faults))('%s (from seed 1 on)', (_, fault) => {
@@ -133,11 +133,11 @@ describe('no node is marked down', () => {
 test('a peer that closes idle connections is not marked down, and reconnects back off (seed 12)', () => {
   const { world, hosts } = formCluster(2, { seed: 12 })
   const [one, other] = [nth(hosts, 0), nth(hosts, 1)]
-  let calls = 0
+  let connects = 0
   world.network.onSent = ({ from, via, bytes }) => {
     const message = decodeGossipMessage(bytes, MAX_RECEIVED_FRAME_BYTES)
     if ('kind' in message || message.body.kind !== 'ping' || via === 'datagram') return
-    if (from === one) calls++
+    if (from === one) connects++
     world.after(5000, () => {
       world.breakConnection(one, other)
     })
@@ -145,6 +145,6 @@ test('a peer that closes idle connections is not marked down, and reconnects bac
   world.run(3_600_000)
   expect(listMarkedDown(world)).toEqual([])
   expect(findEvents(world, 'member.suspect')).toEqual([])
-  expect(calls).toBeGreaterThan(4)
-  expect(calls).toBeLessThan(30)
+  expect(connects).toBeGreaterThan(4)
+  expect(connects).toBeLessThan(30)
 })

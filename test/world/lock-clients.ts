@@ -18,29 +18,29 @@ export class LockClients {
 
   constructor(world: World) {
     this.world = world
-    const before = world.onTold
-    world.onTold = (told) => {
-      before(told)
-      if (isLockEvent(told.event))
-        this.events.push({ at: world.now, by: told.by, event: told.event })
+    const previousListener = world.onTold
+    world.onTold = (emitted) => {
+      previousListener(emitted)
+      if (isLockEvent(emitted.event))
+        this.events.push({ at: world.now, by: emitted.by, event: emitted.event })
     }
   }
 
   /** @returns the ID of the lock request */
   acquire(host: VirtualHost, name: string): number {
-    const claim = ++this.lastRequestId
-    this.world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name, note: host.name }] })
-    return claim
+    const requestId = ++this.lastRequestId
+    this.world.tell(host, { kind: 'lock.acquire', claims: [{ claim: requestId, name, note: host.name }] })
+    return requestId
   }
 
-  release(host: VirtualHost, ...claims: number[]): void {
-    this.world.tell(host, { kind: 'lock.release', claims })
+  release(host: VirtualHost, ...requestIds: number[]): void {
+    this.world.tell(host, { kind: 'lock.release', claims: requestIds })
   }
 
   /** Returns the fencing token if the request currently holds its lock. */
-  getFencingToken(claim: number): number | undefined {
-    const of = this.events.filter(({ event }) => 'claim' in event && event.claim === claim)
-    const last = of.findLast(({ event }) => event.kind !== 'lock.waiting')
+  getFencingToken(requestId: number): number | undefined {
+    const requestEvents = this.events.filter(({ event }) => 'claim' in event && event.claim === requestId)
+    const last = requestEvents.findLast(({ event }) => event.kind !== 'lock.waiting')
     return last?.event.kind === 'lock.granted' ? last.event.token : undefined
   }
 
@@ -48,9 +48,9 @@ export class LockClients {
    * Runs the simulation until the request is granted.
    * @returns the elapsed milliseconds
    */
-  waitForGrant(claim: number, limit = 30_000): number {
-    const took = this.world.until(() => this.getFencingToken(claim) !== undefined, limit, 1)
-    if (took === undefined) throw new Error(`claim ${claim} was not granted within ${limit} ms`)
-    return took
+  waitForGrant(requestId: number, timeoutMs = 30_000): number {
+    const elapsedMs = this.world.until(() => this.getFencingToken(requestId) !== undefined, timeoutMs, 1)
+    if (elapsedMs === undefined) throw new Error(`request ${requestId} was not granted within ${timeoutMs} ms`)
+    return elapsedMs
   }
 }

@@ -17,46 +17,46 @@ import {
 } from './ring-helpers.js'
 import { nth, findEvents } from './cluster-helpers.js'
 
-let claims = 0
+let lastRequestId = 0
 
 /** @returns the ID of the lock request */
 function requestLock(world: World, host: VirtualHost, name: string): number {
-  const claim = ++claims
-  world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name, note: host.name }] })
-  return claim
+  const requestId = ++lastRequestId
+  world.tell(host, { kind: 'lock.acquire', claims: [{ claim: requestId, name, note: host.name }] })
+  return requestId
 }
 
-function releaseLock(world: World, host: VirtualHost, claim: number): void {
-  world.tell(host, { kind: 'lock.release', claims: [claim] })
+function releaseLock(world: World, host: VirtualHost, requestId: number): void {
+  world.tell(host, { kind: 'lock.release', claims: [requestId] })
 }
 
-function findFencingToken(world: World, claim: number): number | undefined {
-  return findEvents(world, 'lock.granted').find(({ event }) => event.claim === claim)?.event.token
+function findFencingToken(world: World, requestId: number): number | undefined {
+  return findEvents(world, 'lock.granted').find(({ event }) => event.claim === requestId)?.event.token
 }
 
 /** Runs the simulation until the request is granted, and returns its fencing token. */
-function waitForGrant(world: World, claim: number, limit: number): number {
-  world.until(() => findFencingToken(world, claim) !== undefined, limit)
-  return assertDefined(findFencingToken(world, claim), `a grant within ${limit} ms`)
+function waitForGrant(world: World, requestId: number, timeoutMs: number): number {
+  world.until(() => findFencingToken(world, requestId) !== undefined, timeoutMs)
+  return assertDefined(findFencingToken(world, requestId), `a grant within ${timeoutMs} ms`)
 }
 
 test('locks stay safe and available while the lock voters are reconfigured', () => {
   const { world, hosts } = bootstrapCluster(1, { seed: 3 })
   const first = nth(hosts, 0)
-  const kept = requestLock(world, first, 'kept')
-  let last = waitForGrant(world, requestLock(world, first, 'passed on'), 5000)
+  const longHeldRequest = requestLock(world, first, 'kept')
+  let lastToken = waitForGrant(world, requestLock(world, first, 'passed on'), 5000)
   const all = [first]
-  let held = claims
+  let heldRequest = lastRequestId
   for (const name of ['n2', 'n3', 'n4', 'n5']) {
     all.push(startJoiningHost(world, name))
     for (let i = 0; i < 10; i++) {
-      const by = nth(all, i % (all.length - 1))
-      const next = requestLock(world, by, 'passed on')
-      for (const host of all) releaseLock(world, host, held)
+      const requester = nth(all, i % (all.length - 1))
+      const next = requestLock(world, requester, 'passed on')
+      for (const host of all) releaseLock(world, host, heldRequest)
       const token = waitForGrant(world, next, 20_000)
-      expect(token).toBeGreaterThan(last)
-      last = token
-      held = next
+      expect(token).toBeGreaterThan(lastToken)
+      lastToken = token
+      heldRequest = next
     }
     waitForRingRecord(world, all, ({ members }) => members.length === all.length, 60_000)
   }
@@ -67,29 +67,29 @@ test('locks stay safe and available while the lock voters are reconfigured', () 
     60_000,
   )
   submitChange(world, nth(all, 1), { kind: 'leave', hostId: nth(all, 4).hostId, force: false })
-  const done = ({ locks }: RingRecord): boolean =>
+  const isVoterRemoved = ({ locks }: RingRecord): boolean =>
     locks?.voters.includes(nth(all, 4).hostId) === false && locks.before.length === 0
-  waitForRingRecord(world, all.slice(0, 4), done, 60_000)
+  waitForRingRecord(world, all.slice(0, 4), isVoterRemoved, 60_000)
   expect(findEvents(world, 'lock.lost')).toEqual([])
-  const waits = requestLock(world, nth(all, 1), 'kept')
+  const waitingRequest = requestLock(world, nth(all, 1), 'kept')
   world.run(30_000)
-  expect(findFencingToken(world, waits)).toBeUndefined()
-  releaseLock(world, first, kept)
-  waitForGrant(world, waits, 5000)
+  expect(findFencingToken(world, waitingRequest)).toBeUndefined()
+  releaseLock(world, first, longHeldRequest)
+  waitForGrant(world, waitingRequest, 5000)
 })
 
 test('after a manual recovery, locks are granted only once old leases expire, with higher fencing tokens', () => {
   const { world, hosts } = bootstrapCluster(5, { seed: 4 })
   const survivors = hosts.slice(0, 2)
-  const held = requestLock(world, nth(hosts, 0), 'report')
-  const before = waitForGrant(world, held, 5000)
+  const heldRequest = requestLock(world, nth(hosts, 0), 'report')
+  const before = waitForGrant(world, heldRequest, 5000)
   const record = assertDefined(nth(hosts, 0).node?.record, 'a record')
   for (const host of hosts) world.crash(host)
   const ids = survivors.map(({ hostId }) => hostId)
-  const made = recoverRing(record, ids)
-  if (made.kind === 'refused') throw new Error(made.why)
+  const recovery = recoverRing(record, ids)
+  if (recovery.kind === 'refused') throw new Error(recovery.why)
   for (const host of survivors) {
-    host.disk.set(ringKeys.record, made.encoded.bytes)
+    host.disk.set(ringKeys.record, recovery.encoded.bytes)
     world.start(host, world.seedsOf(host))
   }
   const next = requestLock(world, nth(hosts, 1), 'report')
@@ -100,10 +100,10 @@ test('after a manual recovery, locks are granted only once old leases expire, wi
 })
 
 test.each([
-  [2, 'founded'],
-  [3, 'founded'],
-  [3, 'grown'],
-])('in a ring of %i (%s), a lock voter restored from a backup resumes voting', (count, how) => {
+  { count: 2, how: 'founded' },
+  { count: 3, how: 'founded' },
+  { count: 3, how: 'grown' },
+])('in a ring of $count ($how), a lock voter restored from a backup resumes voting', ({ count, how }) => {
   const { world, hosts: founders } = bootstrapCluster(how === 'grown' ? 1 : count, { seed: 5 })
   const hosts = [...founders]
   while (hosts.length < count) hosts.push(startJoiningHost(world, `n${hosts.length + 1}`))
@@ -118,9 +118,9 @@ test.each([
     hosts.find((host) => host !== voter),
     'another node',
   )
-  const acquireAndRelease = (limit: number): number => {
-    const token = waitForGrant(world, requestLock(world, other, 'passed on'), limit)
-    releaseLock(world, other, claims)
+  const acquireAndRelease = (timeoutMs: number): number => {
+    const token = waitForGrant(world, requestLock(world, other, 'passed on'), timeoutMs)
+    releaseLock(world, other, lastRequestId)
     world.run(1500)
     return token
   }
@@ -134,15 +134,15 @@ test.each([
   // If this node was the only voter, lock state is reset after all earlier leases have expired.
   expect(acquireAndRelease(count === 2 ? 90_000 : 15_000)).toBeGreaterThan(before)
   waitForRingRecord(world, hosts, isReconfigured, 10_000)
-  const votes = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
-  expect(world.until(() => votes() === (count === 2 ? 1 : 3), 10_000)).toBeDefined()
-  const isMuted = hosts.some(({ node }) => node?.lockStanding?.muted === true)
+  const countVoters = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
+  expect(world.until(() => countVoters() === (count === 2 ? 1 : 3), 10_000)).toBeDefined()
+  const hasStaleDisk = hosts.some(({ node }) => node?.lockStanding?.muted === true)
   const {
     voters,
-    before: copied,
+    before: previousVoters,
     resets,
   } = assertDefined(voter.node?.record?.record.locks, 'the voters')
-  expect([isMuted, voters.length, copied, resets]).toEqual([
+  expect([hasStaleDisk, voters.length, previousVoters, resets]).toEqual([
     false,
     count === 2 ? 1 : 3,
     [],
@@ -152,11 +152,11 @@ test.each([
 
 test("a replacement at a lock voter's address is not mistaken for that voter with a stale disk", () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 5 })
-  const [dead, by] = [nth(hosts, 0), nth(hosts, 1)]
+  const [dead, requester] = [nth(hosts, 0), nth(hosts, 1)]
   const acquireAndRelease = (): void => {
-    const before = claims
-    waitForGrant(world, requestLock(world, by, 'passed on'), 5000)
-    releaseLock(world, by, before + 1)
+    const before = lastRequestId
+    waitForGrant(world, requestLock(world, requester, 'passed on'), 5000)
+    releaseLock(world, requester, before + 1)
   }
   for (let i = 0; i < 20; i++) acquireAndRelease()
   world.crash(dead)
@@ -165,7 +165,7 @@ test("a replacement at a lock voter's address is not mistaken for that voter wit
   world.move(dead, replacement.address)
   world.move(replacement, address)
   replacement.replaces = dead.hostId
-  world.start(replacement, [by.address])
+  world.start(replacement, [requester.address])
   const isReconfigured = (): boolean => {
     const locks = replacement.node?.record?.record.locks
     return locks?.voters.includes(replacement.hostId) === true && locks.before.length === 0
@@ -180,19 +180,19 @@ test("a replacement at a lock voter's address is not mistaken for that voter wit
   const { record, digest } = assertDefined(replacement.node?.record, 'a record')
   const cluster = parseInt(getClusterId(record, digest).slice(0, 12), 16)
   const head = {
-    sender: by.hostId,
+    sender: requester.hostId,
     cluster,
     configurationEpoch: record.locks?.since ?? 0,
     writeCount: 1e6,
   }
-  const asks = assertDefined(
+  const request = assertDefined(
     encodeLockMessage({ head, body: { kind: 'fetchRegisters', after: '' } }),
     'a message',
   )
-  world.drive(replacement, (node, now) => node.receive(by.address, asks, 'stream', now))
+  world.drive(replacement, (node, now) => node.receive(requester.address, request, 'stream', now))
   expect(replacement.node?.lockStanding).toEqual({ votes: true, muted: false })
   world.crash(replacement)
-  world.start(replacement, [by.address])
-  world.drive(replacement, (node, now) => node.receive(by.address, asks, 'stream', now))
+  world.start(replacement, [requester.address])
+  world.drive(replacement, (node, now) => node.receive(requester.address, request, 'stream', now))
   expect(replacement.node?.lockStanding).toMatchObject({ muted: true })
 })

@@ -36,14 +36,14 @@ describe('with a thousand tombstones in the member table', () => {
     for (const host of hosts) {
       world.crash(host)
       for (let i = 0; i < 1000; i++) {
-        const left = {
+        const departed = {
           identity: createTestIdentity(1000 + i),
           state: 'left',
           incarnation: 0,
         } as const
         host.disk.set(
-          GOSSIP_STORAGE_KEYS.member(left.identity.hostId),
-          encodeStoredMember(left, since),
+          GOSSIP_STORAGE_KEYS.member(departed.identity.hostId),
+          encodeStoredMember(departed, since),
         )
       }
     }
@@ -62,8 +62,8 @@ describe('with a thousand tombstones in the member table', () => {
 
   test('the view still lists the observers of live members', () => {
     const { world, hosts } = createWithTombstones(3, 2)
-    const living = getGossipView(world, nth(hosts, 0)).members.filter(({ gone }) => gone === null)
-    expect(living.map(({ observers }) => observers.length)).toEqual([2, 2, 2])
+    const liveHosts = getGossipView(world, nth(hosts, 0)).members.filter(({ gone }) => gone === null)
+    expect(liveHosts.map(({ observers }) => observers.length)).toEqual([2, 2, 2])
   })
 
   test('nodes reconnect without seeds after an outage longer than tombstoneFloor', () => {
@@ -82,37 +82,37 @@ describe('with a thousand tombstones in the member table', () => {
 describe('a wrong clock', () => {
   test.each(['leaves', 'crashes'])(
     'does not gain a vote for each successive instance on its host that %s',
-    (how) => {
+    (ending) => {
       const { world, hosts } = formCluster(3, { seed: 4 })
       const first = nth(hosts, 0)
-      const right = getClusterTime(world, first) - world.now
+      const correctOffset = getClusterTime(world, first) - world.now
       for (let i = 0; i < 5; i++) {
-        const copy = world.add(`copy${i}`)
-        copy.wallClockOffset = 5 * HOUR
-        world.start(copy, [first.address])
+        const instance = world.add(`copy${i}`)
+        instance.wallClockOffset = 5 * HOUR
+        world.start(instance, [first.address])
         world.run(10_000)
-        if (how === 'leaves') world.tell(copy, { kind: 'leave' })
-        else world.crash(copy)
+        if (ending === 'leaves') world.tell(instance, { kind: 'leave' })
+        else world.crash(instance)
         world.run(3000)
       }
-      const off = hosts.map((host) => Math.abs(getClusterTime(world, host) - world.now - right))
-      expect(Math.max(...off)).toBeLessThan(1000)
+      const errors = hosts.map((host) => Math.abs(getClusterTime(world, host) - world.now - correctOffset))
+      expect(Math.max(...errors)).toBeLessThan(1000)
     },
   )
 
   test.each([5 * HOUR, 2 * YEAR])(
     'off by %d ms is no longer reported some time after its node crashed',
-    (off) => {
+    (offsetMs) => {
       const world = new World({ seed: 5, settings: SLOW_PROBING })
-      const [stays, goes] = [world.add('stays'), world.add('goes')]
-      world.start(stays)
-      goes.wallClockOffset = off
-      world.start(goes, [stays.address])
+      const [remaining, departing] = [world.add('stays'), world.add('goes')]
+      world.start(remaining)
+      departing.wallClockOffset = offsetMs
+      world.start(departing, [remaining.address])
       world.run(20 * MINUTE)
-      expect(getGossipView(world, stays).clocks).toMatchObject([{ name: 'goes' }])
-      world.crash(goes)
+      expect(getGossipView(world, remaining).clocks).toMatchObject([{ name: 'goes' }])
+      world.crash(departing)
       world.run(20 * MINUTE)
-      expect(getGossipView(world, stays).clocks).toEqual([])
+      expect(getGossipView(world, remaining).clocks).toEqual([])
     },
   )
 })

@@ -93,8 +93,8 @@ test('single-bit errors cause no lasting damage (seed 4)', () => {
   for (const { bytes, to, from, via } of sent) {
     const flipped = Uint8Array.from(bytes)
     // Skip the start of the header, which identifies the cluster and the sender.
-    const place = 12 + random.int(Math.max(1, flipped.length - 12))
-    flipped[place] = (flipped[place] ?? 0) ^ (1 << random.int(8))
+    const offset = 12 + random.int(Math.max(1, flipped.length - 12))
+    flipped[offset] = (flipped[offset] ?? 0) ^ (1 << random.int(8))
     world.inject(to, from.address, flipped, via)
     world.run(1)
   }
@@ -133,19 +133,19 @@ describe.each(seeds(5, 6))('replaying every message of an eventful run (seed %i)
     world.inject(to, from.address, bytes, via)
     if (index % 10 === 0) world.run(1)
   })
-  const right = listDistinctDigests(world)
+  const digestsAfterReplay = listDistinctDigests(world)
   world.run(10_000)
-  const told = world.told.filter(({ at }) => at >= since).map(({ event }) => event.kind)
+  const eventKinds = world.told.filter(({ at }) => at >= since).map(({ event }) => event.kind)
 
   test('changes no view', () => {
     expect(sent.length).toBeGreaterThan(500)
     expect(before).toHaveLength(1)
-    expect(right).toEqual(before)
+    expect(digestsAfterReplay).toEqual(before)
     expect(listDistinctDigests(world)).toEqual(before)
   })
 
   test('causes no events', () => {
-    expect(told).toEqual([])
+    expect(eventKinds).toEqual([])
     expect(listHostNames(world.live)).toEqual(['late', 'n1', 'n2', 'n5', 'n6', 'n7'])
     expect(hasGossipConverged(world)).toBe(true)
   })

@@ -20,22 +20,22 @@ import {
 
 function readMetadata(
   world: World,
-  by: VirtualHost,
-  of: VirtualHost,
+  observer: VirtualHost,
+  owner: VirtualHost,
   key: string,
 ): number[] | undefined {
-  const facts = findMemberView(world, by, of.hostId)?.facts ?? []
-  const found = facts.find((fact) => fact.key === key)
+  const entries = findMemberView(world, observer, owner.hostId)?.facts ?? []
+  const found = entries.find((entry) => entry.key === key)
   return found === undefined ? undefined : [...found.value]
 }
 
 function haveAllValue(
   world: World,
-  of: VirtualHost,
+  owner: VirtualHost,
   key: string,
   value: number[] | undefined,
 ): boolean {
-  return world.live.every((host) => readMetadata(world, host, of, key)?.join() === value?.join())
+  return world.live.every((host) => readMetadata(world, host, owner, key)?.join() === value?.join())
 }
 
 describe.each(seeds(1, 2))('a small metadata entry (seed %i)', (seed) => {
@@ -43,15 +43,15 @@ describe.each(seeds(1, 2))('a small metadata entry (seed %i)', (seed) => {
   const owner = nth(hosts, 4)
   const since = world.now
   world.tell(owner, { kind: 'publish', key: 'load', value: new Uint8Array([1, 2, 3]) })
-  const took = world.until(() => haveAllValue(world, owner, 'load', [1, 2, 3]), 3000)
+  const elapsedMs = world.until(() => haveAllValue(world, owner, 'load', [1, 2, 3]), 3000)
   const events = findEvents(world, 'member.facts', since)
   world.run(5000)
   world.tell(owner, { kind: 'publish', key: 'load', value: null })
   const deletedAfter = world.until(() => haveAllValue(world, owner, 'load', undefined), 3000)
 
   test('reaches all nodes within a second, with one event each', () => {
-    expect(took).toBeLessThanOrEqual(1000)
-    expect(events.map(({ by }) => by).sort()).toEqual(hosts.map(({ name }) => name).sort())
+    expect(elapsedMs).toBeLessThanOrEqual(1000)
+    expect(events.map(({ by: observer }) => observer).sort()).toEqual(hosts.map(({ name }) => name).sort())
     expect(new Set(events.flatMap(({ event }) => event.keys))).toEqual(new Set(['load']))
   })
 
@@ -79,34 +79,34 @@ test('60 KiB of metadata per node reaches all nodes, including one that restarts
   const { world, hosts } = formCluster(5, { seed: 6 })
   const value = (host: number, part: number): Uint8Array =>
     Uint8Array.from({ length: 20 * 1024 }, (_, i) => (host * 31 + part * 7 + i) % 251)
-  const all = hosts.flatMap((host, n) => [0, 1, 2].map((part) => ({ host, part, value: value(n, part) }))) // prettier-ignore
-  const hasAllEntries = (by: VirtualHost, but?: VirtualHost): boolean =>
-    all.every(({ host, part, value }) => {
-      const facts = findMemberView(world, by, host.hostId)?.facts ?? []
-      const held = facts.find(({ key }) => key === `k${part}`)
-      return host === but || (held !== undefined && Buffer.compare(held.value, value) === 0)
+  const entries = hosts.flatMap((host, n) => [0, 1, 2].map((part) => ({ host, part, value: value(n, part) })))
+  const hasAllEntries = (observer: VirtualHost, except?: VirtualHost): boolean =>
+    entries.every(({ host, part, value }) => {
+      const entries = findMemberView(world, observer, host.hostId)?.facts ?? []
+      const entry = entries.find(({ key }) => key === `k${part}`)
+      return host === except || (entry !== undefined && Buffer.compare(entry.value, value) === 0)
     })
-  for (const each of all) world.tell(each.host, { kind: 'publish', key: `k${each.part}`, value: each.value }) // prettier-ignore
+  for (const each of entries) world.tell(each.host, { kind: 'publish', key: `k${each.part}`, value: each.value })
   expect(world.until(() => hosts.every((host) => hasAllEntries(host)), 5000, 100)).toBeDefined()
-  const again = nth(hosts, 2)
-  world.crash(again)
+  const restarted = nth(hosts, 2)
+  world.crash(restarted)
   world.run(1000)
-  world.start(again, world.seedsOf(again))
-  expect(world.until(() => hasAllEntries(again, again), 5000, 100)).toBeDefined()
+  world.start(restarted, world.seedsOf(restarted))
+  expect(world.until(() => hasAllEntries(restarted, restarted), 5000, 100)).toBeDefined()
 })
 
 describe.each(seeds(4, 5))('rapid metadata updates with loss and reordering (seed %i)', (seed) => {
   const link = { loss: 0.2, late: 0.3, repeated: 0.1 }
   const { world, hosts } = formCluster(6, { seed, link })
   const owner = nth(hosts, 1)
-  const reached = new Map<VirtualHost, { version: number; count: number }>()
-  const backwards: string[] = []
+  const latestByHost = new Map<VirtualHost, { version: number; count: number }>()
+  const regressedHosts: string[] = []
   world.onStep = (host) => {
     const version = findMemberView(world, host, owner.hostId)?.version ?? 0
     const count = readMetadata(world, host, owner, 'count')?.[0] ?? 0
-    const before = reached.get(host) ?? { version: 0, count: 0 }
-    if (version < before.version || count < before.count) backwards.push(host.name)
-    reached.set(host, { version, count })
+    const before = latestByHost.get(host) ?? { version: 0, count: 0 }
+    if (version < before.version || count < before.count) regressedHosts.push(host.name)
+    latestByHost.set(host, { version, count })
   }
   for (let count = 1; count <= 40; count++) {
     world.after(count * 50, () => {
@@ -119,7 +119,7 @@ describe.each(seeds(4, 5))('rapid metadata updates with loss and reordering (see
   world.network.links.link = { ...world.network.links.link, loss: 0 }
 
   test('are applied in order on every node', () => {
-    expect(backwards).toEqual([])
+    expect(regressedHosts).toEqual([])
   })
 
   test('all arrive eventually', () => {
@@ -167,15 +167,15 @@ test('peers accept metadata from a node with a larger quota than their own (seed
 
 test('anti-entropy delivers metadata whose rumors were lost (seed 8)', () => {
   const { world, hosts } = formCluster(6, { seed: 8 })
-  const [owner, deaf] = [nth(hosts, 1), nth(hosts, 4)]
-  world.network.passes = (_, to) => to !== deaf
+  const [owner, unreachable] = [nth(hosts, 1), nth(hosts, 4)]
+  world.network.passes = (_, to) => to !== unreachable
   world.tell(owner, { kind: 'publish', key: 'zone', value: new Uint8Array([7]) })
   world.run(1400)
-  expect(readMetadata(world, deaf, owner, 'zone')).toBeUndefined()
+  expect(readMetadata(world, unreachable, owner, 'zone')).toBeUndefined()
   const before = sumCounter(world, 'syncs')
   world.network.passes = () => true
   expect(
-    world.until(() => readMetadata(world, deaf, owner, 'zone') !== undefined, 6000),
+    world.until(() => readMetadata(world, unreachable, owner, 'zone') !== undefined, 6000),
   ).toBeDefined()
   expect(sumCounter(world, 'syncs')).toBeGreaterThan(before)
   expect(findEvents(world, 'member.down')).toEqual([])
@@ -183,15 +183,15 @@ test('anti-entropy delivers metadata whose rumors were lost (seed 8)', () => {
 
 test('a node that missed an entry pulls it when the next one arrives (seed 10)', () => {
   const { world, hosts } = formCluster(6, { seed: 10 })
-  const [owner, deaf] = [nth(hosts, 1), nth(hosts, 4)]
-  world.network.passes = (_, to) => to !== deaf
+  const [owner, unreachable] = [nth(hosts, 1), nth(hosts, 4)]
+  world.network.passes = (_, to) => to !== unreachable
   world.tell(owner, { kind: 'publish', key: 'first', value: new Uint8Array([1]) })
   world.run(1200)
   world.network.passes = () => true
   world.tell(owner, { kind: 'publish', key: 'second', value: new Uint8Array([2]) })
-  const heard = world.until(() => readMetadata(world, deaf, owner, 'second') !== undefined, 2000, 5)
-  expect(heard).toBeDefined()
-  expect(readMetadata(world, deaf, owner, 'first')).toEqual([1])
+  const elapsedMs = world.until(() => readMetadata(world, unreachable, owner, 'second') !== undefined, 2000, 5)
+  expect(elapsedMs).toBeDefined()
+  expect(readMetadata(world, unreachable, owner, 'first')).toEqual([1])
 })
 
 test('a converged cluster sends no anti-entropy messages (seed 9)', () => {
@@ -199,7 +199,7 @@ test('a converged cluster sends no anti-entropy messages (seed 9)', () => {
   let repairs = 0
   world.network.onSent = ({ bytes }) => {
     const message = decodeGossipMessage(bytes, 1_048_576)
-    if ('kind' in message) throw new Error('junk was sent')
+    if ('kind' in message) throw new Error('a malformed message was sent')
     if (message.buckets.length + message.fetchRequests.length > 0 || message.memberDigests !== null)
       repairs++
   }
@@ -216,10 +216,10 @@ test('a node can join the ring even if its application has exhausted the metadat
   for (let size = 32_000, i = 0; size >= 1; size = Math.floor(size / 2), i++)
     for (const letter of 'ab')
       world.tell(late, { kind: 'publish', key: `${letter}${i}`, value: new Uint8Array(size) })
-  const refused = findEvents(world, 'command.refused').length
-  expect(refused).toBeGreaterThan(0)
+  const rejections = findEvents(world, 'command.refused').length
+  expect(rejections).toBeGreaterThan(0)
   waitForRingRecord(world, [...hosts, late], ({ members }) => members.length === 4, 60_000)
-  expect(findEvents(world, 'command.refused')).toHaveLength(refused)
+  expect(findEvents(world, 'command.refused')).toHaveLength(rejections)
 })
 
 test('deleting a nonexistent entry succeeds with a full quota', () => {

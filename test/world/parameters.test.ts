@@ -15,17 +15,17 @@ const settings = createGossipSettings('lan')
  * `longest` with none.
  */
 const table = [
-  { n: 2, shortest: 1400, confirmed: 1400, longest: 1400, confirmations: 0, sends: 4, orders: 3 },
-  { n: 3, shortest: 1400, confirmed: 1400, longest: 4200, confirmations: 1, sends: 4, orders: 3 },
-  { n: 4, shortest: 1400, confirmed: 2433, longest: 4200, confirmations: 2, sends: 4, orders: 3 },
-  { n: 5, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, sends: 4, orders: 3 },
-  { n: 6, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, sends: 4, orders: 3 },
-  { n: 7, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, sends: 4, orders: 3 },
-  { n: 8, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, sends: 4, orders: 3 },
-  { n: 9, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, sends: 4, orders: 3 },
-  { n: 10, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, sends: 8, orders: 3 },
-  { n: 11, shortest: 1458, confirmed: 4148, longest: 8748, confirmations: 2, sends: 8, orders: 3 },
-  { n: 12, shortest: 1511, confirmed: 4299, longest: 9065, confirmations: 2, sends: 8, orders: 3 },
+  { n: 2, shortest: 1400, confirmed: 1400, longest: 1400, confirmations: 0, retransmits: 4, hashRings: 3 },
+  { n: 3, shortest: 1400, confirmed: 1400, longest: 4200, confirmations: 1, retransmits: 4, hashRings: 3 },
+  { n: 4, shortest: 1400, confirmed: 2433, longest: 4200, confirmations: 2, retransmits: 4, hashRings: 3 },
+  { n: 5, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, retransmits: 4, hashRings: 3 },
+  { n: 6, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, retransmits: 4, hashRings: 3 },
+  { n: 7, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, retransmits: 4, hashRings: 3 },
+  { n: 8, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, retransmits: 4, hashRings: 3 },
+  { n: 9, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, retransmits: 4, hashRings: 3 },
+  { n: 10, shortest: 1400, confirmed: 3983, longest: 8400, confirmations: 2, retransmits: 8, hashRings: 3 },
+  { n: 11, shortest: 1458, confirmed: 4148, longest: 8748, confirmations: 2, retransmits: 8, hashRings: 3 },
+  { n: 12, shortest: 1511, confirmed: 4299, longest: 9065, confirmations: 2, retransmits: 8, hashRings: 3 },
 ]
 
 test.each(table)(
@@ -36,8 +36,8 @@ test.each(table)(
       confirmed: Math.round(suspicionTimeout(settings, n, 2)),
       longest: Math.round(suspicionTimeout(settings, n, 1)),
       confirmations: expectedConfirmations(settings, n),
-      sends: countRetransmits(n),
-      orders: countHashRings(settings, n),
+      retransmits: countRetransmits(n),
+      hashRings: countHashRings(settings, n),
     }).toEqual(expected)
   },
 )
@@ -63,22 +63,22 @@ describe.each([2, 3, 4, 5, 8, 12])('an idle cluster of %i (seed is N)', (n) => {
   let others = 0
   world.network.onSent = ({ bytes }) => {
     const message = decodeGossipMessage(bytes, 1400)
-    if ('kind' in message) throw new Error('junk was sent')
+    if ('kind' in message) throw new Error('a malformed message was sent')
     if (message.body.kind === 'ping') pings++
     else if (message.body.kind !== 'ack') others++
   }
   world.run(DURATION_MS)
-  const edges = hosts.map(
+  const monitoredCounts = hosts.map(
     (host) => getGossipView(world, host).members.filter(({ phi }) => phi !== null).length,
   )
 
   test('each node monitors one to three peers, and all of them in a cluster of up to four', () => {
-    expect(Math.min(...edges)).toBeGreaterThanOrEqual(n <= 4 ? n - 1 : 1)
-    expect(Math.max(...edges)).toBeLessThanOrEqual(Math.min(3, n - 1))
+    expect(Math.min(...monitoredCounts)).toBeGreaterThanOrEqual(n <= 4 ? n - 1 : 1)
+    expect(Math.max(...monitoredCounts)).toBeLessThanOrEqual(Math.min(3, n - 1))
   })
 
   test('each node sends only acks, one probe per second, and one ping per monitored peer every 3 s', () => {
-    const mean = edges.reduce((sum, count) => sum + count, 0) / n
+    const mean = monitoredCounts.reduce((sum, count) => sum + count, 0) / n
     // A monitored peer that is also the round's probe target is pinged only once.
     const expected = 1 + mean / 3 - mean / 3 / (n - 1)
     expect((pings / n) * (1000 / DURATION_MS)).toBeGreaterThan(0.95 * expected)

@@ -26,21 +26,21 @@ function heal(world: World): void {
 }
 
 describe.each([
-  [2, 1, 1],
-  [3, 1, 2],
-  [5, 2, 3],
-  [12, 4, 4],
-  [20, 10, 5],
-])('%i agents of which %i are cut off for a minute (seed %i)', (count, apart, seed) => {
+  { count: 2, isolatedCount: 1, seed: 1 },
+  { count: 3, isolatedCount: 1, seed: 2 },
+  { count: 5, isolatedCount: 2, seed: 3 },
+  { count: 12, isolatedCount: 4, seed: 4 },
+  { count: 20, isolatedCount: 10, seed: 5 },
+])('$count agents of which $isolatedCount are cut off for a minute (seed $seed)', ({ count, isolatedCount, seed }) => {
   const { world, hosts } = formCluster(count, { seed })
-  const side = hosts.slice(0, apart)
-  const rest = hosts.slice(apart)
+  const side = hosts.slice(0, isolatedCount)
+  const rest = hosts.slice(isolatedCount)
   split(world, side)
   world.run(60_000)
   const bothSidesConverged = hasGossipConverged(world, side) && hasGossipConverged(world, rest)
-  const healed = world.now
+  const healedAt = world.now
   heal(world)
-  const took = world.until(() => hasGossipConverged(world), 5000, 100)
+  const elapsedMs = world.until(() => hasGossipConverged(world), 5000, 100)
   world.run(10_000)
 
   test('each side sees its own members up and the others down', () => {
@@ -48,12 +48,12 @@ describe.each([
   })
 
   test('views converge within five seconds after the partition heals', () => {
-    expect(took).toBeDefined()
+    expect(elapsedMs).toBeDefined()
     expect(hasGossipConverged(world)).toBe(true)
   })
 
   test('no node is marked down afterwards or needs a new generation', () => {
-    expect(listMarkedDown(world, healed + 5000)).toEqual([])
+    expect(listMarkedDown(world, healedAt + 5000)).toEqual([])
     expect(findEvents(world, 'self.reborn')).toEqual([])
   })
 })
@@ -61,25 +61,25 @@ describe.each([
 describe.each(seeds(6, 7))('a member that left or crashed during a partition (seed %i)', (seed) => {
   const { world, hosts } = formCluster(9, { seed })
   const side = hosts.slice(0, 4)
-  const [leaver, victim] = [nth(hosts, 0), nth(hosts, 1)]
+  const [leavingNode, victim] = [nth(hosts, 0), nth(hosts, 1)]
   split(world, side)
   world.run(20_000)
-  world.tell(leaver, { kind: 'leave' })
+  world.tell(leavingNode, { kind: 'leave' })
   world.crash(victim)
   world.run(20_000)
   heal(world)
-  const healed = world.now
-  const took = world.until(() => hasGossipConverged(world), 5000, 100)
+  const healedAt = world.now
+  const elapsedMs = world.until(() => hasGossipConverged(world), 5000, 100)
   world.run(20_000)
 
   test('is not resurrected by the other side', () => {
-    expect(took).toBeDefined()
-    const ups = findEvents(world, 'member.up', healed).map(({ event }) => event.member.name)
-    expect(ups.filter((name) => [leaver.name, victim.name].includes(name))).toEqual([])
+    expect(elapsedMs).toBeDefined()
+    const ups = findEvents(world, 'member.up', healedAt).map(({ event }) => event.member.name)
+    expect(ups.filter((name) => [leavingNode.name, victim.name].includes(name))).toEqual([])
   })
 
   test('ends up left or down on every node', () => {
-    expect(new Set(listObservedStates(world, world.live, leaver))).toEqual(new Set(['left']))
+    expect(new Set(listObservedStates(world, world.live, leavingNode))).toEqual(new Set(['left']))
     expect(new Set(listObservedStates(world, world.live, victim))).toEqual(new Set(['down']))
     expect(getGossipView(world, nth(world.live, 0)).members).toHaveLength(9)
   })
@@ -87,8 +87,8 @@ describe.each(seeds(6, 7))('a member that left or crashed during a partition (se
 
 test('a three-way partition heals (seed 8)', () => {
   const { world, hosts } = formCluster(12, { seed: 8 })
-  const part = (host: VirtualHost): number => hosts.indexOf(host) % 3
-  world.network.passes = (from, to) => part(from) === part(to)
+  const getSide = (host: VirtualHost): number => hosts.indexOf(host) % 3
+  world.network.passes = (from, to) => getSide(from) === getSide(to)
   world.run(40_000)
   heal(world)
   expect(world.until(() => hasGossipConverged(world), 5000, 100)).toBeDefined()

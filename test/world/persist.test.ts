@@ -17,13 +17,13 @@ import {
 test('nothing is sent before the generation is stored (seeds 1 to 5)', () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     const world = new World({ seed })
-    const early: string[] = []
+    const prematureSenders: string[] = []
     world.network.onSent = ({ from }) => {
-      if (!from.disk.has(GOSSIP_STORAGE_KEYS.generation)) early.push(from.name)
+      if (!from.disk.has(GOSSIP_STORAGE_KEYS.generation)) prematureSenders.push(from.name)
     }
     world.boot(4)
     world.run(3000)
-    expect(early).toEqual([])
+    expect(prematureSenders).toEqual([])
     expect(hasGossipConverged(world)).toBe(true)
   }
 })
@@ -78,20 +78,20 @@ test('failed member writes are retried after the disk recovers (seed 14)', () =>
 })
 
 describe.each([
-  [-86_400_000, 9],
-  [-3_600_000, 10],
-  [-1_700_000_000_000, 11],
-])('a clock set back by %i ms over a restart (seed %i)', (clockOff, seed) => {
+  { offsetMs: -86_400_000, seed: 9 },
+  { offsetMs: -3_600_000, seed: 10 },
+  { offsetMs: -1_700_000_000_000, seed: 11 },
+])('a clock set back by $offsetMs ms over a restart (seed $seed)', ({ offsetMs, seed }) => {
   const { world, hosts } = formCluster(4, { seed })
   const host = nth(hosts, 2)
   const before = findMemberView(world, host, host.hostId)?.generation ?? 0
   world.crash(host)
-  host.wallClockOffset = clockOff
+  host.wallClockOffset = offsetMs
   world.start(host)
-  const took = world.until(() => hasGossipConverged(world), 3000)
+  const elapsedMs = world.until(() => hasGossipConverged(world), 3000)
 
   test('still yields a higher generation, and the node rejoins', () => {
-    expect(took).toBeDefined()
+    expect(elapsedMs).toBeDefined()
     expect(findMemberView(world, nth(hosts, 0), host.hostId)?.generation).toBe(before + 1)
   })
 })

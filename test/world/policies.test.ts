@@ -35,7 +35,7 @@ function createConfiguredRing(
     submitChange(world, nth(hosts, 0), { kind: 'configure', name, value })
     waitForRingRecord(world, hosts, ({ config }) => config.some((entry) => entry.name === name))
   }
-  return { world, hosts, live: () => hosts.filter(({ node }) => node !== undefined) }
+  return { world, hosts, listLive: () => hosts.filter(({ node }) => node !== undefined) }
 }
 
 const AUTO_REPLACE = { autoReplace: 'true', autoReplaceAfter: '300', autoRebalance: 'false' }
@@ -48,27 +48,27 @@ function listStartedMovements(world: World) {
 
 describe('with autoReplace, nodes that are down', () => {
   test('are removed after the timeout, in one change if they failed together', () => {
-    const { world, hosts, live } = createConfiguredRing(1, AUTO_REPLACE)
+    const { world, hosts, listLive } = createConfiguredRing(1, AUTO_REPLACE)
     // Both are in one rack, so no range loses more than one replica.
     const dead = [nth(hosts, 0), nth(hosts, 4)]
     for (const host of dead) world.crash(host)
     world.run(290_000)
     expect(listStartedMovements(world)).toEqual([])
-    waitForRingRecord(world, live(), ({ members }) => members.length === 6, 60_000)
+    waitForRingRecord(world, listLive(), ({ members }) => members.length === 6, 60_000)
     const nodes = expect.arrayContaining(['n1', 'n5'])
     expect(listStartedMovements(world)).toMatchObject([{ code: 'remove.started', nodes }])
     world.run(60_000)
     expect(new Set(findEvents(world, 'ring.changed').map(({ event }) => event.epoch)).size).toBe(
-      getRingEpoch(nth(live(), 0)),
+      getRingEpoch(nth(listLive(), 0)),
     )
   })
 
   test('are kept if a range would lose a majority of its replicas', () => {
-    const { world, hosts, live } = createConfiguredRing(2, AUTO_REPLACE)
+    const { world, hosts, listLive } = createConfiguredRing(2, AUTO_REPLACE)
     const before = getRingEpoch(nth(hosts, 0))
     for (const host of hosts.slice(0, 3)) world.crash(host)
     world.run(400_000)
-    expect(live().map(getRingEpoch)).toEqual(live().map(() => before))
+    expect(listLive().map(getRingEpoch)).toEqual(listLive().map(() => before))
   })
 
   test('are kept, without a new record, if their datacenter would lose its majority', () => {
@@ -105,7 +105,7 @@ describe('with autoReplace, nodes that are down', () => {
   })
 
   test('are kept after their removal is cancelled, until they restart and fail again', () => {
-    const { world, hosts, live } = createConfiguredRing(8, AUTO_REPLACE, { nodes: 4 })
+    const { world, hosts, listLive } = createConfiguredRing(8, AUTO_REPLACE, { nodes: 4 })
     const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
     world.crash(n4)
     const findRemovalId = (): string | undefined =>
@@ -120,7 +120,7 @@ describe('with autoReplace, nodes that are down', () => {
     world.start(n4, world.seedsOf(n4))
     world.run(20_000)
     world.crash(n4)
-    waitForRingRecord(world, live(), ({ members }) => members.length === 3, 400_000)
+    waitForRingRecord(world, listLive(), ({ members }) => members.length === 3, 400_000)
   })
 
   test('are not removed by a partition that lacks a majority', () => {
@@ -133,8 +133,8 @@ describe('with autoReplace, nodes that are down', () => {
 })
 
 test('without autoReplace, dead nodes stay in the ring', () => {
-  const never = { autoReplaceAfter: '300', autoRebalance: 'false' }
-  const { world, hosts } = createConfiguredRing(5, never, { nodes: 4 })
+  const withoutAutoReplace = { autoReplaceAfter: '300', autoRebalance: 'false' }
+  const { world, hosts } = createConfiguredRing(5, withoutAutoReplace, { nodes: 4 })
   const before = getRingEpoch(nth(hosts, 0))
   world.crash(nth(hosts, 3))
   world.run(400_000)
@@ -143,23 +143,23 @@ test('without autoReplace, dead nodes stay in the ring', () => {
 
 describe('automatic rebalancing after nodes leave', () => {
   function createUnbalancedRing(seed: number, settings: Readonly<Record<string, string>>) {
-    const made = createConfiguredRing(seed, settings, { racks: 1 })
-    const { world, hosts } = made
+    const ring = createConfiguredRing(seed, settings, { racks: 1 })
+    const { world, hosts } = ring
     for (const host of hosts.slice(4)) {
       submitChange(world, nth(hosts, 0), { kind: 'leave', hostId: host.hostId, force: false })
-      const stay = hosts.slice(0, 4)
+      const remainingHosts = hosts.slice(0, 4)
       waitForRingRecord(
         world,
-        stay,
+        remainingHosts,
         (record) => !listRingMembers(record).some((name) => name.startsWith(host.name)),
       )
     }
-    return { ...made, stay: hosts.slice(0, 4) }
+    return { ...ring, remainingHosts: hosts.slice(0, 4) }
   }
   const EAGER_REBALANCE = { rebalancePause: '30', rebalanceAbove: '1.02', rebalanceGain: '0.01' }
 
   test('runs once, after the ring has been unchanged for rebalancePause', () => {
-    const { world, stay } = createUnbalancedRing(6, EAGER_REBALANCE)
+    const { world, remainingHosts: stay } = createUnbalancedRing(6, EAGER_REBALANCE)
     const before = getRingRecord(nth(stay, 0)).epoch
     world.run(25_000)
     expect(getRingEpoch(nth(stay, 0))).toBe(before)
@@ -173,7 +173,7 @@ describe('automatic rebalancing after nodes leave', () => {
   })
 
   test('does not run while it is disabled or a node is down', () => {
-    const { world, stay } = createUnbalancedRing(7, { ...EAGER_REBALANCE, autoRebalance: 'false' })
+    const { world, remainingHosts: stay } = createUnbalancedRing(7, { ...EAGER_REBALANCE, autoRebalance: 'false' })
     const [first, last] = [nth(stay, 0), nth(stay, 3)]
     const expectNoChange = (): void => {
       const before = getRingEpoch(first)

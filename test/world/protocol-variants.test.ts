@@ -28,7 +28,7 @@ interface OutageResult extends FormedCluster {
    */
   readonly sent: ReadonlySet<string>
   readonly since: number
-  readonly took: number | undefined
+  readonly detectionMs: number | undefined
 }
 
 /** Forms a cluster, powers off some machines and runs for another 30 seconds. */
@@ -43,35 +43,35 @@ function runOutage(count: number, victims: number, settings: Variant, seed: numb
   const dead = hosts.slice(2, 2 + victims)
   injectFault(world, { kind: 'outage', nodes: dead.map(({ name }) => name) })
   world.run(30_000)
-  return { world, hosts, sent, since, took: measureDetectionTime(world, dead, world.live, since) }
+  return { world, hosts, sent, since, detectionMs: measureDetectionTime(world, dead, world.live, since) }
 }
 
 describe('plain SWIM (seed 1)', () => {
   const swim = runOutage(30, 1, plainSwim, 1)
-  const ours = runOutage(30, 1, {}, 1)
+  const defaults = runOutage(30, 1, {}, 1)
 
   test('uses no nacks, stream pings or phi monitoring', () => {
-    expect(ours.sent).toContain('nack datagram')
-    expect(ours.sent).toContain('ping stream')
+    expect(defaults.sent).toContain('nack datagram')
+    expect(defaults.sent).toContain('ping stream')
     expect(swim.sent).not.toContain('nack datagram')
     expect(swim.sent).not.toContain('ping stream')
     expect(countMonitoredPeers(swim.world)).toBe(0)
-    expect(countMonitoredPeers(ours.world)).toBeGreaterThan(29)
+    expect(countMonitoredPeers(defaults.world)).toBeGreaterThan(29)
   })
 
   test('takes over 5 log10 N seconds to detect a failure, and the default protocol about half that or less', () => {
     const shortest = 5000 * Math.log10(30)
-    expect(swim.took).toBeGreaterThan(shortest + 500)
-    expect(swim.took).toBeLessThan(shortest + 5000)
-    expect(ours.took).toBeLessThan(shortest / 2 + 500)
+    expect(swim.detectionMs).toBeGreaterThan(shortest + 500)
+    expect(swim.detectionMs).toBeLessThan(shortest + 5000)
+    expect(defaults.detectionMs).toBeLessThan(shortest / 2 + 500)
     expect(listMarkedDown(swim.world, swim.since)).toEqual(['n3'])
   })
 
   test.each(Object.entries(lifeguardParts))(
     'still detects a failure with the Lifeguard component %s',
-    (_, part) => {
-      const { took, world, since } = runOutage(sample(30, 16), 1, { ...plainSwim, ...part }, 2)
-      expect(took).toBeLessThan(15_000)
+    (_, component) => {
+      const { detectionMs, world, since } = runOutage(sample(30, 16), 1, { ...plainSwim, ...component }, 2)
+      expect(detectionMs).toBeLessThan(15_000)
       expect(listMarkedDown(world, since)).toEqual(['n3'])
       expect(hasGossipConverged(world)).toBe(true)
     },
@@ -96,13 +96,13 @@ function collectRefutations(settings: Variant, seed: number): string[] {
   return hosts.flatMap((host) => listRefutationDetails(host, paused))
 }
 
-function listRefutationDetails(by: VirtualHost, of: VirtualHost): string[] {
-  const evidence = assertDefined(by.node, 'running node').evidence(of.hostId)
+function listRefutationDetails(observer: VirtualHost, subject: VirtualHost): string[] {
+  const evidence = assertDefined(observer.node, 'running node').evidence(subject.hostId)
   return evidence.filter(({ kind }) => kind === 'refuted').map(({ detail }) => detail)
 }
 
 test('without phiAccuses, failure detection on the wan profile is slower', () => {
-  const took = (settings: Variant): number => {
+  const sumDetectionTimes = (settings: Variant): number => {
     let sum = 0
     for (let seed = 1; seed <= sample(8, 4); seed++) {
       const world = new World({ seed, settings, profile: 'wan', link: { loss: 0.01 } })
@@ -117,7 +117,7 @@ test('without phiAccuses, failure detection on the wan profile is slower', () =>
     }
     return sum
   }
-  expect(took({ phiAccuses: false })).toBeGreaterThan(1.04 * took({}))
+  expect(sumDetectionTimes({ phiAccuses: false })).toBeGreaterThan(1.04 * sumDetectionTimes({}))
 })
 
 test("without lifeProof, only rumors clear a suspicion, not the suspect's own messages", () => {
@@ -127,9 +127,9 @@ test("without lifeProof, only rumors clear a suspicion, not the suspect's own me
 })
 
 test('without secondChance, fewer failed probes are needed per suspicion', () => {
-  const failures = (settings: Variant): number => {
+  const computeFailuresPerSuspicion = (settings: Variant): number => {
     const { world } = runOutage(20, 12, settings, 4)
     return sumCounter(world, 'probes.failed') / findEvents(world, 'member.suspect').length
   }
-  expect(failures({})).toBeGreaterThan(1.2 * failures({ secondChance: false }))
+  expect(computeFailuresPerSuspicion({})).toBeGreaterThan(1.2 * computeFailuresPerSuspicion({ secondChance: false }))
 })

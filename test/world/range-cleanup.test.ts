@@ -24,21 +24,21 @@ import {
 
 /** Returns the obsolete ranges most recently announced to each host for the given epoch. */
 function findObsoleteRanges(world: World, epoch: number): Map<string, readonly ObsoleteRange[]> {
-  const notifications = findEvents(world, 'ring.drop').filter((tale) => tale.event.epoch === epoch)
+  const notifications = findEvents(world, 'ring.drop').filter((emitted) => emitted.event.epoch === epoch)
   return new Map(notifications.map(({ by, event }) => [by, event.spares]))
 }
 
 /** Runs for eight seconds, completing each stream as soon as it is requested. */
 function completeStreamsImmediately(world: World): void {
-  const seen = new Set<string>()
+  const completed = new Set<string>()
   world.until(() => {
     for (const { by, event } of findEvents(world, 'ring.copy')) {
       const host = assertDefined(
         world.hosts.find(({ name }) => name === by),
         by,
       )
-      if (!seen.has(`${by} ${event.move}`)) world.tell(host, { kind: 'copied', move: event.move })
-      seen.add(`${by} ${event.move}`)
+      if (!completed.has(`${by} ${event.move}`)) world.tell(host, { kind: 'copied', move: event.move })
+      completed.add(`${by} ${event.move}`)
     }
     return false
   }, 8000)
@@ -62,12 +62,12 @@ describe('obsolete ranges', () => {
       const token = tokenOf(`key ${i}`)
       const owners = placement.replicasOf(token).map(({ id }) => id)
       for (const host of world.hosts) {
-        const spare = assertDefined(notifications.get(host.name), host.name).find(({ range }) =>
+        const obsolete = assertDefined(notifications.get(host.name), host.name).find(({ range }) =>
           rangeContains(range, token),
         )
         const isOwner = owners.includes(host.hostId)
-        expect(spare === undefined).toBe(isOwner)
-        if (spare !== undefined) expect([...spare.owners].sort()).toEqual([...owners].sort())
+        expect(obsolete === undefined).toBe(isOwner)
+        if (obsolete !== undefined) expect([...obsolete.owners].sort()).toEqual([...owners].sort())
       }
     }
   })

@@ -26,13 +26,13 @@ test.each(seeds(1, 2))(
     const survivors = hosts.slice(0, 2)
     const before = assertDefined(nth(hosts, 0).node?.record, 'a record')
     for (const host of hosts) world.crash(host)
-    const made = recoverRing(
+    const recovery = recoverRing(
       before,
       survivors.map(({ hostId }) => hostId),
     )
-    if (made.kind === 'refused') throw new Error(made.why)
+    if (recovery.kind === 'refused') throw new Error(recovery.why)
     for (const host of survivors) {
-      host.disk.set(ringKeys.record, made.encoded.bytes)
+      host.disk.set(ringKeys.record, recovery.encoded.bytes)
       world.start(host, world.seedsOf(host))
     }
     waitForRingRecord(world, survivors, (record) => listRingMembers(record).join() === 'n1,n2')

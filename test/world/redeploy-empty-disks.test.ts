@@ -15,17 +15,17 @@ import {
 
 const POLL_INTERVAL_MS = 0.25
 
-type Gate = (node: Node, now: number) => boolean
+type ReadinessCheck = (node: Node, now: number) => boolean
 
-const allAreUpAndNormal: Gate = (node, now) => {
+const allAreUpAndNormal: ReadinessCheck = (node, now) => {
   const { nodes } = node.status(now)
   return nodes.filter((it) => it.liveness === 'up' && it.state === 'normal').length === 3
 }
 
 /** Like `/readyz`, which also waits for a first peer. */
-const isReady: Gate = (node, now) => node.view(now).members.length > 1 && !node.isTakingOver
+const isReady: ReadinessCheck = (node, now) => node.view(now).members.length > 1 && !node.isTakingOver
 
-function redeploy(seed: number, isBack: Gate): { resets: number | undefined; members: string[] } {
+function redeploy(seed: number, isBack: ReadinessCheck): { resets: number | undefined; members: string[] } {
   const { world, hosts } = bootstrapCluster(3, { seed })
   world.run(5000)
   for (const host of hosts) {

@@ -57,24 +57,24 @@ class RedeployScenario {
     world.onStep = () => this.checkMutualExclusion()
   }
 
-  private onGranted(host: VirtualHost, claim: number, token: number): void {
+  private onGranted(host: VirtualHost, requestId: number, token: number): void {
     const { world } = this
     this.grants++
     if (token <= this.lastFencingToken)
       this.problems.push(`${world.now}: token ${token} after ${this.lastFencingToken}`)
     this.lastFencingToken = token
-    const holder = { host, node: host.node, claim }
+    const holder = { host, node: host.node, claim: requestId }
     this.holders.add(holder)
     world.after(this.random.between(0, MAX_HOLD_MS), () => {
       if (host.node !== holder.node || host.node === undefined) return
-      this.onLockEnded(claim)
-      world.tell(host, { kind: 'lock.release', claims: [claim] })
+      this.onLockEnded(requestId)
+      world.tell(host, { kind: 'lock.release', claims: [requestId] })
       this.requestLock(host)
     })
   }
 
-  private onLockEnded(claim: number): void {
-    for (const holder of this.holders) if (holder.claim === claim) this.holders.delete(holder)
+  private onLockEnded(requestId: number): void {
+    for (const holder of this.holders) if (holder.claim === requestId) this.holders.delete(holder)
   }
 
   /** Paused holders are ignored, because they cannot act on the lock. */
@@ -82,12 +82,12 @@ class RedeployScenario {
     for (const holder of this.holders)
       if (holder.host.node !== holder.node) this.holders.delete(holder)
     if (this.holders.size < 2) return
-    const awake = [...this.holders].filter(({ host }) => {
+    const activeHolders = [...this.holders].filter(({ host }) => {
       const now = this.world.now * 1000
       return host.pausedUntil <= now && !host.hasBacklog && host.dueAt > now
     })
-    if (awake.length > 1)
-      this.problems.push(`${this.world.now}: ${awake.map(({ host }) => host.name).join(' and ')}`)
+    if (activeHolders.length > 1)
+      this.problems.push(`${this.world.now}: ${activeHolders.map(({ host }) => host.name).join(' and ')}`)
   }
 
   private requestLock(host: VirtualHost): void {
@@ -98,7 +98,7 @@ class RedeployScenario {
   private start(host: VirtualHost): void {
     if (host.node !== undefined) return
     if (host.startCount > 0 && !this.durable.has(host)) this.world.loseDisk(host)
-    const seeds = this.instances.filter((copy) => copy !== host).map(({ address }) => address)
+    const seeds = this.instances.filter((other) => other !== host).map(({ address }) => address)
     this.world.start(host, seeds)
     this.requestLock(host)
   }
@@ -111,14 +111,14 @@ class RedeployScenario {
     world.tell(host, { kind: 'lock.end' })
     if (!this.durable.has(host))
       world.tell(host, { kind: 'intend', wish: { kind: 'leave', hostId: node.self, force: true } })
-    const isOut = (): boolean =>
+    const isDecommissioned = (): boolean =>
       node.record?.record.banned.some(({ hostId }) => hostId === node.self) ?? true
-    const end = (left: number): void => {
+    const leaveWhenDecommissioned = (remainingMs: number): void => {
       if (host.node !== node) return
-      if (left > 0 && !this.durable.has(host) && !isOut()) world.after(100, () => end(left - 100))
+      if (remainingMs > 0 && !this.durable.has(host) && !isDecommissioned()) world.after(100, () => leaveWhenDecommissioned(remainingMs - 100))
       else world.tell(host, { kind: 'leave' })
     }
-    end(3000)
+    leaveWhenDecommissioned(3000)
     world.after(4000 + downtimeMs, () => this.start(host))
   }
 
@@ -144,7 +144,7 @@ class RedeployScenario {
   private step(): void {
     const { world, random, instances } = this
     const downtimeMs = random.pick([0, 500, 3000, 15_000])
-    const one = random.pick(instances)
+    const target = random.pick(instances)
     const isConverged = this.isConverged()
     // Wait for convergence: instances with disks would keep a ring that has lost its quorum.
     if (this.durable.size > 0 && !isConverged) return
@@ -157,17 +157,17 @@ class RedeployScenario {
         return
       case 2:
       case 3:
-        return this.kill(one, downtimeMs)
+        return this.kill(target, downtimeMs)
       case 4:
         // Pause one instance at a time. Several could be removed as dead and then continue as a
         // separate ring.
         if (isConverged) {
-          world.stall(one, 60_000)
+          world.stall(target, 60_000)
           world.run(62_000)
         }
         return
       default:
-        return this.redeploy(one, downtimeMs)
+        return this.redeploy(target, downtimeMs)
     }
   }
 

@@ -15,20 +15,20 @@ import {
 test('a member that never returned after a full restart can be removed by host ID', () => {
   const { world, hosts } = bootstrapCluster(4, { seed: 1 })
   world.run(3000)
-  const lost = nth(hosts, 3)
-  const stay = hosts.slice(0, 3)
+  const missing = nth(hosts, 3)
+  const remainingHosts = hosts.slice(0, 3)
   for (const host of hosts) world.crash(host)
-  for (const host of stay) world.start(host, world.seedsOf(host))
+  for (const host of remainingHosts) world.start(host, world.seedsOf(host))
   world.run(20_000)
-  const gone = (): (string | null | undefined)[] =>
-    stay.map((host) => {
+  const listGoneStates = (): (string | null | undefined)[] =>
+    remainingHosts.map((host) => {
       const { members } = getGossipView(world, host)
-      return members.find(({ hostId }) => hostId === lost.hostId)?.gone
+      return members.find(({ hostId }) => hostId === missing.hostId)?.gone
     })
-  expect(gone()).toEqual([undefined, undefined, undefined])
-  submitChange(world, nth(stay, 0), { kind: 'remove', hostIds: [lost.hostId], loseData: false })
-  waitForRingRecord(world, stay, ({ members }) => members.length === 3)
-  expect(listRingMembers(getRingRecord(nth(stay, 0)))).toEqual(['n1', 'n2', 'n3'])
+  expect(listGoneStates()).toEqual([undefined, undefined, undefined])
+  submitChange(world, nth(remainingHosts, 0), { kind: 'remove', hostIds: [missing.hostId], loseData: false })
+  waitForRingRecord(world, remainingHosts, ({ members }) => members.length === 3)
+  expect(listRingMembers(getRingRecord(nth(remainingHosts, 0)))).toEqual(['n1', 'n2', 'n3'])
   world.run(5000)
-  expect(gone()).toEqual(['removed', 'removed', 'removed'])
+  expect(listGoneStates()).toEqual(['removed', 'removed', 'removed'])
 })

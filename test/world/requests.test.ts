@@ -22,10 +22,9 @@ import { nth, findEvents } from './cluster-helpers.js'
 
 /**
  * Derives a request's state from the latest ring record, the other agents and the requester's disk.
- * `asked` means only in memory, `stored` persisted, `told` known to other agents, and `over`
- * withdrawn.
+ * `submitted` means only in memory, `stored` persisted, and `gossiped` known to other agents.
  */
-function observeRequestState(world: World, by: VirtualHost, id: string, last = ''): string {
+function observeRequestState(world: World, requester: VirtualHost, id: string, last = ''): string {
   const hasSameId = (other: { readonly id: string }): boolean => other.id === id
   const newest = world.live
     .flatMap(({ node }) => node?.record?.record ?? [])
@@ -37,23 +36,23 @@ function observeRequestState(world: World, by: VirtualHost, id: string, last = '
   if (last === 'prepare' || last === 'back') return 'cancelled'
   const decided = newest.settled.find(hasSameId)
   if (decided !== undefined) return decided.outcome
-  const others = world.live.filter((host) => host !== by)
-  const asked = others.flatMap((host) => getRingView(host).localRequests)
-  if (asked.some(({ wish }) => wish.kind === 'cancel' && wish.move === id)) return 'taken back'
-  if (others.some((host) => getRingView(host).pendingRequests.some(hasSameId))) return 'told'
-  const stored = restoreRing(by.disk)
+  const others = world.live.filter((host) => host !== requester)
+  const otherRequests = others.flatMap((host) => getRingView(host).localRequests)
+  if (otherRequests.some(({ wish }) => wish.kind === 'cancel' && wish.move === id)) return 'cancel pending'
+  if (others.some((host) => getRingView(host).pendingRequests.some(hasSameId))) return 'gossiped'
+  const stored = restoreRing(requester.disk)
   if (stored.kind === 'restored' && stored.ring.requests.some(hasSameId)) return 'stored'
-  return by.node !== undefined && getRingView(by).localRequests.some(hasSameId) ? 'asked' : 'over'
+  return requester.node !== undefined && getRingView(requester).localRequests.some(hasSameId) ? 'submitted' : 'withdrawn'
 }
 
 /** A request submitted to n1, with its expected states and withdrawal codes. */
 interface RequestScenario {
   readonly change: (hosts: readonly VirtualHost[]) => RingChange
-  readonly before?: (at: BootstrappedCluster) => void
+  readonly setUp?: (cluster: BootstrappedCluster) => void
   /** Actions to run when the request enters the given state. */
-  readonly then?: Readonly<Record<string, (at: BootstrappedCluster, id: string) => void>>
+  readonly onState?: Readonly<Record<string, (cluster: BootstrappedCluster, id: string) => void>>
   readonly states: readonly string[]
-  readonly told?: readonly string[]
+  readonly withdrawalCodes?: readonly string[]
 }
 
 const setting: RingChange = { kind: 'configure', name: 'app.schema', value: '7' }
@@ -74,133 +73,133 @@ function crashLastHosts(count: number) {
   }
 }
 
-function restart(...places: readonly number[]) {
+function restart(...indexes: readonly number[]) {
   return ({ world, hosts }: BootstrappedCluster): void => {
-    for (const host of places.map((place) => nth(hosts, place))) {
+    for (const host of indexes.map((index) => nth(hosts, index))) {
       world.crash(host)
       world.start(host, world.seedsOf(host))
     }
   }
 }
 
-function cancelAt(place: number) {
+function cancelAt(index: number) {
   return ({ world, hosts }: BootstrappedCluster, id: string): void => {
-    submitChange(world, nth(hosts, place), { kind: 'cancel', move: id })
+    submitChange(world, nth(hosts, index), { kind: 'cancel', move: id })
   }
 }
 
-function submitAt(place: number, change: RingChange) {
+function submitAt(index: number, change: RingChange) {
   return ({ world, hosts }: BootstrappedCluster): void =>
-    submitChange(world, nth(hosts, place), change)
+    submitChange(world, nth(hosts, index), change)
 }
 
-const createKeyspaceChange = (copies: number): RingChange => {
-  return { kind: 'create', name: 'other', replication: networkTopologyStrategy({ dc1: copies }) }
+const createKeyspaceChange = (replicas: number): RingChange => {
+  return { kind: 'create', name: 'other', replication: networkTopologyStrategy({ dc1: replicas }) }
 }
 
 const scenarios: Readonly<Record<string, RequestScenario>> = {
   'a setting is decided at once': {
     change: () => setting,
-    states: ['asked', 'stored', 'told', 'done'],
+    states: ['submitted', 'stored', 'gossiped', 'done'],
   },
   'a decommission becomes a movement': {
     change: leave,
-    states: ['asked', 'stored', 'told', 'prepare', 'read-new', 'done'],
+    states: ['submitted', 'stored', 'gossiped', 'prepare', 'read-new', 'done'],
   },
   'a change that is already in effect is decided as void': {
     change: () => ({ kind: 'drop', name: 'shop' }),
-    before: submitAt(1, { kind: 'drop', name: 'shop' }),
-    states: ['asked', 'stored', 'told', 'void'],
+    setUp: submitAt(1, { kind: 'drop', name: 'shop' }),
+    states: ['submitted', 'stored', 'gossiped', 'void'],
   },
   'a request that conflicts with an earlier one is rejected': {
     change: () => createKeyspaceChange(2),
-    before: submitAt(1, createKeyspaceChange(3)),
-    states: ['asked', 'stored', 'told', 'refused'],
+    setUp: submitAt(1, createKeyspaceChange(3)),
+    states: ['submitted', 'stored', 'gossiped', 'refused'],
   },
   'a request is not gossiped before it is persisted': {
     change: () => setting,
-    before: ({ hosts }) => void (nth(hosts, 0).diskMode = 'fails'),
-    then: {
-      asked: ({ world, hosts }) => {
+    setUp: ({ hosts }) => void (nth(hosts, 0).diskMode = 'fails'),
+    onState: {
+      submitted: ({ world, hosts }) => {
         world.run(20_000)
         expect(nth(hosts, 0).disk.has('ring/intents')).toBe(false)
         nth(hosts, 0).diskMode = 'works'
       },
     },
-    states: ['asked', 'stored', 'told', 'done'],
+    states: ['submitted', 'stored', 'gossiped', 'done'],
   },
   'a removal is withdrawn if its node comes back': {
     change: removal,
-    before: crashLastHosts(3),
-    then: { told: restart(2, 3, 4) },
-    states: ['asked', 'stored', 'told', 'over'],
-    told: ['node-up'],
+    setUp: crashLastHosts(3),
+    onState: { gossiped: restart(2, 3, 4) },
+    states: ['submitted', 'stored', 'gossiped', 'withdrawn'],
+    withdrawalCodes: ['node-up'],
   },
   'a removal is withdrawn if the requesting agent restarts': {
     change: removal,
-    before: crashLastHosts(3),
-    then: { told: restart(0) },
-    states: ['asked', 'stored', 'told', 'over'],
-    told: ['agent-restarted'],
+    setUp: crashLastHosts(3),
+    onState: { gossiped: restart(0) },
+    states: ['submitted', 'stored', 'gossiped', 'withdrawn'],
+    withdrawalCodes: ['agent-restarted'],
   },
   'a configuration request survives a restart of the requesting agent': {
     change: () => setting,
-    before: crashLastHosts(3),
-    then: { told: restart(0, 2, 3, 4) },
-    states: ['asked', 'stored', 'told', 'done'],
+    setUp: crashLastHosts(3),
+    onState: { gossiped: restart(0, 2, 3, 4) },
+    states: ['submitted', 'stored', 'gossiped', 'done'],
   },
   'a cancel at the same agent withdraws it at once, and is reported once a record confirms it': {
     change: () => setting,
-    before: crashLastHosts(3),
-    then: { told: cancelAt(0), over: restart(2, 3, 4) },
-    states: ['asked', 'stored', 'told', 'over'],
-    told: ['cancelled'],
+    setUp: crashLastHosts(3),
+    onState: { gossiped: cancelAt(0), withdrawn: restart(2, 3, 4) },
+    states: ['submitted', 'stored', 'gossiped', 'withdrawn'],
+    withdrawalCodes: ['cancelled'],
   },
   'a cancel at another agent ends it with the next record': {
     change: () => setting,
-    before: crashLastHosts(3),
-    then: {
-      told: (at, id) => {
-        cancelAt(1)(at, id)
-        restart(2, 3, 4)(at)
+    setUp: crashLastHosts(3),
+    onState: {
+      gossiped: (cluster, id) => {
+        cancelAt(1)(cluster, id)
+        restart(2, 3, 4)(cluster)
       },
     },
-    states: ['asked', 'stored', 'told', 'taken back', 'over'],
-    told: ['cancelled'],
+    states: ['submitted', 'stored', 'gossiped', 'cancel pending', 'withdrawn'],
+    withdrawalCodes: ['cancelled'],
   },
   'a movement is cancelled': {
     change: leave,
-    then: { prepare: cancelAt(1) },
-    states: ['asked', 'stored', 'told', 'prepare', 'cancelled'],
+    onState: { prepare: cancelAt(1) },
+    states: ['submitted', 'stored', 'gossiped', 'prepare', 'cancelled'],
   },
   'a movement that waits for a removed node is rolled back and resubmitted': {
     change: leave,
-    then: {
+    onState: {
       prepare: ({ world, hosts }) => {
         world.crash(nth(hosts, 4))
         world.run(8000)
         submitChange(world, nth(hosts, 1), removal(hosts))
       },
     },
-    states: ['asked', 'stored', 'told', 'prepare', 'cancelled'],
-    told: ['rolled-back-resubmitted'],
+    states: ['submitted', 'stored', 'gossiped', 'prepare', 'cancelled'],
+    withdrawalCodes: ['rolled-back-resubmitted'],
   },
 }
 
 test.each(Object.entries(scenarios))(
   '%s',
-  (_, { change, before, then = {}, states, told = [] }) => {
-    const keepsData = then['prepare'] !== undefined
-    const at = bootstrapCluster(5, { seed: 1, keepsData })
-    const { world, hosts } = at
+  (_, { change, setUp, onState = {}, states, withdrawalCodes = [] }) => {
+    const keepsData = onState['prepare'] !== undefined
+    const cluster = bootstrapCluster(5, { seed: 1, keepsData })
+    const { world, hosts } = cluster
     const n1 = nth(hosts, 0)
     createShopKeyspace(world, hosts)
-    before?.(at)
+    setUp?.(cluster)
     const since = world.now
     submitChange(world, n1, change(hosts))
     const { id } = assertDefined(
       findEvents(world, 'ring.intended', since).at(-1)?.event,
-      'an intent',
+      'a request',
     )
     const observedStates: string[] = []
     const hasEnded = (): boolean => {
@@ -209,18 +208,18 @@ test.each(Object.entries(scenarios))(
       // apparent return to `stored`.
       if (
         state !== observedStates.at(-1) &&
-        !(state === 'stored' && observedStates.includes('told'))
+        !(state === 'stored' && observedStates.includes('gossiped'))
       ) {
         observedStates.push(state)
-        then[state]?.(at, id)
+        onState[state]?.(cluster, id)
       }
-      return ['done', 'void', 'refused', 'cancelled', 'over'].includes(state)
+      return ['done', 'void', 'refused', 'cancelled', 'withdrawn'].includes(state)
     }
     world.until(hasEnded, 40_000, 1)
-    world.run(then['over'] === undefined ? 1000 : 10_000)
+    world.run(onState['withdrawn'] === undefined ? 1000 : 10_000)
     expect(observedStates).toEqual(states)
-    const reasons = findEvents(world, 'ring.withdrawn', since).map(({ event }) => event.code)
-    expect(reasons).toEqual(told)
+    const codes = findEvents(world, 'ring.withdrawn', since).map(({ event }) => event.code)
+    expect(codes).toEqual(withdrawalCodes)
   },
 )
 
@@ -232,8 +231,8 @@ test(`an agent rejects requests beyond ${MAX_REQUESTS_PER_NODE} pending ones, bu
   world.run(10_000)
   for (let i = 0; i <= MAX_REQUESTS_PER_NODE; i++)
     submitChange(world, n1, { kind: 'configure', name: `app.n${i}`, value: 'x' })
-  const refused = findEvents(world, 'command.refused').map(({ event }) => event.reason)
-  expect(refused).toEqual(['this agent has too many pending change requests'])
+  const rejections = findEvents(world, 'command.refused').map(({ event }) => event.reason)
+  expect(rejections).toEqual(['this agent has too many pending change requests'])
   const [first] = getRingView(n1).localRequests
   submitChange(world, n1, { kind: 'cancel', move: assertDefined(first, 'a request').id })
   expect(getRingView(n1).localRequests).toHaveLength(MAX_REQUESTS_PER_NODE - 1)
@@ -244,34 +243,18 @@ const shopWithReplicas = (dc1: number) => ({
   replication: networkTopologyStrategy({ dc1 }),
 })
 
-test.each<[string, RingChange, RingChange]>([
-  [
-    'a setting',
-    { kind: 'configure', name: 'autoReplace', value: 'true' },
-    { kind: 'configure', name: 'autoReplace', value: 'false' },
-  ],
-  [
-    'a replication',
-    { kind: 'alter', ...shopWithReplicas(1) },
-    { kind: 'alter', ...shopWithReplicas(3) },
-  ],
-  [
-    'a keyspace that is dropped',
-    { kind: 'drop', name: 'shop' },
-    { kind: 'create', ...shopWithReplicas(3) },
-  ],
-  [
-    'a keyspace that is made',
-    { kind: 'create', ...shopWithReplicas(3), name: 'cart' },
-    { kind: 'drop', name: 'cart' },
-  ],
-])('reverting a pending change restores the original state: %s', (_, change, back) => {
+test.each<{ subject: string; change: RingChange; revert: RingChange }>([
+  { subject: 'a setting', change: { kind: 'configure', name: 'autoReplace', value: 'true' }, revert: { kind: 'configure', name: 'autoReplace', value: 'false' } },
+  { subject: 'a replication', change: { kind: 'alter', ...shopWithReplicas(1) }, revert: { kind: 'alter', ...shopWithReplicas(3) } },
+  { subject: 'a keyspace that is dropped', change: { kind: 'drop', name: 'shop' }, revert: { kind: 'create', ...shopWithReplicas(3) } },
+  { subject: 'a keyspace that is made', change: { kind: 'create', ...shopWithReplicas(3), name: 'cart' }, revert: { kind: 'drop', name: 'cart' } },
+])('reverting a pending change restores the original state: $subject', ({ change, revert }) => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   createShopKeyspace(world, hosts)
   const n1 = nth(hosts, 0)
   submitChange(world, n1, change)
   world.run(1)
-  submitChange(world, n1, back)
+  submitChange(world, n1, revert)
   world.run(10_000)
   expect(getRingRecord(n1)).toMatchObject({ config: [], keyspaces: [shopWithReplicas(3)] })
 })

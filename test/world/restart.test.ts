@@ -17,23 +17,23 @@ import {
 } from './cluster-helpers.js'
 
 describe.each([
-  [3, 0, 1],
-  [5, 300, 2],
-  [5, 2500, 3],
-  [12, 15_000, 4],
-])('one of %i nodes restarts after %i ms (seed %i)', (count, pause, seed) => {
+  { count: 3, downtimeMs: 0, seed: 1 },
+  { count: 5, downtimeMs: 300, seed: 2 },
+  { count: 5, downtimeMs: 2500, seed: 3 },
+  { count: 12, downtimeMs: 15_000, seed: 4 },
+])('one of $count nodes restarts after $downtimeMs ms (seed $seed)', ({ count, downtimeMs, seed }) => {
   const { world, hosts } = formCluster(count, { seed })
   const [observer, host] = [nth(hosts, 0), nth(hosts, count - 1)]
   const before = findMemberView(world, observer, host.hostId)?.generation ?? 0
   world.crash(host)
-  world.run(pause)
+  world.run(downtimeMs)
   const since = world.now
   world.start(host)
-  const took = world.until(() => hasGossipConverged(world), 3000)
+  const elapsedMs = world.until(() => hasGossipConverged(world), 3000)
   world.run(10_000)
 
   test('it rejoins within three seconds, using only its persisted view', () => {
-    expect(took).toBeDefined()
+    expect(elapsedMs).toBeDefined()
     expect(hasGossipConverged(world)).toBe(true)
   })
 
@@ -57,21 +57,21 @@ describe.each([
 
 test('rumors about an earlier generation do not affect the current one (seed 5)', () => {
   const { world, hosts } = formCluster(5, { seed: 5 })
-  const [observer, liar, host] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 4)]
-  const old = findMemberView(world, observer, host.hostId)?.generation ?? 0
+  const [observer, rumorSource, host] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 4)]
+  const oldGeneration = findMemberView(world, observer, host.hostId)?.generation ?? 0
   world.crash(host)
   world.start(host)
   world.run(3000)
   const { digest } = getGossipView(world, observer)
-  const tag = (hostId: string): number =>
+  const getInstanceId = (hostId: string): number =>
     computeInstanceId(hostId, findMemberView(world, observer, hostId)?.generation ?? 0)
   for (const state of ['suspect', 'down', 'left', 'alive'] as const) {
-    const about = computeInstanceId(host.hostId, old)
-    const claim = { kind: 'member-update', about, state, incarnation: 9, accusers: [] } as const
+    const about = computeInstanceId(host.hostId, oldGeneration)
+    const rumor = { kind: 'member-update', about, state, incarnation: 9, accusers: [] } as const
     world.inject(
       observer.address,
-      liar.address,
-      encodeCraftedMessage({ sender: tag(liar.hostId), rumors: [claim] }),
+      rumorSource.address,
+      encodeCraftedMessage({ sender: getInstanceId(rumorSource.hostId), rumors: [rumor] }),
     )
   }
   expect(getGossipView(world, observer).digest).toBe(digest)
@@ -83,21 +83,21 @@ describe.each(seeds(6, 7))(
   (seed) => {
     const { world, hosts } = formCluster(6, { seed, settings: { crashWait: 0 } })
     const host = nth(hosts, 3)
-    const old = host.hostId
+    const oldHostId = host.hostId
     world.crash(host)
     world.loseDisk(host)
     const since = world.now
     world.start(host, [nth(hosts, 0).address])
     const others = hosts.filter((other) => other !== host)
-    const gone = world.until(
-      () => others.every((other) => findMemberView(world, other, old)?.liveness === 'down'),
+    const detectedAfterMs = world.until(
+      () => others.every((other) => findMemberView(world, other, oldHostId)?.liveness === 'down'),
       15_000,
       250,
     )
     world.run(4000)
 
     test('creates a new member with the old name and address', () => {
-      expect(host.hostId).not.toBe(old)
+      expect(host.hostId).not.toBe(oldHostId)
       expect(listObservedStates(world, others, host)).toEqual(others.map(() => 'up'))
     })
 
@@ -111,9 +111,9 @@ describe.each(seeds(6, 7))(
     })
 
     test('gets only the old instance marked down, within six seconds', () => {
-      expect(gone).toBeLessThanOrEqual(6000)
+      expect(detectedAfterMs).toBeLessThanOrEqual(6000)
       const downs = findEvents(world, 'member.down', since).map(({ event }) => event.member.hostId)
-      expect(new Set(downs)).toEqual(new Set([old]))
+      expect(new Set(downs)).toEqual(new Set([oldHostId]))
       expect(hasGossipConverged(world)).toBe(true)
     })
   },
@@ -124,13 +124,13 @@ test.each(seeds(6, 7))(
   (seed) => {
     const { world, hosts } = formCluster(6, { seed })
     const [host, others] = [nth(hosts, 3), hosts.filter((_, i) => i !== 3)]
-    const old = host.hostId
+    const oldHostId = host.hostId
     const since = world.now
     world.crash(host)
     world.loseDisk(host)
     world.start(host, [nth(hosts, 0).address])
     const isMarkedDown = (): boolean =>
-      others.every((other) => findMemberView(world, other, old)?.liveness === 'down')
+      others.every((other) => findMemberView(world, other, oldHostId)?.liveness === 'down')
     expect(world.until(isMarkedDown, 3000)).toBeDefined()
     expect(listMarkedDown(world, since)).toEqual([host.name])
     expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
@@ -145,11 +145,11 @@ describe.each(seeds(8, 9))('the same host at a new address (seed %i)', (seed) =>
   world.move(host, '10.9.9.9:7946')
   const since = world.now
   world.start(host)
-  const took = world.until(() => hasGossipConverged(world), 3000)
+  const elapsedMs = world.until(() => hasGossipConverged(world), 3000)
   world.run(10_000)
 
   test('is the same member for all, at its new address', () => {
-    expect(took).toBeDefined()
+    expect(elapsedMs).toBeDefined()
     for (const other of hosts) {
       expect(findMemberView(world, other, host.hostId)?.address).toBe('10.9.9.9:7946')
       expect(getGossipView(world, other).members).toHaveLength(5)
@@ -165,21 +165,21 @@ describe.each(seeds(8, 9))('the same host at a new address (seed %i)', (seed) =>
 })
 
 test.each([
-  [300, 0],
-  [1000, 1],
+  { downtimeMs: 300, downCount: 0 },
+  { downtimeMs: 1000, downCount: 1 },
 ])(
-  'in a rolling restart with %i ms of downtime, each peer marks a node down %i times (seed 10)',
-  (gone, times) => {
+  'in a rolling restart with $downtimeMs ms of downtime, each peer marks a node down $downCount times (seed 10)',
+  ({ downtimeMs, downCount }) => {
     const { world, hosts } = formCluster(5, { seed: 10 })
     for (const host of hosts) {
       const since = world.now
       world.crash(host)
-      world.run(gone)
+      world.run(downtimeMs)
       world.start(host)
       expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
       const downs = findEvents(world, 'member.down', since)
-      expect(listMarkedDown(world, since)).toEqual(times === 0 ? [] : [host.name])
-      expect(downs).toHaveLength(times * (hosts.length - 1))
+      expect(listMarkedDown(world, since)).toEqual(downCount === 0 ? [] : [host.name])
+      expect(downs).toHaveLength(downCount * (hosts.length - 1))
     }
   },
 )
@@ -219,12 +219,12 @@ test('a node that left and restarted while partitioned rejoins after the partiti
 
 test("a node learns of a peer's restart that happened during its own long pause (seed 12)", () => {
   const { world, hosts } = formCluster(6, { seed: 12 })
-  const [sleeper, other] = [nth(hosts, 1), nth(hosts, 4)]
-  world.stall(sleeper, 30_000)
+  const [paused, other] = [nth(hosts, 1), nth(hosts, 4)]
+  world.stall(paused, 30_000)
   world.run(15_000)
   world.crash(other)
   world.start(other)
   world.run(17_000)
   expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
-  expect(getObservedState(world, sleeper, other)).toBe('up')
+  expect(getObservedState(world, paused, other)).toBe('up')
 })

@@ -24,8 +24,8 @@ export function bootstrapCluster(
 ): BootstrappedCluster {
   const world = new World({ ...options, expect: count })
   const hosts = world.boot(count)
-  const took = world.until(() => hosts.every((host) => getRingEpoch(host) === 1), 20_000)
-  if (took === undefined) throw new Error(`seed ${options.seed}: ${count} did not found a ring`)
+  const elapsedMs = world.until(() => hosts.every((host) => getRingEpoch(host) === 1), 20_000)
+  if (elapsedMs === undefined) throw new Error(`seed ${options.seed}: ${count} nodes did not bootstrap a ring`)
   return { world, hosts }
 }
 
@@ -63,23 +63,23 @@ export function isRingStable(hosts: readonly VirtualHost[]): boolean {
 export function waitForRingRecord(
   world: World,
   hosts: readonly VirtualHost[],
-  holds: (record: RingRecord) => boolean,
-  limit = 20_000,
+  predicate: (record: RingRecord) => boolean,
+  timeoutMs = 20_000,
 ): number {
-  const first = assertDefined(hosts[0], 'somebody to settle')
-  const took = world.until(() => isRingStable(hosts) && holds(getRingRecord(first)), limit)
-  if (took === undefined) {
+  const first = assertDefined(hosts[0], 'at least one host')
+  const elapsedMs = world.until(() => isRingStable(hosts) && predicate(getRingRecord(first)), timeoutMs)
+  if (elapsedMs === undefined) {
     const summary = hosts
       .map((host) => `${host.name} ${getRingEpoch(host)} ${describeBlockers(host)}`)
       .join('; ')
-    throw new Error(`not settled after ${limit} ms: ${summary}`)
+    throw new Error(`no matching record after ${timeoutMs} ms: ${summary}`)
   }
-  return took
+  return elapsedMs
 }
 
 function describeBlockers(host: VirtualHost): string {
-  const holds = host.node?.ringView().blockedChanges ?? []
-  return holds.map(({ why }) => why).join(', ')
+  const blockedChanges = host.node?.ringView().blockedChanges ?? []
+  return blockedChanges.map(({ why }) => why).join(', ')
 }
 
 export function submitChange(world: World, host: VirtualHost, change: RingChange): void {

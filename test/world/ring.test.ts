@@ -29,8 +29,8 @@ describe('a join', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 1 })
     createShopKeyspace(world, hosts)
     startJoiningHost(world, 'n4')
-    const took = waitForRingRecord(world, world.hosts, ({ members }) => members.length === 4)
-    expect(took).toBeLessThan(5000)
+    const elapsedMs = waitForRingRecord(world, world.hosts, ({ members }) => members.length === 4)
+    expect(elapsedMs).toBeLessThan(5000)
     expect(listRecordedReasons(world).slice(-3)).toMatchObject([
       { code: 'join.started', node: 'n4', tokens: 16, start: 'streaming' },
       { code: 'move.reading-new', nodes: ['n4'] },
@@ -45,23 +45,23 @@ describe('a join', () => {
       const { world, hosts } = bootstrapCluster(3, { seed })
       createShopKeyspace(world, hosts)
       startJoiningHost(world, 'n4')
-      const early = new Set<string>()
-      const isIn = (host: VirtualHost): boolean =>
+      const prematurelySettled = new Set<string>()
+      const hasJoinedRecord = (host: VirtualHost): boolean =>
         getRingEpoch(host) > 0 && listRingMembers(getRingRecord(host)).includes('n4')
-      const took = world.until(
+      const elapsedMs = world.until(
         () => {
-          const said = world.live.map((host) => ({ host, status: host.node?.status(world.now) }))
-          for (const { host, status } of said) {
-            const knows = status?.nodes.length === 4
-            if (knows && status.settled && !isIn(host)) early.add(host.name)
+          const statuses = world.live.map((host) => ({ host, status: host.node?.status(world.now) }))
+          for (const { host, status } of statuses) {
+            const knowsJoiner = status?.nodes.length === 4
+            if (knowsJoiner && status.settled && !hasJoinedRecord(host)) prematurelySettled.add(host.name)
           }
-          return said.every(({ host, status }) => isIn(host) && status?.settled)
+          return statuses.every(({ host, status }) => hasJoinedRecord(host) && status?.settled)
         },
         20_000,
         2,
       )
-      expect([...early]).toEqual([])
-      expect(took).toBeDefined()
+      expect([...prematurelySettled]).toEqual([])
+      expect(elapsedMs).toBeDefined()
     },
   )
 
@@ -81,8 +81,8 @@ describe('a join', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 3, keepsData: true })
     createShopKeyspace(world, hosts)
     const fourth = startJoiningHost(world, 'n4')
-    const asked = world.until(() => findEvents(world, 'ring.copy').length > 0, 9000)
-    expect(asked).toBeDefined()
+    const requestedAfterMs = world.until(() => findEvents(world, 'ring.copy').length > 0, 9000)
+    expect(requestedAfterMs).toBeDefined()
     world.run(20_000)
     expect(listRingMembers(getRingRecord(fourth))).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
     expect(getRingView(nth(hosts, 0)).blockedChanges).toMatchObject([
@@ -132,14 +132,14 @@ describe('a join', () => {
 })
 
 function waitForStage(world: World, stage: string): void {
-  const there = world.until(
+  const reachedAfterMs = world.until(
     () =>
       world.hosts.some(
         (host) => getRingEpoch(host) > 0 && getRingRecord(host).moves[0]?.stage === stage,
       ),
     9000,
   )
-  expect(there).toBeDefined()
+  expect(reachedAfterMs).toBeDefined()
 }
 
 describe('a decommission', () => {
@@ -152,8 +152,8 @@ describe('a decommission', () => {
       hostId: nth(hosts, 3).hostId,
       force: false,
     })
-    const stay = [first, second, third].flatMap((host) => host ?? [])
-    waitForRingRecord(world, stay, (record) => listRingMembers(record).join() === 'n1,n2,n3')
+    const remainingHosts = [first, second, third].flatMap((host) => host ?? [])
+    waitForRingRecord(world, remainingHosts, (record) => listRingMembers(record).join() === 'n1,n2,n3')
     world.run(1000)
     expect(findEvents(world, 'ring.decommissioned').map(({ by }) => by)).toEqual([fourth?.name])
     expect(getRingRecord(nth(hosts, 0)).banned).toMatchObject([{ name: 'n4', as: 'left' }])
@@ -199,8 +199,8 @@ describe('failed nodes', () => {
     const dead = nth(hosts, 3)
     world.crash(dead)
     world.run(4000)
-    const wish = { kind: 'remove', hostIds: [dead.hostId], loseData: false } as const
-    submitChange(world, nth(hosts, 0), wish)
+    const change = { kind: 'remove', hostIds: [dead.hostId], loseData: false } as const
+    submitChange(world, nth(hosts, 0), change)
     waitForRingRecord(
       world,
       hosts.slice(0, 3),
@@ -219,26 +219,26 @@ describe('failed nodes', () => {
     const tokens = getRingRecord(dead).members.find(({ name }) => name === 'n3')?.tokens
     world.crash(dead)
     world.run(8000)
-    const fresh = world.add('n4')
-    fresh.replaces = dead.hostId
-    world.start(fresh, world.seedsOf(fresh))
+    const newHost = world.add('n4')
+    newHost.replaces = dead.hostId
+    world.start(newHost, world.seedsOf(newHost))
     waitForRingRecord(
       world,
-      [...hosts.slice(0, 2), fresh],
+      [...hosts.slice(0, 2), newHost],
       (record) => listRingMembers(record).join() === 'n1,n2,n4',
     )
-    const taken = getRingRecord(fresh).members.find(({ name }) => name === 'n4')?.tokens
-    expect(taken).toEqual(tokens)
+    const inheritedTokens = getRingRecord(newHost).members.find(({ name }) => name === 'n4')?.tokens
+    expect(inheritedTokens).toEqual(tokens)
   })
 
   test('are not removed on request if they still respond', () => {
     const { world, hosts } = bootstrapCluster(4, { seed: 10 })
-    const wish = {
+    const change = {
       kind: 'remove',
       hostIds: [nth(hosts, 3).hostId],
       loseData: false,
     } as const
-    submitChange(world, nth(hosts, 0), wish)
+    submitChange(world, nth(hosts, 0), change)
     world.run(30_000)
     expect(getRingEpoch(nth(hosts, 0))).toBe(1)
     expect(nth(getRingView(nth(hosts, 0)).blockedChanges, 0).why).toMatch(/n4 still answers/)
@@ -258,10 +258,10 @@ describe('a partition', () => {
     world.run(10_000)
     expect(minority.map(getRingEpoch)).toEqual([before, before])
     expect(findEvents(world, 'ring.frozen').map(({ by }) => by)).toContain('n4')
-    const said = nth(minority, 0)
+    const waitReasons = nth(minority, 0)
       .node?.status(world.now)
       .waitingFor.map((wait) => wait.for)
-    expect(said).toContain(`a quorum of the ring voters at epoch ${before}`)
+    expect(waitReasons).toContain(`a quorum of the ring voters at epoch ${before}`)
     submitChange(world, nth(majority, 0), { kind: 'rebalance', bar: 1001 })
     world.run(10_000)
     healPartition(world)
@@ -272,20 +272,20 @@ describe('a partition', () => {
     const { world, hosts } = bootstrapCluster(5, { seed: 12 })
     const left = hosts.slice(0, 3)
     const right = hosts.slice(3)
-    const [f, g] = [world.add('n6'), world.add('n7')]
-    partitionHosts(world, [...right, f])
+    const [minorityJoiner, majorityJoiner] = [world.add('n6'), world.add('n7')]
+    partitionHosts(world, [...right, minorityJoiner])
     world.start(
-      f,
+      minorityJoiner,
       right.map(({ address }) => address),
     )
     world.start(
-      g,
+      majorityJoiner,
       left.map(({ address }) => address),
     )
     world.run(20_000)
     expect(listRingMembers(getRingRecord(nth(left, 0)))).toContain('n7')
     expect(listRingMembers(getRingRecord(nth(right, 0)))).not.toContain('n6')
-    expect(getRingEpoch(f)).toBe(0)
+    expect(getRingEpoch(minorityJoiner)).toBe(0)
     healPartition(world)
     waitForRingRecord(world, world.hosts, ({ members }) => members.length === 7, 40_000)
   })
@@ -315,10 +315,10 @@ describe('ring consensus', () => {
   test('permanently excludes a voter whose disk was restored from a backup', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 14 })
     const host = nth(hosts, 2)
-    const old = new Map(host.disk)
+    const backup = new Map(host.disk)
     createShopKeyspace(world, hosts)
     world.crash(host)
-    host.disk = old
+    host.disk = backup
     world.run(3000)
     world.start(host, world.seedsOf(host))
     world.run(8000)
@@ -356,8 +356,8 @@ test('a voter with a hung disk is reported as lagging and does not block changes
   submitChange(world, nth(hosts, 0), { kind: 'drop', name: 'shop' })
   waitForRingRecord(world, hosts.slice(0, 3), ({ keyspaces }) => keyspaces.length === 0, 30_000)
   expect(getRingEpoch(stuck)).toBe(1)
-  const named = findEvents(world, 'ring.laggards').flatMap(({ event }) => event.hostIds)
-  expect(new Set(named)).toEqual(new Set([stuck.hostId]))
+  const laggingIds = findEvents(world, 'ring.laggards').flatMap(({ event }) => event.hostIds)
+  expect(new Set(laggingIds)).toEqual(new Set([stuck.hostId]))
 })
 
 test('nodes never hold different records for one epoch under random faults', () => {
@@ -376,14 +376,14 @@ test('nodes never hold different records for one epoch under random faults', () 
     createShopKeyspace(world, hosts)
     for (let step = 0; step < 14; step++) {
       const host = random.pick(world.hosts)
-      const what = random.int(6)
-      if (what === 0 && world.hosts.length < 7)
+      const action = random.int(6)
+      if (action === 0 && world.hosts.length < 7)
         startJoiningHost(world, `n${world.hosts.length + 1}`)
-      else if (what === 1) partitionHosts(world, random.sample(world.hosts, 1 + random.int(3)))
-      else if (what === 2) healPartition(world)
+      else if (action === 1) partitionHosts(world, random.sample(world.hosts, 1 + random.int(3)))
+      else if (action === 2) healPartition(world)
       else if (host.node === undefined) world.start(host, world.seedsOf(host))
-      else if (what === 3) world.crash(host)
-      else if (what === 4) {
+      else if (action === 3) world.crash(host)
+      else if (action === 4) {
         const name = `k${random.int(3)}`
         const create = {
           kind: 'create',
@@ -411,26 +411,26 @@ describe('the node to be replaced', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 18 })
     world.crash(nth(hosts, 2))
     world.run(8000)
-    const fresh = world.add('n4')
-    fresh.replaces = 'n3'
-    world.start(fresh, world.seedsOf(fresh))
+    const newHost = world.add('n4')
+    newHost.replaces = 'n3'
+    world.start(newHost, world.seedsOf(newHost))
     waitForRingRecord(
       world,
-      [...hosts.slice(0, 2), fresh],
+      [...hosts.slice(0, 2), newHost],
       (record) => listRingMembers(record).join() === 'n1,n2,n4',
     )
   })
 
   test('must exist and be in the same rack, or the request is rejected locally', () => {
     const { world, hosts } = bootstrapCluster(3, { seed: 19 })
-    const [lost, astray] = [world.add('n4'), world.add('n5', { rack: 'other' })]
-    lost.replaces = 'n9'
-    astray.replaces = 'n3'
+    const [unknownTarget, wrongRack] = [world.add('n4'), world.add('n5', { rack: 'other' })]
+    unknownTarget.replaces = 'n9'
+    wrongRack.replaces = 'n3'
     world.crash(nth(hosts, 2))
-    for (const host of [lost, astray]) world.start(host, world.seedsOf(host))
+    for (const host of [unknownTarget, wrongRack]) world.start(host, world.seedsOf(host))
     world.run(20_000)
-    const told = findEvents(world, 'ring.refused').map(({ by, event }) => `${by}: ${event.reason}`)
-    expect([...new Set(told)].sort()).toEqual([
+    const events = findEvents(world, 'ring.refused').map(({ by, event }) => `${by}: ${event.reason}`)
+    expect([...new Set(events)].sort()).toEqual([
       'n4: 0 ring members are named n9',
       `n5: ${describeReason({ code: 'replace.wrong-location', node: 'n3', dc: 'dc1', rack: 'rack1', by: 'n5', byDc: 'dc1', byRack: 'other' })}`,
     ])
@@ -441,11 +441,11 @@ describe('the node to be replaced', () => {
 test('a stale disk is detected even after all nodes have restarted', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 20 })
   const host = nth(hosts, 2)
-  const old = new Map(host.disk)
+  const backup = new Map(host.disk)
   createShopKeyspace(world, hosts)
   world.run(3000)
   for (const each of hosts) world.crash(each)
-  host.disk = old
+  host.disk = backup
   for (const each of hosts) world.start(each, world.seedsOf(each))
   world.run(12_000)
   expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual(['n3'])

@@ -53,7 +53,7 @@ test('running a scenario in small slices gives the same outcome', () => {
   expect(slices).toBeGreaterThan(uninterrupted.counts.steps / 7)
 })
 
-test('with the hasty option, a run ends early once the cluster has converged', () => {
+test('with the stopEarly option, a run ends early once the cluster has converged', () => {
   const { measures, passed } = runScenario(scenario, 1, { stopEarly: true })
   expect(passed).toBe(true)
   expect(measures.seconds).toBeLessThan(50)

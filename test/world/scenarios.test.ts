@@ -25,8 +25,8 @@ function runMeasured(
   configuration = 'murmur',
 ) {
   const scenario = buildScenario(name, options, seed)
-  const chosen = protocolVariants.find((each) => each.name === configuration)
-  const settings = { ...scenario.settings, ...chosen?.settings }
+  const variant = protocolVariants.find((each) => each.name === configuration)
+  const settings = { ...scenario.settings, ...variant?.settings }
   const checked = configuration === 'murmur'
   const run = new MeasuredRun({ ...scenario, settings }, seed, { checked })
   while (run.step(1000)) continue
@@ -76,12 +76,12 @@ test('a join and a metadata update reach all nodes, the update in a median of un
 })
 
 test('all nodes detect a crash in less than half the time of plain SWIM', () => {
-  const [ours, swim] = ['murmur', 'swim'].map(
+  const [murmur, swim] = ['murmur', 'swim'].map(
     (configuration) =>
       runMeasured('detection', { nodes: LARGE_NODE_COUNT }, 6, configuration).summary,
   )
-  expect(ours?.['detectionMissed']).toBe(0)
-  expect(ours?.['detectionLastMs']).toBeLessThan(Number(swim?.['detectionLastMs']) / 2)
+  expect(murmur?.['detectionMissed']).toBe(0)
+  expect(murmur?.['detectionLastMs']).toBeLessThan(Number(swim?.['detectionLastMs']) / 2)
 })
 
 test('under heavy loss, plain SWIM has false positives and the default protocol has none', () => {
@@ -94,7 +94,7 @@ test('invalid scenario options are rejected with their range, and unknown ones w
   const stall = namedScenarios.find(({ name }) => name === 'stall')
   const built = stall?.build({ nodes: 1, stoped: 3 }, Random.from(1))
   expect(built).toMatchObject({ kind: 'refused' })
-  const says = built?.kind === 'refused' ? built.problems.map((problem) => problem.says) : []
-  expect(says.join()).toContain('2 to 20000 nodes')
-  expect(says.join()).toContain('did you mean stop')
+  const messages = built?.kind === 'refused' ? built.problems.map((problem) => problem.says) : []
+  expect(messages.join()).toContain('2 to 20000 nodes')
+  expect(messages.join()).toContain('did you mean stop')
 })

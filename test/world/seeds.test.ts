@@ -24,12 +24,12 @@ describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
   world.start(lone, [late.address])
   world.run(30_000)
   const triesAlone = tries
-  const silent = findEvents(world, 'seed.silent')
-  const shown = getGossipView(world, lone).seeds.map(({ state }) => state)
+  const silentEvents = findEvents(world, 'seed.silent')
+  const seedStates = getGossipView(world, lone).seeds.map(({ state }) => state)
   world.start(late)
-  const joined = world.until(() => hasGossipConverged(world), 3000)
+  const joinedAfterMs = world.until(() => hasGossipConverged(world), 3000)
   world.run(5000)
-  const triesThen = tries
+  const triesAfterJoin = tries
 
   test('is retried indefinitely at a bounded rate', () => {
     expect(triesAlone).toBeGreaterThan(30)
@@ -37,14 +37,14 @@ describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
   })
 
   test('is reported on the first try and every twentieth after it', () => {
-    expect(silent[0]?.at).toBeLessThan(1000)
-    expect(silent.map(({ event }) => event.tries)).toEqual(silent.map((_, index) => 1 + 20 * index))
-    expect(silent.length).toBeGreaterThanOrEqual(2)
-    expect(shown).toEqual(['trying'])
+    expect(silentEvents[0]?.at).toBeLessThan(1000)
+    expect(silentEvents.map(({ event }) => event.tries)).toEqual(silentEvents.map((_, index) => 1 + 20 * index))
+    expect(silentEvents.length).toBeGreaterThanOrEqual(2)
+    expect(seedStates).toEqual(['trying'])
   })
 
   test('is joined as soon as it starts', () => {
-    expect(joined).toBeDefined()
+    expect(joinedAfterMs).toBeDefined()
     expect(findEvents(world, 'seed.joined').map(({ by }) => by)).toEqual(['lone'])
     expect(getGossipView(world, lone).seeds.map(({ state }) => state)).toEqual(['joined'])
   })
@@ -55,7 +55,7 @@ describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
       if (to === late.address && bytes.length > 60) tries++
     }
     world.run(10_000)
-    expect(triesThen).toBeGreaterThan(triesAlone)
+    expect(triesAfterJoin).toBeGreaterThan(triesAlone)
     expect(tries).toBe(0)
   })
 })
@@ -83,10 +83,10 @@ describe.each(seeds(5, 6))('two independently formed groups (seed %i)', (seed) =
   const first = nth(others, 0)
   for (const other of others) world.start(other, other === first ? [] : [first.address])
   world.run(8000)
-  const apart = hasGossipConverged(world, hosts) && hasGossipConverged(world, others)
+  const convergedSeparately = hasGossipConverged(world, hosts) && hasGossipConverged(world, others)
 
   test('merge as soon as one gets a seed in the other', () => {
-    expect(apart).toBe(true)
+    expect(convergedSeparately).toBe(true)
     world.tell(nth(hosts, 1), { kind: 'seeds', addresses: [nth(others, 2).address] })
     expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
     expect(findEvents(world, 'member.suspect')).toEqual([])

@@ -77,8 +77,8 @@ describe('a bandwidth-limited link', () => {
 
   test('sends packets sequentially at its capacity', () => {
     const links = new Links(Random.from(1), link)
-    const left = [500, 500, 1000].map((size) => links.enqueue(link, one, two, size, 0))
-    expect(left).toEqual([50_000, 100_000, 200_000])
+    const departureTimes = [500, 500, 1000].map((size) => links.enqueue(link, one, two, size, 0))
+    expect(departureTimes).toEqual([50_000, 100_000, 200_000])
     expect(links.enqueue(link, one, two, 100, 1_000_000)).toBe(1_010_000)
   })
 
@@ -90,9 +90,9 @@ describe('a bandwidth-limited link', () => {
 
   test('drops packets that overflow its buffer', () => {
     const links = new Links(Random.from(1), link)
-    const left = Array.from({ length: 8 }, () => links.enqueue(link, one, two, 1000, 0))
-    expect(left.filter((at) => at === NEVER)).toHaveLength(2)
-    expect(Math.max(...left.filter((at) => at !== NEVER))).toBe(600_000)
+    const departureTimes = Array.from({ length: 8 }, () => links.enqueue(link, one, two, 1000, 0))
+    expect(departureTimes.filter((at) => at === NEVER)).toHaveLength(2)
+    expect(Math.max(...departureTimes.filter((at) => at !== NEVER))).toBe(600_000)
   })
 
   test('of 10 kB/s is enough for an idle cluster (seed 21)', () => {
@@ -142,10 +142,10 @@ describe('a clock', () => {
   })
 
   test.each([
-    [2, 20],
-    [1.1, 11],
-    [0.5, 5],
-  ])('with rate %f fires a 100 ms timer %i times per second', (rate, beats) => {
+    { rate: 2, beats: 20 },
+    { rate: 1.1, beats: 11 },
+    { rate: 0.5, beats: 5 },
+  ])('with rate $rate fires a 100 ms timer $beats times per second', ({ rate, beats }) => {
     const { kernel, host } = startTicker()
     kernel.setClockRate(host, rate)
     kernel.run(1000)
@@ -156,12 +156,12 @@ describe('a clock', () => {
   test('that drifted keeps its offset after returning to the normal rate (seed 24)', () => {
     const { world, hosts } = formCluster(6, { seed: 24 })
     const { clock } = nth(hosts, 1)
-    const ahead = (): number => clock.at(world.now * 1000) - world.now
+    const getOffset = (): number => clock.at(world.now * 1000) - world.now
     injectFault(world, { kind: 'drift', nodes: ['n2'], rate: 1.05, span: 10_000 })
     world.run(10_000)
-    expect(ahead()).toBeCloseTo(500, 3)
+    expect(getOffset()).toBeCloseTo(500, 3)
     world.run(10_000)
-    expect(ahead()).toBeCloseTo(500, 3)
+    expect(getOffset()).toBeCloseTo(500, 3)
     expect(listMarkedDown(world)).toEqual([])
   })
 })

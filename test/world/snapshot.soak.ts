@@ -24,13 +24,13 @@ const isPrototypeMember = (node: ts.Node): boolean =>
 function findUnserializable(
   root: string,
   classes: readonly string[],
-): { odd: string[]; met: Set<string> } {
-  const seen = new Set<ts.Type>()
+): { unserializable: string[]; reachedClasses: Set<string> } {
+  const visited = new Set<ts.Type>()
   const unserializable: string[] = []
   const reachedClasses = new Set<string>()
   const visit = (type: ts.Type, path: string): void => {
-    if (seen.has(type)) return
-    seen.add(type)
+    if (visited.has(type)) return
+    visited.add(type)
     if (type.isUnionOrIntersection()) return type.types.forEach((each) => visit(each, path))
     const { BigIntLike, ESSymbolLike, Any, Unknown, NonPrimitive, Object } = ts.TypeFlags
     const report = (): void => void unserializable.push(`${path}: ${checker.typeToString(type)}`)
@@ -53,11 +53,11 @@ function findUnserializable(
   const module = checker.getSymbolAtLocation(assertDefined(program.getSourceFile(FILE), FILE))
   const exported = checker.tryGetMemberInModuleExports(root, assertDefined(module, 'a module'))
   visit(checker.getDeclaredTypeOfSymbol(assertDefined(exported, root)), root)
-  return { odd: unserializable, met: reachedClasses }
+  return { unserializable, reachedClasses }
 }
 
 test('every field type reachable from Node can be serialized', () => {
-  const { odd: unserializable, met: reachedClasses } = findUnserializable(
+  const { unserializable, reachedClasses } = findUnserializable(
     'Node',
     Object.keys(nodeClasses),
   )
@@ -72,11 +72,11 @@ test('every field type reachable from Node can be serialized', () => {
 
 test('the check detects a class that is missing from the registry', () => {
   const others = Object.keys(nodeClasses).filter((name) => name !== 'LinkedQueue')
-  expect(findUnserializable('Node', others).odd).toContainEqual(
+  expect(findUnserializable('Node', others).unserializable).toContainEqual(
     expect.stringContaining('LinkedQueue'),
   )
 })
 
 test.each(['NodeCommand', 'NodeEvent'])('a %s is recorded without classes', (root) => {
-  expect(findUnserializable(root, []).odd).toEqual([])
+  expect(findUnserializable(root, []).unserializable).toEqual([])
 })

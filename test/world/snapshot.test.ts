@@ -37,15 +37,15 @@ interface RunLog {
 function runScenario(seed: number, useSnapshots: boolean): RunLog {
   const log: RunLog = { sent: [], events: [], replacements: 0 }
   const world = new World({ seed, link: { loss: 0.1, repeated: 0.05, late: 0.1 } })
-  const chance = Random.from(seed).fork('exchanges')
+  const random = Random.from(seed).fork('exchanges')
   world.network.onSent = ({ at: time, from, to, bytes, via }) => {
     log.sent.push(`${time} ${from.name} ${to} ${via} ${crc32(bytes)}`)
   }
   const hosts = world.boot(6)
   for (let i = 0; i < REPLACEMENT_COUNT; i++) {
-    const host = chance.pick(hosts)
+    const host = random.pick(hosts)
     world.after(
-      chance.between(0, DURATION_MS),
+      random.between(0, DURATION_MS),
       () => useSnapshots && replaceWithSnapshot(host, log),
     )
   }
@@ -73,12 +73,12 @@ function replaceWithSnapshot(host: VirtualHost, log: RunLog): void {
 }
 
 function firstDifference(
-  found: readonly string[],
+  actual: readonly string[],
   expected: readonly string[],
 ): readonly [found: string, expected: string] | undefined {
-  const length = Math.max(found.length, expected.length)
+  const length = Math.max(actual.length, expected.length)
   for (let i = 0; i < length; i++) {
-    if (found[i] !== expected[i]) return [found[i] ?? 'nothing', expected[i] ?? 'nothing']
+    if (actual[i] !== expected[i]) return [actual[i] ?? 'nothing', expected[i] ?? 'nothing']
   }
   return undefined
 }
@@ -88,12 +88,12 @@ describe('a node', () => {
     'behaves identically if it is repeatedly replaced by its snapshot (seed %i)',
     (seed) => {
       const plain = runScenario(seed, false)
-      const copied = runScenario(seed, true)
-      expect(copied.replacements).toBeGreaterThan(REPLACEMENT_COUNT / 2)
+      const withSnapshots = runScenario(seed, true)
+      expect(withSnapshots.replacements).toBeGreaterThan(REPLACEMENT_COUNT / 2)
       expect(plain.events.some((line) => line.includes('member.down'))).toBe(true)
       expect(plain.events.some((line) => line.includes('member.left'))).toBe(true)
-      expect(firstDifference(copied.events, plain.events)).toBeUndefined()
-      expect(firstDifference(copied.sent, plain.sent)).toBeUndefined()
+      expect(firstDifference(withSnapshots.events, plain.events)).toBeUndefined()
+      expect(firstDifference(withSnapshots.sent, plain.sent)).toBeUndefined()
     },
   )
 

@@ -26,7 +26,7 @@ const create = {
   name: 'shop',
   replication: networkTopologyStrategy({ dc1: 3 }),
 } as const
-const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
+const setSchema = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
 
 describe.each([4, 5])('at feature level %i', (features) => {
   /** A ring with a keyspace, whose nodes never finish streaming. */
@@ -64,8 +64,8 @@ describe.each([4, 5])('at feature level %i', (features) => {
   test('a delayed value of a setting does not overwrite a later one', () => {
     const { world, n1, n2, submit, countPending } = start(3)
     partitionHosts(world, [n1])
-    submit(n1, set('7'))
-    submit(n2, set('8'))
+    submit(n1, setSchema('7'))
+    submit(n2, setSchema('8'))
     healPartition(world)
     world.run(40_000)
     expect([getRingRecord(n1).config, countPending()]).toEqual([
@@ -106,7 +106,7 @@ describe.each([4, 5])('at feature level %i', (features) => {
     const { id } = nth(getRingView(n1).localRequests, 0)
     assertDefined(
       world.until(() => getRingView(n2).pendingRequests.length > 0, 5000, 1),
-      'that n2 hears of the drop',
+      'the request at n2',
     )
     partitionHosts(world, [n1])
     world.run(10_000)

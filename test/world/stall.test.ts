@@ -20,10 +20,10 @@ test('no healthy node is suspected if 8 of 32 nodes repeatedly pause for 8 s (se
   }
   world.run(17_000)
   const names = listHostNames(slow)
-  const healthy = (name: string): boolean => !names.includes(name)
-  expect(listMarkedDown(world, since).filter(healthy)).toEqual([])
+  const isHealthy = (name: string): boolean => !names.includes(name)
+  expect(listMarkedDown(world, since).filter(isHealthy)).toEqual([])
   const suspected = findEvents(world, 'member.suspect', since).map(({ event }) => event.member.name)
-  expect(suspected.filter(healthy)).toEqual([])
+  expect(suspected.filter(isHealthy)).toEqual([])
   expect(world.until(() => hasGossipConverged(world), 10_000, 500)).toBeDefined()
 })
 
@@ -32,23 +32,23 @@ describe.each(seeds(2, 3, 4))('a node that pauses for 5 s (seed %i)', (seed) => 
   const paused = nth(hosts, 6)
   world.stall(paused, 5000)
   world.run(5000)
-  const woke = world.now
+  const stalls = world.now
   world.run(8000)
 
   test('reports the pause and worsens its local health', () => {
     const [stall] = findEvents(world, 'node.stalled')
     expect(stall?.by).toBe(paused.name)
     expect(stall?.event.millis).toBeGreaterThan(3500)
-    const [health] = findEvents(world, 'health.changed', woke)
+    const [health] = findEvents(world, 'health.changed', stalls)
     expect(health?.event.score).toBeGreaterThan(0)
   })
 
   test('suspects no peer after resuming', () => {
-    const suspected = findEvents(world, 'member.suspect', woke).map(
+    const suspected = findEvents(world, 'member.suspect', stalls).map(
       ({ event }) => event.member.name,
     )
     expect(suspected.filter((name) => name !== paused.name)).toEqual([])
-    expect(listMarkedDown(world, woke).filter((name) => name !== paused.name)).toEqual([])
+    expect(listMarkedDown(world, stalls).filter((name) => name !== paused.name)).toEqual([])
   })
 
   test('is up again on all nodes, with the same generation', () => {
@@ -78,24 +78,24 @@ test('repeated one-second pauses get no node marked down (seed 6)', () => {
 
 test('a node isolated for three seconds suspects no peer (seed 8)', () => {
   const { world, hosts } = formCluster(8, { seed: 8 })
-  const alone = nth(hosts, 3)
-  world.network.passes = (from, to) => from !== alone && to !== alone
+  const isolated = nth(hosts, 3)
+  world.network.passes = (from, to) => from !== isolated && to !== isolated
   world.run(3000)
   world.network.passes = () => true
   world.run(8000)
-  const suspicions = findEvents(world, 'member.suspect').filter(({ by }) => by === alone.name)
+  const suspicions = findEvents(world, 'member.suspect').filter(({ by }) => by === isolated.name)
   expect(suspicions).toEqual([])
-  expect(findEvents(world, 'member.down').filter(({ by }) => by === alone.name)).toEqual([])
-  expect(getGossipView(world, alone).counters['probes.void']).toBeGreaterThan(0)
+  expect(findEvents(world, 'member.down').filter(({ by }) => by === isolated.name)).toEqual([])
+  expect(getGossipView(world, isolated).counters['probes.void']).toBeGreaterThan(0)
   expect(hasGossipConverged(world)).toBe(true)
 })
 
 test('a permanently isolated node eventually marks all peers down (seed 9)', () => {
   const { world, hosts } = formCluster(5, { seed: 9 })
-  const alone = nth(hosts, 3)
-  world.network.passes = (from, to) => from !== alone && to !== alone
+  const isolated = nth(hosts, 3)
+  world.network.passes = (from, to) => from !== isolated && to !== isolated
   world.run(60_000)
-  expect(hasGossipConverged(world, [alone])).toBe(true)
+  expect(hasGossipConverged(world, [isolated])).toBe(true)
 })
 
 test('a node detects a crash that happened during its own pause (seed 7)', () => {
@@ -149,22 +149,22 @@ test('a node that paused just before a suspicion expired waits another second (s
   world.run(1100)
   world.stall(nth(hosts, 0), 2000)
   world.run(6000)
-  const [woke, verdict] = [findEvents(world, 'node.stalled'), findEvents(world, 'member.down')]
-  expect(Math.round(nth(verdict, 0).at - nth(woke, 0).at)).toBeGreaterThanOrEqual(1000)
+  const [stalls, downEvents] = [findEvents(world, 'node.stalled'), findEvents(world, 'member.down')]
+  expect(Math.round(nth(downEvents, 0).at - nth(stalls, 0).at)).toBeGreaterThanOrEqual(1000)
 })
 
 test('a node without peers keeps a health score of 0 after a pause, since no ack could restore it (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1 })
-  const [stays, goes] = [nth(hosts, 0), nth(hosts, 1)]
+  const [remaining, departing] = [nth(hosts, 0), nth(hosts, 1)]
   const scoreAfterStall = (): number => {
-    world.stall(stays, 5000)
+    world.stall(remaining, 5000)
     world.run(6000)
-    return getGossipView(world, stays).health
+    return getGossipView(world, remaining).health
   }
-  world.crash(goes)
+  world.crash(departing)
   world.run(5000)
   expect(scoreAfterStall()).toBeGreaterThan(0)
-  world.tell(stays, { kind: 'ban', hostId: goes.hostId, as: 'left' })
-  expect(getGossipView(world, stays).health).toBe(0)
+  world.tell(remaining, { kind: 'ban', hostId: departing.hostId, as: 'left' })
+  expect(getGossipView(world, remaining).health).toBe(0)
   expect(scoreAfterStall()).toBe(0)
 })

@@ -58,9 +58,9 @@ test('a member without a store does not acknowledge streaming if other members h
   submitChange(world, first, { kind: 'leave', hostId: nth(hosts, 1).hostId, force: false })
   world.run(20_000)
   expect(listRingMembers(getRingRecord(first))).toEqual(['n1', 'n2 leaving', 'n3', 'n4'])
-  const [hold] = getRingView(first).blockedChanges
-  expect(hold?.missing).toContain(last.hostId)
-  expect(hold?.reason).toEqual({ code: 'wait.streaming', nodes: expect.arrayContaining(['n4']) })
+  const [blockedChange] = getRingView(first).blockedChanges
+  expect(blockedChange?.missing).toContain(last.hostId)
+  expect(blockedChange?.reason).toEqual({ code: 'wait.streaming', nodes: expect.arrayContaining(['n4']) })
   expect(last.node?.ringView().copies).toEqual([])
 })
 
@@ -68,8 +68,8 @@ test('a leave does not wait for streaming if no member has a store', () => {
   const { world, hosts } = bootstrapCluster(4, { seed: 22 })
   createShopKeyspace(world, hosts)
   submitChange(world, nth(hosts, 0), { kind: 'leave', hostId: nth(hosts, 1).hostId, force: false })
-  const left = hosts.filter((_, i) => i !== 1)
-  waitForRingRecord(world, left, (record) => listRingMembers(record).join() === 'n1,n3,n4')
+  const remainingHosts = hosts.filter((_, i) => i !== 1)
+  waitForRingRecord(world, remainingHosts, (record) => listRingMembers(record).join() === 'n1,n3,n4')
 })
 
 test.each([3, 1])(
@@ -78,33 +78,33 @@ test.each([3, 1])(
     const { world, hosts } = bootstrapCluster(4, { seed: 23 })
     createShopKeyspace(world, hosts, replicas)
     publishStoreKind(world, hosts, 'kv')
-    const lost = nth(hosts, 3)
-    world.crash(lost)
+    const wiped = nth(hosts, 3)
+    world.crash(wiped)
     world.run(1000)
-    world.loseDisk(lost)
-    world.start(lost, world.seedsOf(lost))
-    publishStoreKind(world, [lost], 'kv')
+    world.loseDisk(wiped)
+    world.start(wiped, world.seedsOf(wiped))
+    publishStoreKind(world, [wiped], 'kv')
     world.run(40_000)
     const moves = getRingRecord(nth(hosts, 0)).moves.map(({ kind }) => kind)
-    const refused = findEvents(world, 'ring.refused').map(({ event }) => [
+    const rejections = findEvents(world, 'ring.refused').map(({ event }) => [
       event.wish,
       event.steps?.some((step) => step.loses !== undefined),
     ])
-    expect([moves, refused]).toEqual(replicas > 1 ? [['replace'], []] : [[], [['replace', true]]])
+    expect([moves, rejections]).toEqual(replicas > 1 ? [['replace'], []] : [[], [['replace', true]]])
   },
 )
 
 test('a node stopped with Ctrl-C and restarted with an empty disk replaces its former self', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 3 })
-  const lost = nth(hosts, 2)
-  world.tell(lost, { kind: 'leave' })
+  const wiped = nth(hosts, 2)
+  world.tell(wiped, { kind: 'leave' })
   world.run(1000)
-  world.crash(lost)
-  world.loseDisk(lost)
-  world.start(lost, world.seedsOf(lost))
+  world.crash(wiped)
+  world.loseDisk(wiped)
+  world.start(wiped, world.seedsOf(wiped))
   world.run(12_000)
   expect(listRingMembers(getRingRecord(nth(hosts, 0)))).toEqual(['n1', 'n2', 'n3'])
-  expect(getRingRecord(lost).banned).toMatchObject([{ as: 'replaced' }])
+  expect(getRingRecord(wiped).banned).toMatchObject([{ as: 'replaced' }])
 })
 
 test('a joining node stopped with Ctrl-C while streaming does not block the next join', () => {
@@ -115,13 +115,13 @@ test('a joining node stopped with Ctrl-C while streaming does not block the next
     make: (options, now) => new Node({ ...options, ringSettings: settings }, now),
   })
   createShopKeyspace(world, hosts)
-  const members = (): string[] => listRingMembers(getRingRecord(nth(hosts, 0)))
-  const ended = startJoiningHost(world, 'n4')
-  world.until(() => members().includes('n4 joining'), 10_000)
-  world.tell(ended, { kind: 'leave' })
+  const listMembers = (): string[] => listRingMembers(getRingRecord(nth(hosts, 0)))
+  const stopped = startJoiningHost(world, 'n4')
+  world.until(() => listMembers().includes('n4 joining'), 10_000)
+  world.tell(stopped, { kind: 'leave' })
   world.run(1000)
-  world.crash(ended)
+  world.crash(stopped)
   startJoiningHost(world, 'n5')
-  world.until(() => members().includes('n5 joining'), 20_000)
-  expect(members()).toEqual(['n1', 'n2', 'n3', 'n5 joining'])
+  world.until(() => listMembers().includes('n5 joining'), 20_000)
+  expect(listMembers()).toEqual(['n1', 'n2', 'n3', 'n5 joining'])
 })

@@ -16,7 +16,7 @@ const MINUTE = 60_000
 test('a slow external store finishes streaming despite repeated interruptions', () => {
   const schedule = new TimerQueue()
   let now = 0
-  let breaks = 0
+  let interruptions = 0
   const acknowledged: number[] = []
   const others = ['n1', 'n2', 'n3', 'n4'].map(hostIdFor)
   const tasks = Array.from({ length: RANGES }, (_, i): RangeStreamTask => {
@@ -45,19 +45,19 @@ test('a slow external store finishes streaming despite repeated interruptions', 
     random: Random.from(1),
     failureInterval: () => 1500,
     latency: () => 1500,
-    after: (span, act) => schedule.add(now + span, act),
-    sendRequest: (_to, _exchange, then) =>
-      schedule.add(now + 1, () => then({ writeBarrier: 0, purgeWatermark: 0, entries: [] })),
+    after: (span, action) => schedule.add(now + span, action),
+    sendRequest: (_to, _exchange, callback) =>
+      schedule.add(now + 1, () => callback({ writeBarrier: 0, purgeWatermark: 0, entries: [] })),
     onRangeCleaned: () => undefined,
     count: (what) => {
-      if (what === 'stores broken off') breaks++
+      if (what === 'stores broken off') interruptions++
     },
   })
   while (acknowledged.length === 0 && now < 2 * MINUTE) {
     now = schedule.next
-    for (const act of schedule.takeDue(now)) act([], now)
+    for (const action of schedule.takeDue(now)) action([], now)
   }
-  expect(breaks).toBeGreaterThan(2)
+  expect(interruptions).toBeGreaterThan(2)
   expect(acknowledged).toHaveLength(1)
 })
 

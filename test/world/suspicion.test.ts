@@ -24,7 +24,7 @@ describe.each(seeds(1, 2, 3))('a member that pauses for 1.8 s (seed %i)', (seed)
   const since = world.now
   world.stall(paused, 1800)
   world.run(1810)
-  const own = findMemberView(world, paused, paused.hostId)
+  const selfView = findMemberView(world, paused, paused.hostId)
   world.run(4000)
 
   test('is suspected by several nodes', () => {
@@ -34,7 +34,7 @@ describe.each(seeds(1, 2, 3))('a member that pauses for 1.8 s (seed %i)', (seed)
   })
 
   test('refutes the suspicion immediately after resuming', () => {
-    expect(own?.incarnation).toBe(1)
+    expect(selfView?.incarnation).toBe(1)
     const refuted = findEvents(world, 'member.refuted', since)
     expect(refuted.map(({ event }) => [event.member.name, event.incarnation])).toEqual(
       refuted.map(() => ['n5', 1]),
@@ -51,10 +51,10 @@ describe.each(seeds(1, 2, 3))('a member that pauses for 1.8 s (seed %i)', (seed)
 
 test('a node whose outgoing packets are lost learns of its suspicion from incoming pings (seed 4)', () => {
   const { world, hosts } = formCluster(8, { seed: 4 })
-  const mute = nth(hosts, 3)
-  world.network.passes = (from) => from !== mute
+  const muted = nth(hosts, 3)
+  world.network.passes = (from) => from !== muted
   world.run(1500)
-  expect(findMemberView(world, mute, mute.hostId)?.incarnation).toBeGreaterThan(0)
+  expect(findMemberView(world, muted, muted.hostId)?.incarnation).toBeGreaterThan(0)
   world.network.passes = () => true
   world.run(3000)
   expect(findEvents(world, 'member.down')).toEqual([])
@@ -71,16 +71,16 @@ const NO_PROBING = { probePeriod: 60_000, edges: 0, healthMax: 0 }
 function createWithCrashedNode(seed: number): {
   world: World
   hosts: readonly VirtualHost[]
-  accuse: (by: readonly VirtualHost[]) => void
+  injectSuspicion: (suspectingHosts: readonly VirtualHost[]) => void
 } {
   const { world, hosts } = formCluster(6, { seed, settings: NO_PROBING })
   const [observer, victim] = [nth(hosts, 0), nth(hosts, 2)]
   const about = getInstanceId(world, observer, victim)
   world.crash(victim)
-  const accuse = (by: readonly VirtualHost[]): void => {
-    const accusers = by.map((host) => ({ by: getInstanceId(world, observer, host), phi: 8 }))
-    const sender = nth(by, 0)
-    const claim = {
+  const injectSuspicion = (suspectingHosts: readonly VirtualHost[]): void => {
+    const accusers = suspectingHosts.map((host) => ({ by: getInstanceId(world, observer, host), phi: 8 }))
+    const sender = nth(suspectingHosts, 0)
+    const rumor = {
       kind: 'member-update',
       about,
       state: 'suspect',
@@ -89,42 +89,42 @@ function createWithCrashedNode(seed: number): {
     } as const
     const bytes = encodeCraftedMessage({
       sender: getInstanceId(world, observer, sender),
-      rumors: [claim],
+      rumors: [rumor],
     })
     world.inject(observer.address, sender.address, bytes)
   }
-  return { world, hosts, accuse }
+  return { world, hosts, injectSuspicion }
 }
 
-function getInstanceId(world: World, by: VirtualHost, of: VirtualHost): InstanceId {
-  return computeInstanceId(of.hostId, findMemberView(world, by, of.hostId)?.generation ?? 0)
+function getInstanceId(world: World, observer: VirtualHost, subject: VirtualHost): InstanceId {
+  return computeInstanceId(subject.hostId, findMemberView(world, observer, subject.hostId)?.generation ?? 0)
 }
 
 test.each([
-  [1, 8400, 15],
-  [2, 3983, 6],
-  [3, 1400, 7],
+  { count: 1, timeoutMs: 8400, seed: 15 },
+  { count: 2, timeoutMs: 3983, seed: 6 },
+  { count: 3, timeoutMs: 1400, seed: 7 },
 ])(
-  'a suspicion held by %i of six nodes lasts %i ms, however often it is repeated (seed %i)',
-  (count, span, seed) => {
-    const { world, hosts, accuse } = createWithCrashedNode(seed)
+  'a suspicion held by $count of six nodes lasts $timeoutMs ms, however often it is repeated (seed $seed)',
+  ({ count, timeoutMs, seed }) => {
+    const { world, hosts, injectSuspicion } = createWithCrashedNode(seed)
     const since = world.now
     const accusers = hosts.slice(3, 3 + count)
-    accuse(accusers)
-    for (let again = 100; again < 20_000; again += 100) world.after(again, () => accuse(accusers))
-    world.run(span + 1000)
+    injectSuspicion(accusers)
+    for (let delayMs = 100; delayMs < 20_000; delayMs += 100) world.after(delayMs, () => injectSuspicion(accusers))
+    world.run(timeoutMs + 1000)
     const first = nth(findEvents(world, 'member.down', since), 0)
-    expect(first.at - since).toBeGreaterThan(span - 5)
-    expect(first.at - since).toBeLessThan(span + 5)
+    expect(first.at - since).toBeGreaterThan(timeoutMs - 5)
+    expect(first.at - since).toBeLessThan(timeoutMs + 5)
   },
 )
 
 test('later confirmations shorten a running suspicion (seed 8)', () => {
-  const { world, hosts, accuse } = createWithCrashedNode(8)
+  const { world, hosts, injectSuspicion } = createWithCrashedNode(8)
   const since = world.now
-  accuse(hosts.slice(3, 4))
-  world.after(1000, () => accuse(hosts.slice(4, 5)))
-  world.after(2000, () => accuse(hosts.slice(5, 6)))
+  injectSuspicion(hosts.slice(3, 4))
+  world.after(1000, () => injectSuspicion(hosts.slice(4, 5)))
+  world.after(2000, () => injectSuspicion(hosts.slice(5, 6)))
   world.run(3000)
   const downs = findEvents(world, 'member.down', since)
   expect(nth(downs, 0).at - since).toBeLessThan(2500)
@@ -133,17 +133,17 @@ test('later confirmations shorten a running suspicion (seed 8)', () => {
 
 test('false suspect and down rumors about a live member are refuted in time (seed 9)', () => {
   const { world, hosts } = formCluster(6, { seed: 9, settings: NO_PROBING })
-  const [observer, victim, liar] = [nth(hosts, 0), nth(hosts, 2), nth(hosts, 3)]
+  const [observer, victim, rumorSource] = [nth(hosts, 0), nth(hosts, 2), nth(hosts, 3)]
   const about = getInstanceId(world, observer, victim)
-  const accusers = [{ by: getInstanceId(world, observer, liar), phi: 20 }]
+  const accusers = [{ by: getInstanceId(world, observer, rumorSource), phi: 20 }]
   for (const state of ['suspect', 'down'] as const) {
     const incarnation = findMemberView(world, observer, victim.hostId)?.incarnation ?? 0
-    const claim = { kind: 'member-update', about, state, incarnation, accusers } as const
+    const rumor = { kind: 'member-update', about, state, incarnation, accusers } as const
     const bytes = encodeCraftedMessage({
-      sender: getInstanceId(world, observer, liar),
-      rumors: [claim],
+      sender: getInstanceId(world, observer, rumorSource),
+      rumors: [rumor],
     })
-    world.inject(observer.address, liar.address, bytes)
+    world.inject(observer.address, rumorSource.address, bytes)
     world.run(2000)
   }
   world.run(10_000)

@@ -7,7 +7,7 @@ import { runScenario } from '../../simulations/run.js'
 import type { Scenario } from '../../simulations/scenario.js'
 
 interface Regression {
-  readonly story: string
+  readonly title: string
   readonly seed: number
   readonly scenario: Scenario
 }
@@ -23,7 +23,7 @@ const regressions: readonly Regression[] = [
     // n10 restarted and left while n8 was partitioned from it. When n8 learned of the leave, the
     // tombstone was older than `tombstoneFloor` and was ignored, so n8 kept the earlier generation
     // as down forever.
-    story: 'a node that knows an earlier generation accepts a leave of any age',
+    title: 'a node that knows an earlier generation accepts a leave of any age',
     seed: 101314,
     scenario: {
       name: 'swarm-101314',
@@ -47,7 +47,7 @@ const regressions: readonly Regression[] = [
     // n1 probed n2 just after n2 had left, and paused so often that the tombstone was dropped
     // before the probe ended. The probe then referred to an empty member slot and failed an
     // assertion.
-    story: 'dropping a member while it is being probed is safe',
+    title: 'dropping a member while it is being probed is safe',
     seed: 73135,
     scenario: {
       name: 'swarm-73135',
@@ -66,7 +66,7 @@ const regressions: readonly Regression[] = [
   {
     // n2 was partitioned when n3 left, and returned after `tombstoneFloor`. n1 treated n2 as newly
     // started and dropped the tombstone, which n2 had never received.
-    story: 'a tombstone is kept for a member that returns after its minimum age',
+    title: 'a tombstone is kept for a member that returns after its minimum age',
     seed: 836,
     scenario: {
       name: 'swarm-836',
@@ -107,7 +107,7 @@ const regressions: readonly Regression[] = [
   {
     // Two nodes recorded the same ban with different generations. Their tables never converged,
     // which stopped all tombstone collection.
-    story: 'bans recorded with different generations converge',
+    title: 'bans recorded with different generations converge',
     seed: 41,
     scenario: {
       name: 'swarm-41',
@@ -127,7 +127,7 @@ const regressions: readonly Regression[] = [
   {
     // n7 restarted and had not yet reached n2, n4 and n5. It considered the tombstone of n6
     // acknowledged by all and dropped it, then relearned n6 as down after the partition healed.
-    story: 'a tombstone is kept for members not yet reached after a restart',
+    title: 'a tombstone is kept for members not yet reached after a restart',
     seed: 11_403,
     scenario: createLosslessScenario(11_403, {
       nodes: [
@@ -159,7 +159,7 @@ const regressions: readonly Regression[] = [
   },
   {
     // n2 acknowledged a tombstone that it had failed to write to disk, and then crashed.
-    story: 'a node does not acknowledge a tombstone that it failed to persist',
+    title: 'a node does not acknowledge a tombstone that it failed to persist',
     seed: 15_101,
     scenario: createLosslessScenario(15_101, {
       nodes: [createNodeSpec('n1', 3919), createNodeSpec('n2', 4671), createNodeSpec('n3', 7596)],
@@ -175,7 +175,7 @@ const regressions: readonly Regression[] = [
   },
   {
     // n8 acknowledged a tombstone whose disk write never completed, and then crashed.
-    story: 'a tombstone write that hangs is retried before it is acknowledged',
+    title: 'a tombstone write that hangs is retried before it is acknowledged',
     seed: 14_527,
     scenario: createLosslessScenario(14_527, {
       nodes: [createNodeSpec('n6'), createNodeSpec('n7'), createNodeSpec('n8')],
@@ -190,7 +190,7 @@ const regressions: readonly Regression[] = [
     }),
   },
   {
-    story: 'a node whose disk fails until it drains does not acknowledge a tombstone',
+    title: 'a node whose disk fails until it drains does not acknowledge a tombstone',
     seed: 11_324,
     scenario: createLosslessScenario(11_324, {
       nodes: [createNodeSpec('n2', 275), createNodeSpec('n7', 36), createNodeSpec('n8', 157)],
@@ -207,7 +207,7 @@ const regressions: readonly Regression[] = [
   {
     // n8 had forgotten n4 after being out of contact for longer than `tombstoneFloor`. Once n7 was
     // removed, n8 knew of no member whose acknowledgement it had to wait for.
-    story: 'a tombstone is kept for a member known only from gossip',
+    title: 'a tombstone is kept for a member known only from gossip',
     seed: 42_319,
     scenario: createLosslessScenario(42_319, {
       nodes: [
@@ -233,7 +233,7 @@ const regressions: readonly Regression[] = [
   {
     // With no relays left, the survivor's local health degraded until it probed only one member
     // every nine seconds. Detection took three minutes in clusters of 24 to 28 nodes.
-    story: 'the only survivor of 24 nodes marks all others down in time',
+    title: 'the only survivor of 24 nodes marks all others down in time',
     seed: 10_364,
     scenario: createLosslessScenario(10_364, {
       nodes: manyNodeNames.map((name) => createNodeSpec(name)),
@@ -253,6 +253,6 @@ function createLosslessScenario(
   return { name: `swarm-${seed}`, links: [], ...scenario }
 }
 
-test.each(regressions)('$story (seed $seed)', ({ scenario, seed }) => {
+test.each(regressions)('$title (seed $seed)', ({ scenario, seed }) => {
   expect(runScenario(scenario, seed).violations).toEqual([])
 })

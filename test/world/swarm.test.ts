@@ -22,12 +22,12 @@ test('a failing scenario shrinks to what makes it fail', async () => {
   const scenario = drawScenario(26)
   const names = scenario.nodes.map(({ name }) => name)
   const fault = { kind: 'cut', from: names, to: names, span: 8000 } as const
-  const troubled = { ...scenario, steps: [...scenario.steps, { at: 100, fault }] }
+  const withCut = { ...scenario, steps: [...scenario.steps, { at: 100, fault }] }
   const fails = ({ steps }: typeof scenario) =>
     Promise.resolve(steps.some((step) => step.fault.kind === 'cut' && step.fault.to.includes('n2')))
-  const small = await shrink(troubled, fails, 500)
-  expect(small.steps).toHaveLength(1)
-  expect(small.nodes.map(({ name }) => name)).toContain('n2')
-  expect(small.nodes.length).toBeLessThanOrEqual(2)
-  expect(JSON.stringify(small).length).toBeLessThan(500)
+  const shrunk = await shrink(withCut, fails, 500)
+  expect(shrunk.steps).toHaveLength(1)
+  expect(shrunk.nodes.map(({ name }) => name)).toContain('n2')
+  expect(shrunk.nodes.length).toBeLessThanOrEqual(2)
+  expect(JSON.stringify(shrunk).length).toBeLessThan(500)
 })

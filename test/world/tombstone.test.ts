@@ -26,10 +26,10 @@ describe.each(seeds(1, 2))(
   'the tombstone of a node that left a cluster of five (seed %i)',
   (seed) => {
     const { world, hosts } = formCluster(5, { seed, settings })
-    const leaver = nth(hosts, 3)
-    world.tell(leaver, { kind: 'leave' })
+    const leavingNode = nth(hosts, 3)
+    world.tell(leavingNode, { kind: 'leave' })
     world.run(MIN_AGE_MS - 1000)
-    const before = listObservedStates(world, world.live, leaver)
+    const before = listObservedStates(world, world.live, leavingNode)
     world.run(3000)
 
     test('is kept by all nodes until tombstoneFloor', () => {
@@ -37,14 +37,14 @@ describe.each(seeds(1, 2))(
     })
 
     test('is dropped by all nodes after tombstoneFloor', () => {
-      expect(listObservedStates(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
+      expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'unknown'))
       expect(sumCounter(world, 'tombstones.dropped')).toBe(4)
       expect(listDistinctDigests(world)).toHaveLength(1)
     })
 
     test('is deleted from every disk', () => {
       for (const host of world.live) {
-        expect([...host.disk.keys()].filter((key) => key.includes(leaver.hostId))).toEqual([])
+        expect([...host.disk.keys()].filter((key) => key.includes(leavingNode.hostId))).toEqual([])
       }
     })
   },
@@ -52,16 +52,16 @@ describe.each(seeds(1, 2))(
 
 test('a down member blocks tombstone collection until it is removed (seed 3)', () => {
   const { world, hosts } = formCluster(5, { seed: 3, settings })
-  const [victim, leaver] = [nth(hosts, 1), nth(hosts, 3)]
+  const [victim, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
   world.crash(victim)
   world.run(8000)
-  world.tell(leaver, { kind: 'leave' })
+  world.tell(leavingNode, { kind: 'leave' })
   world.run(3 * MIN_AGE_MS)
-  expect(listObservedStates(world, world.live, leaver)).toEqual(['left', 'left', 'left'])
+  expect(listObservedStates(world, world.live, leavingNode)).toEqual(['left', 'left', 'left'])
   expect(listDistinctDigests(world)).toHaveLength(1)
   world.tell(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'removed' })
   world.run(3000)
-  expect(listObservedStates(world, world.live, leaver)).toEqual(['unknown', 'unknown', 'unknown'])
+  expect(listObservedStates(world, world.live, leavingNode)).toEqual(['unknown', 'unknown', 'unknown'])
   expect(listObservedStates(world, world.live, victim)).toEqual(['removed', 'removed', 'removed'])
 })
 
@@ -77,10 +77,10 @@ describe.each(seeds(5, 6))(
   'a node that was down for longer than tombstoneFloor (seed %i)',
   (seed) => {
     const { world, hosts } = formCluster(5, { seed, settings })
-    const [staleNode, leaver] = [nth(hosts, 1), nth(hosts, 3)]
+    const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
     world.crash(staleNode)
     world.run(8000)
-    world.tell(leaver, { kind: 'leave' })
+    world.tell(leavingNode, { kind: 'leave' })
     world.run(3 * MIN_AGE_MS)
     const since = world.now
     world.start(staleNode)
@@ -94,13 +94,13 @@ describe.each(seeds(5, 6))(
 
     test('does not resurrect a member that left meanwhile', () => {
       const ups = findEvents(world, 'member.up', since).map(({ event }) => event.member.name)
-      expect(ups).not.toContain(leaver.name)
+      expect(ups).not.toContain(leavingNode.name)
       expect(findEvents(world, 'member.down', since)).toEqual([])
     })
 
     test('unblocks tombstone collection on the other nodes', () => {
       world.run(MIN_AGE_MS)
-      expect(listObservedStates(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
+      expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'unknown'))
       expect(listDistinctDigests(world)).toHaveLength(1)
     })
   },
@@ -133,37 +133,37 @@ test('after an outage longer than tombstoneFloor, nodes reconnect even if restar
 
 test('a node that restarts with its clock set back does not resurrect a departed member (seed 7)', () => {
   const { world, hosts } = formCluster(5, { seed: 7, settings })
-  const [staleNode, leaver] = [nth(hosts, 1), nth(hosts, 3)]
-  world.crash(leaver)
+  const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
+  world.crash(leavingNode)
   world.run(3000)
   world.tell(staleNode, { kind: 'leave' })
   world.run(1000)
-  world.start(leaver)
+  world.start(leavingNode)
   world.run(5000)
-  world.tell(leaver, { kind: 'leave' })
+  world.tell(leavingNode, { kind: 'leave' })
   world.run(3 * MIN_AGE_MS)
   staleNode.wallClockOffset = -3_600_000
   const since = world.now
   world.start(staleNode)
   world.run(10_000)
   expect(findEvents(world, 'member.down', since)).toEqual([])
-  expect(listObservedStates(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
+  expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'unknown'))
 })
 
 describe('a node that missed a leave and restarts in a partition (seed 9)', () => {
   const { world, hosts } = formCluster(5, { seed: 9, settings })
-  const [staleNode, leaver] = [nth(hosts, 1), nth(hosts, 3)]
+  const [staleNode, leavingNode] = [nth(hosts, 1), nth(hosts, 3)]
   world.crash(staleNode)
-  world.tell(leaver, { kind: 'leave' })
+  world.tell(leavingNode, { kind: 'leave' })
   world.run(MIN_AGE_MS / 2)
   const names = world.live.map(({ name }) => name)
   injectFault(world, { kind: 'partition', sides: [[staleNode.name], names], span: MIN_AGE_MS })
   world.start(staleNode)
   world.run(MIN_AGE_MS)
-  const kept = listObservedStates(world, world.live, leaver)
+  const statesDuringPartition = listObservedStates(world, world.live, leavingNode)
 
   test('makes the other nodes keep the tombstone', () => {
-    expect(kept).toEqual(['left', 'unknown', 'left', 'left'])
+    expect(statesDuringPartition).toEqual(['left', 'unknown', 'left', 'left'])
     expect(getGossipView(world, staleNode).digest).not.toBe(
       getGossipView(world, nth(hosts, 0)).digest,
     )
@@ -172,9 +172,9 @@ describe('a node that missed a leave and restarts in a partition (seed 9)', () =
   test('learns of the leave after healing, and then all nodes drop the tombstone', () => {
     world.run(MIN_AGE_MS)
     expect(hasGossipConverged(world)).toBe(true)
-    expect(listObservedStates(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
+    expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'unknown'))
     for (const host of world.live) {
-      expect([...host.disk.keys()].filter((key) => key.includes(leaver.hostId))).toEqual([])
+      expect([...host.disk.keys()].filter((key) => key.includes(leavingNode.hostId))).toEqual([])
     }
   })
 })
@@ -188,7 +188,7 @@ describe('digests agree while an expired tombstone is kept for a down member', (
    */
   function createWithDownMember(seed: number) {
     const { world, hosts } = formCluster(6, { seed, settings: { tombstoneFloor: LONG_MIN_AGE_MS } })
-    const [victim, leaver, ...others] = hosts
+    const [victim, leavingNode, ...others] = hosts
     for (const host of others) {
       world.crash(host)
       world.run(3700)
@@ -197,22 +197,22 @@ describe('digests agree while an expired tombstone is kept for a down member', (
     }
     world.crash(assertDefined(victim, 'a host'))
     world.run(10_000)
-    return { world, others, leaver: assertDefined(leaver, 'a host') }
+    return { world, others, leaver: assertDefined(leavingNode, 'a host') }
   }
 
-  /** Runs for `span` milliseconds and returns for how long the table digests differed. */
-  function measureDivergence(world: World, span: number): number {
-    let sum = 0
-    for (let past = 0; past < span; past += 500) {
+  /** Runs for `durationMs` milliseconds and returns for how long the table digests differed. */
+  function measureDivergence(world: World, durationMs: number): number {
+    let divergedMs = 0
+    for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += 500) {
       world.run(500)
-      if (listDistinctDigests(world).length > 1) sum += 500
+      if (listDistinctDigests(world).length > 1) divergedMs += 500
     }
-    return sum
+    return divergedMs
   }
 
   test('when the tombstone expires, and after a restart (seed 15)', () => {
-    const { world, others, leaver } = createWithDownMember(15)
-    world.tell(leaver, { kind: 'leave' })
+    const { world, others, leaver: leavingNode } = createWithDownMember(15)
+    world.tell(leavingNode, { kind: 'leave' })
     world.run(LONG_MIN_AGE_MS - 20_000)
     expect(measureDivergence(world, 40_000)).toBeLessThanOrEqual(2000)
     const restarted = nth(others, 1)
@@ -220,14 +220,14 @@ describe('digests agree while an expired tombstone is kept for a down member', (
     world.start(restarted)
     world.run(3000)
     expect(measureDivergence(world, 20_000)).toBe(0)
-    expect(listObservedStates(world, world.live, leaver)).toEqual(['left', 'left', 'left', 'left'])
+    expect(listObservedStates(world, world.live, leavingNode)).toEqual(['left', 'left', 'left', 'left'])
   })
 
   test('if a node stored it with a slow clock and restarts with the correct time (seed 17)', () => {
-    const { world, others, leaver } = createWithDownMember(17)
+    const { world, others, leaver: leavingNode } = createWithDownMember(17)
     const behind = nth(others, 1)
     world.setClock(behind, -2 * LONG_MIN_AGE_MS)
-    world.tell(leaver, { kind: 'leave' })
+    world.tell(leavingNode, { kind: 'leave' })
     world.run(5000)
     world.crash(behind)
     world.setClock(behind, 0)
@@ -241,11 +241,11 @@ describe('digests agree while an expired tombstone is kept for a down member', (
   })
 
   test('if a node learns of it only after a long partition (seed 16)', () => {
-    const { world, others, leaver } = createWithDownMember(16)
-    const cut = nth(others, 1)
-    world.network.passes = (from, to) => (from === cut) === (to === cut)
+    const { world, others, leaver: leavingNode } = createWithDownMember(16)
+    const isolated = nth(others, 1)
+    world.network.passes = (from, to) => (from === isolated) === (to === isolated)
     world.run(10_000)
-    world.tell(leaver, { kind: 'leave' })
+    world.tell(leavingNode, { kind: 'leave' })
     world.run(LONG_MIN_AGE_MS + 30_000)
     world.network.passes = () => true
     expect(world.until(() => listDistinctDigests(world).length === 1, 60_000)).toBeDefined()
@@ -261,16 +261,16 @@ test('a restart deletes persisted members that are older than tombstoneFloor (se
   world.run(2 * MIN_AGE_MS)
   world.start(staleNode)
   world.run(100)
-  const known = [...staleNode.disk.keys()].filter((key) => key.includes(nth(hosts, 3).hostId))
-  expect(known).toEqual([])
+  const storedKeys = [...staleNode.disk.keys()].filter((key) => key.includes(nth(hosts, 3).hostId))
+  expect(storedKeys).toEqual([])
 })
 
 test('a node can rejoin after its tombstone was dropped (seed 7)', () => {
   const { world, hosts } = formCluster(4, { seed: 7, settings })
-  const leaver = nth(hosts, 3)
-  world.tell(leaver, { kind: 'leave' })
+  const leavingNode = nth(hosts, 3)
+  world.tell(leavingNode, { kind: 'leave' })
   world.run(2 * MIN_AGE_MS)
-  world.start(leaver)
+  world.start(leavingNode)
   expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
 })
 
@@ -288,7 +288,7 @@ test("a dropped tombstone's table slot is reused for a new node (seed 8)", () =>
 
 test('tombstones are dropped even if two new nodes took the last slot on different members (seed 1)', () => {
   const { world, hosts } = formCluster(5, { seed: 1, settings: { ...settings, membersMax: 6 } })
-  for (const leaver of hosts.slice(3)) world.tell(leaver, { kind: 'leave' })
+  for (const leavingNode of hosts.slice(3)) world.tell(leavingNode, { kind: 'leave' })
   world.run(2000)
   const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
   world.start(world.add('a'), [first.address])

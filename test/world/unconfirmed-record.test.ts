@@ -24,10 +24,10 @@ import {
 
 /** Creates a record for the same cluster and members, at epoch 50, that was never decided. */
 function createDivergentRecord(host: VirtualHost, change: Partial<RingRecord> = {}): EncodedRecord {
-  const held = assertDefined(host.node?.record, 'a record')
-  const clusterId = getClusterId(held.record, held.digest)
+  const current = assertDefined(host.node?.record, 'a record')
+  const clusterId = getClusterId(current.record, current.digest)
   const parent = 'ab'.repeat(32)
-  const record = { ...held.record, epoch: 50, parent, clusterId, ...change }
+  const record = { ...current.record, epoch: 50, parent, clusterId, ...change }
   return assertDefined(encodeRecord(record), 'a record that fits')
 }
 
@@ -52,15 +52,15 @@ describe.each(seeds(1, 2))(
 
     test('is reported by its peers, which do not adopt the record', () => {
       expect(others.map(getRingEpoch)).toEqual([2, 2, 2, 2])
-      const doubts = findEvents(world, 'ring.doubted').map(({ event }) => event)
-      expect(doubts.length).toBeGreaterThan(0)
-      expect(new Set(doubts.map(({ epoch, by }) => `${epoch} ${by}`))).toEqual(
+      const reports = findEvents(world, 'ring.doubted').map(({ event }) => event)
+      expect(reports.length).toBeGreaterThan(0)
+      expect(new Set(reports.map(({ epoch, by }) => `${epoch} ${by}`))).toEqual(
         new Set([`50 ${divergent.hostId}`]),
       )
       for (const host of others) {
         const ring = assertDefined(host.node, 'a node').ringView()
-        const found = diagnose(getGossipView(world, host), ring, 0)
-        expect(found.find(({ code }) => code === 'record.doubted')).toMatchObject({
+        const findings = diagnose(getGossipView(world, host), ring, 0)
+        expect(findings.find(({ code }) => code === 'record.doubted')).toMatchObject({
           evidence: { confirmed: 1, needed: 3 },
         })
       }
@@ -72,15 +72,15 @@ describe.each(seeds(1, 2))(
     })
 
     test('does not block joins', () => {
-      const fresh = startJoiningHost(world, 'n6')
-      waitForRingRecord(world, [...others, fresh], ({ members }) => members.length === 6, 60_000)
+      const newHost = startJoiningHost(world, 'n6')
+      waitForRingRecord(world, [...others, newHost], ({ members }) => members.length === 6, 60_000)
     })
 
     test('is no longer reported once it is down', () => {
       world.crash(divergent)
-      const isOver = (): boolean =>
+      const isReportCleared = (): boolean =>
         others.every((host) => getRingView(host).unconfirmedRecords.length === 0)
-      expect(world.until(isOver, 60_000)).toBeDefined()
+      expect(world.until(isReportCleared, 60_000)).toBeDefined()
     })
   },
 )
@@ -97,8 +97,8 @@ test('a lagging node does not adopt an undecided record, even if it sees that on
   }
   divergent.disk.set(ringKeys.record, createDivergentRecord(nth(hosts, 0)).bytes)
   // At first these two nodes can reach only each other.
-  const apart = new Set([lagging, divergent])
-  world.network.passes = (from, to) => apart.has(from) === apart.has(to)
+  const isolated = new Set([lagging, divergent])
+  world.network.passes = (from, to) => isolated.has(from) === isolated.has(to)
   world.start(divergent, world.seedsOf(divergent))
   world.start(lagging, [divergent.address])
   world.run(20_000)
@@ -130,15 +130,15 @@ test('a record after an unfillable epoch gap is adopted once its voters confirm 
 
 test('in a ring of three, two nodes are a majority that can confirm a record after a gap (seed 5)', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 5 })
-  const [stays, goes, lagging] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  const [remaining, departing, lagging] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   world.crash(lagging)
   for (let i = 0; i < 3; i++) {
-    submitChange(world, ...createConfigChange(stays, i))
-    waitForRingRecord(world, [stays, goes], ({ epoch }) => epoch === i + 2)
+    submitChange(world, ...createConfigChange(remaining, i))
+    waitForRingRecord(world, [remaining, departing], ({ epoch }) => epoch === i + 2)
   }
-  world.crash(goes)
-  world.crash(stays)
-  world.start(stays, world.seedsOf(stays))
+  world.crash(departing)
+  world.crash(remaining)
+  world.start(remaining, world.seedsOf(remaining))
   world.start(lagging, world.seedsOf(lagging))
-  waitForRingRecord(world, [stays, lagging], ({ epoch }) => epoch === 4, 40_000)
+  waitForRingRecord(world, [remaining, lagging], ({ epoch }) => epoch === 4, 40_000)
 })

@@ -20,8 +20,8 @@ import {
   hasGossipConverged,
 } from './cluster-helpers.js'
 
-function getInstanceId(world: World, by: VirtualHost, of: VirtualHost): InstanceId {
-  return computeInstanceId(of.hostId, findMemberView(world, by, of.hostId)?.generation ?? 0)
+function getInstanceId(world: World, observer: VirtualHost, subject: VirtualHost): InstanceId {
+  return computeInstanceId(subject.hostId, findMemberView(world, observer, subject.hostId)?.generation ?? 0)
 }
 
 function createUnknownIdentity(address: string, generation: number): Identity {
@@ -50,11 +50,11 @@ function injectMemberRumor(
 }
 
 test.each([
-  ['alive', 1],
-  ['suspect', 2],
+  { state: 'alive', seed: 1 },
+  { state: 'suspect', seed: 2 },
 ] as const)(
-  'a nonexistent node rumored to be %s never becomes a member (seed %i)',
-  (state, seed) => {
+  'a nonexistent node rumored to be $state never becomes a member (seed $seed)',
+  ({ state, seed }) => {
     const { world, hosts } = formCluster(4, { seed })
     const [host, source] = [nth(hosts, 0), nth(hosts, 1)]
     const before = listDistinctDigests(world)
@@ -80,15 +80,15 @@ test.each([
 
 test('a rumored live node becomes a member only after it responds (seed 3)', () => {
   const { world, hosts } = formCluster(4, { seed: 3 })
-  const lone = world.add('lone')
-  world.start(lone)
+  const newHost = world.add('lone')
+  world.start(newHost)
   world.run(1000)
-  const own = findMemberView(world, lone, lone.hostId)
+  const selfView = findMemberView(world, newHost, newHost.hostId)
   const identity = createIdentity({
-    hostId: lone.hostId,
-    generation: own?.generation ?? 0,
-    address: lone.address,
-    name: lone.name,
+    hostId: newHost.hostId,
+    generation: selfView?.generation ?? 0,
+    address: newHost.address,
+    name: newHost.name,
     dc: 'dc1',
     rack: 'rack1',
     tokenCount: 16,
@@ -149,12 +149,12 @@ test('verification of new members resumes after the pending ping table was full 
     injectMemberRumor(world, [host, source], identity, 'alive')
   }
   world.run(60_000)
-  const lone = world.add('lone')
-  world.start(lone)
+  const newHost = world.add('lone')
+  world.start(newHost)
   world.run(1000)
-  const own = findMemberView(world, lone, lone.hostId)
-  const met = { ...createUnknownIdentity(lone.address, own?.generation ?? 0), hostId: lone.hostId }
-  injectMemberRumor(world, [host, source], createIdentity({ ...met, name: 'lone' }), 'alive')
+  const selfView = findMemberView(world, newHost, newHost.hostId)
+  const attributes = { ...createUnknownIdentity(newHost.address, selfView?.generation ?? 0), hostId: newHost.hostId }
+  injectMemberRumor(world, [host, source], createIdentity({ ...attributes, name: 'lone' }), 'alive')
   expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
 })
 

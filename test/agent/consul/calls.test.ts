@@ -101,12 +101,12 @@ test('only one session acquires the leader key, and reads return the Consul inde
       index: 4,
       body: [
         {
-          ...{ LockIndex: 0, Key: 'service/shop/config', Flags: 0 },
-          ...{ Value: 'eyJ0dGwiOjMwfQ==', CreateIndex: 4, ModifyIndex: 4 },
+           LockIndex: 0, Key: 'service/shop/config', Flags: 0,
+           Value: 'eyJ0dGwiOjMwfQ==', CreateIndex: 4, ModifyIndex: 4,
         },
         {
-          ...{ LockIndex: 1, Key: 'service/shop/leader', Flags: 0, Value: 'cGcx' },
-          ...{ CreateIndex: 3, ModifyIndex: 3, Session: first },
+           LockIndex: 1, Key: 'service/shop/leader', Flags: 0, Value: 'cGcx',
+           CreateIndex: 3, ModifyIndex: 3, Session: first,
         },
       ],
     },
@@ -149,9 +149,9 @@ test('PUT and DELETE with cas succeed only with the current index', async () => 
 
 test('a blocking query returns on a change made through another agent', async () => {
   await sendRequest('PUT', LEADER_PATH, 'pg1')
-  const waits = sendRequest('GET', `${LEADER_PATH}?index=1&wait=40s`, undefined, 1)
+  const blockingQuery = sendRequest('GET', `${LEADER_PATH}?index=1&wait=40s`, undefined, 1)
   await sendRequest('DELETE', `${LEADER_PATH}?cas=1`)
-  expect(await waits).toMatchObject({ status: 404, index: 2 })
+  expect(await blockingQuery).toMatchObject({ status: 404, index: 2 })
   await sendRequest('PUT', LEADER_PATH, 'pg2')
   const unchanged = await sendRequest('GET', `${LEADER_PATH}?index=3&wait=0.01s`)
   expect(unchanged).toMatchObject({ status: 200, index: 3 })
@@ -159,17 +159,17 @@ test('a blocking query returns on a change made through another agent', async ()
 
 test('a blocking query returns at once when the agent stops', async () => {
   await sendRequest('PUT', LEADER_PATH, 'pg1')
-  const began = performance.now()
-  const waits = sendRequest('GET', `${LEADER_PATH}?index=1&wait=4s`, undefined, 1)
+  const startedAt = performance.now()
+  const blockingQuery = sendRequest('GET', `${LEADER_PATH}?index=1&wait=4s`, undefined, 1)
   await sendRequest('GET', LEADER_PATH, undefined, 1)
   await listeners[1]?.close()
-  expect(await waits).toMatchObject({ status: 200, index: 1 })
-  expect(performance.now() - began).toBeLessThan(2000)
+  expect(await blockingQuery).toMatchObject({ status: 200, index: 1 })
+  expect(performance.now() - startedAt).toBeLessThan(2000)
 })
 
 test("the dc parameter and session checks from Patroni's Consul settings are accepted", async () => {
-  const begin = JSON.stringify({ ...SESSION_REQUEST, checks: ['serfHealth'] })
-  const { body } = await sendRequest('PUT', 'session/create?dc=dc1', begin)
+  const sessionRequest = JSON.stringify({ ...SESSION_REQUEST, checks: ['serfHealth'] })
+  const { body } = await sendRequest('PUT', 'session/create?dc=dc1', sessionRequest)
   const { ID } = body as { readonly ID: string }
   expect(await sendRequest('PUT', `session/renew/${ID}?dc=dc1`)).toMatchObject({ status: 200 })
   expect((await sendRequest('PUT', `${LEADER_PATH}?acquire=${ID}&dc=dc1`, 'pg1')).body).toBe(true)
@@ -200,8 +200,8 @@ test('an oversized body or unsupported encoding gives 400, which all Consul clie
   const url = `http://${listeners[0]?.address ?? ''}/v1/kv/a`
   const large = await fetch(url, { method: 'PUT', body: 'x'.repeat(1024 * 1024 + 1) })
   expect([large.status, await large.text()]).toEqual([400, expect.stringMatching(/\d+ bytes/)])
-  const packed = { 'content-encoding': 'zstd' }
-  expect((await fetch(url, { method: 'PUT', body: 'x', headers: packed })).status).toBe(400)
+  const compressed = { 'content-encoding': 'zstd' }
+  expect((await fetch(url, { method: 'PUT', body: 'x', headers: compressed })).status).toBe(400)
 })
 
 test('a blocking query that times out does not return stale state', async () => {
@@ -222,10 +222,10 @@ test('a blocking query with an old index returns current state, or 500 without a
   store.suppressesNotifications = true
   store.notifyWatchers()
   await sendRequest('PUT', LEADER_PATH, 'pg2')
-  const asked = `${LEADER_PATH}?index=1&wait=40s`
-  expect(await sendRequest('GET', asked, undefined, 1)).toMatchObject({ status: 200, index: 3 })
+  const path = `${LEADER_PATH}?index=1&wait=40s`
+  expect(await sendRequest('GET', path, undefined, 1)).toMatchObject({ status: 200, index: 3 })
   store.failure = 'majority'
-  expect(await sendRequest('GET', asked, undefined, 1)).toMatchObject({ status: 500 })
+  expect(await sendRequest('GET', path, undefined, 1)).toMatchObject({ status: 500 })
 })
 
 test('an agent that has not read the store yet does not report a key as missing', async () => {
@@ -250,17 +250,17 @@ test('writing the same value keeps the index, and flags default to 0', async () 
 })
 
 test('concurrent cas increments through two agents are each applied once', async () => {
-  const count = async (agentIndex: number): Promise<void> => {
-    for (let made = 0; made < 5;) {
+  const incrementFiveTimes = async (agentIndex: number): Promise<void> => {
+    for (let increments = 0; increments < 5;) {
       const { status, index, body } = await sendRequest('GET', 'kv/n', undefined, agentIndex)
       const [found] = status === 200 ? (body as { readonly Value: string }[]) : []
       const next = Number(Buffer.from(found?.Value ?? '', 'base64').toString()) + 1
       const cas = status === 200 ? index : 0
       if ((await sendRequest('PUT', `kv/n?cas=${cas}`, String(next), agentIndex)).body === true)
-        made++
+        increments++
     }
   }
-  await Promise.all([count(0), count(0), count(1), count(1)])
+  await Promise.all([incrementFiveTimes(0), incrementFiveTimes(0), incrementFiveTimes(1), incrementFiveTimes(1)])
   const { body } = await sendRequest('GET', 'kv/n')
   expect(body).toMatchObject([{ Value: Buffer.from('20').toString('base64') }])
 })
@@ -357,12 +357,12 @@ test('with a tokens file, each route requires a token with the right role', asyn
   const putWithEachRole = (path: string, userAgent = 'curl'): Promise<number[]> =>
     Promise.all(
       [read, rows, operate].map(async ({ token }) => {
-        const asked = {
+        const init = {
           method: 'PUT',
           headers: { 'x-consul-token': token, 'user-agent': userAgent },
           body: '{}',
         }
-        return (await fetch(`http://${listener.address}/v1/agent/${path}`, asked)).status
+        return (await fetch(`http://${listener.address}/v1/agent/${path}`, init)).status
       }),
     )
   // Patroni needs only the rows role to deregister.

@@ -18,21 +18,21 @@ export class FakeValueRegister implements Pick<AgentLocks, 'read' | 'write'> {
   suppressesNotifications = false
   private nextChange = deferred<undefined>()
 
-  async read(name: string, seen: number, waits: boolean): Promise<ValueResponse | QueryFailure> {
-    if (waits && this.suppressesNotifications) return new Promise(() => undefined)
-    if (waits && seen === this.token) await this.nextChange.promise
+  async read(name: string, knownToken: number, isBlocking: boolean): Promise<ValueResponse | QueryFailure> {
+    if (isBlocking && this.suppressesNotifications) return new Promise(() => undefined)
+    if (isBlocking && knownToken === this.token) await this.nextChange.promise
     const { token, text } = this
-    return this.createReply(name, false, token === seen ? null : text)
+    return this.createReply(name, false, token === knownToken ? null : text)
   }
 
-  write(name: string, after: number, text: string): Promise<ValueResponse | QueryFailure> {
-    const made = after === this.token && this.failure === undefined
-    if (made) {
+  write(name: string, expectedToken: number, text: string): Promise<ValueResponse | QueryFailure> {
+    const isApplied = expectedToken === this.token && this.failure === undefined
+    if (isApplied) {
       this.token++
       this.text = text
       this.notifyWatchers()
     }
-    return Promise.resolve(this.createReply(name, made, this.text))
+    return Promise.resolve(this.createReply(name, isApplied, this.text))
   }
 
   /** Resolves all blocking reads. */
@@ -44,12 +44,12 @@ export class FakeValueRegister implements Pick<AgentLocks, 'read' | 'write'> {
 
   private createReply(
     name: string,
-    made: boolean,
+    isApplied: boolean,
     text: string | null,
   ): ValueResponse | QueryFailure {
     const { token, failure } = this
     return failure === undefined
-      ? { kind: 'lock.text', query: 0, name, made, token, text }
+      ? { kind: 'lock.text', query: 0, name, made: isApplied, token, text }
       : { kind: 'lock.unanswered', query: 0, why: failure }
   }
 }

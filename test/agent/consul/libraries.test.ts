@@ -76,8 +76,8 @@ testWithPatroni(
       const actual = POSSIBLE_FAILURES.map((name) => `${request}, ${name}: ${outcomes[name] ?? ''}`)
       expect(actual).toEqual(
         POSSIBLE_FAILURES.map((name) => {
-          const isTriedAgain = ['500', 'nothing', 'half'].includes(name)
-          return `${request}, ${name}: ${isTriedAgain ? 'asks again' : 'refused'}`
+          const isRetried = ['500', 'nothing', 'half'].includes(name)
+          return `${request}, ${name}: ${isRetried ? 'asks again' : 'refused'}`
         }),
       )
     }

@@ -35,9 +35,9 @@ export interface PatroniOutcome {
 }
 
 /** @param span the virtual time for which faults are injected */
-export async function runPatroni(seed: number, span: Millis): Promise<PatroniOutcome> {
+export async function runPatroni(seed: number, durationMs: Millis): Promise<PatroniOutcome> {
   const run = new PatroniSimulation(seed)
-  await run.runWithFaults(span)
+  await run.runWithFaults(durationMs)
   return run
 }
 
@@ -51,7 +51,7 @@ class PatroniSimulation implements PatroniOutcome {
   /** Response callbacks by query ID; bounded by the requests in flight. */
   private readonly pendingQueries = new Map<
     number,
-    (answer: ValueResponse | QueryFailure) => void
+    (response: ValueResponse | QueryFailure) => void
   >()
   private queries = 0
   /** The session of the latest leader, and the earliest time at which it may expire. */
@@ -62,8 +62,8 @@ class PatroniSimulation implements PatroniOutcome {
   constructor(seed: number) {
     this.random = Random.from(seed).fork('patroni')
     const agents = ['n1', 'n2', 'n3', 'n4'].slice(0, this.random.pick([3, 4]))
-    const calm = { ttl: 2000, link: {}, isWild: false, news: 20 }
-    const world = new LockWorld({ ...calm, seed, agents, voters: 3 })
+    const options = { ttl: 2000, link: {}, isWild: false, news: 20 }
+    const world = new LockWorld({ ...options, seed, agents, voters: 3 })
     this.world = world
     world.promises = () => this.promises.drain()
     world.onTold = ({ by, event }) => {
@@ -75,9 +75,9 @@ class PatroniSimulation implements PatroniOutcome {
     for (const host of world.hosts) this.start(host)
   }
 
-  async runWithFaults(span: Millis): Promise<void> {
+  async runWithFaults(durationMs: Millis): Promise<void> {
     const { world, random } = this
-    while (world.now < span && this.violations.length === 0) {
+    while (world.now < durationMs && this.violations.length === 0) {
       await world.flow(random.between(1000, 20_000))
       injectDisturbance(world, this.pickFault(), (host) => this.start(host))
     }
@@ -87,13 +87,13 @@ class PatroniSimulation implements PatroniOutcome {
     const { random, world } = this
     const nodes = [random.pick(world.hosts).name]
     const others = world.hosts.map(({ name }) => name).filter((name) => !nodes.includes(name))
-    const span = random.between(100, MAX_FAULT_MS)
+    const durationMs = random.between(100, MAX_FAULT_MS)
     return random.pick<Disturbance>([
       { kind: 'restart', nodes, disk: 'kept' },
-      { kind: 'stall', nodes, span },
-      { kind: 'partition', sides: [nodes], span },
-      { kind: 'cut', from: nodes, to: others, span },
-      { kind: 'cut', from: others, to: nodes, span },
+      { kind: 'stall', nodes, span: durationMs },
+      { kind: 'partition', sides: [nodes], span: durationMs },
+      { kind: 'cut', from: nodes, to: others, span: durationMs },
+      { kind: 'cut', from: others, to: nodes, span: durationMs },
     ])
   }
 
@@ -102,7 +102,7 @@ class PatroniSimulation implements PatroniOutcome {
     const { startCount } = host
     const random = this.random.fork(`${host.name} ${startCount}`)
     const clock = this.createClock(host, startCount)
-    const registry = new ConsulStore({
+    const store = new ConsulStore({
       scope: createTestScope(clock),
       locks: {
         read: (name, seen, waits) =>
@@ -118,24 +118,24 @@ class PatroniSimulation implements PatroniOutcome {
       onChange: () => undefined,
       onPrimary: () => undefined,
     })
-    void this.runPatroniLoop(host, registry, () =>
+    void this.runPatroniLoop(host, store, () =>
       clock.sleep(random.between(LOOP_INTERVAL_MS / 2, LOOP_INTERVAL_MS)),
     )
-    void this.runReaderLoop(registry, random, clock)
+    void this.runReaderLoop(store, random, clock)
     this.schedulePromises(host.name)
   }
 
   private createClock(host: VirtualLockHost, startCount: number): ServiceClock {
-    const after: ServiceClock['after'] = (span, act) => {
+    const after: ServiceClock['after'] = (durationMs, action) => {
       let isCancelled = false
       const fire = (): void => {
         if (isCancelled) return
-        act()
+        action()
         this.schedulePromises(host.name)
       }
       // Most timers are cancelled. Checking that first avoids queueing them for a paused host.
       this.world.after(
-        Math.max(MIN_TIMER_MS, span),
+        Math.max(MIN_TIMER_MS, durationMs),
         () => isCancelled || this.world.whenAwake(host, startCount, 0, fire),
       )
       return () => void (isCancelled = true)
@@ -143,9 +143,9 @@ class PatroniSimulation implements PatroniOutcome {
     return {
       now: () => this.world.now,
       after,
-      sleep: (span, stop) =>
+      sleep: (durationMs, stop) =>
         new Promise<void>((resolve) => {
-          after(span, resolve)
+          after(durationMs, resolve)
           stop?.onStop(resolve)
         }),
     }
@@ -171,14 +171,14 @@ class PatroniSimulation implements PatroniOutcome {
   /** Keeps a session alive and tries to acquire the leader key with it. */
   private async runPatroniLoop(
     { name }: VirtualLockHost,
-    registry: ConsulStore,
+    store: ConsulStore,
     pause: () => Promise<unknown>,
   ): Promise<void> {
     let session = ''
     for (;;) {
-      const began = this.world.now
+      const startedAt = this.world.now
       const renewal = await this.request(
-        registry,
+        store,
         'PUT',
         session === '' ? '/v1/session/create' : `/v1/session/renew/${session}`,
       )
@@ -186,10 +186,10 @@ class PatroniSimulation implements PatroniOutcome {
       if (renewal.status === 200 && typeof renewal.body === 'string') {
         session ||= /"ID":"([^"]+)"/.exec(renewal.body)?.[1] ?? ''
         // The lease is counted from the start of the request, which is a safe lower bound.
-        const until = began + SESSION_LIFETIME_MS
+        const until = startedAt + SESSION_LIFETIME_MS
         if (this.leader.name === session) this.leader = { name: session, until }
         const acquisition = await this.request(
-          registry,
+          store,
           'PUT',
           `${LEADER_PATH}?acquire=${session}`,
           name,
@@ -214,7 +214,7 @@ class PatroniSimulation implements PatroniOutcome {
    * Reads the leader key, also with blocking queries, and checks that the index never decreases.
    */
   private async runReaderLoop(
-    registry: ConsulStore,
+    store: ConsulStore,
     random: Random,
     clock: ServiceClock,
   ): Promise<void> {
@@ -222,29 +222,29 @@ class PatroniSimulation implements PatroniOutcome {
       const { highestReadIndex } = this
       const index = random.pick([0, 1, highestReadIndex])
       const { status, headers } = await this.request(
-        registry,
+        store,
         'GET',
         `${LEADER_PATH}?index=${index}&wait=5s`,
       )
-      const read = Number(headers['x-consul-index'])
+      const readIndex = Number(headers['x-consul-index'])
       if (status !== 500) {
         this.reads++
-        if (read < highestReadIndex)
-          this.violations.push(`index ${read} is read after ${highestReadIndex}`)
-        this.highestReadIndex = Math.max(this.highestReadIndex, read)
+        if (readIndex < highestReadIndex)
+          this.violations.push(`index ${readIndex} is read after ${highestReadIndex}`)
+        this.highestReadIndex = Math.max(this.highestReadIndex, readIndex)
       }
       await clock.sleep(random.between(1, 500))
     }
   }
 
-  private request(registry: ConsulStore, method: string, target: string, text = '') {
+  private request(store: ConsulStore, method: string, target: string, text = '') {
     const { pathname: path, searchParams: query } = new URL(target, 'http://agent')
-    const begin = { name: 'shop', lockdelay: '0.001s', behavior: 'delete', ttl: SESSION_TTL }
-    const body = Buffer.from(path.endsWith('/create') ? JSON.stringify(begin) : text)
+    const sessionRequest = { name: 'shop', lockdelay: '0.001s', behavior: 'delete', ttl: SESSION_TTL }
+    const body = Buffer.from(path.endsWith('/create') ? JSON.stringify(sessionRequest) : text)
     const { signal } = new AbortController()
     return handleConsulCall(
       { method, path, query, body, signal },
-      registry,
+      store,
       { ...noServices, warn: () => undefined },
       () => undefined,
     )

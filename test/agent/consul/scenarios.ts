@@ -260,18 +260,18 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   createProbeScenario('HTTP and TCP checks are run as given', ({ port, tlsPort, closedPort }) => {
     const url = `http://127.0.0.1:${port}`
-    const post = { Method: 'POST', Body: 'ping' }
+    const messageSender = { Method: 'POST', Body: 'ping' }
     const passing = [
       { HTTP: `${url}/204` },
-      { HTTP: `${url}/expect?method=POST&body=ping`, ...post },
+      { HTTP: `${url}/expect?method=POST&body=ping`, ...messageSender },
       { HTTP: `${url}/expect?method=HEAD`, Method: 'HEAD' },
       { HTTP: `${url}/expect?x-key=a,%20b`, Header: { 'X-Key': ['a', 'b'] } },
       { HTTP: `${url}/expect?host=shop.test`, Header: { Host: ['shop.test'] } },
       { HTTP: `${url}/expect?user-agent=Consul Health Check`.replaceAll(' ', '%20') },
       { HTTP: `http://localhost:${port}/expect?host=localhost:${port}` },
       { HTTP: `http://u:p@127.0.0.1:${port}/expect?authorization=Basic%20dTpw` },
-      { HTTP: `${url}/302?to=/expect%3Fmethod=GET`, ...post },
-      { HTTP: `${url}/307?to=/expect%3Fbody=ping`, ...post },
+      { HTTP: `${url}/302?to=/expect%3Fmethod=GET`, ...messageSender },
+      { HTTP: `${url}/307?to=/expect%3Fbody=ping`, ...messageSender },
       { HTTP: `${url}/slow` },
       { HTTP: `https://127.0.0.1:${tlsPort}/200`, TLSSkipVerify: true },
       { TCP: `localhost:${port}` },
@@ -342,8 +342,8 @@ export const SCENARIOS: readonly Scenario[] = [
         { Service: { ID: 'b' } },
       ])
       const queries = [
-        ...['tag=blue', 'tag=green', 'passing=1', 'passing=false', 'passing=x', 'dc=dc1', 'dc=dc9'],
-        ...[
+        'tag=blue', 'tag=green', 'passing=1', 'passing=false', 'passing=x', 'dc=dc1', 'dc=dc9',
+        
           'stale',
           'consistent',
           'cached',
@@ -352,7 +352,6 @@ export const SCENARIOS: readonly Scenario[] = [
           'index=0',
           'index=x',
           'wait=x',
-        ],
       ]
       await observe(...queries.map((query) => `health/service/web?${query}`), 'health/service/WEB')
     },

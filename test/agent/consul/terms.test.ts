@@ -27,8 +27,8 @@ function withPrimary(
 }
 
 test('a term ended by a host with a slow clock does not end before it began', () => {
-  const begun = withPrimary(EMPTY_DOCUMENT, 'pg1', 10 * MINUTE)
-  const { terms } = withPrimary(begun, undefined, 8 * MINUTE, 7 * MINUTE)
+  const withFirstTerm = withPrimary(EMPTY_DOCUMENT, 'pg1', 10 * MINUTE)
+  const { terms } = withPrimary(withFirstTerm, undefined, 8 * MINUTE, 7 * MINUTE)
   // The gap between last renewal and end was measured on one clock, so its length is preserved.
   expect(terms).toMatchObject([{ since: 10 * MINUTE, until: 10 * MINUTE, heard: 9 * MINUTE }])
 })
@@ -44,8 +44,8 @@ test('a term begun by a host with a slow clock does not overlap the previous ter
 
 test('the same scope in different namespaces counts as different databases', () => {
   const leader = (name: string): ConsulEntry => ({
-    ...{ value: Buffer.from(name).toString('base64'), session: 's', flags: 0 },
-    ...{ created: 1, modified: 1, locks: 1 },
+     value: Buffer.from(name).toString('base64'), session: 's', flags: 0,
+     created: 1, modified: 1, locks: 1,
   })
   const keys = new Map([
     ['service/shop/leader', leader('pg1')],
@@ -62,9 +62,9 @@ test('the same scope in different namespaces counts as different databases', () 
 })
 
 test('a term stored without a namespace by an earlier release is ended by the next term', () => {
-  const begun = withPrimary(EMPTY_DOCUMENT, 'pg1', MINUTE)
-  const stored = begun.terms.map(({ namespace: _, ...term }) => term)
-  const { terms } = withPrimary({ ...begun, terms: stored }, 'pg2', 2 * MINUTE)
+  const withFirstTerm = withPrimary(EMPTY_DOCUMENT, 'pg1', MINUTE)
+  const stored = withFirstTerm.terms.map(({ namespace: _, ...term }) => term)
+  const { terms } = withPrimary({ ...withFirstTerm, terms: stored }, 'pg2', 2 * MINUTE)
   expect(terms).toMatchObject([
     { namespace: 'service', primary: 'pg2', until: null },
     { namespace: 'service', primary: 'pg1', until: 2 * MINUTE },

@@ -6,10 +6,10 @@ import { requireArgument, type Command } from '../command.js'
 export const count: Command = {
   name: 'count',
   usage: 'count NODE COUNTER...',
-  does: "prints the node's counters and local health score",
+  description: "prints the node's counters and local health score",
   run(scene, [label, ...names]) {
-    const seen = scene.host(requireArgument(label, 'a node')).node?.view(scene.world.now)
-    const counts = names.map((name) => `${name} ${seen?.counters[name] ?? 0}`)
-    return [[...counts, `health score ${seen?.health ?? 0}`].join(', ')]
+    const nodeView = scene.host(requireArgument(label, 'a node')).node?.view(scene.world.now)
+    const counts = names.map((name) => `${name} ${nodeView?.counters[name] ?? 0}`)
+    return [[...counts, `health score ${nodeView?.health ?? 0}`].join(', ')]
   },
 }

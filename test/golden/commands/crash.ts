@@ -4,7 +4,7 @@ import type { Command } from '../command.js'
 export const crash: Command = {
   name: 'crash',
   usage: 'crash NODE...',
-  does: 'kills the processes and keeps their disks',
+  description: 'kills the processes and keeps their disks',
   run(scene, labels) {
     for (const label of labels) scene.world.crash(scene.host(label))
     return scene.takeOutput()

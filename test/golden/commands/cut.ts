@@ -5,11 +5,11 @@ import { parseSecondsAsMillis, splitArguments, type Command } from '../command.j
 export const cut: Command = {
   name: 'cut',
   usage: 'cut NODE... -> NODE... for SECONDS',
-  does: 'drops messages in one direction',
-  run(scene, words) {
-    const [before, [span]] = splitArguments(words, 'for')
+  description: 'drops messages in one direction',
+  run(scene, args) {
+    const [before, [seconds]] = splitArguments(args, 'for')
     const [from, to] = splitArguments(before, '->')
-    injectFault(scene.world, { kind: 'cut', from, to, span: parseSecondsAsMillis(span) })
+    injectFault(scene.world, { kind: 'cut', from, to, span: parseSecondsAsMillis(seconds) })
     return scene.takeOutput()
   },
 }

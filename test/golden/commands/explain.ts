@@ -4,15 +4,15 @@ import { requireArgument, splitArguments, type Command } from '../command.js'
 export const explain: Command = {
   name: 'explain',
   usage: 'explain NODE by NODE',
-  does: "prints the second node's evidence about the first, oldest first",
-  run(scene, words) {
-    const [[about], [by]] = splitArguments(words, 'by')
-    const { hostId } = scene.host(requireArgument(about, 'a node'))
+  description: "prints the second node's evidence about the first, oldest first",
+  run(scene, args) {
+    const [[subject], [by]] = splitArguments(args, 'by')
+    const { hostId } = scene.host(requireArgument(subject, 'a node'))
     const evidence = scene.host(requireArgument(by, 'by whom')).node?.evidence(hostId) ?? []
     const first = evidence[0]?.time ?? 0
-    return evidence.map(({ time, kind, by: says, phi, detail }) => {
-      const doubt = phi === null ? '' : ` (phi ${phi.toFixed(1)})`
-      return `+${((time - first) / 1000).toFixed(3)} s  ${kind}, says ${says}${doubt}: ${detail}`
+    return evidence.map(({ time, kind, by: reporter, phi, detail }) => {
+      const phiText = phi === null ? '' : ` (phi ${phi.toFixed(1)})`
+      return `+${((time - first) / 1000).toFixed(3)} s  ${kind}, says ${reporter}${phiText}: ${detail}`
     })
   },
 }

@@ -5,13 +5,13 @@ import { parseSecondsAsMillis, splitArguments, type Command } from '../command.j
 export const partition: Command = {
   name: 'partition',
   usage: 'partition NODE... / NODE... for SECONDS',
-  does: 'drops messages in both directions',
-  run(scene, words) {
-    const [before, [span]] = splitArguments(words, 'for')
+  description: 'drops messages in both directions',
+  run(scene, args) {
+    const [before, [seconds]] = splitArguments(args, 'for')
     injectFault(scene.world, {
       kind: 'partition',
       sides: splitArguments(before, '/'),
-      span: parseSecondsAsMillis(span),
+      span: parseSecondsAsMillis(seconds),
     })
     return scene.takeOutput()
   },

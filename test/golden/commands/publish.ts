@@ -4,7 +4,7 @@ import { requireArgument, type Command } from '../command.js'
 export const publish: Command = {
   name: 'publish',
   usage: 'publish NODE KEY BYTES',
-  does: 'publishes node metadata of this size',
+  description: 'publishes node metadata of this size',
   run(scene, [label, key, size]) {
     const value = new Uint8Array(Number(requireArgument(size, 'a size')))
     const command = { kind: 'publish', key: requireArgument(key, 'a key'), value } as const

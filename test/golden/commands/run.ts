@@ -4,9 +4,9 @@ import { parseSecondsAsMillis, type Command } from '../command.js'
 export const run: Command = {
   name: 'run',
   usage: 'run SECONDS',
-  does: 'advances time',
-  run(scene, [span]) {
-    scene.world.run(parseSecondsAsMillis(span))
+  description: 'advances time',
+  run(scene, [seconds]) {
+    scene.world.run(parseSecondsAsMillis(seconds))
     return scene.takeOutput()
   },
 }

@@ -5,7 +5,7 @@ import { requireArgument, type Command } from '../command.js'
 export const set: Command = {
   name: 'set',
   usage: 'set SETTING VALUE',
-  does: 'overrides a setting on all nodes; must precede the first node',
+  description: 'overrides a setting on all nodes; must precede the first node',
   run(scene, [name, value]) {
     const key = requireArgument(name, 'a setting')
     if (!Object.hasOwn(gossipSettings, key)) throw new Error(`there is no setting ${key}`)

@@ -4,7 +4,7 @@ import type { Command } from '../command.js'
 export const settled: Command = {
   name: 'settled',
   usage: 'settled NODE...',
-  does: 'starts nodes as a converged cluster',
+  description: 'starts nodes as a converged cluster',
   run(scene, labels) {
     scene.world.settle(labels.map((label) => scene.add(label)))
     scene.takeOutput()

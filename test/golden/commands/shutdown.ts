@@ -1,11 +1,11 @@
 /** Script commands that shut a node down gracefully. Examples: `leave c`, `drain c`. */
 import type { Command } from '../command.js'
 
-function createNodeCommand(kind: 'leave' | 'drain' | 'rejoin', does: string): Command {
+function createNodeCommand(kind: 'leave' | 'drain' | 'rejoin', description: string): Command {
   return {
     name: kind,
     usage: `${kind} NODE`,
-    does,
+    description,
     run(scene, labels) {
       for (const label of labels) scene.world.tell(scene.host(label), { kind })
       return scene.takeOutput()

@@ -4,9 +4,9 @@ import { requireArgument, parseSecondsAsMillis, type Command } from '../command.
 export const stall: Command = {
   name: 'stall',
   usage: 'stall NODE SECONDS',
-  does: 'pauses the process, like SIGSTOP',
-  run(scene, [label, span]) {
-    scene.world.stall(scene.host(requireArgument(label, 'a node')), parseSecondsAsMillis(span))
+  description: 'pauses the process, like SIGSTOP',
+  run(scene, [label, seconds]) {
+    scene.world.stall(scene.host(requireArgument(label, 'a node')), parseSecondsAsMillis(seconds))
     return scene.takeOutput()
   },
 }

@@ -7,12 +7,12 @@ import { requireArgument, splitArguments, type Command } from '../command.js'
 export const start: Command = {
   name: 'start',
   usage: 'start NODE [called NAME] [by SEED...]',
-  does: 'starts a new node, or restarts one from its disk',
-  run(scene, words) {
-    const [before, seeds] = splitArguments(words, 'by')
+  description: 'starts a new node, or restarts one from its disk',
+  run(scene, args) {
+    const [before, seeds] = splitArguments(args, 'by')
     const [[label], [name]] = splitArguments(before, 'called')
-    const known = requireArgument(label, 'a node')
-    const host = scene.labels.includes(known) ? scene.host(known) : scene.add(known, name)
+    const nodeLabel = requireArgument(label, 'a node')
+    const host = scene.labels.includes(nodeLabel) ? scene.host(nodeLabel) : scene.add(nodeLabel, name)
     scene.world.start(
       host,
       seeds.map((seed) => scene.host(seed).address),

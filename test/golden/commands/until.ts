@@ -9,11 +9,11 @@ const TIMEOUT_MS = 120_000
 export const until: Command = {
   name: 'until',
   usage: 'until TEXT',
-  does: 'advances time until a line with this text is printed, for at most two minutes',
-  run(scene, words) {
-    const text = requireArgument(words.join(' ') || undefined, 'a text')
+  description: 'advances time until a line with this text is printed, for at most two minutes',
+  run(scene, args) {
+    const text = requireArgument(args.join(' ') || undefined, 'a text')
     const lines: string[] = []
-    const took = scene.world.until(
+    const elapsedMs = scene.world.until(
       () => {
         lines.push(...scene.takeOutput())
         return lines.some((line) => line.includes(text))
@@ -21,6 +21,6 @@ export const until: Command = {
       TIMEOUT_MS,
       1,
     )
-    return took === undefined ? [...lines, `no "${text}" in two minutes`] : lines
+    return elapsedMs === undefined ? [...lines, `no "${text}" in two minutes`] : lines
   },
 }

@@ -29,17 +29,17 @@ async function resumeSweep(): Promise<string[]> {
 }
 
 test.each([
-  ['at the end of its line', 'runs.jsonl', '\n'],
-  ['within its number', 'series.csv', '2,tables,,12,1\n'],
-])('a run truncated %s is rewritten on resume', async (_, file, lost) => {
+  { position: 'at the end of its line', file: 'runs.jsonl', lostSuffix: '\n' },
+  { position: 'within its number', file: 'series.csv', lostSuffix: '2,tables,,12,1\n' },
+])('a run truncated $position is rewritten on resume', async ({ file, lostSuffix }) => {
   const complete = await resumeSweep()
-  const cut = FILES.indexOf(file)
+  const truncatedIndex = FILES.indexOf(file)
   for (const [i, name] of FILES.entries()) {
     const text = complete[i] ?? ''
     // The files are written in this order, so those after the truncated one lack the last run.
-    const rest =
-      i > cut ? text.replace(/.*\n$/, '') : i === cut ? text.slice(0, -lost.length) : text
-    await writeFile(join(path, name), rest)
+    const contents =
+      i > truncatedIndex ? text.replace(/.*\n$/, '') : i === truncatedIndex ? text.slice(0, -lostSuffix.length) : text
+    await writeFile(join(path, name), contents)
   }
   expect(await resumeSweep()).toEqual(complete)
 })

@@ -110,25 +110,25 @@ test('ScenarioName lists exactly the built-in scenarios', () => {
 })
 
 describe('invalid options are rejected by name', () => {
-  test.each<{ given: object; names: string }>([
-    { given: { scenario: 'convergance' }, names: 'convergence' },
-    { given: { options: { fanout: 2 } }, names: 'gossipFanout' },
-    { given: { options: { nodes: 1 } }, names: 'nodes' },
-    { given: { settings: { gossipFanout: 0 } }, names: 'gossipFanout' },
-    { given: { settings: { fanout: 2 } }, names: 'gossipFanout' },
-    { given: { profile: 'wam' }, names: 'wan' },
-    { given: { protocol: 'swin' }, names: 'swim' },
-    { given: { protocol: { use: heartbeats, settings: { timeot: 1 } } }, names: 'timeout' },
-    { given: { seed: -1 }, names: 'seed' },
-    { given: { nodes: 10 }, names: 'nodes' },
-    { given: { scenario: { nodes: 2, steps: [{ at: 1 }] } }, names: 'steps.0.fault' },
-    { given: { scenario: { nodes: 2 }, options: { loss: 1 } }, names: 'loss' },
-    { given: { scenario: 'bootstrap', options: { nodes: 20_000 } }, names: 'GB' },
-  ])('simulate names $names', async ({ given, names }) => {
-    const options: SimulationOptions = { scenario: 'convergence', ...given }
+  test.each<{ options: object; mentions: string }>([
+    { options: { scenario: 'convergance' }, mentions: 'convergence' },
+    { options: { options: { fanout: 2 } }, mentions: 'gossipFanout' },
+    { options: { options: { nodes: 1 } }, mentions: 'nodes' },
+    { options: { settings: { gossipFanout: 0 } }, mentions: 'gossipFanout' },
+    { options: { settings: { fanout: 2 } }, mentions: 'gossipFanout' },
+    { options: { profile: 'wam' }, mentions: 'wan' },
+    { options: { protocol: 'swin' }, mentions: 'swim' },
+    { options: { protocol: { use: heartbeats, settings: { timeot: 1 } } }, mentions: 'timeout' },
+    { options: { seed: -1 }, mentions: 'seed' },
+    { options: { nodes: 10 }, mentions: 'nodes' },
+    { options: { scenario: { nodes: 2, steps: [{ at: 1 }] } }, mentions: 'steps.0.fault' },
+    { options: { scenario: { nodes: 2 }, options: { loss: 1 } }, mentions: 'loss' },
+    { options: { scenario: 'bootstrap', options: { nodes: 20_000 } }, mentions: 'GB' },
+  ])('the error from simulate mentions $mentions', async ({ options: invalidOptions, mentions }) => {
+    const options: SimulationOptions = { scenario: 'convergence', ...invalidOptions }
     await expect(simulate(options)).rejects.toMatchObject({
       name: 'RangeError',
-      message: expect.stringContaining(names),
+      message: expect.stringContaining(mentions),
     })
   })
 

@@ -4,13 +4,13 @@ import { withProgress } from '../../../simulations/laboratory/progress.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
 test('without a terminal, progress prints one line every ten seconds', async () => {
-  const world = new FakeContext()
+  const context = new FakeContext()
   let seconds = 0
-  world.wallTime = () => seconds * 1000
-  await withProgress(world, (progress) => {
+  context.wallTime = () => seconds * 1000
+  await withProgress(context, (progress) => {
     for (; seconds < 25; seconds++) progress.update(seconds / 25, `${seconds} of 25 runs`)
     return Promise.resolve()
   })
-  expect(world.err.text).toBe('40 % after 10 s: 10 of 25 runs\n80 % after 20 s: 20 of 25 runs\n')
-  expect(world.out.text).toBe('')
+  expect(context.err.text).toBe('40 % after 10 s: 10 of 25 runs\n80 % after 20 s: 20 of 25 runs\n')
+  expect(context.out.text).toBe('')
 })

@@ -23,9 +23,9 @@ const root = new URL('../../../', import.meta.url).pathname
 const page = readFileSync(`${root}docs/scenarios.md`, 'utf8')
 
 function parseScenario(file: object, seed = 1): Scenario {
-  const read = parseGossipScenario(file, 'mine')
-  if (read.kind === 'invalid') throw new Error(JSON.stringify(read.problems))
-  return read.buildScenario(seed)
+  const parsed = parseGossipScenario(file, 'mine')
+  if (parsed.kind === 'invalid') throw new Error(JSON.stringify(parsed.problems))
+  return parsed.buildScenario(seed)
 }
 
 describe('the scenario schema', () => {
@@ -91,26 +91,26 @@ describe('churn', () => {
 })
 
 test('an unknown node in a link is rejected', () => {
-  const read = parseGossipScenario(
+  const parsed = parseGossipScenario(
     { nodes: 3, links: [{ from: ['n4'], link: { loss: 1 } }] },
     'mine',
   )
-  expect(read).toMatchObject({ kind: 'invalid', problems: [{ path: 'links.0.from.0' }] })
+  expect(parsed).toMatchObject({ kind: 'invalid', problems: [{ path: 'links.0.from.0' }] })
 })
 
 test('an unknown datacenter in a link is only a warning, since earlier releases accepted it', () => {
   const links = [{ between: ['east', 'wesst'], link: { loss: 0.1 } }]
-  const found = listDatacenterWarnings(
+  const warnings = listDatacenterWarnings(
     parseScenario({ nodes: { count: 4, dcs: ['east', 'west'] }, links }),
   )
-  expect(found).toEqual([expect.stringMatching(/^links.0.between: .* wesst, did you mean west\?$/)])
+  expect(warnings).toEqual([expect.stringMatching(/^links.0.between: .* wesst, did you mean west\?$/)])
 })
 
 test('--dry-run prints the plan and runs nothing', async () => {
   const context = new FakeContext()
   context.cwd = root
-  const words = 'simulate examples/scenarios/bad-day.yaml --dry-run --seeds 1-50 --compare swim'
-  expect(await runCli(words.split(' '), context)).toBe(0)
+  const commandLine = 'simulate examples/scenarios/bad-day.yaml --dry-run --seeds 1-50 --compare swim'
+  expect(await runCli(commandLine.split(' '), context)).toBe(0)
   expect(context.out.text).toContain('100 runs: 50 seeds x 2 protocols')
   expect(context.out.text).toMatch(/^ {2}50 s +b1 pauses for 2 s$/m)
   expect(context.out.text).not.toContain('PASSED')

@@ -6,7 +6,7 @@ import type { SimulationPlan } from '../../../simulations/laboratory/plan.js'
 import { singleSeed } from '../../../simulations/laboratory/sweep/seeds.js'
 import { detectionScenario } from '../../../simulations/scenarios/detection.js'
 
-function plan(): SimulationPlan {
+function createPlan(): SimulationPlan {
   const built = detectionScenario.build({ nodes: 3 }, Random.from(1))
   if (built.kind === 'refused') throw new RangeError('the size is valid')
   return {
@@ -26,14 +26,14 @@ function plan(): SimulationPlan {
 const failure = { what: 'a property broke', repeat: 'murmur simulate' }
 
 test.each([
-  ['stopped', 12, [], 'stall: stopped after 12 of 40 runs'],
-  ['failed', 40, [failure], 'stall: some of 40 runs failed'],
-  ['whole', 40, [], 'stall: all 40 runs passed'],
-])('the report heading gives the outcome of a sweep: %s', (_, runs, failures, heading) => {
-  const sweep = { combinations: [], seeds: singleSeed(1), variants: [], buildPlan: plan }
+  { outcomeName: 'stopped', runs: 12, failures: [], heading: 'stall: stopped after 12 of 40 runs' },
+  { outcomeName: 'failed', runs: 40, failures: [failure], heading: 'stall: some of 40 runs failed' },
+  { outcomeName: 'passed', runs: 40, failures: [], heading: 'stall: all 40 runs passed' },
+])('the report heading gives the outcome of a sweep: $outcomeName', ({ runs, failures, heading }) => {
+  const sweep = { combinations: [], seeds: singleSeed(1), variants: [], buildPlan: createPlan }
   const outcome = { groups: [], runs, planned: 40, failures }
   const page = renderSweepReport(
-    plan(),
+    createPlan(),
     { ...sweep, command: '', parameters: [], measure: undefined },
     outcome,
   )

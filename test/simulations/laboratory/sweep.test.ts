@@ -23,15 +23,15 @@ beforeAll(async () => {
 }, 120_000)
 afterAll(() => rmSync(folder, { recursive: true }))
 
-async function simulate(words: string): Promise<FakeContext & { code: number }> {
+async function simulate(commandLine: string): Promise<FakeContext & { code: number }> {
   const context = new FakeContext()
   context.cwd = folder
-  const code = await runCli(['simulate', ...words.split(' ')], context)
+  const code = await runCli(['simulate', ...commandLine.split(' ')], context)
   return Object.assign(context, { code })
 }
 
-function runBuiltSimulate(words: string): { code: number | null; out: string; err: string } {
-  const args = [command, 'simulate', ...words.split(' ')]
+function runBuiltSimulate(commandLine: string): { code: number | null; out: string; err: string } {
+  const args = [command, 'simulate', ...commandLine.split(' ')]
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: folder })
   return { code: status, out: stdout.toString(), err: stderr.toString() }
 }
@@ -42,8 +42,8 @@ test('seed lists accept ranges and single seeds without expanding them', () => {
   const seeds = parseSeeds('5,10-12, 20-9000000')
   expect(seeds?.count).toBe(8_999_985)
   expect([0, 1, 3, 4, 5].map((i) => seeds?.at(i))).toEqual([5, 10, 12, 20, 21])
-  for (const wrong of ['', '3-1', 'a', '1-', '1-99999999'])
-    expect(parseSeeds(wrong)).toBeUndefined()
+  for (const invalid of ['', '3-1', 'a', '1-', '1-99999999'])
+    expect(parseSeeds(invalid)).toBeUndefined()
 })
 
 test('combinations form the cross product, labelled only by the values that vary', () => {
@@ -53,7 +53,7 @@ test('combinations form the cross product, labelled only by the values that vary
     'gossipPeriod=100,200',
   ])
   expect(combinations.map(({ varied }) => Object.values(varied).join())).toEqual([
-    ...['10,100', '10,200', '20,100', '20,200'],
+    '10,100', '10,200', '20,100', '20,200',
   ])
   expect(combinations[1]).toMatchObject({
     given: { nodes: '10', crash: 'one' },
@@ -64,13 +64,13 @@ test('combinations form the cross product, labelled only by the values that vary
 describe('--compare with per-protocol settings', () => {
   test('accepts setting names from memberlist, the papers and murmur', () => {
     const spec = 'swim:suspicionMult=4,probeInterval=500,lifeguard:k=1,murmur:relays=2'
-    const [, swim, lifeguard, ours] = selectVariants(spec, 10)
+    const [, swim, lifeguard, murmur] = selectVariants(spec, 10)
     expect(swim?.settings).toMatchObject({ probePeriod: 500, suspicionFactor: 2, ackCap: 500 })
     expect(lifeguard).toMatchObject({
       name: 'lifeguard:k=1',
       settings: { relays: 1, healthMax: 8 },
     })
-    expect(ours?.settings).toEqual({ relays: 2 })
+    expect(murmur?.settings).toEqual({ relays: 2 })
   })
 
   test('runs third-party protocols such as rapid only if they are named', () => {
@@ -89,10 +89,10 @@ describe('--compare with per-protocol settings', () => {
     ['rapid:H=11', 'L <= H <= K, got 3, 11 and 10'],
     ['phi-accrual:treshold=3', 'threshold'],
     ['swim:k', 'NAME:KEY=VALUE'],
-  ])('rejects %s', async (spec, why) => {
+  ])('rejects %s', async (spec, message) => {
     const { code, err } = await simulate(`small --compare ${spec}`)
     expect(code).toBe(2)
-    expect(err.text).toContain(why)
+    expect(err.text).toContain(message)
   })
 
   test('warns if --set does not apply to a compared protocol', async () => {
@@ -102,18 +102,18 @@ describe('--compare with per-protocol settings', () => {
 })
 
 describe('a sweep', () => {
-  const words = 'small --nodes 2,3 --seeds 1-2 --compare swim'
+  const commandLine = 'small --nodes 2,3 --seeds 1-2 --compare swim'
 
   test('prints distributions and writes one data row per run', () => {
     const { code, out } = runBuiltSimulate(
-      `${words} --data whole --report sweep.html --figure sweep.pdf`,
+      `${commandLine} --data whole --report sweep.html --figure sweep.pdf`,
     )
     expect(code).toBe(0)
     expect(out).toMatch(
       /crash known to the last node\n +nodes +protocol +mean +95 % interval +median +p95 +worst/,
     )
     expect(out).toMatch(/3 +murmur +\d+ ms/)
-    expect(out).toContain(`repeat with: murmur simulate ${words}`)
+    expect(out).toContain(`repeat with: murmur simulate ${commandLine}`)
     const rows = read('whole/runs.csv').trimEnd().split('\n')
     expect(rows).toHaveLength(1 + 2 * 2 * 2)
     expect(rows[3]).toMatch(/^3,small,swim,1,2,lan,/)
@@ -142,7 +142,7 @@ describe('a sweep', () => {
       const fifth = text.search(file === 'runs.jsonl' ? /^\{"run":5,/m : /^5,/m)
       writeFileSync(join(folder, 'whole', file), text.slice(0, fifth + 9))
     }
-    const { code, out } = runBuiltSimulate(`${words} --data whole --csv`)
+    const { code, out } = runBuiltSimulate(`${commandLine} --data whole --csv`)
     expect(code).toBe(0)
     expect(out).toBe(complete[0])
     expect(files.map((file) => read(`whole/${file}`))).toEqual(complete)
