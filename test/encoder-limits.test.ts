@@ -4,7 +4,7 @@
  */
 import { test } from '@jest/globals'
 import fc from 'fast-check'
-import { formats } from './decoders/pairs.js'
+import { formats } from './decoders/formats.js'
 import { sample } from './soak.js'
 
 test.each(formats)('$name', ({ property }) => {

@@ -17,7 +17,7 @@ export function readJsonLines<T>(name: string): T[] {
 }
 
 export interface MessageSample {
-  /** The name of the format in `test/decoders/pairs.ts`. */
+  /** The name of the format in `test/decoders/formats.ts`. */
   readonly format: string
   readonly hex: string
   /** What the released build decoded, as `toPlainJson` returns it. */

@@ -8,7 +8,7 @@ import {
   LOCK_MESSAGE_LABELS,
   RING_MESSAGE_LABELS,
 } from '../../src/cluster/released-labels.js'
-import { formats } from '../decoders/pairs.js'
+import { formats } from '../decoders/formats.js'
 import { fromHex, readJsonLines, toHex, toPlainJson, type MessageSample } from './fixtures.js'
 
 const samples = readJsonLines<MessageSample>('messages-c9db32be.jsonl')

@@ -1,6 +1,6 @@
 /** Prints samples of every binary format of this checkout. See README.md. */
 import fc from 'fast-check'
-import { formats, type Format } from '../decoders/pairs.js'
+import { formats, type Format } from '../decoders/formats.js'
 import { toHex, toPlainJson, type MessageSample } from './fixtures.js'
 
 const DRAWS_PER_FORMAT = 3000

@@ -3,7 +3,7 @@
  * They are applied only to test bundles.
  */
 import type { PlantedBug } from './planted.js'
-import { hasHangingDisk, hasPermanentlyDeadNode } from './stories.js'
+import { hasHangingDisk, hasPermanentlyDeadNode } from './scenario-filters.js'
 
 export const rowRequestBugs: readonly PlantedBug[] = [
   {

@@ -3,7 +3,7 @@
  * makes before it relies on such a store. They are applied only to test bundles.
  */
 import type { PlantedBug } from './planted.js'
-import { crashesExternalStores, movesExternalStore } from './stories.js'
+import { crashesExternalStores, movesExternalStore } from './scenario-filters.js'
 
 export const externalStoreBugs: readonly PlantedBug[] = [
   {

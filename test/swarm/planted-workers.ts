@@ -10,7 +10,7 @@ import {
   fillsDiskWhileStreaming,
   hasLongKeys,
   scansSlowly,
-} from './stories.js'
+} from './scenario-filters.js'
 
 export const storageWorkerBugs: readonly PlantedBug[] = [
   {

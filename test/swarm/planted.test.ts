@@ -2,8 +2,8 @@
  * Mutation tests of the simulator's checks: each bug planted in a copy of the code must be detected
  * by a randomly generated scenario, not by a test written for it.
  */
-import { defineMutationTests } from './hunt.js'
-import { replicaRepairBugs } from './planted-copies.js'
+import { defineMutationTests } from './mutation-tests.js'
+import { replicaRepairBugs } from './planted-repair.js'
 import { lockBugs } from './planted-locks.js'
 import { ringBugs } from './planted-ring.js'
 import { rowRequestBugs } from './planted-rows.js'

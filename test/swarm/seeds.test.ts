@@ -19,7 +19,7 @@ import type { SwarmResponse, SwarmTask } from '../../simulations/laboratory/swar
 import { surveySeeds } from '../../simulations/laboratory/swarm/survey.js'
 import { sample, soaking } from '../soak.js'
 import { bundleWorker } from './bundle.js'
-import { SEEDS_PER_SWARM } from './runs.js'
+import { SEEDS_PER_SWARM } from './seed-counts.js'
 
 /** The regular suite leaves the second core to other test files. */
 const THREADS = sample(2, 1)

@@ -61,7 +61,7 @@ function insertSwitches(text: string, all: readonly SwitchedChange[]): string {
   }
   // Rewrite from the end of the file, so that earlier offsets stay valid.
   const rewritten = [...bodies].sort(([a], [b]) => b.pos - a.pos).reduce(withSwitch, text)
-  return `import { activeBug } from '${resolve('test/swarm/chosen.ts')}'\n${rewritten}`
+  return `import { activeBug } from '${resolve('test/swarm/active-bug.ts')}'\n${rewritten}`
 }
 
 function withSwitch(text: string, [body, changesHere]: [ts.Node, readonly SwitchedChange[]]): string {

@@ -2,7 +2,7 @@
  * The worker thread for mutation tests. The module that selects the bug must be imported first, so
  * that its message listener runs before this one.
  */
-import './chosen.js'
+import './active-bug.js'
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../src/agent/system/entropy.js'
 import { setSha256Implementation } from '../../src/cluster/record/digest.js'

@@ -8,7 +8,7 @@ import { readScenarioFile } from '../../simulations/laboratory/scenario-file.js'
 import type { SwarmRun } from './planted-task.js'
 import type { PlantedBug } from './planted.js'
 
-export const SAVED_SCENARIOS_DIR = 'test/swarm/kept'
+export const SAVED_SCENARIOS_DIR = 'test/swarm/saved'
 /** The file name uses this many leading words of the bug's description, enough to be unique. */
 const FILE_NAME_WORDS = 9
 

@@ -3,7 +3,7 @@
  * applied only to test bundles.
  */
 import type { PlantedBug } from './planted.js'
-import { hasDelayedWrites, movesDuringRepair, restoresDiskDuringRepair } from './stories.js'
+import { hasDelayedWrites, movesDuringRepair, restoresDiskDuringRepair } from './scenario-filters.js'
 
 export const replicaRepairBugs: readonly PlantedBug[] = [
   {

@@ -2,7 +2,7 @@
  * Mutation tests for the randomized simulation (the swarm). Each bug is planted in a copy of the
  * code and must be detected by a randomly generated scenario, not by a test written for it.
  *
- * A bug has either a seed that generates such a scenario or a saved, shrunk scenario (`kept.ts`).
+ * A bug has either a seed that generates such a scenario or a saved, shrunk scenario (in `saved/`).
  * The regular suite tests the bugs that are easy to find. The soak tests all of them, and saves any
  * scenario that it had to search for.
  */
@@ -23,9 +23,9 @@ import {
   getSourcePath,
   createBugPlugin,
 } from './bundle.js'
-import { getScenarioPath, saveRun, SAVED_SCENARIOS_DIR, loadSavedRun } from './kept.js'
+import { getScenarioPath, saveRun, SAVED_SCENARIOS_DIR, loadSavedRun } from './saved-scenarios.js'
 import type { PlantedBug } from './planted.js'
-import { SEEDS_PER_SWARM } from './runs.js'
+import { SEEDS_PER_SWARM } from './seed-counts.js'
 import { NO_BUG, type PlantedTask } from './planted-task.js'
 import {
   drawRun,
