@@ -206,7 +206,7 @@ const members: readonly Format[] = [
     bits: 47,
     // Bounded by their producers: member table digests, accuser lists, socket addresses and ordered
     // versions.
-    boundedFields: ['fold', 'told', 'buckets', 'accusers', 'address', 'after', 'version'],
+    boundedFields: ['bucketCount', 'includedBuckets', 'buckets', 'accusers', 'address', 'previousVersion', 'afterVersion', 'version', 'metadataVersion'],
   }),
   format('an introduction', fc.record({ cluster: word, clusterId: word, address: word }), { write: encodeRpcHandshake, read: decodeRpcHandshake }),
 ]
