@@ -8,12 +8,16 @@ import { nth } from './cluster-helpers.js'
 
 const YEAR_MS = 365 * 86_400_000
 
+/** Bootstraps three nodes and runs until their lock voters are ready. */
+function createLockCluster() {
 const { world, hosts } = bootstrapCluster(3, { seed: 11 })
-const [first, second, third] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
 const clients = new LockClients(world)
+world.run(2000)
+return { world, hosts, clients, first: nth(hosts, 0), second: nth(hosts, 1), third: nth(hosts, 2) }
+}
 
 test('a free lock is granted, and a second request waits for its release', () => {
-  world.run(2000)
+const { world, clients, first, second } = createLockCluster()
   const request = clients.acquire(first, 'nightly')
   clients.waitForGrant(request)
   const competingRequest = clients.acquire(second, 'nightly')
@@ -22,10 +26,10 @@ test('a free lock is granted, and a second request waits for its release', () =>
   clients.release(first, request)
   expect(clients.waitForGrant(competingRequest)).toBeLessThan(100)
   expect(clients.getFencingToken(competingRequest)).toBeGreaterThan(1)
-  clients.release(second, competingRequest)
 })
 
 test('a crashed host keeps its locks until its TTL expires', () => {
+const { world, clients, first, third } = createLockCluster()
   const request = clients.acquire(third, 'doc')
   clients.waitForGrant(request)
   world.run(7000)
@@ -38,8 +42,7 @@ test('a crashed host keeps its locks until its TTL expires', () => {
 })
 
 test('a lock is granted by voters whose disks are slow', () => {
-  world.start(third)
-  world.run(5000)
+const { world, hosts, clients, first } = createLockCluster()
   const nodes = hosts.map(({ name }) => name)
   injectFault(world, { kind: 'writes', nodes, most: 5000, span: 60_000 })
   const requests = Array.from({ length: 20 }, (_, i) => clients.acquire(first, `slow ${i}`))
@@ -47,6 +50,7 @@ test('a lock is granted by voters whose disks are slow', () => {
 })
 
 test('a request in a minority partition reports the missing majority, and is granted after the partition heals', () => {
+const { world, clients, second } = createLockCluster()
   partitionHosts(world, [second])
   const request = clients.acquire(second, 'alone')
   world.run(3000)
@@ -58,23 +62,23 @@ test('a request in a minority partition reports the missing majority, and is gra
 
 test('a holder that starts a new generation has time to stop before its lock is granted again', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 12 })
-  const lockClients = new LockClients(world)
+  const clients = new LockClients(world)
   const [holder, waiter] = [nth(hosts, 0), nth(hosts, 1)]
-  const request = lockClients.acquire(holder, 'doc')
-  lockClients.waitForGrant(request)
-  const competingRequest = lockClients.acquire(waiter, 'doc')
+  const request = clients.acquire(holder, 'doc')
+  clients.waitForGrant(request)
+  const competingRequest = clients.acquire(waiter, 'doc')
   world.run(1000)
   world.tell(holder, { kind: 'rejoin' })
-  expect(world.until(() => lockClients.getFencingToken(request) === undefined, 5000, 1)).toBeDefined()
-  expect(lockClients.waitForGrant(competingRequest)).toBeGreaterThan(90)
+  expect(world.until(() => clients.getFencingToken(request) === undefined, 5000, 1)).toBeDefined()
+  expect(clients.waitForGrant(competingRequest)).toBeGreaterThan(90)
 })
 
 test('a holder whose session expired during a pause emits lock.lost at once, even on a rejected command', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 13 })
-  const lockClients = new LockClients(world)
+  const clients = new LockClients(world)
   const holder = nth(hosts, 0)
-  const request = lockClients.acquire(holder, 'doc')
-  lockClients.waitForGrant(request)
+  const request = clients.acquire(holder, 'doc')
+  clients.waitForGrant(request)
   world.stall(holder, 20_000)
   world.run(15_000)
   const invalidCommand = { kind: 'lock.acquire', claims: [{ claim: 9, name: '', note: '' }] } as const
@@ -87,13 +91,13 @@ test.each(['while it runs', 'before a restart'])(
   'an agent whose clock was years ahead can acquire locks after it is corrected %s',
   (when) => {
     const { world, hosts } = bootstrapCluster(1, { seed: 14 })
-    const lockClients = new LockClients(world)
+    const clients = new LockClients(world)
     const host = nth(hosts, 0)
     world.crash(host)
     world.setClock(host, 2 * YEAR_MS)
     world.start(host)
     world.run(100)
-    lockClients.waitForGrant(lockClients.acquire(host, 'early'))
+    clients.waitForGrant(clients.acquire(host, 'early'))
     if (when === 'before a restart') {
       world.tell(host, { kind: 'lock.end' })
       world.run(100)
@@ -102,6 +106,6 @@ test.each(['while it runs', 'before a restart'])(
     world.setClock(host, 0)
     if (host.node === undefined) world.start(host)
     world.run(100)
-    lockClients.waitForGrant(lockClients.acquire(host, 'late'))
+    clients.waitForGrant(clients.acquire(host, 'late'))
   },
 )

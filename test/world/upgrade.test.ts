@@ -42,7 +42,8 @@ function listSupportedLevels(): number[] {
   return getRingRecord(first).members.map(({ features }) => features)
 }
 
-test('each member advertises its new feature level after an upgrade', () => {
+/** Each member advertises its new feature level after an upgrade. */
+function upgradeEveryMember(): void {
   expect(listSupportedLevels()).toEqual([1, 1, 1])
   for (const host of hosts) {
     restartWithFeatureLevel(host, 2)
@@ -51,14 +52,16 @@ test('each member advertises its new feature level after an upgrade', () => {
   waitForRingRecord(world, hosts, ({ members }) => members.every(({ features }) => features === 2))
   expect(getRingRecord(first).features).toBe(1)
   expect(hosts.flatMap((host) => getRingView(host).localRequests)).toEqual([])
-})
+}
 
-test("the ring's feature level can be raised once all members support it", () => {
+/** The ring's feature level can be raised once all members support it. */
+function raiseFeatureLevel(): void {
   submitChange(world, first, { kind: 'upgrade', features: 2 })
   waitForRingRecord(world, hosts, ({ features }) => features === 2)
-})
+}
 
-test('a node with an older version cannot join, and reports why', () => {
+/** A node with an older version cannot join until it is upgraded, and reports why. */
+function joinWithOlderVersion(): void {
   const old = startJoiningHost(world, 'n4')
   world.run(20_000)
   expect(getRingEpoch(old)).toBe(0)
@@ -72,9 +75,10 @@ test('a node with an older version cannot join, and reports why', () => {
   expect(finding).toMatchObject({ grave: true, code: 'program.too-old' })
   restartWithFeatureLevel(old, 2)
   waitForRingRecord(world, [...hosts, old], (record) => listRingMembers(record).length === 4)
-})
+}
 
-test('a downgraded member stays at its last supported record until it is upgraded again', () => {
+/** A downgraded member stays at its last supported record until it is upgraded again. */
+function downgradeOneMember(): void {
   restartWithFeatureLevel(second, 3)
   waitForRingRecord(world, hosts, () => listSupportedLevels().includes(3))
   const { epoch } = getRingRecord(second)
@@ -93,4 +97,11 @@ test('a downgraded member stays at its last supported record until it is upgrade
   expect(getRingView(second).unsupportedRecord).toMatchObject({ features: 3, understood: 2 })
   restartWithFeatureLevel(second, 3)
   waitForRingRecord(world, world.live, ({ features }) => features === 3)
+}
+
+test('a rolling upgrade raises the feature level, and older versions then stop following the ring', () => {
+upgradeEveryMember()
+raiseFeatureLevel()
+joinWithOlderVersion()
+downgradeOneMember()
 })

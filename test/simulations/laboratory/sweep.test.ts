@@ -104,24 +104,30 @@ describe('--compare with per-protocol settings', () => {
 describe('a sweep', () => {
   const commandLine = 'small --nodes 2,3 --seeds 1-2 --compare swim'
 
-  test('prints distributions and writes one data row per run', () => {
-    const { code, out } = runBuiltSimulate(
-      `${commandLine} --data whole --report sweep.html --figure sweep.pdf`,
+  let firstRun: ReturnType<typeof runBuiltSimulate>
+
+  beforeAll(() => {
+    firstRun = runBuiltSimulate(
+      `${commandLine} --data results --report sweep.html --figure sweep.pdf`,
     )
+  })
+
+  test('prints distributions and writes one data row per run', () => {
+    const { code, out } = firstRun
     expect(code).toBe(0)
     expect(out).toMatch(
       /crash known to the last node\n +nodes +protocol +mean +95 % interval +median +p95 +worst/,
     )
     expect(out).toMatch(/3 +murmur +\d+ ms/)
     expect(out).toContain(`repeat with: murmur simulate ${commandLine}`)
-    const rows = read('whole/runs.csv').trimEnd().split('\n')
+    const rows = read('results/runs.csv').trimEnd().split('\n')
     expect(rows).toHaveLength(1 + 2 * 2 * 2)
     expect(rows[3]).toMatch(/^3,small,swim,1,2,lan,/)
     expect(read('sweep.html')).toContain('all 8 runs passed')
   })
 
   test('writes means with confidence intervals, and a vector PDF with an embedded font', () => {
-    const [head, ...lines] = read('whole/summary.csv').trimEnd().split('\n')
+    const [head, ...lines] = read('results/summary.csv').trimEnd().split('\n')
     expect(head).toBe(
       'nodes,protocol,figure,runs,least,median,mean,p95,worst,deviation,meanLow,meanHigh',
     )
@@ -135,21 +141,21 @@ describe('a sweep', () => {
 
   test('resumes after the last complete run', () => {
     const files = ['runs.csv', 'runs.jsonl', 'series.csv']
-    const complete = files.map((file) => read(`whole/${file}`))
+    const complete = files.map((file) => read(`results/${file}`))
     for (const [i, file] of files.entries()) {
       // Truncate the file as if the sweep had stopped while writing the fifth run.
       const text = complete[i] ?? ''
       const fifth = text.search(file === 'runs.jsonl' ? /^\{"run":5,/m : /^5,/m)
-      writeFileSync(join(folder, 'whole', file), text.slice(0, fifth + 9))
+      writeFileSync(join(folder, 'results', file), text.slice(0, fifth + 9))
     }
-    const { code, out } = runBuiltSimulate(`${commandLine} --data whole --csv`)
+    const { code, out } = runBuiltSimulate(`${commandLine} --data results --csv`)
     expect(code).toBe(0)
     expect(out).toBe(complete[0])
-    expect(files.map((file) => read(`whole/${file}`))).toEqual(complete)
+    expect(files.map((file) => read(`results/${file}`))).toEqual(complete)
   })
 
   test('rejects a data folder that belongs to another sweep', () => {
-    const { code, err } = runBuiltSimulate('small --seeds 1-3 --data whole')
+    const { code, err } = runBuiltSimulate('small --seeds 1-3 --data results')
     expect(code).toBe(1)
     expect(err).toContain('another sweep')
   })
