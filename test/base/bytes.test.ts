@@ -221,7 +221,9 @@ describe('a reader', () => {
       [4, false],
     ] as const) {
       const [blob, text] = [new Reader(four), new Reader(four)]
-      expect([blob.blob(maxBytes).length, text.text(maxBytes).length]).toEqual(failed ? [0, 0] : [4, 4])
+      expect([blob.blob(maxBytes).length, text.text(maxBytes).length]).toEqual(
+        failed ? [0, 0] : [4, 4],
+      )
       expect([blob.failed, text.failed]).toEqual([failed, failed])
     }
     const failed = new Reader(Uint8Array.from([1, 0xff]))

@@ -71,12 +71,24 @@ describe('a setting rejects', () => {
   test.each([
     { key: 'probePeriod', input: 49, message: '49 is not valid; expected 50 to 60000 ms' },
     { key: 'probePeriod', input: 60001, message: '60001 is not valid; expected 50 to 60000 ms' },
-    { key: 'probePeriod', input: 100.5, message: '100.5 is not valid; expected 50 to 60000 ms, as an integer' },
+    {
+      key: 'probePeriod',
+      input: 100.5,
+      message: '100.5 is not valid; expected 50 to 60000 ms, as an integer',
+    },
     { key: 'probePeriod', input: '1s', message: '"1s" is not valid; expected 50 to 60000 ms' },
     { key: 'probePeriod', input: '', message: '"" is not valid; expected 50 to 60000 ms' },
     { key: 'probePeriod', input: NaN, message: 'NaN is not valid; expected 50 to 60000 ms' },
-    { key: 'probePeriod', input: Infinity, message: 'Infinity is not valid; expected 50 to 60000 ms' },
-    { key: 'probePeriod', input: 100n, message: 'the bigint 100 is not valid; expected 50 to 60000 ms' },
+    {
+      key: 'probePeriod',
+      input: Infinity,
+      message: 'Infinity is not valid; expected 50 to 60000 ms',
+    },
+    {
+      key: 'probePeriod',
+      input: 100n,
+      message: 'the bigint 100 is not valid; expected 50 to 60000 ms',
+    },
     { key: 'probePeriod', input: null, message: 'has no value; expected 50 to 60000 ms' },
     { key: 'factor', input: 9.1, message: '9.1 is not valid; expected 0 to 9' },
     { key: 'name', input: 'odd', message: 'odd has an odd number of letters' },

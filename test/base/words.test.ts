@@ -6,7 +6,11 @@ import { errorCodes, errorMessage } from '../../src/base/error-details.js'
 
 test('durations are formatted in two units, and negative durations as 0 s', () => {
   expect([-3700, -0.4, 0, 59.2, 7500].map(formatSeconds)).toEqual([
-    '0 s', '0 s', '0 s', '1 min 0 s', '2 h 5 min',
+    '0 s',
+    '0 s',
+    '0 s',
+    '1 min 0 s',
+    '2 h 5 min',
   ])
 })
 

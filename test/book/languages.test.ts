@@ -81,7 +81,11 @@ function createScriptPart(text: string, recipe: Partial<Recipe> = {}): ProgramPa
 describe('an external program used as a course part', () => {
   const faults = [
     ['crashes', 'exit 3', /given "1 start 0.5 a b,c \d+", and ended with status 3. Begin with/],
-    ['gives an invalid time', 'echo done NaN', /wrote "done NaN". Write `done TIME` or `done never`/],
+    [
+      'gives an invalid time',
+      'echo done NaN',
+      /wrote "done NaN". Write `done TIME` or `done never`/,
+    ],
     ['reads one line only', 'echo done 1', /given "1 due 1", and ended with status 0. It has to/],
     ['prints for debugging', 'echo here I am', /wrote "here I am". A line begins .* stderr/],
     ['prints after its response', 'printf "done 1\\nx\\n"', /wrote "x" after `done`/],
@@ -155,9 +159,16 @@ describe('an external program used as a course part', () => {
     part.command(['90 %', '', 'ä\n'], 2)
     expect(readFileSync(join(folder, 'heard'), 'utf8').split('\n')).toEqual([
       `1 start 0.5 a b ${Random.from(SEED).bits()} a%20key `,
-      'done never', '1 meet 2 c', '1 command 2 90%20%25  ä%0A',
-      'send b a#2 x%20y', 'save own ', 'done never',
-      '1 saved 2 k', 'tell up b', 'done never', '',
+      'done never',
+      '1 meet 2 c',
+      '1 command 2 90%20%25  ä%0A',
+      'send b a#2 x%20y',
+      'save own ',
+      'done never',
+      '1 saved 2 k',
+      'tell up b',
+      'done never',
+      '',
     ])
     expect(outputs).toEqual([['k', 'v', 1500], { kind: 'fact', of: 'a', key: '', value: 'ä\n' }])
   })
@@ -184,9 +195,14 @@ test('the trace of a failing run shows node names, even for URL-encoded addresse
     }
   }
   const firstCheckOnly = { ...chapter(17), checks: chapter(17).checks.slice(0, 1) }
-  const { lines } = await reportOf(firstCheckOnly, [firstCheckOnly], createSinglePartSubject('facts', Greeting), {
-    show: true,
-  })
+  const { lines } = await reportOf(
+    firstCheckOnly,
+    [firstCheckOnly],
+    createSinglePartSubject('facts', Greeting),
+    {
+      show: true,
+    },
+  )
   expect(lines.at(-1)).toMatch(/facts (n\d+) \1\b/)
 })
 
@@ -219,7 +235,9 @@ async function createMixedNode(upTo: number, overrides: Partial<Classes>): Promi
   const swim = (start: Start): Part =>
     upTo < 19 ? new current.swim(start) : new current.doubt(start, new current.swim(start))
   const facts = (start: Start): Part =>
-    upTo < 20 ? new current.facts(start) : new current.members(start, (own) => new current.facts(own))
+    upTo < 20
+      ? new current.facts(start)
+      : new current.members(start, (own) => new current.facts(own))
   return {
     cluster: clusterOf((start) => ({
       ...book.partsOf(start),
@@ -258,7 +276,11 @@ const TOOLS = {
 
 function expectSilent(commandLine: string, cwd: string): void {
   const { status, stdout, stderr } = spawnSync(commandLine, { cwd, shell: true, encoding: 'utf8' })
-  expect({ call: commandLine, status, output: stdout + stderr }).toEqual({ call: commandLine, status: 0, output: '' })
+  expect({ call: commandLine, status, output: stdout + stderr }).toEqual({
+    call: commandLine,
+    status: 0,
+    output: '',
+  })
 }
 
 describeIfInstalled(...TOOLS.go.version)('the files in Go', () => {
@@ -333,7 +355,8 @@ for (const language of LANGUAGES) {
 
     test.each(['skeleton', 'solution'] as const)('the linters find nothing: %s', (variant) => {
       compileChapters(variant, PORTED_CHAPTERS)
-      for (const commandLine of linters) expectSilent(commandLine, join(folder, language.name, variant))
+      for (const commandLine of linters)
+        expectSilent(commandLine, join(folder, language.name, variant))
     })
 
     test("the start, take and draw commands work in a reader's checkout", () => {
@@ -343,12 +366,16 @@ for (const language of LANGUAGES) {
         symlinkSync(resolve(name), join(checkout, name))
       const runMine = (args: string): string => {
         const commandLine = ['--import', 'tsx', 'book/course/mine.ts', ...args.split(' ')]
-        const { status, stdout, stderr } = spawnSync(process.execPath, commandLine, { cwd: checkout })
+        const { status, stdout, stderr } = spawnSync(process.execPath, commandLine, {
+          cwd: checkout,
+        })
         return `${stderr.toString()}${stdout.toString()}status ${status}`
       }
       const { name, place } = language
       expect(runMine(`start 19 --in ${name}`)).toContain(`take 18 --in ${name}\nstatus 2`)
-      expect(runMine(`take 18 --in ${name}`)).toContain(`mine/${name}/${place('swim')} is the book's`)
+      expect(runMine(`take 18 --in ${name}`)).toContain(
+        `mine/${name}/${place('swim')} is the book's`,
+      )
       expect(runMine(`start 19 --in ${name}`)).toContain('npm run mine -- 19\nstatus 0')
       expect(runMine('19 --only')).toMatch(/FAIL {2}every node detects a crash[^]*status 1/)
       const partFile = join(checkout, 'mine', name, place('doubt'))

@@ -93,7 +93,9 @@ describeIfAvailable(
 
     test('PDF bookmarks do not repeat their heading text', () => {
       const xml = poppler('pdftohtml', ['-xml', '-stdout', '-i', '-l', '1'])
-      const bookmarks = [...xml.matchAll(/<item page="\d+">([^<]*)/g)].map(([, title = '']) => title)
+      const bookmarks = [...xml.matchAll(/<item page="\d+">([^<]*)/g)].map(
+        ([, title = '']) => title,
+      )
       expect(bookmarks).toContain('18 SWIM failure detection')
       expect(bookmarks.filter((title) => /^(.{3,})\1$/.test(title))).toEqual([])
     })

@@ -93,8 +93,16 @@ const ring: readonly Format[] = [
     write: (record) => encodeRecord(record)?.bytes,
     read: (bytes) => decodeRecord(bytes)?.record,
   }),
-  format('a message of the chain', ringArbitrary.message, { write: encodeRingMessage, read: decodeRingMessage, truncates: true }),
-  format('intents', fc.array(ringArbitrary.changeRequest, { minLength: 1, maxLength: 3 }), { write: encodeChangeRequests, read: decodeChangeRequests, truncates: true }),
+  format('a message of the chain', ringArbitrary.message, {
+    write: encodeRingMessage,
+    read: decodeRingMessage,
+    truncates: true,
+  }),
+  format('intents', fc.array(ringArbitrary.changeRequest, { minLength: 1, maxLength: 3 }), {
+    write: encodeChangeRequests,
+    read: decodeChangeRequests,
+    truncates: true,
+  }),
   format('a vote', fc.record({ epoch: count, voteCount: count, promised: ballot, accepted }), {
     write: durable.encodeAcceptorState,
     read: (bytes) => restoreRingEntry(ringKeys.vote, bytes)?.vote,
@@ -127,7 +135,11 @@ const ring: readonly Format[] = [
 ]
 
 const locks: readonly Format[] = [
-  format('a message of the locks', lockMessage, { write: encodeLockMessage, read: decodeLockMessage, truncates: true }),
+  format('a message of the locks', lockMessage, {
+    write: encodeLockMessage,
+    read: decodeLockMessage,
+    truncates: true,
+  }),
   format(
     'a register',
     lockValue.map((value) => ({ acceptedBallot: 7, value })),
@@ -140,30 +152,80 @@ const locks: readonly Format[] = [
       truncates: true,
     },
   ),
-  format('the groups of a program', fc.record({ group: word, parts: fc.constant(64), since: count }).map((one) => [one]), { write: encodeGroupMemberships, read: decodeGroupMemberships }),
-  format('a question to an owner', fc.record({ group: word, key: word, maxWaitMs: count, bytes: shortBytes }), { write: shares.encodeShareRequest, read: shares.decodeShareRequest }),
-  format('what a program says of itself', fc.record({ url: word, channels: fc.tuple(word) }), { write: channels.encodeApplicationMetadata, read: channels.decodeApplicationMetadata }),
-  format('a message to another copy', fc.record({ channel: word, from: hostId, messageId: count, offset: count, size: count, bytes: shortBytes }), { write: channels.encodeChannelChunk, read: channels.decodeChannelChunk }),
+  format(
+    'the groups of a program',
+    fc.record({ group: word, parts: fc.constant(64), since: count }).map((one) => [one]),
+    { write: encodeGroupMemberships, read: decodeGroupMemberships },
+  ),
+  format(
+    'a question to an owner',
+    fc.record({ group: word, key: word, maxWaitMs: count, bytes: shortBytes }),
+    { write: shares.encodeShareRequest, read: shares.decodeShareRequest },
+  ),
+  format('what a program says of itself', fc.record({ url: word, channels: fc.tuple(word) }), {
+    write: channels.encodeApplicationMetadata,
+    read: channels.decodeApplicationMetadata,
+  }),
+  format(
+    'a message to another copy',
+    fc.record({
+      channel: word,
+      from: hostId,
+      messageId: count,
+      offset: count,
+      size: count,
+      bytes: shortBytes,
+    }),
+    { write: channels.encodeChannelChunk, read: channels.decodeChannelChunk },
+  ),
 ]
 
 const progress = fc.record({
-   move: word, ranges: count, rangesDone: count, bytes: count, fraction: fc.constant(0.5),
-   bytesLeft: count, secondsLeft: count, waitsFor: fc.tuple(word), causes: fc.constant([]),
+  move: word,
+  ranges: count,
+  rangesDone: count,
+  bytes: count,
+  fraction: fc.constant(0.5),
+  bytesLeft: count,
+  secondsLeft: count,
+  waitsFor: fc.tuple(word),
+  causes: fc.constant([]),
 })
-const repairStatus = fc.record({ keyspace: word, upTo: count, since: count, marks: count, waitsFor: fc.tuple(hostId) })
+const repairStatus = fc.record({
+  keyspace: word,
+  upTo: count,
+  since: count,
+  marks: count,
+  waitsFor: fc.tuple(hostId),
+})
 const service = fc.record({
-   id: word, name: word, host: word, port: fc.nat({ max: 65_535 }),
-  
-    tags: fc.array(word, { maxLength: 3 }),
-    texts: fc.array(fc.tuple(word, word), { maxLength: 3 }),
+  id: word,
+  name: word,
+  host: word,
+  port: fc.nat({ max: 65_535 }),
+
+  tags: fc.array(word, { maxLength: 3 }),
+  texts: fc.array(fc.tuple(word, word), { maxLength: 3 }),
 })
 const unhealthyService = fc.record({
   id: word,
   state: fc.constantFrom('starting', 'failing', 'draining'),
   words: word,
 })
-const missed = fc.record({ hostId, keyspace: word, epoch: count, from: count, away: count, since: count })
-const finding = fc.record({ code: fc.constant('ring.none' as const), grave: fc.boolean(), what: word, next: word })
+const missed = fc.record({
+  hostId,
+  keyspace: word,
+  epoch: count,
+  from: count,
+  away: count,
+  since: count,
+})
+const finding = fc.record({
+  code: fc.constant('ring.none' as const),
+  grave: fc.boolean(),
+  what: word,
+  next: word,
+})
 
 /**
  * Metadata decoders return an empty list for malformed input. This maps that result to undefined.
@@ -173,14 +235,60 @@ function nonEmptyOrUndefined<T>(list: readonly T[]): readonly T[] | undefined {
 }
 
 const metadataFormats: readonly Format[] = [
-  format('the fact of the ring', fc.record({ clusterId: ringArbitrary.digest, epoch: count, digest: ringArbitrary.digest, requestsHash: count, canVote: fc.boolean(), voteCount: count }), { write: ringMetadata.encodeRingState, read: ringMetadata.decodeRingState }),
-  format('finished copies', fc.array(word, { minLength: 1 }), { write: ringMetadata.encodeStreamedMoves, read: (bytes) => nonEmptyOrUndefined(ringMetadata.decodeStreamedMoves(bytes)), truncates: true }),
-  format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), { write: encodeStreamProgress, read: (bytes) => nonEmptyOrUndefined(decodeStreamProgress(bytes)), truncates: true }),
-  format('proofs', fc.record({ keyspaces: fc.tuple(repairStatus), hints: fc.tuple(fc.record({ hostId, count, lastUnhintedMissAt: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => nonEmptyOrUndefined(decodeRepairMetadata(bytes).keyspaces), truncates: true }),
-  format('findings', fc.tuple(finding), { write: encodeFindings, read: (bytes) => nonEmptyOrUndefined(decodeFindings(bytes)), truncates: true }),
-  format('services', fc.tuple(service), { write: services.encodeServices, read: (bytes) => nonEmptyOrUndefined(services.decodeServices(bytes)), truncates: true }),
-  format('services that are not up', fc.tuple(unhealthyService), { write: (unhealthy) => services.encodeServiceHealth({ unhealthy }), read: (bytes) => nonEmptyOrUndefined(services.decodeServiceHealth(bytes).unhealthy), truncates: true }),
-  format('missed writes', fc.tuple(missed), { write: encodeMissedWrites, read: (bytes) => nonEmptyOrUndefined(decodeMissedWrites(bytes)), truncates: true }),
+  format(
+    'the fact of the ring',
+    fc.record({
+      clusterId: ringArbitrary.digest,
+      epoch: count,
+      digest: ringArbitrary.digest,
+      requestsHash: count,
+      canVote: fc.boolean(),
+      voteCount: count,
+    }),
+    { write: ringMetadata.encodeRingState, read: ringMetadata.decodeRingState },
+  ),
+  format('finished copies', fc.array(word, { minLength: 1 }), {
+    write: ringMetadata.encodeStreamedMoves,
+    read: (bytes) => nonEmptyOrUndefined(ringMetadata.decodeStreamedMoves(bytes)),
+    truncates: true,
+  }),
+  format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), {
+    write: encodeStreamProgress,
+    read: (bytes) => nonEmptyOrUndefined(decodeStreamProgress(bytes)),
+    truncates: true,
+  }),
+  format(
+    'proofs',
+    fc.record({
+      keyspaces: fc.tuple(repairStatus),
+      hints: fc.tuple(fc.record({ hostId, count, lastUnhintedMissAt: fc.constant(0) })),
+    }),
+    {
+      write: encodeRepairMetadata,
+      read: (bytes) => nonEmptyOrUndefined(decodeRepairMetadata(bytes).keyspaces),
+      truncates: true,
+    },
+  ),
+  format('findings', fc.tuple(finding), {
+    write: encodeFindings,
+    read: (bytes) => nonEmptyOrUndefined(decodeFindings(bytes)),
+    truncates: true,
+  }),
+  format('services', fc.tuple(service), {
+    write: services.encodeServices,
+    read: (bytes) => nonEmptyOrUndefined(services.decodeServices(bytes)),
+    truncates: true,
+  }),
+  format('services that are not up', fc.tuple(unhealthyService), {
+    write: (unhealthy) => services.encodeServiceHealth({ unhealthy }),
+    read: (bytes) => nonEmptyOrUndefined(services.decodeServiceHealth(bytes).unhealthy),
+    truncates: true,
+  }),
+  format('missed writes', fc.tuple(missed), {
+    write: encodeMissedWrites,
+    read: (bytes) => nonEmptyOrUndefined(decodeMissedWrites(bytes)),
+    truncates: true,
+  }),
 ]
 
 const members: readonly Format[] = [
@@ -206,9 +314,22 @@ const members: readonly Format[] = [
     bits: 47,
     // Bounded by their producers: member table digests, accuser lists, socket addresses and ordered
     // versions.
-    boundedFields: ['bucketCount', 'includedBuckets', 'buckets', 'accusers', 'address', 'previousVersion', 'afterVersion', 'version', 'metadataVersion'],
+    boundedFields: [
+      'bucketCount',
+      'includedBuckets',
+      'buckets',
+      'accusers',
+      'address',
+      'previousVersion',
+      'afterVersion',
+      'version',
+      'metadataVersion',
+    ],
   }),
-  format('an introduction', fc.record({ cluster: word, clusterId: word, address: word }), { write: encodeRpcHandshake, read: decodeRpcHandshake }),
+  format('an introduction', fc.record({ cluster: word, clusterId: word, address: word }), {
+    write: encodeRpcHandshake,
+    read: decodeRpcHandshake,
+  }),
 ]
 
 const request = { epoch: count, by: hostId, to: hostId }
@@ -232,18 +353,88 @@ const repairRequest = fc.oneof(
   fc.record({ kind: fc.constant('fetch' as const), keys: fc.tuple(shortBytes) }),
   fc.record({ kind: fc.constant('merge' as const), entries: fc.tuple(entry) }),
 )
-const round = { sessionId: count, keyspace: word, range: fc.record({ left: token, right: token }), writeBarrier: count, upTo: count, purgeWatermark: count }
+const round = {
+  sessionId: count,
+  keyspace: word,
+  range: fc.record({ left: token, right: token }),
+  writeBarrier: count,
+  upTo: count,
+  purgeWatermark: count,
+}
 
 const rows: readonly Format[] = [
-  format('a request to a replica', fc.record({ ...request, ask: replicaOperation }), { write: requests.encodeReplicaRequest, read: requests.decodeReplicaRequest }),
-  format('its reply', fc.record({ moment: clockTime, answer: replicaResult }), { write: requests.encodeReplicaReply, read: requests.decodeReplicaReply, truncates: true }),
-  format('many rows', fc.record({ ...request, entries: fc.tuple(entry) }), { write: requests.encodeWriteBatch, read: requests.decodeWriteBatch }),
-  format('a version of a row', fc.record({ stamp, value: shortBytes, guard, bid: presentedToken }), { write: encodeRowVersion, read: decodeRowVersion, truncates: true }),
-  format('what is asked of a source', fc.record({ source: hostId, move: word, epoch: count, from: shortBytes, to: shortBytes }), { write: streaming.encodeStreamingRequest, read: streaming.decodeStreamingRequest }),
-  format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), { write: streaming.encodeSpanDigest, read: streaming.decodeSpanDigest }),
-  format('a note of a copy', fc.record({ kind: fc.constant('checkpoint' as const), move: word, spanId: word, source: hostId, key: shortBytes }), { write: encodeJournalRecord, read: decodeJournalRecord }),
-  format('the number of hints', fc.record({ hostId: fc.constant('10000000-0000-0000-0000-000000000001'), count, bytes: count, lastUnhintedMissAt: count }), { write: (totals) => hints.encodeHintTotals(totals).value, read: (value) => hints.decodeHintTotals({ ...hints.encodeHintTotals({ hostId: '10000000-0000-0000-0000-000000000001', count: 1, bytes: 1, lastUnhintedMissAt: 1 }), value }), truncates: true }),
-  format('a question of a repair', fc.record({ leader: hostId, epoch: request.epoch, to: request.to, ...round, operation: repairRequest }), { write: repairMessages.encodeRepairRequest, read: repairMessages.decodeRepairRequest }),
+  format('a request to a replica', fc.record({ ...request, ask: replicaOperation }), {
+    write: requests.encodeReplicaRequest,
+    read: requests.decodeReplicaRequest,
+  }),
+  format('its reply', fc.record({ moment: clockTime, answer: replicaResult }), {
+    write: requests.encodeReplicaReply,
+    read: requests.decodeReplicaReply,
+    truncates: true,
+  }),
+  format('many rows', fc.record({ ...request, entries: fc.tuple(entry) }), {
+    write: requests.encodeWriteBatch,
+    read: requests.decodeWriteBatch,
+  }),
+  format(
+    'a version of a row',
+    fc.record({ stamp, value: shortBytes, guard, bid: presentedToken }),
+    { write: encodeRowVersion, read: decodeRowVersion, truncates: true },
+  ),
+  format(
+    'what is asked of a source',
+    fc.record({ source: hostId, move: word, epoch: count, from: shortBytes, to: shortBytes }),
+    { write: streaming.encodeStreamingRequest, read: streaming.decodeStreamingRequest },
+  ),
+  format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), {
+    write: streaming.encodeSpanDigest,
+    read: streaming.decodeSpanDigest,
+  }),
+  format(
+    'a note of a copy',
+    fc.record({
+      kind: fc.constant('checkpoint' as const),
+      move: word,
+      spanId: word,
+      source: hostId,
+      key: shortBytes,
+    }),
+    { write: encodeJournalRecord, read: decodeJournalRecord },
+  ),
+  format(
+    'the number of hints',
+    fc.record({
+      hostId: fc.constant('10000000-0000-0000-0000-000000000001'),
+      count,
+      bytes: count,
+      lastUnhintedMissAt: count,
+    }),
+    {
+      write: (totals) => hints.encodeHintTotals(totals).value,
+      read: (value) =>
+        hints.decodeHintTotals({
+          ...hints.encodeHintTotals({
+            hostId: '10000000-0000-0000-0000-000000000001',
+            count: 1,
+            bytes: 1,
+            lastUnhintedMissAt: 1,
+          }),
+          value,
+        }),
+      truncates: true,
+    },
+  ),
+  format(
+    'a question of a repair',
+    fc.record({
+      leader: hostId,
+      epoch: request.epoch,
+      to: request.to,
+      ...round,
+      operation: repairRequest,
+    }),
+    { write: repairMessages.encodeRepairRequest, read: repairMessages.decodeRepairRequest },
+  ),
 ]
 
 export const formats: readonly Format[] = [

@@ -16,8 +16,21 @@ const OUTPUT_SIZE_BUDGET = { perByte: 8, base: 400 }
 const TIMEOUT_MS = { first: 60_000, shrinking: 2000 }
 
 const READER_METHODS = [
-  'u8', 'u16', 'u32', 'u48', 'varint', 'raw', 'blob', 'view', 'text', 'skip', 'skipIfEqual',
-  'peek', 'peekHash', 'pushLimit', 'popLimit',
+  'u8',
+  'u16',
+  'u32',
+  'u48',
+  'varint',
+  'raw',
+  'blob',
+  'view',
+  'text',
+  'skip',
+  'skipIfEqual',
+  'peek',
+  'peekHash',
+  'pushLimit',
+  'popLimit',
 ] as const satisfies readonly (keyof Reader)[]
 
 /** Reader calls made by the running decoder, and their limit. */
@@ -32,7 +45,8 @@ export function instrumentReader(): () => void {
   for (const [name, method] of originals) {
     if (typeof method !== 'function') continue
     const counted = function (this: Reader, ...args: unknown[]): unknown {
-      if (++readerCalls.used > readerCalls.limit) throw new Error(`more than ${readerCalls.limit} steps`)
+      if (++readerCalls.used > readerCalls.limit)
+        throw new Error(`more than ${readerCalls.limit} steps`)
       return Reflect.apply(method, this, args)
     }
     Reflect.set(Reader.prototype, name, counted)

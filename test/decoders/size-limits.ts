@@ -124,7 +124,9 @@ function checkRoundTrip<T>(
   if (bytes === undefined || bytes === null) return null
   const decoded = read(bytes)
   if (decoded === undefined) return 'is not read'
-  return truncates === true || isDeepStrictEqual(decoded, value) ? undefined : 'is read as another value'
+  return truncates === true || isDeepStrictEqual(decoded, value)
+    ? undefined
+    : 'is read as another value'
 }
 
 /**

@@ -67,7 +67,9 @@ export const rumor: fc.Arbitrary<Rumor> = fc.oneof(
       incarnation: count,
       age: count,
     })
-    .map((introduction) => (isGone(introduction.state) ? introduction : { ...introduction, age: 0 })),
+    .map((introduction) =>
+      isGone(introduction.state) ? introduction : { ...introduction, age: 0 },
+    ),
   fc
     .record({
       kind: fc.constant('metadata'),

@@ -74,7 +74,8 @@ describe('gossip codec round trip', () => {
       fc.property(message, (sent) => {
         const known = new Map<number, Identity>()
         for (const sentRumor of sent.rumors) {
-          if (sentRumor.kind === 'introduction') known.set(sentRumor.identity.tag, sentRumor.identity)
+          if (sentRumor.kind === 'introduction')
+            known.set(sentRumor.identity.tag, sentRumor.identity)
         }
         const decoded = decodeGossipMessage(encodeMessage(sent), MAX_MESSAGE_BYTES, (tag) =>
           known.get(tag),
@@ -154,18 +155,62 @@ describe('a decode error reports its reason', () => {
   test.each([
     { input: 'nothing', bytes: Uint8Array.of(), reason: 'empty' },
     { input: 'one byte', bytes: Uint8Array.of(WIRE_VERSION), reason: 'empty' },
-    { input: 'a future version', bytes: Uint8Array.of(WIRE_VERSION + 1, ...validPing.subarray(1)), reason: 'version' },
-    { input: 'an obsolete version', bytes: Uint8Array.of(WIRE_VERSION + 254, ...validPing.subarray(1)), reason: 'version' },
-    { input: 'an unknown message kind', bytes: Uint8Array.of(WIRE_VERSION, 0x0f, ...validPing.subarray(2)), reason: 'kind' },
+    {
+      input: 'a future version',
+      bytes: Uint8Array.of(WIRE_VERSION + 1, ...validPing.subarray(1)),
+      reason: 'version',
+    },
+    {
+      input: 'an obsolete version',
+      bytes: Uint8Array.of(WIRE_VERSION + 254, ...validPing.subarray(1)),
+      reason: 'version',
+    },
+    {
+      input: 'an unknown message kind',
+      bytes: Uint8Array.of(WIRE_VERSION, 0x0f, ...validPing.subarray(2)),
+      reason: 'kind',
+    },
     { input: 'a truncated header', bytes: validPing.subarray(0, 26), reason: 'truncated' },
-    { input: 'a truncated section', bytes: encodePingWithSection(SECTION.fetchRequests, 1, 2, 3).subarray(0, 32), reason: 'malformed' },
-    { input: 'a truncated pull request', bytes: encodePingWithSection(SECTION.fetchRequests, 1, 2, 3), reason: 'malformed' },
-    { input: 'three buckets', bytes: encodePingWithSection(SECTION.buckets, ...new Array<number>(12).fill(1)), reason: 'malformed' },
-    { input: 'member digests with three buckets', bytes: encodePingWithSection(SECTION.memberDigests, 3, 0), reason: 'malformed' },
-    { input: 'more listed buckets than exist', bytes: encodePingWithSection(SECTION.memberDigests, 1, 2, 0, 0), reason: 'malformed' },
-    { input: 'an unknown member state', bytes: encodePingWithSection(SECTION.rumors, 7, 0, 0, 0, 0, 0, 1, 0), reason: 'malformed' },
-    { input: 'a name too long', bytes: encodePingWithSection(SECTION.cluster, 65, ...new Array<number>(65).fill(97)), reason: 'malformed' },
-    { input: 'a name that is invalid UTF-8', bytes: encodePingWithSection(SECTION.cluster, 1, 0xff), reason: 'malformed' },
+    {
+      input: 'a truncated section',
+      bytes: encodePingWithSection(SECTION.fetchRequests, 1, 2, 3).subarray(0, 32),
+      reason: 'malformed',
+    },
+    {
+      input: 'a truncated pull request',
+      bytes: encodePingWithSection(SECTION.fetchRequests, 1, 2, 3),
+      reason: 'malformed',
+    },
+    {
+      input: 'three buckets',
+      bytes: encodePingWithSection(SECTION.buckets, ...new Array<number>(12).fill(1)),
+      reason: 'malformed',
+    },
+    {
+      input: 'member digests with three buckets',
+      bytes: encodePingWithSection(SECTION.memberDigests, 3, 0),
+      reason: 'malformed',
+    },
+    {
+      input: 'more listed buckets than exist',
+      bytes: encodePingWithSection(SECTION.memberDigests, 1, 2, 0, 0),
+      reason: 'malformed',
+    },
+    {
+      input: 'an unknown member state',
+      bytes: encodePingWithSection(SECTION.rumors, 7, 0, 0, 0, 0, 0, 1, 0),
+      reason: 'malformed',
+    },
+    {
+      input: 'a name too long',
+      bytes: encodePingWithSection(SECTION.cluster, 65, ...new Array<number>(65).fill(97)),
+      reason: 'malformed',
+    },
+    {
+      input: 'a name that is invalid UTF-8',
+      bytes: encodePingWithSection(SECTION.cluster, 1, 0xff),
+      reason: 'malformed',
+    },
   ])('for $input', ({ bytes, reason }) => {
     expect(decodeOutcome(bytes)).toBe(reason)
   })

@@ -25,14 +25,21 @@ const value = fc.record({ prefix: fc.nat(2), text: fc.string({ maxLength: 3 }) }
 
 test('a cached decode equals a plain decode, whatever was cached before', () => {
   fc.assert(
-    fc.property(fc.array(value), value, fc.uint8Array({ maxLength: 4 }), (before, target, trailing) => {
-      const cache = new DecodeCache(decodeSample, 0)
-      for (const other of before) cache.add(encodeSample(other))
-      const bytes = Uint8Array.from([...encodeSample(target), ...trailing])
-      const [cachedReader, plainReader] = [new Reader(bytes), new Reader(bytes)]
-      expect(cache.readCached(cachedReader) ?? decodeSample(cachedReader)).toEqual(decodeSample(plainReader))
-      expect(cachedReader.remaining).toBe(plainReader.remaining)
-    }),
+    fc.property(
+      fc.array(value),
+      value,
+      fc.uint8Array({ maxLength: 4 }),
+      (before, target, trailing) => {
+        const cache = new DecodeCache(decodeSample, 0)
+        for (const other of before) cache.add(encodeSample(other))
+        const bytes = Uint8Array.from([...encodeSample(target), ...trailing])
+        const [cachedReader, plainReader] = [new Reader(bytes), new Reader(bytes)]
+        expect(cache.readCached(cachedReader) ?? decodeSample(cachedReader)).toEqual(
+          decodeSample(plainReader),
+        )
+        expect(cachedReader.remaining).toBe(plainReader.remaining)
+      },
+    ),
   )
 })
 

@@ -35,12 +35,22 @@ function createTable(localGeneration: number, ...others: number[]): CountedMembe
 
 test.each([
   { reference: 'the local clock', clockSeconds: NOW_SECONDS, members: createTable(1) },
-  { reference: 'the local generation, if the clock is behind it', clockSeconds: 0, members: createTable(NOW_SECONDS) },
-  { reference: 'the median of those accepted, when both are behind', clockSeconds: 0, members: createTable(1, NOW_SECONDS, NOW_SECONDS, NOW_SECONDS, 5) },
+  {
+    reference: 'the local generation, if the clock is behind it',
+    clockSeconds: 0,
+    members: createTable(NOW_SECONDS),
+  },
+  {
+    reference: 'the median of those accepted, when both are behind',
+    clockSeconds: 0,
+    members: createTable(1, NOW_SECONDS, NOW_SECONDS, NOW_SECONDS, 5),
+  },
 ])('the one-year limit on generations is measured from $reference', ({ clockSeconds, members }) => {
   expect(isPlausibleGeneration(1, members, clockSeconds * 1000)).toBe(true)
   expect(isPlausibleGeneration(NOW_SECONDS + YEAR_SECONDS, members, clockSeconds * 1000)).toBe(true)
-  expect(isPlausibleGeneration(NOW_SECONDS + YEAR_SECONDS + 1, members, clockSeconds * 1000)).toBe(false)
+  expect(isPlausibleGeneration(NOW_SECONDS + YEAR_SECONDS + 1, members, clockSeconds * 1000)).toBe(
+    false,
+  )
 })
 
 test('a minority of generations far in the future does not raise the limit', () => {

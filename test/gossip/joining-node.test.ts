@@ -46,9 +46,9 @@ test('a new node that joins a large cluster does not re-gossip every member', ()
 
 // As when two clusters merge.
 test('a long-running node that joins a large cluster re-gossips nearly every member', () => {
-  expect(countGossipedMembers(150, (world, joiner) => world.jumpClock(joiner, 60_000))).toBeGreaterThan(
-    135,
-  )
+  expect(
+    countGossipedMembers(150, (world, joiner) => world.jumpClock(joiner, 60_000)),
+  ).toBeGreaterThan(135)
 })
 
 test('tombstones do not count toward the large-cluster threshold', () => {

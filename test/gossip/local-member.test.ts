@@ -39,7 +39,10 @@ function createUnstarted(): Fixture {
   const health = new LocalHealth(createGossipSettings('lan'), outbox)
   const deps = { members, rumors, outbox, health, counters: new Counters() }
   const evidence = new EvidenceLog(new WallTime(WALL, 0))
-  const localMember = new LocalMember({ ...deps, clocks: createClocks(outbox, WALL), evidence }, 'test')
+  const localMember = new LocalMember(
+    { ...deps, clocks: createClocks(outbox, WALL), evidence },
+    'test',
+  )
   const drain = () => {
     const writeIds = new Map<string, number>()
     const events: GossipEvent[] = []
@@ -167,7 +170,11 @@ describe('a new generation', () => {
     members.setMetadata(SELF, [{ key: 'a', version: 3, value: null }], 3)
     expect(localMember.handleUpdateAboutSelf(updateAboutSelf('left', 0), 10_000)).toBe(false)
     const { writeIds, events } = drain()
-    expect([localMember.phase, [...writeIds.keys()], events]).toEqual(['starting', ['generation'], []])
+    expect([localMember.phase, [...writeIds.keys()], events]).toEqual([
+      'starting',
+      ['generation'],
+      [],
+    ])
     localMember.handleWriteResult(writeIds.get('generation') ?? 0, true, 10_001)
     const next = createTestIdentity(0, { generation: 5010 })
     expect(members.identity(SELF)).toEqual(next)
@@ -201,15 +208,27 @@ describe('an instance with the local host ID', () => {
 
   test('and the same generation: the lower address starts a new generation and the higher one stops', () => {
     const [low, high] = [createRunning(), createRunning()]
-    low.localMember.handleOwnHostId(introduction(createTestIdentity(0, { address: '10.7.7.7:1' })), 10)
+    low.localMember.handleOwnHostId(
+      introduction(createTestIdentity(0, { address: '10.7.7.7:1' })),
+      10,
+    )
     expect(low.localMember.phase).toBe('starting')
-    high.localMember.handleOwnHostId(introduction(createTestIdentity(0, { address: '10.0.0.0:1' })), 10)
-    expect([high.localMember.phase, listKinds(high.drain().events)]).toEqual(['failed', ['identity.conflict']])
+    high.localMember.handleOwnHostId(
+      introduction(createTestIdentity(0, { address: '10.0.0.0:1' })),
+      10,
+    )
+    expect([high.localMember.phase, listKinds(high.drain().events)]).toEqual([
+      'failed',
+      ['identity.conflict'],
+    ])
   })
 
   test('and a lower generation is ignored', () => {
     const { localMember, drain } = createRunning()
-    localMember.handleOwnHostId(introduction(createTestIdentity(0, { generation: 999 }), 'down'), 10)
+    localMember.handleOwnHostId(
+      introduction(createTestIdentity(0, { generation: 999 }), 'down'),
+      10,
+    )
     expect([localMember.running, drain().events]).toEqual([true, []])
   })
 
@@ -225,15 +244,18 @@ describe('a graceful shutdown', () => {
   test.each([
     { state: 'left', drained: false },
     { state: 'down', drained: true },
-  ] as const)('as $state is announced once, and emits self.left on completion', ({ state, drained }) => {
-    const { localMember, members, drain } = createRunning()
-    expect(localMember.beginDeparture(state, 10)).toBe(true)
-    expect([localMember.phase, members.state(SELF)]).toEqual(['ending', state])
-    expect(localMember.beginDeparture(state, 11)).toBe(false)
-    localMember.finishDeparture(0)
-    expect(localMember.phase).toBe('ended')
-    expect(drain().events).toEqual([{ kind: 'self.left', drained }])
-  })
+  ] as const)(
+    'as $state is announced once, and emits self.left on completion',
+    ({ state, drained }) => {
+      const { localMember, members, drain } = createRunning()
+      expect(localMember.beginDeparture(state, 10)).toBe(true)
+      expect([localMember.phase, members.state(SELF)]).toEqual(['ending', state])
+      expect(localMember.beginDeparture(state, 11)).toBe(false)
+      localMember.finishDeparture(0)
+      expect(localMember.phase).toBe('ended')
+      expect(drain().events).toEqual([{ kind: 'self.left', drained }])
+    },
+  )
 
   test('is rejected if the node has not started', () => {
     expect(createUnstarted().localMember.beginDeparture('left', 0)).toBe(false)

@@ -53,7 +53,9 @@ function createInstance({ number, generation }: { number: number; generation: nu
 }
 
 function listIndexes(members: MemberTable): MemberIndex[] {
-  return Array.from({ length: members.end }, (_, index) => index).filter((index) => members.has(index))
+  return Array.from({ length: members.end }, (_, index) => index).filter((index) =>
+    members.has(index),
+  )
 }
 
 /** Reference implementation of a member's contribution to the digest. */
@@ -89,13 +91,19 @@ test('after any operations, all digests, counts and indexes match a recomputatio
       expect(members.digest).toBe(sum(recomputeBuckets(members, 1)))
       expect([...members.buckets]).toEqual(recomputeBuckets(members, 256))
       for (const bucketCount of [1, 4, 64]) {
-        expect(members.foldBucketHashes(bucketCount)).toEqual(recomputeBuckets(members, bucketCount))
+        expect(members.foldBucketHashes(bucketCount)).toEqual(
+          recomputeBuckets(members, bucketCount),
+        )
         expect(sum(members.foldBucketHashes(bucketCount))).toBe(members.digest)
       }
       for (const one of MEMBER_STATES) {
-        expect(members.count(one)).toBe(indexes.filter((index) => members.state(index) === one).length)
+        expect(members.count(one)).toBe(
+          indexes.filter((index) => members.state(index) === one).length,
+        )
       }
-      expect(members.present).toBe(indexes.filter((index) => isPresent(members.state(index))).length)
+      expect(members.present).toBe(
+        indexes.filter((index) => isPresent(members.state(index))).length,
+      )
       for (const index of indexes) {
         expect(members.indexOfInstance(members.instanceId(index))).toBe(index)
         expect(members.indexOfHost(members.identity(index).hostId)).toBe(index)
@@ -178,7 +186,10 @@ describe('a member slot', () => {
     members.recordAgreement(2)
     members.drop(2)
     expect([members.has(2), members.size, members.end]).toEqual([false, 3, 4])
-    const index = members.add({ identity: createTestIdentity(7), state: 'alive', incarnation: 0 }, 11)
+    const index = members.add(
+      { identity: createTestIdentity(7), state: 'alive', incarnation: 0 },
+      11,
+    )
     expect(index).toBe(2)
     expect([
       members.metadataVersion(2),
@@ -240,14 +251,18 @@ test("once enabled, the change log records each member's state before and after"
   members.keepChanges()
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-      const model = new Map(listIndexes(members).map((index) => [index, snapshotMember(members, index)]))
+      const model = new Map(
+        listIndexes(members).map((index) => [index, snapshotMember(members, index)]),
+      )
       for (const one of steps) applyStep(members, one)
       for (const { row: index, before, after } of members.takeChanges()) {
         expect(before).toEqual(model.get(index) ?? null)
         if (after === null) model.delete(index)
         else model.set(index, after)
       }
-      const actual = listIndexes(members).map((index) => [index, snapshotMember(members, index)] as const)
+      const actual = listIndexes(members).map(
+        (index) => [index, snapshotMember(members, index)] as const,
+      )
       expect(model).toEqual(new Map(actual))
     }),
   )

@@ -55,7 +55,8 @@ function buildHistory(
   return [
     NO_METADATA,
     ...changes.map(
-      ({ key, value }, i) => (metadata = withMetadataEntry(metadata, { key, value, version: i + 1 })),
+      ({ key, value }, i) =>
+        (metadata = withMetadataEntry(metadata, { key, value, version: i + 1 })),
     ),
   ]
 }
@@ -167,7 +168,11 @@ describe('received metadata', () => {
 
   test('that only announces a newer version is pulled shortly after, in one batch per sender', () => {
     const receiver = createReceiver()
-    receiver.nodeMetadata.handleVersionNotice({ kind: 'version', about: ownerId, version: 3 }, 2, 10)
+    receiver.nodeMetadata.handleVersionNotice(
+      { kind: 'version', about: ownerId, version: 3 },
+      2,
+      10,
+    )
     receiver.nodeMetadata.handleVersionNotice(
       { kind: 'version', about: createTestIdentity(2).tag, version: 1 },
       2,
@@ -178,7 +183,11 @@ describe('received metadata', () => {
       1,
       30,
     )
-    receiver.nodeMetadata.handleVersionNotice({ kind: 'version', about: ownerId, version: 3 }, NO_MEMBER, 30)
+    receiver.nodeMetadata.handleVersionNotice(
+      { kind: 'version', about: ownerId, version: 3 },
+      NO_MEMBER,
+      30,
+    )
     expect(receiver.nodeMetadata.wakeAt).toBe(60)
     expect(receiver.nodeMetadata.takeDueFetches(59).size).toBe(0)
     const requests = [
@@ -210,10 +219,30 @@ describe('publishing metadata', () => {
   })
 
   test.each([
-    { input: 'an empty key', key: '', value: bytes, reason: 'a metadata key must have 1 to 64 bytes, not 0' },
-    { input: 'a long key', key: 'ä'.repeat(33), value: bytes, reason: 'a metadata key must have 1 to 64 bytes, not 66' },
-    { input: 'a large value', key: 'a', value: new Uint8Array(32769), reason: 'at most 32768 bytes, not 32769' },
-    { input: 'more than the quota', key: 'a', value: new Uint8Array(1008), reason: 'would take 1025 bytes; its quota is 1024' },
+    {
+      input: 'an empty key',
+      key: '',
+      value: bytes,
+      reason: 'a metadata key must have 1 to 64 bytes, not 0',
+    },
+    {
+      input: 'a long key',
+      key: 'ä'.repeat(33),
+      value: bytes,
+      reason: 'a metadata key must have 1 to 64 bytes, not 66',
+    },
+    {
+      input: 'a large value',
+      key: 'a',
+      value: new Uint8Array(32769),
+      reason: 'at most 32768 bytes, not 32769',
+    },
+    {
+      input: 'more than the quota',
+      key: 'a',
+      value: new Uint8Array(1008),
+      reason: 'would take 1025 bytes; its quota is 1024',
+    },
   ])('rejects $input with a reason', ({ key, value, reason }) => {
     const { nodeMetadata, members, outbox } = createReceiver()
     nodeMetadata.publish(key, value)

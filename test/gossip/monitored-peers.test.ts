@@ -38,7 +38,9 @@ function listMonitoringPairs(members: MemberTable, count: number): Set<string> {
   const name = (index: MemberIndex): string => members.identity(index).name
   const list = listIndexes(members)
     .filter((index) => members.isPresent(index))
-    .flatMap((index) => findSubjects(members, index, count).map((to) => `${name(index)}>${name(to)}`))
+    .flatMap((index) =>
+      findSubjects(members, index, count).map((to) => `${name(index)}>${name(to)}`),
+    )
   return new Set(list)
 }
 
@@ -200,7 +202,10 @@ describe("a node's monitored peers", () => {
 
   test('are reported silent after missed acks, but not after a local process pause', () => {
     const members = createMemberTable(3)
-    const [peers, pausedPeers] = [createMonitoredPeers(members, 0), createMonitoredPeers(members, 0)]
+    const [peers, pausedPeers] = [
+      createMonitoredPeers(members, 0),
+      createMonitoredPeers(members, 0),
+    ]
     peers.getAccrual(1)?.recordHeartbeat(settings.edgePeriod)
     const later = 10 * settings.edgePeriod
     expect(peers.checkSilentPeers(settings.edgePeriod, 8)).toEqual([])

@@ -37,7 +37,10 @@ const member = fc.record({
 })
 
 test('persisted members and counters are restored unchanged', () => {
-  const members = fc.uniqueArray(member, { selector: (stored) => stored.identity.hostId, maxLength: 6 })
+  const members = fc.uniqueArray(member, {
+    selector: (stored) => stored.identity.hostId,
+    maxLength: 6,
+  })
   fc.assert(
     fc.property(members, (list) => {
       const entries = list.map((stored): [string, Uint8Array] => [

@@ -79,12 +79,15 @@ describe('precedence of member updates', () => {
     { received: 'replaced', stored: 'left', overriding: '456' },
     { received: 'replaced', stored: 'removed', overriding: '' },
     { received: 'replaced', stored: 'replaced', overriding: '' },
-  ] as const)('received $received overrides stored $stored at incarnations "$overriding"', ({ received, stored: current, overriding }) => {
-    const actual = [4, 5, 6].filter((incarnation) =>
-      supersedes({ state: received, incarnation }, { state: current, incarnation: 5 }),
-    )
-    expect(actual.join('')).toBe(overriding)
-  })
+  ] as const)(
+    'received $received overrides stored $stored at incarnations "$overriding"',
+    ({ received, stored: current, overriding }) => {
+      const actual = [4, 5, 6].filter((incarnation) =>
+        supersedes({ state: received, incarnation }, { state: current, incarnation: 5 }),
+      )
+      expect(actual.join('')).toBe(overriding)
+    },
+  )
 })
 
 describe('precedence is a strict order', () => {

@@ -140,7 +140,8 @@ describe('gossip rounds', () => {
 
   test('stay within the bandwidth limit with many pending rumors', () => {
     const fixture = createRounds(60, { bandwidth: 4096 })
-    for (let index = 1; index < 60; index++) fixture.rumors.spread(index, RUMOR_CONTENT.introduction)
+    for (let index = 1; index < 60; index++)
+      fixture.rumors.spread(index, RUMOR_CONTENT.introduction)
     const sent = collectSent(fixture, 10_000)
     let bytes = 0
     for (const [now, , size] of sent) {

@@ -6,14 +6,17 @@ import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.
 const declared = Object.entries(gossipSettings)
 
 describe('gossip settings', () => {
-  test.each(declared)('%s has a valid default and a description in full sentences', (key, declaration) => {
-    if (declaration.kind === 'number') {
-      expect(declaration.default).toBeGreaterThanOrEqual(declaration.min)
-      expect(declaration.default).toBeLessThanOrEqual(declaration.max)
-    }
-    expect(resolveSettings(gossipSettings, { [key]: declaration.default }).problems).toEqual([])
-    expect(declaration.why).toMatch(/^[A-Z0-9].*\.$/)
-  })
+  test.each(declared)(
+    '%s has a valid default and a description in full sentences',
+    (key, declaration) => {
+      if (declaration.kind === 'number') {
+        expect(declaration.default).toBeGreaterThanOrEqual(declaration.min)
+        expect(declaration.default).toBeLessThanOrEqual(declaration.max)
+      }
+      expect(resolveSettings(gossipSettings, { [key]: declaration.default }).problems).toEqual([])
+      expect(declaration.why).toMatch(/^[A-Z0-9].*\.$/)
+    },
+  )
 })
 
 describe('gossip profiles', () => {

@@ -31,17 +31,20 @@ describe('the suspicion timeout', () => {
     { size: 30, withOne: 12.408, withTwo: 5.884, withThree: 2.068 },
     { size: 100, withOne: 16.8, withTwo: 7.967, withThree: 2.8 },
     { size: 1000, withOne: 25.2, withTwo: 11.95, withThree: 4.2 },
-  ])('in a cluster of $size: $withOne s, $withTwo s, $withThree s', ({ size: present, withOne, withTwo, withThree }) => {
-    const timeouts = [1, 2, 3, 4].map(
-      (accusers) => suspicionTimeout(settings, present, accusers) / 1000,
-    )
-    expect(timeouts.map((seconds) => Math.round(seconds * 1000) / 1000)).toEqual([
-      withOne,
-      withTwo,
-      withThree,
-      withThree,
-    ])
-  })
+  ])(
+    'in a cluster of $size: $withOne s, $withTwo s, $withThree s',
+    ({ size: present, withOne, withTwo, withThree }) => {
+      const timeouts = [1, 2, 3, 4].map(
+        (accusers) => suspicionTimeout(settings, present, accusers) / 1000,
+      )
+      expect(timeouts.map((seconds) => Math.round(seconds * 1000) / 1000)).toEqual([
+        withOne,
+        withTwo,
+        withThree,
+        withThree,
+      ])
+    },
+  )
 
   test('shrinks with each confirmation, stays within its bounds, and grows with cluster size', () => {
     const count = fc.integer({ min: 1, max: 20000 })
@@ -143,7 +146,10 @@ describe('a suspicion', () => {
 
   test("is extended by the member's ack lag", () => {
     const timeoutMs = Math.round(suspicionTimeout(settings, 30, 1))
-    expect(collectDueActions(startSuspicion(0, 30, 7000)).at(-1)).toEqual([timeoutMs + 7000, 'timeout'])
+    expect(collectDueActions(startSuspicion(0, 30, 7000)).at(-1)).toEqual([
+      timeoutMs + 7000,
+      'timeout',
+    ])
   })
 
   test('gets a grace period and new checks if a final check is acked', () => {

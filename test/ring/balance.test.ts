@@ -168,7 +168,8 @@ function removeHalf(ring: Ring, seed: string): Ring {
   let result = ring
   for (const rack of new Set(ring.members.map((member) => member.rack))) {
     const rackMembers = ring.members.filter((member) => member.rack === rack)
-    for (const { id } of random.sample(rackMembers, rackMembers.length / 2)) result = result.without(id)
+    for (const { id } of random.sample(rackMembers, rackMembers.length / 2))
+      result = result.without(id)
   }
   return result
 }
@@ -216,7 +217,10 @@ test('allocated tokens are sorted and distinct for any ring', () => {
   fc.assert(
     fc.property(anyClaims(), anyReplication, count, (assignments, replication, tokenCount) => {
       const joiner = { id: 'joiner', dc: 'dc1', rack: 'r1' }
-      const tokens = allocateTokens(Ring.of(assignments), replication, { joiner, count: tokenCount })
+      const tokens = allocateTokens(Ring.of(assignments), replication, {
+        joiner,
+        count: tokenCount,
+      })
       expect(tokens).toEqual([...tokens].sort(compareTokens))
       expect(new Set(tokens.map(formatToken)).size).toBe(tokenCount)
     }),
@@ -230,7 +234,9 @@ test('a rebalance moves nothing if the best moves found would worsen the balance
     ['-5862188201237345324', '-22', '0', '1678258829099337684'],
     ['1', '2'],
   ]
-  const ring = Ring.of(tokens.map((nodeTokens, n) => ({ ...createMember(n, 1), tokens: nodeTokens.map(token) })))
+  const ring = Ring.of(
+    tokens.map((nodeTokens, n) => ({ ...createMember(n, 1), tokens: nodeTokens.map(token) })),
+  )
   const search = searchMoves(ring, simpleStrategy(2), 1.05)
   expect(search.after).toBeGreaterThan(search.before)
   const plan = rebalance(ring, simpleStrategy(2))

@@ -60,7 +60,10 @@ interface Node {
  * Builds the nodes of a test case, and a function that converts its tokens. Tokens of other
  * partitioners are mapped by rank, since only their order matters.
  */
-function buildTopology(testCase: Case): { assignments: TokenAssignment[]; toToken: (text: string) => Token } {
+function buildTopology(testCase: Case): {
+  assignments: TokenAssignment[]
+  toToken: (text: string) => Token
+} {
   const nodes = testCase.generate === undefined ? testCase.nodes : generateNodes(testCase)
   if (testCase.partitioner === undefined) {
     const assignments = nodes.map((node) => ({ ...node, tokens: node.tokens.map(token) }))
@@ -69,7 +72,10 @@ function buildTopology(testCase: Case): { assignments: TokenAssignment[]; toToke
   const queriedTokens = Object.keys(testCase.expect_sizes)
   const order = [...new Set([...nodes.flatMap((node) => node.tokens), ...queriedTokens])].sort()
   const toToken = (text: string): Token => token(order.indexOf(text))
-  return { assignments: nodes.map((node) => ({ ...node, tokens: node.tokens.map(toToken) })), toToken }
+  return {
+    assignments: nodes.map((node) => ({ ...node, tokens: node.tokens.map(toToken) })),
+    toToken,
+  }
 }
 
 function generateNodes(testCase: Case): Node[] {
@@ -131,7 +137,11 @@ describe('replica placement in published cases', () => {
   })
 
   test('SimpleStrategy takes the next nodes for every RF (SimpleStrategyTest)', () => {
-    const assignments = [0, 1, 2, 3, 4].map((i) => ({ ...dc1, id: `n${i}`, tokens: [token(i * 10)] }))
+    const assignments = [0, 1, 2, 3, 4].map((i) => ({
+      ...dc1,
+      id: `n${i}`,
+      tokens: [token(i * 10)],
+    }))
     for (const rf of [1, 2, 3, 5]) {
       const placement = new Placement(Ring.of(assignments), createReplication('SimpleStrategy', rf))
       for (let i = 0; i < 5; i++)
@@ -231,20 +241,25 @@ describe('replica placement properties', () => {
 
   test('replicas are distinct, and span as many racks as possible', () => {
     fc.assert(
-      fc.property(anyClaims({ min: 1 }), anyReplication, anyToken, (assignments, replication, from) => {
-        const ring = Ring.of(assignments)
-        const replicas = new Placement(ring, replication).replicasOf(from)
-        expect(new Set(replicas).size).toBe(replicas.length)
-        if (replication.kind === 'simple') return
-        const owning = new Set(Array.from({ length: ring.size }, (_, i) => ring.ownerAt(i)))
-        for (const [dc, { all }] of replication.factors) {
-          const racks = new Set(
-            [...owning].filter((node) => node.dc === dc).map(({ rack }) => rack),
-          )
-          const inDatacenter = replicas.filter((node) => node.dc === dc).map(({ rack }) => rack)
-          expect(new Set(inDatacenter).size).toBe(Math.min(all, racks.size))
-        }
-      }),
+      fc.property(
+        anyClaims({ min: 1 }),
+        anyReplication,
+        anyToken,
+        (assignments, replication, from) => {
+          const ring = Ring.of(assignments)
+          const replicas = new Placement(ring, replication).replicasOf(from)
+          expect(new Set(replicas).size).toBe(replicas.length)
+          if (replication.kind === 'simple') return
+          const owning = new Set(Array.from({ length: ring.size }, (_, i) => ring.ownerAt(i)))
+          for (const [dc, { all }] of replication.factors) {
+            const racks = new Set(
+              [...owning].filter((node) => node.dc === dc).map(({ rack }) => rack),
+            )
+            const inDatacenter = replicas.filter((node) => node.dc === dc).map(({ rack }) => rack)
+            expect(new Set(inDatacenter).size).toBe(Math.min(all, racks.size))
+          }
+        },
+      ),
     )
   })
 

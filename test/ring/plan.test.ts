@@ -126,11 +126,21 @@ describe('rebalancing a topology', () => {
 
   test('with adjacent tokens never assigns one token to two nodes', () => {
     const spread = [
-      '558446357828861952', '1116892711362756608', '1675339064896651264',
-      '2233785418430545920', '2792231771964440576', '3350678125498335232',
-      '3909124479032229888', '4467570832566124544', '5026017186100019200',
-      '5584463539633913856', '6142909893167808512', '6771162040893440000',
-      '7382977129186804608', '7960358645605160320', '8520357694265649280',
+      '558446357828861952',
+      '1116892711362756608',
+      '1675339064896651264',
+      '2233785418430545920',
+      '2792231771964440576',
+      '3350678125498335232',
+      '3909124479032229888',
+      '4467570832566124544',
+      '5026017186100019200',
+      '5584463539633913856',
+      '6142909893167808512',
+      '6771162040893440000',
+      '7382977129186804608',
+      '7960358645605160320',
+      '8520357694265649280',
       '9080246883903860736',
     ]
     const nodes = [
@@ -201,15 +211,19 @@ describe('a plan', () => {
   test('warns about valid but risky topologies', () => {
     const listWarningKinds = (input: unknown): string[] =>
       findPlacementWarnings(createPlacement(parseValidTopology(input))).map(({ kind }) => kind)
-    expect(listWarningKinds({ ...validTopology, replication: { dc1: 4 } })).toContain('rf-unreachable')
+    expect(listWarningKinds({ ...validTopology, replication: { dc1: 4 } })).toContain(
+      'rf-unreachable',
+    )
     expect(listWarningKinds({ ...validTopology, replication: { dc1: 3 } })).toContain('few-racks')
     expect(listWarningKinds(validTopology)).toContain('small-rack')
     const uneven = [node('a', 'r', '0'), node('b', 'r', '9'), node('c', 'r', '-4')]
-    expect(listWarningKinds({ ...validTopology, nodes: uneven, replication: { dc1: 1 } })).toContain(
-      'hot-node',
-    )
+    expect(
+      listWarningKinds({ ...validTopology, nodes: uneven, replication: { dc1: 1 } }),
+    ).toContain('hot-node')
     const heavy = [...uneven.slice(1), { ...node('a', 'r', '0'), weight: 2 }]
-    expect(listWarningKinds({ ...validTopology, nodes: heavy, replication: { dc1: 3 } })).toEqual([])
+    expect(listWarningKinds({ ...validTopology, nodes: heavy, replication: { dc1: 3 } })).toEqual(
+      [],
+    )
     const idle = { ...node('d', 'r', '5'), dc: 'dc2' }
     expect(listWarningKinds({ ...validTopology, nodes: [...validTopology.nodes, idle] })).toContain(
       'no-copies',
@@ -221,7 +235,9 @@ describe('a plan', () => {
   })
 
   const listWarnings = (input: unknown): string[] =>
-    findPlacementWarnings(createPlacement(parseValidTopology(input))).map(({ says: message }) => message)
+    findPlacementWarnings(createPlacement(parseValidTopology(input))).map(
+      ({ says: message }) => message,
+    )
 
   test('does not call any rack the largest if all have the same size', () => {
     const nodes = ['0', '1', '2'].map((path) => node(`n${path}`, `r${path}`, path))
@@ -309,5 +325,7 @@ test('a plan that ends with a rebalance does not advise one', () => {
   const hot = createPlan(input, { kind: 'rebalance' }).warnings.filter(
     ({ kind }) => kind === 'hot-node',
   )
-  expect(hot.map(({ says: message }) => message)).toEqual([expect.stringMatching(/even after the rebalance$/)])
+  expect(hot.map(({ says: message }) => message)).toEqual([
+    expect.stringMatching(/even after the rebalance$/),
+  ])
 })

@@ -20,7 +20,10 @@ const TokenOwnership = v.object({
 })
 
 /** Reference lookup: the owner of the first token at or after the given one, wrapping around. */
-function findOwnerByScan(assignments: readonly TokenAssignment[], target: Token): string | undefined {
+function findOwnerByScan(
+  assignments: readonly TokenAssignment[],
+  target: Token,
+): string | undefined {
   const all = assignments
     .flatMap(({ id, tokens }) => tokens.map((nodeToken) => ({ id, own: nodeToken })))
     .sort((a, b) => compareTokens(a.own, b.own) || (a.id < b.id ? -1 : 1))
@@ -41,7 +44,11 @@ describe('token owners', () => {
     const file = new URL('./vectors/replica-placement-published.json', import.meta.url)
     const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
     const { tokens, owner_of } = v.parse(TokenOwnership, text).token_ownership
-    const assignments = tokens.map((nodeToken) => ({ ...location, id: `n${nodeToken}`, tokens: [token(nodeToken)] }))
+    const assignments = tokens.map((nodeToken) => ({
+      ...location,
+      id: `n${nodeToken}`,
+      tokens: [token(nodeToken)],
+    }))
     const ring = Ring.of(assignments)
     for (const [key, owner] of Object.entries(owner_of))
       expect(ring.ownerOf(token(key))?.id).toBe(`n${owner}`)
@@ -93,7 +100,9 @@ describe('a ring', () => {
   test('is the same in whatever order members join', () => {
     fc.assert(
       fc.property(anyClaims(), fc.infiniteStream(fc.nat()), (assignments, randomNumbers) => {
-        const order = [...assignments].sort(() => ((randomNumbers.next().value ?? 0) % 2 === 0 ? 1 : -1))
+        const order = [...assignments].sort(() =>
+          (randomNumbers.next().value ?? 0) % 2 === 0 ? 1 : -1,
+        )
         const grown = order.reduce((ring, assignment) => ring.with(assignment), Ring.of([]))
         expect(snapshotRing(grown)).toEqual(snapshotRing(Ring.of(assignments)))
       }),

@@ -44,7 +44,10 @@ function slideNaively(zone: Zone, targetLoad: number): void {
   const minWidths = widths.map((width) => width * MIN_RANGE_FRACTION)
   const boundaryNodes = zone.findBoundaryNodes()
   const boundaries = Array.from({ length: size }, (_, position) => position).flatMap((position) => {
-    const [nodeBefore, nodeAfter] = [at(boundaryNodes.onlyBefore, position), at(boundaryNodes.onlyAfter, position)]
+    const [nodeBefore, nodeAfter] = [
+      at(boundaryNodes.onlyBefore, position),
+      at(boundaryNodes.onlyAfter, position),
+    ]
     if (nodeBefore < 0 || nodeAfter < 0) return []
     const next = (position + 1) % size
     return [

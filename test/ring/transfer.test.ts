@@ -56,10 +56,15 @@ describe('range transfers', () => {
           const newReplicas = after.replicasOf(probe).map(({ id }) => id)
           const covering = transfers.filter(({ range }) => rangeContains(range, probe))
           const targets = covering.map(({ target }) => target.id)
-          expect(targets.sort()).toEqual(newReplicas.filter((id) => !oldReplicas.includes(id)).sort())
-          const sources = covering.flatMap(({ source }) => (source === undefined ? [] : [source.id]))
+          expect(targets.sort()).toEqual(
+            newReplicas.filter((id) => !oldReplicas.includes(id)).sort(),
+          )
+          const sources = covering.flatMap(({ source }) =>
+            source === undefined ? [] : [source.id],
+          )
           expect(new Set(sources).size).toBe(sources.length)
-          for (const id of sources) expect(oldReplicas.includes(id) && !newReplicas.includes(id)).toBe(true)
+          for (const id of sources)
+            expect(oldReplicas.includes(id) && !newReplicas.includes(id)).toBe(true)
           for (const { source, others } of covering)
             expect([...(source ? [source.id] : []), ...others.map(({ id }) => id)].sort()).toEqual(
               [...oldReplicas].sort(),
@@ -164,7 +169,13 @@ const file = new URL('./vectors/pending-ranges.json', import.meta.url)
 const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
 const vectors = v.parse(Vectors, text)
 
-function toTokenAssignment({ node, token: position }: { node: string; token: number }): TokenAssignment {
+function toTokenAssignment({
+  node,
+  token: position,
+}: {
+  node: string
+  token: number
+}): TokenAssignment {
   return { id: node, dc: 'dc1', rack: 'r1', tokens: [token(position)] }
 }
 
@@ -196,7 +207,10 @@ describe('pending ranges', () => {
     const first = [...stage1.leaving.map(leave), ...stage1.bootstrapping.map(join)]
     expectWriteReplicas(ring, rf, first, stage1.write_endpoints_by_key_token)
     const done = [...stage2.now_left.map(leave), ...stage2.now_normal.map(join)]
-    const pendingChanges = [...stage2.still_leaving.map(leave), ...stage2.still_bootstrapping.map(join)]
+    const pendingChanges = [
+      ...stage2.still_leaving.map(leave),
+      ...stage2.still_bootstrapping.map(join),
+    ]
     expectWriteReplicas(
       done.reduce(applyPendingChange, ring),
       rf,
@@ -224,7 +238,9 @@ describe('pending ranges', () => {
 
   test('cover the replicas that result from any subset of the changes completing', () => {
     const ring = Ring.of(
-      [10, 20, 30, 40].map((position) => toTokenAssignment({ node: `n${position}`, token: position })),
+      [10, 20, 30, 40].map((position) =>
+        toTokenAssignment({ node: `n${position}`, token: position }),
+      ),
     )
     const changes: PendingChange[] = [
       { kind: 'move', id: 'n10', tokens: [token(35)] },
@@ -235,10 +251,14 @@ describe('pending ranges', () => {
       const current = new Placement(ring, simpleStrategy(rf))
       const pending = pendingRanges(current, changes)
       for (let completedMask = 0; completedMask < 2 ** changes.length; completedMask++) {
-        const resultingRing = changes.filter((_, i) => (completedMask >> i) & 1).reduce(applyPendingChange, ring)
+        const resultingRing = changes
+          .filter((_, i) => (completedMask >> i) & 1)
+          .reduce(applyPendingChange, ring)
         for (const probe of listBoundaryTokens(ring, resultingRing))
           expect(writeReplicas(current, pending, probe)).toEqual(
-            expect.arrayContaining(new Placement(resultingRing, simpleStrategy(rf)).replicasOf(probe)),
+            expect.arrayContaining(
+              new Placement(resultingRing, simpleStrategy(rf)).replicasOf(probe),
+            ),
           )
       }
     }

@@ -58,13 +58,25 @@ describe('a faulty protocol module', () => {
   const machine: SimulatedMachine = { wakeAt: 1000, wake: () => [], receive: () => [] }
   const unknownNodeEvent = { kind: 'event', event: { kind: 'up', member: 'n99' } } as const
   test.each<{ mistake: string; overrides: Partial<SimulatedMachine>; expected: string }>([
-    { mistake: 'an invalid wake time', overrides: { wakeAt: NaN }, expected: 'wakeAt of n1 must be a time, not NaN' },
-    { mistake: 'an error', overrides: {
+    {
+      mistake: 'an invalid wake time',
+      overrides: { wakeAt: NaN },
+      expected: 'wakeAt of n1 must be a time, not NaN',
+    },
+    {
+      mistake: 'an error',
+      overrides: {
         wake: () => {
           throw new Error('oops')
         },
-      }, expected: 'wake() of n1 failed: Error: oops at ' },
-    { mistake: 'an event about an unknown node', overrides: { wake: () => [unknownNodeEvent] }, expected: 'unknown node n99' },
+      },
+      expected: 'wake() of n1 failed: Error: oops at ',
+    },
+    {
+      mistake: 'an event about an unknown node',
+      overrides: { wake: () => [unknownNodeEvent] },
+      expected: 'unknown node n99',
+    },
   ])('gets a clear error for $mistake', ({ overrides, expected }) => {
     const protocol = { start: () => ({ ...machine, ...overrides }) }
     expect(() => runScenario(detectionScenario, { nodes: 3 }, protocol)).toThrow(expected)

@@ -7,7 +7,12 @@ const racks = [1, 3, 3, 2, 3, 3, 1, 1, 1]
 
 test('a join accepted while the node was alive may be chosen later without a violation', async () => {
   const scenario: RingScenario = {
-     name: 'chosen late', founders: 4, tokens: 4, copies: 3, disk: 4, writes: 0,
+    name: 'chosen late',
+    founders: 4,
+    tokens: 4,
+    copies: 3,
+    disk: 4,
+    writes: 0,
     nodes: racks.map((rack, i) => ({
       name: `n${i + 1}`,
       dc: 'dc1',

@@ -9,9 +9,12 @@ import { sample } from '../soak.js'
 
 const SEEDS = Array.from({ length: sample(20, 1) }, (_, i) => i + 1)
 
-test.each(REQUEST_SCENARIOS)('the latest request wins in the scenario: %s', async (scenarioName) => {
-  for (const seed of SEEDS) {
-    const { violations } = await runRing(drawRequestScenario(seed, scenarioName), seed, true)
-    expect(violations).toEqual([])
-  }
-})
+test.each(REQUEST_SCENARIOS)(
+  'the latest request wins in the scenario: %s',
+  async (scenarioName) => {
+    for (const seed of SEEDS) {
+      const { violations } = await runRing(drawRequestScenario(seed, scenarioName), seed, true)
+      expect(violations).toEqual([])
+    }
+  },
+)

@@ -7,24 +7,34 @@ import { runLockScenario } from '../../simulations/locks/lock-run.js'
 import type { LockScenario, LockStep } from '../../simulations/locks/lock-scenario.js'
 
 const BASE_SCENARIO = {
-   agents: ['n1', 'n2', 'n3', 'n4'], voters: 3, ttl: 2000, isWild: false, mourned: 0,
-   texts: { writers: 0, pause: 0 }, clocks: [],
+  agents: ['n1', 'n2', 'n3', 'n4'],
+  voters: 3,
+  ttl: 2000,
+  isWild: false,
+  mourned: 0,
+  texts: { writers: 0, pause: 0 },
+  clocks: [],
 } as const
 
 const cutStep = (at: number, from: string[], to: string[], span: number): LockStep => ({
-   at, act: { kind: 'cut', from, to, span },
+  at,
+  act: { kind: 'cut', from, to, span },
 })
 const reconfigureStep = (at: number, ...nodes: string[]): LockStep => ({
   at,
   act: { kind: 'seat', nodes },
 })
 const restartStep = (at: number, disk: 'kept' | 'old', ...nodes: string[]): LockStep => ({
-   at, act: { kind: 'restart', nodes, disk },
+  at,
+  act: { kind: 'restart', nodes, disk },
 })
 
 test('a session that expires just after the faults end may delay its waiters without a violation', () => {
   const scenario: LockScenario = {
-     ...BASE_SCENARIO, name: 'a session that expires after the faults', writes: 300, news: 20,
+    ...BASE_SCENARIO,
+    name: 'a session that expires after the faults',
+    writes: 300,
+    news: 20,
     load: { callers: 1, names: 1, once: 0, hold: 5000, pause: 20, hasty: 0 },
     link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0.2, repeated: 0.1 },
     steps: [
@@ -39,7 +49,10 @@ test('a session that expires just after the faults end may delay its waiters wit
 
 test('it is no violation that nothing is granted after the only voter detects its stale disk', () => {
   const scenario: LockScenario = {
-     ...BASE_SCENARIO, name: 'a stale disk that is detected late', writes: 0, news: 3000,
+    ...BASE_SCENARIO,
+    name: 'a stale disk that is detected late',
+    writes: 0,
+    news: 3000,
     load: { callers: 1, names: 2, once: 0.3, hold: 5000, pause: 20, hasty: 0 },
     link: { delay: { kind: 'uniform', from: 1, to: 40 }, loss: 0.02, repeated: 0.1, lateMax: 3000 },
     steps: [
@@ -63,8 +76,13 @@ test('it is no violation that nothing is granted after the only voter detects it
 
 test('a late reply to one register read is not taken as a reply to the next read', () => {
   const scenario: LockScenario = {
-     ...BASE_SCENARIO, name: 'value registers with late messages', agents: ['n1', 'n2', 'n3'],
-     writes: 0, news: 500, steps: [], trouble: 6300,
+    ...BASE_SCENARIO,
+    name: 'value registers with late messages',
+    agents: ['n1', 'n2', 'n3'],
+    writes: 0,
+    news: 500,
+    steps: [],
+    trouble: 6300,
     load: { callers: 1, names: 4, once: 0, hold: 1000, pause: 2000, hasty: 0.3 },
     texts: { writers: 2, pause: 5 },
     link: { delay: { kind: 'uniform', from: 1, to: 40 }, loss: 0.2, late: 0.02, lateMax: 3000 },

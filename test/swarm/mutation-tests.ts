@@ -62,7 +62,10 @@ export function defineMutationTests(...groups: readonly BugGroup[]): void {
   const passed = new Set<string>()
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'murmur-planted-'))
-    switchedPool = new Pool(await bundleThread(folder, 'switches', createSwitchPlugin(bugs)), THREADS)
+    switchedPool = new Pool(
+      await bundleThread(folder, 'switches', createSwitchPlugin(bugs)),
+      THREADS,
+    )
   })
   afterAll(async () => {
     if (relocated.length > 0)
@@ -85,7 +88,8 @@ export function defineMutationTests(...groups: readonly BugGroup[]): void {
   })
 
   test('every planted bug has a seed or a readable scenario, and every saved scenario has one bug', async () => {
-    for (const bug of allBugs) expect(bug.seed ?? (await loadSavedRun(bug))?.seed).toBeGreaterThan(0)
+    for (const bug of allBugs)
+      expect(bug.seed ?? (await loadSavedRun(bug))?.seed).toBeGreaterThan(0)
     for (const file of readdirSync(SAVED_SCENARIOS_DIR))
       expect(
         allBugs.filter((bug) => getScenarioPath(bug) === `${SAVED_SCENARIOS_DIR}/${file}`),
@@ -101,7 +105,8 @@ export function defineMutationTests(...groups: readonly BugGroup[]): void {
       const dedicatedPool: WorkerPool | undefined = isSwitchable(bug)
         ? undefined
         : new Pool(await bundleThread(folder, `bug-${bugIndex}`, createBugPlugin(bug)), THREADS)
-      const runWithBug: RunExecutor = (run) => (dedicatedPool ?? shared).run({ ...run, bug: bugIndex })
+      const runWithBug: RunExecutor = (run) =>
+        (dedicatedPool ?? shared).run({ ...run, bug: bugIndex })
       const runWithoutBug: RunExecutor = (run) => shared.run({ ...run, bug: NO_BUG })
       await expectDetection(bug, runWithBug, runWithoutBug).finally(() => dedicatedPool?.close())
     },

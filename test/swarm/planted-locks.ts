@@ -6,14 +6,14 @@ import type { PlantedBug } from './planted.js'
 
 export const lockBugs: readonly PlantedBug[] = [
   {
-    bug: "a voter reports a session as revoked but still renews it",
+    bug: 'a voter reports a session as revoked but still renews it',
     seed: 107,
     file: 'cluster/locks/acceptor.ts',
     right: `    this.startRevocation(session, from, now)`,
     wrong: `    this.outbox.sendMessage(from, { kind: 'leaseStatus', session, revoke, remainingMs: 0 })`,
   },
   {
-    bug: "a new voter responds before its state transfer",
+    bug: 'a new voter responds before its state transfer',
     seed: 32,
     file: 'cluster/locks/acceptor.ts',
     right: `      this.clearRevokedSessions()
@@ -21,14 +21,14 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: `      this.persistVotingStatus()`,
   },
   {
-    bug: "a state transfer reads one previous voter instead of a majority",
+    bug: 'a state transfer reads one previous voter instead of a majority',
     seed: 168,
     file: 'cluster/locks/acceptor.ts',
     right: `previousVoterCount + localCount >= majority(before.length)`,
     wrong: `previousVoterCount > 0`,
   },
   {
-    bug: "a state transfer omits the promised ballots",
+    bug: 'a state transfer omits the promised ballots',
     file: 'cluster/locks/acceptor.ts',
     right: `    this.registers.raiseFloor(minPromised)`,
     wrong: ``,
@@ -41,7 +41,7 @@ export const lockBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: "a voter reports its state transfer as complete too early",
+    bug: 'a voter reports its state transfer as complete too early',
     seed: 1,
     quick: true,
     file: 'cluster/locks/acceptor.ts',
@@ -49,21 +49,21 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: `return this.phase !== 'non-voter' && configuration !== undefined`,
   },
   {
-    bug: "a voter keeps its session timers across a reconfiguration",
+    bug: 'a voter keeps its session timers across a reconfiguration',
     seed: 198,
     file: 'cluster/locks/acceptor.ts',
     right: `    this.sessions = new SessionTable(this.members, now, this.sessions.rejectedSessions)`,
     wrong: ``,
   },
   {
-    bug: "a lease is counted from the response instead of the request",
+    bug: 'a lease is counted from the response instead of the request',
     seed: 1215,
     file: 'cluster/locks/proposer.ts',
     right: `Math.max(this.acknowledgedAt.get(from) ?? 0, sentAt)`,
     wrong: `Math.max(this.acknowledgedAt.get(from) ?? 0, now)`,
   },
   {
-    bug: "the lease is not checked again after a grant",
+    bug: 'the lease is not checked again after a grant',
     quick: true,
     file: 'cluster/locks/proposer.ts',
     right: `    if (!this.lease.isValid(now) || proposed === null) return pauseAttempt(attempt)`,
@@ -78,7 +78,7 @@ export const lockBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: "a single voter is enough to revoke a session",
+    bug: 'a single voter is enough to revoke a session',
     seed: 3,
     quick: true,
     file: 'cluster/locks/proposer.ts',
@@ -98,7 +98,7 @@ export const lockBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: "a voter treats an unknown session as expired",
+    bug: 'a voter treats an unknown session as expired',
     seed: 198,
     file: 'cluster/locks/acceptor.ts',
     right: `      : this.since
@@ -107,14 +107,14 @@ export const lockBugs: readonly PlantedBug[] = [
   }`,
   },
   {
-    bug: "a voter expires a session slightly early",
+    bug: 'a voter expires a session slightly early',
     seed: 384,
     file: 'cluster/locks/acceptor.ts',
     right: `session.ttl * (1 + MAX_CLOCK_DRIFT)`,
     wrong: `session.ttl * 0.9`,
   },
   {
-    bug: "a voter promises one ballot to two proposers",
+    bug: 'a voter promises one ballot to two proposers',
     seed: 9,
     quick: true,
     file: 'cluster/locks/acceptor.ts',
@@ -123,7 +123,7 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: `const isRetry = ballot === highest`,
   },
   {
-    bug: "a restarted agent is promised the ballot of its previous generation",
+    bug: 'a restarted agent is promised the ballot of its previous generation',
     seed: 59,
     quick: true,
     file: 'cluster/locks/acceptor.ts',
@@ -131,7 +131,7 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: "a reply without a promise counts as a promise",
+    bug: 'a reply without a promise counts as a promise',
     seed: 9,
     quick: true,
     file: 'cluster/locks/proposer.ts',
@@ -139,13 +139,13 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: `const promised = prepareReplies.length`,
   },
   {
-    bug: "a restarted voter forgets its promises",
+    bug: 'a restarted voter forgets its promises',
     file: 'cluster/locks/acceptor.ts',
     right: `new LockRegisters(restored.status.ceiling)`,
     wrong: `new LockRegisters(0)`,
   },
   {
-    bug: "a grant is acknowledged before it is persisted",
+    bug: 'a grant is acknowledged before it is persisted',
     seed: 100,
     file: 'cluster/locks/acceptor.ts',
     right: `      replies.afterPersist.push(reply)
@@ -155,7 +155,7 @@ export const lockBugs: readonly PlantedBug[] = [
       return`,
   },
   {
-    bug: "the ballot after a grant is used without being promised",
+    bug: 'the ballot after a grant is used without being promised',
     seed: 12,
     quick: true,
     file: 'cluster/locks/acceptor.ts',
@@ -163,7 +163,7 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: `this.store(name, { promised: ballot, acceptedBallot: ballot, value })`,
   },
   {
-    bug: "an agent treats its own session in a register as a grant",
+    bug: 'an agent treats its own session in a register as a grant',
     seed: 10,
     quick: true,
     file: 'cluster/locks/proposer.ts',
@@ -180,79 +180,79 @@ export const lockBugs: readonly PlantedBug[] = [
     const promised`,
   },
   {
-    bug: "voters grant locks immediately after a reset",
+    bug: 'voters grant locks immediately after a reset',
     file: 'cluster/locks/acceptor.ts',
     right: `this.startLeaseGrace(MAX_SESSION_TTL_MS, now)`,
     wrong: `this.startLeaseGrace(0, now)`,
   },
   {
-    bug: "a new ephemeral ring does not wait for the leases of the previous ring",
+    bug: 'a new ephemeral ring does not wait for the leases of the previous ring',
     file: 'cluster/locks/acceptor.ts',
     right: `this.leaseGraceEnd = Math.max(this.leaseGraceEnd, now + this.lostRingLeaseMs)`,
     wrong: `this.leaseGraceEnd = now`,
   },
   {
-    bug: "fencing tokens restart from zero in a new ephemeral ring",
+    bug: 'fencing tokens restart from zero in a new ephemeral ring',
     seed: 23,
     file: 'cluster/locks/acceptor.ts',
     right: `this.registers.raiseFloor(this.computeClockBallot(now))`,
     wrong: ``,
   },
   {
-    bug: "an agent keeps its locks in a new generation",
+    bug: 'an agent keeps its locks in a new generation',
     file: 'cluster/locks/proposer.ts',
     right: `    this.loseAllLocks('silence', now)
     this.lease.setGeneration(generation)`,
     wrong: `    this.lease.setGeneration(generation)`,
   },
   {
-    bug: "a new session starts before the clients of the lost one have stopped",
+    bug: 'a new session starts before the clients of the lost one have stopped',
     file: 'cluster/locks/proposer.ts',
     right: `this.lease.startNextSession(now, lost.length > 0 ? now + CLIENT_STOP_MS : now)`,
     wrong: `this.lease.startNextSession(now, now)`,
   },
   {
-    bug: "a restarted agent releases locks that its clients still use",
+    bug: 'a restarted agent releases locks that its clients still use',
     file: 'cluster/locks/proposer.ts',
     right: `isNew ? now : now + CLIENT_STOP_MS`,
     wrong: `now`,
   },
   {
-    bug: "an agent that stops right after a restart releases locks still in use",
+    bug: 'an agent that stops right after a restart releases locks still in use',
     seed: 1246,
     file: 'cluster/locks/proposer.ts',
     right: `const isOpen = now >= this.lease.opensAt`,
     wrong: `const isOpen = true`,
   },
   {
-    bug: "a dead waiter keeps its position in the queue",
+    bug: 'a dead waiter keeps its position in the queue',
     quick: true,
     file: 'cluster/locks/acceptor.ts',
     right: `if (first.length > 0) this.offers.set(`,
     wrong: `if (first.length < 0) this.offers.set(`,
   },
   {
-    bug: "a lease leaves its holder too little time to stop working",
+    bug: 'a lease leaves its holder too little time to stop working',
     quick: true,
     file: 'cluster/locks/proposer.ts',
     right: `time + this.ttl * (1 - MAX_CLOCK_DRIFT) - WORK_STOP_MS`,
     wrong: `time + this.ttl * (1 - MAX_CLOCK_DRIFT) - 100`,
   },
   {
-    bug: "a prepare is never forced if a voter sees the lock as held",
+    bug: 'a prepare is never forced if a voter sees the lock as held',
     file: 'cluster/locks/proposer.ts',
     right: `    attempt.force = true
     const promised`,
     wrong: `    const promised`,
   },
   {
-    bug: "a register read returns a value that is not yet durable",
+    bug: 'a register read returns a value that is not yet durable',
     file: 'cluster/locks/acceptor.ts',
     right: `const isDurable = !this.unpersistedValues.has(name)`,
     wrong: `const isDurable = true`,
   },
   {
-    bug: "a register read returns a value that only one voter has",
+    bug: 'a register read returns a value that only one voter has',
     seed: 12,
     quick: true,
     file: 'cluster/locks/value-registers.ts',
@@ -262,7 +262,7 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: `each.acceptedBallot >= acceptedBallot).length > 0)`,
   },
   {
-    bug: "a retried register write does not recognize that it was applied",
+    bug: 'a retried register write does not recognize that it was applied',
     seed: 12,
     quick: true,
     file: 'cluster/locks/value-registers.ts',
@@ -270,7 +270,7 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: "a register write reports a conflict although it may still be applied",
+    bug: 'a register write reports a conflict although it may still be applied',
     file: 'cluster/locks/value-registers.ts',
     right: `after !== null &&
       hasValue &&
@@ -278,13 +278,13 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: `after !== null && hasValue`,
   },
   {
-    bug: "a blocking read returns a write that was proposed before the read began",
+    bug: 'a blocking read returns a write that was proposed before the read began',
     file: 'cluster/locks/value-registers.ts',
     right: `if (read.beganAt <= write.proposedAt) this.completeRead`,
     wrong: `if (read.beganAt <= now) this.completeRead`,
   },
   {
-    bug: "a state transfer omits the value registers",
+    bug: 'a state transfer omits the value registers',
     seed: 20,
     file: 'cluster/locks/acceptor.ts',
     right: `    const names = limitPage(registers.listNames(after, '', MAX_REGISTERS_PER_PAGE))`,

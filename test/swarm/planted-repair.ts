@@ -3,11 +3,15 @@
  * applied only to test bundles.
  */
 import type { PlantedBug } from './planted.js'
-import { hasDelayedWrites, movesDuringRepair, restoresDiskDuringRepair } from './scenario-filters.js'
+import {
+  hasDelayedWrites,
+  movesDuringRepair,
+  restoresDiskDuringRepair,
+} from './scenario-filters.js'
 
 export const replicaRepairBugs: readonly PlantedBug[] = [
   {
-    bug: "a row tombstone is purged regardless of the purge watermark",
+    bug: 'a row tombstone is purged regardless of the purge watermark',
     file: 'features/kv/core/store/write-rules.ts',
     right: `purgeWatermark === 0 ||
     !isUnguardedTombstone(value) ||
@@ -15,62 +19,62 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     wrong: `!isUnguardedTombstone(value)`,
   },
   {
-    bug: "replicas accept streamed rows at or below the purge watermark",
+    bug: 'replicas accept streamed rows at or below the purge watermark',
     seed: 30_574,
     file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
     wrong: `origin === 'copy' ? 0 : watermarks.writeBarrier`,
   },
   {
-    bug: "streamed rows are rejected at the write barrier instead of the purge watermark",
+    bug: 'streamed rows are rejected at the write barrier instead of the purge watermark',
     seed: 30_574,
     file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
     wrong: `watermarks.writeBarrier`,
   },
   {
-    bug: "a new replica adopts the purge watermark before it has the rows",
+    bug: 'a new replica adopts the purge watermark before it has the rows',
     seed: 49,
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
     wrong: `return raiseWatermarksTo(isComplete ? watermarks : watermarks)`,
   },
   {
-    bug: "a repair of only the reachable replicas counts as complete",
+    bug: 'a repair of only the reachable replicas counts as complete',
     seed: 15,
     file: 'features/kv/core/repair/round.ts',
     right: `if (!isEqual || !this.allParticipating || !mayRaise()) return result`,
     wrong: `if (!isEqual) return result`,
   },
   {
-    bug: "repair treats a row on a majority as deleted if one replica lacks it",
+    bug: 'repair treats a row on a majority as deleted if one replica lacks it',
     seed: 30_574,
     file: 'features/kv/core/repair/round.ts',
     right: `const isOnMajority = holders.length >= majority(this.replicas.length)`,
     wrong: `const isOnMajority = holders.length > this.replicas.length`,
   },
   {
-    bug: "a read treats a row on a majority as deleted if one replica lacks it",
+    bug: 'a read treats a row on a majority as deleted if one replica lacks it',
     file: 'features/kv/core/requests/coordinator.ts',
     right: `holders.length < majority(order.length)`,
     wrong: `true`,
   },
   {
-    bug: "a repair completes before a former replica has handed over its rows",
+    bug: 'a repair completes before a former replica has handed over its rows',
     scenarioFilter: movesDuringRepair,
     file: 'features/kv/core/repair/round.ts',
     right: `!this.allParticipating || !mayRaise()`,
     wrong: `!this.allParticipating`,
   },
   {
-    bug: "a handover in an earlier epoch counts for the current epoch",
+    bug: 'a handover in an earlier epoch counts for the current epoch',
     scenarioFilter: movesDuringRepair,
     file: 'features/kv/core/repair/cleanup-metadata.ts',
     right: `decodeNumberMetadata(cleanedEpochs.get(hostId)) < record.epoch`,
     wrong: `decodeNumberMetadata(cleanedEpochs.get(hostId)) === 0`,
   },
   {
-    bug: "rows are compared before the write barrier is raised",
+    bug: 'rows are compared before the write barrier is raised',
     scenarioFilter: hasDelayedWrites,
     file: 'features/kv/core/repair/repair-replica.ts',
     right: `    await this.updateWatermarks(round, (current) => {
@@ -89,7 +93,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: "a repair round continues with a replica that has restarted",
+    bug: 'a repair round continues with a replica that has restarted',
     seed: 419,
     scenarioFilter: restoresDiskDuringRepair,
     file: 'features/kv/core/repair/round-admission.ts',
@@ -97,14 +101,14 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     wrong: `sessionId < 0`,
   },
   {
-    bug: "late writes are rejected only below the purge watermark",
+    bug: 'late writes are rejected only below the purge watermark',
     scenarioFilter: hasDelayedWrites,
     file: 'features/kv/core/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.purgeWatermark : watermarks.writeBarrier`,
     wrong: `watermarks.purgeWatermark`,
   },
   {
-    bug: "a new replica does not adopt the write barrier of its source",
+    bug: 'a new replica does not adopt the write barrier of its source',
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
     wrong: `return raiseWatermarksTo(isComplete ? { purgeWatermark: watermarks.purgeWatermark } : {})`,

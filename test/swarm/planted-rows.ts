@@ -7,14 +7,14 @@ import { hasHangingDisk, hasPermanentlyDeadNode } from './scenario-filters.js'
 
 export const rowRequestBugs: readonly PlantedBug[] = [
   {
-    bug: "a write is acknowledged although the disk rejected it",
+    bug: 'a write is acknowledged although the disk rejected it',
     seed: 17,
     file: 'features/kv/core/requests/replica.ts',
     right: `return this.complete(ticket, createRejection(reason))`,
     wrong: `return this.complete(ticket, { kind: 'written' })`,
   },
   {
-    bug: "a write timestamp depends only on the clock of its coordinator",
+    bug: 'a write timestamp depends only on the clock of its coordinator',
     seed: 3,
     quick: true,
     file: 'features/kv/core/requests/data-plane.ts',
@@ -22,14 +22,14 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     wrong: `const entry = attemptedEntry ?? this.timestampWrite(request, key, now)`,
   },
   {
-    bug: "a row read by a new lock holder is not rewritten under its fencing token",
+    bug: 'a row read by a new lock holder is not rewritten under its fencing token',
     seed: 9,
     file: 'features/kv/core/requests/steps.ts',
     right: `const rewriteResult = yield createOperation(target, { kind: 'write', entry: { key, value } })`,
     wrong: `const rewriteResult = { kind: 'written' }`,
   },
   {
-    bug: "undeliverable hints block the hints behind them",
+    bug: 'undeliverable hints block the hints behind them',
     scenarioFilter: hasPermanentlyDeadNode,
     file: 'features/kv/core/repair/hint-replayer.ts',
     right: `      this.deliveredRows += succeeded.filter(Boolean).length`,
@@ -45,7 +45,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: "a read does not hedge against slow replicas",
+    bug: 'a read does not hedge against slow replicas',
     seed: 67,
     scenarioFilter: hasHangingDisk,
     file: 'features/kv/core/requests/coordinator.ts',
@@ -53,7 +53,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     wrong: `const hedgeAt = now + HEDGE_DELAY_MS * 100`,
   },
   {
-    bug: "one RPC timeout fails all other calls on its connection",
+    bug: 'one RPC timeout fails all other calls on its connection',
     file: 'base/pending-calls.ts',
     right: `if (this.owner.receivedCount() === receivedAtStart) this.owner.onUnresponsive()`,
     wrong: `if (this.owner.receivedCount() === receivedAtStart) this.failAll(new Error('broken') as RpcError)`,

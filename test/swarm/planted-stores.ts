@@ -7,21 +7,21 @@ import { crashesExternalStores, movesExternalStore } from './scenario-filters.js
 
 export const externalStoreBugs: readonly PlantedBug[] = [
   {
-    bug: "replicas are reported equal although a store did not reach all others",
+    bug: 'replicas are reported equal although a store did not reach all others',
     seed: 443,
     file: 'features/kv/core/repair/store-replica.ts',
     right: `callback(reachedAll ? {`,
     wrong: `callback(replicas.length >= 0 ? {`,
   },
   {
-    bug: "a store that compared with no replica is reported as up to date",
+    bug: 'a store that compared with no replica is reported as up to date',
     scenarioFilter: crashesExternalStores,
     file: 'features/kv/core/repair/store-replica.ts',
     right: `if (isEnough(reached)) this.raiseWatermarks`,
     wrong: `if (isEnough(replicas)) this.raiseWatermarks`,
   },
   {
-    bug: "a reconnected store keeps its earlier repair watermarks",
+    bug: 'a reconnected store keeps its earlier repair watermarks',
     scenarioFilter: crashesExternalStores,
     file: 'features/kv/core/repair/store-replica.ts',
     right: `    this.watermarks = WatermarkMap.fromEntries([])
@@ -29,7 +29,7 @@ export const externalStoreBugs: readonly PlantedBug[] = [
     wrong: `    this.cleanedEpoch = 0`,
   },
   {
-    bug: "coordinators learn only the old replicas while a range moves",
+    bug: 'coordinators learn only the old replicas while a range moves',
     seed: 3054,
     scenarioFilter: movesExternalStore,
     file: 'cluster/reports/served-ranges.ts',
@@ -42,14 +42,14 @@ export const externalStoreBugs: readonly PlantedBug[] = [
   return { writes: olds, reads: olds.flat(), since: assertDefined(since, 'an epoch') }`,
   },
   {
-    bug: "barriers wait for agents but not for their external stores",
+    bug: 'barriers wait for agents but not for their external stores',
     scenarioFilter: movesExternalStore,
     file: 'cluster/peers.ts',
     right: `Math.min(ringState?.epoch ?? 0, storeEpoch ?? Infinity)`,
     wrong: `Math.min(ringState?.epoch ?? 0, Infinity)`,
   },
   {
-    bug: "an external store serves requests from any earlier epoch",
+    bug: 'an external store serves requests from any earlier epoch',
     seed: 17,
     file: 'cluster/reports/served-ranges.ts',
     right: `return {

@@ -14,13 +14,13 @@ import {
 
 export const storageWorkerBugs: readonly PlantedBug[] = [
   {
-    bug: "a write is merged with the stored row while another write is in flight",
+    bug: 'a write is merged with the stored row while another write is in flight',
     file: 'features/kv/core/store/versioned-store.ts',
     right: `if (!this.isCommitting) void this.runCommitLoop()`,
     wrong: `void this.runCommitLoop()`,
   },
   {
-    bug: "a batch counts as stored although the disk rejected it",
+    bug: 'a batch counts as stored although the disk rejected it',
     seed: 18,
     quick: true,
     scenarioFilter: fillsDisk,
@@ -29,7 +29,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     wrong: `      for (const { resolve } of tasks) resolve()`,
   },
   {
-    bug: "a movement is reported as streamed while its ranges are in flight",
+    bug: 'a movement is reported as streamed while its ranges are in flight',
     seed: 140,
     file: 'features/kv/core/streaming/range-streamer.ts',
     right: `const done = await Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))`,
@@ -37,7 +37,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     void Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))`,
   },
   {
-    bug: "an interrupted stream counts as complete",
+    bug: 'an interrupted stream counts as complete',
     seed: 237,
     scenarioFilter: hasSingleReplica,
     file: 'features/kv/core/streaming/range-streamer.ts',
@@ -48,26 +48,26 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
       return true`,
   },
   {
-    bug: "a snapshot includes deleted rows from a stale disk",
+    bug: 'a snapshot includes deleted rows from a stale disk',
     seed: 118,
     file: 'features/kv/core/streaming/snapshots.ts',
     right: `if (!this.isPurged(entry, sources)) yield entry`,
     wrong: `yield entry`,
   },
   {
-    bug: "the streaming journal does not distinguish between sources",
+    bug: 'the streaming journal does not distinguish between sources',
     file: 'features/kv/core/streaming/streaming-journal.ts',
     right: `return \`\${move} \${spanId} \${source}\``,
     wrong: `return \`\${move} \${spanId} \${source.slice(0, 0)}\``,
   },
   {
-    bug: "rows are deleted on the basis of an outdated record",
+    bug: 'rows are deleted on the basis of an outdated record',
     file: 'features/kv/core/streaming/range-cleaner.ts',
     right: `cluster.epoch === epoch && !this.shutdown.isStopped`,
     wrong: `cluster.epoch >= epoch && !this.shutdown.isStopped`,
   },
   {
-    bug: "a handover of a few rows makes their owner scan the whole span",
+    bug: 'a handover of a few rows makes their owner scan the whole span',
     seed: 48,
     scenarioFilter: scansSlowly,
     file: 'features/kv/core/streaming/range-cleaner.ts',
@@ -82,7 +82,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    bug: "streamed rows are verified repeatedly until the movement ends",
+    bug: 'streamed rows are verified repeatedly until the movement ends',
     seed: 385,
     scenarioFilter: hasManyRows,
     file: 'features/kv/core/streaming/range-streamer.ts',
@@ -92,7 +92,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   await`,
   },
   {
-    bug: "one row that the engine rejects fails its whole batch",
+    bug: 'one row that the engine rejects fails its whole batch',
     seed: 97,
     scenarioFilter: hasLongKeys,
     file: 'features/kv/core/store/versioned-store.ts',
@@ -102,7 +102,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     wrong: `if (half > 99 && failures`,
   },
   {
-    bug: "streaming to a full disk is retried without backoff",
+    bug: 'streaming to a full disk is retried without backoff',
     seed: 109,
     scenarioFilter: fillsDiskWhileStreaming,
     file: 'features/kv/core/streaming/range-streamer.ts',
@@ -110,7 +110,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     wrong: `this.retryDelayMs = Math.min(retryDelayMs, 50)`,
   },
   {
-    bug: "rows are deleted although an owner rejected their handover",
+    bug: 'rows are deleted although an owner rejected their handover',
     seed: 152,
     file: 'features/kv/core/streaming/range-cleaner.ts',
     right: `if (!isUnknownMethodError(error)) throw error

@@ -31,7 +31,7 @@ export interface SourceChange {
 
 export const gossipBugs: readonly PlantedBug[] = [
   {
-    bug: "a node does not refute a suspicion of itself",
+    bug: 'a node does not refute a suspicion of itself',
     seed: 2,
     quick: true,
     file: 'gossip/membership/local-member.ts',
@@ -39,14 +39,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: "a refutation is accepted without a higher incarnation",
+    bug: 'a refutation is accepted without a higher incarnation',
     seed: 19,
     file: 'gossip/precedence.ts',
     right: `alive: precedenceRow('higher', 'higher', 'higher', 'never', 'never', 'never')`,
     wrong: `alive: precedenceRow('higher', 'as high', 'as high', 'never', 'never', 'never')`,
   },
   {
-    bug: "an alive update overrides a leave",
+    bug: 'an alive update overrides a leave',
     seed: 232,
     file: 'gossip/precedence.ts',
     right: `alive: precedenceRow('higher', 'higher', 'higher', 'never', 'never', 'never')`,
@@ -61,7 +61,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [by], now)`,
   },
   {
-    bug: "a relayed alive update clears a suspicion",
+    bug: 'a relayed alive update clears a suspicion',
     seed: 1,
     quick: true,
     file: 'gossip/detector/failure-detector.ts',
@@ -71,14 +71,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     if (isSameState && current.state === 'suspect') return`,
   },
   {
-    bug: "a member known only from gossip is admitted unverified",
+    bug: 'a member known only from gossip is admitted unverified',
     seed: 99,
     file: 'gossip/detector/failure-detector.ts',
     right: `if (isPresent(state) && isFirstHand) return this.admit(introduction, now)`,
     wrong: `if (isPresent(state)) return this.admit(introduction, now)`,
   },
   {
-    bug: "a member tombstone is dropped before all members have it",
+    bug: 'a member tombstone is dropped before all members have it',
     seed: 73,
     file: 'gossip/table/tombstones.ts',
     right: `if (this.members.lastAgreedRevision(other) < revision) return false`,
@@ -93,40 +93,40 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: "an update from an older generation is accepted",
+    bug: 'an update from an older generation is accepted',
     seed: 12,
     file: 'gossip/detector/failure-detector.ts',
     right: `if (isOlder) return`,
     wrong: `if (isOlder) return this.handleNewInstance(introduction, isFirstHand, now)`,
   },
   {
-    bug: "a ban ignores later generations, so tables never converge",
+    bug: 'a ban ignores later generations, so tables never converge',
     file: 'gossip/detector/failure-detector.ts',
     right: `if (identity.generation <= current.identity.generation) {`,
     wrong: `if (identity.generation <= current.identity.generation || isBanned(current.state)) {`,
   },
   {
-    bug: "a suspicion never expires in a cluster of two",
+    bug: 'a suspicion never expires in a cluster of two',
     seed: 31,
     file: 'gossip/detector/suspicions.ts',
     right: `if (expected === 0) return minTimeout`,
     wrong: `if (expected === 0) return Infinity`,
   },
   {
-    bug: "anti-entropy omits one metadata key",
+    bug: 'anti-entropy omits one metadata key',
     seed: 83,
     file: 'gossip/wire/metadata-set.ts',
     right: `if (entry.version > version)`,
     wrong: `if (entry.version > version && entry.key !== 'b')`,
   },
   {
-    bug: "the table digest ignores metadata versions",
+    bug: 'the table digest ignores metadata versions',
     file: 'gossip/table/members.ts',
     right: `gone ? 0 : this.metadataVersion(index)`,
     wrong: `0`,
   },
   {
-    bug: "the generation is gossiped before it is persisted",
+    bug: 'the generation is gossiped before it is persisted',
     seed: 1,
     quick: true,
     file: 'gossip/membership/local-member.ts',
@@ -134,7 +134,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `this.deps.outbox.persist(key, encodeStoredNumber(value))`,
   },
   {
-    bug: "a restart within one second reuses the generation",
+    bug: 'a restart within one second reuses the generation',
     seed: 11,
     file: 'gossip/table/generation.ts',
     right: `const next = Math.max(previousGeneration + 1, seconds)`,
@@ -149,14 +149,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `incarnation: 0`,
   },
   {
-    bug: "a nack counts as no response",
+    bug: 'a nack counts as no response',
     seed: 42,
     file: 'gossip/probes/prober.ts',
     right: `probe.pendingRelays = probe.pendingRelays.filter((other) => other !== relay)`,
     wrong: ``,
   },
   {
-    bug: "a suspicion expires after a quarter of its timeout",
+    bug: 'a suspicion expires after a quarter of its timeout',
     seed: 1,
     quick: true,
     file: 'gossip/detector/suspicions.ts',
@@ -180,7 +180,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `} else if (member.state === 'down') restoreInactiveMember(member, deps, now)`,
   },
   {
-    bug: "a member that is marked down never recovers",
+    bug: 'a member that is marked down never recovers',
     seed: 19,
     file: 'gossip/detector/failure-detector.ts',
     right: `if (isGone(state)) return`,
@@ -194,14 +194,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: ``,
   },
   {
-    bug: "datagrams reserve no space for encryption",
+    bug: 'datagrams reserve no space for encryption',
     seed: 78,
     file: 'gossip/dissemination/message-sender.ts',
     right: `this.datagramLimit = settings.datagram - ENCRYPTION_OVERHEAD_BYTES`,
     wrong: `this.datagramLimit = settings.datagram`,
   },
   {
-    bug: "a new generation inherits the metadata of the previous one",
+    bug: 'a new generation inherits the metadata of the previous one',
     seed: 69,
     file: 'gossip/table/members.ts',
     right: `    this.columns.setMetadata(index, NO_METADATA, 0)
@@ -209,7 +209,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `    this.writeState(index`,
   },
   {
-    bug: "refused connections mark a member down without a closed liveness connection",
+    bug: 'refused connections mark a member down without a closed liveness connection',
     seed: 2,
     quick: true,
     file: 'gossip/detector/crash-detector.ts',
@@ -218,14 +218,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     if (index !== NO_MEMBER) this.startInvestigation(index, now)`,
   },
   {
-    bug: "a single refused connection marks a member down",
+    bug: 'a single refused connection marks a member down',
     seed: 12,
     file: 'gossip/detector/crash-detector.ts',
     right: `if (evidence.refusedTwice || now - evidence.refusedAt < this.crashTimeout) return`,
     wrong: `if (evidence.refusedTwice) return`,
   },
   {
-    bug: "a response does not clear the evidence of a closed liveness connection",
+    bug: 'a response does not clear the evidence of a closed liveness connection',
     seed: 117,
     file: 'gossip/detector/crash-detector.ts',
     right: `if (
@@ -243,7 +243,7 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `return members.present > 0 || suspicions.accusers(index).some(hasProof)`,
   },
   {
-    bug: "a node that misses its own deadlines still trusts its timeouts",
+    bug: 'a node that misses its own deadlines still trusts its timeouts',
     file: 'gossip/gossip.ts',
     right: `if (lateness < stall * TOLERATED_LATENESS_FRACTION) return`,
     wrong: `if (lateness < stall) return`,

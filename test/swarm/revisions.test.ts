@@ -6,9 +6,12 @@ import { sample } from '../soak.js'
 
 const SEEDS = Array.from({ length: sample(20, 1) }, (_, i) => i + 1)
 
-test.each(REVISION_SCENARIOS)('the ring swarm finds no violation after %s', async (scenarioName) => {
-  for (const seed of SEEDS) {
-    const { violations } = await runRing(drawRevisions(seed, scenarioName), seed, true)
-    expect(violations).toEqual([])
-  }
-})
+test.each(REVISION_SCENARIOS)(
+  'the ring swarm finds no violation after %s',
+  async (scenarioName) => {
+    for (const seed of SEEDS) {
+      const { violations } = await runRing(drawRevisions(seed, scenarioName), seed, true)
+      expect(violations).toEqual([])
+    }
+  },
+)

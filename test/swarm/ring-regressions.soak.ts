@@ -9,14 +9,21 @@ import { injectFault } from '../../simulations/fault.js'
 import { seeds } from '../soak.js'
 
 const createNodeSpec = (name: string) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })
-const listNodeNames = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i + 1}`)
+const listNodeNames = (count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `n${i + 1}`)
 
 test('a movement does not wait for the streaming of a keyspace that was dropped', async () => {
   const scenario: RingScenario = {
-     name: 'dropped while it is copied', founders: 3, tokens: 4, copies: 3, disk: 400,
+    name: 'dropped while it is copied',
+    founders: 3,
+    tokens: 4,
+    copies: 3,
+    disk: 400,
     // The keyspace is dropped before the faults end, because one of its two replicas may be on the
     // node with the stale disk.
-     nodes: listNodeNames(5).map(createNodeSpec), writes: 20, trouble: 35_000,
+    nodes: listNodeNames(5).map(createNodeSpec),
+    writes: 20,
+    trouble: 35_000,
     load: { clients: 6, keys: 4, pause: 250 },
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     steps: [
@@ -43,8 +50,14 @@ test('a movement does not wait for the streaming of a keyspace that was dropped'
 test('a rollback does not skip a partitioned joining node that is the only read replica', async () => {
   const cancel = { kind: 'ask', by: 'n2', request: { kind: 'cancel' } } as const
   const scenario: RingScenario = {
-     name: 'cut off while it is read from', founders: 4, tokens: 4, copies: 1, disk: 4,
-     nodes: listNodeNames(5).map(createNodeSpec), writes: 0, trouble: 18_000,
+    name: 'cut off while it is read from',
+    founders: 4,
+    tokens: 4,
+    copies: 1,
+    disk: 4,
+    nodes: listNodeNames(5).map(createNodeSpec),
+    writes: 0,
+    trouble: 18_000,
     load: { clients: 6, keys: 12, pause: 250 },
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0.02 } }],
     steps: [
@@ -63,7 +76,8 @@ test('a rollback does not skip a partitioned joining node that is the only read 
   let isCutOff = false
   world.onTold = (emitted) => {
     onTold(emitted)
-    if (isCutOff || emitted.by !== 'n5' || emitted.event.kind !== 'ring.changed' || !isReadFrom()) return
+    if (isCutOff || emitted.by !== 'n5' || emitted.event.kind !== 'ring.changed' || !isReadFrom())
+      return
     isCutOff = true
     injectFault(world, { kind: 'partition', sides: [['n5']], span: 15_000 })
   }
@@ -74,11 +88,17 @@ test('a rollback does not skip a partitioned joining node that is the only read 
 
 /** Shrunk swarm failures: rows are acknowledged, and then both disks are rolled back. */
 const twoNodeRing = {
-   name: 'both set back', founders: 2, nodes: [createNodeSpec('n1'), createNodeSpec('n2')],
-   copies: 3, disk: 4,
+  name: 'both set back',
+  founders: 2,
+  nodes: [createNodeSpec('n1'), createNodeSpec('n2')],
+  copies: 3,
+  disk: 4,
 }
 const rollbackAfterWrites: RingScenario = {
-   ...twoNodeRing, tokens: 2, trouble: 9510, writes: 0,
+  ...twoNodeRing,
+  tokens: 2,
+  trouble: 9510,
+  writes: 0,
   load: { clients: 2, keys: 40, pause: 250 },
   links: [{ link: { delay: { kind: 'exponential', from: 0.2, mean: 20 }, loss: 0 } }],
   steps: [
@@ -89,7 +109,10 @@ const rollbackAfterWrites: RingScenario = {
 }
 const leave = { kind: 'decommission', node: 'n1', force: false } as const
 const rollbackWithNewRecords: RingScenario = {
-   ...twoNodeRing, tokens: 4, trouble: 30_000, writes: 20,
+  ...twoNodeRing,
+  tokens: 4,
+  trouble: 30_000,
+  writes: 20,
   load: { clients: 4, keys: 12, pause: 100 },
   links: [{ link: { delay: { kind: 'uniform', from: 20, to: 120 }, loss: 0.02 } }],
   steps: [
@@ -116,8 +139,15 @@ test.each([
 
 /** Shrunk from seed 353167: at RF 1, a paused node is removed with data loss accepted. */
 const removedWhileAlive: RingScenario = {
-   ...twoNodeRing, name: 'given up alive', founders: 3, tokens: 2, copies: 1, disk: 400,
-   nodes: ['n1', 'n2', 'n3'].map(createNodeSpec), writes: 0, trouble: 14_500,
+  ...twoNodeRing,
+  name: 'given up alive',
+  founders: 3,
+  tokens: 2,
+  copies: 1,
+  disk: 400,
+  nodes: ['n1', 'n2', 'n3'].map(createNodeSpec),
+  writes: 0,
+  trouble: 14_500,
   load: { clients: 3, keys: 40, pause: 100 },
   links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
   steps: [
@@ -141,8 +171,12 @@ test('writes acknowledged by a node that is unaware of its removal may be lost, 
  * disk.
  */
 const downWithStaleDisk: RingScenario = {
-   ...removedWhileAlive, name: 'down with an old disk', writes: 200, trouble: 25_471,
-   nodes: ['n1', 'n2', 'n3', 'n4'].map(createNodeSpec), load: { clients: 2, keys: 4, pause: 250 },
+  ...removedWhileAlive,
+  name: 'down with an old disk',
+  writes: 200,
+  trouble: 25_471,
+  nodes: ['n1', 'n2', 'n3', 'n4'].map(createNodeSpec),
+  load: { clients: 2, keys: 4, pause: 250 },
   steps: [
     { at: 2999, act: { kind: 'start', nodes: ['n4'] } },
     { at: 5663, act: { kind: 'ambush', nodes: ['n1', 'n4'], by: 'n3' } },
@@ -183,8 +217,15 @@ test.each(seeds(4, 5, 6))(
   'repair converges during a range movement, a full disk and a crash, seed %i',
   async (seed) => {
     const scenario: RingScenario = {
-       name: 'repaired', founders: 3, tokens: 2, copies: 3, disk: 4,
-       nodes: listNodeNames(4).map(createNodeSpec), writes: 0, trouble: 10_000, repairs: 500,
+      name: 'repaired',
+      founders: 3,
+      tokens: 2,
+      copies: 3,
+      disk: 4,
+      nodes: listNodeNames(4).map(createNodeSpec),
+      writes: 0,
+      trouble: 10_000,
+      repairs: 500,
       load: { clients: 4, keys: 12, pause: 100, deletions: 3 },
       links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
       steps: [
@@ -207,8 +248,14 @@ test.each(seeds(4, 5, 6))(
 test('a voter whose disk writes fail is not replaced as if its disk were stale', async () => {
   const racks = [{ rack: 'rack2' }, { dc: 'dc2' }, {}, { dc: 'dc2' }]
   const scenario: RingScenario = {
-     name: 'advised beside failing disks', founders: 3, tokens: 4, copies: 3, disk: 4,
-     writes: 20, trouble: 6371, advised: true,
+    name: 'advised beside failing disks',
+    founders: 3,
+    tokens: 4,
+    copies: 3,
+    disk: 4,
+    writes: 20,
+    trouble: 6371,
+    advised: true,
     nodes: listNodeNames(4).map((name, i) => ({ ...createNodeSpec(name), ...racks[i] })),
     load: { clients: 1, keys: 4, pause: 250 },
     links: [{ link: { delay: { kind: 'exponential', from: 0.2, mean: 20 }, loss: 0 } }],
@@ -227,8 +274,14 @@ test('a voter whose disk writes fail is not replaced as if its disk were stale',
 
 test('a joining node streams from the other replicas if its source has a stale disk', async () => {
   const scenario: RingScenario = {
-     name: 'copied beside an old disk', founders: 4, tokens: 4, copies: 3, disk: 4,
-     nodes: listNodeNames(5).map(createNodeSpec), writes: 0, trouble: 12_000,
+    name: 'copied beside an old disk',
+    founders: 4,
+    tokens: 4,
+    copies: 3,
+    disk: 4,
+    nodes: listNodeNames(5).map(createNodeSpec),
+    writes: 0,
+    trouble: 12_000,
     load: { clients: 2, keys: 12, pause: 250 },
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     steps: [
@@ -246,8 +299,14 @@ test('a joining node streams from the other replicas if its source has a stale d
 
 test('the final snapshot of a run waits for nodes that have all just restarted', async () => {
   const scenario: RingScenario = {
-     name: 'all start in the calm', founders: 2, tokens: 4, copies: 2, disk: 4,
-     nodes: listNodeNames(2).map(createNodeSpec), writes: 0, trouble: 2000,
+    name: 'all start in the calm',
+    founders: 2,
+    tokens: 4,
+    copies: 2,
+    disk: 4,
+    nodes: listNodeNames(2).map(createNodeSpec),
+    writes: 0,
+    trouble: 2000,
     load: { clients: 1, keys: 4, pause: 250 },
     links: [{ link: { delay: { kind: 'uniform', from: 60, to: 120 }, loss: 0 } }],
     steps: [{ at: 0, act: { kind: 'crash', nodes: listNodeNames(2) } }],

@@ -58,7 +58,9 @@ export const movesPastSlowDisks: ScenarioFilter = (scenario) => {
     act.kind === 'trap' && act.on === 'changed' && act.what === 'slow disk' && act.span >= 5000
   const releasesRanges: ActionFilter = (act) =>
     movesRanges(act, scenario) || lowersReplication(act, scenario)
-  return scenario.outside === undefined && occursWithin(scenario, slowsDisk, releasesRanges, -6000, 3000)
+  return (
+    scenario.outside === undefined && occursWithin(scenario, slowsDisk, releasesRanges, -6000, 3000)
+  )
 }
 
 /**

@@ -64,7 +64,10 @@ function insertSwitches(text: string, all: readonly SwitchedChange[]): string {
   return `import { activeBug } from '${resolve('test/swarm/active-bug.ts')}'\n${rewritten}`
 }
 
-function withSwitch(text: string, [body, changesHere]: [ts.Node, readonly SwitchedChange[]]): string {
+function withSwitch(
+  text: string,
+  [body, changesHere]: [ts.Node, readonly SwitchedChange[]],
+): string {
   const [from, to] = [body.getStart(), body.getEnd()]
   const original = text.slice(from, to)
   const switched = [...new Set(changesHere.map(({ bug }) => bug))].reduce((otherwise, bug) => {

@@ -54,7 +54,8 @@ test('a removal that the voters rejected does not take effect with the next chan
   world.run(30)
   world.network.passes = () => true
   const requester = nth(hosts, 0)
-  for (const { id } of getRingView(requester).localRequests) world.tell(requester, { kind: 'withdraw', id })
+  for (const { id } of getRingView(requester).localRequests)
+    world.tell(requester, { kind: 'withdraw', id })
   world.run(60_000)
   const lost = findEvents(world, 'ring.lost').map(({ event }) => event)
   expect(lost).toMatchObject([{ reason: expect.stringContaining('n5 still answers') }])

@@ -50,7 +50,11 @@ function createRing(settings: Readonly<Record<string, string>> = {}) {
   }
   stream()
   return {
-     world, hosts, n1, n4, slow,
+    world,
+    hosts,
+    n1,
+    n4,
+    slow,
     start: (host: VirtualHost) => world.start(host, world.seedsOf(host)),
     stop: (host: VirtualHost) => {
       world.tell(host, { kind: 'drain' })
@@ -196,8 +200,16 @@ describe('a join that is still streaming', () => {
 
 describe('after a node has changed its address, a node with its name and an empty disk', () => {
   test.each([
-    { scenario: 'replaces it if it has the new address', hasNewAddress: true, expected: ['n4 replaced'] },
-    { scenario: 'does not replace it if it has the former address', hasNewAddress: false, expected: [] },
+    {
+      scenario: 'replaces it if it has the new address',
+      hasNewAddress: true,
+      expected: ['n4 replaced'],
+    },
+    {
+      scenario: 'does not replace it if it has the former address',
+      hasNewAddress: false,
+      expected: [],
+    },
   ])('$scenario', ({ hasNewAddress, expected }) => {
     const { world, n4, start, stop, listBans } = createRing()
     const formerAddress = n4.address

@@ -175,7 +175,9 @@ test.each([2, 5])(
     })
     expect(Math.max(...times) - Math.min(...times)).toBeLessThan(1000)
     world.run(60_000)
-    const skewReports = findEvents(world, 'clock.differs', since).filter(({ by }) => by === suspended.name)
+    const skewReports = findEvents(world, 'clock.differs', since).filter(
+      ({ by }) => by === suspended.name,
+    )
     expect(skewReports).toEqual([])
   },
 )

@@ -49,7 +49,11 @@ export function findMemberView(
  * Returns a host's state in another host's view: up, suspect, down, left, removed, replaced or
  * unknown.
  */
-export function getObservedState(world: World, observer: VirtualHost, subject: VirtualHost): string {
+export function getObservedState(
+  world: World,
+  observer: VirtualHost,
+  subject: VirtualHost,
+): string {
   const member = findMemberView(world, observer, subject.hostId)
   return member === undefined ? 'unknown' : (member.gone ?? member.liveness)
 }
@@ -60,7 +64,9 @@ export function listObservedStates(
   observers: readonly VirtualHost[],
   subject: VirtualHost,
 ): string[] {
-  return observers.filter((host) => host !== subject).map((host) => getObservedState(world, host, subject))
+  return observers
+    .filter((host) => host !== subject)
+    .map((host) => getObservedState(world, host, subject))
 }
 
 /** Returns whether the hosts have equal table digests and each sees exactly these hosts as up. */

@@ -50,43 +50,52 @@ const selectedScenarios = sample(
   scenarios.filter((_, i) => i % 2 === 0),
 )
 
-describe.each(selectedScenarios)('$victims of $clusterSize crash at once (seed $seed)', (scenario) => {
-  const { world, hosts } = formCluster(
-    scenario.clusterSize,
-    { seed: scenario.seed },
-    5000 + scenario.seed * 97,
-  )
-  const victims = hosts.slice(1, 1 + scenario.victims)
-  const since = world.now
-  for (const victim of victims) world.crash(victim)
-  const detectedAfterMs = world.until(() => haveAllDetected(world, victims, since), scenario.deadlineMs, 500)
-  world.run(8000)
-
-  test('every survivor detects the crashes in time', () => {
-    expect(detectedAfterMs).toBeDefined()
-    expect(measureDetectionTime(world, victims, world.live, since)).toBeLessThanOrEqual(
-      scenario.deadlineMs,
+describe.each(selectedScenarios)(
+  '$victims of $clusterSize crash at once (seed $seed)',
+  (scenario) => {
+    const { world, hosts } = formCluster(
+      scenario.clusterSize,
+      { seed: scenario.seed },
+      5000 + scenario.seed * 97,
     )
-    for (const victim of victims) {
-      expect(new Set(listObservedStates(world, world.live, victim))).toEqual(new Set(['down']))
-    }
-    expect(hasGossipConverged(world)).toBe(true)
-  })
+    const victims = hosts.slice(1, 1 + scenario.victims)
+    const since = world.now
+    for (const victim of victims) world.crash(victim)
+    const detectedAfterMs = world.until(
+      () => haveAllDetected(world, victims, since),
+      scenario.deadlineMs,
+      500,
+    )
+    world.run(8000)
 
-  test('no live node is marked down', () => {
-    expect(listMarkedDown(world, since)).toEqual(listHostNames(victims))
-  })
+    test('every survivor detects the crashes in time', () => {
+      expect(detectedAfterMs).toBeDefined()
+      expect(measureDetectionTime(world, victims, world.live, since)).toBeLessThanOrEqual(
+        scenario.deadlineMs,
+      )
+      for (const victim of victims) {
+        expect(new Set(listObservedStates(world, world.live, victim))).toEqual(new Set(['down']))
+      }
+      expect(hasGossipConverged(world)).toBe(true)
+    })
 
-  test('each survivor emits one member.down per crashed node', () => {
-    expect(findEvents(world, 'member.down', since)).toHaveLength(victims.length * world.live.length)
-  })
+    test('no live node is marked down', () => {
+      expect(listMarkedDown(world, since)).toEqual(listHostNames(victims))
+    })
 
-  test('each survivor emits between one view change and one per crashed node', () => {
-    const views = findEvents(world, 'view.changed', since)
-    expect(views.length).toBeGreaterThanOrEqual(world.live.length)
-    expect(views.length).toBeLessThanOrEqual(victims.length * world.live.length)
-  })
-})
+    test('each survivor emits one member.down per crashed node', () => {
+      expect(findEvents(world, 'member.down', since)).toHaveLength(
+        victims.length * world.live.length,
+      )
+    })
+
+    test('each survivor emits between one view change and one per crashed node', () => {
+      const views = findEvents(world, 'view.changed', since)
+      expect(views.length).toBeGreaterThanOrEqual(world.live.length)
+      expect(views.length).toBeLessThanOrEqual(victims.length * world.live.length)
+    })
+  },
+)
 
 test.each([
   { clusterSize: 30, count: 3, seed: 17 },

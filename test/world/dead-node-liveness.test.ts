@@ -74,9 +74,25 @@ function listMovementKinds(world: World): string[] {
 
 describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
   describe('with one node dead', () => {
-    test.each<{ change: string; createChange: (hosts: readonly VirtualHost[]) => RingChange; remainingNames: string[] }>([
-      { change: 'a decommission', createChange: (hosts) => leaveChange(nth(hosts, 3)), remainingNames: ['n1', 'n2', 'n3'] },
-      { change: 'a higher replication factor', createChange: () => ({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 4 }) }), remainingNames: ['n1', 'n2', 'n3', 'n4'] },
+    test.each<{
+      change: string
+      createChange: (hosts: readonly VirtualHost[]) => RingChange
+      remainingNames: string[]
+    }>([
+      {
+        change: 'a decommission',
+        createChange: (hosts) => leaveChange(nth(hosts, 3)),
+        remainingNames: ['n1', 'n2', 'n3'],
+      },
+      {
+        change: 'a higher replication factor',
+        createChange: () => ({
+          kind: 'alter',
+          name: 'shop',
+          replication: networkTopologyStrategy({ dc1: 4 }),
+        }),
+        remainingNames: ['n1', 'n2', 'n3', 'n4'],
+      },
     ])(
       '$change reports the blocker and waits until the dead node is removed',
       ({ createChange, remainingNames }) => {
@@ -294,7 +310,9 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
  * Crashes a joining node as the movement reaches the `read-new` stage, before that node has
  * persisted the record.
  */
-function crashInReadStage(replicas: number): BootstrappedCluster & { readonly deadJoiner: VirtualHost } {
+function crashInReadStage(
+  replicas: number,
+): BootstrappedCluster & { readonly deadJoiner: VirtualHost } {
   const { world, hosts } = bootstrapWithData(1, 3, replicas)
   const deadJoiner = startJoiningHost(world, 'n2')
   completeStreams(world)
@@ -335,7 +353,10 @@ describe('a rollback waits for a dead joining node that is the only read replica
 
   test('unless the operator accepts data loss', () => {
     const { world, hosts, deadJoiner } = startBlockedRollback()
-    submitChange(world, nth(hosts, 0), { ...removeChange(deadJoiner), loseData: true } as RingChange)
+    submitChange(world, nth(hosts, 0), {
+      ...removeChange(deadJoiner),
+      loseData: true,
+    } as RingChange)
     waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1')
   })
 })

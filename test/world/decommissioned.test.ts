@@ -28,7 +28,9 @@ test('a restarted decommissioned node reports that it left the ring and how to r
   const reason = expect.stringMatching(/left the ring at epoch \d+/)
   const steps = [{ do: 'stop', node: 'n4' }, { do: 'join' }]
   const events = findEvents(world, 'ring.refused').map(({ by, event }) => ({ by, event }))
-  expect(events).toEqual([{ by: 'n4', event: { kind: 'ring.refused', wish: 'join', reason, steps } }])
+  expect(events).toEqual([
+    { by: 'n4', event: { kind: 'ring.refused', wish: 'join', reason, steps } },
+  ])
   for (const host of [n1, n4]) {
     const node = assertDefined(host.node, host.name)
     const { nodes } = node.status(world.now)

@@ -53,7 +53,10 @@ function hasExactMembers(hosts: readonly VirtualHost[]): (record: RingRecord) =>
 function canAcquireLock(world: World, host: VirtualHost): boolean {
   const since = world.now
   const requestId = Math.round(since)
-  world.tell(host, { kind: 'lock.acquire', claims: [{ claim: requestId, name: `at ${requestId}`, note: '' }] })
+  world.tell(host, {
+    kind: 'lock.acquire',
+    claims: [{ claim: requestId, name: `at ${requestId}`, note: '' }],
+  })
   return world.until(() => findEvents(world, 'lock.granted', since).length > 0, 1000) !== undefined
 }
 
@@ -82,13 +85,7 @@ test.each([500, 3000, 8000])(
 test.each(['disk', 'old'])(
   'an instance with a disk (%s) stays a member while ephemeral peers are replaced and while it is down',
   (name) => {
-    const {
-      world,
-      hosts,
-      seeds,
-      clusterId,
-      originalClusterId,
-    } = startCluster(2, [name, 'b', 'c'])
+    const { world, hosts, seeds, clusterId, originalClusterId } = startCluster(2, [name, 'b', 'c'])
     const [durableHost, ...others] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
     let liveHosts = [durableHost]
     for (const other of others) {
@@ -120,7 +117,9 @@ test("the ring recovers if another cluster reuses a dead instance's address", ()
   world.start(next, seeds)
   waitForRingRecord(world, [a, b, next], hasExactMembers([a, b, next]))
   expect([clusterId(), canAcquireLock(world, next)]).toEqual([originalClusterId, true])
-  expect(foreignNode.node?.view(world.now).members.map((member) => member.name)).toEqual(['stranger'])
+  expect(foreignNode.node?.view(world.now).members.map((member) => member.name)).toEqual([
+    'stranger',
+  ])
 })
 
 test('a new ring is bootstrapped if all instances are killed and restarted at the same addresses', () => {

@@ -218,7 +218,9 @@ describe.each(seeds(1, 3))(
       expect(getRingRecord(first).epoch).toBe(1)
       const liveHosts = [first, ...early, ...lateNames.map((name) => startJoiningHost(world, name))]
       const hasNewRing = (): boolean =>
-        liveHosts.every(({ node }) => ![undefined, '', formerClusterId].includes(node?.ringView().clusterId))
+        liveHosts.every(
+          ({ node }) => ![undefined, '', formerClusterId].includes(node?.ringView().clusterId),
+        )
       expect(world.until(hasNewRing, 20_000)).toBeDefined()
       const names = liveHosts.map(({ name }) => name).join()
       waitForRingRecord(world, liveHosts, (record) => listRingMembers(record).join() === names)
@@ -351,7 +353,12 @@ test('instances waiting on a ring without quorum bootstrap a new one once its pe
     durableHost,
     instances.map(({ address }) => address),
   )
-  waitForRingRecord(world, [durableHost, ...instances], hasExactMembers([durableHost, ...instances]), 60_000)
+  waitForRingRecord(
+    world,
+    [durableHost, ...instances],
+    hasExactMembers([durableHost, ...instances]),
+    60_000,
+  )
 })
 
 test('an instance that restarts with an empty disk replaces its former self', () => {
@@ -434,7 +441,11 @@ test('the ring drops its state about peers that gossip has forgotten', () => {
   })
   for (let i = 4; i < 14; i++) {
     const startEarlyNodes = startJoiningHost(world, `n${i}`)
-    waitForRingRecord(world, [...hosts, startEarlyNodes], hasExactMembers([...hosts, startEarlyNodes]))
+    waitForRingRecord(
+      world,
+      [...hosts, startEarlyNodes],
+      hasExactMembers([...hosts, startEarlyNodes]),
+    )
     leaveGracefully(world, startEarlyNodes)
     world.run(2000)
   }

@@ -108,7 +108,12 @@ test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
   injectFault(world, { kind: 'leave', nodes: ['n2'] })
   injectFault(world, { kind: 'ban', node: 'n3', as: 'removed', by: 'n1' })
   world.run(5000)
-  const [publisher, left, banned, other] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2), nth(hosts, 5)]
+  const [publisher, left, banned, other] = [
+    nth(hosts, 0),
+    nth(hosts, 1),
+    nth(hosts, 2),
+    nth(hosts, 5),
+  ]
   expect(getObservedState(world, other, left)).toBe('left')
   expect(getObservedState(world, other, banned)).toBe('removed')
   const facts = getGossipView(world, other).members.find(

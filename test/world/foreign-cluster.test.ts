@@ -101,7 +101,13 @@ test('a packet with the local cluster fingerprint but another cluster name is re
     incarnation: 0,
     accusers: [],
   } as const
-  const message = { sender, includesClusterName: true, cluster: 'elsewhere', headerCluster: 'world', rumors: [leftRumor] }
+  const message = {
+    sender,
+    includesClusterName: true,
+    cluster: 'elsewhere',
+    headerCluster: 'world',
+    rumors: [leftRumor],
+  }
   world.inject(host.address, '10.50.0.1:7946', encodeCraftedMessage(message))
   world.run(1000)
   expect(readCounter(world, host, 'junk.foreign')).toBe(1)
@@ -119,7 +125,8 @@ describe('two rings with the same cluster name', () => {
     world.tell(nth(hosts, 0), { kind: 'seeds', addresses: [nth(foreignHosts, 0).address] })
     world.run(40_000)
     for (const host of hosts) expect(listMemberNames(host)).toEqual(['n1', 'n2'])
-    for (const foreignHost of foreignHosts) expect(listMemberNames(foreignHost)).toEqual(['g1', 'g2'])
+    for (const foreignHost of foreignHosts)
+      expect(listMemberNames(foreignHost)).toEqual(['g1', 'g2'])
     const events = findEvents(world, 'cluster.foreign')
     const [ours, theirs] = [nth(hosts, 0), nth(foreignHosts, 0)].map(
       (host) => host.node?.ringView().clusterId.slice(0, 16) ?? '',
@@ -148,7 +155,8 @@ describe('two rings with the same cluster name', () => {
         .members.map(({ name }) => name)
         .filter((name) => name !== 'between')
     for (const host of hosts) expect(listMemberNames(host)).toEqual(['n1', 'n2'])
-    for (const foreignHost of foreignHosts) expect(listMemberNames(foreignHost)).toEqual(['g1', 'g2'])
+    for (const foreignHost of foreignHosts)
+      expect(listMemberNames(foreignHost)).toEqual(['g1', 'g2'])
     expect(bridge.node?.record).toBeUndefined()
     const findings = diagnose(
       getGossipView(world, bridge),
@@ -180,7 +188,10 @@ test.each(Array.from({ length: sample(40, 8) }, (_, i) => i + 20))(
     const isSeedDown = random.int(2) === 0
     if (isSeedDown) world.crash(seedHost)
     const initialSeeds = random.int(2) === 0 ? [] : [address]
-    world.begin(newHost, [{ kind: 'seeds', addresses: initialSeeds, unresolved: true }, { kind: 'start' }])
+    world.begin(newHost, [
+      { kind: 'seeds', addresses: initialSeeds, unresolved: true },
+      { kind: 'start' },
+    ])
     world.run(random.between(0, 8000))
     expect(getGossipView(world, newHost).members).toHaveLength(1)
     world.tell(newHost, { kind: 'seeds', addresses: resolvedSeeds })

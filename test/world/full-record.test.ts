@@ -103,7 +103,12 @@ function encodeOversizedRecord(current: EncodedRecord): Uint8Array {
     Uint8Array.of(1),
     encodeUtf8('1'),
   ])
-  return Buffer.concat([bytes.subarray(0, at), increasedCount, entry, bytes.subarray(at + encodedCount.length)])
+  return Buffer.concat([
+    bytes.subarray(0, at),
+    increasedCount,
+    entry,
+    bytes.subarray(at + encodedCount.length),
+  ])
 }
 
 describe('a ring blocked by an accepted value that no node can decode', () => {
@@ -160,7 +165,8 @@ test("a node emits ring.unreadable once if it cannot decode a peer's record", ()
   const header = { sender: n2.hostId, clusterId, epoch: 7, digest: clusterId, voteCount: 1 }
   const body = { kind: 'records', records: [Uint8Array.of(9)] } as const
   const bytes = assertDefined(encodeRingMessage({ head: header, body }), 'a message that fits')
-  for (let attempt = 0; attempt < 3; attempt++) world.inject(n1.address, n2.address, bytes, 'stream')
+  for (let attempt = 0; attempt < 3; attempt++)
+    world.inject(n1.address, n2.address, bytes, 'stream')
   world.run(1000)
   const events = findEvents(world, 'ring.unreadable').map(({ by, event }) => [by, event.epoch])
   expect(events).toEqual([['n1', 7]])

@@ -18,18 +18,21 @@ const budgets = [
 const SECONDS = 15
 const measured: number[] = []
 
-test.each(budgets)('at N = $count a node sends no more than $maxBytesPerSecond B/s (seed 1)', (budget) => {
-  const world = new World({ seed: 1 })
-  const hosts = world.boot(budget.count)
-  world.run(9000)
-  for (const host of hosts) expect(getGossipView(world, host).members).toHaveLength(budget.count)
-  const before = countBytesSent(world)
-  world.run(SECONDS * 1000)
-  const rate = (countBytesSent(world) - before) / SECONDS / budget.count
-  measured.push(rate)
-  expect(rate).toBeLessThanOrEqual(budget.maxBytesPerSecond)
-  expect(rate).toBeGreaterThan(100)
-})
+test.each(budgets)(
+  'at N = $count a node sends no more than $maxBytesPerSecond B/s (seed 1)',
+  (budget) => {
+    const world = new World({ seed: 1 })
+    const hosts = world.boot(budget.count)
+    world.run(9000)
+    for (const host of hosts) expect(getGossipView(world, host).members).toHaveLength(budget.count)
+    const before = countBytesSent(world)
+    world.run(SECONDS * 1000)
+    const rate = (countBytesSent(world) - before) / SECONDS / budget.count
+    measured.push(rate)
+    expect(rate).toBeLessThanOrEqual(budget.maxBytesPerSecond)
+    expect(rate).toBeGreaterThan(100)
+  },
+)
 
 /** Needs the 100-node run: at 60 nodes the rate is still the same as at 30. */
 if (soaking)

@@ -16,9 +16,13 @@ test('a ring decides on more requests than fit into one proposal', () => {
     for (const name of ['app.rules', 'app.schema'])
       submitChange(world, host, { kind: 'configure', name, value })
   const first = nth(hosts, 0)
-  const areAllDecided = (): boolean => world.now > 5000 && getRingView(first).pendingRequests.length === 0
+  const areAllDecided = (): boolean =>
+    world.now > 5000 && getRingView(first).pendingRequests.length === 0
   expect(world.until(areAllDecided, 20_000, 100)).toBeDefined()
-  expect(getRingView(first).current?.record.config.map(({ name }) => name)).toEqual(['app.rules', 'app.schema'])
+  expect(getRingView(first).current?.record.config.map(({ name }) => name)).toEqual([
+    'app.rules',
+    'app.schema',
+  ])
 })
 
 test('updating pending requests with larger values is rejected once they exceed their storage limit', () => {

@@ -14,7 +14,11 @@ test('a join into a large ring completes within 8 s, in three records', () => {
   const world = createWorldWithRing({ nodes })
   world.run(5000)
   world.start(world.add('late', { rack: 'rack1' }), world.seedsOf(nth(world.hosts, nodes - 1)))
-  const elapsedMs = waitForRingRecord(world, world.hosts, ({ members }) => members.length === nodes + 1)
+  const elapsedMs = waitForRingRecord(
+    world,
+    world.hosts,
+    ({ members }) => members.length === nodes + 1,
+  )
   expect(elapsedMs).toBeLessThan(8000)
   expect(listRecordedReasons(world)).toMatchObject([
     { code: 'join.started', node: 'late', tokens: 16 },

@@ -87,7 +87,9 @@ describe.each(seeds(6, 7))(
     test('the stale view does not resurrect the departed node', () => {
       const ups = findEvents(world, 'member.up', since).map(({ event }) => event.member.name)
       expect(ups).not.toContain(leavingNode.name)
-      expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'left'))
+      expect(listObservedStates(world, world.live, leavingNode)).toEqual(
+        world.live.map(() => 'left'),
+      )
     })
 
     test('the node rejoins from its persisted view and learns of the leave', () => {
@@ -105,7 +107,9 @@ test('a node that left can restart with a new generation (seed 8)', () => {
   world.run(5000)
   world.start(leavingNode)
   expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
-  expect(findMemberView(world, nth(hosts, 0), leavingNode.hostId)?.generation).toBeGreaterThan(before)
+  expect(findMemberView(world, nth(hosts, 0), leavingNode.hostId)?.generation).toBeGreaterThan(
+    before,
+  )
 })
 
 test('a node that left can rejoin in the same process without suspecting its peers (seed 9)', () => {
@@ -172,7 +176,11 @@ describe.each(seeds(13, 14))(
     } as const
     const sender = getInstanceId(rumorSource.hostId)
     for (const other of hosts.slice(1, 3)) {
-      world.inject(other.address, rumorSource.address, encodeCraftedMessage({ sender, rumors: [leftRumor] }))
+      world.inject(
+        other.address,
+        rumorSource.address,
+        encodeCraftedMessage({ sender, rumors: [leftRumor] }),
+      )
     }
     world.run(10_000)
 
@@ -187,7 +195,9 @@ describe.each(seeds(13, 14))(
       world.crash(host)
       world.start(host)
       expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
-      expect(findMemberView(world, rumorSource, host.hostId)?.generation).toBeGreaterThan(generation)
+      expect(findMemberView(world, rumorSource, host.hostId)?.generation).toBeGreaterThan(
+        generation,
+      )
     })
   },
 )
@@ -206,7 +216,8 @@ test('after a generation change, a node monitors exactly the members that list i
 test('the evidence log shows that a drained member announced its own shutdown (seed 1)', () => {
   const { world, hosts } = formCluster(2, { seed: 1 })
   const [remaining, drained] = [nth(hosts, 0), nth(hosts, 1)]
-  const lastEvidence = (): string | undefined => remaining.node?.evidence(drained.hostId).at(-1)?.detail
+  const lastEvidence = (): string | undefined =>
+    remaining.node?.evidence(drained.hostId).at(-1)?.detail
   world.tell(drained, { kind: 'drain' })
   world.run(1000)
   expect(lastEvidence()).toBe('it announced its shutdown')
@@ -221,5 +232,8 @@ test('after a long outage, a member that had left is not retried as a seed (seed
   world.setClock(remaining, 4 * 86_400_000)
   world.start(remaining)
   world.run(10_000)
-  expect([getGossipView(world, remaining).seeds, findEvents(world, 'seed.silent')]).toEqual([[], []])
+  expect([getGossipView(world, remaining).seeds, findEvents(world, 'seed.silent')]).toEqual([
+    [],
+    [],
+  ])
 })

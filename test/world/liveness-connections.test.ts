@@ -29,20 +29,23 @@ describe('a crash is detected by all nodes', () => {
     { clusterSize: 30, victims: 1, deadlineMs: 800 },
     { clusterSize: 30, victims: 3, deadlineMs: 900 },
     { clusterSize: 120, victims: 1, deadlineMs: 800 },
-  ])('$victims of $clusterSize within $deadlineMs ms (from seed 1 on)', ({ clusterSize, victims, deadlineMs }) => {
-    for (let seed = 1; seed <= SEED_COUNT; seed++) {
-      const world = new World({ seed })
-      const hosts = Array.from({ length: clusterSize }, (_, index) => world.add(`n${index + 1}`))
-      world.settle(hosts)
-      world.run(2000 + 617 * seed)
-      const since = world.now
-      const dead = hosts.slice(1, 1 + victims)
-      for (const host of dead) world.crash(host)
-      world.run(deadlineMs)
-      expect(measureDetectionTime(world, dead, world.live, since)).toBeLessThan(deadlineMs)
-      expect(listMarkedDown(world, since)).toEqual(listHostNames(dead))
-    }
-  })
+  ])(
+    '$victims of $clusterSize within $deadlineMs ms (from seed 1 on)',
+    ({ clusterSize, victims, deadlineMs }) => {
+      for (let seed = 1; seed <= SEED_COUNT; seed++) {
+        const world = new World({ seed })
+        const hosts = Array.from({ length: clusterSize }, (_, index) => world.add(`n${index + 1}`))
+        world.settle(hosts)
+        world.run(2000 + 617 * seed)
+        const since = world.now
+        const dead = hosts.slice(1, 1 + victims)
+        for (const host of dead) world.crash(host)
+        world.run(deadlineMs)
+        expect(measureDetectionTime(world, dead, world.live, since)).toBeLessThan(deadlineMs)
+        expect(listMarkedDown(world, since)).toEqual(listHostNames(dead))
+      }
+    },
+  )
 
   test('with evidence that names the observer whose connection was refused (seed 9)', () => {
     const { world, hosts } = formCluster(12, { seed: 9 })

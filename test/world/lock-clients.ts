@@ -29,7 +29,10 @@ export class LockClients {
   /** @returns the ID of the lock request */
   acquire(host: VirtualHost, name: string): number {
     const requestId = ++this.lastRequestId
-    this.world.tell(host, { kind: 'lock.acquire', claims: [{ claim: requestId, name, note: host.name }] })
+    this.world.tell(host, {
+      kind: 'lock.acquire',
+      claims: [{ claim: requestId, name, note: host.name }],
+    })
     return requestId
   }
 
@@ -39,7 +42,9 @@ export class LockClients {
 
   /** Returns the fencing token if the request currently holds its lock. */
   getFencingToken(requestId: number): number | undefined {
-    const requestEvents = this.events.filter(({ event }) => 'claim' in event && event.claim === requestId)
+    const requestEvents = this.events.filter(
+      ({ event }) => 'claim' in event && event.claim === requestId,
+    )
     const last = requestEvents.findLast(({ event }) => event.kind !== 'lock.waiting')
     return last?.event.kind === 'lock.granted' ? last.event.token : undefined
   }
@@ -49,8 +54,13 @@ export class LockClients {
    * @returns the elapsed milliseconds
    */
   waitForGrant(requestId: number, timeoutMs = 30_000): number {
-    const elapsedMs = this.world.until(() => this.getFencingToken(requestId) !== undefined, timeoutMs, 1)
-    if (elapsedMs === undefined) throw new Error(`request ${requestId} was not granted within ${timeoutMs} ms`)
+    const elapsedMs = this.world.until(
+      () => this.getFencingToken(requestId) !== undefined,
+      timeoutMs,
+      1,
+    )
+    if (elapsedMs === undefined)
+      throw new Error(`request ${requestId} was not granted within ${timeoutMs} ms`)
     return elapsedMs
   }
 }

@@ -31,7 +31,8 @@ function releaseLock(world: World, host: VirtualHost, requestId: number): void {
 }
 
 function findFencingToken(world: World, requestId: number): number | undefined {
-  return findEvents(world, 'lock.granted').find(({ event }) => event.claim === requestId)?.event.token
+  return findEvents(world, 'lock.granted').find(({ event }) => event.claim === requestId)?.event
+    .token
 }
 
 /** Runs the simulation until the request is granted, and returns its fencing token. */
@@ -103,52 +104,55 @@ test.each([
   { count: 2, how: 'founded' },
   { count: 3, how: 'founded' },
   { count: 3, how: 'grown' },
-])('in a ring of $count ($how), a lock voter restored from a backup resumes voting', ({ count, how }) => {
-  const { world, hosts: founders } = bootstrapCluster(how === 'grown' ? 1 : count, { seed: 5 })
-  const hosts = [...founders]
-  while (hosts.length < count) hosts.push(startJoiningHost(world, `n${hosts.length + 1}`))
-  const isReconfigured = ({ locks }: RingRecord): boolean =>
-    locks?.voters.length === (count === 2 ? 1 : 3) && locks.before.length === 0
-  waitForRingRecord(world, hosts, isReconfigured, 60_000)
-  const voter = assertDefined(
-    hosts.find(({ node }) => node?.lockStanding?.votes),
-    'a voter of the locks',
-  )
-  const other = assertDefined(
-    hosts.find((host) => host !== voter),
-    'another node',
-  )
-  const acquireAndRelease = (timeoutMs: number): number => {
-    const token = waitForGrant(world, requestLock(world, other, 'passed on'), timeoutMs)
-    releaseLock(world, other, lastRequestId)
-    world.run(1500)
-    return token
-  }
-  const backup = new Map(voter.disk)
-  for (let i = 0; i < 5; i++) acquireAndRelease(5000)
-  const before = acquireAndRelease(5000)
-  world.crash(voter)
-  voter.disk = backup
-  world.run(3000)
-  world.start(voter, world.seedsOf(voter))
-  // If this node was the only voter, lock state is reset after all earlier leases have expired.
-  expect(acquireAndRelease(count === 2 ? 90_000 : 15_000)).toBeGreaterThan(before)
-  waitForRingRecord(world, hosts, isReconfigured, 10_000)
-  const countVoters = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
-  expect(world.until(() => countVoters() === (count === 2 ? 1 : 3), 10_000)).toBeDefined()
-  const hasStaleDisk = hosts.some(({ node }) => node?.lockStanding?.muted === true)
-  const {
-    voters,
-    before: previousVoters,
-    resets,
-  } = assertDefined(voter.node?.record?.record.locks, 'the voters')
-  expect([hasStaleDisk, voters.length, previousVoters, resets]).toEqual([
-    false,
-    count === 2 ? 1 : 3,
-    [],
-    count === 2 ? 1 : 0,
-  ])
-})
+])(
+  'in a ring of $count ($how), a lock voter restored from a backup resumes voting',
+  ({ count, how }) => {
+    const { world, hosts: founders } = bootstrapCluster(how === 'grown' ? 1 : count, { seed: 5 })
+    const hosts = [...founders]
+    while (hosts.length < count) hosts.push(startJoiningHost(world, `n${hosts.length + 1}`))
+    const isReconfigured = ({ locks }: RingRecord): boolean =>
+      locks?.voters.length === (count === 2 ? 1 : 3) && locks.before.length === 0
+    waitForRingRecord(world, hosts, isReconfigured, 60_000)
+    const voter = assertDefined(
+      hosts.find(({ node }) => node?.lockStanding?.votes),
+      'a voter of the locks',
+    )
+    const other = assertDefined(
+      hosts.find((host) => host !== voter),
+      'another node',
+    )
+    const acquireAndRelease = (timeoutMs: number): number => {
+      const token = waitForGrant(world, requestLock(world, other, 'passed on'), timeoutMs)
+      releaseLock(world, other, lastRequestId)
+      world.run(1500)
+      return token
+    }
+    const backup = new Map(voter.disk)
+    for (let i = 0; i < 5; i++) acquireAndRelease(5000)
+    const before = acquireAndRelease(5000)
+    world.crash(voter)
+    voter.disk = backup
+    world.run(3000)
+    world.start(voter, world.seedsOf(voter))
+    // If this node was the only voter, lock state is reset after all earlier leases have expired.
+    expect(acquireAndRelease(count === 2 ? 90_000 : 15_000)).toBeGreaterThan(before)
+    waitForRingRecord(world, hosts, isReconfigured, 10_000)
+    const countVoters = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
+    expect(world.until(() => countVoters() === (count === 2 ? 1 : 3), 10_000)).toBeDefined()
+    const hasStaleDisk = hosts.some(({ node }) => node?.lockStanding?.muted === true)
+    const {
+      voters,
+      before: previousVoters,
+      resets,
+    } = assertDefined(voter.node?.record?.record.locks, 'the voters')
+    expect([hasStaleDisk, voters.length, previousVoters, resets]).toEqual([
+      false,
+      count === 2 ? 1 : 3,
+      [],
+      count === 2 ? 1 : 0,
+    ])
+  },
+)
 
 test("a replacement at a lock voter's address is not mistaken for that voter with a stale disk", () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 5 })

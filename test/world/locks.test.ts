@@ -10,14 +10,21 @@ const YEAR_MS = 365 * 86_400_000
 
 /** Bootstraps three nodes and runs until their lock voters are ready. */
 function createLockCluster() {
-const { world, hosts } = bootstrapCluster(3, { seed: 11 })
-const clients = new LockClients(world)
-world.run(2000)
-return { world, hosts, clients, first: nth(hosts, 0), second: nth(hosts, 1), third: nth(hosts, 2) }
+  const { world, hosts } = bootstrapCluster(3, { seed: 11 })
+  const clients = new LockClients(world)
+  world.run(2000)
+  return {
+    world,
+    hosts,
+    clients,
+    first: nth(hosts, 0),
+    second: nth(hosts, 1),
+    third: nth(hosts, 2),
+  }
 }
 
 test('a free lock is granted, and a second request waits for its release', () => {
-const { world, clients, first, second } = createLockCluster()
+  const { world, clients, first, second } = createLockCluster()
   const request = clients.acquire(first, 'nightly')
   clients.waitForGrant(request)
   const competingRequest = clients.acquire(second, 'nightly')
@@ -29,7 +36,7 @@ const { world, clients, first, second } = createLockCluster()
 })
 
 test('a crashed host keeps its locks until its TTL expires', () => {
-const { world, clients, first, third } = createLockCluster()
+  const { world, clients, first, third } = createLockCluster()
   const request = clients.acquire(third, 'doc')
   clients.waitForGrant(request)
   world.run(7000)
@@ -42,7 +49,7 @@ const { world, clients, first, third } = createLockCluster()
 })
 
 test('a lock is granted by voters whose disks are slow', () => {
-const { world, hosts, clients, first } = createLockCluster()
+  const { world, hosts, clients, first } = createLockCluster()
   const nodes = hosts.map(({ name }) => name)
   injectFault(world, { kind: 'writes', nodes, most: 5000, span: 60_000 })
   const requests = Array.from({ length: 20 }, (_, i) => clients.acquire(first, `slow ${i}`))
@@ -50,7 +57,7 @@ const { world, hosts, clients, first } = createLockCluster()
 })
 
 test('a request in a minority partition reports the missing majority, and is granted after the partition heals', () => {
-const { world, clients, second } = createLockCluster()
+  const { world, clients, second } = createLockCluster()
   partitionHosts(world, [second])
   const request = clients.acquire(second, 'alone')
   world.run(3000)
@@ -81,7 +88,10 @@ test('a holder whose session expired during a pause emits lock.lost at once, eve
   clients.waitForGrant(request)
   world.stall(holder, 20_000)
   world.run(15_000)
-  const invalidCommand = { kind: 'lock.acquire', claims: [{ claim: 9, name: '', note: '' }] } as const
+  const invalidCommand = {
+    kind: 'lock.acquire',
+    claims: [{ claim: 9, name: '', note: '' }],
+  } as const
   const effects = assertDefined(holder.node, 'it runs').command(invalidCommand, world.now)
   const events = effects.flatMap((effect) => (effect.kind === 'event' ? [effect.event.kind] : []))
   expect(events.sort()).toEqual(['command.refused', 'lock.lost'])

@@ -62,7 +62,9 @@ describe('with a thousand tombstones in the member table', () => {
 
   test('the view still lists the observers of live members', () => {
     const { world, hosts } = createWithTombstones(3, 2)
-    const liveHosts = getGossipView(world, nth(hosts, 0)).members.filter(({ gone }) => gone === null)
+    const liveHosts = getGossipView(world, nth(hosts, 0)).members.filter(
+      ({ gone }) => gone === null,
+    )
     expect(liveHosts.map(({ observers }) => observers.length)).toEqual([2, 2, 2])
   })
 
@@ -95,7 +97,9 @@ describe('a wrong clock', () => {
         else world.crash(instance)
         world.run(3000)
       }
-      const errors = hosts.map((host) => Math.abs(getClusterTime(world, host) - world.now - correctOffset))
+      const errors = hosts.map((host) =>
+        Math.abs(getClusterTime(world, host) - world.now - correctOffset),
+      )
       expect(Math.max(...errors)).toBeLessThan(1000)
     },
   )

@@ -51,7 +51,9 @@ describe.each(seeds(1, 2))('a small metadata entry (seed %i)', (seed) => {
 
   test('reaches all nodes within a second, with one event each', () => {
     expect(elapsedMs).toBeLessThanOrEqual(1000)
-    expect(events.map(({ by: observer }) => observer).sort()).toEqual(hosts.map(({ name }) => name).sort())
+    expect(events.map(({ by: observer }) => observer).sort()).toEqual(
+      hosts.map(({ name }) => name).sort(),
+    )
     expect(new Set(events.flatMap(({ event }) => event.keys))).toEqual(new Set(['load']))
   })
 
@@ -79,14 +81,17 @@ test('60 KiB of metadata per node reaches all nodes, including one that restarts
   const { world, hosts } = formCluster(5, { seed: 6 })
   const value = (host: number, part: number): Uint8Array =>
     Uint8Array.from({ length: 20 * 1024 }, (_, i) => (host * 31 + part * 7 + i) % 251)
-  const entries = hosts.flatMap((host, n) => [0, 1, 2].map((part) => ({ host, part, value: value(n, part) })))
+  const entries = hosts.flatMap((host, n) =>
+    [0, 1, 2].map((part) => ({ host, part, value: value(n, part) })),
+  )
   const hasAllEntries = (observer: VirtualHost, except?: VirtualHost): boolean =>
     entries.every(({ host, part, value }) => {
       const entries = findMemberView(world, observer, host.hostId)?.facts ?? []
       const entry = entries.find(({ key }) => key === `k${part}`)
       return host === except || (entry !== undefined && Buffer.compare(entry.value, value) === 0)
     })
-  for (const each of entries) world.tell(each.host, { kind: 'publish', key: `k${each.part}`, value: each.value })
+  for (const each of entries)
+    world.tell(each.host, { kind: 'publish', key: `k${each.part}`, value: each.value })
   expect(world.until(() => hosts.every((host) => hasAllEntries(host)), 5000, 100)).toBeDefined()
   const restarted = nth(hosts, 2)
   world.crash(restarted)
@@ -189,7 +194,11 @@ test('a node that missed an entry pulls it when the next one arrives (seed 10)',
   world.run(1200)
   world.network.passes = () => true
   world.tell(owner, { kind: 'publish', key: 'second', value: new Uint8Array([2]) })
-  const elapsedMs = world.until(() => readMetadata(world, unreachable, owner, 'second') !== undefined, 2000, 5)
+  const elapsedMs = world.until(
+    () => readMetadata(world, unreachable, owner, 'second') !== undefined,
+    2000,
+    5,
+  )
   expect(elapsedMs).toBeDefined()
   expect(readMetadata(world, unreachable, owner, 'first')).toEqual([1])
 })

@@ -31,32 +31,35 @@ describe.each([
   { count: 5, isolatedCount: 2, seed: 3 },
   { count: 12, isolatedCount: 4, seed: 4 },
   { count: 20, isolatedCount: 10, seed: 5 },
-])('$count agents of which $isolatedCount are cut off for a minute (seed $seed)', ({ count, isolatedCount, seed }) => {
-  const { world, hosts } = formCluster(count, { seed })
-  const side = hosts.slice(0, isolatedCount)
-  const rest = hosts.slice(isolatedCount)
-  split(world, side)
-  world.run(60_000)
-  const bothSidesConverged = hasGossipConverged(world, side) && hasGossipConverged(world, rest)
-  const healedAt = world.now
-  heal(world)
-  const elapsedMs = world.until(() => hasGossipConverged(world), 5000, 100)
-  world.run(10_000)
+])(
+  '$count agents of which $isolatedCount are cut off for a minute (seed $seed)',
+  ({ count, isolatedCount, seed }) => {
+    const { world, hosts } = formCluster(count, { seed })
+    const side = hosts.slice(0, isolatedCount)
+    const rest = hosts.slice(isolatedCount)
+    split(world, side)
+    world.run(60_000)
+    const bothSidesConverged = hasGossipConverged(world, side) && hasGossipConverged(world, rest)
+    const healedAt = world.now
+    heal(world)
+    const elapsedMs = world.until(() => hasGossipConverged(world), 5000, 100)
+    world.run(10_000)
 
-  test('each side sees its own members up and the others down', () => {
-    expect(bothSidesConverged).toBe(true)
-  })
+    test('each side sees its own members up and the others down', () => {
+      expect(bothSidesConverged).toBe(true)
+    })
 
-  test('views converge within five seconds after the partition heals', () => {
-    expect(elapsedMs).toBeDefined()
-    expect(hasGossipConverged(world)).toBe(true)
-  })
+    test('views converge within five seconds after the partition heals', () => {
+      expect(elapsedMs).toBeDefined()
+      expect(hasGossipConverged(world)).toBe(true)
+    })
 
-  test('no node is marked down afterwards or needs a new generation', () => {
-    expect(listMarkedDown(world, healedAt + 5000)).toEqual([])
-    expect(findEvents(world, 'self.reborn')).toEqual([])
-  })
-})
+    test('no node is marked down afterwards or needs a new generation', () => {
+      expect(listMarkedDown(world, healedAt + 5000)).toEqual([])
+      expect(findEvents(world, 'self.reborn')).toEqual([])
+    })
+  },
+)
 
 describe.each(seeds(6, 7))('a member that left or crashed during a partition (seed %i)', (seed) => {
   const { world, hosts } = formCluster(9, { seed })

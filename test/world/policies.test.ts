@@ -173,7 +173,10 @@ describe('automatic rebalancing after nodes leave', () => {
   })
 
   test('does not run while it is disabled or a node is down', () => {
-    const { world, remainingHosts: stay } = createUnbalancedRing(7, { ...EAGER_REBALANCE, autoRebalance: 'false' })
+    const { world, remainingHosts: stay } = createUnbalancedRing(7, {
+      ...EAGER_REBALANCE,
+      autoRebalance: 'false',
+    })
     const [first, last] = [nth(stay, 0), nth(stay, 3)]
     const expectNoChange = (): void => {
       const before = getRingEpoch(first)

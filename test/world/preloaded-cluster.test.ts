@@ -11,21 +11,21 @@ import {
 } from './cluster-helpers.js'
 
 function createPreloadedCluster() {
-const world = new World({ seed: 1 })
-const hosts = Array.from({ length: 40 }, (_, index) => world.add(`n${index + 1}`))
-world.settle(hosts)
-return { world, hosts }
+  const world = new World({ seed: 1 })
+  const hosts = Array.from({ length: 40 }, (_, index) => world.add(`n${index + 1}`))
+  world.settle(hosts)
+  return { world, hosts }
 }
 
 test('a preloaded cluster starts converged, with all tokens known', () => {
-const { world, hosts } = createPreloadedCluster()
+  const { world, hosts } = createPreloadedCluster()
   expect(hasGossipConverged(world)).toBe(true)
   const tokens = getGossipView(world, nth(hosts, 7)).members.flatMap(({ facts }) => facts)
   expect(tokens.filter(({ key }) => key === 'tokens')).toHaveLength(40)
 })
 
 test('a preloaded cluster is idle, without suspicions or view changes', () => {
-const { world, hosts } = createPreloadedCluster()
+  const { world, hosts } = createPreloadedCluster()
   const before = hosts.map(({ packetsSent }) => packetsSent)
   world.run(20_000)
   const sent = hosts.reduce((sum, host, index) => sum + host.packetsSent - nth(before, index), 0)
@@ -36,7 +36,7 @@ const { world, hosts } = createPreloadedCluster()
 })
 
 test('a preloaded cluster detects a crash and admits a new node', () => {
-const { world, hosts } = createPreloadedCluster()
+  const { world, hosts } = createPreloadedCluster()
   world.crash(nth(hosts, 20))
   const late = world.add('late')
   world.start(late, [nth(hosts, 0).address])

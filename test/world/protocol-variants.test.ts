@@ -43,7 +43,13 @@ function runOutage(count: number, victims: number, settings: Variant, seed: numb
   const dead = hosts.slice(2, 2 + victims)
   injectFault(world, { kind: 'outage', nodes: dead.map(({ name }) => name) })
   world.run(30_000)
-  return { world, hosts, sent, since, detectionMs: measureDetectionTime(world, dead, world.live, since) }
+  return {
+    world,
+    hosts,
+    sent,
+    since,
+    detectionMs: measureDetectionTime(world, dead, world.live, since),
+  }
 }
 
 describe('plain SWIM (seed 1)', () => {
@@ -70,7 +76,12 @@ describe('plain SWIM (seed 1)', () => {
   test.each(Object.entries(lifeguardParts))(
     'still detects a failure with the Lifeguard component %s',
     (_, component) => {
-      const { detectionMs, world, since } = runOutage(sample(30, 16), 1, { ...plainSwim, ...component }, 2)
+      const { detectionMs, world, since } = runOutage(
+        sample(30, 16),
+        1,
+        { ...plainSwim, ...component },
+        2,
+      )
       expect(detectionMs).toBeLessThan(15_000)
       expect(listMarkedDown(world, since)).toEqual(['n3'])
       expect(hasGossipConverged(world)).toBe(true)
@@ -131,5 +142,7 @@ test('without secondChance, fewer failed probes are needed per suspicion', () =>
     const { world } = runOutage(20, 12, settings, 4)
     return sumCounter(world, 'probes.failed') / findEvents(world, 'member.suspect').length
   }
-  expect(computeFailuresPerSuspicion({})).toBeGreaterThan(1.2 * computeFailuresPerSuspicion({ secondChance: false }))
+  expect(computeFailuresPerSuspicion({})).toBeGreaterThan(
+    1.2 * computeFailuresPerSuspicion({ secondChance: false }),
+  )
 })

@@ -24,7 +24,9 @@ import {
 
 /** Returns the obsolete ranges most recently announced to each host for the given epoch. */
 function findObsoleteRanges(world: World, epoch: number): Map<string, readonly ObsoleteRange[]> {
-  const notifications = findEvents(world, 'ring.drop').filter((emitted) => emitted.event.epoch === epoch)
+  const notifications = findEvents(world, 'ring.drop').filter(
+    (emitted) => emitted.event.epoch === epoch,
+  )
   return new Map(notifications.map(({ by, event }) => [by, event.spares]))
 }
 
@@ -37,7 +39,8 @@ function completeStreamsImmediately(world: World): void {
         world.hosts.find(({ name }) => name === by),
         by,
       )
-      if (!completed.has(`${by} ${event.move}`)) world.tell(host, { kind: 'copied', move: event.move })
+      if (!completed.has(`${by} ${event.move}`))
+        world.tell(host, { kind: 'copied', move: event.move })
       completed.add(`${by} ${event.move}`)
     }
     return false

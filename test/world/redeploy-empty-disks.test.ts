@@ -23,9 +23,13 @@ const allAreUpAndNormal: ReadinessCheck = (node, now) => {
 }
 
 /** Like `/readyz`, which also waits for a first peer. */
-const isReady: ReadinessCheck = (node, now) => node.view(now).members.length > 1 && !node.isTakingOver
+const isReady: ReadinessCheck = (node, now) =>
+  node.view(now).members.length > 1 && !node.isTakingOver
 
-function redeploy(seed: number, isBack: ReadinessCheck): { resets: number | undefined; members: string[] } {
+function redeploy(
+  seed: number,
+  isBack: ReadinessCheck,
+): { resets: number | undefined; members: string[] } {
   const { world, hosts } = bootstrapCluster(3, { seed })
   world.run(5000)
   for (const host of hosts) {

@@ -87,7 +87,9 @@ class RedeployScenario {
       return host.pausedUntil <= now && !host.hasBacklog && host.dueAt > now
     })
     if (activeHolders.length > 1)
-      this.problems.push(`${this.world.now}: ${activeHolders.map(({ host }) => host.name).join(' and ')}`)
+      this.problems.push(
+        `${this.world.now}: ${activeHolders.map(({ host }) => host.name).join(' and ')}`,
+      )
   }
 
   private requestLock(host: VirtualHost): void {
@@ -115,7 +117,8 @@ class RedeployScenario {
       node.record?.record.banned.some(({ hostId }) => hostId === node.self) ?? true
     const leaveWhenDecommissioned = (remainingMs: number): void => {
       if (host.node !== node) return
-      if (remainingMs > 0 && !this.durable.has(host) && !isDecommissioned()) world.after(100, () => leaveWhenDecommissioned(remainingMs - 100))
+      if (remainingMs > 0 && !this.durable.has(host) && !isDecommissioned())
+        world.after(100, () => leaveWhenDecommissioned(remainingMs - 100))
       else world.tell(host, { kind: 'leave' })
     }
     leaveWhenDecommissioned(3000)

@@ -26,7 +26,11 @@ test('a member that never returned after a full restart can be removed by host I
       return members.find(({ hostId }) => hostId === missing.hostId)?.gone
     })
   expect(listGoneStates()).toEqual([undefined, undefined, undefined])
-  submitChange(world, nth(remainingHosts, 0), { kind: 'remove', hostIds: [missing.hostId], loseData: false })
+  submitChange(world, nth(remainingHosts, 0), {
+    kind: 'remove',
+    hostIds: [missing.hostId],
+    loseData: false,
+  })
   waitForRingRecord(world, remainingHosts, ({ members }) => members.length === 3)
   expect(listRingMembers(getRingRecord(nth(remainingHosts, 0)))).toEqual(['n1', 'n2', 'n3'])
   world.run(5000)

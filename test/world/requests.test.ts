@@ -38,11 +38,14 @@ function observeRequestState(world: World, requester: VirtualHost, id: string, l
   if (decided !== undefined) return decided.outcome
   const others = world.live.filter((host) => host !== requester)
   const otherRequests = others.flatMap((host) => getRingView(host).localRequests)
-  if (otherRequests.some(({ wish }) => wish.kind === 'cancel' && wish.move === id)) return 'cancel pending'
+  if (otherRequests.some(({ wish }) => wish.kind === 'cancel' && wish.move === id))
+    return 'cancel pending'
   if (others.some((host) => getRingView(host).pendingRequests.some(hasSameId))) return 'gossiped'
   const stored = restoreRing(requester.disk)
   if (stored.kind === 'restored' && stored.ring.requests.some(hasSameId)) return 'stored'
-  return requester.node !== undefined && getRingView(requester).localRequests.some(hasSameId) ? 'submitted' : 'withdrawn'
+  return requester.node !== undefined && getRingView(requester).localRequests.some(hasSameId)
+    ? 'submitted'
+    : 'withdrawn'
 }
 
 /** A request submitted to n1, with its expected states and withdrawal codes. */
@@ -244,10 +247,26 @@ const shopWithReplicas = (dc1: number) => ({
 })
 
 test.each<{ subject: string; change: RingChange; revert: RingChange }>([
-  { subject: 'a setting', change: { kind: 'configure', name: 'autoReplace', value: 'true' }, revert: { kind: 'configure', name: 'autoReplace', value: 'false' } },
-  { subject: 'a replication', change: { kind: 'alter', ...shopWithReplicas(1) }, revert: { kind: 'alter', ...shopWithReplicas(3) } },
-  { subject: 'a keyspace that is dropped', change: { kind: 'drop', name: 'shop' }, revert: { kind: 'create', ...shopWithReplicas(3) } },
-  { subject: 'a keyspace that is made', change: { kind: 'create', ...shopWithReplicas(3), name: 'cart' }, revert: { kind: 'drop', name: 'cart' } },
+  {
+    subject: 'a setting',
+    change: { kind: 'configure', name: 'autoReplace', value: 'true' },
+    revert: { kind: 'configure', name: 'autoReplace', value: 'false' },
+  },
+  {
+    subject: 'a replication',
+    change: { kind: 'alter', ...shopWithReplicas(1) },
+    revert: { kind: 'alter', ...shopWithReplicas(3) },
+  },
+  {
+    subject: 'a keyspace that is dropped',
+    change: { kind: 'drop', name: 'shop' },
+    revert: { kind: 'create', ...shopWithReplicas(3) },
+  },
+  {
+    subject: 'a keyspace that is made',
+    change: { kind: 'create', ...shopWithReplicas(3), name: 'cart' },
+    revert: { kind: 'drop', name: 'cart' },
+  },
 ])('reverting a pending change restores the original state: $subject', ({ change, revert }) => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   createShopKeyspace(world, hosts)

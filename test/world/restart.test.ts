@@ -21,39 +21,42 @@ describe.each([
   { count: 5, downtimeMs: 300, seed: 2 },
   { count: 5, downtimeMs: 2500, seed: 3 },
   { count: 12, downtimeMs: 15_000, seed: 4 },
-])('one of $count nodes restarts after $downtimeMs ms (seed $seed)', ({ count, downtimeMs, seed }) => {
-  const { world, hosts } = formCluster(count, { seed })
-  const [observer, host] = [nth(hosts, 0), nth(hosts, count - 1)]
-  const before = findMemberView(world, observer, host.hostId)?.generation ?? 0
-  world.crash(host)
-  world.run(downtimeMs)
-  const since = world.now
-  world.start(host)
-  const elapsedMs = world.until(() => hasGossipConverged(world), 3000)
-  world.run(10_000)
+])(
+  'one of $count nodes restarts after $downtimeMs ms (seed $seed)',
+  ({ count, downtimeMs, seed }) => {
+    const { world, hosts } = formCluster(count, { seed })
+    const [observer, host] = [nth(hosts, 0), nth(hosts, count - 1)]
+    const before = findMemberView(world, observer, host.hostId)?.generation ?? 0
+    world.crash(host)
+    world.run(downtimeMs)
+    const since = world.now
+    world.start(host)
+    const elapsedMs = world.until(() => hasGossipConverged(world), 3000)
+    world.run(10_000)
 
-  test('it rejoins within three seconds, using only its persisted view', () => {
-    expect(elapsedMs).toBeDefined()
-    expect(hasGossipConverged(world)).toBe(true)
-  })
+    test('it rejoins within three seconds, using only its persisted view', () => {
+      expect(elapsedMs).toBeDefined()
+      expect(hasGossipConverged(world)).toBe(true)
+    })
 
-  test('it keeps its host ID and has a higher generation', () => {
-    for (const other of hosts) {
-      const entries = getGossipView(world, other).members.filter(({ name }) => name === host.name)
-      expect(entries.map(({ hostId }) => hostId)).toEqual([host.hostId])
-      expect(entries[0]?.generation).toBeGreaterThan(before)
-      expect(entries[0]?.incarnation).toBe(0)
-    }
-  })
+    test('it keeps its host ID and has a higher generation', () => {
+      for (const other of hosts) {
+        const entries = getGossipView(world, other).members.filter(({ name }) => name === host.name)
+        expect(entries.map(({ hostId }) => hostId)).toEqual([host.hostId])
+        expect(entries[0]?.generation).toBeGreaterThan(before)
+        expect(entries[0]?.incarnation).toBe(0)
+      }
+    })
 
-  test('each peer emits one member.up and does not mark it down afterwards', () => {
-    const ups = findEvents(world, 'member.up', since).filter(({ by }) => by !== host.name)
-    expect(ups.map(({ by }) => by).sort()).toEqual(
-      listHostNames(hosts.filter((other) => other !== host)),
-    )
-    expect(findEvents(world, 'member.down', since + 1)).toEqual([])
-  })
-})
+    test('each peer emits one member.up and does not mark it down afterwards', () => {
+      const ups = findEvents(world, 'member.up', since).filter(({ by }) => by !== host.name)
+      expect(ups.map(({ by }) => by).sort()).toEqual(
+        listHostNames(hosts.filter((other) => other !== host)),
+      )
+      expect(findEvents(world, 'member.down', since + 1)).toEqual([])
+    })
+  },
+)
 
 test('rumors about an earlier generation do not affect the current one (seed 5)', () => {
   const { world, hosts } = formCluster(5, { seed: 5 })

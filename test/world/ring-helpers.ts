@@ -25,7 +25,8 @@ export function bootstrapCluster(
   const world = new World({ ...options, expect: count })
   const hosts = world.boot(count)
   const elapsedMs = world.until(() => hosts.every((host) => getRingEpoch(host) === 1), 20_000)
-  if (elapsedMs === undefined) throw new Error(`seed ${options.seed}: ${count} nodes did not bootstrap a ring`)
+  if (elapsedMs === undefined)
+    throw new Error(`seed ${options.seed}: ${count} nodes did not bootstrap a ring`)
   return { world, hosts }
 }
 
@@ -67,7 +68,10 @@ export function waitForRingRecord(
   timeoutMs = 20_000,
 ): number {
   const first = assertDefined(hosts[0], 'at least one host')
-  const elapsedMs = world.until(() => isRingStable(hosts) && predicate(getRingRecord(first)), timeoutMs)
+  const elapsedMs = world.until(
+    () => isRingStable(hosts) && predicate(getRingRecord(first)),
+    timeoutMs,
+  )
   if (elapsedMs === undefined) {
     const summary = hosts
       .map((host) => `${host.name} ${getRingEpoch(host)} ${describeBlockers(host)}`)

@@ -50,10 +50,14 @@ describe('a join', () => {
         getRingEpoch(host) > 0 && listRingMembers(getRingRecord(host)).includes('n4')
       const elapsedMs = world.until(
         () => {
-          const statuses = world.live.map((host) => ({ host, status: host.node?.status(world.now) }))
+          const statuses = world.live.map((host) => ({
+            host,
+            status: host.node?.status(world.now),
+          }))
           for (const { host, status } of statuses) {
             const knowsJoiner = status?.nodes.length === 4
-            if (knowsJoiner && status.settled && !hasJoinedRecord(host)) prematurelySettled.add(host.name)
+            if (knowsJoiner && status.settled && !hasJoinedRecord(host))
+              prematurelySettled.add(host.name)
           }
           return statuses.every(({ host, status }) => hasJoinedRecord(host) && status?.settled)
         },
@@ -153,7 +157,11 @@ describe('a decommission', () => {
       force: false,
     })
     const remainingHosts = [first, second, third].flatMap((host) => host ?? [])
-    waitForRingRecord(world, remainingHosts, (record) => listRingMembers(record).join() === 'n1,n2,n3')
+    waitForRingRecord(
+      world,
+      remainingHosts,
+      (record) => listRingMembers(record).join() === 'n1,n2,n3',
+    )
     world.run(1000)
     expect(findEvents(world, 'ring.decommissioned').map(({ by }) => by)).toEqual([fourth?.name])
     expect(getRingRecord(nth(hosts, 0)).banned).toMatchObject([{ name: 'n4', as: 'left' }])
@@ -429,7 +437,9 @@ describe('the node to be replaced', () => {
     world.crash(nth(hosts, 2))
     for (const host of [unknownTarget, wrongRack]) world.start(host, world.seedsOf(host))
     world.run(20_000)
-    const events = findEvents(world, 'ring.refused').map(({ by, event }) => `${by}: ${event.reason}`)
+    const events = findEvents(world, 'ring.refused').map(
+      ({ by, event }) => `${by}: ${event.reason}`,
+    )
     expect([...new Set(events)].sort()).toEqual([
       'n4: 0 ring members are named n9',
       `n5: ${describeReason({ code: 'replace.wrong-location', node: 'n3', dc: 'dc1', rack: 'rack1', by: 'n5', byDc: 'dc1', byRack: 'other' })}`,

@@ -38,7 +38,9 @@ describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
 
   test('is reported on the first try and every twentieth after it', () => {
     expect(silentEvents[0]?.at).toBeLessThan(1000)
-    expect(silentEvents.map(({ event }) => event.tries)).toEqual(silentEvents.map((_, index) => 1 + 20 * index))
+    expect(silentEvents.map(({ event }) => event.tries)).toEqual(
+      silentEvents.map((_, index) => 1 + 20 * index),
+    )
     expect(silentEvents.length).toBeGreaterThanOrEqual(2)
     expect(seedStates).toEqual(['trying'])
   })

@@ -57,10 +57,7 @@ function findUnserializable(
 }
 
 test('every field type reachable from Node can be serialized', () => {
-  const { unserializable, reachedClasses } = findUnserializable(
-    'Node',
-    Object.keys(nodeClasses),
-  )
+  const { unserializable, reachedClasses } = findUnserializable('Node', Object.keys(nodeClasses))
   // This field holds a record, a list of change requests and two numbers, for comparison by
   // identity.
   expect(unserializable).toEqual(['PendingRequests.lastInputs: unknown'])

@@ -60,7 +60,10 @@ test('a member without a store does not acknowledge streaming if other members h
   expect(listRingMembers(getRingRecord(first))).toEqual(['n1', 'n2 leaving', 'n3', 'n4'])
   const [blockedChange] = getRingView(first).blockedChanges
   expect(blockedChange?.missing).toContain(last.hostId)
-  expect(blockedChange?.reason).toEqual({ code: 'wait.streaming', nodes: expect.arrayContaining(['n4']) })
+  expect(blockedChange?.reason).toEqual({
+    code: 'wait.streaming',
+    nodes: expect.arrayContaining(['n4']),
+  })
   expect(last.node?.ringView().copies).toEqual([])
 })
 
@@ -69,7 +72,11 @@ test('a leave does not wait for streaming if no member has a store', () => {
   createShopKeyspace(world, hosts)
   submitChange(world, nth(hosts, 0), { kind: 'leave', hostId: nth(hosts, 1).hostId, force: false })
   const remainingHosts = hosts.filter((_, i) => i !== 1)
-  waitForRingRecord(world, remainingHosts, (record) => listRingMembers(record).join() === 'n1,n3,n4')
+  waitForRingRecord(
+    world,
+    remainingHosts,
+    (record) => listRingMembers(record).join() === 'n1,n3,n4',
+  )
 })
 
 test.each([3, 1])(
@@ -90,7 +97,9 @@ test.each([3, 1])(
       event.wish,
       event.steps?.some((step) => step.loses !== undefined),
     ])
-    expect([moves, rejections]).toEqual(replicas > 1 ? [['replace'], []] : [[], [['replace', true]]])
+    expect([moves, rejections]).toEqual(
+      replicas > 1 ? [['replace'], []] : [[], [['replace', true]]],
+    )
   },
 )
 

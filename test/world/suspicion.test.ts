@@ -78,7 +78,10 @@ function createWithCrashedNode(seed: number): {
   const about = getInstanceId(world, observer, victim)
   world.crash(victim)
   const injectSuspicion = (suspectingHosts: readonly VirtualHost[]): void => {
-    const accusers = suspectingHosts.map((host) => ({ by: getInstanceId(world, observer, host), phi: 8 }))
+    const accusers = suspectingHosts.map((host) => ({
+      by: getInstanceId(world, observer, host),
+      phi: 8,
+    }))
     const sender = nth(suspectingHosts, 0)
     const rumor = {
       kind: 'member-update',
@@ -97,7 +100,10 @@ function createWithCrashedNode(seed: number): {
 }
 
 function getInstanceId(world: World, observer: VirtualHost, subject: VirtualHost): InstanceId {
-  return computeInstanceId(subject.hostId, findMemberView(world, observer, subject.hostId)?.generation ?? 0)
+  return computeInstanceId(
+    subject.hostId,
+    findMemberView(world, observer, subject.hostId)?.generation ?? 0,
+  )
 }
 
 test.each([
@@ -111,7 +117,8 @@ test.each([
     const since = world.now
     const accusers = hosts.slice(3, 3 + count)
     injectSuspicion(accusers)
-    for (let delayMs = 100; delayMs < 20_000; delayMs += 100) world.after(delayMs, () => injectSuspicion(accusers))
+    for (let delayMs = 100; delayMs < 20_000; delayMs += 100)
+      world.after(delayMs, () => injectSuspicion(accusers))
     world.run(timeoutMs + 1000)
     const first = nth(findEvents(world, 'member.down', since), 0)
     expect(first.at - since).toBeGreaterThan(timeoutMs - 5)

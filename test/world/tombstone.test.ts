@@ -37,7 +37,9 @@ describe.each(seeds(1, 2))(
     })
 
     test('is dropped by all nodes after tombstoneFloor', () => {
-      expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'unknown'))
+      expect(listObservedStates(world, world.live, leavingNode)).toEqual(
+        world.live.map(() => 'unknown'),
+      )
       expect(sumCounter(world, 'tombstones.dropped')).toBe(4)
       expect(listDistinctDigests(world)).toHaveLength(1)
     })
@@ -61,7 +63,11 @@ test('a down member blocks tombstone collection until it is removed (seed 3)', (
   expect(listDistinctDigests(world)).toHaveLength(1)
   world.tell(nth(hosts, 0), { kind: 'ban', hostId: victim.hostId, as: 'removed' })
   world.run(3000)
-  expect(listObservedStates(world, world.live, leavingNode)).toEqual(['unknown', 'unknown', 'unknown'])
+  expect(listObservedStates(world, world.live, leavingNode)).toEqual([
+    'unknown',
+    'unknown',
+    'unknown',
+  ])
   expect(listObservedStates(world, world.live, victim)).toEqual(['removed', 'removed', 'removed'])
 })
 
@@ -100,7 +106,9 @@ describe.each(seeds(5, 6))(
 
     test('unblocks tombstone collection on the other nodes', () => {
       world.run(MIN_AGE_MS)
-      expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'unknown'))
+      expect(listObservedStates(world, world.live, leavingNode)).toEqual(
+        world.live.map(() => 'unknown'),
+      )
       expect(listDistinctDigests(world)).toHaveLength(1)
     })
   },
@@ -147,7 +155,9 @@ test('a node that restarts with its clock set back does not resurrect a departed
   world.start(staleNode)
   world.run(10_000)
   expect(findEvents(world, 'member.down', since)).toEqual([])
-  expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'unknown'))
+  expect(listObservedStates(world, world.live, leavingNode)).toEqual(
+    world.live.map(() => 'unknown'),
+  )
 })
 
 describe('a node that missed a leave and restarts in a partition (seed 9)', () => {
@@ -172,7 +182,9 @@ describe('a node that missed a leave and restarts in a partition (seed 9)', () =
   test('learns of the leave after healing, and then all nodes drop the tombstone', () => {
     world.run(MIN_AGE_MS)
     expect(hasGossipConverged(world)).toBe(true)
-    expect(listObservedStates(world, world.live, leavingNode)).toEqual(world.live.map(() => 'unknown'))
+    expect(listObservedStates(world, world.live, leavingNode)).toEqual(
+      world.live.map(() => 'unknown'),
+    )
     for (const host of world.live) {
       expect([...host.disk.keys()].filter((key) => key.includes(leavingNode.hostId))).toEqual([])
     }
@@ -220,7 +232,12 @@ describe('digests agree while an expired tombstone is kept for a down member', (
     world.start(restarted)
     world.run(3000)
     expect(measureDivergence(world, 20_000)).toBe(0)
-    expect(listObservedStates(world, world.live, leavingNode)).toEqual(['left', 'left', 'left', 'left'])
+    expect(listObservedStates(world, world.live, leavingNode)).toEqual([
+      'left',
+      'left',
+      'left',
+      'left',
+    ])
   })
 
   test('if a node stored it with a slow clock and restarts with the correct time (seed 17)', () => {

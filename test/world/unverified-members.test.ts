@@ -21,7 +21,10 @@ import {
 } from './cluster-helpers.js'
 
 function getInstanceId(world: World, observer: VirtualHost, subject: VirtualHost): InstanceId {
-  return computeInstanceId(subject.hostId, findMemberView(world, observer, subject.hostId)?.generation ?? 0)
+  return computeInstanceId(
+    subject.hostId,
+    findMemberView(world, observer, subject.hostId)?.generation ?? 0,
+  )
 }
 
 function createUnknownIdentity(address: string, generation: number): Identity {
@@ -153,7 +156,10 @@ test('verification of new members resumes after the pending ping table was full 
   world.start(newHost)
   world.run(1000)
   const selfView = findMemberView(world, newHost, newHost.hostId)
-  const attributes = { ...createUnknownIdentity(newHost.address, selfView?.generation ?? 0), hostId: newHost.hostId }
+  const attributes = {
+    ...createUnknownIdentity(newHost.address, selfView?.generation ?? 0),
+    hostId: newHost.hostId,
+  }
   injectMemberRumor(world, [host, source], createIdentity({ ...attributes, name: 'lone' }), 'alive')
   expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
 })

@@ -100,8 +100,8 @@ function downgradeOneMember(): void {
 }
 
 test('a rolling upgrade raises the feature level, and older versions then stop following the ring', () => {
-upgradeEveryMember()
-raiseFeatureLevel()
-joinWithOlderVersion()
-downgradeOneMember()
+  upgradeEveryMember()
+  raiseFeatureLevel()
+  joinWithOlderVersion()
+  downgradeOneMember()
 })

@@ -101,12 +101,21 @@ test('only one session acquires the leader key, and reads return the Consul inde
       index: 4,
       body: [
         {
-           LockIndex: 0, Key: 'service/shop/config', Flags: 0,
-           Value: 'eyJ0dGwiOjMwfQ==', CreateIndex: 4, ModifyIndex: 4,
+          LockIndex: 0,
+          Key: 'service/shop/config',
+          Flags: 0,
+          Value: 'eyJ0dGwiOjMwfQ==',
+          CreateIndex: 4,
+          ModifyIndex: 4,
         },
         {
-           LockIndex: 1, Key: 'service/shop/leader', Flags: 0, Value: 'cGcx',
-           CreateIndex: 3, ModifyIndex: 3, Session: first,
+          LockIndex: 1,
+          Key: 'service/shop/leader',
+          Flags: 0,
+          Value: 'cGcx',
+          CreateIndex: 3,
+          ModifyIndex: 3,
+          Session: first,
         },
       ],
     },
@@ -260,7 +269,12 @@ test('concurrent cas increments through two agents are each applied once', async
         increments++
     }
   }
-  await Promise.all([incrementFiveTimes(0), incrementFiveTimes(0), incrementFiveTimes(1), incrementFiveTimes(1)])
+  await Promise.all([
+    incrementFiveTimes(0),
+    incrementFiveTimes(0),
+    incrementFiveTimes(1),
+    incrementFiveTimes(1),
+  ])
   const { body } = await sendRequest('GET', 'kv/n')
   expect(body).toMatchObject([{ Value: Buffer.from('20').toString('base64') }])
 })

@@ -18,7 +18,11 @@ export class FakeValueRegister implements Pick<AgentLocks, 'read' | 'write'> {
   suppressesNotifications = false
   private nextChange = deferred<undefined>()
 
-  async read(name: string, knownToken: number, isBlocking: boolean): Promise<ValueResponse | QueryFailure> {
+  async read(
+    name: string,
+    knownToken: number,
+    isBlocking: boolean,
+  ): Promise<ValueResponse | QueryFailure> {
     if (isBlocking && this.suppressesNotifications) return new Promise(() => undefined)
     if (isBlocking && knownToken === this.token) await this.nextChange.promise
     const { token, text } = this

@@ -239,7 +239,12 @@ class PatroniSimulation implements PatroniOutcome {
 
   private request(store: ConsulStore, method: string, target: string, text = '') {
     const { pathname: path, searchParams: query } = new URL(target, 'http://agent')
-    const sessionRequest = { name: 'shop', lockdelay: '0.001s', behavior: 'delete', ttl: SESSION_TTL }
+    const sessionRequest = {
+      name: 'shop',
+      lockdelay: '0.001s',
+      behavior: 'delete',
+      ttl: SESSION_TTL,
+    }
     const body = Buffer.from(path.endsWith('/create') ? JSON.stringify(sessionRequest) : text)
     const { signal } = new AbortController()
     return handleConsulCall(

@@ -342,16 +342,22 @@ export const SCENARIOS: readonly Scenario[] = [
         { Service: { ID: 'b' } },
       ])
       const queries = [
-        'tag=blue', 'tag=green', 'passing=1', 'passing=false', 'passing=x', 'dc=dc1', 'dc=dc9',
-        
-          'stale',
-          'consistent',
-          'cached',
-          'near=_agent',
-          'filter=',
-          'index=0',
-          'index=x',
-          'wait=x',
+        'tag=blue',
+        'tag=green',
+        'passing=1',
+        'passing=false',
+        'passing=x',
+        'dc=dc1',
+        'dc=dc9',
+
+        'stale',
+        'consistent',
+        'cached',
+        'near=_agent',
+        'filter=',
+        'index=0',
+        'index=x',
+        'wait=x',
       ]
       await observe(...queries.map((query) => `health/service/web?${query}`), 'health/service/WEB')
     },

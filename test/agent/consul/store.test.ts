@@ -88,7 +88,9 @@ test('an agent that missed a renewal does not expire the session', async () => {
 
 test('a change rejected by a full store does not fail the rest of its batch', async () => {
   const store = createStore()
-  await store.update((document) => createSession(document, 'a', { ...SESSION_OPTIONS, ttl: 60_000 }))
+  await store.update((document) =>
+    createSession(document, 'a', { ...SESSION_OPTIONS, ttl: 60_000 }),
+  )
   const put = (key: string, bytes: number): Promise<boolean | undefined> =>
     store.update((document) => putKey(document, key, { value: 'x'.repeat(bytes) }))
   // The other changes queue up during the first write and are then batched.
@@ -116,10 +118,10 @@ test("the store records each primary's term and the last renewal of an expired p
   await otherStore.update((document) =>
     createSession(document, 'b', { ...SESSION_OPTIONS, ttl: 60_000 }),
   )
-  expect([await acquireLeader(store, 'a', 'pg1'), await acquireLeader(otherStore, 'b', 'pg2')]).toEqual([
-    true,
-    false,
-  ])
+  expect([
+    await acquireLeader(store, 'a', 'pg1'),
+    await acquireLeader(otherStore, 'b', 'pg2'),
+  ]).toEqual([true, false])
   await until(async () => (await acquireLeader(otherStore, 'b', 'pg2')) === true)
   const { terms } = await store.read()
   expect(terms).toMatchObject([
@@ -134,7 +136,11 @@ test("the store records each primary's term and the last renewal of an expired p
 })
 
 test.each<{ change: string; key: string; bytes: number }>([
-  { change: 'a line of a history', key: 'service/old/history', bytes: UNRESERVED_BYTES - 1000 + 120 },
+  {
+    change: 'a line of a history',
+    key: 'service/old/history',
+    bytes: UNRESERVED_BYTES - 1000 + 120,
+  },
   { change: 'a new database', key: 'service/stock/initialize', bytes: 28 },
 ])('$change may use the reserved space, as in earlier releases', async ({ key, bytes }) => {
   const store = createStore()
@@ -159,7 +165,9 @@ test('a completely full store evicts old terms to fit a new leader or a renewal'
       await put(store, history, bytes)
   }
   for (const id of ['pg1', 'pg2'])
-    await store.update((document) => createSession(document, id, { ...SESSION_OPTIONS, ttl: 60_000 }))
+    await store.update((document) =>
+      createSession(document, id, { ...SESSION_OPTIONS, ttl: 60_000 }),
+    )
   await lead('pg1')
   await fill()
   await resign()
@@ -182,7 +190,9 @@ test('a completely full store evicts old terms to fit a new leader or a renewal'
 test('no term is evicted for a large change that is batched with a renewal', async () => {
   const store = createStore()
   const renew = (): Promise<unknown> => store.update((document) => renewSession(document, 'a'))
-  await store.update((document) => createSession(document, 'a', { ...SESSION_OPTIONS, ttl: 60_000 }))
+  await store.update((document) =>
+    createSession(document, 'a', { ...SESSION_OPTIONS, ttl: 60_000 }),
+  )
   for (let i = 0; i < 20; i++)
     await store.update((document) =>
       putKey(document, `service/db${i}/leader`, { value: btoa('pg1'), acquire: 'a' }),

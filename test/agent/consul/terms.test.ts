@@ -44,8 +44,12 @@ test('a term begun by a host with a slow clock does not overlap the previous ter
 
 test('the same scope in different namespaces counts as different databases', () => {
   const leader = (name: string): ConsulEntry => ({
-     value: Buffer.from(name).toString('base64'), session: 's', flags: 0,
-     created: 1, modified: 1, locks: 1,
+    value: Buffer.from(name).toString('base64'),
+    session: 's',
+    flags: 0,
+    created: 1,
+    modified: 1,
+    locks: 1,
   })
   const keys = new Map([
     ['service/shop/leader', leader('pg1')],

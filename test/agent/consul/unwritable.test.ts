@@ -43,11 +43,10 @@ test("without a lock quorum, a database is unwritable after Patroni's timeout, w
   ).toHaveLength(1)
   expect(findUnwritable(documentWithLeader({}), 20, NO_QUORUM_FINDING)).toMatchObject([
     {
-      
-        code: 'database.unwritable',
-        database: 'shop',
-        grave: true,
-        next: NO_QUORUM_FINDING.next,
+      code: 'database.unwritable',
+      database: 'shop',
+      grave: true,
+      next: NO_QUORUM_FINDING.next,
       evidence: { reason: 'no-store' },
     },
   ])

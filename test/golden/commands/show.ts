@@ -4,7 +4,8 @@ import { splitArguments, type Command } from '../command.js'
 export const show: Command = {
   name: 'show',
   usage: 'show KIND... [of NODE...]',
-  description: 'selects the output from now on: events, messages, or kinds of either (ping, member.down)',
+  description:
+    'selects the output from now on: events, messages, or kinds of either (ping, member.down)',
   run(scene, args) {
     const [kinds, of] = splitArguments(args, 'of')
     scene.filter = { kinds, nodes: of }

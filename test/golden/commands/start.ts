@@ -12,7 +12,9 @@ export const start: Command = {
     const [before, seeds] = splitArguments(args, 'by')
     const [[label], [name]] = splitArguments(before, 'called')
     const nodeLabel = requireArgument(label, 'a node')
-    const host = scene.labels.includes(nodeLabel) ? scene.host(nodeLabel) : scene.add(nodeLabel, name)
+    const host = scene.labels.includes(nodeLabel)
+      ? scene.host(nodeLabel)
+      : scene.add(nodeLabel, name)
     scene.world.start(
       host,
       seeds.map((seed) => scene.host(seed).address),

@@ -38,10 +38,30 @@ describe('describeConclusion', () => {
 
 describe('describeTradeOffs', () => {
   test.each<{ situation: string; murmur: Summary; swim: Summary; expected: number[][] }>([
-    { situation: 'more impaired nodes marked down', murmur: { troubledCalledDown: 90 }, swim: { troubledCalledDown: 2 }, expected: [[90, 2]] },
-    { situation: 'fewer impaired nodes marked down', murmur: { troubledCalledDown: 2 }, swim: { troubledCalledDown: 90 }, expected: [] },
-    { situation: 'faster detection with more traffic', murmur: { detectionLastMs: 500, steadyBytesPerSecond: 291 }, swim: { detectionLastMs: 900, steadyBytesPerSecond: 179 }, expected: [[291, 179]] },
-    { situation: 'more traffic without a crash', murmur: { steadyBytesPerSecond: 291 }, swim: { steadyBytesPerSecond: 179 }, expected: [] },
+    {
+      situation: 'more impaired nodes marked down',
+      murmur: { troubledCalledDown: 90 },
+      swim: { troubledCalledDown: 2 },
+      expected: [[90, 2]],
+    },
+    {
+      situation: 'fewer impaired nodes marked down',
+      murmur: { troubledCalledDown: 2 },
+      swim: { troubledCalledDown: 90 },
+      expected: [],
+    },
+    {
+      situation: 'faster detection with more traffic',
+      murmur: { detectionLastMs: 500, steadyBytesPerSecond: 291 },
+      swim: { detectionLastMs: 900, steadyBytesPerSecond: 179 },
+      expected: [[291, 179]],
+    },
+    {
+      situation: 'more traffic without a crash',
+      murmur: { steadyBytesPerSecond: 291 },
+      swim: { steadyBytesPerSecond: 179 },
+      expected: [],
+    },
   ])('cites only the costs that occurred, given $situation', ({ murmur, swim, expected }) => {
     expect(describeTradeOffs(versusSwim(murmur, swim)).map(numbersIn)).toEqual(expected)
   })

@@ -38,7 +38,11 @@ test.each([
     const text = complete[i] ?? ''
     // The files are written in this order, so those after the truncated one lack the last run.
     const contents =
-      i > truncatedIndex ? text.replace(/.*\n$/, '') : i === truncatedIndex ? text.slice(0, -lostSuffix.length) : text
+      i > truncatedIndex
+        ? text.replace(/.*\n$/, '')
+        : i === truncatedIndex
+          ? text.slice(0, -lostSuffix.length)
+          : text
     await writeFile(join(path, name), contents)
   }
   expect(await resumeSweep()).toEqual(complete)

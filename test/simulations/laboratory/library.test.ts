@@ -124,13 +124,16 @@ describe('invalid options are rejected by name', () => {
     { options: { scenario: { nodes: 2, steps: [{ at: 1 }] } }, mentions: 'steps.0.fault' },
     { options: { scenario: { nodes: 2 }, options: { loss: 1 } }, mentions: 'loss' },
     { options: { scenario: 'bootstrap', options: { nodes: 20_000 } }, mentions: 'GB' },
-  ])('the error from simulate mentions $mentions', async ({ options: invalidOptions, mentions }) => {
-    const options: SimulationOptions = { scenario: 'convergence', ...invalidOptions }
-    await expect(simulate(options)).rejects.toMatchObject({
-      name: 'RangeError',
-      message: expect.stringContaining(mentions),
-    })
-  })
+  ])(
+    'the error from simulate mentions $mentions',
+    async ({ options: invalidOptions, mentions }) => {
+      const options: SimulationOptions = { scenario: 'convergence', ...invalidOptions }
+      await expect(simulate(options)).rejects.toMatchObject({
+        name: 'RangeError',
+        message: expect.stringContaining(mentions),
+      })
+    },
+  )
 
   test('sweep names an empty list', async () => {
     await expect(sweep({ scenario: 'small', vary: { nodes: [] } })).rejects.toThrow('nodes')

@@ -18,7 +18,12 @@ test('a crashed worker fails only its own task and is replaced', async () => {
     const seeds = [13, 14, 13, 1, 14, 2]
     const results = await Promise.allSettled(seeds.map((seed) => pool.run({ seed })))
     expect(results.map((each) => (each.status === 'fulfilled' ? each.value : 'failed'))).toEqual([
-      'failed', 'failed', 'failed', 1, 'failed', 2,
+      'failed',
+      'failed',
+      'failed',
+      1,
+      'failed',
+      2,
     ])
     expect(results[0]).toMatchObject({ reason: { message: 'unlucky' } })
     expect(await pool.run({ seed: 3 })).toBe(3)

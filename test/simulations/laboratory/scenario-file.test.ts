@@ -103,13 +103,16 @@ test('an unknown datacenter in a link is only a warning, since earlier releases 
   const warnings = listDatacenterWarnings(
     parseScenario({ nodes: { count: 4, dcs: ['east', 'west'] }, links }),
   )
-  expect(warnings).toEqual([expect.stringMatching(/^links.0.between: .* wesst, did you mean west\?$/)])
+  expect(warnings).toEqual([
+    expect.stringMatching(/^links.0.between: .* wesst, did you mean west\?$/),
+  ])
 })
 
 test('--dry-run prints the plan and runs nothing', async () => {
   const context = new FakeContext()
   context.cwd = root
-  const commandLine = 'simulate examples/scenarios/bad-day.yaml --dry-run --seeds 1-50 --compare swim'
+  const commandLine =
+    'simulate examples/scenarios/bad-day.yaml --dry-run --seeds 1-50 --compare swim'
   expect(await runCli(commandLine.split(' '), context)).toBe(0)
   expect(context.out.text).toContain('100 runs: 50 seeds x 2 protocols')
   expect(context.out.text).toMatch(/^ {2}50 s +b1 pauses for 2 s$/m)

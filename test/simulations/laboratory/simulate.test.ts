@@ -227,7 +227,9 @@ describe('a scenario file', () => {
       },
       'mine',
     )
-    expect(parsed.kind === 'invalid' ? parsed.problems.map(({ path }) => path).sort() : parsed).toEqual([
+    expect(
+      parsed.kind === 'invalid' ? parsed.problems.map(({ path }) => path).sort() : parsed,
+    ).toEqual([
       'nodes.2.rak',
       'steps.0.at',
       'steps.1.fault.kind',

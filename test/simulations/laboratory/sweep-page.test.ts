@@ -27,15 +27,23 @@ const failure = { what: 'a property broke', repeat: 'murmur simulate' }
 
 test.each([
   { outcomeName: 'stopped', runs: 12, failures: [], heading: 'stall: stopped after 12 of 40 runs' },
-  { outcomeName: 'failed', runs: 40, failures: [failure], heading: 'stall: some of 40 runs failed' },
+  {
+    outcomeName: 'failed',
+    runs: 40,
+    failures: [failure],
+    heading: 'stall: some of 40 runs failed',
+  },
   { outcomeName: 'passed', runs: 40, failures: [], heading: 'stall: all 40 runs passed' },
-])('the report heading gives the outcome of a sweep: $outcomeName', ({ runs, failures, heading }) => {
-  const sweep = { combinations: [], seeds: singleSeed(1), variants: [], buildPlan: createPlan }
-  const outcome = { groups: [], runs, planned: 40, failures }
-  const page = renderSweepReport(
-    createPlan(),
-    { ...sweep, command: '', parameters: [], measure: undefined },
-    outcome,
-  )
-  expect(/<h1>(.*)<\/h1>/.exec(page)?.[1]).toBe(heading)
-})
+])(
+  'the report heading gives the outcome of a sweep: $outcomeName',
+  ({ runs, failures, heading }) => {
+    const sweep = { combinations: [], seeds: singleSeed(1), variants: [], buildPlan: createPlan }
+    const outcome = { groups: [], runs, planned: 40, failures }
+    const page = renderSweepReport(
+      createPlan(),
+      { ...sweep, command: '', parameters: [], measure: undefined },
+      outcome,
+    )
+    expect(/<h1>(.*)<\/h1>/.exec(page)?.[1]).toBe(heading)
+  },
+)

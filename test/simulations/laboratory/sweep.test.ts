@@ -53,7 +53,10 @@ test('combinations form the cross product, labelled only by the values that vary
     'gossipPeriod=100,200',
   ])
   expect(combinations.map(({ varied }) => Object.values(varied).join())).toEqual([
-    '10,100', '10,200', '20,100', '20,200',
+    '10,100',
+    '10,200',
+    '20,100',
+    '20,200',
   ])
   expect(combinations[1]).toMatchObject({
     given: { nodes: '10', crash: 'one' },
