@@ -107,16 +107,17 @@ const ring: readonly Format[] = [
     write: durable.encodeAcceptorState,
     read: (bytes) => restoreRingEntry(ringKeys.vote, bytes)?.vote,
   }),
+  // The field `seen` holds the high-water marks. The released fixtures freeze its name.
   format(
     'votes that were seen',
     fc
       .array(fc.record({ hostId, epoch: count, voteCount: count }), { minLength: 1 })
-      .map((marks) => ({ marks })),
+      .map((marks) => ({ seen: marks })),
     {
-      write: ({ marks }) => durable.encodeHighWaterMarks(marks),
+      write: ({ seen: marks }) => durable.encodeHighWaterMarks(marks),
       read: (bytes) => {
         const marks = restoreRingEntry(ringKeys.highWaterMarks, bytes)?.highWaterMarks
-        return marks && { marks }
+        return marks && { seen: marks }
       },
     },
   ),
