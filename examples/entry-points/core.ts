@@ -17,14 +17,19 @@ function startNode(name: string, address: Address, seeds: readonly Address[]): P
   )
   return new Promise((resolve) => {
     // A handler must not call back into a driver synchronously.
-    const driver: Driver<GossipCommand, GossipEvent> = new Driver(gossip, {
-      send: (to, bytes) => setImmediate(() => drivers.get(to)?.receive(address, bytes, 'datagram')),
-      stream: (to, bytes) => setImmediate(() => drivers.get(to)?.receive(address, bytes, 'stream')),
-      persist: (ticket) => setImmediate(() => driver.stored(ticket, true)),
-      event: (event) => {
-        if (event.kind === 'member.up' && event.member.name !== name) resolve(event.member.name)
+    const driver: Driver<GossipCommand, GossipEvent> = new Driver<GossipCommand, GossipEvent>(
+      gossip,
+      {
+        send: (to, bytes) =>
+          setImmediate(() => drivers.get(to)?.receive(address, bytes, 'datagram')),
+        stream: (to, bytes) =>
+          setImmediate(() => drivers.get(to)?.receive(address, bytes, 'stream')),
+        persist: (ticket) => setImmediate(() => driver.stored(ticket, true)),
+        event: (event) => {
+          if (event.kind === 'member.up' && event.member.name !== name) resolve(event.member.name)
+        },
       },
-    })
+    )
     drivers.set(address, driver)
     driver.command({ kind: 'seeds', addresses: seeds })
     driver.command({ kind: 'start' })

@@ -252,10 +252,10 @@ class LockClient {
    * @param cancellation aborted if the client no longer waits for the result
    * @throws {LockError}
    */
-  // oxlint-disable-next-line murmur/scoped -- hot path: once per request
   async acquire(
     name: string,
     options: LockOptions,
+    // oxlint-disable-next-line murmur/scoped -- hot path: once per request
     cancellation = new AbortController(),
   ): Promise<Lock> {
     this.pendingAcquisitions.add(cancellation)
