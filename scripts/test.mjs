@@ -34,8 +34,7 @@ import { root, runTool } from './run.mjs'
  */
 
 /** Tests that start processes, open sockets or wait for the disk. */
-const REAL_IO_TESTS =
-  /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|released[/]data)[.]test)/
+const REAL_IO_TESTS = /^test[/](agent|cli|examples|(book|bundle|deploy|released[/]data)[.]test)/
 
 /** The static checks are rerun if any of these change. Includes the tools' configuration. */
 const STATIC_CHECK_INPUTS = [

@@ -8,5 +8,5 @@ import { formats } from './decoders/formats.js'
 import { sample } from './soak.js'
 
 test.each(formats)('$name', ({ property }) => {
-  fc.assert(property, { numRuns: sample(500, 5), endOnFailure: true })
+  fc.assert(property, { numRuns: sample(500, 2), endOnFailure: true })
 })

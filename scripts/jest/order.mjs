@@ -10,8 +10,8 @@ import { statSync } from 'node:fs'
  */
 const SLOW_TESTS = [
   ...['test/book.', 'test/cli/cluster.', 'test/agent/advice.', 'test/released/data.'],
-  ...['test/cli/tutorial.', 'test/agent/api/dashboard.', 'test/deploy/chart.'],
-  ...['test/cli/package.', 'test/course.', 'test/swarm/'],
+  ...['test/agent/api/dashboard.', 'test/deploy/chart.'],
+  ...['test/course.', 'test/swarm/'],
   ...['test/library.', 'test/world/', 'test/spec/', 'test/released/planner.'],
 ]
 

@@ -3,7 +3,7 @@
  * code and must be detected by a randomly generated scenario, not by a test written for it.
  *
  * A bug has either a seed that generates such a scenario or a saved, shrunk scenario (in `saved/`).
- * The regular suite tests the bugs that are easy to find. The soak tests all of them, and saves any
+ * The regular suite tests one easy bug for each swarm. The soak tests all of them, and saves any
  * scenario that it had to search for.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
@@ -51,9 +51,10 @@ export interface BugGroup {
 
 export function defineMutationTests(...groups: readonly BugGroup[]): void {
   const allBugs = groups.flatMap(({ bugs, ...group }) => bugs.map((bug) => ({ ...bug, ...group })))
+  // The regular suite runs one quick bug of each swarm, which shows that the mechanism works.
   const bugs = sample(
     allBugs,
-    allBugs.filter(({ quick }) => quick),
+    groups.flatMap(({ swarm }) => allBugs.find((bug) => bug.quick && bug.swarm === swarm) ?? []),
   )
   let folder = ''
   let switchedPool: WorkerPool | undefined
