@@ -47,6 +47,12 @@ export class AdapterHub {
   private readonly adapters = new Map<string, NamespaceAdapter>()
   /** An ephemeral agent can change its host ID. Bounded: one entry per live instance. */
   private readonly hostIdByUid = new Map<string, HostId>()
+  /**
+   * Instances that have sent a message although gossip does not list them yet. socket.io already
+   * expects their responses, so they must receive requests. Each stays until gossip lists it or a
+   * message to it fails.
+   */
+  private readonly unlistedPeers = new Set<HostId>()
   /** Bounded: one per live instance. */
   private readonly outboxes = new Map<HostId, InstanceOutbox>()
   /** Open while at least one namespace exists. */
@@ -61,7 +67,8 @@ export class AdapterHub {
 
   /** The other instances that have the channel open. */
   get peers(): readonly HostId[] {
-    return this.channel?.others.map(({ hostId }) => hostId) ?? []
+    const listed = this.channel?.others.map(({ hostId }) => hostId) ?? []
+    return this.unlistedPeers.size === 0 ? listed : [...new Set([...listed, ...this.unlistedPeers])]
   }
 
   add(adapter: NamespaceAdapter): void {
@@ -69,6 +76,7 @@ export class AdapterHub {
     this.channel ??= this.agent.channel(this.channelName, {
       answer: (request, from) => this.handleRequest(request, from),
       joined: ({ hostId }) => {
+        this.unlistedPeers.delete(hostId)
         for (const each of this.adapters.values()) each.handlePeerJoined(hostId)
       },
       left: ({ hostId }) => this.handlePeerLeft(hostId),
@@ -88,6 +96,7 @@ export class AdapterHub {
       this.channel?.close()
       this.channel = undefined
       this.outboxes.clear()
+      this.unlistedPeers.clear()
     }
     await drained
   }
@@ -133,7 +142,10 @@ export class AdapterHub {
     if (outbox === undefined) {
       outbox = new InstanceOutbox({
         send: (bytes) => channel.send(hostId, bytes),
-        onError: (error) => this.warnOfError(error),
+        onError: (error) => {
+          if (this.unlistedPeers.has(hostId)) this.handlePeerLeft(hostId)
+          this.warnOfError(error)
+        },
       })
       this.outboxes.set(hostId, outbox)
     }
@@ -141,6 +153,7 @@ export class AdapterHub {
   }
 
   private handleRequest(request: Uint8Array, from: HostId): Uint8Array {
+    if (!this.peers.includes(from)) this.unlistedPeers.add(from)
     const namespaces: string[] = []
     for (const message of decodeBatch(request)) {
       if (!isClusterMessage(message)) throw new Error('not a socket.io adapter message')
@@ -159,6 +172,7 @@ export class AdapterHub {
   }
 
   private handlePeerLeft(hostId: HostId): void {
+    this.unlistedPeers.delete(hostId)
     this.outboxes.get(hostId)?.clear()
     this.outboxes.delete(hostId)
     for (const [uid, current] of this.hostIdByUid) {

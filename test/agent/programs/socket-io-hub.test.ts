@@ -1,0 +1,42 @@
+/** Tests which instances the socket.io hub sends a broadcast to. */
+import { expect, test } from '@jest/globals'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
+import { ChannelError } from '../../../src/features/channels/agent/channel-error.js'
+import type {
+  ChannelOptions,
+  ProgramChannel,
+} from '../../../src/features/channels/agent/channels.js'
+import { AdapterHub } from '../../../src/features/channels/agent/socket-io-hub.js'
+
+test('a broadcast reaches an instance that has sent a message before gossip lists it, until it is gone', async () => {
+  const recipients: string[] = []
+  let handlers: ChannelOptions = {}
+  const channel: Pick<ProgramChannel, 'others' | 'send'> = {
+    others: [],
+    send: (to) => {
+      recipients.push(to)
+      return Promise.reject(new ChannelError('channel.absent', 'The instance is gone.'))
+    },
+  }
+  const openChannel = (_: string, options: ChannelOptions = {}): ProgramChannel => {
+    handlers = options
+    return channel as ProgramChannel
+  }
+  const hub = new AdapterHub({ hostId: 'local', channel: openChannel }, 'socket.io')
+  const ignore = (): undefined => undefined
+  hub.add({
+    namespace: '/',
+    handleMessage: ignore,
+    handlePeerJoined: ignore,
+    handlePeerLeft: ignore,
+  })
+
+  await handlers.answer?.(encodeBinaryJson({ type: 1, uid: 'peer', nsp: '/' }), 'peer')
+  for (let broadcast = 0; broadcast < 2; broadcast++) {
+    hub.sendToAll({ broadcast })
+    await nextTurn()
+  }
+
+  expect(recipients).toEqual(['peer'])
+})
