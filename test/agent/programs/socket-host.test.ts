@@ -53,6 +53,7 @@ test('connectionStateRecovery causes a warning, and adds no argument to events',
   const broadcast = jest.spyOn(Adapter.prototype, 'broadcast').mockReturnValue()
   const channel = jest.fn((_name: string, _options: ChannelOptions) => ({
     others: [],
+    send: () => Promise.resolve(new Uint8Array()),
     close: jest.fn(),
   }))
   const adapter = createAdapter({ hostId: 'a', channel } as unknown as Agent)
