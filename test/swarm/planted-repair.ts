@@ -55,7 +55,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a read treats a row on a majority as deleted if one replica lacks it',
-    file: 'features/kv/core/requests/coordinator.ts',
+    file: 'features/kv/core/requests/read-attempt.ts',
     right: `holders.length < majority(order.length)`,
     wrong: `true`,
   },

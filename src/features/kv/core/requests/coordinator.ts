@@ -20,13 +20,12 @@ import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import { NEVER, type Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { Member } from '../../../../ring/member.js'
-import { majority, type RingRecord } from '../../../../cluster/record/record.js'
+import type { RingRecord } from '../../../../cluster/record/record.js'
 import {
   addGlobalQuorum,
   getPendingSetRequirements,
   getAckRequirements,
   getRowRecoveryRequirements,
-  AckTally,
   type AckRequirement,
   type AckShortfall,
 } from './consistency.js'
@@ -41,7 +40,6 @@ import {
 import { hasFeature } from '../../../../cluster/record/features.js'
 import { decodeRowLocation } from '../row.js'
 import {
-  ROW_CORRUPT_REASON,
   describeRejection,
   getCommandKey,
   type ReplicaResponse,
@@ -49,9 +47,10 @@ import {
   type FetchRecordEffect,
   type ReplicaRowRequest,
 } from './request.js'
-import { compareVersions, toTombstone, type RowGuard } from '../version.js'
-import { isSameWrite, mergeVersions } from '../store/row-fence.js'
-import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
+import type { RowGuard } from '../version.js'
+import { createQueryAttempt, createWriteAttempt, RestoreAttempt } from './attempts.js'
+import type { AttemptRequest, AttemptSuccess, AttemptTargets, ReplicaAttempt } from './attempts.js'
+import { ReadAttempt } from './read-attempt.js'
 
 /** A command for the replicas of a row, with its consistency level. */
 export interface ReplicaOperation {
@@ -151,7 +150,7 @@ export interface RowOperationFailure {
 }
 
 /** The result of a read or write. */
-export type RowOperationOutcome = (Success & SuccessInfo) | RowOperationFailure
+export type RowOperationOutcome = (AttemptSuccess & SuccessInfo) | RowOperationFailure
 
 interface SuccessInfo {
   readonly epoch: number
@@ -179,7 +178,7 @@ export type CoordinatorEffect =
 const HEDGE_DELAY_MS: Millis = 50
 
 interface ActiveAttempt {
-  readonly attempt: Attempt
+  readonly attempt: ReplicaAttempt
   readonly replicaPlan: ReplicaPlan
   readonly epoch: number
   /** When the attempt stops waiting for slow replicas. */
@@ -328,7 +327,7 @@ export class Coordinator {
     else this.send(requests)
   }
 
-  private createAttempt(replicaPlan: ReplicaPlan, hedgeAt: Millis): Attempt {
+  private createAttempt(replicaPlan: ReplicaPlan, hedgeAt: Millis): ReplicaAttempt {
     const { command, level, isPreWrite = false, alsoGlobal = false } = this.operation
     const { dc } = this.ring
     const { writes, reads } = replicaPlan
@@ -407,7 +406,7 @@ export class Coordinator {
       this.effects.push({ kind: 'behind', epoch, by: replica })
   }
 
-  private send(requests: readonly ReplicaRequest[]): void {
+  private send(requests: readonly AttemptRequest[]): void {
     const { current, attempts, ring } = this
     if (current === undefined) return
     const { epoch } = current
@@ -527,483 +526,4 @@ function moveToFront(
 ): readonly Member[] {
   if (members.every(isFirst)) return members
   return [...members.filter(isFirst), ...members.filter((member) => !isFirst(member))]
-}
-
-// ---- Attempts ----
-
-interface ReplicaRequest {
-  readonly to: HostId
-  readonly command: ReplicaCommand
-}
-
-interface AttemptTargets {
-  /** All replicas of the row, in the order in which a read prefers them. */
-  readonly order: readonly HostId[]
-  isPresent(hostId: HostId): boolean
-  /** When a read stops waiting for slow replicas and contacts the rest (monotonic time). */
-  readonly hedgeAt: Millis
-}
-
-/** The result of an operation that met its consistency level. */
-type Success =
-  | {
-      readonly kind: 'written'
-      /**
-       * Replicas that are down or rejected the write. Those that have not responded yet may still
-       * receive it.
-       */
-      readonly missed: readonly HostId[]
-      /** The encoded version that the replicas stored, including the row's fence. */
-      readonly version: Uint8Array
-    }
-  /**
-   * The replicas recorded the write's fencing token, but its lock did not yet guard the row on all
-   * of them. The write must be sent again.
-   */
-  | { readonly kind: 'open' }
-  | {
-      readonly kind: 'row'
-      readonly value: Uint8Array | null
-      readonly repaired: readonly HostId[]
-      /**
-       * For a pre-write read: a corrupt replica was counted, so the row may have had a newer
-       * version.
-       */
-      readonly isDamaged?: true
-    }
-  /** At least as late as every timestamp acknowledged or read before the operation began. */
-  | { readonly kind: 'moment'; readonly latest: HlcTime }
-
-interface Attempt {
-  /** The responses so far. The attempt succeeds once the tally's requirements are met. */
-  readonly tally: AckTally
-  /** When to call `hedge`; `NEVER` if no replicas are left to contact. */
-  readonly wakeAt: Millis
-  begin(): readonly ReplicaRequest[]
-  /**
-   * Handles a response, and returns any follow-up requests.
-   * @param response undefined if the replica did not respond
-   */
-  handleResponse(replica: HostId, response: ReplicaResponse | undefined): readonly ReplicaRequest[]
-  /**
-   * Called when the replicas contacted first are slow, so that the attempt can proceed without
-   * them.
-   */
-  hedge?(): readonly ReplicaRequest[]
-  success(): Success
-  /** Whether the row is corrupt on too many replicas to be recovered. */
-  readonly isLost?: boolean
-}
-
-type WriteCommand = Extract<ReplicaCommand, { kind: 'write' }>
-type QueryCommand = Exclude<ReplicaCommand, { kind: 'write' }>
-type ReadCommand = Extract<ReplicaCommand, { kind: 'read' }>
-
-/** Sends a write to all replicas, and counts those that have stored it durably. */
-function createWriteAttempt(
-  command: WriteCommand,
-  requirements: readonly AckRequirement[],
-  targets: AttemptTargets,
-): Attempt {
-  const tally = new AckTally(requirements)
-  let needsResend = false
-  return {
-    tally,
-    wakeAt: NEVER,
-    begin: () => requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId)),
-    handleResponse: (replica, response) => {
-      needsResend ||= response?.kind === 'open'
-      if (response?.kind === 'written' || response?.kind === 'open') tally.accept(replica)
-      else tally.reject(replica)
-      return []
-    },
-    success: () =>
-      needsResend
-        ? { kind: 'open' }
-        : { kind: 'written', missed: tally.failedReplicas, version: command.entry.value },
-  }
-}
-
-/**
- * Queries all replicas and merges their responses. Once the consistency level is met, the result
- * reflects every acknowledged write. If the query presents a fencing token, the replicas reject
- * lower tokens from then on.
- */
-function createQueryAttempt(
-  command: QueryCommand,
-  requirements: readonly AckRequirement[],
-  targets: AttemptTargets,
-  acceptsCorrupt: boolean,
-): Attempt {
-  const tally = new AckTally(requirements)
-  let newest: Uint8Array | null = null
-  let latest = MIN_HLC_TIME
-  let sawCorrupt = false
-  return {
-    tally,
-    wakeAt: NEVER,
-    begin: () => requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId)),
-    handleResponse: (replica, response) => {
-      if (response?.kind === 'moment') latest = maxHlcTime(latest, response.latest)
-      if (response?.kind === 'row' && response.value !== null)
-        newest = newest === null ? response.value : mergeVersions(newest, response.value)
-      // Counting a corrupt replica is safe: it accepts only writes later than any version that the
-      // corrupt row could have had.
-      const isDamaged =
-        response?.kind === 'refused' && response.why === ROW_CORRUPT_REASON && acceptsCorrupt
-      sawCorrupt ||= isDamaged
-      const hasResponded = isDamaged || response?.kind === 'row' || response?.kind === 'moment'
-      if (hasResponded) tally.accept(replica)
-      else tally.reject(replica)
-      return []
-    },
-    success: () =>
-      command.kind === 'moment'
-        ? { kind: 'moment', latest }
-        : { kind: 'row', value: newest, repaired: [], ...(sawCorrupt && { isDamaged: true }) },
-  }
-}
-
-/**
- * Creates a request for each live replica.
- * @param onDown called for each replica that is down
- */
-function requestFromLiveReplicas(
-  command: ReplicaCommand,
-  targets: AttemptTargets,
-  onDown: (hostId: HostId) => void,
-): readonly ReplicaRequest[] {
-  const requests: ReplicaRequest[] = []
-  for (const to of targets.order)
-    if (targets.isPresent(to)) requests.push({ to, command })
-    else onDown(to)
-  return requests
-}
-
-/**
- * How many replicas must respond to a read, and how many must then hold the version that it
- * returns.
- */
-interface ReadRequirements {
-  /** For the replicas that are read from, which must respond and end up holding the version. */
-  readonly readSet: readonly AckRequirement[]
-  /**
-   * For the replicas on the other side of a range movement, which must end up holding the version.
-   */
-  readonly movingSet: readonly AckRequirement[]
-}
-
-/**
- * Reads the newest version of a row. Contacts as many replicas as the level needs, nearest first,
- * and the rest if those are slow.
- *
- * Read repair is blocking: the read completes only once enough replicas hold the newest version
- * that no later read at the same level can return an older one. During a range movement this
- * applies to both the old and the new replicas, because later reads go to the new ones, or to the
- * old ones if the movement is cancelled.
- */
-class ReadAttempt implements Attempt {
-  tally: AckTally
-  wakeAt: Millis
-  private readonly command: ReadCommand
-  private readonly requirements: ReadRequirements // bounded by the datacenters
-  private readonly targets: AttemptTargets
-  /** The newest version received so far. */
-  private newest: Uint8Array | null = null
-  /** Replicas that were sent the read; bounded by the replicas. */
-  private readonly requested = new Set<HostId>()
-  /** Replicas that are down, did not respond, or rejected the request; bounded by the replicas. */
-  private readonly failed = new Set<HostId>()
-  /**
-   * The newest version that each replica is known to hold, or null if it lacks the row; bounded by
-   * the replicas.
-   */
-  private readonly store = new Map<HostId, Uint8Array | null>()
-  /**
-   * The unacknowledged read repair sent to each replica; bounded by the replicas. At most one is in
-   * flight per replica, so that an acknowledgement identifies the version.
-   */
-  private readonly repairs = new Map<HostId, Uint8Array>()
-  /** Replicas that returned an older version; bounded by the replicas. */
-  private readonly outdated = new Set<HostId>()
-  /**
-   * The last version that a replica rejected as a read repair because it knows the row to be
-   * deleted.
-   */
-  private rejectedAsDeleted: Uint8Array | null = null
-  /**
-   * Set once enough replicas have responded. From then on, only replicas that hold the newest
-   * version count.
-   */
-  private isRepairing = false
-
-  constructor(command: ReadCommand, requirements: ReadRequirements, targets: AttemptTargets) {
-    this.command = command
-    this.requirements = requirements
-    this.targets = targets
-    this.wakeAt = targets.hedgeAt
-    this.tally = new AckTally(requirements.readSet)
-  }
-
-  success(): Success {
-    return { kind: 'row', value: this.newest, repaired: [...this.outdated].sort() }
-  }
-
-  begin(): readonly ReplicaRequest[] {
-    const { requirements, targets } = this
-    const movingReplicas = requirements.movingSet.flatMap(({ from }) => from)
-    for (const hostId of [...targets.order, ...movingReplicas])
-      if (!targets.isPresent(hostId)) this.failed.add(hostId)
-    this.recount()
-    const present = targets.order.filter((hostId) => targets.isPresent(hostId))
-    const wanted = new Set(
-      requirements.readSet.flatMap(({ count, from }) =>
-        present.filter((hostId) => from.includes(hostId)).slice(0, count),
-      ),
-    )
-    return this.requestOnce(present.filter((hostId) => wanted.has(hostId)))
-  }
-
-  handleResponse(
-    replica: HostId,
-    response: ReplicaResponse | undefined,
-  ): readonly ReplicaRequest[] {
-    switch (response?.kind) {
-      case 'row':
-        return this.recordVersion(replica, response.value)
-      case 'written': {
-        const repair = this.repairs.get(replica) ?? null
-        this.repairs.delete(replica)
-        return this.recordVersion(replica, repair)
-      }
-      case 'gone':
-        return this.handleRepairRejected(replica)
-      case 'stale':
-      case 'refused':
-      case 'guarded':
-      case 'late':
-      case 'open':
-      case 'moment':
-      case undefined:
-        return this.handleReplicaFailure(replica)
-    }
-  }
-
-  hedge(): readonly ReplicaRequest[] {
-    this.wakeAt = NEVER
-    const { order } = this.targets
-    return this.requestOnce(order.filter((hostId) => this.targets.isPresent(hostId)))
-  }
-
-  /**
-   * Records that a replica holds a version, which it either returned or acknowledged as a read
-   * repair.
-   */
-  private recordVersion(replica: HostId, version: Uint8Array | null): readonly ReplicaRequest[] {
-    // The response to the read may arrive after the acknowledgement of the repair, so keep the
-    // newer version.
-    const knownVersion = this.store.get(replica) ?? null
-    this.store.set(replica, compareVersions(version, knownVersion) > 0 ? version : knownVersion)
-    if (compareVersions(version, this.newest) > 0) this.newest = version
-    if (this.isNewestResurrected) return this.deleteResurrectedRow()
-    this.recount()
-    if (!this.isRepairing && !this.tally.isMet) return []
-    this.isRepairing = true
-    this.recount()
-    return this.sendReadRepairs()
-  }
-
-  /** Handles a replica that rejected a read repair because it knows the row to be deleted. */
-  private handleRepairRejected(replica: HostId): readonly ReplicaRequest[] {
-    this.rejectedAsDeleted = this.repairs.get(replica) ?? null
-    if (compareVersions(this.rejectedAsDeleted, this.newest) < 0) {
-      // Another replica has returned a newer version meanwhile, so send that one instead.
-      this.repairs.delete(replica)
-      return this.sendReadRepairs()
-    }
-    this.failed.add(replica)
-    return this.isNewestResurrected
-      ? this.deleteResurrectedRow()
-      : this.handleReplicaFailure(replica)
-  }
-
-  /** Continues without a replica, and contacts all remaining replicas immediately. */
-  private handleReplicaFailure(hostId: HostId): readonly ReplicaRequest[] {
-    this.failed.add(hostId)
-    this.recount()
-    return this.hedge()
-  }
-
-  /**
-   * Whether the newest version was deleted and then resurrected by a stale disk. One replica's
-   * report of the deletion is trusted as long as fewer than a majority can hold the version. If a
-   * majority does, that replica's disk has lost the row instead.
-   */
-  private get isNewestResurrected(): boolean {
-    const { newest, rejectedAsDeleted, store } = this
-    if (rejectedAsDeleted === null || compareVersions(rejectedAsDeleted, newest) !== 0) return false
-    const { order } = this.targets
-    const holders = order.filter((hostId) => {
-      const knownVersion = store.get(hostId)
-      return (
-        knownVersion === undefined ||
-        (knownVersion !== null && isSameWrite(knownVersion, rejectedAsDeleted))
-      )
-    })
-    return holders.length < majority(order.length)
-  }
-
-  /**
-   * Repairs the replicas with a tombstone that has the resurrected version's timestamp, and so
-   * supersedes it.
-   */
-  private deleteResurrectedRow(): readonly ReplicaRequest[] {
-    if (this.newest !== null) this.newest = toTombstone(this.newest)
-    this.rejectedAsDeleted = null
-    // Replicas that rejected the version will accept its tombstone, so they count again.
-    for (const hostId of this.store.keys())
-      if (this.failed.delete(hostId)) this.repairs.delete(hostId)
-    this.isRepairing = true
-    this.recount()
-    return this.sendReadRepairs()
-  }
-
-  /**
-   * Rebuilds the tally from the replicas that have responded or, during read repair, those that
-   * hold the newest version.
-   */
-  private recount(): void {
-    const { requirements, isRepairing, newest } = this
-    // If no replica has the row, no later read can return an older version.
-    const mustPersist = isRepairing && newest !== null
-    this.tally = new AckTally(
-      mustPersist ? [...requirements.readSet, ...requirements.movingSet] : requirements.readSet,
-    )
-    for (const [hostId, version] of this.store)
-      if (!isRepairing || compareVersions(version, newest) === 0) this.tally.accept(hostId)
-    for (const hostId of this.failed) this.tally.reject(hostId)
-  }
-
-  /**
-   * Sends the newest version to all outdated replicas, and to those on the other side of a range
-   * movement until enough of them hold it.
-   */
-  private sendReadRepairs(): ReplicaRequest[] {
-    const { newest, command, store, repairs, failed, tally } = this
-    if (newest === null) return []
-    const outdated = [...store.keys()].filter(
-      (hostId) => compareVersions(store.get(hostId) ?? null, newest) < 0,
-    )
-    for (const hostId of outdated) this.outdated.add(hostId)
-    const unmet = this.requirements.movingSet.filter((requirement) => !tally.meets(requirement))
-    const uncontacted = unmet.flatMap(({ from }) =>
-      from.filter((hostId) => !store.has(hostId) && !failed.has(hostId)),
-    )
-    const idle = [...new Set([...outdated, ...uncontacted])].filter(
-      (hostId) => !repairs.has(hostId),
-    )
-    for (const hostId of idle) repairs.set(hostId, newest)
-    const entry = { key: command.key, value: newest }
-    return idle.map((to) => ({ to, command: { kind: 'write', entry, repairs: true } }))
-  }
-
-  private requestOnce(hostIds: readonly HostId[]): ReplicaRequest[] {
-    const unrequested = hostIds.filter((hostId) => !this.requested.has(hostId))
-    for (const hostId of unrequested) this.requested.add(hostId)
-    return unrequested.map((to) => ({ to, command: this.command }))
-  }
-}
-
-/**
- * Reads a row that is corrupt on this node from all other replicas, waiting for slow ones until
- * `hedgeAt`. Returns the newest version once enough replicas have responded to cover every write
- * acknowledged by a majority.
- */
-class RestoreAttempt implements Attempt {
-  tally: AckTally
-  wakeAt: Millis
-  private readonly command: ReadCommand
-  private readonly requirements: readonly AckRequirement[] // at most two, see `getRowRecoveryRequirements`
-  private readonly targets: AttemptTargets
-  /**
-   * The newest version received, with the highest presented token; null if no replica has returned
-   * the row.
-   */
-  private newest: Uint8Array | null = null
-  /**
-   * The state of the row on each replica; `unavailable` if the replica is down or did not respond.
-   * Bounded by the replicas.
-   */
-  private readonly replicaStates = new Map<HostId, 'intact' | 'corrupt' | 'unavailable'>()
-  /**
-   * Whether the attempt still waits for more replicas than it needs, because they may have a newer
-   * version.
-   */
-  private waitsForAll = true
-
-  /** @param targets the other replicas */
-  constructor(
-    command: ReadCommand,
-    requirements: readonly AckRequirement[],
-    targets: AttemptTargets,
-  ) {
-    this.command = command
-    this.requirements = requirements
-    this.targets = targets
-    this.wakeAt = targets.hedgeAt
-    this.tally = new AckTally(requirements)
-  }
-
-  get isLost(): boolean {
-    const isIntact = (hostId: HostId): boolean => this.replicaStates.get(hostId) !== 'corrupt'
-    return this.requirements.some(({ count, from }) => from.filter(isIntact).length < count)
-  }
-
-  success(): Success {
-    return { kind: 'row', value: this.newest, repaired: [] }
-  }
-
-  begin(): readonly ReplicaRequest[] {
-    const requests = requestFromLiveReplicas(this.command, this.targets, (hostId) =>
-      this.replicaStates.set(hostId, 'unavailable'),
-    )
-    this.recount()
-    return requests
-  }
-
-  handleResponse(
-    replica: HostId,
-    response: ReplicaResponse | undefined,
-  ): readonly ReplicaRequest[] {
-    if (response?.kind === 'row') {
-      this.replicaStates.set(replica, 'intact')
-      const { value } = response
-      if (value !== null)
-        this.newest = this.newest === null ? value : mergeVersions(this.newest, value)
-    } else {
-      const isDamaged = response?.kind === 'refused' && response.why === ROW_CORRUPT_REASON
-      this.replicaStates.set(replica, isDamaged ? 'corrupt' : 'unavailable')
-    }
-    this.recount()
-    return []
-  }
-
-  hedge(): readonly ReplicaRequest[] {
-    this.wakeAt = NEVER
-    this.waitsForAll = false
-    this.recount()
-    return []
-  }
-
-  private recount(): void {
-    const { requirements, targets, replicaStates } = this
-    const from = targets.order.filter(
-      (hostId) => (replicaStates.get(hostId) ?? 'intact') === 'intact',
-    )
-    const all = { count: from.length, from }
-    this.tally = new AckTally(this.waitsForAll ? [...requirements, all] : requirements)
-    for (const [hostId, state] of replicaStates)
-      if (state === 'intact') this.tally.accept(hostId)
-      else this.tally.reject(hostId)
-  }
 }
