@@ -58,6 +58,8 @@ export const STREAMING_METADATA_KEY = reserveKey('copying', 'agent')
 export const REPAIR_METADATA_KEY = reserveKey('repair', 'agent')
 /** The problems that the node has found with itself. */
 export const FINDINGS_METADATA_KEY = reserveKey('findings', 'agent')
+/** The members that the node reaches only through others. Absent if there are none. */
+export const BROKEN_LINKS_METADATA_KEY = reserveKey('murmur.brokenLinks', 'agent')
 /** The shard groups that the node's application has joined. */
 export const SHARES_METADATA_KEY = reserveKey('shares', 'agent')
 /** The address of the HTTP API. */

@@ -21,6 +21,7 @@ import {
   SELF,
 } from '../table/members.js'
 import type { MessageBody } from '../wire/message.js'
+import type { BrokenLinks } from './broken-links.js'
 import type { PendingPings, PingPurpose } from './pending-pings.js'
 import type { MonitoredPeers } from './monitored-peers.js'
 import type { LocalHealth, IsolationGuard } from './local-health.js'
@@ -94,6 +95,7 @@ interface ProberDeps {
   readonly rtt: RttEstimator
   readonly probeOrder: ProbeOrder
   readonly monitoredPeers: MonitoredPeers
+  readonly brokenLinks: BrokenLinks
 }
 
 const NO_RELAYS: readonly MemberIndex[] = []
@@ -108,6 +110,7 @@ export class Prober {
   private readonly rtt: RttEstimator
   private readonly probeOrder: ProbeOrder
   private readonly monitoredPeers: MonitoredPeers
+  private readonly brokenLinks: BrokenLinks
   private readonly random: Random
   /**
    * Probes in flight, oldest first. There are usually so few that a scan beats a map. Bounded by
@@ -126,6 +129,7 @@ export class Prober {
     this.rtt = deps.rtt
     this.probeOrder = deps.probeOrder
     this.monitoredPeers = deps.monitoredPeers
+    this.brokenLinks = deps.brokenLinks
     this.random = random
     this.nextPeriodAt = now + random.between(0, settings.probePeriod)
   }
@@ -196,7 +200,7 @@ export class Prober {
     const { seq, index, instanceId: target } = probe
     const { address } = this.members.identity(index)
     const timeout = this.settings.relayWait * this.health.multiplier
-    const relays = pickRandomMembers(this.members, this.random, this.settings.relays, index)
+    const relays = this.pickRelays(index, target)
     probe.stage = 'indirect'
     probe.deadline = now + timeout + this.rtt.slowMemberAllowance(index)
     probe.pendingRelays = relays
@@ -213,6 +217,17 @@ export class Prober {
       const to = this.members.identity(relay).address
       this.messageSender.send(request, { to, via: 'datagram', index: relay })
     }
+  }
+
+  /**
+   * Picks random relays, but keeps the one that last reached the target. In a partial partition few
+   * members may reach it, and a purely random choice would often raise a false suspicion.
+   */
+  private pickRelays(index: MemberIndex, target: InstanceId): readonly MemberIndex[] {
+    const relays = pickRandomMembers(this.members, this.random, this.settings.relays, index)
+    const lastRelay = this.brokenLinks.getLastRelay(target)
+    if (lastRelay === NO_MEMBER || relays.includes(lastRelay)) return relays
+    return [lastRelay, ...relays].slice(0, this.settings.relays)
   }
 
   /**

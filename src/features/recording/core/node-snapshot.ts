@@ -21,6 +21,7 @@ import { Reconnector } from '../../../gossip/membership/reconnect.js'
 import { MemberTransitions } from '../../../gossip/membership/member-transitions.js'
 import { SeedList } from '../../../gossip/membership/seeds.js'
 import { Outbox } from '../../../gossip/outbox.js'
+import { BrokenLinks } from '../../../gossip/probes/broken-links.js'
 import { PendingPings } from '../../../gossip/probes/pending-pings.js'
 import { MonitoredPeers } from '../../../gossip/probes/monitored-peers.js'
 import { LocalHealth, IsolationGuard } from '../../../gossip/probes/local-health.js'
@@ -88,6 +89,7 @@ export const nodeClasses: SnapshotClasses = {
   AntiEntropy,
   AutomaticRules,
   BoundedMap,
+  BrokenLinks,
   ChangeRequests,
   ClusterClock,
   ClusterIdentity,
