@@ -18,7 +18,7 @@ import { StreamingJournal } from '../src/features/kv/core/streaming/streaming-jo
 import { LevelStorage } from '../src/features/kv/agent/level-storage.js'
 import { LevelWal } from '../src/features/kv/agent/level-wal.js'
 import { AdaptiveRateLimiter } from '../src/features/kv/core/rate-limiter.js'
-import { streamSpan } from '../src/features/kv/core/streaming/range-streamer.js'
+import { streamSpan } from '../src/features/kv/core/streaming/span-transfer.js'
 import { ServiceRouter } from '../src/base/service-router.js'
 import { TcpRpc } from '../src/agent/rpc/tcp-rpc.js'
 import { compareBytes } from '../src/base/byte-order.js'

@@ -22,7 +22,7 @@ import {
   decodeVersionMillis,
   type FenceToken,
 } from '../../src/features/kv/core/version.js'
-import { findPurgedRows } from '../../src/features/kv/core/streaming/range-streamer.js'
+import { findPurgedRows } from '../../src/features/kv/core/streaming/span-transfer.js'
 import type { Position } from '../../src/features/kv/core/wal.js'
 import {
   WATERMARK_KEYS_SPAN,

@@ -6,7 +6,7 @@ import { expect, test } from '@jest/globals'
 import {
   createWatermarkAdoption,
   findPurgedRows,
-} from '../../src/features/kv/core/streaming/range-streamer.js'
+} from '../../src/features/kv/core/streaming/span-transfer.js'
 import { withPresentedToken } from '../../src/features/kv/core/store/row-fence.js'
 import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import { hostIdFor } from '../cluster/fixture.js'

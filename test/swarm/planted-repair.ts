@@ -35,7 +35,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
   {
     bug: 'a new replica adopts the purge watermark before it has the rows',
     seed: 49,
-    file: 'features/kv/core/streaming/range-streamer.ts',
+    file: 'features/kv/core/streaming/span-transfer.ts',
     right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
     wrong: `return raiseWatermarksTo(isComplete ? watermarks : watermarks)`,
   },
@@ -109,7 +109,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a new replica does not adopt the write barrier of its source',
-    file: 'features/kv/core/streaming/range-streamer.ts',
+    file: 'features/kv/core/streaming/span-transfer.ts',
     right: `return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })`,
     wrong: `return raiseWatermarksTo(isComplete ? { purgeWatermark: watermarks.purgeWatermark } : {})`,
   },

@@ -85,7 +85,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'streamed rows are verified repeatedly until the movement ends',
     seed: 385,
     scenarioFilter: hasManyRows,
-    file: 'features/kv/core/streaming/range-streamer.ts',
+    file: 'features/kv/core/streaming/span-transfer.ts',
     right: `  await verifyDigests(from, request, deps)
   await`,
     wrong: `  while (deps.isMoveActive()) await verifyDigests(from, request, deps)

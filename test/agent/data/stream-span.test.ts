@@ -8,7 +8,7 @@ import {
 } from '../../../src/features/kv/core/streaming/streaming-codec.js'
 import { StreamingJournal } from '../../../src/features/kv/core/streaming/streaming-journal.js'
 import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
-import { streamSpan } from '../../../src/features/kv/core/streaming/range-streamer.js'
+import { streamSpan } from '../../../src/features/kv/core/streaming/span-transfer.js'
 import { Digester } from '../../../src/features/kv/core/digester.js'
 import { MemoryStorage } from '../../../src/features/kv/core/memory-storage.js'
 import { withPresentedToken } from '../../../src/features/kv/core/store/row-fence.js'
