@@ -129,7 +129,7 @@ function createNode(
       address: host.advertised ?? host.address,
       dc: host.dc,
       rack: host.rack,
-      tokens: common.tokens,
+      tokens: host.isTieBreaker ? 0 : common.tokens,
       expect: common.expect,
       keepsData: common.keepsData,
       replaces: host.replaces,

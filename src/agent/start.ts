@@ -47,6 +47,7 @@ import {
   findMemberOfPreviousRing,
 } from './joining/bootstrap-guard.js'
 import {
+  checkBootstrapHasTokens,
   checkKeyringNotLost,
   ensureKeyring,
   hasBootstrapOptions,
@@ -125,6 +126,7 @@ async function runStartupSteps(
   const onFailedStart = (undo: () => unknown): void =>
     scopes.files.defer(() => (hasStarted ? undefined : undo()))
   try {
+    checkBootstrapHasTokens(requested)
     const bootstrap = hasBootstrapOptions(requested)
       ? await resolveBootstrapOptions(requested)
       : undefined

@@ -46,7 +46,7 @@ const hostIds = checked(
 
 /**
  * A node that wants to enter the ring, with its token count and the highest feature level that it
- * supports.
+ * supports. A node without tokens joins as a tie-breaker.
  */
 const JoiningNode = struct({
   hostId,
@@ -54,7 +54,7 @@ const JoiningNode = struct({
   address: checked(address, (read) => read !== ''),
   dc: name,
   rack: name,
-  tokens: checked(count, (read) => read >= 1 && read <= 1024),
+  tokens: checked(count, (read) => read <= 1024),
   features: count,
 })
 export type JoiningNode = Infer<typeof JoiningNode>

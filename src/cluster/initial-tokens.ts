@@ -4,7 +4,7 @@
  */
 import { Reader, Writer } from '../base/bytes.js'
 import { Random, scramble } from '../base/random.js'
-import { hostIdWords, type HostId } from '../gossip/identity.js'
+import { hostIdWords, TIE_BREAKER_TOKENS, type HostId, type Identity } from '../gossip/identity.js'
 import type { Token } from '../ring/token.js'
 
 export function generateInitialTokens(hostId: HostId, count: number): Uint8Array {
@@ -23,6 +23,15 @@ export function decodeInitialTokens(value: Uint8Array | undefined): Token[] | un
     hi: reader.u32() | 0,
     lo: reader.u32(),
   }))
+}
+
+/** Returns the token fields of a node's gossip identity. */
+export function computeTokenFields(
+  hostId: HostId,
+  tokenCount: number,
+): Pick<Identity, 'tokenCount' | 'tokenDigest'> {
+  if (tokenCount === 0) return TIE_BREAKER_TOKENS
+  return { tokenCount, tokenDigest: hashTokens(generateInitialTokens(hostId, tokenCount)) }
 }
 
 /**

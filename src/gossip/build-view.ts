@@ -3,6 +3,7 @@ import type { Millis } from '../base/machine.js'
 import type { ClockView, GossipView, Liveness, MemberView } from './view.js'
 import type { Counters } from './counters.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
+import { isGossipOnly } from './identity.js'
 import type { LocalMember } from './membership/local-member.js'
 import type { SeedList } from './membership/seeds.js'
 import type { MonitoredPeers } from './probes/monitored-peers.js'
@@ -85,7 +86,8 @@ function buildMemberView(
   now: Millis,
 ): MemberView {
   const { members, monitoredPeers, rtt, wallTime } = deps
-  const { hostId, name, address, dc, rack, generation, tokenCount } = members.identity(index)
+  const identity = members.identity(index)
+  const { hostId, name, address, dc, rack, generation, tokenCount } = identity
   const { liveness, gone, facts } = buildHostView(members, index)
   return {
     hostId,
@@ -98,6 +100,7 @@ function buildMemberView(
     generation,
     incarnation: members.incarnation(index),
     tokenCount,
+    ...(isGossipOnly(identity) && { gossipOnly: true }),
     phi: monitoredPeers.getAccrual(index)?.phi(now) ?? null,
     rtt: rtt.getMean(index),
     since: wallTime.at(members.since(index)),

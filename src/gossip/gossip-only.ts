@@ -1,14 +1,13 @@
 /** How an agent treats the gossip-only members in its view. See `isGossipOnly`. */
-import { isGossipOnly } from './identity.js'
 import type { GossipView, MemberView } from './view.js'
 
 /** Returns the view without gossip-only members, which own no tokens and have no API. */
 export function withoutGossipOnly<View extends Pick<GossipView, 'members'>>(view: View): View {
-  const members = view.members.filter((member) => member.self || !isGossipOnly(member))
+  const members = view.members.filter((member) => member.self || member.gossipOnly !== true)
   return members.length === view.members.length ? view : { ...view, members }
 }
 
 /** Whether a member is gossip-only and down. Unlike an agent, it is not expected to return. */
-export function isFailedGossipOnly(member: Pick<MemberView, 'tokenCount' | 'liveness'>): boolean {
-  return member.liveness === 'down' && isGossipOnly(member)
+export function isFailedGossipOnly(member: Pick<MemberView, 'gossipOnly' | 'liveness'>): boolean {
+  return member.liveness === 'down' && member.gossipOnly === true
 }

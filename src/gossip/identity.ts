@@ -51,15 +51,18 @@ export const DEFAULT_CLUSTER_NAME = 'murmuration'
 /** The default datacenter and rack. */
 export const DEFAULT_LOCATION = { dc: 'dc1', rack: 'rack1' } as const
 
-/** The token fields in the identity of a gossip-only member. An agent has at least one token. */
+/** The token fields in the identity of a gossip-only member. */
 export const GOSSIP_ONLY_TOKENS = { tokenCount: 0, tokenDigest: 0 } as const
+
+/** The token fields of an agent without tokens, which differs from a gossip-only member. */
+export const TIE_BREAKER_TOKENS = { tokenCount: 0, tokenDigest: 1 } as const
 
 /**
  * Whether a member takes part in gossip only, as one from `createMembership` does. It never joins a
  * ring, and its host ID ends with its process.
  */
-export function isGossipOnly({ tokenCount }: Pick<Identity, 'tokenCount'>): boolean {
-  return tokenCount === GOSSIP_ONLY_TOKENS.tokenCount
+export function isGossipOnly({ tokenCount, tokenDigest }: Identity): boolean {
+  return tokenCount === 0 && tokenDigest !== TIE_BREAKER_TOKENS.tokenDigest
 }
 
 export function createIdentity(

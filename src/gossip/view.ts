@@ -18,6 +18,8 @@ export interface MemberView {
   readonly generation: number
   readonly incarnation: number
   readonly tokenCount: number
+  /** Set if the member takes part in gossip only, and is not an agent. */
+  readonly gossipOnly?: true
   /** The member's current phi, or null if this node does not monitor it. */
   readonly phi: number | null
   /** The smoothed round-trip time, or null if none has been measured. */

@@ -271,7 +271,7 @@ describe('usage errors', () => {
     ])
     expect(code).toBe(2)
     expect(err).toContain('3 settings are invalid')
-    expect(err).toContain('--tokens: "0" is not valid; expected 1 to 1024 tokens')
+    expect(err).toContain('--tokens: "1025" is not valid; expected 0 to 1024 tokens')
     expect(err).toContain('--bind: "here" is not valid; expected HOST:PORT')
     expect(err).toContain('--profile: "x" is not valid; expected one of lan, calm, wan')
   })
@@ -387,7 +387,7 @@ describe('help and version', () => {
     expect(short.out).toContain('--data-dir <DIR>')
     expect(short.out).toContain('--profile <lan|calm|wan>')
     // Normalize whitespace, because the help text is wrapped.
-    expect(short.out.replace(/\s+/g, ' ')).toContain('(1 to 1024 tokens; default 16)')
+    expect(short.out.replace(/\s+/g, ' ')).toContain('(0 to 1024 tokens; default 16)')
     expect(short.out).not.toContain('--probe-period')
     const long = await runCommand(['agent', '--help-all'])
     expect(long.code).toBe(0)

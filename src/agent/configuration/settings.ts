@@ -114,11 +114,12 @@ export const coreAgentSettings = {
     kind: 'number',
     unit: 'tokens',
     default: 16,
-    min: 1,
+    min: 0,
     max: 1024,
     why:
-      'Number of ring tokens (vnodes) of this node; more tokens mean more data. Unrelated to ' +
-      'the API tokens of --tokens-file.',
+      'Number of ring tokens (vnodes) of this node; more tokens mean more data. With 0, the ' +
+      'node is a tie-breaker: it votes, but stores no rows. Unrelated to the API tokens of ' +
+      '--tokens-file.',
   },
   expect: {
     kind: 'number',

@@ -47,6 +47,17 @@ interface StartupCallbacks {
   readonly onKeyringCreated: (file: string) => void
 }
 
+/** @throws {OperatorError} tokens.bootstrap, if a tie-breaker is told to bootstrap a ring */
+export function checkBootstrapHasTokens(configuration: Configuration): void {
+  if (configuration.tokens > 0 || (!configuration.new && configuration.expect === 0)) return
+  throw new OperatorError(
+    'tokens.bootstrap',
+    msg`A tie-breaker (${setting('tokens', 0)}) cannot bootstrap a ring.`,
+    msg`Start it without ${setting('new')} and ${setting('expect')}, and do not count it in the
+      other agents' ${setting('expect')}. It joins once the ring exists.`,
+  )
+}
+
 /** Whether `new` or `join` is set, or an earlier start left a managed keyring. */
 export function hasBootstrapOptions({
   new: isNewCluster,

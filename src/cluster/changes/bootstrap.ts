@@ -5,7 +5,7 @@
  * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
-import { isGossipOnly, type HostId } from '../../gossip/identity.js'
+import { type HostId } from '../../gossip/identity.js'
 import {
   encodeBootstrapVote,
   MAX_REJECTED_BOOTSTRAPS,
@@ -16,7 +16,7 @@ import { createJoiningNode, type JoiningNode } from '../change-request.js'
 import type { Peers } from '../peers.js'
 import { rankHash } from '../plan/member-rank.js'
 import { checkFirstRecordSize, createFirstRecord } from '../plan/first-record.js'
-import type { OperationRejection } from '../plan/step.js'
+import { rejectOperation, type OperationRejection } from '../plan/step.js'
 import type { RecordMember } from '../record/record.js'
 import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import type { RecordDigest } from '../record/digest.js'
@@ -109,6 +109,8 @@ export class RingBootstrap {
    * @returns the reason if that is not possible
    */
   force(): OperationRejection | undefined {
+    if (this.peers.identity(this.self)?.tokenCount === 0)
+      return rejectOperation('a tie-breaker cannot bootstrap a ring', 'Use a node with tokens.')
     const founders = this.listPresentNodes().filter((id) => this.peers.get(id)?.ring === undefined)
     const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(founders))
     if (sizeRejection !== undefined) return sizeRejection
@@ -287,8 +289,9 @@ export class RingBootstrap {
     )
   }
 
+  /** Omits gossip-only members and tie-breakers, because only nodes with tokens bootstrap. */
   private listPresentNodes(): HostId[] {
-    const agents = [...this.peers.present()].filter((identity) => !isGossipOnly(identity))
+    const agents = [...this.peers.present()].filter(({ tokenCount }) => tokenCount > 0)
     return agents.map(({ hostId }) => hostId)
   }
 

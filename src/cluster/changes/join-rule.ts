@@ -21,6 +21,7 @@ import {
   findBannedNode,
   findRingMember,
   getNodeName,
+  isTieBreaker,
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
@@ -320,9 +321,10 @@ export class JoinRule {
     // this node is.
     const hadDisk = !peers.isEphemeral(isUnknown ? this.self : hostId)
     const isSameLocation = dc === node.dc && rack === node.rack
+    const isSameRole = isTieBreaker(former) === (node.tokens === 0)
     // A plain join would need the former instance too. If its rows might be lost, the operator must
     // decide.
-    return hadDisk && isSameLocation
+    return hadDisk && isSameLocation && isSameRole
       ? { kind: 'replace', hostId, by: node, loseData: false }
       : { kind: 'join', who: node }
   }

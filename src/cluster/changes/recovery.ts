@@ -23,6 +23,7 @@ import {
   listNodeNames,
   majority,
   getRingVoters,
+  isTieBreaker,
   type RingRecord,
 } from '../record/record.js'
 import { withReasons } from '../record/record-reasons.js'
@@ -108,7 +109,11 @@ function validateSurvivors(
 ): RecoveryResult | undefined {
   const owners = record.members.filter(({ tokens }) => tokens.length > 0)
   const survivingOwners = owners.filter(({ hostId }) => survivors.includes(hostId))
-  if (survivingOwners.length === 0 || survivingOwners.length < new Set(survivors).size) {
+  const survivingTieBreakers = record.members.filter(
+    (member) => isTieBreaker(member) && survivors.includes(member.hostId),
+  )
+  const validCount = survivingOwners.length + survivingTieBreakers.length
+  if (survivingOwners.length === 0 || validCount < new Set(survivors).size) {
     const names = owners.map(({ name }) => name).join(', ')
     return rejectOperation('a survivor must be a member with tokens', `Choose from ${names}.`)
   }

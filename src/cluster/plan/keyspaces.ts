@@ -7,7 +7,7 @@ import {
   type Replication,
 } from '../../ring/replication.js'
 import { hasFeature } from '../record/features.js'
-import type { RingRecord } from '../record/record.js'
+import { isTieBreaker, type RingRecord } from '../record/record.js'
 import { findConflictingMoves, losesLastReplica } from './affected-ranges.js'
 import { startMove, sortUnique, findGroupsWithoutQuorum, getMoveValues } from './stages.js'
 import { getRingChanges, getTokenRing } from './layout.js'
@@ -151,7 +151,8 @@ function rejectUnknownDatacenter(
   record: RingRecord,
   wanted: Replication,
 ): RequestDecision | undefined {
-  const datacenters = sortUnique(record.members.map(({ dc }) => dc))
+  const owners = record.members.filter((member) => !isTieBreaker(member))
+  const datacenters = sortUnique(owners.map(({ dc }) => dc))
   const [dc] =
     listReplicationFactors(wanted).find(([dc]) => dc !== '' && !datacenters.includes(dc)) ?? []
   if (dc === undefined) return undefined

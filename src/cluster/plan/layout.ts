@@ -1,6 +1,6 @@
 /**
  * Derives the token ring from a ring record, as it is now and as it will be after a movement.
- * Joining members have no tokens in the ring yet.
+ * Joining members are not in the token ring yet, and tie-breakers never are.
  */
 import { assertDefined } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -17,6 +17,7 @@ import { hasFeature } from '../record/features.js'
 import {
   getKeyspaceLabel,
   findRingMember,
+  isTieBreaker,
   type RecordKeyspace,
   type Move,
   type RecordMember,
@@ -29,7 +30,8 @@ const ringCache = new WeakMap<RingRecord['members'], Ring>()
 export function getTokenRing({ members }: RingRecord): Ring {
   const cached = ringCache.get(members)
   if (cached !== undefined) return cached
-  const ring = Ring.of(members.filter(({ state }) => state !== 'joining').map(toTokenAssignment))
+  const owners = members.filter((member) => member.state !== 'joining' && !isTieBreaker(member))
+  const ring = Ring.of(owners.map(toTokenAssignment))
   ringCache.set(members, ring)
   return ring
 }
@@ -70,7 +72,9 @@ export function getRingChanges(record: RingRecord, move: Move): PendingChange[] 
     case 'remove':
       return move.nodes.map((id) => ({ kind: 'leave', id }))
     case 'replace':
-      return move.nodes.map((id) => ({ kind: 'replace', id, by: member(move.by) }))
+      return move.nodes
+        .filter((id) => getTokenRing(record).has(id))
+        .map((id) => ({ kind: 'replace', id, by: member(move.by) }))
     case 'rebalance':
       return move.tokens.map(({ hostId, tokens }) => ({ kind: 'move', id: hostId, tokens }))
     case 'alter':

@@ -16,6 +16,8 @@ import {
   type RingRecord,
   getRingVoters,
   isEligibleVoter,
+  isTieBreaker,
+  weightToTokenCount,
 } from '../record/record.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice.js'
 import {
@@ -61,6 +63,7 @@ export function planJoin(
   const problem = precheckJoin(record, joiner)
   if (problem !== undefined) return problem
   const member = createJoiningMember(joiner)
+  if (isTieBreaker(member)) return admitTieBreaker(record, member)
   const withJoiner = withMember(record, member)
   const tokens = allocateJoinTokens(record, member, joiner.tokens, seed)
   const memberTokens = { hostId: joiner.hostId, tokens }
@@ -71,6 +74,16 @@ export function planJoin(
     tokens: tokens.length,
     start,
   }))
+}
+
+/** A tie-breaker gains no ranges, so it becomes a member without a movement. */
+function admitTieBreaker(record: RingRecord, member: RecordMember): RequestDecision {
+  return acceptChange(withMember(record, { ...member, state: 'normal' }), {
+    code: 'join.started',
+    node: member.name,
+    tokens: 0,
+    start: 'immediate',
+  })
 }
 
 export function planDecommission(
@@ -193,6 +206,11 @@ export function planReplacement(
       'Start the replacement in the same datacenter and rack.',
     )
   }
+  if (isTieBreaker(old) !== (by.tokens === 0))
+    return rejectWithReason(
+      { code: 'replace.wrong-role', node: old.name, by: by.name },
+      msg`Start the replacement with ${setting('tokens', weightToTokenCount(old.weight))}.`,
+    )
   const problem = checkAdmission(record, by)
   if (problem !== undefined) return problem
   const withJoiner = withMember(record, { ...createJoiningMember(by), weight: old.weight })
@@ -225,6 +243,11 @@ function checkAdmission(record: RingRecord, joiner: JoiningNode): RequestDecisio
   if (findRingMember(record, joiner.hostId) !== undefined)
     return noEffect({ code: 'node.already-member', node: joiner.name })
   if (joiner.features < record.features) return rejectTooOld(joiner.name, joiner.features, record)
+  if (joiner.tokens === 0 && !hasFeature(record.features, 'tieBreakers'))
+    return rejectWithReason(
+      { code: 'level.no-tie-breakers', node: joiner.name, level: record.features },
+      createCommandStep('once all agents are upgraded', 'config', 'upgrade'),
+    )
   const replacement = record.moves.find(({ by }) => by === joiner.hostId)
   return (
     replacement &&
@@ -235,7 +258,7 @@ function checkAdmission(record: RingRecord, joiner: JoiningNode): RequestDecisio
 /** Its weight is the node's token count relative to the default, in thousandths. */
 export function createJoiningMember(joiner: JoiningNode): RecordMember {
   const { hostId, name, address, dc, rack, features } = joiner
-  const weight = Math.max(1, Math.round((joiner.tokens * 1000) / DEFAULT_TOKENS))
+  const weight = Math.round((joiner.tokens * 1000) / DEFAULT_TOKENS)
   return { hostId, name, address, dc, rack, weight, state: 'joining', tokens: [], features }
 }
 

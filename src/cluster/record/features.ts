@@ -81,6 +81,8 @@ export const FEATURE_LEVELS = {
   staleRequestRejection: 5,
   /** Voters are spread over datacenters first, and only members that are up become voters. */
   voterPlacement: 5,
+  /** A node without tokens can join. It votes, but stores no data. */
+  tieBreakers: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

@@ -80,6 +80,7 @@ const TEXTS: ReasonTexts<LegacyCode> = {
   'remove.no-members': () => 'none of them is a member',
   'remove.all-members': () => 'nobody would be left',
   'replace.wrong-state': ({ node, state }) => `${node} is ${state}`,
+  'replace.wrong-role': ({ node, by }) => `only one of ${node} and ${by} is a tie-breaker`,
   'replace.wrong-location': ({ node, dc, rack, by, byDc, byRack }) =>
     `${by} is in ${byDc} ${byRack}, ${node} was in ${dc} ${rack}`,
 
@@ -120,6 +121,7 @@ const TEXTS: ReasonTexts<LegacyCode> = {
   'level.unchanged': ({ level }) => `the feature level is ${level} already`,
   'level.unsupported': ({ node, supported, requested }) =>
     `${node} understands features up to ${supported}, not ${requested}`,
+  'level.no-tie-breakers': ({ node, level }) => `${node} has no tokens at feature level ${level}`,
   'level.node-too-old': ({ node, supported, level }) =>
     `${node} understands features up to ${supported}, the cluster uses ${level}`,
   'level.reported': ({ node, supported }) => `${node} understands features up to ${supported}`,

@@ -78,6 +78,8 @@ const TEXTS: ReasonTexts = {
   'remove.no-members': () => 'none of these nodes is a ring member',
   'remove.all-members': () => 'no node would remain in the ring',
   'replace.wrong-state': ({ node, state }) => `${node} cannot be replaced while it is ${state}`,
+  'replace.wrong-role': ({ node, by }) =>
+    `${by} cannot replace ${node}, because only one of them is a tie-breaker`,
   'replace.wrong-location': ({ node, dc, rack, by, byDc, byRack }) =>
     `${by} is in datacenter ${byDc}, rack ${byRack}, but ${node} was in datacenter ${dc}, rack ${rack}`,
 
@@ -98,7 +100,7 @@ const TEXTS: ReasonTexts = {
   'keyspace.being-altered': ({ keyspace }) =>
     `keyspace ${keyspace} has this replication now, but a change to another one is in progress`,
   'keyspace.limit': ({ limit }) => `the limit of ${limit} keyspaces has been reached`,
-  'keyspace.unknown-dc': ({ dc }) => `datacenter ${dc} has no nodes`,
+  'keyspace.unknown-dc': ({ dc }) => `datacenter ${dc} has no nodes that store data`,
 
   'setting.changed': ({ setting, from, to }) => `${setting} changed from ${from} to ${to}`,
   'setting.unchanged': ({ setting, value }) => `${setting} is already ${value}`,
@@ -123,6 +125,8 @@ const TEXTS: ReasonTexts = {
   'level.unchanged': ({ level }) => `the cluster is already at feature level ${level}`,
   'level.unsupported': ({ node, supported, requested }) =>
     `${node} supports feature levels up to ${supported}, not ${requested}`,
+  'level.no-tie-breakers': ({ node, level }) =>
+    `${node} has no tokens, and feature level ${level} does not support tie-breakers`,
   'level.node-too-old': ({ node, supported, level }) =>
     `${node} supports feature levels up to ${supported}, but the cluster is at level ${level}`,
   'level.reported': ({ node, supported }) => `${node} supports feature levels up to ${supported}`,

@@ -71,6 +71,7 @@ const REASON_VALUES = {
   'remove.no-members': {},
   'remove.all-members': {},
   'replace.wrong-state': { node: 'string', state: 'string' },
+  'replace.wrong-role': { node: 'string', by: 'string' },
   'replace.wrong-location': {
     node: 'string',
     dc: 'string',
@@ -111,6 +112,7 @@ const REASON_VALUES = {
   'level.raised': { from: 'number', to: 'number' },
   'level.unchanged': { level: 'number' },
   'level.unsupported': { node: 'string', supported: 'number', requested: 'number' },
+  'level.no-tie-breakers': { node: 'string', level: 'number' },
   'level.node-too-old': { node: 'string', supported: 'number', level: 'number' },
   'level.reported': { node: 'string', supported: 'number' },
   'level.already-reported': { node: 'string' },

@@ -5,7 +5,6 @@
  * removed has none.
  */
 import { TOKENS_METADATA_KEY } from '../../base/metadata-keys.js'
-import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { TokenAssignment } from '../../ring/member.js'
@@ -34,8 +33,8 @@ function buildProvisionalRing(view: GossipView): KnownRing {
   const assignments: TokenAssignment[] = []
   const missingTokens: HostId[] = []
   let tokens = 0
-  for (const member of withoutGossipOnly(view).members) {
-    if (member.gone !== null) continue
+  for (const member of view.members) {
+    if (member.gone !== null || member.tokenCount === 0) continue
     const assignment = decodePublishedTokens(member)
     const fits =
       assignments.length < MAX_RING_MEMBERS && tokens + member.tokenCount <= MAX_RING_TOKENS

@@ -83,7 +83,7 @@ test('all errors are reported together, each with its origin and the valid value
     await loadProblems({
       file: 'tokns: 3\nprofile: fast\n',
       env: {
-        MURMUR_TOKENS: '0',
+        MURMUR_TOKENS: '1025',
         MURMUR_SEEDS: 'nowhere',
         MURMUR_DTA_DIR: 'x',
         MURMUR_SERVICE_HOST: 'x',
@@ -96,7 +96,7 @@ test('all errors are reported together, each with its origin and the valid value
     'conf.yml: profile: "fast" is not valid; expected one of lan, calm, wan',
     'MURMUR_DTA_DIR: unknown variable, did you mean MURMUR_DATA_DIR?',
     'MURMUR_SEEDS: "nowhere" is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)',
-    'MURMUR_TOKENS: "0" is not valid; expected 1 to 1024 tokens',
+    'MURMUR_TOKENS: "1025" is not valid; expected 0 to 1024 tokens',
     '--bind: "127.0.0.1" is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)',
     '--dc: is 0 bytes long; expected 1 to 64 bytes',
     '--probe-period: "soon" is not valid; expected 50 to 60000 ms',

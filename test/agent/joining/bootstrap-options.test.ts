@@ -131,6 +131,11 @@ test('a member rejects the token of another ring, and errors never echo a malfor
   })
 })
 
+test.each([{ new: true }, { expect: 3 }])('a tie-breaker rejects %j', async (bootstrap) => {
+  const start = startAgent({ ...nodeSettings('a'), tokens: 0, ...bootstrap })
+  await expect(start).rejects.toMatchObject({ code: 'tokens.bootstrap' })
+})
+
 test('a member that lost its keyring fails to start, and a token of its ring restores the key', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true })
   const token = await a.joinCode()
