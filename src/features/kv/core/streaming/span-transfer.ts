@@ -1,0 +1,331 @@
+/**
+ * Streams one span from one source, in two passes. The first fetches all rows, with periodic
+ * checkpoints. The second compares digests batch by batch, and refetches batches that differ
+ * because of new writes or a faulty disk.
+ */
+import { compareBytes } from '../../../../base/byte-order.js'
+import type { Address, Millis } from '../../../../base/machine.js'
+import type { StreamChunk, Rpc } from '../../../../base/rpc.js'
+import { isSameDigest } from '../digester.js'
+import type { AdaptiveRateLimiter } from '../rate-limiter.js'
+import {
+  spanAfter,
+  StorageError,
+  type Entry,
+  type Span,
+  type Storage,
+} from '../../../../base/storage.js'
+import {
+  raiseWatermarksTo,
+  type WatermarkSpan,
+  type RepairWatermarks,
+} from '../store/repair-watermarks.js'
+import type { Removal, VersionedStore } from '../store/versioned-store.js'
+import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.js'
+import {
+  WATERMARKS_METHOD,
+  STREAM_DIGESTS_METHOD,
+  isUnknownMethodError,
+  STREAM_ROWS_METHOD,
+} from './streaming-source.js'
+import {
+  encodeAddressedRequest,
+  decodeWatermarkSpans,
+  decodeSpanDigest,
+  encodeStreamingRequest,
+  decodeRowBatch,
+  type StreamingRequest,
+} from './streaming-codec.js'
+import type { StreamingJournal, SpanTransfer } from './streaming-journal.js'
+
+export interface TransferDeps {
+  readonly storage: Storage
+  readonly store: VersionedStore
+  readonly rpc: Rpc
+  readonly journal: StreamingJournal
+}
+
+/**
+ * Batches written concurrently, so that the stream need not wait for the disk. A batch normally has
+ * up to 256 KiB (`MAX_SCAN_BATCH_BYTES`), for a total of 1 MiB.
+ */
+const MAX_PENDING_WRITES = 4
+/** Bounds how much is streamed again after a crash. */
+const CHECKPOINT_INTERVAL_BYTES = 8 * 1024 * 1024
+/**
+ * The range is retried if the source sends nothing for this long. A rate-limited source sends
+ * keepalives more often. A restarting agent is usually back within this time, and the stream then
+ * resumes where it broke.
+ */
+export const SOURCE_TIMEOUT_MS = 15_000
+
+export interface SpanTransferDeps extends TransferDeps {
+  /**
+   * The source's repair watermarks. Rows below its purge watermark that the source lacks were
+   * deleted.
+   */
+  readonly watermarks?: readonly WatermarkSpan[]
+  /** The node's and the link's rate limiters. Both apply. */
+  readonly rateLimiters: readonly AdaptiveRateLimiter[]
+  /** How long the source may be silent. Defaults to `SOURCE_TIMEOUT_MS`. */
+  readonly timeoutMs?: Millis
+  /**
+   * Whether the movement is still in progress. Once it has ended, this node may delete its rows of
+   * the span.
+   */
+  readonly isMoveActive: () => boolean
+  /** Called for each batch of the first pass, with its size and last key. */
+  readonly onRows: (bytes: number, key: Uint8Array) => void
+  /**
+   * Awaited after all rows have arrived but before the journal records that, because a span
+   * recorded as complete is skipped after a crash.
+   */
+  readonly onComplete?: () => Promise<void>
+}
+
+/**
+ * Streams a span from one source. Resolves when all of the source's rows, or newer versions of
+ * them, are durable here.
+ */
+export async function streamSpan(
+  from: Address,
+  request: StreamingRequest,
+  transferId: SpanTransfer,
+  deps: SpanTransferDeps,
+): Promise<void> {
+  const reached = deps.journal.getProgress(transferId)
+  if (reached?.kind === 'complete') return
+  const rest = reached === undefined ? request : { ...request, ...spanAfter(request, reached.key) }
+  await fetchAll(from, rest, deps, (key) =>
+    deps.journal.recordProgress(transferId, { kind: 'checkpoint', key }),
+  )
+  await verifyDigests(from, request, deps)
+  await deps.onComplete?.()
+  await deps.journal.recordProgress(transferId, { kind: 'complete' })
+}
+
+/**
+ * Fetches the source's repair watermarks for the span: the write barrier, up to which it accepts no
+ * new writes, and the purge watermark, up to which a missing row was deleted. Agents at feature
+ * level 1 have no watermarks and do not know the method.
+ */
+export async function fetchWatermarks(
+  from: Address,
+  request: StreamingRequest,
+  rpc: Rpc,
+): Promise<readonly WatermarkSpan[]> {
+  const body = encodeAddressedRequest({
+    recipient: request.source,
+    body: encodeStreamingRequest(request),
+  })
+  const bytes = await rpc
+    .ask(from, WATERMARKS_METHOD, body, { timeout: SOURCE_TIMEOUT_MS })
+    .catch((error: unknown) => {
+      if (isUnknownMethodError(error)) return new Uint8Array()
+      throw error
+    })
+  const watermarks = decodeWatermarkSpans(bytes)
+  if (watermarks === undefined) throw new Error('the source sent malformed repair watermarks')
+  return watermarks
+}
+
+interface PendingWrite {
+  readonly done: Promise<void>
+  readonly bytes: number
+  readonly key: Uint8Array
+}
+
+/**
+ * The first pass: streams and stores all rows.
+ * @param checkpoint called with a key up to which all rows are stored
+ */
+async function fetchAll(
+  from: Address,
+  request: StreamingRequest,
+  deps: SpanTransferDeps,
+  checkpoint: (key: Uint8Array) => Promise<void>,
+): Promise<void> {
+  const { store, onRows } = deps
+  /** In key order. A failed write stays at the head, so that no checkpoint passes it. */
+  const pendingWrites: PendingWrite[] = []
+  let bytesSinceCheckpoint = 0
+  let last: Uint8Array | undefined
+  const writeCheckpoint = async (): Promise<void> => {
+    if (last !== undefined && bytesSinceCheckpoint > 0) await checkpoint(last)
+    bytesSinceCheckpoint = 0
+  }
+  const awaitWrites = async (maxPending: number): Promise<void> => {
+    for (
+      let [oldest] = pendingWrites;
+      oldest !== undefined && pendingWrites.length > maxPending;
+      [oldest] = pendingWrites
+    ) {
+      await oldest.done
+      pendingWrites.shift()
+      bytesSinceCheckpoint += oldest.bytes
+      last = oldest.key
+      if (bytesSinceCheckpoint >= CHECKPOINT_INTERVAL_BYTES) await writeCheckpoint()
+    }
+  }
+  try {
+    for await (const { bytes, position } of readChunks(from, STREAM_ROWS_METHOD, request, deps)) {
+      await throttle(bytes, deps)
+      const done = store.mergeSorted(decodeRowsOrThrow(bytes))
+      // The error is thrown when the write is awaited later. Until then it must not count as
+      // unhandled.
+      done.catch(() => undefined)
+      pendingWrites.push({ done, bytes: bytes.length, key: position })
+      onRows(bytes.length, position)
+      await awaitWrites(MAX_PENDING_WRITES)
+    }
+    await awaitWrites(0)
+  } catch (error) {
+    // Checkpoint for the next attempt. Otherwise a transfer from a slow source might never finish.
+    await awaitWrites(0).catch(() => undefined)
+    await writeCheckpoint().catch(() => undefined)
+    throw error
+  } finally {
+    // After an error, await the other writes too, so that none outlives this function.
+    await Promise.allSettled(pendingWrites.map(({ done }) => done))
+  }
+}
+
+/** Yields the chunks that a source sends for a span, skipping keepalives. */
+async function* readChunks(
+  from: Address,
+  method: string,
+  request: StreamingRequest,
+  { rpc, timeoutMs: timeout = SOURCE_TIMEOUT_MS }: SpanTransferDeps,
+): AsyncGenerator<StreamChunk, void> {
+  const body = encodeStreamingRequest({ ...request, acceptsKeepalives: true })
+  for await (const chunk of rpc.open(from, method, body, { timeout }))
+    if (chunk.bytes.length > 0) yield chunk
+}
+
+/**
+ * Waits for the rate limiters before rows are stored.
+ * @throws {Error} if the movement has ended meanwhile, since the rows would then never be cleaned
+ *   up
+ */
+async function throttle(
+  bytes: Uint8Array,
+  { rateLimiters, isMoveActive }: SpanTransferDeps,
+): Promise<void> {
+  for (const rateLimiter of rateLimiters) await rateLimiter.acquire(bytes.length)
+  if (!isMoveActive()) throw new Error('the range movement has ended')
+}
+
+async function verifyDigests(
+  from: Address,
+  request: StreamingRequest,
+  deps: SpanTransferDeps,
+): Promise<void> {
+  const { storage } = deps
+  let rest: Span = request
+  for await (const { bytes, position } of readChunks(from, STREAM_DIGESTS_METHOD, request, deps)) {
+    const { from: next } = spanAfter(request, position)
+    const batch = { from: rest.from, to: next }
+    const fromSource = decodeSpanDigest(bytes)
+    if (fromSource === undefined || !isSameDigest(fromSource, await storage.digest(batch)))
+      await refetchBatch(from, { ...request, ...batch }, deps)
+    rest = { from: next, to: request.to }
+  }
+  await removePurgedRows(rest, new Set(), deps)
+}
+
+/**
+ * Refetches a batch whose digest differed, and checks that the store then has its rows or newer
+ * versions.
+ */
+async function refetchBatch(
+  from: Address,
+  request: StreamingRequest,
+  deps: SpanTransferDeps,
+): Promise<void> {
+  const { store } = deps
+  /**
+   * The keys of the source's rows, excluding entries that hold only a fencing token; bounded by one
+   * batch.
+   */
+  const fromSource = new Set<string>()
+  for await (const { bytes } of readChunks(from, STREAM_ROWS_METHOD, request, deps)) {
+    await throttle(bytes, deps)
+    const rows = decodeRowsOrThrow(bytes)
+    for (const { key, value } of rows) if (getWatermarkTime(value) > 0) fromSource.add(key.join())
+    await store.mergeSorted(rows)
+    if (await store.containsAll(rows)) continue
+    const message = 'The store is missing rows that it reported as written.'
+    throw new StorageError(
+      'damaged',
+      message,
+      'Check its disk. The range movement is waiting for this node.',
+    )
+  }
+  await removePurgedRows(request, fromSource, deps)
+}
+
+/**
+ * Deletes local rows that were deleted elsewhere while this node did not own the range.
+ * @param fromSource the keys that the source has
+ */
+async function removePurgedRows(
+  span: Span,
+  fromSource: ReadonlySet<string>,
+  { storage, store, watermarks = [] }: SpanTransferDeps,
+): Promise<void> {
+  if (watermarks.every((each) => each.watermarks.purgeWatermark === 0)) return
+  for await (const batch of storage.scan(span)) {
+    const extra = batch.filter(({ key }) => !fromSource.has(key.join()))
+    const purged = findPurgedRows(extra, watermarks)
+    if (purged.length > 0) await store.remove(purged, () => true)
+  }
+}
+
+function decodeRowsOrThrow(bytes: Uint8Array): Entry[] {
+  const entries = decodeRowBatch(bytes)
+  if (entries === undefined) throw new Error('the source sent malformed rows')
+  return entries
+}
+
+// ---- Repair watermarks on a new replica ----
+
+/**
+ * Returns the watermark update for a new replica. It adopts the write barrier before the first row,
+ * but the purge watermark only after the last: below that watermark a missing row counts as
+ * deleted, and during streaming many rows are still missing.
+ *
+ * @param isComplete whether all rows of the source have been streamed
+ */
+export function createWatermarkAdoption(
+  watermarks: RepairWatermarks,
+  isComplete: boolean,
+): (current: RepairWatermarks) => RepairWatermarks {
+  return raiseWatermarksTo(isComplete ? watermarks : { writeBarrier: watermarks.writeBarrier })
+}
+
+/**
+ * Returns the rows that a new replica must delete: those that the source lacks and that are at or
+ * below the source's purge watermark. The replica may have owned the range before, and all other
+ * replicas may since have purged the tombstones. A row's fencing token is kept, so that lower
+ * tokens are still rejected.
+ *
+ * @param extra the rows that the new replica has and the source lacks
+ * @param source the source's watermarks for the range
+ */
+export function findPurgedRows(
+  extra: readonly Entry[],
+  source: readonly WatermarkSpan[],
+): readonly Removal[] {
+  return extra.flatMap(({ key, value }) => {
+    const timestampMs = getWatermarkTime(value)
+    if (timestampMs === 0 || timestampMs > findPurgeWatermark(key, source)) return []
+    return [{ key, value, left: getPurgeRemainder(value) }]
+  })
+}
+
+function findPurgeWatermark(key: Uint8Array, source: readonly WatermarkSpan[]): number {
+  const span = source.find(({ from, to }) => {
+    return compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0)
+  })
+  return span?.watermarks.purgeWatermark ?? 0
+}
