@@ -263,7 +263,7 @@ describe('usage errors', () => {
     const { code, err } = await runCommand([
       'agent',
       '--tokens',
-      '0',
+      '1025',
       '--bind',
       'here',
       '--profile',
