@@ -6,7 +6,8 @@
  *
  * Gossip alone can raise or clear a suspicion. Unlike in SWIM, it cannot mark a member down or
  * bring it back up. For example, if B gossips that C is down, A forwards the report but marks C
- * down only after its own ping to C fails. A marks C up again only after a response from C itself.
+ * down only after its own ping to C fails. A marks C up again only after C has acked a ping of A,
+ * directly or through a relay.
  *
  * An accuser is a member that suspects another; each further one is a confirmation in Lifeguard. A
  * member is "present" while it is alive or suspected.
@@ -349,8 +350,8 @@ export class FailureDetector {
   }
 
   /**
-   * A gossiped refutation clears a suspicion. A member that is marked down must respond to this
-   * node directly.
+   * A gossiped refutation clears a suspicion. A member that is marked down must ack a ping of
+   * this node.
    */
   private handleAliveUpdate(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
     if (this.isDown(index)) return this.pingDownMember(index, now)
@@ -370,6 +371,18 @@ export class FailureDetector {
       rtt.probeTimeout(index) + rtt.slowMemberAllowance(index),
     )
     if (sent) suspicions.pendingRevivals.add(index)
+  }
+
+  /**
+   * Handles an unanswered ping to a down member. If gossip says that the member is alive, only the
+   * direct link may be broken, so the ping is repeated through a relay.
+   */
+  handleRevivalTimeout(index: MemberIndex, now: Millis): void {
+    const isRumoredAlive = this.suspicions.pendingRevivals.has(index)
+    this.finishRevivalPing(index)
+    if (!isRumoredAlive || !this.members.has(index) || !this.isDown(index)) return
+    const identity = this.members.identity(index)
+    this.deps.prober.pingThroughRelay({ kind: 'relayed-revive', identity }, now)
   }
 
   /** Called when a revival ping to a down member is acked or times out. */

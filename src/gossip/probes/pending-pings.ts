@@ -35,6 +35,8 @@ export type PingPurpose =
     }
   /** Checks whether a down member is back. */
   | { readonly kind: 'revive'; readonly index: MemberIndex }
+  /** Repeats an unanswered `revive` through a relay. */
+  | { readonly kind: 'relayed-revive'; readonly identity: Identity }
   | { readonly kind: 'seed'; readonly address: Address }
   /** Sent on behalf of another node, which waits for `relayed` or `nack`. */
   | {
@@ -43,6 +45,9 @@ export type PingPurpose =
       readonly originSeq: number
       readonly target: InstanceId
     }
+
+/** The purposes for which a single ping may go through a relay. */
+export type RelayedPingPurpose = Extract<PingPurpose, { readonly identity: Identity }>
 
 export interface PendingPing {
   readonly seq: number
@@ -98,6 +103,15 @@ export class PendingPings {
     const ping = this.pending.get(seq)
     if (ping !== undefined) this.pending.delete(seq)
     return ping
+  }
+
+  /** Removes the ping that a relayed ack of `target` answers, and returns its purpose. */
+  takeRelayed(seq: number, target: InstanceId): RelayedPingPurpose | undefined {
+    const purpose = this.pending.get(seq)?.purpose
+    if (purpose === undefined || !('identity' in purpose) || purpose.identity.tag !== target)
+      return undefined
+    this.pending.delete(seq)
+    return purpose
   }
 
   /** Removes and returns the pings that timed out, oldest first. */

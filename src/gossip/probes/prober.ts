@@ -22,7 +22,7 @@ import {
 } from '../table/members.js'
 import type { MessageBody } from '../wire/message.js'
 import type { BrokenLinks } from './broken-links.js'
-import type { PendingPings, PingPurpose } from './pending-pings.js'
+import type { PendingPings, PingPurpose, RelayedPingPurpose } from './pending-pings.js'
 import type { MonitoredPeers } from './monitored-peers.js'
 import type { LocalHealth, IsolationGuard } from './local-health.js'
 import type { ProbeOrder } from './probe-order.js'
@@ -335,6 +335,25 @@ export class Prober {
       requestsIntroduction: true,
     } as const
     this.messageSender.send({ kind: 'ping', seq, target }, sendOptions)
+    return true
+  }
+
+  /**
+   * Asks one random member to ping a node that is not present here and does not respond directly.
+   * @returns false if there is no relay, or too many pings are in flight
+   */
+  pingThroughRelay(purpose: RelayedPingPurpose, now: Millis): boolean {
+    const count = Math.min(1, this.settings.relays)
+    const [relay] = pickRandomMembers(this.members, this.random, count, NO_MEMBER)
+    if (relay === undefined || this.pendingPings.isFull) return false
+    const { tag: target, address } = purpose.identity
+    const nackTimeout = this.settings.relayWait * this.health.multiplier
+    const timeout = nackTimeout + this.rtt.probeTimeout(relay)
+    const { seq } = this.pendingPings.add(purpose, now, timeout)
+    this.messageSender.send(
+      { kind: 'ping-req', seq, target, address, nackTimeout },
+      { to: this.members.identity(relay).address, via: 'datagram', index: relay },
+    )
     return true
   }
 

@@ -13,6 +13,14 @@ const MAX_PINGS_IN_FLIGHT = 64
 /** A member is forgotten after this many unanswered pings. */
 const MAX_PING_ATTEMPTS = 8
 
+/**
+ * Whether the next ping goes through a relay. Two of the later attempts do, because in a partial
+ * partition the member responds only to others.
+ */
+export function shouldUseRelay(tries: number): boolean {
+  return tries === 4 || tries === MAX_PING_ATTEMPTS - 1
+}
+
 export interface UnverifiedMember {
   readonly identity: Identity
   readonly incarnation: Incarnation
