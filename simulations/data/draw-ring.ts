@@ -11,6 +11,7 @@ import { withAbsence } from './draw-absence.js'
 import { withInterruptedStreaming } from './draw-interrupted-streaming.js'
 import { withEngineFault } from './draw-engine.js'
 import { withLongDeadNode } from './draw-long-dead-node.js'
+import { withPartialPartition } from './draw-partial-partition.js'
 import { drawPolicies, isPolicySeed } from './draw-policies.js'
 import { withPrelude } from './draw-prelude.js'
 import { withRepair } from './draw-repair.js'
@@ -112,7 +113,8 @@ export function drawRingScenario(seed: number): RingScenario {
     trouble,
   }
   // Each stage uses its own fork of the seed, so that the stages are independent.
-  const operational = withOperationalFaults(scenario, random.fork('field'))
+  const partitioned = withPartialPartition(scenario, random.fork('partial partition'))
+  const operational = withOperationalFaults(partitioned, random.fork('field'))
   // This must precede the row faults, which are allowed only if each row retains an intact replica.
   const lost = withLostNode(operational, random.fork('lost for good'))
   const rowFaults = drawRowFaults(random.fork('rows'), { ...scenario, steps: lost.steps })

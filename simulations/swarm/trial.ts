@@ -1,6 +1,7 @@
 /** Draws and runs the scenario of a seed, and shrinks one that fails. */
 import { Bug } from '../../src/base/assert.js'
 import type { Violation } from '../checks/check.js'
+import { HealedLinksCheck } from '../checks/healed-links.js'
 import { runScenario } from '../run.js'
 import type { Scenario } from '../scenario.js'
 import type { Transcript } from '../transcript.js'
@@ -32,6 +33,8 @@ export function tryScenario(scenario: Scenario, seed: number, transcript?: Trans
   try {
     const { violations, counts, excused, measures } = runScenario(scenario, seed, {
       stopEarly: true,
+      // A user's scenario may leave a link cut for good, but a generated one never does.
+      extraChecks: [(context) => new HealedLinksCheck(context)],
       transcript,
     })
     const { nodeHours, agreedAfter } = measures

@@ -53,6 +53,13 @@ export const gossipBugs: readonly PlantedBug[] = [
     wrong: `alive: precedenceRow('higher', 'higher', 'higher', 'as high', 'never', 'never')`,
   },
   {
+    bug: 'a direct ack does not clear a broken link',
+    seed: 1,
+    file: 'gossip/probes/broken-links.ts',
+    right: `this.links.delete(sender)`,
+    wrong: ``,
+  },
+  {
     bug: 'each failed probe restarts the suspicion',
     seed: 11,
     file: 'gossip/detector/failure-detector.ts',

@@ -1,0 +1,23 @@
+/** Checks that no node still reports a broken link after the final quiet period. */
+import { BROKEN_LINKS_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { SELF } from '../../src/gossip/table/members.js'
+import { findMetadataEntry } from '../../src/gossip/wire/metadata-set.js'
+import type { VirtualHost } from '../host.js'
+import { findLiveNodes } from './agreement.js'
+import type { Check } from './check.js'
+import type { CheckContext } from './check-context.js'
+
+export class HealedLinksCheck implements Check {
+  readonly name = 'links'
+  private readonly context: CheckContext
+
+  constructor(context: CheckContext) {
+    this.context = context
+  }
+
+  onEnd(hosts: readonly VirtualHost[]): void {
+    for (const { host, table } of findLiveNodes(hosts))
+      if (findMetadataEntry(table.metadata(SELF), BROKEN_LINKS_METADATA_KEY)?.value)
+        this.context.report(host, 'still reports a broken link')
+  }
+}
