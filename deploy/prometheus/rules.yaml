@@ -204,6 +204,16 @@ groups:
           runbook: docs/runbook.md#membersuspected
           agents: '{{ $value }}'
 
+      - alert: link.broken
+        expr: count by (cluster, node, grave) (murmur_findings{code="link.broken"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}some members reach each other only through a third'
+          runbook: docs/runbook.md#linkbroken
+          agents: '{{ $value }}'
+
       - alert: address.family
         expr: count by (cluster, node, grave) (murmur_findings{code="address.family"})
         for: 5m

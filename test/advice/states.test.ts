@@ -34,6 +34,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
     ...(['record.doubted', 'node.behind', 'data.mixed', 'clock.refused'] as const),
   ],
   'test/world/external-store-epoch.test.ts': ['store.behind'],
+  'test/world/partial-partition.test.ts': ['link.broken'],
   'test/world/clocks.test.ts': ['clock.differs'],
   'test/agent/data/corrupt-rows.test.ts': ['copy.waits'],
   'test/cluster/repair-status.test.ts': ['copies.unproved'],

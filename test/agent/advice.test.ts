@@ -342,6 +342,7 @@ const CASES_BY_FINDING: Readonly<
   'bind.loopback': 'manual',
   'udp.blocked': 'manual',
   'address.family': 'manual',
+  'link.broken': 'manual',
   'member.unreached': 'manual',
   'member.suspected': 'manual',
   'node.stalled': 'manual',

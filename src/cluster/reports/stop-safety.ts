@@ -3,7 +3,8 @@
  * is back. Majorities are counted per datacenter, for LOCAL_QUORUM. A suspected member counts as
  * absent, and so does one that was suspected recently; otherwise a flapping member could be counted
  * at a lucky moment. A member that rejects writes, or whose database is not up, does not count as a
- * replica. A lock voter that has just restarted does not count for locks.
+ * replica. A lock voter that has just restarted does not count for locks. In a partial partition,
+ * each node counts only the members that it reaches directly.
  */
 import { getMemberStatus } from '../../gossip/member-status.js'
 import { at } from '../../base/assert.js'
@@ -26,6 +27,7 @@ import {
   type RingRecord,
 } from '../record/record.js'
 import { findStaleLockVoters, findWriteRejectingNodes } from './findings-metadata.js'
+import { findPartialPartition, type PartialPartition } from './partial-partition.js'
 import { findNonVotingMembers } from './quorum-loss.js'
 import type { RingView } from './ring-view.js'
 import { listClusterServices, type ServiceInstance } from './service-metadata.js'
@@ -34,6 +36,7 @@ import { listClusterServices, type ServiceInstance } from './service-metadata.js
 export interface StopObjection {
   readonly code:
     | 'service.last'
+    | 'link.broken'
     | 'rows.unavailable'
     | 'ring.frozen'
     | 'locks.frozen'
@@ -65,6 +68,9 @@ export interface RecentObservations {
  * which it could be suspected again.
  */
 const SUSPICION_COOLDOWN_MS: Millis = 15_000
+
+/** Bounds the work in a partial partition. The nodes that reach the fewest members come first. */
+const MAX_ASSESSED_VIEWPOINTS = 16
 
 /** Returns the reasons why this node should not stop now. Empty if it is safe to stop. */
 export function findStopObjections(
@@ -108,16 +114,30 @@ export function computeFailureTolerance(
     pastStartupGrace.map(({ hostId }) => hostId).filter((id) => voting.has(id)),
   )
   for (const hostId of findStaleLockVoters(view)) granting.delete(hostId)
-  const assessments = [
-    ...record.keyspaces.map((keyspace) =>
-      assessKeyspace(record, keyspace, serving, unhealthySummary),
-    ),
-    assessRingVoters(record, voting),
-    assessLockVoters(record, record.locks?.voters, granting),
-    assessLockVoters(record, record.locks?.before, granting),
+  const assessQuorums = (unreachable: ReadonlySet<HostId>): FailureTolerance => {
+    const reachable = (hostIds: ReadonlySet<HostId>): Set<HostId> =>
+      new Set([...hostIds].filter((hostId) => !unreachable.has(hostId)))
+    return combine([
+      ...record.keyspaces.map((keyspace) =>
+        assessKeyspace(record, keyspace, reachable(serving), unhealthySummary),
+      ),
+      assessRingVoters(record, reachable(voting)),
+      assessLockVoters(record, record.locks?.voters, reachable(granting)),
+      assessLockVoters(record, record.locks?.before, reachable(granting)),
+    ])
+  }
+  const quorums = assessQuorums(new Set())
+  const partition = findPartialPartition(view)
+  return combine([
+    quorums,
+    assessOnlyRelays(partition),
+    assessViewpoints(partition, assessQuorums, quorums),
     assessMovements(record, serving),
     assessServices(record, view, available),
-  ]
+  ])
+}
+
+function combine(assessments: readonly FailureTolerance[]): FailureTolerance {
   const needed = new Map<HostId, StopObjection[]>()
   for (const assessment of assessments)
     for (const [hostId, reasons] of assessment.needed)
@@ -127,6 +147,60 @@ export function computeFailureTolerance(
     Infinity,
   )
   return { mayFail: Math.max(0, mayFail), needed }
+}
+
+/** Finds the nodes that are the only path between two members. */
+function assessOnlyRelays({ links }: PartialPartition): FailureTolerance {
+  const needed = new Map<HostId, StopObjection[]>()
+  for (const { ends, relays } of links) {
+    const [relay] = relays
+    if (relay === undefined || relays.length > 1 || needed.has(relay.hostId)) continue
+    const what = `${ends[0].name} and ${ends[1].name} reach each other only through it`
+    needed.set(relay.hostId, [{ code: 'link.broken', what }])
+  }
+  return { mayFail: needed.size === 0 ? Infinity : 0, needed }
+}
+
+/**
+ * Assesses the quorums as the nodes with broken links see them. Relayed requests are not counted,
+ * because ring changes, locks and streaming use only direct links.
+ *
+ * @param baseline the assessment without broken links, whose objections are not repeated
+ */
+function assessViewpoints(
+  { unreachable }: PartialPartition,
+  assessQuorums: (unreachable: ReadonlySet<HostId>) => FailureTolerance,
+  baseline: FailureTolerance,
+): FailureTolerance {
+  const needed = new Map<HostId, StopObjection[]>()
+  let mayFail = Infinity
+  // Nodes that miss the same members see the same quorums.
+  const viewpoints = groupBy([...unreachable], ([, members]) =>
+    [...members]
+      .map(({ hostId }) => hostId)
+      .sort()
+      .join(),
+  )
+  const worstFirst = [...viewpoints.values()].sort((a, b) => at(b, 0)[1].size - at(a, 0)[1].size)
+  for (const group of worstFirst.slice(0, MAX_ASSESSED_VIEWPOINTS)) {
+    const missed = [...at(group, 0)[1]]
+    const missedIds = new Set(missed.map(({ hostId }) => hostId))
+    const missedNames = formatList(missed.map(({ name }) => name))
+    const assessment = assessQuorums(missedIds)
+    mayFail = Math.min(mayFail, assessment.mayFail)
+    for (const [hostId, objections] of assessment.needed) {
+      // A node that stops needs no quorum itself, and is no loss to nodes that do not reach it.
+      const observer = group.find(([member]) => member.hostId !== hostId)?.[0]
+      if (observer === undefined || missedIds.has(hostId)) continue
+      const known = [...(baseline.needed.get(hostId) ?? []), ...(needed.get(hostId) ?? [])]
+      const prefix = `at ${observer.name}, which cannot reach ${missedNames}`
+      const added = objections
+        .filter(({ code }) => known.every((other) => other.code !== code))
+        .map(({ code, what }) => ({ code, what: `${prefix}, ${what}` }))
+      if (added.length > 0) needed.set(hostId, [...(needed.get(hostId) ?? []), ...added])
+    }
+  }
+  return { mayFail, needed }
 }
 
 /**

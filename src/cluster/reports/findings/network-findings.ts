@@ -1,8 +1,9 @@
 /** Findings about connectivity between agents. */
 import { splitAddress } from '../../../base/address.js'
+import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../../base/message.js'
-import { defineFinding, type NodeEvidence } from './definition.js'
+import { defineFinding, formatCount, type NodeEvidence } from './definition.js'
 
 function parsePort(address: Address): number {
   return splitAddress(address)?.port ?? 0
@@ -69,6 +70,22 @@ function fixUnreachableSeed(evidence: UnreachableSeed): readonly MessageText[] {
         'Copy the keyring file from that host',
         msg`Restart this agent with ${setting('keyring', 'FILE')}`,
       ]
+}
+
+/** Two members that are up but reach each other only through others. */
+export interface BrokenLinkEvidence {
+  readonly between: readonly [string, string]
+  readonly addresses: readonly [Address, Address]
+  /** Some of the members that reach both. */
+  readonly relays: readonly string[]
+}
+
+/** How many links the text of a finding names. */
+const MAX_NAMED_LINKS = 3
+
+function describeBrokenLink({ between: [one, other], relays }: BrokenLinkEvidence): string {
+  const through = relays.length === 1 ? ` except through ${formatList(relays)}` : ' directly'
+  return `${one} and ${other} cannot reach each other${through}`
 }
 
 export const NETWORK_FINDINGS = {
@@ -142,6 +159,27 @@ export const NETWORK_FINDINGS = {
       'Check the network for packet loss',
       hasAnsweredUdp ? '' : `Check that UDP port ${parsePort(address)} is open`,
     ],
+  }),
+
+  'link.broken': defineFinding<{
+    /** The links with the fewest relays. */
+    readonly links: readonly BrokenLinkEvidence[]
+    readonly total: number
+  }>({
+    summary: 'some members reach each other only through a third',
+    critical: ({ links }) => links.some(({ relays }) => relays.length <= 1),
+    cause: ({ links, total }) =>
+      links.slice(0, MAX_NAMED_LINKS).map(describeBrokenLink).join('; ') +
+      (total > MAX_NAMED_LINKS ? `, and ${formatCount(total - MAX_NAMED_LINKS, 'more pair')}` : ''),
+    impact:
+      'Requests between them need a relay or fail, so the cluster tolerates fewer node failures.',
+    steps: ({ links }) =>
+      links
+        .slice(0, MAX_NAMED_LINKS)
+        .map(
+          ({ addresses: [one, other] }) =>
+            `Check routes and firewalls between ${one} and ${other}, for UDP and TCP in both directions`,
+        ),
   }),
 
   'address.family': defineFinding<{

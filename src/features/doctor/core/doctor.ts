@@ -28,6 +28,7 @@ import {
   getSelfReportedFindings,
 } from '../../../cluster/reports/findings-metadata.js'
 import { checkMissingRing, checkForeignSeeds } from '../../../cluster/reports/no-ring.js'
+import { checkBrokenLinks } from '../../../cluster/reports/partial-partition.js'
 import { STALE_DISK_CODES } from '../../../cluster/reports/quorum-loss.js'
 import { getCommandLineName, getDisplayName } from '../../../cluster/recovery-advice.js'
 import {
@@ -72,6 +73,7 @@ export function diagnose(gossipView: GossipView, ring: RingView, now: number): F
     ...(record && outage
       ? checkRing(view, ring, { record, outage }, now)
       : checkWithoutRing(view, ring)),
+    ...checkBrokenLinks(view),
     // Clocks and keys also concern gossip-only members.
     ...checkClocks(gossipView),
     ...checkEncryption(gossipView, record && outage && { record, outage }),
