@@ -228,8 +228,9 @@ export class SimulatedClients {
     const name = `k${random.int(this.load.keys)}`
     const isLong = this.load.longKeys === true && random.int(8) === 0
     const key = isLong ? name.padEnd(LONG_KEY_LENGTH, '-') : name
-    const level =
+    const drawn =
       this.load.atOne === true && random.int(4) > 0 ? 'ONE' : random.pick(WEIGHTED_LEVELS)
+    const level = drawn === 'ONE' && session.operationNumber % 4 === 0 ? 'LOCAL_ONE' : drawn
     const isRead = random.int(2) === 0
     const fence = this.drawFence(key)
     if (isRead) this.read(session, key, level, host, { fence })

@@ -270,6 +270,7 @@ export class ClientHistory {
   private getQuorumScopes(level: ConsistencyLevel, dc: string): QuorumScope[] {
     switch (level) {
       case 'ONE':
+      case 'LOCAL_ONE':
       case 'TWO':
         return []
       case 'QUORUM':

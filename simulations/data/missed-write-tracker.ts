@@ -7,7 +7,11 @@ import { REPLICA_REQUEST_METHOD } from '../../src/features/kv/core/requests/key-
 import { MissedLog, type StoredMisses } from '../../src/features/kv/core/requests/missed-log.js'
 import type { ServiceClock } from '../../src/base/timers.js'
 import type { ClusterView } from '../../src/features/kv/core/cluster-view.js'
-import { decodeReplicaRequest } from '../../src/features/kv/core/requests/request-codec.js'
+import { BATCH_WRITE_METHOD } from '../../src/features/kv/core/requests/batch-writes.js'
+import {
+  decodeReplicaRequest,
+  decodeWriteBatch,
+} from '../../src/features/kv/core/requests/request-codec.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { NodeCommand } from '../../src/cluster/node.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -88,9 +92,10 @@ export class SimulatedMissedWriteTracker {
   /** Sends an RPC to a replica, and tracks it while in flight if it is a write. */
   call(rpc: Rpc, ...args: Parameters<Rpc['ask']>): Promise<Uint8Array> {
     const [, method, body] = args
-    const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
-    const response = rpc.ask(...args)
-    return request?.ask.kind === 'write' ? this.trackWrite(request.to, response) : response
+    return listWriteTargets(method, body).reduce(
+      (response, hostId) => this.trackWrite(hostId, response),
+      rpc.ask(...args),
+    )
   }
 
   /**
@@ -106,4 +111,12 @@ export class SimulatedMissedWriteTracker {
       pendingWrites.set(hostId, (pendingWrites.get(hostId) ?? 0) - 1)
     }
   }
+}
+
+/** Returns the replicas that an RPC writes to. */
+function listWriteTargets(method: string, body: Uint8Array): readonly HostId[] {
+  const batch = method === BATCH_WRITE_METHOD ? decodeWriteBatch(body) : undefined
+  if (batch !== undefined) return [batch.to]
+  const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
+  return request?.ask.kind === 'write' ? [request.to] : []
 }

@@ -58,6 +58,11 @@ describe('required acknowledgements with replicas a, b, c in dc1 and x, y in dc2
     expect(isLevelMet('LOCAL_QUORUM', ['a', 'b'], simpleStrategy(5))).toBe(false)
     expect(isLevelMet('EACH_QUORUM', ['a', 'x', 'y'], simpleStrategy(5))).toBe(true)
   })
+
+  test('LOCAL_ONE counts no remote replica, even with SimpleStrategy', () => {
+    expect(isLevelMet('LOCAL_ONE', ['x', 'y'], simpleStrategy(5))).toBe(false)
+    expect(isLevelMet('LOCAL_ONE', ['c'], simpleStrategy(5))).toBe(true)
+  })
 })
 
 test('no consistency level can be met without replicas', () => {
@@ -96,6 +101,8 @@ function isEnoughByDefinition(
   switch (level) {
     case 'ONE':
       return acknowledged.length >= 1
+    case 'LOCAL_ONE':
+      return acknowledged.some(({ dc }) => dc === 'dc1')
     case 'TWO':
       return acknowledged.length >= 2
     case 'ALL':

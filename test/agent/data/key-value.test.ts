@@ -642,14 +642,15 @@ describe('failed requests', () => {
     const each = { ...createQuery({ level: 'EACH_QUORUM' }), keyspace: 'both' }
     const { body } = await getRow(createService('n1', [ring]), each, 'a')
     const message =
-      '"a" at EACH_QUORUM: unavailable: 1 replicas are required, but these are down: n3.'
+      '"a" at EACH_QUORUM: unavailable: 1 replicas are required in datacenter dc2, but these are down: n3.'
     expect(body).toMatchObject({ error: { message } })
   })
 
   test.each([
     { keyspace: 'one', level: 'TWO', why: '2 replicas are required, but the row has only 1' },
     { keyspace: 'eu', level: 'QUORUM', why: 'the row has no replicas' },
-    { keyspace: 'eu', level: 'LOCAL_QUORUM', why: 'the row has no replicas in this datacenter' },
+    { keyspace: 'eu', level: 'LOCAL_QUORUM', why: 'the row has no replicas in datacenter dc1' },
+    { keyspace: 'eu', level: 'LOCAL_ONE', why: 'the row has no replicas in datacenter dc1' },
   ])(
     'keyspace $keyspace with too few replicas for $level advises keyspace alter',
     async ({ keyspace, level, why }) => {
@@ -671,6 +672,28 @@ describe('failed requests', () => {
         error: { code: 'kv.unavailable', message: `"a" at ${level}: unavailable: ${why}.` },
       })
       expect(JSON.stringify(body)).toContain(`murmur keyspace alter ${keyspace} `)
+    },
+  )
+
+  test.each([
+    { change: 'adding', from: { dc2: 1 }, to: { dc1: 1, dc2: 1 }, advisesMoves: true },
+    { change: 'retiring', from: { dc1: 1, dc2: 1 }, to: { dc2: 1 }, advisesMoves: false },
+  ])(
+    'a local write during an alter $change its datacenter is not advised to alter again',
+    async ({ from, to, advisesMoves }) => {
+      const created = applyChanges(bootstrapRing('n1', 'n2@dc2/rack1'), [
+        { kind: 'create', name: 'shop', replication: networkTopologyStrategy(from) },
+      ])
+      const altering = applyChanges(created, [
+        { kind: 'alter', name: 'shop', replication: networkTopologyStrategy(to) },
+      ])
+      const query = createQuery({ level: 'LOCAL_QUORUM' })
+      const { body } = await putRow(createService('n1', [altering]), query, 'a', APPLE_VALUE)
+      expect(body).toMatchObject({
+        error: { code: 'kv.unavailable', message: expect.stringContaining('dc1') },
+      })
+      expect(JSON.stringify(body)).not.toContain('murmur keyspace alter')
+      expect(JSON.stringify(body).includes('murmur moves')).toBe(advisesMoves)
     },
   )
 

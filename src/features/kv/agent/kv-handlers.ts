@@ -40,6 +40,11 @@ import {
   noRingResponse,
   type ErrorBody,
 } from '../../../agent/api/error-response.js'
+import {
+  adviseOnTooFewReplicas,
+  describeShortfallScope,
+  hasTooFewReplicas,
+} from './missing-replicas.js'
 import type { KvSources } from './kv-sources.js'
 import type { RowRequestKind, Throughput } from '../../../agent/api/throughput.js'
 import { rejectUnknownField } from '../../../agent/api/request-validation.js'
@@ -337,7 +342,7 @@ function toWriteResponse(
   }
   const { outcome, stamp: attemptTimestamp } = writeResult
   if (outcome.kind !== 'written')
-    return toFailureResponse(outcome, rowQuery, key, kv.record, attemptTimestamp)
+    return toFailureResponse(outcome, rowQuery, key, kv, attemptTimestamp)
   const missed = outcome.missed.map((hostId) => getNodeName(kv.record, hostId))
   const stamp = assertDefined(decodeVersionTimestamp(outcome.version), 'the timestamp of a write')
   const { keyspace, level } = rowQuery
@@ -361,7 +366,7 @@ export async function getRow(kv: KeyValue, rowQuery: RowQuery, key: string): Pro
   const read = await kv.get(fence === undefined ? get : { ...get, fence }, timeoutMs)
   if (read.kind === 'busy') return BUSY
   const { outcome } = read
-  if (outcome.kind !== 'row') return toFailureResponse(outcome, rowQuery, key, kv.record)
+  if (outcome.kind !== 'row') return toFailureResponse(outcome, rowQuery, key, kv)
   const row = decodeWrittenVersion(outcome.value)
   const seen = row === undefined ? null : formatHlcTime(kv.getSessionTimestamp(row.stamp))
   return new HttpResponse(200, { keyspace, key, level, ...toVersionJson(row), seen })
@@ -621,7 +626,7 @@ function toFailureResponse(
   outcome: RowOperationOutcome,
   { keyspace, level, fence }: RowQuery,
   key: string,
-  record: RingRecord | undefined,
+  { record, dc }: Pick<KeyValue, 'record' | 'dc'>,
   /** The timestamp of a failed write that some replicas may have applied. */
   attemptTimestamp?: RowTimestamp,
 ): HttpResponse {
@@ -646,15 +651,17 @@ function toFailureResponse(
   const shortfalls = short.filter(
     (each) => trouble !== 'unavailable' || hasTooFewReplicas(each) || each.refused.length > 0,
   )
+  const placement = { keyspace, level, dc, record }
   const shortfallMessages = shortfalls.map((each) => {
     const { needed, got, missing, refused } = each
+    const scope = describeShortfallScope(each, placement)
     if (hasTooFewReplicas(each))
       return got + missing.length === 0
-        ? `the row has no replicas${level === 'LOCAL_QUORUM' ? ' in this datacenter' : ''}`
+        ? `the row has no replicas${scope}`
         : `${needed} replicas are required, but the row has only ${got + missing.length}`
     return trouble === 'unavailable'
-      ? `${needed} replicas are required, but these are down: ${names(refused)}`
-      : `${needed} replicas are required, but ${got} responded (no response from ${names(missing)})`
+      ? `${needed} replicas are required${scope}, but these are down: ${names(refused)}`
+      : `${needed} replicas are required${scope}, but ${got} responded (no response from ${names(missing)})`
   })
   const why = [
     ...shortfallMessages,
@@ -666,9 +673,7 @@ function toFailureResponse(
     refused.map((hostId) => getNodeName(record, hostId)),
   )
   const advice = short.some(hasTooFewReplicas)
-    ? msg`Use a lower consistency level, or raise the replication factor with
-      ${command('keyspace alter', keyspace, '--replication', 'DC=N,...')}, listing every
-      datacenter that should have replicas.`
+    ? adviseOnTooFewReplicas(placement)
     : msg`${formatStep({ do: 'start', nodes: [...new Set(downNodes)] })} Run ${command('doctor')} for
       further steps.`
   const next =
@@ -679,18 +684,6 @@ function toFailureResponse(
   const { error } = createErrorBody(`kv.${trouble}`, message, next)
   const stamp = attemptTimestamp && { stamp: formatTimestamp(attemptTimestamp) }
   return new HttpResponse(trouble === 'timeout' ? 504 : 503, { error: { ...error, ...stamp } })
-}
-
-/**
- * Whether the row has fewer replicas than the consistency level requires, so that starting nodes
- * would not help.
- */
-function hasTooFewReplicas({
-  needed,
-  got,
-  missing,
-}: RowOperationFailure['short'][number]): boolean {
-  return got + missing.length < needed
 }
 
 function rejectUnknownKeyspace(keyspace: string, record: RingRecord | undefined): HttpResponse {

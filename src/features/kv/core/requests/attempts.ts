@@ -6,7 +6,7 @@ import { NEVER, type Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import { mergeVersions } from '../store/row-fence.js'
-import { AckTally, type AckRequirement } from './consistency.js'
+import { AckTally, isCounted, type AckRequirement } from './consistency.js'
 import { ROW_CORRUPT_REASON, type ReplicaCommand, type ReplicaResponse } from './request.js'
 
 export interface AttemptRequest {
@@ -103,9 +103,9 @@ export function createWriteAttempt(
 }
 
 /**
- * Queries all replicas and merges their responses. Once the consistency level is met, the result
- * reflects every acknowledged write. If the query presents a fencing token, the replicas reject
- * lower tokens from then on.
+ * Queries the replicas that count towards the consistency level, and merges their responses. Once
+ * the level is met, the result reflects every acknowledged write. If the query presents a fencing
+ * token, the replicas reject lower tokens from then on.
  */
 export function createQueryAttempt(
   command: QueryCommand,
@@ -120,7 +120,8 @@ export function createQueryAttempt(
   return {
     tally,
     wakeAt: NEVER,
-    begin: () => requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId)),
+    begin: () =>
+      requestFromLiveReplicas(command, targets, (hostId) => tally.reject(hostId), requirements),
     handleResponse: (replica, response) => {
       if (response?.kind === 'moment') latest = maxHlcTime(latest, response.latest)
       if (response?.kind === 'row' && response.value !== null)
@@ -145,16 +146,19 @@ export function createQueryAttempt(
 /**
  * Creates a request for each live replica.
  * @param onDown called for each replica that is down
+ * @param requirements if given, replicas that count towards none of them are skipped
  */
 function requestFromLiveReplicas(
   command: ReplicaCommand,
   targets: AttemptTargets,
   onDown: (hostId: HostId) => void,
+  requirements?: readonly AckRequirement[],
 ): readonly AttemptRequest[] {
   const requests: AttemptRequest[] = []
   for (const to of targets.order)
-    if (targets.isPresent(to)) requests.push({ to, command })
-    else onDown(to)
+    if (!targets.isPresent(to)) onDown(to)
+    else if (requirements === undefined || isCounted(requirements, to))
+      requests.push({ to, command })
   return requests
 }
 

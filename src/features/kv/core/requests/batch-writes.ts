@@ -8,6 +8,9 @@
  * row is fenced) the caller retries it as a single write. If a replica may have stored the row, the
  * retry keeps its timestamp: a later one would undo what other clients have written since reading
  * it.
+ *
+ * At a local consistency level, only the replicas in the coordinator's datacenter must accept a
+ * row. It is then sent to the others in the background.
  */
 import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
 import type { HlcTime } from '../hybrid-clock.js'
@@ -23,7 +26,8 @@ import type { ClusterView } from '../cluster-view.js'
 import { decodeRowLocation, decodeVersionTimestamp } from '../row.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { DamagedRow, countEntryBytes, type Entry } from '../../../../base/storage.js'
-import { isLevelAchievable } from './consistency.js'
+import { BackgroundBatches, type BackgroundBatchesDeps } from './background-batches.js'
+import { getAckRequirements, isCounted, isLevelAchievable } from './consistency.js'
 import type { DataPlane, PutRequest } from './data-plane.js'
 import {
   encodeWriteBatch,
@@ -42,7 +46,13 @@ export const BATCH_WRITE_METHOD = 'kv/batch'
  */
 const MAX_REQUEST_BYTES = 512 * 1024
 
-export interface BatchWritesDeps {
+/** No client waits for a background batch, so it may take as long as a single write. */
+const BACKGROUND_TIMEOUT_MS: Millis = 30_000
+
+export interface BatchWritesDeps extends Pick<
+  BackgroundBatchesDeps,
+  'getWriteSemaphore' | 'onWriteMissed'
+> {
   readonly cluster: Pick<ClusterView, 'record' | 'self' | 'dc' | 'isPresent' | 'addressOf'>
   readonly store: Pick<VersionedStore, 'putAll'>
   readonly rpc: Pick<Rpc, 'ask'>
@@ -75,16 +85,24 @@ interface IndexedEntry {
 /** A row that some replicas may have stored. */
 export interface BatchWriteAttempt {
   readonly entry: Entry
-  /** Whether all replicas have it. */
+  /** Whether all replicas that count towards its consistency level have it. */
   readonly isStored: boolean
+  /** The other replicas to which it could not be sent. */
+  readonly missed: readonly HostId[]
   readonly epoch: number
 }
 
 export class BatchWrites {
+  readonly background: BackgroundBatches
   private readonly deps: BatchWritesDeps
 
   constructor(deps: BatchWritesDeps) {
     this.deps = deps
+    this.background = new BackgroundBatches({
+      ...deps,
+      isPresent: (hostId) => deps.cluster.isPresent(hostId),
+      send: (batch) => this.sendBatch(batch, BACKGROUND_TIMEOUT_MS),
+    })
   }
 
   /**
@@ -105,7 +123,7 @@ export class BatchWrites {
     const deadline = this.deps.time.now() + timeoutMs
     const sending = this.groupByReplicas(puts, record).map(async (group) => {
       const rows = await this.assignTimestamps(group, record, timeoutMs)
-      await this.send(group.replicas, rows, record, deadline, attempts)
+      await this.send(group, rows, record, deadline, attempts)
     })
     await Promise.all(sending)
     return attempts
@@ -165,9 +183,12 @@ export class BatchWrites {
       const replicas = replicaSet.members.map(({ id }) => id).sort()
       const groupKey = `${put.level} ${replicas.join()}`
       if (!groups.has(groupKey)) {
-        const allUp = replicas.every((id) => cluster.isPresent(id))
+        const requirements = getAckRequirements(put.level, replicaSet, cluster.dc)
+        const awaited = replicas.filter((id) => isCounted(requirements, id))
+        const others = replicas.filter((id) => !awaited.includes(id))
+        const allUp = awaited.every((id) => cluster.isPresent(id))
         const isEnough = allUp && isLevelAchievable(put.level, replicaSet, cluster.dc)
-        groups.set(groupKey, isEnough ? { replicas, writes: [] } : null)
+        groups.set(groupKey, isEnough ? { awaited, others, writes: [] } : null)
       }
       groups.get(groupKey)?.writes.push({ index, put, key })
     })
@@ -179,12 +200,13 @@ export class BatchWrites {
    * @param attempts receives, by index, the rows that some replica may have stored
    */
   private async send(
-    replicas: readonly HostId[],
+    { awaited, others }: ReplicaGroup,
     rows: readonly IndexedEntry[],
     { epoch }: RingRecord,
     deadline: Millis,
     attempts: (BatchWriteAttempt | undefined)[],
   ): Promise<void> {
+    const by = this.deps.cluster.self
     for (let rest = rows; rest.length > 0;) {
       const timeout = deadline - this.deps.time.now()
       if (timeout <= 0) return
@@ -195,14 +217,18 @@ export class BatchWrites {
       rest = rest.slice(chunk.length)
       const entries = chunk.map((row) => row.entry)
       const rejected = await Promise.all(
-        replicas.map((to) =>
-          this.sendBatch({ epoch, by: this.deps.cluster.self, to, entries }, timeout),
-        ),
+        awaited.map((to) => this.sendBatch({ epoch, by, to, entries }, timeout)),
       )
+      const isAccepted = (i: number): boolean => rejected.every((each) => each?.has(i) === false)
+      // The remaining rows are retried as single writes, which go to all replicas.
+      const accepted = others.length === 0 ? [] : entries.filter((_, i) => isAccepted(i))
+      const missed: HostId[] = []
+      for (const to of accepted.length === 0 ? [] : others)
+        if (!this.background.send({ epoch, by, to, entries: accepted })) missed.push(to)
       chunk.forEach(({ entry, index }, i) => {
-        const isStored = rejected.every((each) => each?.has(i) === false)
+        const isStored = isAccepted(i)
         if (isStored || rejected.some((each) => each?.has(i) !== true))
-          attempts[index] = { entry, epoch, isStored }
+          attempts[index] = { entry, epoch, isStored, missed }
       })
     }
   }
@@ -270,6 +296,9 @@ export class BatchWrites {
 }
 
 interface ReplicaGroup {
-  readonly replicas: readonly HostId[]
+  /** The replicas that count towards the consistency level. */
+  readonly awaited: readonly HostId[]
+  /** The replicas that receive the rows in the background. */
+  readonly others: readonly HostId[]
   readonly writes: { readonly index: number; readonly put: PutRequest; readonly key: Uint8Array }[]
 }

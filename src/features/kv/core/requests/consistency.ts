@@ -34,6 +34,9 @@ export function getAckRequirements(
   switch (level) {
     case 'ONE':
       return [{ count: 1, from: all }]
+    case 'LOCAL_ONE':
+      // Also with SimpleStrategy: no response from another datacenter counts.
+      return [{ count: 1, from: toHostIds(replicaSet.members.filter((each) => each.dc === dc)) }]
     case 'TWO':
       return [{ count: 2, from: all }]
     case 'ALL':
@@ -66,6 +69,12 @@ export function addGlobalQuorum(
   return isGlobal ? requirements : [...requirements, requireMajority(toHostIds(members))]
 }
 
+/** Whether a replica's response counts towards any of the requirements. */
+export function isCounted(requirements: readonly AckRequirement[], hostId: HostId): boolean {
+  for (const { from } of requirements) if (from.includes(hostId)) return true
+  return false
+}
+
 /**
  * Whether a write accepted by all of a row's replicas meets the level. It does not if the row has
  * too few replicas.
@@ -82,17 +91,17 @@ export function isLevelAchievable(
 
 /**
  * For a read during a range movement: how many replicas of the set that is not being read must hold
- * the returned version, since a later read may use only that set. ONE guarantees nothing to later
- * reads. For ALL a majority suffices, so that a node that has only just begun streaming does not
- * block reads. Requirements are capped at the size of their set: if it is too small for the level,
- * no later read at that level can succeed there either.
+ * the returned version, since a later read may use only that set. ONE and LOCAL_ONE guarantee
+ * nothing to later reads. For ALL a majority suffices, so that a node that has only just begun
+ * streaming does not block reads. Requirements are capped at the size of their set: if it is too
+ * small for the level, no later read at that level can succeed there either.
  */
 export function getPendingSetRequirements(
   level: ConsistencyLevel,
   replicaSet: ReplicaSet,
   dc: string,
 ): AckRequirement[] {
-  if (level === 'ONE') return []
+  if (level === 'ONE' || level === 'LOCAL_ONE') return []
   return getAckRequirements(level === 'ALL' ? 'QUORUM' : level, replicaSet, dc)
     .map(({ count, from }) => ({ count: Math.min(count, from.length), from }))
     .filter(({ count }) => count > 0)
@@ -177,6 +186,11 @@ export class AckTally {
    */
   reject(hostId: HostId): void {
     if (!this.accepted.has(hostId)) this.failed.add(hostId)
+  }
+
+  /** Whether the replica's response counts towards any requirement. */
+  counts(hostId: HostId): boolean {
+    return isCounted(this.requirements, hostId)
   }
 
   /** Stops waiting, and counts all replicas that have not responded as failed. */

@@ -166,6 +166,8 @@ export type CoordinatorEffect =
        */
       readonly attempt: number
       readonly request: ReplicaRowRequest
+      /** The response does not count towards the consistency level, so nothing may wait for it. */
+      readonly isBackground: boolean
     }
   | FetchRecordEffect
   | { readonly kind: 'done'; readonly outcome: RowOperationOutcome }
@@ -422,6 +424,7 @@ export class Coordinator {
         kind: 'call',
         attempt: attempts,
         request: { epoch, by: coordinator, to, ask: command },
+        isBackground: requested.kind === 'write' && !current.attempt.tally.counts(to),
       })
     }
   }

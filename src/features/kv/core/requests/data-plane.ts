@@ -64,6 +64,11 @@ export type PlaneEffect<Caller> =
       readonly operation: Serial
       readonly to: HostId
       readonly request: ReplicaRowRequest
+      /**
+       * The response does not count towards the consistency level, so the client should not wait
+       * until the request can be sent.
+       */
+      readonly isBackground?: boolean
     }
   | { readonly kind: 'reply'; readonly to: Caller; readonly reply: ReplicaReply }
   /** `operation` is set if the write belongs to an operation that this node coordinates. */
@@ -147,6 +152,8 @@ interface RunningOperation {
    */
   readonly calls: Serial[]
 }
+
+type CoordinatorCall = Extract<CoordinatorEffect, { kind: 'call' }>
 
 interface PendingCall {
   readonly operation: Serial
@@ -492,14 +499,15 @@ export abstract class DataPlaneBase<Caller, Effect> {
       // replica as a repair.
       const epoch = this.ring.record?.epoch ?? 0
       const repair = { kind: 'write', entry: command.entry, repairs: true } as const
-      this.sendCall(operation, attempt, { epoch, by: this.ring.self, to, ask: repair })
+      const request = { epoch, by: this.ring.self, to, ask: repair }
+      this.sendCall(operation, { kind: 'call', attempt, request, isBackground: false })
     } else if (response?.kind !== 'written')
       this.effects.push({ kind: 'missed', by: to, key: getCommandKey(command) })
   }
 
   private applyCoordinatorEffects(operation: Serial, effects: readonly CoordinatorEffect[]): void {
     for (const effect of effects)
-      if (effect.kind === 'call') this.sendCall(operation, effect.attempt, effect.request)
+      if (effect.kind === 'call') this.sendCall(operation, effect)
       else if (effect.kind === 'done') this.finishStep(operation, effect.outcome)
       else this.effects.push(effect)
   }
@@ -524,14 +532,15 @@ export abstract class DataPlaneBase<Caller, Effect> {
     this.runNextStep(operation, steps, client, steps.next(outcome))
   }
 
-  private sendCall(operation: Serial, attempt: number, request: ReplicaRowRequest): void {
+  private sendCall(operation: Serial, { attempt, request, isBackground }: CoordinatorCall): void {
     const call = ++this.serial
     const { to, ask } = request
     this.calls.set(call, { operation, attempt, to, command: ask })
     const running = this.operations.get(operation)
     if (running === undefined) this.trailingCalls.add(call)
     else running.calls.push(call)
-    if (to !== this.ring.self) this.effects.push({ kind: 'call', call, operation, to, request })
+    if (to !== this.ring.self)
+      this.effects.push({ kind: 'call', call, operation, to, request, isBackground })
     else
       this.applyReplicaEffects(
         this.replica.handleRequest({ kind: 'local', call }, request, this.now),

@@ -17,6 +17,7 @@ import {
   encodeReplicaReply,
   encodeReplicaRequest,
 } from './request-codec.js'
+import { getCommandKey } from './request.js'
 import type { ReplicaResponse, ReplicaCommand, ReplicaReply, ReplicaRowRequest } from './request.js'
 import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
 import {
@@ -66,7 +67,10 @@ const HINT_DELIVERY_TIMEOUT_MS: Millis = 5000
  * as each row's level requires.
  */
 const BATCH_TIMEOUT_MS: Millis = 2000
-/** Further writes to the replica wait, and so do their clients. */
+/**
+ * Further writes to the replica wait, and so do their clients. If the replica does not count
+ * towards a write's consistency level, it gets a hint instead.
+ */
 export const MAX_IN_FLIGHT_BYTES_PER_REPLICA = 4 * 1024 * 1024
 /** Approximate memory per in-flight write, in addition to its row. */
 const WRITE_OVERHEAD_BYTES = 1024
@@ -186,6 +190,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
       plane: this.plane,
       readLatestTimestamp: (...request) => this.readLatestTimestamp(...request),
       onReplicaAccepted: (hostId) => deps.missedLog.onWriteAccepted(hostId),
+      getWriteSemaphore: (hostId) => this.getWriteSemaphore(hostId),
+      onWriteMissed: (hostId, key) => this.recordMissedWrite(hostId, key),
     })
     this.corruptRows = new CorruptRowRepairer({
       store,
@@ -195,6 +201,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
     })
     store.restoreRow = (key) => this.corruptRows.restore(key)
     store.onLostRowOverwritten = (key) => this.corruptRows.onOverwritten(key)
+  }
+
+  /** This node's datacenter. */
+  get dc(): string {
+    return this.deps.cluster.dc
   }
 
   /** The ring record with the current node names, for display. */
@@ -257,11 +268,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
       puts.map(async (put, i): Promise<PutResult> => {
         const attempt = batchResults[i]
         if (attempt?.isStored !== true) return this.put(put, remainingMs, attempt?.entry)
-        const { entry, epoch } = attempt
+        const { entry, epoch, missed } = attempt
         const version = entry.value
         const outcome: RowOperationOutcome = {
           kind: 'written',
-          missed: [],
+          missed,
           attempts: 1,
           version,
           epoch,
@@ -382,11 +393,14 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   /** Advances waiting requests. Call it when the ring record may have changed. */
   tick(): void {
-    if (!this.closed) this.performEffects(this.plane.tick(this.time.now()))
+    if (this.closed) return
+    this.batches.background.tick()
+    this.performEffects(this.plane.tick(this.time.now()))
   }
 
   close(): void {
     this.closed = true
+    this.batches.background.close()
     this.cancelTimer()
   }
 
@@ -453,7 +467,6 @@ export class KeyValue implements Pick<Service, 'answer'> {
         this.deps.sendCommand(effect)
         break
       case 'missed':
-        this.missedWrites++
         this.recordMissedWrite(effect.by, effect.key)
         break
       case 'done':
@@ -465,6 +478,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   /** Records that a replica missed an acknowledged write, and stores a hint. */
   private recordMissedWrite(hostId: HostId, key: Uint8Array): void {
     const { cluster, missedLog, hints } = this.deps
+    this.missedWrites++
     const keyspace = decodeRowKeyspace(key) ?? ''
     if (cluster.isPresent(hostId)) missedLog.recordMissWhileUp(hostId, keyspace)
     else missedLog.recordMissWhileDown(hostId, keyspace)
@@ -523,6 +537,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
       })
     }
     if (semaphore === undefined || semaphore.tryAcquire(bytes)) return send()
+    if (effect.isBackground === true) return this.skipCall(effect)
     backpressure?.begin()
     void semaphore.acquire(bytes).then((acquired) => {
       backpressure?.end()
@@ -530,6 +545,12 @@ export class KeyValue implements Pick<Service, 'answer'> {
       // Waiting for capacity timed out, so the replica misses the write.
       else this.handleReply(effect, undefined)
     })
+  }
+
+  /** Stores a hint instead of sending a write to a replica whose queue is full. */
+  private skipCall({ call, to, request }: CallEffect): void {
+    this.deps.hints?.add(to, getCommandKey(request.ask))
+    this.performEffects(this.plane.handleCallFailure(call, this.time.now()))
   }
 
   /** @param reply undefined if no reply arrived */

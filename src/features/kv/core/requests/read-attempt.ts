@@ -11,7 +11,7 @@ import type {
   ReadCommand,
   ReplicaAttempt,
 } from './attempts.js'
-import { AckTally, type AckRequirement } from './consistency.js'
+import { AckTally, isCounted, type AckRequirement } from './consistency.js'
 import type { ReplicaResponse } from './request.js'
 
 /**
@@ -29,7 +29,7 @@ interface ReadRequirements {
 
 /**
  * Reads the newest version of a row. Contacts as many replicas as the level needs, nearest first,
- * and the rest if those are slow.
+ * and the rest of those that count towards it if the first are slow.
  *
  * Read repair is blocking: the read completes only once enough replicas hold the newest version
  * that no later read at the same level can return an older one. During a range movement this
@@ -125,8 +125,10 @@ export class ReadAttempt implements ReplicaAttempt {
 
   hedge(): readonly AttemptRequest[] {
     this.wakeAt = NEVER
-    const { order } = this.targets
-    return this.requestOnce(order.filter((hostId) => this.targets.isPresent(hostId)))
+    const { targets, requirements } = this
+    return this.requestOnce(
+      targets.order.filter((id) => targets.isPresent(id) && isCounted(requirements.readSet, id)),
+    )
   }
 
   /**
