@@ -12,6 +12,7 @@ import type { Entry } from '../../src/base/storage.js'
 import { isTombstoneVersion } from '../../src/features/kv/core/version.js'
 import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
+import { expandPaxosMessage } from '../../src/cluster/changes/delta-messages.js'
 import { isRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getKeyspaceLabel, type Move, type RingRecord } from '../../src/cluster/record/record.js'
@@ -195,8 +196,12 @@ export class RingChecks implements ClientObserver, ReplicaStates {
       this.reportBudgetViolation(host, this.work.recordBallot(host, message.head.epoch, now))
     const parent = message && this.chainChecks.agreed[message.head.epoch - 1]
     if (message === undefined || parent?.digest !== message.head.digest) return
-    this.removals.observeMessage(host, message, parent, this.now())
-    const problem = this.replanning.findViolation(message, parent)
+    const body = expandPaxosMessage(message.body, parent)
+    if (body === undefined)
+      return this.reportViolation('chain', host, 'the delta in a Paxos message does not apply')
+    const expanded = { head: message.head, body }
+    this.removals.observeMessage(host, expanded, parent, this.now())
+    const problem = this.replanning.findViolation(expanded, parent)
     if (problem !== undefined) this.reportViolation('plan', host, problem)
   }
 

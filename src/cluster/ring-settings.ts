@@ -111,7 +111,9 @@ export const ringSettings = {
     default: 1_000_000,
     min: 0,
     max: 1_000_000_000,
-    why: 'Size limit of that history. The current epoch is always kept.',
+    why:
+      'Size limit of that history. The current epoch is always kept. From feature level 5 on, ' +
+      'an epoch counts as at most 200,000 bytes.',
   },
 } as const satisfies SettingDeclarations
 

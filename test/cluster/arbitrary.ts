@@ -184,6 +184,13 @@ const ballot = fc.record({ round: count, proposer: hostId })
 const bytes = fc.uint8Array({ maxLength: 40 })
 const accepted = fc.option(fc.record({ ballot, value: bytes }))
 
+const delta = fc.record({
+  digest,
+  instructions: fc.array(fc.record({ literal: bytes, offset: count, length: count }), {
+    maxLength: 3,
+  }),
+})
+
 const body: fc.Arbitrary<RingMessageBody> = fc.oneof(
   fc.record({ kind: fc.constant('fetchRecords'), epoch: count, digest }),
   fc.record({ kind: fc.constant('records'), records: fc.array(bytes, { maxLength: 3 }) }),
@@ -202,6 +209,16 @@ const body: fc.Arbitrary<RingMessageBody> = fc.oneof(
     generation: count,
     streamedMoves: fc.array(id, { maxLength: 3 }),
   }),
+  fc.record({
+    kind: fc.constant('recordDeltas'),
+    base: digest,
+    deltas: fc.array(delta, { maxLength: 3 }),
+  }),
+  fc.record({ kind: fc.constant('acceptDelta'), ballot, delta, inputs: fc.option(inputs) }),
+  fc.record({ kind: fc.constant('promiseDelta'), ballot, acceptedBallot: ballot, delta }),
+  fc.record({ kind: fc.constant('chunkedMessage'), digest, size: fc.nat(6_000_000) }),
+  fc.record({ kind: fc.constant('fetchChunk'), digest, offset: count }),
+  fc.record({ kind: fc.constant('chunk'), digest, offset: count, bytes }),
 )
 
 export const message: fc.Arbitrary<RingMessage> = fc.record({

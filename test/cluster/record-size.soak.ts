@@ -8,7 +8,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { RingEvidence } from '../../src/cluster/changes/ring-evidence.js'
 import { RingBootstrap } from '../../src/cluster/changes/bootstrap.js'
-import { proposalFitsInFrame } from '../../src/cluster/changes/message.js'
+import { isProposalWithinLimit } from '../../src/cluster/changes/message.js'
 import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { collectAcksWithinLimit } from '../../src/cluster/changes/acks.js'
 import { Peers, type GossipMembers } from '../../src/cluster/peers.js'
@@ -252,7 +252,9 @@ test('a change starts only if the record and all its acknowledgements fit into o
   const started = applyChanges(createLargeRing(1000, FEATURE_LEVELS.ackSizeCheck), [alter])
   const acks = createAllAcks(started)
   const next = applyChanges(started, [], acks)
-  expect(proposalFitsInFrame(next.bytes, { ...acks, requests: [] })).toBe(true)
+  expect(isProposalWithinLimit(next.bytes, { ...acks, requests: [] }, next.record.features)).toBe(
+    true,
+  )
 })
 
 test('a change started at an older feature level whose acknowledgements do not fit can still be cancelled', () => {
@@ -282,6 +284,12 @@ test('a change started at an older feature level whose acknowledgements do not f
   const next = applyChanges(started, [cancel], acks)
   expect(next.record.moves).toEqual([])
   const requests = [createChangeRequest(hostIdFor('n10000'), epoch, 0, cancel)]
-  expect(proposalFitsInFrame(next.bytes, { ...acks, requests })).toBe(true)
-  expect(proposalFitsInFrame(next.bytes, { ...createAllAcks(started), requests })).toBe(false)
+  expect(isProposalWithinLimit(next.bytes, { ...acks, requests }, next.record.features)).toBe(true)
+  expect(
+    isProposalWithinLimit(
+      next.bytes,
+      { ...createAllAcks(started), requests },
+      next.record.features,
+    ),
+  ).toBe(false)
 })

@@ -12,9 +12,9 @@ import { sortByRank } from '../plan/member-rank.js'
 import { getAffectedReplicas } from '../plan/affected-ranges.js'
 import type { PlannerInputs } from '../plan/plan.js'
 import type { RecordDigest } from '../record/digest.js'
-import { estimateProposalOverhead } from '../plan/record-size.js'
+import { hasSpaceForAcks } from '../plan/record-size.js'
+import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { MAX_RING_MESSAGE_BYTES } from '../record/fields.js'
 import { type Move, type RecordMember, type RingRecord, getRingVoters } from '../record/record.js'
 
 /** The local node's acknowledgements. Those of other nodes come from `Peers`. */
@@ -75,8 +75,7 @@ export function collectAcksWithinLimit(
   readonly omittedMoves: readonly Move[]
 } {
   const fits = ({ applied, streamed }: Pick<PlannerInputs, 'applied' | 'streamed'>): boolean =>
-    bytes.length + estimateProposalOverhead(applied.length, streamed.length) <=
-    MAX_RING_MESSAGE_BYTES
+    hasSpaceForAcks(record, bytes.length, applied.length, streamed.length)
   const all = collectAcks(record, peers, localAcks)
   if (fits(all)) return { acks: all, omittedMoves: [] }
   const moves = record.moves.reduce<readonly Move[]>((kept, move) => {
@@ -85,6 +84,20 @@ export function collectAcksWithinLimit(
   }, [])
   const omittedMoves = record.moves.filter((move) => !moves.includes(move))
   return { acks: collectAcks({ ...record, moves }, peers, localAcks), omittedMoves }
+}
+
+/**
+ * Whether a proposal has space for these inputs, which include the members that are down. Only
+ * level 5 reserves that space, but a proposal lists them as soon as an upgrade is pending.
+ */
+export function hasSpaceForDownMembers(
+  { record, bytes }: EncodedRecord,
+  { applied, streamed }: Pick<PlannerInputs, 'applied' | 'streamed'>,
+): boolean {
+  return (
+    hasFeature(record.features, 'voterPlacement') ||
+    hasSpaceForAcks(record, bytes.length, applied.length, streamed.length)
+  )
 }
 
 /**

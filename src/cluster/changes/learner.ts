@@ -5,6 +5,9 @@
  * `fetchRecords` message. All nodes have the same sequence of records, so any peer will do, and
  * another is tried after a timeout.
  *
+ * Deltas: the response holds deltas if the peer still has this node's record, and otherwise the
+ * whole current record. This node also requests the whole record if a delta does not apply.
+ *
  * Confirmation: a record whose parent digest links it to the current record is stored immediately,
  * because only chosen records are ever sent. Any other record may come from the disk of a different
  * ring. It remains a candidate until a majority of the voters named in it confirm, directly or by
@@ -25,7 +28,8 @@ import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
 import { RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../base/timers.js'
-import type { RingMessageHeader } from './message.js'
+import { expandRecordDeltas } from './delta-messages.js'
+import type { RingMessageHeader, RingMessageOf } from './message.js'
 import type { Peers } from '../peers.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
 import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
@@ -243,6 +247,31 @@ export class Learner {
   handleRecords(bytes: readonly Uint8Array[], head: RingMessageHeader, now: Millis): void {
     const records = bytes.flatMap((each) => decodeRecord(each) ?? [])
     if (records.length < bytes.length) this.reportUnreadable(head.epoch, UPGRADE_REQUIRED_MESSAGE)
+    this.handleDecodedRecords(records, head, now)
+  }
+
+  /** Handles records that a peer has sent as deltas. */
+  handleRecordDeltas(
+    { base, deltas }: RingMessageOf<'recordDeltas'>,
+    head: RingMessageHeader,
+    now: Millis,
+  ): void {
+    const baseRecord = this.log.findByDigest(base)
+    const records = baseRecord && expandRecordDeltas(baseRecord, deltas)
+    this.handleDecodedRecords(records ?? [], head, now)
+    if (head.epoch <= this.log.newestEpoch || this.log.current === undefined) return
+    if (baseRecord !== undefined && records === undefined) {
+      // No record has this digest, so the peer responds with its whole current record.
+      const { epoch } = this.log
+      this.outbox.send(head.sender, { kind: 'fetchRecords', epoch, digest: NO_DIGEST })
+    } else this.observeEpoch(head.epoch, head.sender, now)
+  }
+
+  private handleDecodedRecords(
+    records: readonly EncodedRecord[],
+    head: RingMessageHeader,
+    now: Millis,
+  ): void {
     const newest = records.at(-1)
     const candidate = this.candidates.get(head.digest)
     if (candidate !== undefined && isVoter(candidate.encoded.record, head.sender))

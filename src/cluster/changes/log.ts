@@ -7,12 +7,19 @@ import { assert } from '../../base/assert.js'
 import { historyKey, ringKeys, type RestoredRing } from '../durable-ring.js'
 import { getClusterId } from '../record/record.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
+import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-codec.js'
 import type { RingOutbox } from '../ring-outbox.js'
 
 /** Size limits for a response, so that it fits into one frame. */
 const MAX_RESPONSE_BYTES = 500_000
 const MAX_RESPONSE_RECORDS = 64
+
+/**
+ * From feature level 5 on, a larger record counts as this size in the history. By default a large
+ * ring thus retains five records, so that deltas and watches can span a whole range movement.
+ */
+const MAX_COUNTED_RECORD_BYTES = 200_000
 
 /** Limits on the history that is retained for lagging nodes and watching clients. */
 interface HistoryLimits {
@@ -95,9 +102,19 @@ export class RecordLog {
     return this.writing.length > 0
   }
 
+  /** The epoch of the newest record that is stored or being written. */
+  get newestEpoch(): number {
+    return this.writing.at(-1)?.record.epoch ?? this.epoch
+  }
+
+  /** Finds a record that is retained or being written. */
+  findByDigest(digest: RecordDigest): EncodedRecord | undefined {
+    return [...this.records, ...this.writing].findLast((encoded) => encoded.digest === digest)
+  }
+
   /** Whether a record is newer than all records that are stored or being written. */
   isNewer({ record }: EncodedRecord): boolean {
-    return record.epoch > (this.writing.at(-1)?.record.epoch ?? this.epoch)
+    return record.epoch > this.newestEpoch
   }
 
   /** Whether the new records among `records` form a digest chain from the newest local record. */
@@ -171,7 +188,7 @@ export class RecordLog {
     if (oldest === undefined || oldest.record.epoch === 1) return false
     return (
       this.records.length < this.limits.historyRecords &&
-      this.getRemainingBytes() >= oldest.bytes.length
+      this.getRemainingBytes() >= getCountedBytes(oldest)
     )
   }
 
@@ -235,7 +252,10 @@ export class RecordLog {
   }
 
   private getRemainingBytes(): number {
-    return this.records.reduce((left, { bytes }) => left - bytes.length, this.limits.historyBytes)
+    return this.records.reduce(
+      (left, each) => left - getCountedBytes(each),
+      this.limits.historyBytes,
+    )
   }
 
   /** Persists each record under its history key. */
@@ -251,6 +271,11 @@ export class RecordLog {
     this.persistedHistoryEpochs.delete(epoch)
     this.outbox.persist(historyKey(epoch), null)
   }
+}
+
+function getCountedBytes({ record, bytes }: EncodedRecord): number {
+  const isCapped = hasFeature(record.features, 'largeRecords')
+  return isCapped ? Math.min(bytes.length, MAX_COUNTED_RECORD_BYTES) : bytes.length
 }
 
 /** Whether each record has the previous one's digest as its parent. */

@@ -10,9 +10,13 @@
  * - History for watchers: `fetchHistory`, answered by `history`.
  * - Bootstrap: `bootstrapRequest`, answered by `bootstrapVote` or `bootstrapRejection`.
  * - One-way: `ack` (acknowledgement for barriers) and `stale` (the receiver's disk is stale).
+ *
+ * From feature level 5 on, records travel as deltas (`delta-messages.ts`), and a message that
+ * exceeds a frame travels in chunks (`chunked-messages.ts`).
  */
 import {
   blob,
+  checked,
   textTruncatedToBytes,
   withHeader,
   list,
@@ -22,24 +26,37 @@ import {
   union,
   type Infer,
 } from '../../base/codec.js'
+import type { Address } from '../../base/machine.js'
 import { PlannerInputs } from '../plan/plan.js'
-import { MAX_RING_MESSAGE_BYTES, count, digest, hostId, name, tryEncode } from '../record/fields.js'
+import { RecordDelta } from '../record/delta.js'
+import {
+  MAX_RECORD_BYTES,
+  MAX_RING_MESSAGE_BYTES,
+  getMaxRecordBytes,
+  count,
+  digest,
+  hostId,
+  name,
+  tryEncode,
+} from '../record/fields.js'
 import { MAX_STREAMED_MOVES } from '../ring-metadata.js'
 
 /** The first byte of every ring message. Gossip messages start with their version instead. */
 const RING_MAGIC_BYTE = 0x52
 const WIRE_VERSION = 1
-/**
- * Limit on records per message. For large records, `MAX_RING_MESSAGE_BYTES` is the tighter limit.
- */
-const MAX_MESSAGE_RECORDS = 64
+export const MAX_MESSAGE_RECORDS = 64
 /** Longer rejection reasons, which may list very many nodes, are truncated. */
 const MAX_REASON_BYTES = 1024
 
 /** Upper bound on the bytes of a proposal message other than its record and inputs. */
 const MAX_OVERHEAD_BYTES = 256
 
-const records = list(blob(MAX_RING_MESSAGE_BYTES), MAX_MESSAGE_RECORDS)
+/** Size limit of a chunked message: the largest record, with space for the other fields. */
+export const MAX_BODY_BYTES = MAX_RECORD_BYTES + MAX_RING_MESSAGE_BYTES
+/** Small enough that a chunk arrives before the fetch times out, even between datacenters. */
+export const CHUNK_BYTES = 256 * 1024
+
+const records = list(blob(MAX_RECORD_BYTES), MAX_MESSAGE_RECORDS)
 
 export const Ballot = struct({ round: count, proposer: hostId })
 export type Ballot = Infer<typeof Ballot>
@@ -47,7 +64,7 @@ export type Ballot = Infer<typeof Ballot>
 export const AcceptedRecord = struct({
   ballot: Ballot,
   /** An encoded ring record. */
-  value: blob(MAX_RING_MESSAGE_BYTES),
+  value: blob(MAX_RECORD_BYTES),
 })
 export type AcceptedRecord = Infer<typeof AcceptedRecord>
 
@@ -75,7 +92,7 @@ const RingMessageBody = union({
    * `toValidationBallot`). Without, the Paxos accept, for a value that a majority has validated in
    * this or an earlier ballot.
    */
-  accept: { ballot: Ballot, value: blob(MAX_RING_MESSAGE_BYTES), inputs: nullable(PlannerInputs) },
+  accept: { ballot: Ballot, value: blob(MAX_RECORD_BYTES), inputs: nullable(PlannerInputs) },
   accepted: { ballot: Ballot },
   /**
    * The voter has promised the ballot `promised` and accepts nothing lower. In reply to a
@@ -84,7 +101,7 @@ const RingMessageBody = union({
    */
   nack: { ballot: Ballot, promised: Ballot },
   objection: { ballot: Ballot, reason: textTruncatedToBytes(MAX_REASON_BYTES) },
-  bootstrapRequest: { value: blob(MAX_RING_MESSAGE_BYTES) },
+  bootstrapRequest: { value: blob(MAX_RECORD_BYTES) },
   bootstrapVote: { digest },
   /** The sender has durably rejected this first record, and will never vote for it. */
   bootstrapRejection: { digest },
@@ -111,14 +128,31 @@ const RingMessageBody = union({
    * retained.
    */
   history: { records },
+  /** `records`, each as a delta against the previous one, and the first against `base`. */
+  recordDeltas: { base: digest, deltas: list(RecordDelta, MAX_MESSAGE_RECORDS) },
+  /** `accept`, with the value as a delta against the record in the header. */
+  acceptDelta: { ballot: Ballot, delta: RecordDelta, inputs: nullable(PlannerInputs) },
+  /** `promise`, with the accepted value as a delta against the record in the header. */
+  promiseDelta: { ballot: Ballot, acceptedBallot: Ballot, delta: RecordDelta },
+  /** Stands for a body with this digest and size, which the receiver fetches in chunks. */
+  chunkedMessage: { digest, size: checked(count, (size) => size <= MAX_BODY_BYTES) },
+  fetchChunk: { digest, offset: count },
+  /** Response to `fetchChunk`. */
+  chunk: { digest, offset: count, bytes: blob(CHUNK_BYTES) },
 })
 export type RingMessageBody = Infer<typeof RingMessageBody>
+export type RingMessageOf<Kind> = Extract<RingMessageBody, { kind: Kind }>
 
 const RingMessage = withHeader(
   [RING_MAGIC_BYTE, WIRE_VERSION],
   struct({ head: RingMessageHeader, body: RingMessageBody }),
 )
 export type RingMessage = Infer<typeof RingMessage>
+
+export interface ReceivedMessage {
+  readonly message: RingMessage
+  readonly from: Address
+}
 
 export function isRingMessage(bytes: Uint8Array): boolean {
   return bytes[0] === RING_MAGIC_BYTE
@@ -129,15 +163,29 @@ export function encodeRingMessage(message: RingMessage): Uint8Array | undefined 
   return tryEncode((out) => RingMessage.write(out, message))
 }
 
+/** Encodes the body of a chunked message. Returns undefined if it exceeds `MAX_BODY_BYTES`. */
+export function encodeRingMessageBody(body: RingMessageBody): Uint8Array | undefined {
+  return tryEncode((out) => RingMessageBody.write(out, body), MAX_BODY_BYTES, MAX_BODY_BYTES)
+}
+
+export function decodeRingMessageBody(bytes: Uint8Array): RingMessageBody | undefined {
+  return decodeBytes(RingMessageBody, bytes)
+}
+
 /**
- * Whether a proposal, which carries the planner's inputs as well as the record, fits in a frame.
+ * Whether a proposal, which carries the planner's inputs as well as the record, is within the size
+ * limit.
+ *
+ * @param features the feature level of the current record
  */
-export function proposalFitsInFrame(value: Uint8Array, inputs: PlannerInputs): boolean {
-  const bytes = tryEncode((out) => PlannerInputs.write(out, inputs))
-  return (
-    bytes !== undefined &&
-    value.length + bytes.length <= MAX_RING_MESSAGE_BYTES - MAX_OVERHEAD_BYTES
-  )
+export function isProposalWithinLimit(
+  value: Uint8Array,
+  inputs: PlannerInputs,
+  features: number,
+): boolean {
+  const maxBytes = getMaxRecordBytes(features)
+  const bytes = tryEncode((out) => PlannerInputs.write(out, inputs), 0, maxBytes)
+  return bytes !== undefined && value.length + bytes.length <= maxBytes - MAX_OVERHEAD_BYTES
 }
 
 export function decodeRingMessage(bytes: Uint8Array): RingMessage | undefined {

@@ -29,7 +29,12 @@ import type { ChangeRequests } from './requests.js'
 import { findObjectionToCancel } from './join-cancellation.js'
 import { findPolicyObjection } from './rules.js'
 import { findChangesBlockedByAbsence, addRecoveryAdvice } from './preview.js'
-import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from './acks.js'
+import {
+  collectAcksWithinLimit,
+  hasMovesInFlight,
+  hasSpaceForDownMembers,
+  type LocalAcks,
+} from './acks.js'
 import type { Peers } from '../peers.js'
 import { canImproveVoters } from '../plan/committee.js'
 import { rankHash } from '../plan/member-rank.js'
@@ -59,7 +64,7 @@ import { hashRequestIds } from '../ring-metadata.js'
 import type { RingOutbox } from '../ring-outbox.js'
 import type { RingSettings } from '../ring-settings.js'
 import {
-  proposalFitsInFrame,
+  isProposalWithinLimit,
   type AcceptedRecord,
   type Ballot,
   type RingMessageBody,
@@ -209,13 +214,14 @@ export class Proposals {
       hasMovesInFlight(current.record) ||
       canImproveVoters(current.record)
     if (!hasWork) return this.tickIdle(current, localAcks, mayPropose, now)
-    const acks = withDownMembers(
+    const withDown = withDownMembers(
       received,
       current.record,
       (hostId) =>
         hostId !== localAcks.hostId && (!peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)),
       pending,
     )
+    const acks = hasSpaceForDownMembers(current, withDown) ? withDown : received
     const agreement = this.measureAgreement(current, localAcks, pending)
     if (agreement.fingerprint !== this.agreementFingerprint)
       [this.agreementFingerprint, this.stableSince] = [agreement.fingerprint, now]
@@ -543,7 +549,8 @@ export class Proposals {
   ): void {
     if (next.kind === 'nothing') return
     const encoded = encodeRecord(next.record)
-    const fits = encoded !== undefined && proposalFitsInFrame(encoded.bytes, inputs)
+    const fits =
+      encoded !== undefined && isProposalWithinLimit(encoded.bytes, inputs, current.record.features)
     if (!fits && next.decided.length > 0) {
       this.shrinkOversizedProposal(next.decided, inputs)
       return this.scheduleReplan(now)

@@ -12,7 +12,15 @@ import { BOOTSTRAP_METADATA_KEY, RING_METADATA_KEY } from '../../base/metadata-k
 import { NEVER, type Address, type Millis, type Ticket } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { RingMessageBody, RingMessage, RingMessageHeader } from './message.js'
+import { ChunkedMessages } from './chunked-messages.js'
+import { compressPaxosMessage, createDeltasAfter, expandPaxosMessage } from './delta-messages.js'
+import {
+  encodeRingMessage,
+  type ReceivedMessage,
+  type RingMessageBody,
+  type RingMessage,
+  type RingMessageHeader,
+} from './message.js'
 import { Proposals, RingProposer, type BallotOutcome } from './proposals.js'
 import { RingAcceptor, type VoterHighWaterMarks } from './ring-acceptor.js'
 import { encodeHostIds, ringKeys, type RestoredRing } from '../durable-ring.js'
@@ -28,6 +36,7 @@ import { diffCustomSettings } from '../cluster-settings.js'
 import type { Peers } from '../peers.js'
 import type { OperationRejection } from '../plan/step.js'
 import type { RecordDigest } from '../record/digest.js'
+import { hasFeature } from '../record/features.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../record/record.js'
 import { decodeRecord, exceedsDecoderLimits, type EncodedRecord } from '../record/record-codec.js'
 import { encodeBootstrapOffer, hashRequestIds, encodeRingState } from '../ring-metadata.js'
@@ -72,18 +81,14 @@ const MAX_BROADCAST_RECIPIENTS = 128
 /** Limit on deferred Paxos messages. Further messages are dropped, and their senders retry. */
 const MAX_DEFERRED_MESSAGES = 64
 
-/** A Paxos message that this node cannot handle yet. */
-interface DeferredMessage {
-  readonly message: RingMessage
-  readonly from: Address
-}
-
 export class RingConsensus {
   private readonly self: HostId
   private readonly bootstrapExpect: number
   private readonly features: number
   private readonly outbox: RingOutbox
   private readonly peers: Peers
+
+  private readonly chunks: ChunkedMessages
 
   readonly log: RecordLog
   readonly learner: Learner
@@ -110,7 +115,7 @@ export class RingConsensus {
    * The latest Paxos message per sender that arrived before this node reached its epoch or finished
    * the stale-disk check. Bounded by `MAX_DEFERRED_MESSAGES`.
    */
-  private readonly deferredMessages = new Map<HostId, DeferredMessage>()
+  private readonly deferredMessages = new Map<HostId, ReceivedMessage>()
   /**
    * Set if this node was the first to learn that the next record is chosen, and must broadcast it.
    */
@@ -143,6 +148,7 @@ export class RingConsensus {
       restored.presumedDown ?? [],
     )
 
+    this.chunks = new ChunkedMessages(outbox, timeout)
     const log = (this.log = new RecordLog(outbox, settings, restored))
     const requests = (this.requests = new ChangeRequests(self, common, restored.requests))
     const acceptor = (this.acceptor = new RingAcceptor(self, common, timeout, restored))
@@ -199,6 +205,18 @@ export class RingConsensus {
       digest,
       voteCount: this.acceptor.persistedVoteCount,
     }
+  }
+
+  /** Encodes an outgoing message. Returns undefined if it is too large to be sent. */
+  encodeMessage(body: RingMessageBody, now: Millis): Uint8Array | undefined {
+    const { header: head, current } = this
+    const compressed = compressPaxosMessage(body, current)
+    const frame = encodeRingMessage({ head, body: compressed })
+    // Without a record, only a bootstrap at a level that allows large records can exceed a frame.
+    const features = current?.record.features ?? this.features
+    if (frame !== undefined || !hasFeature(features, 'largeRecords')) return frame
+    const offer = this.chunks.offer(compressed, now)
+    return offer && encodeRingMessage({ head, body: offer })
   }
 
   get hasVoteWriteFailed(): boolean {
@@ -313,12 +331,13 @@ export class RingConsensus {
   receive(message: RingMessage, from: Address, now: Millis): void {
     const { head, body } = message
     if (this.detectForeignCluster(head, now)) return
-    this.dirty ||= !isHandledInline(body)
+    this.dirty ||= !KINDS_HANDLED_INLINE.has(body.kind)
     this.highWaterMarks.observe(head.sender, head)
     const stale = this.highWaterMarks.detectRollback(head.sender, head)
     if (stale !== undefined && body.kind === 'fetchRecords')
       this.outbox.send(head.sender, { kind: 'stale', ...stale }, from)
-    if (body.kind === 'records') this.acceptor.handleStaleCheckReply(head.sender)
+    if (body.kind === 'records' || body.kind === 'recordDeltas')
+      this.acceptor.handleStaleCheckReply(head.sender)
     this.dispatch(message, from, now)
   }
 
@@ -338,6 +357,16 @@ export class RingConsensus {
         return this.sendRecordsAfter(body.epoch, body.digest, sender, from)
       case 'records':
         return this.learner.handleRecords(body.records, head, now)
+      case 'recordDeltas':
+        return this.learner.handleRecordDeltas(body, head, now)
+      case 'chunkedMessage':
+        return this.chunks.handleOffer(body, head, from, now)
+      case 'fetchChunk':
+        return this.chunks.handleFetch(body, sender, from, now)
+      case 'chunk':
+        for (const complete of this.chunks.handleChunk(body, sender, from, now))
+          this.receive(complete.message, complete.from, now)
+        return
       case 'fetchHistory': {
         const records = this.log.getRecordsUpTo(body.epoch).map(({ bytes }) => bytes)
         return this.outbox.send(sender, { kind: 'history', records }, from)
@@ -364,7 +393,9 @@ export class RingConsensus {
         return this.bootstrap.handleRejection(sender, body.digest, now)
       case 'prepare':
       case 'accept':
+      case 'acceptDelta':
       case 'promise':
+      case 'promiseDelta':
       case 'accepted':
       case 'nack':
       case 'objection':
@@ -374,8 +405,11 @@ export class RingConsensus {
 
   private sendRecordsAfter(epoch: number, digest: RecordDigest, to: HostId, from: Address): void {
     if (this.current === undefined) return
-    const records = this.log.getRecordsAfter(epoch, digest).map(({ bytes }) => bytes)
-    this.outbox.send(to, { kind: 'records', records }, from)
+    const body = createDeltasAfter(this.log, digest) ?? {
+      kind: 'records',
+      records: this.log.getRecordsAfter(epoch, digest).map(({ bytes }) => bytes),
+    }
+    this.outbox.send(to, body, from)
   }
 
   /**
@@ -383,7 +417,7 @@ export class RingConsensus {
    * behind, it catches up first.
    */
   private handlePaxosMessage(message: RingMessage, from: Address, now: Millis): void {
-    const { head, body } = message
+    const { head } = message
     const { current } = this
     if (current === undefined || head.epoch > current.record.epoch) {
       this.deferMessage(message, from)
@@ -396,6 +430,8 @@ export class RingConsensus {
       const conflict = { epoch, own: digest, other: head.digest, by: head.sender }
       return this.outbox.emit({ kind: 'ring.conflict', ...conflict })
     }
+    const body = expandPaxosMessage(message.body, current)
+    if (body === undefined) return
     if (body.kind === 'prepare' || body.kind === 'accept') {
       if (this.acceptor.isStaleCheckDone)
         this.handlePrepareOrAccept(body, head.sender, current, now)
@@ -561,7 +597,7 @@ export class RingConsensus {
   private broadcastChosenRecord({ record, bytes }: EncodedRecord): void {
     if (!this.mustBroadcast) return
     this.mustBroadcast = false
-    const body = { kind: 'records', records: [bytes] } as const
+    const body = createDeltasAfter(this.log, record.parent) ?? { kind: 'records', records: [bytes] }
     const others = listParticipantsFirst(record).filter(({ hostId }) => hostId !== this.self)
     for (const { hostId, address } of others.slice(0, MAX_BROADCAST_RECIPIENTS))
       this.outbox.send(hostId, body, address)
@@ -592,6 +628,7 @@ export class RingConsensus {
     this.dirty = false
     this.seenRevision = this.peers.revision
     this.outbox.retryFailedWrites(now)
+    this.chunks.expire(now)
     this.learner.expireForeignRings(now)
     this.learner.confirmCandidates(now)
     const { current } = this
@@ -726,8 +763,17 @@ export class RingConsensus {
   }
 }
 
-/** Whether a message needs no follow-up tick, because it is handled completely on receipt. */
-function isHandledInline({ kind }: RingMessageBody): boolean {
-  const isRequestOrAck = kind === 'fetchRecords' || kind === 'fetchHistory' || kind === 'ack'
-  return isRequestOrAck || kind === 'prepare' || kind === 'accept' || kind === 'promise'
-}
+/** The messages that need no follow-up tick, because they are handled completely on receipt. */
+const KINDS_HANDLED_INLINE: ReadonlySet<RingMessageBody['kind']> = new Set([
+  'fetchRecords',
+  'fetchHistory',
+  'ack',
+  'prepare',
+  'accept',
+  'acceptDelta',
+  'promise',
+  'promiseDelta',
+  'chunkedMessage',
+  'fetchChunk',
+  'chunk',
+])

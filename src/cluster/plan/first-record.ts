@@ -15,6 +15,7 @@ import { getAllocationReplication, toRingMember } from './layout.js'
 import { createJoiningMember } from './membership.js'
 import { checkTokensFit } from './record-size.js'
 import type { OperationRejection } from './step.js'
+import { MAX_FEATURE_LEVEL } from '../record/features.js'
 import { withReasons } from '../record/record-reasons.js'
 
 /** Returns a rejection if the tokens of the bootstrapping nodes do not fit into one record. */
@@ -22,8 +23,9 @@ export function checkFirstRecordSize(
   founders: readonly JoiningNode[],
 ): OperationRejection | undefined {
   const tokens = founders.reduce((sum, node) => sum + node.tokens, 0)
+  const features = founders.reduce((min, node) => Math.min(min, node.features), MAX_FEATURE_LEVEL)
   return checkTokensFit(
-    { ...createEmptyRecord(0), members: founders.map(createJoiningMember) },
+    { ...createEmptyRecord(0), features, members: founders.map(createJoiningMember) },
     tokens,
   )
 }

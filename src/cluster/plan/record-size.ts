@@ -1,10 +1,11 @@
 /**
- * Size checks for the ring record, which is sent between nodes in a single frame. It fits about 120
- * nodes with 1,024 tokens each, or thousands with 16.
+ * Size checks for the ring record. A record and the inputs of its proposal share one size limit,
+ * which depends on the feature level. `docs/limits.md` lists how many members fit.
  */
 import type { AdvisedStep } from '../../base/advice.js'
 import { DEFAULT_TOKENS } from '../../ring/allocate.js'
-import { MAX_RING_MESSAGE_BYTES, TOKEN_BYTES } from '../record/fields.js'
+import { hasFeature } from '../record/features.js'
+import { getMaxRecordBytes, TOKEN_BYTES } from '../record/fields.js'
 import { measureRecord } from '../record/record-codec.js'
 import { findOversizedList, type MemberTokens, type RingRecord } from '../record/record.js'
 import { createCommandStep, rejectWithReason, type PlannerRejection } from './step.js'
@@ -20,15 +21,29 @@ const RESERVED_BYTES = 8 * 1024
  */
 const EPOCH_ACK_BYTES = 20
 const STREAM_ACK_BYTES = 33
+/** Encoded size of an entry in a proposal's list of members that are down. */
+const DOWN_MEMBER_BYTES = 21
 /** Allowance in a proposal for a cancellation request and for reasons. */
 const PROPOSAL_OVERHEAD_BYTES = 1024
 
 /**
- * Returns the bytes that a proposal needs besides the record, given the number of epoch and
- * streaming acknowledgements.
+ * Returns the bytes that a record and the acknowledgements in its proposal may take together. It
+ * leaves space to list every member as down, so that no outage can make a proposal too large.
  */
-export function estimateProposalOverhead(epochAcks: number, streamAcks: number): number {
-  return epochAcks * EPOCH_ACK_BYTES + streamAcks * STREAM_ACK_BYTES + PROPOSAL_OVERHEAD_BYTES
+function getUsableBytes({ features, members }: RingRecord): number {
+  const listsDownMembers = hasFeature(features, 'voterPlacement')
+  return getMaxRecordBytes(features) - (listsDownMembers ? members.length * DOWN_MEMBER_BYTES : 0)
+}
+
+/** Whether a proposal has space for a record and this many epoch and streaming acknowledgements. */
+export function hasSpaceForAcks(
+  record: RingRecord,
+  recordBytes: number,
+  epochAcks: number,
+  streamAcks: number,
+): boolean {
+  const ackBytes = epochAcks * EPOCH_ACK_BYTES + streamAcks * STREAM_ACK_BYTES
+  return recordBytes + ackBytes + PROPOSAL_OVERHEAD_BYTES <= getUsableBytes(record)
 }
 
 const FEWER_TOKENS_ADVICE = msg`Start new nodes with a lower ${setting('tokens')}; the default is ${DEFAULT_TOKENS}.`
@@ -83,11 +98,7 @@ export function checkAcksFit(
   participants: number,
   targets: number,
 ): PlannerRejection | undefined {
-  if (
-    measureRecord(record) + estimateProposalOverhead(participants, targets) <=
-    MAX_RING_MESSAGE_BYTES
-  )
-    return undefined
+  if (hasSpaceForAcks(record, measureRecord(record), participants, targets)) return undefined
   return rejectWithReason(
     { code: 'record.full-for-acks', nodes: participants },
     'Reduce the number of nodes or tokens first',
@@ -115,5 +126,5 @@ export function checkListLimits(record: RingRecord): PlannerRejection | undefine
 }
 
 export function hasSpaceInRecord(record: RingRecord, addedBytes: number): boolean {
-  return measureRecord(record) + addedBytes <= MAX_RING_MESSAGE_BYTES - RESERVED_BYTES
+  return measureRecord(record) + addedBytes <= getUsableBytes(record) - RESERVED_BYTES
 }

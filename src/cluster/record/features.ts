@@ -83,6 +83,10 @@ export const FEATURE_LEVELS = {
   voterPlacement: 5,
   /** A node without tokens can join. It votes, but stores no data. */
   tieBreakers: 5,
+  /** Ring records travel as deltas against their parents. */
+  recordDeltas: 5,
+  /** A record may exceed one frame, and then travels in chunks. */
+  largeRecords: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

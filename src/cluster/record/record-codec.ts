@@ -6,7 +6,13 @@
 import { isOversizedEncoding, decodeBytes } from '../../base/codec.js'
 import { compareTokens, type Token } from '../../ring/token.js'
 import { digestHex, type RecordDigest } from './digest.js'
-import { isStrictlyAscending, MAX_RING_MESSAGE_BYTES, TOKEN_BYTES, tryEncode } from './fields.js'
+import {
+  getMaxRecordBytes,
+  isStrictlyAscending,
+  MAX_RING_MESSAGE_BYTES,
+  TOKEN_BYTES,
+  tryEncode,
+} from './fields.js'
 import { RingRecord, type RecordMember } from './record.js'
 
 /** Size of a member without its tokens, assuming names of ordinary length. */
@@ -20,12 +26,12 @@ export interface EncodedRecord {
 }
 
 /**
- * Returns undefined if no node could decode the record, because it is not canonical, does not fit
- * into one frame, or exceeds another limit.
+ * Returns undefined if no node could decode the record, because it is not canonical or exceeds a
+ * limit.
  */
 export function encodeRecord(record: RingRecord): EncodedRecord | undefined {
   if (!isCanonical(record)) return undefined
-  const bytes = tryEncode((out) => RingRecord.write(out, record), estimateSize(record))
+  const bytes = tryEncodeRecord(record)
   return bytes && { record, bytes, digest: digestHex(bytes) }
 }
 
@@ -37,9 +43,14 @@ export function exceedsDecoderLimits(bytes: Uint8Array): boolean {
   return isOversizedEncoding(RingRecord, bytes)
 }
 
-/** Returns the encoded size in bytes, or Infinity if the record does not fit into one frame. */
+/** Returns the encoded size in bytes, or Infinity if it exceeds the size limit. */
 export function measureRecord(record: RingRecord): number {
-  return tryEncode((out) => RingRecord.write(out, record), estimateSize(record))?.length ?? Infinity
+  return tryEncodeRecord(record)?.length ?? Infinity
+}
+
+function tryEncodeRecord(record: RingRecord): Uint8Array | undefined {
+  const maxBytes = getMaxRecordBytes(record.features)
+  return tryEncode((out) => RingRecord.write(out, record), estimateSize(record), maxBytes)
 }
 
 /** Estimates the buffer size. Members make up nearly all of a typical record. */
@@ -60,13 +71,22 @@ const MAX_CACHED_RECORDS = 64
  * in memory.
  */
 const MAX_CACHED_BYTES = 4 * MAX_RING_MESSAGE_BYTES
+/** The records of one range movement and their parent stay cached, whatever their size. */
+const MIN_CACHED_RECORDS = 4
+
+/** Returns the record with this digest if it was decoded recently. */
+export function findDecodedRecord(digest: RecordDigest): EncodedRecord | undefined {
+  return decodeCache.get(digest)
+}
 
 /**
  * Returns undefined for invalid bytes. While cached, the same bytes give the same object, so data
  * derived from it is computed only once.
  */
 export function decodeRecord(bytes: Uint8Array): EncodedRecord | undefined {
-  const digest = digestHex(bytes)
+  // The buffer of a cached record never changes, so it need not be hashed again.
+  const owner = [...decodeCache.values()].find((cached) => cached.bytes === bytes)
+  const digest = owner?.digest ?? digestHex(bytes)
   const encoded = decodeCache.get(digest) ?? parseCanonical(bytes, digest)
   if (encoded === undefined) return undefined
   const isNew = !decodeCache.delete(digest)
@@ -78,6 +98,7 @@ export function decodeRecord(bytes: Uint8Array): EncodedRecord | undefined {
 function evictFromCache(): void {
   let total = [...decodeCache.values()].reduce((sum, { bytes }) => sum + bytes.length, 0)
   for (const [digest, { bytes }] of decodeCache) {
+    if (decodeCache.size <= MIN_CACHED_RECORDS) return
     if (decodeCache.size <= MAX_CACHED_RECORDS && total <= MAX_CACHED_BYTES) return
     decodeCache.delete(digest)
     total -= bytes.length

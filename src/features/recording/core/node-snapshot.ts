@@ -47,6 +47,7 @@ import { WallTime } from '../../../gossip/table/wall-time.js'
 import { ClusterIdentity } from '../../../gossip/wire/cluster-identity.js'
 import { RetryTimer } from '../../../base/timers.js'
 import { RingConsensus } from '../../../cluster/changes/ring-consensus.js'
+import { ChunkedMessages } from '../../../cluster/changes/chunked-messages.js'
 import { JoinRule } from '../../../cluster/changes/join-rule.js'
 import { ObservedDecisions } from '../../../cluster/changes/observed-decisions.js'
 import { PresumedDownStore } from '../../../cluster/changes/presumed-down.js'
@@ -91,6 +92,7 @@ export const nodeClasses: SnapshotClasses = {
   BoundedMap,
   BrokenLinks,
   ChangeRequests,
+  ChunkedMessages,
   ClusterClock,
   ClusterIdentity,
   ConfigurationProbe,
