@@ -61,6 +61,8 @@ const clusterView = {
   isDown: () => false,
   canServeRows: () => true,
   hasKeyspace: () => true,
+  featureLevel: 1,
+  isInOtherDatacenter: () => false,
   addressOf: () => undefined,
   findHandoverRejection: () => undefined,
   nameOf: () => 'source',

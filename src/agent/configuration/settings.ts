@@ -392,6 +392,15 @@ export const coreAgentSettings = {
     rare: true,
     why: 'Rate limit for streaming from any one node; 0 applies only streamThroughput.',
   },
+  streamInterDcThroughput: {
+    kind: 'number',
+    unit: 'MiB/s',
+    default: 0,
+    min: 0,
+    max: 100000,
+    rare: true,
+    why: 'Rate limit for streaming to this node from other datacenters; 0 for no separate limit.',
+  },
   copyParallel: {
     name: 'streamConcurrency',
     kind: 'number',

@@ -24,6 +24,8 @@ import { NEVER, type Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Member } from '../../ring/member.js'
 import { getPlacement, getEffectiveLocation } from '../../ring/placement.js'
+import { listImportedRanges, type ImportedRange } from '../../ring/prefill.js'
+import { rangeContains } from '../../ring/range.js'
 import type { Refill } from '../../ring/refill.js'
 import type { Replication } from '../../ring/replication.js'
 import { sameToken } from '../../ring/token.js'
@@ -34,6 +36,7 @@ import {
   getAffectedReplicas,
   computeMoveRefills,
   computeMoveTransfers,
+  getMovePlacements,
 } from '../plan/affected-ranges.js'
 import { getTokenRing } from '../plan/layout.js'
 import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
@@ -404,19 +407,41 @@ export function planStreamTasks(record: RingRecord, move: Move, self: HostId): R
     move.loseData && hasFeature(record.features, 'datacenterFencing')
       ? addOverlapQuorum(task, oldReplicas, move)
       : task
-  return record.keyspaces.flatMap((keyspace) => [
-    ...computeMoveTransfers(record, move, keyspace)
+  return record.keyspaces.flatMap((keyspace) => {
+    const imported = hasFeature(record.features, 'streamOnce')
+      ? listImportedRanges(...getMovePlacements(record, move, keyspace)).filter(({ targets }) =>
+          targets.some(({ id }) => id === self),
+        )
+      : []
+    const transfers = computeMoveTransfers(record, move, keyspace)
       .filter(isOwn)
       .map((transfer) => {
         const oldReplicas = [transfer.source ?? [], transfer.others].flat()
-        return requireSurvivingQuorum(createTransferTask(keyspace, transfer, move), oldReplicas)
-      }),
-    ...computeMoveRefills(record, move, keyspace)
+        const task = addPrefills(createTransferTask(keyspace, transfer, move), imported, self)
+        return requireSurvivingQuorum(task, oldReplicas)
+      })
+    const refills = computeMoveRefills(record, move, keyspace)
       .filter(isOwn)
       .map((refill) =>
         requireSurvivingQuorum(createRefillTask(keyspace, refill, move), refill.olds),
-      ),
-  ])
+      )
+    return [...transfers, ...refills]
+  })
+}
+
+/** Lets a task share its first copy with the other new replicas in this node's datacenter. */
+function addPrefills(
+  task: RangeStreamTask,
+  imported: readonly ImportedRange[],
+  self: HostId,
+): RangeStreamTask {
+  const subranges = imported.filter(({ range }) => rangeContains(task.range, range.right))
+  if (subranges.every(({ targets }) => targets.length === 1)) return task
+  const prefills = subranges.map(({ range, targets }) => {
+    const hostIds = targets.map(({ id }) => id)
+    return { range, peers: hostIds.slice(0, hostIds.indexOf(self)) }
+  })
+  return { ...task, prefills }
 }
 
 function createTransferTask(

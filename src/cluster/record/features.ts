@@ -87,6 +87,8 @@ export const FEATURE_LEVELS = {
   recordDeltas: 5,
   /** A record may exceed one frame, and then travels in chunks. */
   largeRecords: 5,
+  /** New replicas in a datacenter share one copy of a range, and fetch only rows that differ. */
+  streamOnce: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

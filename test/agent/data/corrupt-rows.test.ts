@@ -402,6 +402,8 @@ describe('streaming that is blocked by a corrupt row', () => {
     trusted: true,
     isMoveInProgress: () => true,
     hasKeyspace: () => true,
+    featureLevel: 1,
+    isInOtherDatacenter: () => false,
     findHandoverRejection: () => undefined,
     isDown: (hostId: string) => NAMES.some((name) => hostIdFor(name) === hostId && down.has(name)),
     canServeRows: (hostId: string) =>

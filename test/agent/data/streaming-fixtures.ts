@@ -19,6 +19,7 @@ import {
 } from '../../../src/features/kv/core/streaming/range-streamer.js'
 import { AdaptiveRateLimiter } from '../../../src/features/kv/core/rate-limiter.js'
 import type { WorkerClock } from '../../../src/base/timers.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { ServiceRouter } from '../../../src/base/service-router.js'
 import { TcpRpc } from '../../../src/agent/rpc/tcp-rpc.js'
 import { VersionedStore } from '../../../src/features/kv/core/store/versioned-store.js'
@@ -68,6 +69,7 @@ export class DataNode implements StreamingView {
   /** Called with 1 when the node starts serving a stream and with -1 when it finishes. */
   onStream: (change: number) => Promise<void> = () => Promise.resolve()
   hasLostRows = false
+  readonly featureLevel = MAX_FEATURE_LEVEL
   private readonly cluster: StreamingTestCluster
   private readonly server: Server
   private port = 0
@@ -166,6 +168,10 @@ export class DataNode implements StreamingView {
 
   isDown(hostId: string): boolean {
     return this.cluster.down.has(hostId)
+  }
+
+  isInOtherDatacenter(): boolean {
+    return false
   }
 
   canServeRows(hostId: string): boolean {

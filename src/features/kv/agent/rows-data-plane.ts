@@ -98,7 +98,12 @@ export async function openEmbeddedDataPlane(host: Host): Promise<AgentDataPlane>
     cluster: clusterView,
     rpc,
     log: say,
-    settings: { rate: copyRate * MIB, linkRate: copyLinkRate * MIB, parallel: copyParallel },
+    settings: {
+      rate: copyRate * MIB,
+      linkRate: copyLinkRate * MIB,
+      interDcRate: configuration.streamInterDcThroughput * MIB,
+      parallel: copyParallel,
+    },
     // Yield for one event-loop tick, so that writes from many clients and nodes share a batch.
     store: new VersionedStore(rawStorage, () => machineClock.sleep(0)),
     time: machineClock,

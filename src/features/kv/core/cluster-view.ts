@@ -26,7 +26,9 @@ export type StreamingView = Pick<
   | 'epoch'
   | 'trusted'
   | 'isMoveInProgress'
+  | 'featureLevel'
   | 'isDown'
+  | 'isInOtherDatacenter'
   | 'canServeRows'
   | 'hasKeyspace'
   | 'addressOf'
@@ -140,6 +142,16 @@ export class ClusterView implements RingAccess, RingReader {
   /** Whether gossip considers the member down. */
   isDown(hostId: HostId): boolean {
     return !this.node.isPresent(hostId)
+  }
+
+  isInOtherDatacenter(hostId: HostId): boolean {
+    const member = this.record && findRingMember(this.record, hostId)
+    return member !== undefined && member.dc !== this.dc
+  }
+
+  /** The feature level of the node's current ring record; 0 if it has none. */
+  get featureLevel(): number {
+    return this.record?.features ?? 0
   }
 
   isMoveInProgress(move: string): boolean {

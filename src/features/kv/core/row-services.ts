@@ -183,6 +183,7 @@ export class RowServices {
     this.repairNow = new RepairNow({ rpc, cluster, repairer: this.repairer })
     this.snapshots = new Snapshots(common)
     this.serve('copy', new StreamingSource(common))
+    this.serve('prefill', this.streamer)
     this.serve('repair', new RepairService(responder))
     this.serve('hints', this.catchUp)
     this.serve('hasten', this.repairNow)

@@ -4,35 +4,40 @@
  * here. `streaming-source.ts` is the source side.
  *
  * - A movement streams a few of its ranges at a time.
- * - A range is streamed from one source after another, until the data amounts to a complete
- *   replica. After an error, it reports what it is waiting for and is retried later.
+ * - A range is copied once, and then compared with one source after another, until the data amounts
+ *   to a complete replica. After an error, it reports what it is waiting for and is retried later.
+ * - The copy comes from the first source, or from another new replica: see `prefill-peers.ts`.
  * - `span-transfer.ts` streams one span of a range from one source.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { RpcError } from '../../../../base/rpc.js'
+import type { Address, Millis } from '../../../../base/machine.js'
+import { RpcError, unknownMethodError, type Service } from '../../../../base/rpc.js'
 import { errorMessage } from '../../../../base/error-details.js'
 import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
 import type {
   StreamStallCause,
   StreamProgress,
 } from '../../../../cluster/changes/streaming-metadata.js'
+import { hasFeature } from '../../../../cluster/record/features.js'
 import type { RangeStreamTask, PendingStream } from '../../../../cluster/ring-event.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import { formatRange, rangeFraction } from '../../../../ring/range.js'
+import { formatRange, rangeFraction, type Range } from '../../../../ring/range.js'
 import { MIN_TOKEN, fractionBetween } from '../../../../ring/token.js'
 import type { StreamingView } from '../cluster-view.js'
 import { AdaptiveRateLimiter } from '../rate-limiter.js'
 import { getRangeSpans, decodeRowToken } from '../row.js'
 import { DamagedRow, StorageError, type Span } from '../../../../base/storage.js'
 import type { WatermarkSpan, RepairWatermarks } from '../store/repair-watermarks.js'
+import { PREFILL_POLL_INTERVAL_MS, PREFILL_STATUS_METHOD, PrefillPeers } from './prefill-peers.js'
 import {
   createWatermarkAdoption,
   fetchWatermarks,
+  prefillSpan,
   SOURCE_TIMEOUT_MS,
   streamSpan,
   type SpanTransferDeps,
   type TransferDeps,
 } from './span-transfer.js'
+import { decodePrefillQuery, encodePrefillStatus } from './streaming-codec.js'
 import type { SpanTransfer } from './streaming-journal.js'
 
 // ---- A movement ----
@@ -42,7 +47,12 @@ export interface RangeStreamerSettings {
   readonly rate: number
   /** The limit per source in bytes per second; 0 for no limit. */
   readonly linkRate: number
-  /** How many ranges are streamed concurrently. */
+  /** The inbound limit for all sources in other datacenters; 0 or absent for no limit. */
+  readonly interDcRate?: number
+  /**
+   * How many ranges are streamed concurrently. With an `interDcRate`, as many again are streamed
+   * from other datacenters, so that local sources do not wait for the throttled ones.
+   */
   readonly parallel: number
 }
 
@@ -69,28 +79,33 @@ interface MoveJob {
   readonly initialFraction: number
 }
 
-export class RangeStreamer {
+export class RangeStreamer implements Pick<Service, 'answer'> {
   private readonly deps: RangeStreamerDeps
   private readonly time: WorkerClock
   private readonly rateLimiter: AdaptiveRateLimiter
+  private readonly interDcLimiter: AdaptiveRateLimiter
   /** The rate limiter of each source; bounded by the members. */
   private readonly linkLimiters = new Map<HostId, AdaptiveRateLimiter>()
   /** Active movements by ID; bounded by the movements in the ring record. */
   private readonly jobs = new Map<string, MoveJob>()
-  /** Callbacks of the ranges waiting for a free slot; bounded by the ranges of the jobs. */
-  private readonly waiting: (() => void)[] = []
-  private running = 0
+  private readonly slots: Readonly<Record<SlotPool, TransferSlots>>
+  /** Counts the batches received and the transfers finished, so that peers can see progress. */
+  private receivedChunks = 0
   private readonly shutdown = new StopSignal()
 
   constructor(deps: RangeStreamerDeps) {
     this.deps = deps
     this.time = deps.time
-    this.rateLimiter = this.createLimiter(deps.settings.rate)
+    const { rate, interDcRate = 0, parallel } = deps.settings
+    this.rateLimiter = this.createLimiter(rate)
+    this.interDcLimiter = this.createLimiter(interDcRate)
+    this.slots = { default: new TransferSlots(parallel), interDc: new TransferSlots(parallel) }
   }
 
   startMove({ move, epoch, tasks }: PendingStream): void {
     if (this.jobs.has(move) || this.shutdown.isStopped) return
-    const transfers = tasks.map((task) => this.createTransfer(move, epoch, task))
+    const peers = new PrefillPeers(this.deps)
+    const transfers = tasks.map((task) => this.createTransfer(move, epoch, task, peers))
     const fraction = computeDoneFraction(transfers)
     this.jobs.set(move, { move, transfers, startedAt: this.time.now(), initialFraction: fraction })
     void this.runMove(move, transfers)
@@ -107,7 +122,17 @@ export class RangeStreamer {
 
   close(): void {
     this.shutdown.stop()
-    for (const resume of this.waiting.splice(0)) resume()
+    for (const slots of Object.values(this.slots)) slots.releaseWaiters()
+  }
+
+  /** Tells another new replica whether this node has its first copy of a span. */
+  answer(method: string, body: Uint8Array): Promise<Uint8Array> {
+    if (method !== PREFILL_STATUS_METHOD) return Promise.reject(unknownMethodError(method))
+    const query = decodePrefillQuery(body)
+    if (query === undefined) return Promise.reject(new Error('malformed prefill query'))
+    const progress = this.deps.journal.getProgress({ ...query, source: ANY_PREFILL_SOURCE })
+    const hasSpan = progress?.kind === 'complete'
+    return Promise.resolve(encodePrefillStatus({ hasSpan, receivedChunks: this.receivedChunks }))
   }
 
   private async runMove(move: string, transfers: readonly RangeTransfer[]): Promise<void> {
@@ -127,7 +152,7 @@ export class RangeStreamer {
    */
   private async streamWithRetries(transfer: RangeTransfer): Promise<boolean> {
     for (;;) {
-      const next = await this.withConcurrencyLimit(() => transfer.run())
+      const next = await this.slots[transfer.slotPool].run(() => transfer.run())
       if (typeof next === 'boolean') return next
       // Wait outside the slot, so that other ranges proceed: this range's source may be down for
       // days.
@@ -135,12 +160,27 @@ export class RangeStreamer {
     }
   }
 
-  private createTransfer(move: string, epoch: number, task: RangeStreamTask): RangeTransfer {
-    const rateLimiters = (source: HostId): readonly AdaptiveRateLimiter[] => [
-      this.rateLimiter,
-      this.getLinkLimiter(source),
-    ]
-    return new RangeTransfer(move, epoch, task, { ...this.deps, rateLimiters, stop: this.shutdown })
+  private createTransfer(
+    move: string,
+    epoch: number,
+    task: RangeStreamTask,
+    peers: PrefillPeers,
+  ): RangeTransfer {
+    const { cluster, settings } = this.deps
+    const isThrottled = (source: HostId): boolean =>
+      (settings.interDcRate ?? 0) > 0 && cluster.isInOtherDatacenter(source)
+    return new RangeTransfer(move, epoch, task, {
+      ...this.deps,
+      peers,
+      stop: this.shutdown,
+      getSlotPool: (source) => (isThrottled(source) ? 'interDc' : 'default'),
+      rateLimiters: (source) => [
+        ...(isThrottled(source) ? [this.interDcLimiter] : []),
+        this.rateLimiter,
+        this.getLinkLimiter(source),
+      ],
+      onChunk: () => this.receivedChunks++,
+    })
   }
 
   private getLinkLimiter(source: HostId): AdaptiveRateLimiter {
@@ -154,10 +194,27 @@ export class RangeStreamer {
   private createLimiter(rate: number): AdaptiveRateLimiter {
     return new AdaptiveRateLimiter(rate, this.time, this.deps.isBusy)
   }
+}
 
-  /** Runs at most `parallel` transfers at a time. The rest wait in FIFO order. */
-  private async withConcurrencyLimit<T>(run: () => Promise<T>): Promise<T> {
-    if (this.running < this.deps.settings.parallel) this.running++
+type SlotPool = 'default' | 'interDc'
+
+/** Runs a limited number of transfers at a time. The rest wait in FIFO order. */
+class TransferSlots {
+  private readonly limit: number
+  /** Callbacks of the ranges waiting for a free slot; bounded by the ranges of the jobs. */
+  private readonly waiting: (() => void)[] = []
+  private running = 0
+
+  constructor(limit: number) {
+    this.limit = limit
+  }
+
+  releaseWaiters(): void {
+    for (const resume of this.waiting.splice(0)) resume()
+  }
+
+  async run<T>(run: () => Promise<T>): Promise<T> {
+    if (this.running < this.limit) this.running++
     else await new Promise<void>((resolve) => this.waiting.push(resolve))
     try {
       return await run()
@@ -207,8 +264,23 @@ function computeDoneFraction(transfers: readonly RangeTransfer[]): number {
 
 /** The source timeout doubles after each expiry, up to this limit. */
 const MAX_SOURCE_TIMEOUT_MS = 240_000
+/** The part of a transfer's progress that comparing accounts for, if it follows a separate copy. */
+const COMPARISON_WEIGHT = 0.1
+/** The source under which the journal records a prefill, which may come from several nodes. */
+const ANY_PREFILL_SOURCE = 'prefill'
+
+/** A span of which this node needs a first copy. */
+interface Prefill {
+  readonly span: Span
+  readonly id: SpanTransfer
+  /** The other new replicas that it may come from. One that fails to send it is removed. */
+  peers: readonly HostId[]
+}
 
 interface RangeTransferDeps extends RangeStreamerDeps {
+  readonly peers: PrefillPeers
+  readonly getSlotPool: (source: HostId) => SlotPool
+  readonly onChunk: () => void
   readonly rateLimiters: (source: HostId) => readonly AdaptiveRateLimiter[]
   readonly stop: StopSignal
 }
@@ -224,14 +296,20 @@ class RangeTransfer {
   bytes = 0
   /** Why the transfer is blocked; undefined while it is making progress. */
   waitReason: WaitReason | undefined
+  /** The pool in which `run` must hold a slot. */
+  slotPool: SlotPool = 'default'
   private readonly move: string
   private readonly epoch: number
   private readonly deps: RangeTransferDeps
   /** The range as key spans: two if it wraps around the ring, otherwise one. */
   private readonly spans: readonly Span[]
   private readonly sources: SourceSelector
-  /** The fraction received from the current source, 0..1. */
-  private sourceFraction = 0
+  private readonly prefills: readonly Prefill[]
+  private readonly pendingPrefills: Set<Prefill>
+  /** The fraction that the first pass has received from the current source, 0..1. */
+  private fetchedFraction = 0
+  /** The fraction that has been compared with the current source, 0..1. */
+  private comparedFraction = 0
   private isComplete = false
   private timeoutMs = SOURCE_TIMEOUT_MS
 
@@ -250,6 +328,14 @@ class RangeTransfer {
     const { source, others } = task
     for (const each of source === null ? others : [source, ...others])
       if (isStreamed(each)) this.sources.markCompleted(each)
+    this.prefills = (task.prefills ?? []).flatMap(({ range, peers }) =>
+      getRangeSpans(task.keyspace, range).map((span, i) => {
+        return { span, peers, id: this.identifyTransfer(i, ANY_PREFILL_SOURCE, range) }
+      }),
+    )
+    this.pendingPrefills = new Set(
+      this.prefills.filter(({ id }) => deps.journal.getProgress(id)?.kind !== 'complete'),
+    )
   }
 
   /**
@@ -258,13 +344,17 @@ class RangeTransfer {
    */
   get fraction(): number {
     if (this.isComplete) return 1
+    const { task, prefills, pendingPrefills } = this
     const { completedCount } = this.sources
-    const needed = this.task.quorums.reduce((sum, quorum) => sum + quorum.needed, 0)
-    const expected = this.task.source === null || completedCount > 0 ? needed : 1
-    return Math.min(
-      (completedCount + this.sourceFraction) / Math.max(completedCount + 1, expected),
-      1,
-    )
+    const needed = task.quorums.reduce((sum, quorum) => sum + quorum.needed, 0)
+    const expected = task.source === null || completedCount > 0 ? needed : 1
+    const compared =
+      (completedCount + this.comparedFraction) / Math.max(completedCount + 1, expected)
+    if (task.refills === true) return Math.min(compared, 1)
+    const fetched = completedCount > 0 ? 1 : this.fetchedFraction
+    if (prefills.length === 0 && expected <= 1) return Math.min(fetched, 1)
+    const copied = prefills.length === 0 ? fetched : 1 - pendingPrefills.size / prefills.length
+    return Math.min((1 - COMPARISON_WEIGHT) * copied + COMPARISON_WEIGHT * compared, 1)
   }
 
   /**
@@ -281,35 +371,109 @@ class RangeTransfer {
         this.isComplete = true
         return true
       }
-      if (next.kind === 'stream' && (await this.streamFrom(next.hostId))) continue
-      if (next.kind === 'wait')
-        this.waitReason = { description: `${this.formatNames(next.for)} to come back`, cause: '' }
-      return this.sources.recordFailure()
+      const delay = await (this.pendingPrefills.size > 0
+        ? this.prefillNextSpan(next)
+        : this.streamFromOldReplica(next, (source) => this.streamFrom(source)))
+      if (delay !== undefined) return delay
     }
     return false
   }
 
-  private async streamFrom(source: HostId): Promise<boolean> {
+  /**
+   * Fetches the first pending prefill that need not wait for a peer.
+   * @returns the delay before the next step; undefined if it can follow at once
+   */
+  private async prefillNextSpan(oldReplica: PendingSource): Promise<Millis | undefined> {
+    for (const prefill of this.pendingPrefills) {
+      const selected = await this.deps.peers.selectSource(prefill.peers, prefill.id)
+      if (selected.kind === 'wait') continue
+      const fetch = (source: HostId): Promise<boolean> => this.prefillFrom(source, prefill)
+      return selected.kind === 'peer'
+        ? this.runStep(selected.hostId, fetch)
+        : this.streamFromOldReplica(oldReplica, fetch)
+    }
+    this.waitReason = undefined
+    return PREFILL_POLL_INTERVAL_MS
+  }
+
+  private async streamFromOldReplica(
+    next: PendingSource,
+    step: (source: HostId) => Promise<boolean>,
+  ): Promise<Millis | undefined> {
+    if (next.kind === 'stream') return this.runStep(next.hostId, step)
+    this.waitReason = { description: `${this.formatNames(next.for)} to come back`, cause: '' }
+    return this.sources.recordFailure()
+  }
+
+  /**
+   * Runs a step, unless its source needs a slot in the other pool.
+   * @param step returns whether it succeeded
+   */
+  private async runStep(
+    source: HostId,
+    step: (source: HostId) => Promise<boolean>,
+  ): Promise<Millis | undefined> {
+    const slotPool = this.deps.getSlotPool(source)
+    if (slotPool === this.slotPool)
+      return (await step(source)) ? undefined : this.sources.recordFailure()
+    this.slotPool = slotPool
+    return 0
+  }
+
+  private prefillFrom(source: HostId, prefill: Prefill): Promise<boolean> {
+    const request = this.createRequest(prefill.span, source)
+    return this.tryWithSource(source, async (address) => {
+      try {
+        await prefillSpan(address, request, prefill.id, this.createSpanDeps(source))
+        this.pendingPrefills.delete(prefill)
+      } catch (error) {
+        // A failure of the local disk is no reason to fetch the rows over the link instead.
+        if (!(error instanceof StorageError))
+          prefill.peers = prefill.peers.filter((hostId) => hostId !== source)
+        throw error
+      }
+    })
+  }
+
+  private streamFrom(source: HostId): Promise<boolean> {
+    const { task, sources, prefills } = this
+    const hasCopy = task.refills === true || prefills.length > 0 || sources.completedCount > 0
+    return this.tryWithSource(source, async (address) => {
+      this.fetchedFraction = this.comparedFraction = 0
+      for (const [i, span] of this.spans.entries()) {
+        const request = this.createRequest(span, source)
+        const watermarks = await fetchWatermarks(address, request, this.deps.rpc)
+        await this.adoptWatermarks(watermarks, false)
+        await streamSpan(address, request, this.identifyTransfer(i, source), {
+          ...this.createSpanDeps(source),
+          hasCopy,
+          // A refill streams a range that this node already owns. It must not delete local rows,
+          // because the source may have lost some.
+          watermarks: task.refills === true ? [] : watermarks,
+          onComplete: () => this.adoptWatermarks(watermarks, true),
+        })
+      }
+      sources.markCompleted(source)
+      this.comparedFraction = 0
+    })
+  }
+
+  /**
+   * Runs a transfer from a source, and records why it failed, if it does.
+   * @returns whether it succeeded
+   */
+  private async tryWithSource(
+    source: HostId,
+    transfer: (address: Address) => Promise<void>,
+  ): Promise<boolean> {
     const address = this.deps.cluster.addressOf(source)
     if (address === undefined) {
       this.waitReason = { description: `the address of ${this.formatNames([source])}`, cause: '' }
       return false
     }
     try {
-      this.sourceFraction = 0
-      for (const [i, span] of this.spans.entries()) {
-        const request = this.createRequest(span, source)
-        const watermarks = await fetchWatermarks(address, request, this.deps.rpc)
-        await this.adoptWatermarks(watermarks, false)
-        // A refill streams a range that this node already owns. It must not delete local rows,
-        // because the source may have lost some.
-        const deletionWatermarks = this.task.refills === true ? [] : watermarks
-        const onComplete = (): Promise<void> => this.adoptWatermarks(watermarks, true)
-        const deps = { ...this.createSpanDeps(source), watermarks: deletionWatermarks, onComplete }
-        await streamSpan(address, request, this.identifyTransfer(i, source), deps)
-      }
-      this.sources.markCompleted(source)
-      this.sourceFraction = 0
+      await transfer(address)
+      this.deps.onChunk()
       this.waitReason = undefined
       return true
     } catch (error) {
@@ -349,19 +513,37 @@ class RangeTransfer {
     return { source, move: this.move, epoch: this.epoch, ...span }
   }
 
-  private identifyTransfer(span: number, source: HostId): SpanTransfer {
-    const spanId = `${this.task.keyspace} ${formatRange(this.task.range)} ${span}`
+  private identifyTransfer(
+    span: number,
+    source: HostId,
+    range: Range = this.task.range,
+  ): SpanTransfer {
+    const spanId = `${this.task.keyspace} ${formatRange(range)} ${span}`
     return { move: this.move, spanId, source }
   }
 
   private createSpanDeps(source: HostId): SpanTransferDeps {
-    const onRows = (bytes: number, key: Uint8Array): void => {
+    const { deps, isMoveActive, timeoutMs } = this
+    const countChunk = (bytes: number): void => {
       this.bytes += bytes
       this.waitReason = undefined
-      this.sourceFraction = Math.max(this.sourceFraction, this.fractionAt(key))
+      deps.onChunk()
     }
-    const { deps, isMoveActive, timeoutMs } = this
-    return { ...deps, timeoutMs, rateLimiters: deps.rateLimiters(source), isMoveActive, onRows }
+    return {
+      ...deps,
+      timeoutMs,
+      isMoveActive,
+      rateLimiters: deps.rateLimiters(source),
+      canFetchDifferences: hasFeature(deps.cluster.featureLevel, 'streamOnce'),
+      onRows: (bytes, key) => {
+        countChunk(bytes)
+        this.fetchedFraction = Math.max(this.fetchedFraction, this.fractionAt(key))
+      },
+      onCompared: (bytes, key) => {
+        countChunk(bytes)
+        this.comparedFraction = Math.max(this.comparedFraction, this.fractionAt(key))
+      },
+    }
   }
 
   private fractionAt(key: Uint8Array): number {
@@ -465,6 +647,8 @@ type NextSource =
   | { readonly kind: 'complete' }
   | { readonly kind: 'stream'; readonly hostId: HostId }
   | { readonly kind: 'wait'; readonly for: readonly HostId[] }
+
+type PendingSource = Exclude<NextSource, { kind: 'complete' }>
 
 // ANCHOR: next-source
 /**

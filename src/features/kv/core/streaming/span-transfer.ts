@@ -1,7 +1,8 @@
 /**
  * Streams one span from one source, in two passes. The first fetches all rows, with periodic
- * checkpoints. The second compares digests batch by batch, and refetches batches that differ
- * because of new writes or a faulty disk.
+ * checkpoints, and is skipped if this node already has a copy of the span. The second compares
+ * digests batch by batch, and fetches the rows that differ. The second pass alone guarantees that
+ * this node has all of the source's rows; the first only makes it fast.
  */
 import { compareBytes } from '../../../../base/byte-order.js'
 import type { Address, Millis } from '../../../../base/machine.js'
@@ -10,7 +11,9 @@ import { isSameDigest } from '../digester.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 import {
   spanAfter,
+  DamagedRow,
   StorageError,
+  type Digest,
   type Entry,
   type Span,
   type Storage,
@@ -24,6 +27,7 @@ import type { Removal, VersionedStore } from '../store/versioned-store.js'
 import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.js'
 import {
   WATERMARKS_METHOD,
+  STREAM_DIFFERENCES_METHOD,
   STREAM_DIGESTS_METHOD,
   isUnknownMethodError,
   STREAM_ROWS_METHOD,
@@ -34,8 +38,12 @@ import {
   decodeSpanDigest,
   encodeStreamingRequest,
   decodeRowBatch,
+  decodeRowDifferences,
+  encodeDifferencesRequest,
+  type RowDifferences,
   type StreamingRequest,
 } from './streaming-codec.js'
+import { BucketHashes, MAX_BUCKETS } from './bucket-hashes.js'
 import type { StreamingJournal, SpanTransfer } from './streaming-journal.js'
 
 export interface TransferDeps {
@@ -50,6 +58,8 @@ export interface TransferDeps {
  * up to 256 KiB (`MAX_SCAN_BATCH_BYTES`), for a total of 1 MiB.
  */
 const MAX_PENDING_WRITES = 4
+/** With more buckets than rows, a row that differs rarely shares its bucket with another. */
+const BUCKETS_PER_ROW = 4
 /** Bounds how much is streamed again after a crash. */
 const CHECKPOINT_INTERVAL_BYTES = 8 * 1024 * 1024
 /**
@@ -65,7 +75,11 @@ export interface SpanTransferDeps extends TransferDeps {
    * deleted.
    */
   readonly watermarks?: readonly WatermarkSpan[]
-  /** The node's and the link's rate limiters. Both apply. */
+  /** Whether this node already has most rows of the span, so that the first pass is skipped. */
+  readonly hasCopy?: boolean
+  /** Whether the source can send single rows of a batch that differs, instead of the whole batch. */
+  readonly canFetchDifferences?: boolean
+  /** The rate limiters of the node, the source and the link. All apply. */
   readonly rateLimiters: readonly AdaptiveRateLimiter[]
   /** How long the source may be silent. Defaults to `SOURCE_TIMEOUT_MS`. */
   readonly timeoutMs?: Millis
@@ -76,6 +90,8 @@ export interface SpanTransferDeps extends TransferDeps {
   readonly isMoveActive: () => boolean
   /** Called for each batch of the first pass, with its size and last key. */
   readonly onRows: (bytes: number, key: Uint8Array) => void
+  /** Called for each batch of the second pass, with the size of the rows fetched and its last key. */
+  readonly onCompared?: (bytes: number, key: Uint8Array) => void
   /**
    * Awaited after all rows have arrived but before the journal records that, because a span
    * recorded as complete is skipped after a crash.
@@ -93,15 +109,36 @@ export async function streamSpan(
   transferId: SpanTransfer,
   deps: SpanTransferDeps,
 ): Promise<void> {
-  const reached = deps.journal.getProgress(transferId)
-  if (reached?.kind === 'complete') return
-  const rest = reached === undefined ? request : { ...request, ...spanAfter(request, reached.key) }
-  await fetchAll(from, rest, deps, (key) =>
-    deps.journal.recordProgress(transferId, { kind: 'checkpoint', key }),
-  )
+  if (deps.journal.getProgress(transferId)?.kind === 'complete') return
+  if (deps.hasCopy !== true) await fetchFromCheckpoint(from, request, transferId, deps)
   await verifyDigests(from, request, deps)
   await deps.onComplete?.()
   await deps.journal.recordProgress(transferId, { kind: 'complete' })
+}
+
+/** Fetches a first copy of a span, without verifying it. It may be resumed from another source. */
+export async function prefillSpan(
+  from: Address,
+  request: StreamingRequest,
+  transferId: SpanTransfer,
+  deps: SpanTransferDeps,
+): Promise<void> {
+  await fetchFromCheckpoint(from, request, transferId, deps)
+  await deps.journal.recordProgress(transferId, { kind: 'complete' })
+}
+
+function fetchFromCheckpoint(
+  from: Address,
+  request: StreamingRequest,
+  transferId: SpanTransfer,
+  deps: SpanTransferDeps,
+): Promise<void> {
+  const reached = deps.journal.getProgress(transferId)
+  const rest =
+    reached?.kind === 'checkpoint' ? { ...request, ...spanAfter(request, reached.key) } : request
+  return fetchAll(from, rest, deps, (key) =>
+    deps.journal.recordProgress(transferId, { kind: 'checkpoint', key }),
+  )
 }
 
 /**
@@ -194,10 +231,12 @@ async function fetchAll(
 async function* readChunks(
   from: Address,
   method: string,
-  request: StreamingRequest,
+  request: StreamingRequest & { readonly bucketHashes?: Uint8Array },
   { rpc, timeoutMs: timeout = SOURCE_TIMEOUT_MS }: SpanTransferDeps,
 ): AsyncGenerator<StreamChunk, void> {
-  const body = encodeStreamingRequest({ ...request, acceptsKeepalives: true })
+  const { bucketHashes, ...fields } = request
+  const encoded = encodeStreamingRequest({ ...fields, acceptsKeepalives: true })
+  const body = bucketHashes ? encodeDifferencesRequest({ bucketHashes, request: encoded }) : encoded
   for await (const chunk of rpc.open(from, method, body, { timeout }))
     if (chunk.bytes.length > 0) yield chunk
 }
@@ -215,67 +254,121 @@ async function throttle(
   if (!isMoveActive()) throw new Error('the range movement has ended')
 }
 
+/** The second pass. */
 async function verifyDigests(
   from: Address,
   request: StreamingRequest,
   deps: SpanTransferDeps,
 ): Promise<void> {
-  const { storage } = deps
   let rest: Span = request
   for await (const { bytes, position } of readChunks(from, STREAM_DIGESTS_METHOD, request, deps)) {
     const { from: next } = spanAfter(request, position)
-    const batch = { from: rest.from, to: next }
-    const fromSource = decodeSpanDigest(bytes)
-    if (fromSource === undefined || !isSameDigest(fromSource, await storage.digest(batch)))
-      await refetchBatch(from, { ...request, ...batch }, deps)
+    const batch = { ...request, from: rest.from, to: next }
+    const fetchedBytes = await reconcileBatch(from, batch, decodeSpanDigest(bytes), deps)
+    deps.onCompared?.(fetchedBytes, position)
     rest = { from: next, to: request.to }
   }
-  await removePurgedRows(rest, new Set(), deps)
+  await removePurgedRows(rest, () => true, deps)
+  // A digest may have included a client's write that is visible but not durable yet.
+  await deps.store.flush()
 }
 
 /**
- * Refetches a batch whose digest differed, and checks that the store then has its rows or newer
- * versions.
+ * Compares a batch with the source's digest, and fetches what differs.
+ * @returns the size of the rows fetched
+ */
+async function reconcileBatch(
+  from: Address,
+  batch: StreamingRequest,
+  sourceDigest: Digest | undefined,
+  deps: SpanTransferDeps,
+): Promise<number> {
+  const { storage, canFetchDifferences = false } = deps
+  const localDigest = await storage.digest(batch).catch(async (error: unknown) => {
+    if (!(error instanceof DamagedRow)) throw error
+    // The source's version replaces a local row that is corrupt and cannot be restored.
+    await refetchBatch(from, batch, deps)
+    return storage.digest(batch)
+  })
+  if (sourceDigest !== undefined && isSameDigest(sourceDigest, localDigest)) return 0
+  if (!canFetchDifferences || localDigest.entries === 0) return refetchBatch(from, batch, deps)
+  const bucketCount = Math.min(BUCKETS_PER_ROW * localDigest.entries, MAX_BUCKETS)
+  return fetchDifferences(from, batch, new BucketHashes(bucketCount), deps)
+}
+
+/**
+ * Fetches the rows of those buckets of a batch that differ.
+ * @returns the size of the rows fetched
+ */
+async function fetchDifferences(
+  from: Address,
+  batch: StreamingRequest,
+  hashes: BucketHashes,
+  deps: SpanTransferDeps,
+): Promise<number> {
+  for await (const entries of deps.storage.scan(batch))
+    for (const entry of entries) hashes.add(entry)
+  const request = { ...batch, bucketHashes: hashes.bytes }
+  let differences: RowDifferences | undefined
+  for await (const { bytes } of readChunks(from, STREAM_DIFFERENCES_METHOD, request, deps))
+    differences = decodeRowDifferences(bytes)
+  if (differences === undefined) throw new Error('the source sent malformed rows')
+  if (differences.kind === 'tooLarge') return refetchBatch(from, batch, deps)
+  const sourceKeys = new Set(await mergeAndCheck(differences.rows, deps))
+  const buckets = new Set(differences.buckets)
+  const isMissingAtSource = (key: Uint8Array): boolean =>
+    buckets.has(hashes.findBucket(key)) && !sourceKeys.has(key.join())
+  await removePurgedRows(batch, isMissingAtSource, deps)
+  return differences.rows.length
+}
+
+/**
+ * Fetches all rows of a batch.
+ * @returns their size
  */
 async function refetchBatch(
   from: Address,
-  request: StreamingRequest,
+  batch: StreamingRequest,
   deps: SpanTransferDeps,
-): Promise<void> {
-  const { store } = deps
-  /**
-   * The keys of the source's rows, excluding entries that hold only a fencing token; bounded by one
-   * batch.
-   */
-  const fromSource = new Set<string>()
-  for await (const { bytes } of readChunks(from, STREAM_ROWS_METHOD, request, deps)) {
-    await throttle(bytes, deps)
-    const rows = decodeRowsOrThrow(bytes)
-    for (const { key, value } of rows) if (getWatermarkTime(value) > 0) fromSource.add(key.join())
-    await store.mergeSorted(rows)
-    if (await store.containsAll(rows)) continue
-    const message = 'The store is missing rows that it reported as written.'
-    throw new StorageError(
-      'damaged',
-      message,
-      'Check its disk. The range movement is waiting for this node.',
-    )
+): Promise<number> {
+  /** Bounded by one batch. */
+  const sourceKeys = new Set<string>()
+  let fetchedBytes = 0
+  for await (const { bytes } of readChunks(from, STREAM_ROWS_METHOD, batch, deps)) {
+    for (const key of await mergeAndCheck(bytes, deps)) sourceKeys.add(key)
+    fetchedBytes += bytes.length
   }
-  await removePurgedRows(request, fromSource, deps)
+  await removePurgedRows(batch, (key) => !sourceKeys.has(key.join()), deps)
+  return fetchedBytes
 }
 
 /**
- * Deletes local rows that were deleted elsewhere while this node did not own the range.
- * @param fromSource the keys that the source has
+ * Merges encoded rows, and checks that the store then has them or newer versions.
+ * @returns their keys, excluding entries that hold only a fencing token
  */
+async function mergeAndCheck(bytes: Uint8Array, deps: SpanTransferDeps): Promise<string[]> {
+  const { store } = deps
+  await throttle(bytes, deps)
+  const rows = decodeRowsOrThrow(bytes)
+  await store.mergeSorted(rows)
+  if (rows.length > 0 && !(await store.containsAll(rows)))
+    throw new StorageError(
+      'damaged',
+      'The store is missing rows that it reported as written.',
+      'Check its disk. The range movement is waiting for this node.',
+    )
+  return rows.filter(({ value }) => getWatermarkTime(value) > 0).map(({ key }) => key.join())
+}
+
+/** Deletes local rows that were deleted elsewhere while this node did not own the range. */
 async function removePurgedRows(
   span: Span,
-  fromSource: ReadonlySet<string>,
+  isMissingAtSource: (key: Uint8Array) => boolean,
   { storage, store, watermarks = [] }: SpanTransferDeps,
 ): Promise<void> {
   if (watermarks.every((each) => each.watermarks.purgeWatermark === 0)) return
   for await (const batch of storage.scan(span)) {
-    const extra = batch.filter(({ key }) => !fromSource.has(key.join()))
+    const extra = batch.filter(({ key }) => isMissingAtSource(key))
     const purged = findPurgedRows(extra, watermarks)
     if (purged.length > 0) await store.remove(purged, () => true)
   }

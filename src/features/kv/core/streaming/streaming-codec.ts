@@ -4,6 +4,7 @@ import { Reader, Writer } from '../../../../base/bytes.js'
 import {
   decodePrefix,
   blob,
+  checked,
   encodeToBytes,
   flag,
   withHeader,
@@ -13,10 +14,12 @@ import {
   struct,
   text,
   u48,
+  union,
   varint,
   type Infer,
 } from '../../../../base/codec.js'
 import { RepairWatermarks, type WatermarkSpan } from '../store/repair-watermarks.js'
+import { BUCKET_HASH_BYTES, MAX_BUCKETS } from './bucket-hashes.js'
 import { isRowSized } from '../row.js'
 import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.js'
 import type { Digest, Entry, Span } from '../../../../base/storage.js'
@@ -51,6 +54,67 @@ export function encodeStreamingRequest({
 
 export function decodeStreamingRequest(bytes: Uint8Array): StreamingRequest | undefined {
   return decodePrefix(RequestWithKeepalive, bytes) ?? decodePrefix(Request, bytes)
+}
+
+/** Requests the rows of a span that are in buckets whose hashes differ from the requester's. */
+const DifferencesRequest = struct({
+  bucketHashes: checked(
+    blob(MAX_BUCKETS * BUCKET_HASH_BYTES),
+    ({ length }) => length > 0 && length % BUCKET_HASH_BYTES === 0,
+  ),
+  /** An encoded `StreamingRequest`. */
+  request: remainingBytes,
+})
+type DifferencesRequest = Infer<typeof DifferencesRequest>
+
+export function encodeDifferencesRequest(fields: DifferencesRequest): Uint8Array {
+  const size = MAX_HEADER_BYTES + fields.bucketHashes.length + fields.request.length
+  return encodeToBytes(DifferencesRequest, fields, size)
+}
+
+export function decodeDifferencesRequest(bytes: Uint8Array): DifferencesRequest | undefined {
+  return decodePrefix(DifferencesRequest, bytes)
+}
+
+const RowDifferences = union({
+  /** The buckets that differ, and all of the source's rows in them as an encoded row batch. */
+  found: { buckets: list(varint, MAX_BUCKETS), rows: remainingBytes },
+  /** The span does not fit into one message, and must be streamed. */
+  tooLarge: {},
+})
+export type RowDifferences = Infer<typeof RowDifferences>
+
+export function encodeRowDifferences(differences: RowDifferences): Uint8Array {
+  const rowBytes = differences.kind === 'found' ? differences.rows.length : 0
+  return encodeToBytes(RowDifferences, differences, MAX_HEADER_BYTES + 2 * MAX_BUCKETS + rowBytes)
+}
+
+export function decodeRowDifferences(bytes: Uint8Array): RowDifferences | undefined {
+  return decodePrefix(RowDifferences, bytes)
+}
+
+/** Asks another new replica whether it has its first copy of a span. */
+const PrefillQuery = struct({ move: text(128), spanId: text(256) })
+export type PrefillQuery = Infer<typeof PrefillQuery>
+
+export function encodePrefillQuery(query: PrefillQuery): Uint8Array {
+  return encodeToBytes(PrefillQuery, query, 2 * MAX_HEADER_BYTES)
+}
+
+export function decodePrefillQuery(bytes: Uint8Array): PrefillQuery | undefined {
+  return decodePrefix(PrefillQuery, bytes)
+}
+
+/** `receivedChunks` changes for as long as the node makes progress with any range. */
+const PrefillStatus = struct({ hasSpan: flag, receivedChunks: varint })
+type PrefillStatus = Infer<typeof PrefillStatus>
+
+export function encodePrefillStatus(status: PrefillStatus): Uint8Array {
+  return encodeToBytes(PrefillStatus, status, MAX_HEADER_BYTES)
+}
+
+export function decodePrefillStatus(bytes: Uint8Array): PrefillStatus | undefined {
+  return decodePrefix(PrefillStatus, bytes)
 }
 
 /**

@@ -31,12 +31,16 @@ import {
   encodeSpanDigest,
   encodeRowBatch,
   decodeAddressedRequest,
+  encodeRowDifferences,
+  decodeDifferencesRequest,
   decodeDigestRequest,
+  type RowDifferences,
   decodeHandover,
   decodeStreamingRequest,
   decodeRowBatch,
   type StreamingRequest,
 } from './streaming-codec.js'
+import { BUCKET_HASH_BYTES, BucketHashes } from './bucket-hashes.js'
 import { drainIterator, type AdaptiveRateLimiter } from '../rate-limiter.js'
 
 /**
@@ -46,6 +50,8 @@ import { drainIterator, type AdaptiveRateLimiter } from '../rate-limiter.js'
 export const STREAM_ROWS_METHOD = 'copy/rows'
 export const STREAM_DIGESTS_METHOD = 'copy/digests'
 export const SPAN_DIGEST_METHOD = 'copy/digest'
+/** Sends the rows of a batch that differ from the requester's, as a stream of one chunk. */
+export const STREAM_DIFFERENCES_METHOD = 'copy/differences'
 export const HANDOVER_METHOD = 'copy/hand'
 /** Returns the repair watermarks of a span that is being streamed. */
 export const WATERMARKS_METHOD = 'copy/bounds'
@@ -56,6 +62,10 @@ export const LEGACY_HANDOVER_METHOD = 'copy/take'
 
 /** An empty chunk, which shows that the source is alive while it waits for its rate limiter. */
 const KEEPALIVE = new Uint8Array()
+/** The position after the only chunk of a `STREAM_DIFFERENCES_METHOD` stream. */
+const DIFFERENCES_SENT = Uint8Array.of(1)
+/** Limits the span that is compared by buckets, so that all of its rows fit into one chunk. */
+const MAX_COMPARED_BYTES = 768 * 1024
 
 export interface StreamingSourceDeps {
   readonly storage: Storage
@@ -75,6 +85,7 @@ export class StreamingSource implements Service {
 
   stream(method: string, body: Uint8Array, from: Uint8Array): AsyncIterable<StreamChunk> {
     if (method === STREAM_ROWS_METHOD) return this.streamBatches(body, from, encodeRowBatch)
+    if (method === STREAM_DIFFERENCES_METHOD) return this.streamDifferences(body, from)
     const { hash } = this.deps
     if (method === STREAM_DIGESTS_METHOD)
       return this.streamBatches(body, from, (batch) => encodeSpanDigest(digestEntries(batch, hash)))
@@ -119,6 +130,34 @@ export class StreamingSource implements Service {
       position = last.key
       yield { position, bytes }
     }
+  }
+
+  /**
+   * Sends the differences in a single chunk, because the requester may delete rows that are not
+   * among them. Two chunks could come from different scans, with a broken connection in between.
+   */
+  private async *streamDifferences(
+    body: Uint8Array,
+    from: Uint8Array,
+  ): AsyncGenerator<StreamChunk, void, undefined> {
+    if (from.length > 0) return
+    const decoded = decodeDifferencesRequest(body)
+    if (decoded === undefined) throw new Error('malformed streaming request')
+    const { storage, rateLimiter } = this.deps
+    const entries: Entry[] = []
+    let bytes = 0
+    for await (const batch of storage.scan(this.validateRequest(decoded.request))) {
+      bytes += countEntryBytes(batch)
+      if (bytes > MAX_COMPARED_BYTES) break
+      entries.push(...batch)
+    }
+    yield* rateLimiter.acquireWithKeepalives(bytes, { position: from, bytes: KEEPALIVE })
+    this.validateRequest(decoded.request)
+    const differences: RowDifferences =
+      bytes > MAX_COMPARED_BYTES
+        ? { kind: 'tooLarge' }
+        : findDifferences(entries, decoded.bucketHashes)
+    yield { position: DIFFERENCES_SENT, bytes: encodeRowDifferences(differences) }
   }
 
   /**
@@ -174,6 +213,14 @@ export class StreamingSource implements Service {
     const rejection = this.deps.cluster.findHandoverRejection(entries, origin)
     if (rejection !== undefined) throw new Error(rejection)
   }
+}
+
+function findDifferences(entries: readonly Entry[], requesterHashes: Uint8Array): RowDifferences {
+  const hashes = new BucketHashes(requesterHashes.length / BUCKET_HASH_BYTES)
+  for (const entry of entries) hashes.add(entry)
+  const buckets = hashes.findDifferingBuckets(requesterHashes)
+  const rows = entries.filter(({ key }) => buckets.has(hashes.findBucket(key)))
+  return { kind: 'found', buckets: [...buckets], rows: encodeRowBatch(rows) }
 }
 
 /**
