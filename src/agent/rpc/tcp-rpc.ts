@@ -1,7 +1,8 @@
 /**
  * The built-in transport of the data plane: frames over TCP, on the agent's port. Requests to a
- * peer share one connection per lane. Each stream has its own connection, so that requests do not
- * queue behind bulk data. If a connection breaks, its requests fail, while a stream resumes on a
+ * peer share one connection per lane. Each stream has a connection to itself, so that requests do
+ * not queue behind bulk data; the next stream may reuse it.
+ * If a connection breaks, its requests fail, while a stream resumes on a
  * new connection.
  */
 import type { Socket } from 'node:net'
@@ -28,6 +29,13 @@ const MAX_REQUEST_CONNECTIONS = 2048
  * evicts one that has not completed its handshake, or is rejected.
  */
 export const MAX_INBOUND_RPC_CONNECTIONS = 4096
+/** How long the connection of a finished stream is kept for the next stream to the same peer. */
+const STREAM_CONNECTION_IDLE_MS: Millis = 5000
+
+interface IdleConnection {
+  readonly to: Address
+  readonly cancelExpiry: () => void
+}
 
 /** Connection settings and limits of a `TcpRpc`. */
 export interface RpcOptions {
@@ -51,6 +59,10 @@ export class TcpRpc implements Rpc {
    * Outbound request connections by peer and lane, oldest first; at most `MAX_REQUEST_CONNECTIONS`.
    */
   private readonly requestConnections = new Map<string, ClientConnection>()
+  /** The connections of finished streams; bounded by the streams that were open at once. */
+  private readonly idleStreamConnections = new Map<ClientConnection, IdleConnection>()
+  /** Connections that are unresponsive or have outdated keys, and must not be reused. */
+  private readonly outdatedConnections = new WeakSet<ClientConnection>()
   /** All outbound connections; bounded by `MAX_REQUEST_CONNECTIONS` plus the open streams. */
   private readonly clients = new Set<ClientConnection>()
   /**
@@ -133,12 +145,38 @@ export class TcpRpc implements Rpc {
   private async *openStreamConnection(
     ...[to, ...request]: readonly [Address, string, Uint8Array, Uint8Array, Millis]
   ): AsyncGenerator<StreamChunk, void, undefined> {
-    const client = this.dial(to)
+    const client = this.takeIdleStreamConnection(to) ?? this.dial(to)
+    let isFinished = false
     try {
       yield* client.open(...request)
+      isFinished = true
     } finally {
-      client.close(createClosedError())
+      // Only closing the connection cancels an unfinished stream on the server.
+      if (isFinished && this.clients.has(client)) this.keepForNextStream(to, client)
+      else client.close(createClosedError())
     }
+  }
+
+  private keepForNextStream(to: Address, client: ClientConnection): void {
+    const cancelExpiry = machineClock.after(STREAM_CONNECTION_IDLE_MS, () => {
+      this.removeIdleStreamConnection(client)
+      client.close(createClosedError())
+    })
+    this.idleStreamConnections.set(client, { to, cancelExpiry })
+  }
+
+  private takeIdleStreamConnection(to: Address): ClientConnection | undefined {
+    for (const [client, idle] of this.idleStreamConnections) {
+      if (idle.to !== to || this.outdatedConnections.has(client)) continue
+      this.removeIdleStreamConnection(client)
+      return client
+    }
+    return undefined
+  }
+
+  private removeIdleStreamConnection(client: ClientConnection): void {
+    this.idleStreamConnections.get(client)?.cancelExpiry()
+    this.idleStreamConnections.delete(client)
   }
 
   private get connectionLimitMessage(): string {
@@ -166,12 +204,14 @@ export class TcpRpc implements Rpc {
     // New requests get a new connection. In-flight requests finish on the old one, each under its
     // own deadline.
     const replace = (): void => {
+      this.outdatedConnections.add(client)
       if (this.removeFromPool(key, client)) client.closeWhenIdle()
     }
     const client = new ClientConnection(socket, introduce(), this.traffic, {
       onUnresponsive: replace,
       onClosed: () => {
         this.clients.delete(client)
+        this.removeIdleStreamConnection(client)
         this.removeFromPool(key, client)
       },
     })
