@@ -46,6 +46,8 @@ const plan = v.looseObject({
   /** The data to stream, by keyspace. */
   copies: v.array(v.looseObject({ keyspace: v.string(), moved: v.number(), flows: v.array(flow) })),
   bytes: v.optional(share),
+  /** The part of `bytes` that crosses between datacenters. */
+  interDcBytes: v.optional(share),
 })
 
 /** A reason as data. Both are null below feature level 5, and absent from older agents. */

@@ -11,6 +11,7 @@ import { diffPlacements } from './transfer.js'
 
 export interface ImportedRange {
   readonly range: Range
+  readonly oldReplicas: readonly Member[]
   /**
    * The new replicas in one datacenter. The first fetches the rows over the link. They are in ring
    * order, which spreads that work over the datacenter.
@@ -26,6 +27,7 @@ export function listImportedRanges(before: Placement, after: Placement): Importe
     const importers = newReplicas.filter(({ dc }) => oldReplicas.every((old) => old.dc !== dc))
     return Array.from(groupBy(importers, ({ dc }) => dc).values(), (targets) => ({
       range,
+      oldReplicas,
       targets,
     }))
   })

@@ -8,9 +8,11 @@ import type { HostId } from '../../gossip/identity.js'
 import { getOwnership } from '../../ring/ownership.js'
 import { getPlacement, type Placement } from '../../ring/placement.js'
 import { aggregateFlows, buildNodePlans, type Flow } from '../../ring/plan.js'
+import { listImportedRanges } from '../../ring/prefill.js'
+import { rangeFraction } from '../../ring/range.js'
 import { simpleStrategy } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
-import { computeTransfers } from '../../ring/transfer.js'
+import { computeTransfers, type Transfer } from '../../ring/transfer.js'
 import { createChangeRequest, type RingChange } from '../change-request.js'
 import { MAX_MEMBERS_WITHOUT_COMMITTEE } from '../plan/committee.js'
 import { computeMoveRefills } from '../plan/affected-ranges.js'
@@ -340,12 +342,14 @@ export interface ChangePreview {
   }[]
   /** Total bytes streamed, estimated from the nodes' loads; null if a node publishes no load. */
   readonly bytes: number | null
+  /** The part of `bytes` that crosses between datacenters. */
+  readonly interDcBytes: number | null
 }
 
 export interface StreamFlow {
   /**
-   * The source node's name; `nobody` if no replica is left; `replicas` for a refill, which merges
-   * several.
+   * The source node's name; `nobody` if no replica is left; `replicas` for a refill, which is
+   * compared with several. A refill fetches only the rows that differ, and counts as 0 bytes.
    */
   readonly from: string
   readonly to: string
@@ -377,24 +381,28 @@ export function createChangePreview(
       keyspace.replication,
     )
     const old = getPlacement(getTokenRing(before), keyspace.replication)
-    return {
-      keyspace,
-      old,
-      flows: aggregateFlows(computeTransfers(old, getPlacement(ring, replication))),
-    }
+    const flows = predictFlows(old, getPlacement(ring, replication), after.features)
+    return { keyspace, old, flows }
   })
   const keyspaceBytes = estimateKeyspaceBytes(plans, loads)
   const estimateBytes = (share: number): number | null =>
     keyspaceBytes && Math.round(share * keyspaceBytes)
   const copies = plans.map(({ keyspace, flows: transferFlows }) => {
-    const unsizedFlows = [
-      ...transferFlows.map((flow) => toNamedFlow(flow, getName)),
-      ...computeRefillFlows(after, newMoves, keyspace, getName),
+    const flows = [
+      ...transferFlows.map((flow) => ({
+        ...toNamedFlow(flow, getName),
+        bytes: estimateBytes(flow.share),
+      })),
+      ...computeRefillFlows(after, newMoves, keyspace, getName).map((flow) => ({
+        ...flow,
+        bytes: estimateBytes(0),
+      })),
     ]
-    const moved = unsizedFlows.reduce((sum, { share }) => sum + share, 0)
-    const flows = unsizedFlows.map((flow) => ({ ...flow, bytes: estimateBytes(flow.share) }))
+    const moved = sumShares(flows)
     return { keyspace: keyspace.name, moved, flows }
   })
+  const allFlows = plans.flatMap(({ flows }) => flows)
+  const interDcFlows = allFlows.filter(({ from, to }) => from !== undefined && from.dc !== to.dc)
   return {
     epoch: after.epoch,
     commits: newMoves.length > 0 ? 3 : 1,
@@ -405,8 +413,29 @@ export function createChangePreview(
       after: next?.primary ?? null,
     })),
     copies,
-    bytes: estimateBytes(copies.reduce((sum, { moved }) => sum + moved, 0)),
+    bytes: estimateBytes(sumShares(allFlows)),
+    interDcBytes: estimateBytes(sumShares(interDcFlows)),
   }
+}
+
+function sumShares(flows: readonly { readonly share: number }[]): number {
+  return flows.reduce((sum, { share }) => sum + share, 0)
+}
+
+/** Returns the flows from the nodes that the new replicas copy their rows from, if all are up. */
+function predictFlows(before: Placement, after: Placement, featureLevel: number): Flow[] {
+  const transfers = computeTransfers(before, after)
+  if (!hasFeature(featureLevel, 'streamOnce')) return aggregateFlows(transfers)
+  const hasLocalSource = ({ source, others, target }: Transfer): boolean =>
+    source?.dc === target.dc || others.some(({ dc }) => dc === target.dc)
+  const imports = listImportedRanges(before, after).flatMap(({ range, oldReplicas, targets }) =>
+    targets.map((target, i) => {
+      const source = i === 0 ? undefined : targets[0]
+      return { source, others: oldReplicas, target, share: rangeFraction(range) }
+    }),
+  )
+  const isImport = (transfer: Transfer): boolean => before.width > 0 && !hasLocalSource(transfer)
+  return aggregateFlows([...transfers.filter((transfer) => !isImport(transfer)), ...imports])
 }
 
 function applyMovesToRing(record: RingRecord, moves: readonly Move[]): Ring {
