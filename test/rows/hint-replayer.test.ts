@@ -38,6 +38,7 @@ async function startReplay(count: number, canDeliver: (row: number) => boolean) 
     cluster: { record, isPresent: () => replica.isUp },
     rateLimiter: { acquire: () => time.clock().sleep(1) as Promise<void> },
     time: time.clock(),
+    deliverBatch: () => Promise.resolve([]),
     deliverRow: (_, key) => {
       replica.deliveryAttempts++
       return Promise.resolve(canDeliver(indexByKey.get(key.join()) ?? -1))

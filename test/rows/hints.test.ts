@@ -10,7 +10,7 @@ import { MemoryStorage } from '../../src/features/kv/core/memory-storage.js'
 import { ALL_ROWS, encodeRowKey } from '../../src/features/kv/core/row.js'
 import { DamagedRow, StorageError } from '../../src/base/storage.js'
 import { encodeHintTotals } from '../../src/features/kv/core/repair/hint-codec.js'
-import { Hints } from '../../src/features/kv/core/repair/hints.js'
+import { MAX_BATCH_HINTS, Hints } from '../../src/features/kv/core/repair/hints.js'
 import { hostIdFor } from '../cluster/fixture.js'
 
 const [n1, n2] = [hostIdFor('n1'), hostIdFor('n2')]
@@ -53,10 +53,10 @@ test('hints are deduplicated per row and replica, and survive a restart', async 
 
 test('many hints are returned in batches, each exactly once', async () => {
   const hints = await Hints.open(new MemoryStorage(), immediateOptions)
-  const names = Array.from({ length: 1000 }, (_, i) => `row ${i}`)
+  const names = Array.from({ length: MAX_BATCH_HINTS + 10 }, (_, i) => `row ${i}`)
   for (const name of names) hints.add(n1, createKey(name))
   await hints.close()
-  expect((await hints.readBatch(n1)).length).toBeLessThan(1000)
+  expect(await hints.readBatch(n1)).toHaveLength(MAX_BATCH_HINTS)
   expect(await listHintedRows(hints, n1)).toEqual(names.sort())
 })
 

@@ -133,17 +133,18 @@ export class LinkedDatacenters {
   ): Promise<LinkedNode> {
     const { clock, records } = this
     const ignore = (): undefined => undefined
+    const now = (): number => clock.now()
     const node = {
       records,
       trusted: true,
       isPresent: (hostId: string) => !this.down.has(hostId),
       addressOf: (hostId: string) => hostId,
-      time: clock.now,
+      time: now,
     }
     const storage = new MemoryStorage()
     const store = new VersionedStore(storage)
-    const hints = await Hints.open(storage, { pause: () => clock.sleep(1), time: clock.now })
-    const logFile = { write: () => Promise.resolve(), after: clock.after, wallTime: clock.now }
+    const hints = await Hints.open(storage, { pause: () => clock.sleep(1), time: now })
+    const logFile = { write: () => Promise.resolve(), after: clock.after, wallTime: now }
     const services = new RowServices({
       cluster: new ClusterView(node, self, ''),
       rawStorage: storage,

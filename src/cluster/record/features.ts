@@ -89,6 +89,10 @@ export const FEATURE_LEVELS = {
   largeRecords: 5,
   /** New replicas in a datacenter share one copy of a range, and fetch only rows that differ. */
   streamOnce: 5,
+  /** Replicas summarize and return many hinted rows in one request. */
+  hintBatches: 5,
+  /** A replacement needs other datacenters only as far as it takes to overlap every QUORUM. */
+  localReplacement: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

@@ -19,6 +19,7 @@ import { CatchUp } from './repair/catch-up.js'
 import { RangeCleaner, type RangeCleanerDeps } from './streaming/range-cleaner.js'
 import { StreamingSource } from './streaming/streaming-source.js'
 import type { StreamingJournal } from './streaming/streaming-journal.js'
+import { HintBatches } from './repair/hint-batches.js'
 import { HintReplayer } from './repair/hint-replayer.js'
 import { KeyValue, type ReplyCallback } from './requests/key-value.js'
 import { SelfRepairingStorage } from './store/self-repairing-storage.js'
@@ -164,9 +165,11 @@ export class RowServices {
       getStoredBytes: deps.getStoredBytes,
       isBusy,
     })
+    const hintBatches = new HintBatches({ ...common, storage: rawStorage })
     this.hintReplayer = new HintReplayer({
       ...common,
       hints,
+      deliverBatch: (hostId, keys) => hintBatches.deliver(hostId, keys),
       deliverRow: (hostId, key) => this.keyValue.deliverHintedRow(hostId, key),
       onCaughtUp: (hostId) => missedLog.onCaughtUp(hostId),
       onHintsChecked: () => this.catchUp.pollIfMissingOwnWrites(),
@@ -186,6 +189,7 @@ export class RowServices {
     this.serve('prefill', this.streamer)
     this.serve('repair', new RepairService(responder))
     this.serve('hints', this.catchUp)
+    this.serve('hinted', hintBatches)
     this.serve('hasten', this.repairNow)
     this.serve('snapshot', this.snapshots)
     this.serve('kv', this.keyValue)

@@ -1,5 +1,5 @@
 /**
- * Hinted handoff: delivers missed rows to a replica that is up again, a few at a time and
+ * Hinted handoff: delivers missed rows to a replica that is up again, in batches and
  * rate-limited to leave capacity for clients. A row that cannot be delivered, because another
  * replica of its range is still down, is retried later and does not block the rows after it.
  */
@@ -15,6 +15,11 @@ export interface HintReplayerDeps {
   readonly cluster: Pick<ClusterView, 'isPresent' | 'record'>
   readonly rateLimiter: Pick<AdaptiveRateLimiter, 'acquire'>
   readonly time: WorkerClock
+  /**
+   * Delivers as many rows as possible in a batch. The others are then tried one by one.
+   * @returns those of the keys whose rows the replica now has
+   */
+  readonly deliverBatch: (hostId: HostId, keys: readonly Uint8Array[]) => Promise<Uint8Array[]>
   /**
    * Delivers a row to a replica.
    * @returns whether the replica now has it
@@ -115,11 +120,14 @@ export class HintReplayer {
    * @returns the number of rows delivered
    */
   private async runPass(hostId: HostId): Promise<number> {
-    const { hints, cluster } = this.deps
+    const { hints, cluster, deliverBatch } = this.deps
     let count = 0
     let keys = await hints.readBatch(hostId)
     while (keys.length > 0 && cluster.isPresent(hostId) && !this.shutdown.isStopped) {
-      const delivered = await this.deliverRows(hostId, keys)
+      const batched = new Set(await deliverBatch(hostId, keys))
+      this.deliveredRows += batched.size
+      const remaining = keys.filter((key) => !batched.has(key))
+      const delivered = [...batched, ...(await this.deliverRows(hostId, remaining))]
       await hints.markDelivered(hostId, delivered)
       count += delivered.length
       keys = await hints.readBatch(hostId, keys.at(-1))
@@ -128,7 +136,7 @@ export class HintReplayer {
   }
 
   /**
-   * Delivers rows to a replica.
+   * Delivers rows to a replica one by one.
    * @returns the keys of the rows that it now has
    */
   private async deliverRows(hostId: HostId, keys: readonly Uint8Array[]): Promise<Uint8Array[]> {

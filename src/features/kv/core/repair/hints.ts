@@ -36,7 +36,10 @@ export const MAX_HINT_BYTES_PER_REPLICA = 64 * 1024 * 1024
 /** Limits the bytes of row keys waiting to be flushed, across all replicas. */
 const MAX_BUFFERED_BYTES = 4 * 1024 * 1024
 const MAX_CONCURRENT_LOOKUPS = 16
-const MAX_BATCH_HINTS = 256
+/** A batch takes two or three round trips, so it must be large to use a link between datacenters. */
+export const MAX_BATCH_HINTS = 2048
+/** Limits the row keys of a batch, which must fit into one message. */
+const MAX_BATCH_KEY_BYTES = 256 * 1024
 
 /** A replica, and the storage key of a row that it missed. */
 interface Hint {
@@ -326,11 +329,18 @@ export class Hints {
   private async readFirstHints(
     span: Span,
   ): Promise<readonly (Pick<Entry, 'key'> & Partial<Entry>)[]> {
+    const hints: Entry[] = []
+    let bytes = 0
     try {
-      for await (const batch of this.storage.scan(span)) return batch.slice(0, MAX_BATCH_HINTS)
-      return []
+      for await (const batch of this.storage.scan(span))
+        for (const hint of batch) {
+          hints.push(hint)
+          bytes += hint.key.length + hint.value.length
+          if (hints.length === MAX_BATCH_HINTS || bytes >= MAX_BATCH_KEY_BYTES) return hints
+        }
+      return hints
     } catch (error) {
-      if (error instanceof DamagedRow) return [{ key: error.key }]
+      if (error instanceof DamagedRow) return hints.length > 0 ? hints : [{ key: error.key }]
       throw error
     }
   }
