@@ -14,6 +14,7 @@ import { withLongDeadNode } from './draw-long-dead-node.js'
 import { withPartialPartition } from './draw-partial-partition.js'
 import { drawPolicies, isPolicySeed } from './draw-policies.js'
 import { withPrelude } from './draw-prelude.js'
+import { withRemoteStreaming } from './draw-remote-streaming.js'
 import { withRepair } from './draw-repair.js'
 import { withOperationalFaults } from './draw-operational-faults.js'
 import { withLateWrites } from './draw-late-writes.js'
@@ -125,10 +126,9 @@ export function drawRingScenario(seed: number): RingScenario {
   const absence = withAbsence(underReplicated, random.fork('a dead node'))
   const late = withLateWrites(absence, random.fork('late writes'))
   const interrupted = withInterruptedStreaming(late, random.fork('broken copies'))
+  const remote = withRemoteStreaming(interrupted, random.fork('remote streaming'))
   const isBatched = random.fork('batched writes').int(6) === 0
-  const batched = isBatched
-    ? { ...interrupted, load: { ...interrupted.load, batches: true } }
-    : interrupted
+  const batched = isBatched ? { ...remote, load: { ...remote.load, batches: true } } : remote
   const past = withLongDeadNode(
     withClockSkew(batched, random.fork('clocks')),
     random.fork('an hour ago'),

@@ -4,7 +4,10 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { STREAM_ROWS_METHOD } from '../../src/features/kv/core/streaming/streaming-source.js'
+import {
+  STREAM_DIGESTS_METHOD,
+  STREAM_ROWS_METHOD,
+} from '../../src/features/kv/core/streaming/streaming-source.js'
 import { decodeStreamingRequest } from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { StreamingJournal } from '../../src/features/kv/core/streaming/streaming-journal.js'
 import type { KeyValue } from '../../src/features/kv/core/requests/key-value.js'
@@ -164,6 +167,7 @@ export class SimulatedRowServices {
         settings: {
           rate: random.fork('pace').pick(STREAMING_RATES),
           linkRate: 0,
+          interDcRate: random.fork('link pace').pick(STREAMING_RATES),
           parallel: PARALLEL_STREAMS,
         },
         time,
@@ -276,7 +280,7 @@ export class SimulatedRowServices {
       ask: (...args) => rows.missedWrites.call(rpc, ...args),
       close: () => rpc.close(),
       open: (to, method, body, options) => {
-        const request = method === STREAM_ROWS_METHOD ? decodeStreamingRequest(body) : undefined
+        const request = method === STREAM_DIGESTS_METHOD ? decodeStreamingRequest(body) : undefined
         if (request !== undefined) {
           const subranges = sources.get(request.move) ?? new Map<string, Set<string>>()
           const subrange = request.to?.join() ?? ''

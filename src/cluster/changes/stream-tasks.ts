@@ -39,6 +39,11 @@ import {
   getMovePlacements,
 } from '../plan/affected-ranges.js'
 import { getTokenRing } from '../plan/layout.js'
+import {
+  countQuorumOverlap,
+  excuseRemoteReplicas,
+  isLocalReplacement,
+} from '../plan/local-replacement.js'
 import { getLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
 import { filterSurvivors } from '../plan/stages.js'
 import { hasFeature } from '../record/features.js'
@@ -208,13 +213,18 @@ export class RangeStreaming {
     if (move.stage !== 'prepare') return false
     const { targets, oldGroups: oldReplicas } = getAffectedReplicas(record, move)
     if (!targets.includes(this.self)) return false
+    const isLagging = (hostId: HostId): boolean =>
+      getAppliedEpoch(hostId, this.peers, localAcks) < move.since
+    const lagging = excuseRemoteReplicas(
+      record,
+      move,
+      new Set(oldReplicas.flat().filter(isLagging)),
+    )
     return oldReplicas.every((group) => {
       const replicas = move.loseData ? filterSurvivors(group, move) : group
       // All old replicas are being removed with data loss, so there is no source to wait for.
       if (replicas.length === 0) return true
-      const ready = replicas.filter(
-        (hostId) => getAppliedEpoch(hostId, this.peers, localAcks) >= move.since,
-      )
+      const ready = replicas.filter((hostId) => !lagging.has(hostId))
       return ready.length >= majority(replicas.length)
     })
   }
@@ -418,7 +428,9 @@ export function planStreamTasks(record: RingRecord, move: Move, self: HostId): R
       .map((transfer) => {
         const oldReplicas = [transfer.source ?? [], transfer.others].flat()
         const task = addPrefills(createTransferTask(keyspace, transfer, move), imported, self)
-        return requireSurvivingQuorum(task, oldReplicas)
+        return isLocalReplacement(record, move)
+          ? withLocalQuorums(task, transfer, keyspace.replication)
+          : requireSurvivingQuorum(task, oldReplicas)
       })
     const refills = computeMoveRefills(record, move, keyspace)
       .filter(isOwn)
@@ -461,6 +473,23 @@ function createTransferTask(
     quorums: computeDatacenterQuorums(oldReplicas, keyspace.replication),
     share,
   }
+}
+
+/** Makes a replacement merge a local majority, and enough others to overlap every QUORUM. */
+function withLocalQuorums(
+  task: RangeStreamTask,
+  { target, source, others }: Transfer,
+  replication: Replication,
+): RangeStreamTask {
+  const getDc = (member: Member): string => getEffectiveLocation(member, replication).dc
+  const oldReplicas = source === undefined ? others : [source, ...others]
+  const local = oldReplicas.filter((member) => getDc(member) === getDc(target))
+  if (local.length === oldReplicas.length) return task
+  const overlap = {
+    of: oldReplicas.map(({ id }) => id),
+    needed: countQuorumOverlap(oldReplicas.length),
+  }
+  return { ...task, quorums: [...computeDatacenterQuorums(local, replication), overlap] }
 }
 
 /**

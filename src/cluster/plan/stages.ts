@@ -36,6 +36,7 @@ import {
   ringAfterMove,
   getTokenRing,
 } from './layout.js'
+import { excuseRemoteReplicas } from './local-replacement.js'
 import { checkAcksFit } from './record-size.js'
 import { listRecoverySteps, listStepsForBlockedReplacement } from '../recovery-advice.js'
 import {
@@ -302,8 +303,10 @@ export function checkBarrier(
     groups.newGroups,
     move.stage === 'back' ? acks.abandoned : excludedFromOwners,
   )
-  const lagging = new Set(
-    participants.filter((hostId) => acks.getAppliedEpoch(hostId) < move.since),
+  const lagging = excuseRemoteReplicas(
+    record,
+    move,
+    new Set(participants.filter((hostId) => acks.getAppliedEpoch(hostId) < move.since)),
   )
   const oldSurvivors = oldGroups.map((group) =>
     move.loseData ? filterSurvivors(group, move) : group,
