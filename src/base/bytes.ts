@@ -409,7 +409,8 @@ export class Reader {
   }
 }
 
-function readUint32(bytes: Uint8Array, from: number): number {
+/** Reads a big-endian unsigned 32-bit integer. */
+export function readUint32(bytes: Uint8Array, from: number): number {
   const high = ((bytes[from] ?? 0) << 24) | ((bytes[from + 1] ?? 0) << 16)
   return (high | ((bytes[from + 2] ?? 0) << 8) | (bytes[from + 3] ?? 0)) >>> 0
 }

@@ -23,6 +23,23 @@ export interface PermittedHosts {
   readonly anyName: boolean
 }
 
+/**
+ * Returns `checkHostAndOrigin` for these hosts. It remembers the last `Host` header that passed
+ * without an `Origin`, because nearly all requests repeat it.
+ */
+export function createOriginCheck(
+  hosts: PermittedHosts,
+): (request: RequestHead) => string | undefined {
+  let allowedHost: string | null = null
+  return (request) => {
+    const { host = '', origin } = request
+    if (origin === undefined && host === allowedHost) return undefined
+    const reason = checkHostAndOrigin(request, hosts)
+    if (origin === undefined && reason === undefined) allowedHost = host
+    return reason
+  }
+}
+
 /** Returns the reason to reject the request, or undefined if it is allowed. */
 export function checkHostAndOrigin(
   request: RequestHead,

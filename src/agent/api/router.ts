@@ -2,7 +2,7 @@
  * Routes, authorizes and validates HTTP API requests. The routes are declared in `client/routes.ts`
  * and implemented in `handlers.ts` and by the features.
  */
-import { randomUUID } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as v from 'valibot'
 import { groupBy } from '../../base/group-by.js'
@@ -14,7 +14,7 @@ import { errorMessage } from '../../base/error-details.js'
 import type { AccessControl } from './api-security.js'
 import { HttpResponse, REQUEST_ID_HEADER, sendResponse, ALREADY_SENT } from './http-response.js'
 import { discardRemainingBody, readText } from './body.js'
-import { checkHostAndOrigin, type PermittedHosts } from './origin-check.js'
+import { createOriginCheck, type PermittedHosts } from './origin-check.js'
 import { RouteTable } from './route-table.js'
 import { errorResponse } from './error-response.js'
 import type { AgentSources } from '../feature.js'
@@ -44,6 +44,8 @@ export function createRouter(
 ): RequestHandler {
   const { log } = sources
   const table = new RouteTable(sources, access)
+  const checkOrigin = hosts && createOriginCheck(hosts)
+  const generateRequestId = createRequestIdGenerator()
 
   const dispatch = async (
     request: IncomingMessage,
@@ -61,7 +63,7 @@ export function createRouter(
       )
     // Reject cross-site requests from browsers.
     const { host, origin } = headers
-    const originError = hosts && checkHostAndOrigin({ method, host, origin }, hosts)
+    const originError = checkOrigin?.({ method, host, origin })
     if (originError !== undefined) {
       const next = msg`Use the agent's IP address or host name, or allow this name with
           ${setting('apiHosts')}.`
@@ -138,8 +140,9 @@ export function createRouter(
   return {
     close: () => table.close(),
     handle: async (request, response) => {
-      const clientId = String(request.headers[REQUEST_ID_HEADER] ?? '')
-      const id = /^[\w.=-]{1,64}$/.test(clientId) ? clientId : generateRequestId()
+      const clientId = request.headers[REQUEST_ID_HEADER]
+      const isUsable = typeof clientId === 'string' && /^[\w.=-]{1,64}$/.test(clientId)
+      const id = isUsable ? clientId : generateRequestId()
       if (log.writes('debug')) {
         const startedAt = performance.now()
         response.once('close', () => {
@@ -211,19 +214,28 @@ function isRoute(name: string): name is Route {
   return Object.hasOwn(routes, name)
 }
 
+/** A map, because testing a new string as a property name would intern it. */
+const routesWithoutParams = new Map<string, Route>(
+  Object.keys(routes)
+    .filter(isRoute)
+    .filter((route) => !route.includes(':'))
+    .map((route) => [route, route]),
+)
+
 function matchRoute(method: string, path: string): RouteMatch | undefined {
   const methodAndPath = `${method} ${path}`
-  if (!methodAndPath.includes(':') && isRoute(methodAndPath))
-    return { route: methodAndPath, params: {} }
-  for (const { route, pattern, names } of patternsByPrefix.get(getRoutePrefix(methodAndPath)) ??
-    []) {
+  const params: Record<string, string> = {}
+  const exact = routesWithoutParams.get(methodAndPath)
+  if (exact !== undefined) return { route: exact, params }
+  const candidates = patternsByPrefix.get(getRoutePrefix(methodAndPath)) ?? []
+  for (const { route, pattern, names } of candidates) {
     const groups = pattern.exec(methodAndPath)
     if (groups === null) continue
-    const entries = names.map((name, i): [string, string] => {
+    names.forEach((name, i) => {
       const part = groups[i + 1] ?? ''
-      return [name, decodePathSegment(part) ?? part]
+      params[name] = decodePathSegment(part) ?? part
     })
-    return { route, params: Object.fromEntries(entries) }
+    return { route, params }
   }
   return undefined
 }
@@ -257,7 +269,19 @@ function parseBody({ body, malformedBodyError }: RouteDeclaration, text: string)
   return errorResponse(400, code, `${what} could not be parsed (${why}).`, next)
 }
 
-/** Returns 16 random hexadecimal digits. */
-function generateRequestId(): string {
-  return randomUUID().slice(-17).replace('-', '')
+/** The number of request IDs that are cut from one call to the random generator. */
+const REQUEST_IDS_PER_DRAW = 256
+const REQUEST_ID_DIGITS = 16
+
+/** Returns a function that returns 16 random hexadecimal digits. */
+function createRequestIdGenerator(): () => string {
+  let digits = ''
+  let used = 0
+  return () => {
+    if (used === digits.length) {
+      digits = randomBytes((REQUEST_IDS_PER_DRAW * REQUEST_ID_DIGITS) / 2).toString('hex')
+      used = 0
+    }
+    return digits.slice(used, (used += REQUEST_ID_DIGITS))
+  }
 }

@@ -124,6 +124,8 @@ class ApiServer {
   private readonly hosts: PermittedHosts | undefined
   private readonly security: Pick<ApiOptions, 'access' | 'certificate'>
   private routes: Promise<RequestHandler> | undefined
+  /** The value of `routes`, once it has resolved. */
+  private router: RequestHandler | undefined
   /** The number of requests being handled. */
   private inFlight = 0
   /** Resolves when no request is in flight. Created when draining starts. */
@@ -171,7 +173,7 @@ class ApiServer {
       this.routes ??= this.sources.then((agent) =>
         createRouter(agent, this.hosts, this.security.access),
       )
-      const routes = await this.routes
+      const routes = (this.router ??= await this.routes)
       // The client may have disconnected while the agent was starting. A lock or stream opened for
       // it now would leak.
       if (!response.destroyed) await routes.handle(request, response)

@@ -36,7 +36,8 @@ export class ConnectionLimiter<Conn extends object> {
    * @returns false if it was not admitted
    */
   setState(connection: Conn, to: 'busy' | 'idle'): boolean {
-    const [from, into] = to === 'busy' ? [this.idle, this.busy] : [this.busy, this.idle]
+    const from = to === 'busy' ? this.idle : this.busy
+    const into = to === 'busy' ? this.busy : this.idle
     if (!from.delete(connection)) return into.has(connection)
     into.add(connection)
     return true

@@ -4,6 +4,7 @@
  * After a frame with a wrong one the connection is closed, because the next frame cannot be found.
  */
 import { crc32 } from 'node:zlib'
+import { readUint32 } from '../../base/bytes.js'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../base/rpc.js'
 import { ReassemblyBuffer } from '../net/reassembly-buffer.js'
 
@@ -86,29 +87,42 @@ export class RpcFrameDecoder {
   /** The largest accepted frame size. It is lower until the handshake completes. */
   limit = MAX_RPC_FRAME_BYTES
   /**
-   * The partially received frame. Until its header has arrived, only the header's size is expected.
+   * The partially received frame, if any. Until its header has arrived, only the header's size is
+   * expected.
    */
-  private frame = new ReassemblyBuffer(RPC_HEADER_BYTES)
+  private partial: ReassemblyBuffer | undefined
 
   /**
-   * Consumes a chunk and passes each completed frame to the callback.
+   * Consumes a chunk and passes each completed frame to the callback. A frame that lies within the
+   * chunk is a view of it, so the caller must not reuse the chunk.
    * @returns the framing error, if any
    */
   push(chunk: Uint8Array, onFrame: (frame: Frame) => void): FrameFault | undefined {
     for (let offset = 0; offset < chunk.length;) {
-      offset += this.frame.append(chunk.subarray(offset))
-      const bytes = this.frame.complete
-      if (bytes === undefined) return undefined
-      const size = bytes.readUInt32BE(4)
-      if (size > this.limit) return 'oversized'
-      this.frame.size = RPC_HEADER_BYTES + size
-      if (bytes.length < this.frame.size) continue
+      let bytes = this.partial === undefined ? this.findWholeFrame(chunk, offset) : undefined
+      if (bytes === undefined) {
+        const partial = (this.partial ??= new ReassemblyBuffer(RPC_HEADER_BYTES))
+        offset += partial.append(chunk.subarray(offset))
+        bytes = partial.complete
+        if (bytes === undefined) return undefined
+        const size = readUint32(bytes, 4)
+        if (size > this.limit) return 'oversized'
+        partial.size = RPC_HEADER_BYTES + size
+        if (bytes.length < partial.size) continue
+      } else offset += bytes.length
       const frame = decodeFrame(bytes)
       if (frame === undefined) return 'damaged'
-      this.frame = new ReassemblyBuffer(RPC_HEADER_BYTES)
+      this.partial = undefined
       onFrame(frame)
     }
     return undefined
+  }
+
+  /** Returns the frame that starts at `offset`, if the chunk has all of it and its size is valid. */
+  private findWholeFrame(chunk: Uint8Array, offset: number): Buffer | undefined {
+    const size = readUint32(chunk, offset + 4)
+    if (size > this.limit || offset + RPC_HEADER_BYTES + size > chunk.length) return undefined
+    return Buffer.from(chunk.buffer, chunk.byteOffset + offset, RPC_HEADER_BYTES + size)
   }
 }
 

@@ -146,13 +146,16 @@ export class RpcSocket {
   }
 
   private decodeChunk(chunk: Buffer): FrameFault | undefined {
+    if (this.expectedMagic.length === 0) return this.decoder.push(chunk, this.deliverFrame)
     const size = Math.min(this.expectedMagic.length, chunk.length)
     if (compareBytes(chunk.subarray(0, size), this.expectedMagic.subarray(0, size)) !== 0)
       return 'damaged'
     this.expectedMagic = this.expectedMagic.subarray(size)
-    return this.decoder.push(chunk.subarray(size), (frame) => {
-      if (!this.socket.destroyed) this.listener.onFrame(frame)
-    })
+    return this.decoder.push(chunk.subarray(size), this.deliverFrame)
+  }
+
+  private readonly deliverFrame = (frame: Frame): void => {
+    if (!this.socket.destroyed) this.listener.onFrame(frame)
   }
 
   private wakeDrainWaiters(): void {

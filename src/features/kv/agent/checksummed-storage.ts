@@ -5,6 +5,7 @@
  */
 import { crc32 } from 'node:zlib'
 import { at } from '../../../base/assert.js'
+import { readUint32 } from '../../../base/bytes.js'
 import { Digester } from '../core/digester.js'
 import {
   DamagedRow,
@@ -194,11 +195,6 @@ export function stripValueChecksum(
   if (stored.length < HEADER_BYTES) return undefined
   const value = stored.subarray(HEADER_BYTES)
   return extendCrc32(value, crc32(key)) === readUint32(stored, MAGIC_BYTES) ? value : undefined
-}
-
-function readUint32(bytes: Uint8Array, at: number): number {
-  const [a = 0, b = 0, c = 0, d = 0] = bytes.subarray(at, at + 4)
-  return ((a << 24) | (b << 16) | (c << 8) | d) >>> 0
 }
 
 function countSetBits(word: number): number {

@@ -13,7 +13,7 @@ import { tryParseJson } from '../../../base/json.js'
 import { CONSISTENCY_LEVELS, type ConsistencyLevel } from '../../../base/consistency-level.js'
 import { command, msg, setting } from '../../../base/message.js'
 import { shellQuote } from '../../../base/shell-quote.js'
-import { utf8Length } from '../../../base/utf8.js'
+import { encodeUtf8, utf8Length } from '../../../base/utf8.js'
 import type { Route } from '../../../client/routes.js'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
 import type { RowOperationFailure, RowOperationOutcome } from '../core/requests/coordinator.js'
@@ -137,16 +137,14 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     )
   }
 
-  /** @param handle returns undefined if the memory budget is exhausted */
-  const withRowQuery = async (
+  /** Calls `handle`, unless the store is off or the query is invalid. */
+  const withRowQuery = <T>(
     { params, query }: Pick<RouteRequest<'POST /v1/kv/:keyspace'>, 'params' | 'query'>,
-    handle: (kv: KeyValue, rowQuery: RowQuery) => Promise<HttpResponse | undefined>,
-  ): Promise<HttpResponse> => {
+    handle: (kv: KeyValue, rowQuery: RowQuery) => T,
+  ): T | HttpResponse => {
     if (sources.kv === undefined) return rejectKvDisabled()
     const rowQuery = parseRowQuery(params.keyspace, query)
-    return rowQuery instanceof HttpResponse
-      ? rowQuery
-      : ((await handle(sources.kv, rowQuery)) ?? BUSY)
+    return rowQuery instanceof HttpResponse ? rowQuery : handle(sources.kv, rowQuery)
   }
 
   const handleSingleRow = async (
@@ -156,7 +154,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
     const { params, request, response } = routeRequest
     const isRead = request.method === 'GET' || request.method === 'HEAD'
     const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
-    const result = await withRowQuery(routeRequest, async (kv, rowQuery) => {
+    const result = await withRowQuery(routeRequest, (kv, rowQuery) => {
       if (body instanceof HttpResponse) return body
       return semaphores.inProgress.runWithPermit(
         isRead ? ESTIMATED_ROW_BYTES : (body?.length ?? 0),
@@ -164,7 +162,7 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
       )
     })
     throughput.recordRequest(isRead ? 'read' : 'write', startedAt)
-    return result
+    return result ?? BUSY
   }
   return {
     'GET /v1/kv/:keyspace/:key': handleSingleRow,
@@ -186,12 +184,12 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
       })
     },
     // Reserve the maximum for one read, because each replica may return a large row.
-    'GET /v1/kv/:keyspace/:key/replicas': (routeRequest) =>
-      withRowQuery(routeRequest, (kv, rowQuery) =>
+    'GET /v1/kv/:keyspace/:key/replicas': async (routeRequest) =>
+      (await withRowQuery(routeRequest, (kv, rowQuery) =>
         semaphores.inProgress.runWithPermit(READ_AHEAD_BYTES, () =>
           getReplicas(kv, rowQuery, routeRequest.params.key),
         ),
-      ),
+      )) ?? BUSY,
   } satisfies Partial<Handlers>
 }
 
@@ -202,9 +200,8 @@ export function parseRowQuery(
   keyspace: string,
   query: Readonly<Record<string, string>>,
 ): RowQuery | HttpResponse {
-  const level = CONSISTENCY_LEVELS.find(
-    (each) => each === (query['level'] ?? 'QUORUM').toUpperCase(),
-  )
+  const levelName = query['level']?.toUpperCase() ?? 'QUORUM'
+  const level = CONSISTENCY_LEVELS.find((each) => each === levelName)
   if (level === undefined) {
     return rejectMalformed(
       `unknown consistency level ${query['level'] ?? ''}`,
@@ -230,13 +227,10 @@ export function parseRowQuery(
       '`stamp` is not a valid timestamp',
       'Pass a timestamp from an earlier response unchanged.',
     )
-  const rowQuery = {
-    keyspace,
-    patience: timeoutMs,
-    seen,
-    ...(retryTimestamp && { again: retryTimestamp }),
-  }
-  if (query['fence'] === undefined) return { ...rowQuery, level }
+  // The common case avoids object spread, which would dominate the cost of this function.
+  const plain = { keyspace, level, patience: timeoutMs, seen }
+  const rowQuery = retryTimestamp === undefined ? plain : { ...plain, again: retryTimestamp }
+  if (query['fence'] === undefined) return rowQuery
   const fence = parseFence(query['fence'])
   if (fence === undefined)
     return rejectMalformed(
@@ -313,11 +307,12 @@ function createPutRequest(
   key: string,
   value: Uint8Array | null,
 ): PutRequest | HttpResponse {
-  const bytes = utf8.encode(key)
+  const bytes = encodeUtf8(key)
   if (bytes.length > MAX_ROW_KEY_BYTES || (value?.length ?? 0) > MAX_ROW_VALUE_BYTES)
     return ROW_TOO_LONG
   const { keyspace, level, seen, fence, again: retryTimestamp } = rowQuery
   const put = { keyspace, key: bytes, value, level, seen }
+  if (fence === undefined && retryTimestamp === undefined) return put
   return { ...put, ...(fence && { fence }), ...(retryTimestamp && { again: retryTimestamp }) }
 }
 
@@ -361,7 +356,7 @@ function toWriteResponse(
 
 export async function getRow(kv: KeyValue, rowQuery: RowQuery, key: string): Promise<HttpResponse> {
   const { keyspace, level, patience: timeoutMs, fence } = rowQuery
-  const get = { keyspace, key: utf8.encode(key), level }
+  const get = { keyspace, key: encodeUtf8(key), level }
   if (get.key.length > MAX_ROW_KEY_BYTES) return ROW_TOO_LONG
   const read = await kv.get(fence === undefined ? get : { ...get, fence }, timeoutMs)
   if (read.kind === 'busy') return BUSY
@@ -369,7 +364,10 @@ export async function getRow(kv: KeyValue, rowQuery: RowQuery, key: string): Pro
   if (outcome.kind !== 'row') return toFailureResponse(outcome, rowQuery, key, kv)
   const row = decodeWrittenVersion(outcome.value)
   const seen = row === undefined ? null : formatHlcTime(kv.getSessionTimestamp(row.stamp))
-  return new HttpResponse(200, { keyspace, key, level, ...toVersionJson(row), seen })
+  return new HttpResponse(
+    200,
+    Object.assign({ keyspace, key, level }, toVersionJson(row), { seen }),
+  )
 }
 
 /** Decodes a stored version. Returns undefined for an entry that holds only a fencing token. */
@@ -379,10 +377,10 @@ function decodeWrittenVersion(stored: Uint8Array | null): Version | undefined {
 }
 
 function toVersionJson(version: Version | undefined): object {
-  const value = version?.value ?? null
+  const { value, encoding } = encodeValueForJson(version?.value ?? null)
   const stamp = version === undefined ? null : formatTimestamp(version.stamp)
-  const fence = version?.guard?.free === false && { fence: formatFence(version.guard) }
-  return { found: value !== null, ...encodeValueForJson(value), stamp, ...fence }
+  const json = { found: value !== null, value, encoding, stamp }
+  return version?.guard?.free === false ? { ...json, fence: formatFence(version.guard) } : json
 }
 
 // Batches.

@@ -12,6 +12,11 @@ const MAX_CACHED_VALUE_BYTES = 16 * 1024
 /** Approximate memory per cached row, in addition to its key and value. */
 const ROW_OVERHEAD_BYTES = 256
 
+/** Cached values are copied into buffers of this size, because a buffer each is slow to allocate. */
+const SLAB_BYTES = 4 * MAX_CACHED_VALUE_BYTES
+/** Longer keys are converted to strings by `Buffer`, which has a higher fixed cost. */
+const MAX_SHORT_KEY_BYTES = 64
+
 /** null means that the row is known not to exist. */
 type Value = Uint8Array | null
 
@@ -20,6 +25,9 @@ export class RowCache {
   private young = new Map<string, Value>()
   private old = new Map<string, Value>() // bounded by `GENERATION_BYTES`
   private bytes = 0
+  /** The buffer that receives the young generation's values, and how much of it is used. */
+  private slab = new ArrayBuffer(0)
+  private slabBytes = 0
   /** The ID of the latest in-flight read of each row; bounded by the waiting callers. */
   private readonly pendingReads = new Map<string, object>()
 
@@ -56,7 +64,7 @@ export class RowCache {
    */
   update(key: Uint8Array, value: Value | undefined, isBulk = false): void {
     const cacheKey = toCacheKey(key)
-    this.pendingReads.delete(cacheKey)
+    if (this.pendingReads.size > 0) this.pendingReads.delete(cacheKey)
     const isCached = this.old.delete(cacheKey) || this.young.has(cacheKey)
     if (value === undefined) this.young.delete(cacheKey)
     else if (isCached || !isBulk) this.addIfSmall(cacheKey, value)
@@ -70,22 +78,34 @@ export class RowCache {
   }
 
   private addIfSmall(cacheKey: string, value: Value): void {
-    // Copy the value, because it may be a view that would keep a much larger buffer alive.
-    if (value === null || value.length <= MAX_CACHED_VALUE_BYTES)
-      this.add(cacheKey, value && new Uint8Array(value))
+    if (value === null || value.length <= MAX_CACHED_VALUE_BYTES) this.add(cacheKey, value)
     else this.young.delete(cacheKey)
   }
 
   private add(cacheKey: string, value: Value): void {
-    this.young.set(cacheKey, value)
+    this.young.set(cacheKey, value && this.copyToSlab(value))
     this.bytes += cacheKey.length + (value?.length ?? 0) + ROW_OVERHEAD_BYTES
     if (this.bytes < GENERATION_BYTES) return
     this.old = this.young
     this.young = new Map()
     this.bytes = 0
   }
+
+  /** Copies a value, which may be a view that would keep a much larger buffer alive. */
+  private copyToSlab(value: Uint8Array): Uint8Array {
+    if (this.slabBytes + value.length > this.slab.byteLength) {
+      this.slab = new ArrayBuffer(SLAB_BYTES)
+      this.slabBytes = 0
+    }
+    const copy = new Uint8Array(this.slab, this.slabBytes, value.length)
+    copy.set(value)
+    this.slabBytes += value.length
+    return copy
+  }
 }
 
 function toCacheKey(key: Uint8Array): string {
+  if (key.length <= MAX_SHORT_KEY_BYTES)
+    return String(Reflect.apply(String.fromCharCode, undefined, key))
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
 }

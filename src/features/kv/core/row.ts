@@ -4,6 +4,7 @@
  * `version.ts`); of two versions of a row, the bytewise greater is the newer.
  */
 import { compareBytes } from '../../../base/byte-order.js'
+import { readUint32 } from '../../../base/bytes.js'
 import { readUtf8, utf8Length, writeUtf8 } from '../../../base/utf8.js'
 import type { Range } from '../../../ring/range.js'
 import {
@@ -79,14 +80,34 @@ export function isRowSized({ key, value }: Entry): boolean {
 export function decodeRowToken(key: Uint8Array): Token | undefined {
   const terminator = key.indexOf(LABEL_TERMINATOR)
   if (terminator < 1 || key.length < terminator + 1 + TOKEN_BYTES) return undefined
-  const view = new DataView(key.buffer, key.byteOffset + terminator + 1)
-  return { hi: view.getInt32(0) ^ 0x80000000, lo: view.getUint32(4) }
+  return {
+    hi: readUint32(key, terminator + 1) ^ 0x80000000,
+    lo: readUint32(key, terminator + 5),
+  }
 }
+
+/**
+ * The label decoded last. Consecutive rows nearly always share it, and reusing the string spares
+ * building and hashing a new one for each lookup of the keyspace.
+ */
+let lastLabel: string | undefined
 
 /** Returns the keyspace label in a storage key, or undefined if it is not a row key. */
 export function decodeRowKeyspace(key: Uint8Array): string | undefined {
   const terminator = key.indexOf(LABEL_TERMINATOR)
-  return terminator < 1 || terminator > MAX_LABEL_BYTES ? undefined : readUtf8(key, 0, terminator)
+  if (terminator < 1 || terminator > MAX_LABEL_BYTES) return undefined
+  if (!isLabelOf(lastLabel, key, terminator)) lastLabel = readUtf8(key, 0, terminator)
+  return lastLabel
+}
+
+/** Whether the first `length` bytes of a key are this ASCII text. */
+function isLabelOf(label: string | undefined, key: Uint8Array, length: number): boolean {
+  if (label?.length !== length) return false
+  for (let i = 0; i < length; i++) {
+    const code = label.charCodeAt(i)
+    if (code !== key[i] || code >= 0x80) return false
+  }
+  return true
 }
 
 /** Returns the client's key from a row's storage key. */
@@ -161,11 +182,16 @@ function allocateKey(keyspace: string, terminator: number, extraBytes: number): 
   return bytes
 }
 
+/**
+ * Avoids `DataView`, because reading `buffer` moves a small array out of the JavaScript heap, which
+ * costs more than the rest of encoding a key.
+ */
 function writeToken(bytes: Uint8Array, offset: number, { hi, lo }: Token): void {
-  const view = new DataView(bytes.buffer, bytes.byteOffset + offset)
-  // Flipping the sign bit makes the bytes sort like signed tokens.
-  view.setInt32(0, hi ^ 0x80000000)
-  view.setUint32(4, lo)
+  for (let i = 0; i < 4; i++) {
+    // Flipping the sign bit makes the bytes sort like signed tokens.
+    bytes[offset + i] = (hi ^ 0x80000000) >>> (24 - 8 * i)
+    bytes[offset + 4 + i] = lo >>> (24 - 8 * i)
+  }
 }
 
 /** Returns the timestamp of an encoded version, or undefined if it is malformed. */

@@ -5,6 +5,7 @@
 import {
   mapCodec,
   blob,
+  blobView,
   textTruncatedToBytes,
   encodeToBytes,
   withHeader,
@@ -122,9 +123,20 @@ export const MAX_ROWS_PER_BATCH = 4096
 /** The two length prefixes of a key and a value together. */
 const MAX_LENGTH_PREFIX_BYTES = 8
 
+/** The rows of a batch are stored together, so no row outlives the request's buffer. */
+const batchEntryCodec = struct({
+  key: blobView(MAX_STORAGE_KEY_BYTES),
+  value: blobView(MAX_STORAGE_VALUE_BYTES),
+})
+
 const BatchCodec = withHeader(
   [VERSION],
-  struct({ epoch: varint, by: hostId, to: hostId, entries: list(entryCodec, MAX_ROWS_PER_BATCH) }),
+  struct({
+    epoch: varint,
+    by: hostId,
+    to: hostId,
+    entries: list(batchEntryCodec, MAX_ROWS_PER_BATCH),
+  }),
 )
 const BatchReplyCodec = withHeader(
   [VERSION],

@@ -222,14 +222,24 @@ export class VersionedStore {
   async putAll(entries: readonly Entry[]): Promise<readonly WriteResult[]> {
     if (this.lostKeys.size > 0) await this.retryRestore(entries)
     const result: WriteResult[] = []
-    const changes = async (): Promise<readonly Change[]> => {
+    const changes: Task['changes'] = () => {
       const planned: Change[] = []
-      await this.visitByLookup(entries, ({ key, value }, current, index) => {
+      const decide: EntryVisitor = ({ key, value }, current, index) => {
         const decision = decideWrite(value, current, this.getWatermarks(key), 'client')
         result[index] = decision.result
-        planned.push(...toChanges(key, decision))
+        if (decision.value !== undefined) planned.push({ key, value: decision.value })
+      }
+      const uncached: number[] = []
+      entries.forEach((entry, index) => {
+        const cached = this.storage.recent?.(entry.key)
+        if (cached === undefined) uncached.push(index)
+        else decide(entry, cached ?? undefined, index)
       })
-      return planned
+      if (uncached.length === 0) return planned
+      return this.visitByLookup(
+        uncached.map((index) => at(entries, index)),
+        (entry, current, i) => decide(entry, current, at(uncached, i)),
+      ).then(() => planned)
     }
     await this.enqueueWithRestore({ lane: 'rows', bytes: countEntryBytes(entries), changes })
     return result
