@@ -28,6 +28,12 @@ const MAX_TIMER_MS = 2 ** 31 - 1
 const BATCH_ROUTE = 'POST /v1/kv/:keyspace'
 type BatchRoute = typeof BATCH_ROUTE
 
+interface AgentCallOptions {
+  readonly signal?: AbortSignal | undefined
+  /** Returns the JSON body for each attempt, in place of the one in the input. */
+  readonly getBody?: () => object
+}
+
 export class AgentRequests {
   private readonly agents: AgentPool
   /** The `timeout` option of the client, in milliseconds. */
@@ -39,9 +45,17 @@ export class AgentRequests {
   }
 
   /** Calls any available agent. Only a read is retried if an agent may already have executed it. */
-  async callAny<R extends Route>(route: R, input: RouteInput<R>): Promise<RouteResponse<R>> {
+  async callAny<R extends Route>(
+    route: R,
+    input: RouteInput<R>,
+    { signal, getBody }: AgentCallOptions = {},
+  ): Promise<RouteResponse<R>> {
     const { path, ...options } = this.buildRequest(route, input)
-    const { response } = await this.agents.requestAny(path, () => options, route.startsWith('GET '))
+    const { response } = await this.agents.requestAny(
+      path,
+      () => ({ ...options, signal, ...(getBody && { body: JSON.stringify(getBody()) }) }),
+      route.startsWith('GET '),
+    )
     return assertResponse(
       getResponseSchema(route, response.status),
       await readJsonBody(response),
@@ -53,7 +67,10 @@ export class AgentRequests {
    * Like `callAny`, for a batch of rows. An agent reports its own overload or missing ring per row
    * rather than for the whole batch, so failover depends on the row results.
    */
-  async callBatch(input: RouteInput<BatchRoute>): Promise<RouteResponse<BatchRoute>> {
+  async callBatch(
+    input: RouteInput<BatchRoute>,
+    signal?: AbortSignal,
+  ): Promise<RouteResponse<BatchRoute>> {
     const { path, ...options } = this.buildRequest(BATCH_ROUTE, input)
     const isIdempotent = 'get' in input.body
     /** Bounded by the known agents. */
@@ -61,7 +78,7 @@ export class AgentRequests {
     for (let preferredUrl: string | undefined; ;) {
       const { url, response } = await this.agents.requestAny(
         path,
-        () => options,
+        () => ({ ...options, signal }),
         isIdempotent,
         preferredUrl,
       )

@@ -92,6 +92,23 @@ const batch = v.union([
   v.strictObject({ delete: keys }),
 ])
 
+const write = v.union([
+  v.strictObject({
+    key: v.string(),
+    value: v.string(),
+    encoding: v.optional(v.literal('utf8'), 'utf8'),
+  }),
+  v.strictObject({
+    key: v.string(),
+    value: v.pipe(v.string(), v.base64()),
+    encoding: v.literal('base64'),
+  }),
+  v.strictObject({ key: v.string(), delete: v.literal(true) }),
+])
+
+/** Independent writes that share a request. */
+const writes = v.strictObject({ writes: v.pipe(v.array(write), v.maxLength(MAX_API_BATCH_ROWS)) })
+
 /** The result of a repair comparison: the replicas that responded to the data plane. */
 const comparison = v.strictObject({ reached: v.array(v.string()) })
 
@@ -176,7 +193,7 @@ const health = v.strictObject({
 const emptyBody = v.nullish(v.strictObject({}))
 
 export const requestSchemas = {
-  ...{ change, join, repair, comparison, serving, batch, emptyBody },
+  ...{ change, join, repair, comparison, serving, batch, writes, emptyBody },
   ...{ service, health },
 } as const
 

@@ -33,13 +33,17 @@ function validatePathParam(name: string, value: unknown, mayBeEmpty: boolean): v
   throw new ClientError({ code: 'request.unknown', message, next: `Choose another ${name}.` })
 }
 
+export function isRequestBody(value: unknown): value is string | Uint8Array {
+  return typeof value === 'string' || value instanceof Uint8Array
+}
+
 /**
  * Converts a value to a request body. JavaScript callers may pass other types than strings and
  * bytes. For compatibility these are converted as `fetch` does: a Blob or ArrayBuffer gives its
  * bytes, and other values are stringified.
  */
 export async function toRequestBody(value: string | Uint8Array): Promise<string | Uint8Array> {
-  if (typeof value === 'string' || value instanceof Uint8Array) return value
+  if (isRequestBody(value)) return value
   const bytes = new Uint8Array(await new Response(value).arrayBuffer())
   const text = new TextDecoder().decode(bytes)
   if (text === '' || text.startsWith('[object '))

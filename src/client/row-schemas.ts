@@ -59,6 +59,14 @@ const batch = v.looseObject({
   seen: v.optional(v.string()),
 })
 
+const failedWrite = v.looseObject({
+  ...responseSchemas.error.entries,
+  /** The HTTP status that the write would have had alone. */
+  status: v.number(),
+})
+
+const writes = v.looseObject({ results: v.array(v.union([written, failedWrite])) })
+
 export type ReplicasResponse = v.InferOutput<typeof replicas>
 
-export const rowSchemas = { row, written, batch, replicas } as const
+export const rowSchemas = { row, written, batch, writes, replicas } as const

@@ -47,7 +47,7 @@ const getApiAddress = (index: number): string => at(agents, index).api
 
 test('the client has a method for every API route', () => {
   // Unlocking is a method of the object that `lock` returns, and a session only multiplexes locks.
-  const internalRoutes = ['unlock', 'session']
+  const internalRoutes = ['writes', 'unlock', 'session']
   const nonClientRoutes = ['snapshot', 'rights', 'dashboard', 'runbook', 'scrapeTargets']
   const names = Object.values(routes).map(({ name }) => name)
   expect(names.filter((name) => !(name in Client.prototype))).toEqual([

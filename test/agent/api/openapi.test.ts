@@ -239,6 +239,17 @@ describe('responses match the OpenAPI document', () => {
       status: 200,
     },
     { route: 'POST /v1/kv/:keyspace', path: '/v1/kv/shop', body: { get: ['a', 'b'] }, status: 200 },
+    {
+      route: 'POST /v1/kv/:keyspace/writes',
+      path: '/v1/kv/shop/writes',
+      body: {
+        writes: [
+          { key: 'a', value: 'one' },
+          { key: '\ud800', delete: true },
+        ],
+      },
+      status: 200,
+    },
     { route: 'GET /v1/locks/:name', path: '/v1/locks/a', body: undefined, status: 200 },
   ])('$route: $path $body', async ({ route, path, body, status }) => {
     expect(await validateResponse(route, path, body)).toBe(`${status} as described`)

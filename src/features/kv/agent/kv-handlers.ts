@@ -45,6 +45,7 @@ import {
   describeShortfallScope,
   hasTooFewReplicas,
 } from './missing-replicas.js'
+import { serveIndependentWrites } from './independent-writes.js'
 import type { KvSources } from './kv-sources.js'
 import type { RowRequestKind, Throughput } from '../../../agent/api/throughput.js'
 import { rejectUnknownField } from '../../../agent/api/request-validation.js'
@@ -182,6 +183,21 @@ export function createKvHandlers(sources: KvSources, throughput: Throughput) {
           onLoneSurrogate,
         )
       })
+    },
+    'POST /v1/kv/:keyspace/writes': async (routeRequest) => {
+      const startedAt = performance.now()
+      const body = await readText(routeRequest.request, routeRequest.response, BATCH_TOO_LONG)
+      const result = await withRowQuery(routeRequest, (kv, rowQuery) => {
+        if (body instanceof HttpResponse) return body
+        return semaphores.inProgress.runWithPermit(body.length, () =>
+          serveIndependentWrites(body, async (key, value) => {
+            const response = await putRow(kv, rowQuery, key, value)
+            throughput.recordRequest('write', startedAt)
+            return response
+          }),
+        )
+      })
+      return result ?? BUSY
     },
     // Reserve the maximum for one read, because each replica may return a large row.
     'GET /v1/kv/:keyspace/:key/replicas': async (routeRequest) =>
