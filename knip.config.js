@@ -17,6 +17,7 @@ const config = {
     'examples/**/*.ts',
     'examples/{engines,protocols}/*.mjs',
     'bench/*.ts',
+    'bench/requests/node-client.ts',
     'test/swarm/thread.ts',
     'test/agent/{programs/socket,process/http}-instance.ts',
     'test/judge/{run.ts,share.mjs}',

@@ -4,7 +4,9 @@
  * Prints each figure with its target, or all figures as one line with --json.
  *
  *   node --import tsx bench/requests.ts [empty] [rows] [imports] [locks] [keys] [many] [hand-over]
- *     [sharing] [--rounds 5] [--json]
+ *     [sharing] [--rounds 5] [--etcd-only] [--json]
+ *
+ * With --etcd-only, `rows` runs only the comparisons of rows with etcd.
  */
 import { parseArgs } from 'node:util'
 import { buildCommand } from '../test/cli/live-cluster.js'
@@ -23,6 +25,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     rounds: { type: 'string', default: '5' },
+    'etcd-only': { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
     sharer: { type: 'boolean', default: false },
   },
@@ -30,7 +33,7 @@ const { values, positionals } = parseArgs({
 const rounds = Number(values.rounds)
 const steps: Readonly<Record<string, () => Promise<Figure[]>>> = {
   empty: () => benchEmptyRequests(rounds),
-  rows: () => benchRowsAgainstEtcd(rounds),
+  rows: () => benchRowsAgainstEtcd(rounds, !values['etcd-only']),
   imports: () => benchImport(Math.min(rounds, 3)),
   locks: () => benchLocksAgainstEtcd(rounds),
   keys: () => benchKeysAgainstEtcd(rounds),

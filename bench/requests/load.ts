@@ -33,7 +33,8 @@ const Load = v.object({
 type Load = v.InferOutput<typeof Load>
 
 interface Servers {
-  readonly kind: 'http' | 'etcd' | 'gateway'
+  /** `node` is the Node client; the Go client drives all others. */
+  readonly kind: 'http' | 'etcd' | 'gateway' | 'node'
   readonly urls: readonly string[]
   readonly pids: readonly number[]
 }
@@ -50,15 +51,30 @@ interface Comparison {
   /** Highest allowed latency, as a multiple of the baseline's. */
   readonly maxLatencyRatio?: number
   readonly rows: number
+  /** The flags with the numbers of requests, if not the default for this many clients. */
+  readonly countFlags?: readonly string[]
 }
 
 const ROWS = 1000
+/** The fraction of etcd's rate to reach over HTTP. */
+const MIN_RATE_FRACTIONS = { read: 1, write: 0.75 } as const
 /** Numbers of concurrent clients. */
 const CLIENT_COUNTS = [1, 16, 128]
 
 /** A single client is slower, so it sends fewer requests. */
 const SINGLE_CLIENT_FLAGS = ['-before', '300', '-count', '500']
 const MULTI_CLIENT_FLAGS = ['-before', '3000', '-count', '5000']
+
+/**
+ * Each system first serves this many requests of each kind, unmeasured. Node compiles a function to
+ * machine code only after it has run for a while.
+ */
+const WARM_UP_FLAGS = ['-before', '20000', '-count', '1']
+
+/** Each round starts a new Node client, which needs its own warm-up. */
+const NODE_CLIENT_FLAGS = ['-before', '15000', '-count', '10000']
+
+const NODE_CLIENT_SCRIPT = new URL('../../bench/requests/node-client.ts', import.meta.url).pathname
 
 const BARE_SERVER_SCRIPT = `
 const body = process.argv[1]
@@ -108,8 +124,11 @@ export async function benchEmptyRequests(rounds: number): Promise<Figure[]> {
   })
 }
 
-/** Measures QUORUM reads and writes of rows, and updates of a value register. */
-export async function benchRowsAgainstEtcd(rounds: number): Promise<Figure[]> {
+/**
+ * Measures QUORUM reads and writes of rows.
+ * @param withExtras whether to also compare with bare Node programs, and update a value register
+ */
+export async function benchRowsAgainstEtcd(rounds: number, withExtras: boolean): Promise<Figure[]> {
   return withClient(async (client, folder) => {
     const voters = new VoterCluster(['--kv'])
     const etcd = new Etcd(join(folder, 'etcd'))
@@ -130,9 +149,21 @@ export async function benchRowsAgainstEtcd(rounds: number): Promise<Figure[]> {
         CLIENT_COUNTS.map((clients) => ({
           label: `a ${question} at QUORUM, ${clients === 1 ? 'one client' : `${clients} clients`}`,
           ...{ operation: question, clients, ours, baseline, rows: ROWS },
-          ...(clients > 1 && { minRateFraction: 0.5, maxLatencyRatio: 2 }),
+          minRateFraction: MIN_RATE_FRACTIONS[question],
+          ...(clients > 1 && { maxLatencyRatio: 2 }),
         })),
       )
+      for (const comparison of comparisons.filter(({ clients }) => clients === 16))
+        for (const servers of [baseline, ours])
+          await runLoad(client, { ...comparison, countFlags: WARM_UP_FLAGS }, servers)
+      comparisons.push({
+        label:
+          "a write at QUORUM through the Node client and etcd's Go client, 128 concurrent calls",
+        ...{ operation: 'write', clients: 128, baseline, rows: ROWS, minRateFraction: 1 },
+        countFlags: NODE_CLIENT_FLAGS,
+        ours: { ...getServers(''), kind: 'node' },
+      })
+      if (!withExtras) return await runComparisons(client, comparisons, rounds)
       for (const question of ['read', 'write'] as const)
         comparisons.push({
           label: `a ${question} at QUORUM beside bare Node programs, 128 clients`,
@@ -229,9 +260,12 @@ async function runLoad(client: string, comparison: Comparison, servers: Servers)
     '-rows',
     String(rows),
   ]
-  const counts = clients === 1 ? SINGLE_CLIENT_FLAGS : MULTI_CLIENT_FLAGS
+  const counts = comparison.countFlags ?? (clients === 1 ? SINGLE_CLIENT_FLAGS : MULTI_CLIENT_FLAGS)
   const targetFlags = ['-endpoints', urls.join(), '-pids', pids.join(), ...counts]
-  const { stdout } = await run(client, ['load', ...workloadFlags, ...targetFlags])
+  const flags = [...workloadFlags, ...targetFlags]
+  const { stdout } = await (kind === 'node'
+    ? run(process.execPath, ['--import', 'tsx', NODE_CLIENT_SCRIPT, ...flags])
+    : run(client, ['load', ...flags]))
   return v.parse(Load, JSON.parse(stdout))
 }
 
